@@ -141,13 +141,13 @@ static const struct addr *candidate(const struct node *n, const struct member *m
     }
 }
 
-/* This node, or a member that is connected. */
+/* This node, or a member that is connected. A host name that has led to one may stand for others, too. */
 static bool is_taken(const struct node *n, const struct addr *addr)
 {
     if (addr_eq(addr, &n->addr))
         return true;
     for (uint32_t i = 0; i < n->peers.count; i++)
-        if (n->peers.items[i].up && addr_eq(&n->peers.items[i].addr, addr))
+        if (n->peers.items[i].up && addr_eq(peers_where(&n->peers.items[i]), addr))
             return true;
     return false;
 }

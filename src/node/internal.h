@@ -149,8 +149,8 @@ const struct addr *peers_where(const struct peer *p); /* it is alive; it is up *
 void peers_say_hello(struct node *n, struct peer *p);
 /* Whoever refuses us is not asked again at the shell's pace. */
 void peers_leave_alone(struct node *n, struct peer *p, uint64_t delay_us);
-void peers_turn_away(struct node *n, struct peer *p);                  /* it is not where it was dialled */
-void peers_message(struct node *n, struct peer *p, struct message *m); /* WELCOME, REFUSED */
+void peers_turn_away(struct node *n, struct peer *p, uint64_t pause_us); /* it is not where it was dialled */
+void peers_message(struct node *n, struct peer *p, struct message *m);   /* WELCOME, REFUSED */
 void peers_member_changes(struct node *n);
 void peers_tick(struct node *n);
 uint64_t peers_deadline_us(const struct node *n);

@@ -124,8 +124,8 @@ static void look_elsewhere(struct node *n, struct peer *p)
         dial(n, p, &next)->peer.later = true;
 }
 
-/* Another answers there, or it refuses us. When all places have had their turn, that is for a while. */
-void peers_turn_away(struct node *n, struct peer *p)
+/* Another answers there, or it refuses us. When all places have had their turn, that is for `pause_us`. */
+void peers_turn_away(struct node *n, struct peer *p, uint64_t pause_us)
 {
     struct addr next;
     uint32_t before = p->place;
@@ -135,9 +135,16 @@ void peers_turn_away(struct node *n, struct peer *p)
         dial(n, p, &next)->peer.later = true;
         return;
     }
-    peers_leave_alone(n, p, REFUSED_RETRY_US);
+    peers_leave_alone(n, p, pause_us);
     if (other)
         p->addr = next;
+}
+
+/* This node itself or another member has answered: a name that stands for many may lead elsewhere the next time. That
+ * is urgent for a node that is not among most of the members; they are found by the few. */
+static void met_one_of_us(struct node *n, struct peer *p)
+{
+    peers_turn_away(n, p, n->ring && peers_are_most(n) ? REFUSED_RETRY_US : AGAIN_RETRY_US);
 }
 
 /* Membership learned another address of a member. A connection to the very same process stays: the two
@@ -359,8 +366,11 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
     if (m->cluster != n->cluster_hash || !is_who_it_should_be(n, p, w)) {
-        bool known = m->cluster == n->cluster_hash && found_another(n, p, w);
-        if (!known && log_may(n, &p->refused)) {
+        if (m->cluster == n->cluster_hash && found_another(n, p, w)) {
+            met_one_of_us(n, p);
+            return;
+        }
+        if (log_may(n, &p->refused)) {
             char text[ADDR_TEXT_MAX];
             outbox_log(n->out, LOG_WARN,
                        "event=wrong_peer expected=%s addr=%s found=%s cluster=%s store=%016llx "
@@ -368,7 +378,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
                        peers_name(n, p->id), addr_format(&p->addr, text), w->name, w->cluster,
                        (unsigned long long)w->store_id);
         }
-        peers_turn_away(n, p);
+        peers_turn_away(n, p, REFUSED_RETRY_US);
         return;
     }
     if (!stores_began(n, w->store_id, w->generation, w->sequence)) {
@@ -414,7 +424,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
     }
     if (r->status == KV_E_DUPLICATE_ID && n->conns.own_calls) {
         n->conns.own_calls--;
-        peers_turn_away(n, p);
+        met_one_of_us(n, p);
         return;
     }
     if (log_may(n, &p->refused)) {
@@ -441,7 +451,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
     if (r->status == KV_E_AGAIN)
         peers_leave_alone(n, p, AGAIN_RETRY_US);
     else
-        peers_turn_away(n, p);
+        peers_turn_away(n, p, REFUSED_RETRY_US);
 }
 
 void peers_message(struct node *n, struct peer *p, struct message *m)

@@ -147,6 +147,25 @@ const struct scenario scenario_all_move_at_once = {
     "all_move_at_once", "all nodes come back at other addresses; each is told one of them", 5,
     all_move_at_once};
 
+/* The name leads to any node that runs, and often to the one that dials it. */
+static void all_behind_one_name(struct run *r)
+{
+    for (uint32_t node = 1; node <= 3; node++) {
+        crash(r, node);
+        move(r, node);
+    }
+    sim_setup(sim_of(r), 1)->told = SIM_ANYBODY;
+    tell(r, 2, 3);
+    for (uint32_t node = 1; node <= 3; node++)
+        start(r, node);
+    expect_alive(r, 1, 20000);
+    tell_clients(r, 1);
+}
+const struct scenario scenario_all_behind_one_name = {
+    "all_behind_one_name",
+    "all nodes come back at other addresses, and one knows only a host name that stands for all", 3,
+    all_behind_one_name};
+
 static void deleted_while_away(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];

@@ -14,6 +14,7 @@
     X(all_lose_power)                \
     X(moved_one_by_one)              \
     X(all_move_at_once)              \
+    X(all_behind_one_name)           \
     X(split_brain_heals)             \
     X(cut_off_homes)                 \
     X(flaky_link)                    \
