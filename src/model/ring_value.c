@@ -186,3 +186,22 @@ const struct member *ring_value_find_name(const struct ring_value *v, const char
     }
     return found;
 }
+
+static bool joiner_votes(const struct ring_value *v)
+{
+    uint32_t before = 0, left = 0;
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        before += v->members[i].old_weight > 0;
+        left += v->members[i].old_weight > 0 && !ring_value_expelled(&v->members[i]);
+    }
+    return left == 2 && before > left;
+}
+
+bool ring_value_votes(const struct ring_value *v, const struct member *m)
+{
+    if (v->hub)
+        return m->id == v->hub;
+    if (ring_value_expelled(m) || ring_value_aside(m))
+        return false;
+    return v->phase == RING_STABLE || m->old_weight > 0 || joiner_votes(v);
+}

@@ -127,15 +127,10 @@ static inline bool ring_value_expelled(const struct member *m)
     return m->dead && (!m->aside_ms || ring_value_aside(m));
 }
 
-/* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is
- * one. Exactly one ring value has each epoch, so all nodes agree on them. One that is given up counts no more: of four
- * members another one may be lost before the change has ended. Releases before counted it, and it never answered them, so
- * that their majorities and these have a member in common. */
-static inline bool ring_value_votes(const struct ring_value *v, const struct member *m)
-{
-    if (v->hub)
-        return m->id == v->hub;
-    return (v->phase == RING_STABLE ? m->weight : m->old_weight) > 0 && !ring_value_expelled(m);
-}
+/* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is one. Exactly
+ * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
+ * that is given up counts no more, and where that leaves two, the member that joins is the third. The first releases count
+ * the one that is given up, which never answers them: their majorities and these have a member in common. */
+bool ring_value_votes(const struct ring_value *v, const struct member *m);
 
 #endif

@@ -177,7 +177,7 @@ const struct scenario scenario_given_up_and_joiner_lost = {
     "an old home is given up for the change, and then the new one is lost for good", 3,
     given_up_and_joiner_lost};
 
-/* Of the four that decide on the next step one is given up, and one lost: the other two go on. */
+/* Of those that decide on the next step one is given up, and one lost: two are left, or one and the node that joins. */
 static void given_up_and_another_lost(struct run *r)
 {
     load(r, 0);
@@ -192,11 +192,14 @@ static void given_up_and_another_lost(struct run *r)
     start(r, home);
     rest(r, 1000);
     start(r, home); /* it has heard that it is given up, and ended */
-    expect_members(r, 4, CHANGE_MS);
+    expect_members(r, joiner - 1, CHANGE_MS);
 }
 const struct scenario scenario_given_up_and_another_lost = {
     "given_up_and_another_lost",
     "of four members one is given up for a change, and then another one lost for good", 4,
+    given_up_and_another_lost};
+const struct scenario scenario_joiner_decides = {
+    "joiner_decides", "of three members one is given up for a join, and then another one lost for good", 3,
     given_up_and_another_lost};
 
 /* A key of the first partition that `node` is no home of. */

@@ -43,6 +43,7 @@
     X(switch_half_known)             \
     X(given_up_and_joiner_lost)      \
     X(given_up_and_another_lost)     \
+    X(joiner_decides)                \
     X(source_behind)                 \
     X(old_epoch_reader)              \
     X(killed_at_message)             \
