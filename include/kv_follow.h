@@ -15,7 +15,8 @@
  * exactly what a scan shows, whatever fails meanwhile. No key goes back to an older version. Versions in between may be
  * left out: of changes that come faster than they are taken, the last counts. A change that was acknowledged is told
  * as long as one of the key's homes can be reached, normally within milliseconds; there is no order among different
- * keys.
+ * keys. One case sets the first two against each other: a write that failed was told by the only home that had it, and is
+ * gone with that home. Then the key does not go back, and differs from a scan until it is written again.
  *
  * How. Each key is followed at one of its homes. When that dies, the next one lists what it has, and what differs is
  * told: memory for each key that begins with the prefix is needed here (some 200 bytes and the key), and none in the

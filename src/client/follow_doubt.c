@@ -1,5 +1,5 @@
 /* Keys that a follower asks for, as by a get: those it knows and a node does not list, which are gone only if their homes
- * say so; and old rows of keys that it does not know, which may have been deleted long ago. */
+ * say so; old rows of keys that it does not know, which may have been deleted long ago; and those whose delete is disputed. */
 #include <stdlib.h>
 
 #include "client/state.h"
@@ -128,6 +128,7 @@ static int take_value(struct client *c, struct kv_follower *f, struct bytes key,
                 .expires_hlc = r->ttl_ms ? hlc + hlc_from_ms(r->ttl_ms) : 0},
         .payload = blob_bytes(value),
         .holder = value,
+        .got = true,
     };
     int rc = known_take(&f->known, &row, hlc);
     blob_unref(value);

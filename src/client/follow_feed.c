@@ -242,7 +242,8 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
                                 .payload = p.payload,
                                 .holder = m->pack,
                                 .news = !first,
-                                .silent = first && f->flags & KV_FROM_NOW};
+                                .silent = first && f->flags & KV_FROM_NOW,
+                                .listed = m->step == FOLLOW_LIST ? feed->round : 0};
         int rc = known_take(&f->known, &row, client_follow_hlc(c));
         if (rc != KV_OK && f->flags & KV_EVERY_COPY)
             feed->begins = true;

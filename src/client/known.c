@@ -90,6 +90,15 @@ static bool is_old(const struct known_row *r, uint64_t hlc)
     return r->news && hlc_is_older(r->row.stamp.hlc, hlc, KNOWN_OLD_MS);
 }
 
+/* A delete that was heard of since the listing began may have come to its node after the row was read. */
+static int dispute(struct known_key *e, const struct known_row *r)
+{
+    if (r->listed <= e->round)
+        return KV_OK;
+    e->disputed = true;
+    return 1;
+}
+
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
 {
     struct known_key *e = known_find(k, r->key);
@@ -99,8 +108,15 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
     if (!e)
         return KV_E_NO_MEMORY;
     int newer = stamp_cmp(r->row.stamp, e->stamp);
-    if (newer >= 0 || !row_is_dead(&r->row, hlc))
+    if (newer < 0 && !e->live && !e->told && !k->forgets && !row_is_dead(&r->row, hlc)) {
+        if (!r->got || !e->disputed)
+            return dispute(e, r);
+        newer = 1;
+    }
+    if (newer >= 0 || !row_is_dead(&r->row, hlc)) {
         e->round = k->round;
+        e->disputed = false;
+    }
     if (MUTANT(follower_takes_older, newer < 0 || (newer == 0 && !e->absent), false))
         return KV_OK;
     e->stamp = r->row.stamp;
@@ -168,6 +184,7 @@ void known_told(struct known *k, struct known_key *e)
         return;
     }
     list_remove(&e->link);
+    e->told |= e->live;
     e->shown = e->live;
     drop_value(e);
     if (!e->live)

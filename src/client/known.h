@@ -2,7 +2,11 @@
  *
  * Rows come from several nodes, twice, late and in any order; the newest stamp counts, so no key goes back. Of a key
  * that changes faster than its changes are taken only the last is told. A delete is remembered for KNOWN_DEAD_MS: until
- * then an older row of the key is told from a new one by its stamp, afterwards by asking for the key. */
+ * then an older row of the key is told from a new one by its stamp, afterwards by asking for the key.
+ *
+ * A delete that failed may be gone with the one home that had it. It is taken back if the program was told nothing of the
+ * key, the node that is followed now lists an older value, and a get confirms that: should the delete turn up after all, it
+ * comes to that node, which tells of it. */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H
 
@@ -28,6 +32,8 @@ struct known_key {
     struct bytes payload;
     struct blob *holder; /* and what that lies in */
     bool live, shown;    /* is; as it was told last */
+    bool told;           /* ever: what is older would be a step back */
+    bool disputed;       /* dead, and listed as alive since */
     bool expired;        /* and not deleted */
     bool absent;         /* no node had it: the same row may yet turn up */
     uint32_t key_len;
@@ -47,8 +53,9 @@ void known_init(struct known *k);
 void known_deinit(struct known *k);
 struct known_key *known_find(const struct known *k, struct bytes key);
 
-/* A row that some node has; `holder`: what its payload lies in. With `silent` it is known, and not told. 1: the key was
- * not known, and nor was it taken: it is to be asked for, since the row is old and `news` is set. KV_E_NO_MEMORY. */
+/* A row that some node has; `holder`: what its payload lies in. With `silent` it is known, and not told. 1: it was not
+ * taken, and the key is to be asked for: it is not known, the row is old and `news` is set; or the row disputes a delete.
+ * KV_E_NO_MEMORY. */
 struct known_row {
     struct bytes key;
     struct row row; /* without its payload */
@@ -56,6 +63,8 @@ struct known_row {
     struct blob *holder;
     bool news; /* it comes as a change, not as what was there at the beginning */
     bool silent;
+    bool got;        /* it is the answer to a get */
+    uint64_t listed; /* known.round when the listing began that has it; 0: it comes otherwise */
 };
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc);
 

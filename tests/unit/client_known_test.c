@@ -122,6 +122,58 @@ static void what_was_denied_may_turn_up_again(void **state)
     known_deinit(&k);
 }
 
+/* The node that is followed from now on lists this row. */
+static int list_anew(struct known *k, struct known_row r)
+{
+    r.listed = ++k->round;
+    return known_take(k, &r, NOW);
+}
+
+static void get(struct known *k, struct known_row r)
+{
+    r.got = true;
+    take(k, &r);
+}
+
+static void a_delete_that_no_home_has_is_taken_back_unless_told(void **state)
+{
+    struct known k;
+    known_init(&k);
+    struct known_row put = row_of("a", 1, 0), gone = row_of("a", 2, ROW_TOMBSTONE);
+    take(&k, &gone);
+    assert_int_equal(list_anew(&k, put), 1);
+    assert_null(known_next(&k));
+    get(&k, put);
+    tells(&k, "a", 1, true);
+
+    take(&k, &gone);
+    tells(&k, "a", 2, false);
+    assert_int_equal(list_anew(&k, put), KV_OK);
+    get(&k, put);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
+/* That node would not tell of it a second time, and a get may ask those to which it is still on its way. */
+static void a_delete_that_the_followed_node_has_stays(void **state)
+{
+    struct known k;
+    known_init(&k);
+    struct known_row put = row_of("a", 1, 0), gone = row_of("a", 2, ROW_TOMBSTONE), listed = put;
+    listed.listed = ++k.round;
+    take(&k, &gone);
+    take(&k, &listed); /* read before the delete came */
+    take(&k, &put);    /* late, by a hint */
+    get(&k, put);
+    assert_null(known_next(&k));
+
+    assert_int_equal(list_anew(&k, put), 1);
+    take(&k, &gone); /* while the get is under way */
+    get(&k, put);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
 static void deletes_are_forgotten_in_time(void **state)
 {
     struct known k;
@@ -147,6 +199,8 @@ int main(void)
         cmocka_unit_test(a_time_to_live_ends_once),
         cmocka_unit_test(an_old_row_of_an_unknown_key_is_asked_for),
         cmocka_unit_test(what_was_denied_may_turn_up_again),
+        cmocka_unit_test(a_delete_that_no_home_has_is_taken_back_unless_told),
+        cmocka_unit_test(a_delete_that_the_followed_node_has_stays),
         cmocka_unit_test(deletes_are_forgotten_in_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
