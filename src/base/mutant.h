@@ -1,8 +1,9 @@
 /* Planted bugs, to prove that the simulator finds them: `make mutants` builds everything with them in place,
- * all asleep but one, and runs seeds until it is caught (kvsim mutants). In every other build a hook is its
- * first expression and nothing else.
+ * all asleep but one, and runs seeds until it is caught (kvsim mutants). A bug is a statement on a line of its own: the
+ * code reads right when these lines are skipped. Other builds compile them, and leave nothing of them.
  *
- *     return MUTANT(quorum_off_by_one, acked >= needed, acked + 1 >= needed);
+ *     MUTANT(quorum_off_by_one, acked++);
+ *     if (acked >= needed)
  */
 #ifndef BASE_MUTANT_H
 #define BASE_MUTANT_H
@@ -78,9 +79,16 @@ enum mutant {
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;
-#define MUTANT(name, normal, broken) (mutant_awake == MUTANT_##name ? (broken) : (normal))
+#define MUTANT_IS_AWAKE(name) (mutant_awake == MUTANT_##name)
 #else
-#define MUTANT(name, normal, broken) (normal)
+#define MUTANT_IS_AWAKE(name) 0
 #endif
+
+/* No do-while around it, so that a bug may be a `continue`. */
+#define MUTANT(name, ...)        \
+    if (MUTANT_IS_AWAKE(name)) { \
+        __VA_ARGS__;             \
+    } else                       \
+        (void)0
 
 #endif

@@ -29,8 +29,9 @@ static void note_refusal(struct client_request *r, struct client_node *p, int st
     r->refusal = (struct refusal){status, p, n.asked, n.acked, n.needed, n.hinted, n.reachable, n.us};
     if (!client_is_write(r) || r->round != ROUND_FINAL)
         return;
+    MUTANT(timeout_is_failure, if (status == KV_E_TIMEOUT) return);
     if (status == KV_E_TIMEOUT)
-        client_request_doubt(r, MUTANT(timeout_is_failure, FATE_UNKNOWN, FATE_UNDONE));
+        client_request_doubt(r, FATE_UNKNOWN);
     else if (status != KV_E_UNAVAILABLE && n.asked > 0)
         client_request_doubt(r, FATE_PARTLY);
 }

@@ -202,7 +202,8 @@ static void give_up(struct client *c, uint64_t now_us, struct client_request *r)
 
 static bool same_ring(const struct client *c, const struct coordination *d)
 {
-    return MUTANT(direct_old_ring, !c->ring_stale && c->ring_value.epoch == d->epoch, true);
+    MUTANT(direct_old_ring, return true);
+    return !c->ring_stale && c->ring_value.epoch == d->epoch;
 }
 
 static void finish(struct client *c, uint64_t now_us, struct client_request *r, const struct client_node *p,
@@ -231,8 +232,9 @@ static void put_answered(struct client *c, uint64_t now_us, struct client_reques
                          const struct client_node *p, int status)
 {
     struct coordination *d = &r->coordination;
+    MUTANT(direct_counts_twice, if (status == KV_OK) d->acked++);
     if (status == KV_OK)
-        d->acked = (uint8_t)(d->acked + MUTANT(direct_counts_twice, 1, 2));
+        d->acked++;
     else if (status == KV_E_WRONG_RING)
         client_request_doubt(r, FATE_UNKNOWN);
     judge_put(c, now_us, r, p);
@@ -269,7 +271,8 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         give_up(c, now_us, r);
         return;
     }
-    if (m->status != KV_OK || MUTANT(direct_any_answer, differs, false) || !same_ring(c, d)) {
+    MUTANT(direct_any_answer, differs = false);
+    if (m->status != KV_OK || differs || !same_ring(c, d)) {
         give_up(c, now_us, r);
         return;
     }

@@ -113,8 +113,8 @@ static void hand_over(struct kv_follower *f, uint32_t partition, uint32_t teller
     begins(f, f->tellers[partition]);
     begins(f, teller);
     f->tellers[partition] = teller;
-    if (MUTANT(follower_lists_once, true, false))
-        f->listed[partition] &= (uint8_t)~LISTED_NOW;
+    MUTANT(follower_lists_once, return);
+    f->listed[partition] &= (uint8_t)~LISTED_NOW;
 }
 
 /* Each node that can be asked, by this client or by others, tells of all that it takes. */

@@ -117,7 +117,8 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         e->round = k->round;
         e->disputed = false;
     }
-    if (MUTANT(follower_takes_older, newer < 0 || (newer == 0 && !e->absent), false))
+    MUTANT(follower_takes_older, newer = 1);
+    if (newer < 0 || (newer == 0 && !e->absent))
         return KV_OK;
     e->stamp = r->row.stamp;
     e->live = !row_is_dead(&r->row, hlc);
@@ -154,8 +155,8 @@ void known_tick(struct known *k, uint64_t hlc)
         struct known_key *e = container_of(first, struct known_key, expires);
         heap_remove(&k->expiring, first);
         e->live = false;
-        if (MUTANT(follower_misses_expiry, true, false))
-            changed(k, e, hlc);
+        MUTANT(follower_misses_expiry, continue);
+        changed(k, e, hlc);
     }
     while (!list_empty(&k->dead)) {
         struct known_key *e = container_of(k->dead.next, struct known_key, link);

@@ -99,7 +99,8 @@ uint64_t client_late_deadline_us(const struct client *c)
 static void due(struct client *c, uint64_t now_us, struct late_put *late)
 {
     bool missed = late->missed || client_homes_silent(c, now_us, &late->asked, now_us - LATE_US);
-    if (missed && MUTANT(late_home_forgotten, client_submit_again(c, now_us, late), true)) {
+    MUTANT(late_home_forgotten, end(c, late); return);
+    if (missed && client_submit_again(c, now_us, late)) {
         end(c, late);
         return;
     }

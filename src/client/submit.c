@@ -269,8 +269,8 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->timeout_us = timeout_us(c, o);
     r->deadline_us = now_us + r->timeout_us;
     r->hedge_us = r->retry_us = UINT64_MAX;
-    r->round =
-        client_is_write(r) && MUTANT(no_stamp_round, r->flags & KV_STRICT, false) ? ROUND_STAMP : ROUND_FINAL;
+    r->round = client_is_write(r) && r->flags & KV_STRICT ? ROUND_STAMP : ROUND_FINAL;
+    MUTANT(no_stamp_round, r->round = ROUND_FINAL);
     const char *via = q->via ? q->via : c->via ? c->via_text : NULL;
     int rc = via ? set_via(c, r, via) : KV_OK;
     return rc ? rc : copy_content(r, o);

@@ -160,7 +160,8 @@ void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r
 {
     if (!client_is_write(r) || r->round != ROUND_FINAL)
         return;
-    if (MUTANT(retry_new_stamp, !stamp_is_zero(r->row.stamp), false))
+    MUTANT(retry_new_stamp, r->row.stamp = (struct stamp){0});
+    if (!stamp_is_zero(r->row.stamp))
         return;
     r->row.stamp = (struct stamp){client_clock_mint(&c->clock, now_us), c->origin};
     if (r->ttl_ms)

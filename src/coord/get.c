@@ -181,7 +181,8 @@ static void write_back_to(struct coord *c, const struct turn *t, struct request 
 /* Every member that answered with an older row is sent the newest, once. */
 static void repair_stale(struct coord *c, const struct turn *t, struct request *r)
 {
-    for (uint32_t p = 0; p < MUTANT(drop_write_back, r->shape.width, 0u); p++) {
+    MUTANT(drop_write_back, return);
+    for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
         bool tried = g->writing && stamp_cmp(g->written, r->row.stamp) == 0;
         if (g->ok && !tried && can_take(r, p))
@@ -421,9 +422,10 @@ static void judge(struct coord *c, const struct turn *t, struct request *r)
         return;
     } else if (row_is_absent(&r->row) && r->op == OP_GET) {
         prove_absence(c, t, r);
-    } else if (!writes_back(r) || MUTANT(drop_write_back, false, true)) {
+    } else if (!writes_back(r)) {
         answer_row(c, t, r);
     } else {
+        MUTANT(drop_write_back, answer_row(c, t, r); return);
         r->phase = PHASE_WRITE_BACK;
     }
 }
@@ -462,9 +464,8 @@ void get_run(struct coord *c, const struct turn *t, struct request *r)
 
 static void row_came(struct coord *c, struct request *r, struct target *g, const struct row *row)
 {
-    if (MUTANT(resurrect_tombstone, false, row->flags & ROW_TOMBSTONE) ||
-        MUTANT(expiry_before_winner, false, row_is_dead(row, c->hlc)))
-        return;
+    MUTANT(resurrect_tombstone, if (row->flags & ROW_TOMBSTONE) return);
+    MUTANT(expiry_before_winner, if (row_is_dead(row, c->hlc)) return);
     if (stamp_cmp(row->stamp, g->held) > 0)
         g->held = row->stamp;
     if (!row_wins(row, &r->row))

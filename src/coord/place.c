@@ -22,7 +22,8 @@ static void add_twins(const struct coord *c, struct request *r, uint32_t partiti
     for (uint32_t i = 0; i < c->ring->twin_width; i++) {
         if (twins[i] == RING_NOBODY)
             continue;
-        if (i < MUTANT(forget_dual_write, s->homes, 0))
+        MUTANT(forget_dual_write, add_target(c, r, twins[i]); continue);
+        if (i < s->homes)
             s->twin[i] = s->width;
         add_target(c, r, twins[i]);
     }
@@ -190,8 +191,8 @@ uint32_t request_asked(const struct request *r)
 
 position_set request_counted(const struct request *r)
 {
-    bool homes = MUTANT(strict_counts_fallbacks, request_strict(r), false);
-    return positions_below(homes ? r->shape.homes : r->shape.listed);
+    MUTANT(strict_counts_fallbacks, return positions_below(r->shape.listed));
+    return positions_below(request_strict(r) ? r->shape.homes : r->shape.listed);
 }
 
 position_set request_ok(const struct request *r)
@@ -206,8 +207,8 @@ position_set request_ok(const struct request *r)
 
 uint32_t request_acked(const struct request *r)
 {
-    position_set done = MUTANT(two_as_two, request_done(r, request_ok(r)), request_ok(r));
-    return position_count(done & MUTANT(two_as_two, request_counted(r), UINT32_MAX));
+    MUTANT(two_as_two, return position_count(request_ok(r)));
+    return position_count(request_done(r, request_ok(r)) & request_counted(r));
 }
 
 bool request_expects(const struct request *r, uint64_t now_us)

@@ -115,7 +115,8 @@ static void judge(struct coord *c, const struct turn *t, struct request *r)
     uint32_t acked = request_acked(r);
     position_set hoped = request_done(r, request_ok(r) | pending(r)) & request_counted(r);
     bool hopeless = position_count(hoped) < r->needed && !request_expects(r, t->now.mono_us);
-    if (acked >= MUTANT(quorum_off_by_one, r->needed, r->needed - 1u))
+    MUTANT(quorum_off_by_one, acked++);
+    if (acked >= r->needed)
         answer(c, t, r, KV_OK);
     else if (hopeless || t->now.mono_us >= r->deadline_us)
         answer(c, t, r, request_failure(r));
@@ -127,10 +128,11 @@ static void settle(struct coord *c, const struct turn *t, struct request *r)
 {
     uint64_t last = r->deadline_us + COORD_WRITE_PATIENCE_US;
     uint64_t next = patience_ends_us(r, t->now.mono_us);
-    if (MUTANT(request_never_ends, settled(r) || next == UINT64_MAX || t->now.mono_us >= last, false))
+    MUTANT(request_never_ends, request_wake(c, r, t->now.mono_us + 1000000); return);
+    if (settled(r) || next == UINT64_MAX || t->now.mono_us >= last)
         request_end(c, r);
     else
-        request_wake(c, r, MUTANT(request_never_ends, next < last ? next : last, t->now.mono_us + 1000000));
+        request_wake(c, r, next < last ? next : last);
 }
 
 void put_run(struct coord *c, const struct turn *t, struct request *r)
@@ -160,9 +162,9 @@ void put_answered(struct coord *c, const struct turn *t, struct request *r, uint
             target_refused(r, g, status);
         return;
     }
+    MUTANT(double_ack, if (g->ok && r->needed > 1) r->needed--);
     /* Also an acknowledgement of a former attempt says that the row is there; only the latest can say it of
      * the hints. */
-    r->needed = (uint8_t)(r->needed - MUTANT(double_ack, 0, g->ok && r->needed > 1));
     g->ok = true;
     if (latest) {
         c->counters.hinted += position_count(g->hints_sent & ~g->hints_kept);

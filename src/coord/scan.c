@@ -257,7 +257,8 @@ static bool complete(const struct scans *all, const struct scan *s)
         uint32_t homes = 0;
         for (uint32_t h = 0; h < ring->homes; h++)
             homes += answered[list[h]];
-        if (homes < MUTANT(scan_one_home, plan_cover(ring->homes), 1u))
+        MUTANT(scan_one_home, if (homes) continue);
+        if (homes < plan_cover(ring->homes))
             return false;
     }
     return true;
@@ -300,7 +301,8 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
             return KV_E_OVERLOADED;
         entries[page->count++] = (struct scan_entry){kept, f->row};
         if (page->count == s->limit || bytes >= SCAN_PAGE_MAX_BYTES) {
-            page->done = s->front_end && MUTANT(scan_full_ends, i + 1 == s->found_count, true);
+            page->done = s->front_end && i + 1 == s->found_count;
+            MUTANT(scan_full_ends, page->done = s->front_end);
             page->next = (struct cursor){f->token, kept};
             break;
         }

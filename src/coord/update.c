@@ -311,9 +311,10 @@ static void prepared(struct updates *u, const struct turn *at, struct contest *c
         full += c->seats[i].full;
     }
     bool settled = agree >= c->needed && u->ring->value.phase == RING_STABLE;
-    if (c->maybe &&
-        !MUTANT(update_blind, contest_tried(c, c->newest.stamp) || stamp_cmp(c->newest.stamp, c->base) == 0,
-                true))
+    bool overtaken =
+        c->maybe && !contest_tried(c, c->newest.stamp) && stamp_cmp(c->newest.stamp, c->base) != 0;
+    MUTANT(update_blind, overtaken = false);
+    if (overtaken)
         doubt(u, at, c);
     if (!c->maybe)
         contest_take_back(c);
@@ -475,7 +476,8 @@ void updates_answer(struct updates *u, const struct turn *at, uint32_t member, c
         ok += s->home_ok && (reading || s->other_ok) && !s->refused;
         hopeless += s->refused;
     }
-    if (ok >= MUTANT(update_minority, c->needed, 1u)) {
+    MUTANT(update_minority, ok *= c->needed);
+    if (ok >= c->needed) {
         if (reading)
             prepared(u, at, c, false);
         else

@@ -94,9 +94,9 @@ static void take_entry(struct hub *h, const struct gossip *g)
  */
 void hub_list_take(struct hub *h, const struct msg_list *list)
 {
-    bool next = list->generation == h->list_generation &&
-                MUTANT(list_with_gap, list->since <= h->version, true) && list->version > h->version &&
-                h->version;
+    bool gap = list->since > h->version;
+    MUTANT(list_with_gap, gap = false);
+    bool next = list->generation == h->list_generation && !gap && list->version > h->version && h->version;
     bool whole = list->since == 0 && list->generation >= h->list_generation &&
                  (list->generation > h->list_generation || list->version >= h->version);
     if (!next && !whole) {

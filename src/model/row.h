@@ -85,7 +85,8 @@ static inline bool row_is_absent(const struct row *r)
 /* The merge law: whether `a` replaces `b`. False for equal stamps (same write). */
 static inline bool row_wins(const struct row *a, const struct row *b)
 {
-    return MUTANT(arrival_order, stamp_cmp(a->stamp, b->stamp) > 0, !row_is_absent(a));
+    MUTANT(arrival_order, return !row_is_absent(a));
+    return stamp_cmp(a->stamp, b->stamp) > 0;
 }
 
 /* The row reads as absent: absent, a tombstone, or expired at hybrid time `hlc`. */

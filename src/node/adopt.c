@@ -120,7 +120,8 @@ static const struct member *find_self(const struct node *n, const struct ring *r
 {
     for (uint32_t i = 0; i < r->value.member_count; i++) {
         const struct member *m = &r->value.members[i];
-        if (strcmp(m->name, n->name) == 0 && MUTANT(wrong_store, m->store_id == n->store_id, true))
+        MUTANT(wrong_store, if (strcmp(m->name, n->name) == 0) return m);
+        if (strcmp(m->name, n->name) == 0 && m->store_id == n->store_id)
             return m;
     }
     return NULL;

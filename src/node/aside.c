@@ -174,7 +174,8 @@ static void give(struct node *n)
     struct aside *a = &n->aside;
     if (n->replica.active)
         return;
-    a->stage = MUTANT(aside_unheard, ASIDE_GIVES, ASIDE_GIVEN);
+    a->stage = ASIDE_GIVES;
+    MUTANT(aside_unheard, a->stage = ASIDE_GIVEN);
     a->left = n->partitions;
     for (uint32_t p = 0; a->stage == ASIDE_GIVES && p < n->partitions; p++) {
         struct takeover t = {.urgency = URGENCY, .filled = true, .mends = true};

@@ -99,7 +99,8 @@ bool catchup_behind(const struct node *n)
 {
     /* Most may also be reached since the ring has lost members: nothing calls `look` then. */
     bool cut_off = n->catchup.cut_off && !peers_are_most(n);
-    return MUTANT(believes_itself, n->catchup.behind || cut_off, false);
+    MUTANT(believes_itself, return false);
+    return n->catchup.behind || cut_off;
 }
 
 /* What the member itself keeps for this node does not count: it may have lost just that, and would wait for ever for what

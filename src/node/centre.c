@@ -137,7 +137,8 @@ bool centre_coordinates(const struct node *n, const struct message *m)
 {
     if (!centre_is_elsewhere(n) || (m->type == MSG_REQUEST && (m->request.flags & REQ_LOCAL)))
         return true;
-    return MUTANT(any_coordinates, n->topology == TOPOLOGY_DIRECTORY && m->ring_epoch != 0, true);
+    MUTANT(any_coordinates, return true);
+    return n->topology == TOPOLOGY_DIRECTORY && m->ring_epoch != 0;
 }
 
 bool centre_refuses(struct node *n, struct endpoint from, const struct message *m)

@@ -105,8 +105,9 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
         stores_adopted(n, m->store_id, hello->ring_epoch);
         return (struct verdict){KV_E_NOT_MEMBER, "this member is given up for the change that is under way"};
     }
-    if (!m || MUTANT(wrong_store, m->store_id != h->store_id, false) ||
-        (h->member_id && h->member_id != m->id)) {
+    bool its_store = m && m->store_id == h->store_id;
+    MUTANT(wrong_store, its_store = m != NULL);
+    if (!its_store || (h->member_id && h->member_id != m->id)) {
         if (m || !h->member_id) /* else it was a member, and has left: it does not want to come */
             remember_newcomer(n, h);
         return (struct verdict){

@@ -135,7 +135,8 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
     for (uint32_t i = 0; i < count; i++) {
         struct stamp id = asked[i].id;
         const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
-        bool done = MUTANT(update_unrecalled, k && k->chain == c && stamp_cmp(k->deed.id, id) == 0, false);
+        bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0;
+        MUTANT(update_unrecalled, done = false);
         bool none = id.hlc > (known ? c->since : slack_above(row->stamp, !(row->flags & ROW_UPDATED)));
         asked[i] = done ? k->deed : (struct deed){.id = id};
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;

@@ -151,12 +151,13 @@ static int see_to_gap(struct node *n, uint32_t partition)
     struct takeover t = {.urgency = URGENCY, .filled = true, .mends = true};
     struct ring_sources gains;
     bool stable = n->ring->value.phase == RING_STABLE;
-    if (MUTANT(gap_closed_early, is_read_home(n, partition, &t.from), false)) {
+    MUTANT(gap_closed_early, close_gap(n, partition, partition); return KV_OK);
+    if (is_read_home(n, partition, &t.from)) {
         bool waits =
             n->ring->value.phase == RING_PENDING && ring_takes_over(n->ring, partition, n->self, &gains);
         return waits ? KV_OK : takeover_want(n->heal.entropy, n->now, partition, &t);
     }
-    if (MUTANT(gap_closed_early, stable || adopt_leaving(n), true))
+    if (stable || adopt_leaving(n))
         close_gap(n, partition, partition);
     return KV_OK;
 }

@@ -52,7 +52,8 @@ static void take_config(struct node *n, const struct node_config *c)
     n->adopt.member = (uint32_t)c->member;
     n->swim_config = c->swim;
     prng_init(&n->prng, c->seed);
-    clock_init(&n->clock, MUTANT(clock_back, c->hlc_floor, 0));
+    clock_init(&n->clock, c->hlc_floor);
+    MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);
     n->hlc.settled_us = UINT64_MAX;
     n->heal.look_us = UINT64_MAX;

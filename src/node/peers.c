@@ -310,8 +310,9 @@ static bool is_who_it_should_be(const struct node *n, const struct peer *p, cons
     if (!n->ring)
         return strcmp(w->name, peers_name(n, p->id)) == 0;
     const struct member *m = ring_value_find(&n->ring->value, p->id);
-    return m && !ring_value_expelled(m) && strcmp(w->name, m->name) == 0 &&
-           MUTANT(wrong_store, w->store_id == m->store_id, true);
+    bool named = m && !ring_value_expelled(m) && strcmp(w->name, m->name) == 0;
+    MUTANT(wrong_store, return named);
+    return named && w->store_id == m->store_id;
 }
 
 /* A host name may stand for many nodes, so the name by which a member was found need not be its address: it

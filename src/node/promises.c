@@ -41,8 +41,7 @@ int promises_restore(struct node *n, struct bytes noted)
         return KV_E_CORRUPT;
     if (noted.len)
         n->promises.before = (struct stamp){be64_get(noted.data), UINT64_MAX};
-    if (MUTANT(promise_forgotten, false, true))
-        n->promises.before = (struct stamp){0, 0};
+    MUTANT(promise_forgotten, n->promises.before = (struct stamp){0});
     return KV_OK;
 }
 
@@ -161,9 +160,9 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp)
     int rc = bare_keep(n, token, stamp);
     if (rc)
         return rc;
-    if (MUTANT(streak_overtaken, true, p->token != token))
-        take_slot(p, token, stamp);
     hlc_heard(n, stamp.hlc);
+    MUTANT(streak_overtaken, if (p->token == token) return KV_OK);
+    take_slot(p, token, stamp);
     return KV_OK;
 }
 
@@ -186,8 +185,7 @@ bool promise_allows(const struct node *n, const struct msg_write *w)
         bool by_its_holder = b && !stamp_is_zero(w->base) && stamp_cmp(b->stamp, w->base) == 0;
         return by_its_holder || promise_allows_repair(n, token, &w->row);
     }
-    if (MUTANT(no_promise, false, true))
-        return true;
+    MUTANT(no_promise, return true);
     bool before = !is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0;
     return !before && stamp.hlc <= all->until &&
            (!all->table || stamp_cmp(stamp, latest(slot(n, token), token)) >= 0);
@@ -197,7 +195,8 @@ bool promise_allows_repair(const struct node *n, uint64_t token, const struct ro
 {
     const struct promises *all = &n->promises;
     struct stamp stamp = row->stamp;
-    if (!(row->flags & ROW_UPDATED) || MUTANT(repair_ignores_promise, false, true))
+    MUTANT(repair_ignores_promise, return true);
+    if (!(row->flags & ROW_UPDATED))
         return true;
     if (!is_over(n, all->before) && stamp_cmp(stamp, all->before) < 0)
         return false;

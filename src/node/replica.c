@@ -91,7 +91,8 @@ static struct replica_op *completed(struct replica *r, uint64_t id)
  * before the next was adopted, and a new home that takes the partition over reads it there. */
 static int status_now(struct node *n, const struct replica_op *op, int status)
 {
-    if (MUTANT(overtaken_ack, op->epoch == adopt_epoch(n), true))
+    MUTANT(overtaken_ack, return status);
+    if (op->epoch == adopt_epoch(n))
         return status;
     n->replica.wrong_ring++;
     return KV_E_WRONG_RING;
@@ -130,7 +131,8 @@ static int check_write(struct node *n, const struct message *m)
 /* The members for which a hint has to be kept: not this node itself, which has the row. */
 static void take_hints(const struct node *n, const struct msg_write *w, struct replica_op *op)
 {
-    for (uint8_t i = 0; i < MUTANT(forget_hint, w->hint_count, 0); i++)
+    MUTANT(forget_hint, return);
+    for (uint8_t i = 0; i < w->hint_count; i++)
         if (w->hints[i] != n->self && w->hints[i] != 0)
             op->hints[op->hint_count++] = w->hints[i];
 }
@@ -160,8 +162,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
         rc = begin(n, from, m, &op);
     if (rc != KV_OK)
         return rc;
-    if (MUTANT(ack_before_sync, false, true))
-        ack(n, from, m->id, KV_OK, 0);
+    MUTANT(ack_before_sync, ack(n, from, m->id, KV_OK, 0));
     take_hints(n, w, op);
     op->counts = counts;
     deeds_note(n, key_token(w->key), w);
@@ -400,7 +401,8 @@ static int standing(struct node *n, const struct message *m)
 {
     if (!n->self)
         return KV_E_NOT_MEMBER;
-    if (MUTANT(stale_epoch, m->ring_epoch == adopt_epoch(n), true))
+    MUTANT(stale_epoch, return KV_OK);
+    if (m->ring_epoch == adopt_epoch(n))
         return KV_OK;
     n->replica.wrong_ring++;
     return KV_E_WRONG_RING;

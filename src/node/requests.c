@@ -118,18 +118,21 @@ static int check_rows(struct node *n, struct inbound *c, struct message *m, int 
         return rc;
     if (!key_ok(key))
         return KV_E_INVALID;
-    if (MUTANT(direct_old_ring, n->ring->value.phase != RING_STABLE, false))
+    bool stable = n->ring->value.phase == RING_STABLE;
+    MUTANT(direct_old_ring, stable = true, m->ring_epoch = n->ring->value.epoch);
+    if (!stable)
         return KV_E_WRONG_RING;
-    m->ring_epoch = MUTANT(direct_old_ring, m->ring_epoch, n->ring->value.epoch);
     *place = place_of(n, key);
-    if (MUTANT(direct_old_ring, *place < 0, false))
+    MUTANT(direct_old_ring, *place = 0);
+    if (*place < 0)
         return m->ring_epoch == n->ring->value.epoch ? KV_E_INVALID : KV_E_WRONG_RING;
     if (m->type == MSG_READ)
         return stamp_is_zero(m->read.promise) && !m->read.deed_count ? KV_OK : KV_E_INVALID;
     if (m->write.hint_count || m->write.flags || m->write.deed_count)
         return KV_E_INVALID;
-    m->write.began_hlc = MUTANT(direct_stamps, m->write.row.stamp.hlc, hlc_now(n));
-    return MUTANT(direct_stamps, check_row(n, &m->write.row), KV_OK);
+    m->write.began_hlc = m->write.row.stamp.hlc;
+    MUTANT(direct_stamps, m->write.began_hlc = hlc_now(n); return KV_OK);
+    return check_row(n, &m->write.row);
 }
 
 static void refuse_rows(struct node *n, struct endpoint to, const struct message *m, int status)

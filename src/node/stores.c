@@ -63,8 +63,10 @@ bool stores_began(struct node *n, uint64_t store_id, uint64_t generation, uint64
     if (!it)
         return true; /* no memory: it is believed, as one that was never seen */
     if (generation < it->generation || (generation == it->generation && sequence < it->began) ||
-        (generation > it->generation && sequence < it->newest))
-        return MUTANT(restored_votes, false, true);
+        (generation > it->generation && sequence < it->newest)) {
+        MUTANT(restored_votes, return true);
+        return false;
+    }
     if (generation == it->generation && sequence == it->began)
         return true;
     it->generation = generation;

@@ -90,7 +90,7 @@ static void rest(struct drop *d, uint64_t until_us)
     d->wake_us = until_us;
 }
 
-#ifdef MUTANTS
+/* For a planted bug. */
 static bool will_be_home(const struct ring *ring, uint32_t partition, uint32_t member)
 {
     struct ring_slot slots[REPLICAS_MAX];
@@ -99,7 +99,6 @@ static bool will_be_home(const struct ring *ring, uint32_t partition, uint32_t m
             return true;
     return false;
 }
-#endif
 
 void drop_spares(struct drop *d, bool (*whole)(void *arg, uint32_t member), void *arg)
 {
@@ -110,7 +109,8 @@ void drop_spares(struct drop *d, bool (*whole)(void *arg, uint32_t member), void
 static bool is_spared(const struct drop *d, const struct ring *ring, uint32_t partition)
 {
     uint32_t list[PREFERENCE_MAX];
-    if (!d->whole || MUTANT(last_copy_dropped, false, true))
+    MUTANT(last_copy_dropped, return false);
+    if (!d->whole)
         return false;
     ring_preference(ring, partition, list);
     for (uint32_t i = 0; i < ring->homes; i++)
@@ -126,24 +126,29 @@ int drop_ring_set(struct drop *d, struct now now, const struct ring *ring)
     d->held = NULL;
     d->spares = false;
     const struct member *self = ring_value_find(&ring->value, d->self);
-    if (MUTANT(aside_drops, self && ring_value_aside(self), false))
-        return KV_OK;
-    if (MUTANT(drop_early, ring->value.phase != RING_STABLE, ring->value.phase == RING_PENDING))
+    bool aside = self && ring_value_aside(self), changing = ring->value.phase != RING_STABLE;
+    MUTANT(aside_drops, aside = false);
+    MUTANT(drop_early, changing = ring->value.phase == RING_PENDING);
+    if (aside || changing)
         return KV_OK;
     d->partitions = ring->value.partitions;
     d->held = calloc(d->partitions / 8 + 1, 1);
     if (!d->held)
         return KV_E_NO_MEMORY;
     for (uint32_t i = 0; i < d->partitions; i++) {
-        bool home = MUTANT(drop_early, ring_is_home(ring, i, d->self), will_be_home(ring, i, d->self));
+        bool home = ring_is_home(ring, i, d->self);
+        MUTANT(drop_early, home = will_be_home(ring, i, d->self));
         bool spared = !home && is_spared(d, ring, i);
         d->spares |= spared;
         if (home || spared)
             d->held[i / 8] |= (uint8_t)(1u << i % 8);
     }
     d->rows_before = d->rows;
+    uint64_t delay_us = DROP_DELAY_US;
+    MUTANT(aside_drops, delay_us = 0);
+    MUTANT(drop_early, delay_us = 0);
     if (run_begin(d, 0))
-        rest(d, now.mono_us + MUTANT(aside_drops, MUTANT(drop_early, DROP_DELAY_US, 0), 0));
+        rest(d, now.mono_us + delay_us);
     return KV_OK;
 }
 

@@ -369,7 +369,9 @@ static int begin(struct entropy *e, struct endpoint from, const struct message *
                  const struct turn *t)
 {
     struct serve *v = free_serve(e);
-    if (!e->ring || MUTANT(old_snapshot, m->ring_epoch != e->ring->value.epoch, false))
+    bool same_ring = e->ring && m->ring_epoch == e->ring->value.epoch;
+    MUTANT(old_snapshot, same_ring = e->ring != NULL);
+    if (!same_ring)
         return KV_E_WRONG_RING;
     if (!v)
         return KV_E_OVERLOADED;

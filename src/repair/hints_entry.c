@@ -201,7 +201,8 @@ bool hints_entry_acked(struct keeper *k, uint32_t i, uint32_t member, int status
     struct entry *e = &k->entries[i];
     if (e->state != ENTRY_SENT || !take_word(e, member))
         return false;
-    if (MUTANT(handoff_refused, status != KV_OK, false))
+    MUTANT(handoff_refused, status = KV_OK);
+    if (status != KV_OK)
         hints_entry_close(k, e, true);
     else if (!e->waiting)
         entry_handed_over(k, i, out);

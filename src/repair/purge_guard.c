@@ -21,7 +21,8 @@ int guards_ring_set(struct purge *p)
 
 static bool touched(const struct watch *w, uint32_t i)
 {
-    return MUTANT(purge_blind, w->touched[i / 64] >> i % 64 & 1, false);
+    MUTANT(purge_blind, return false);
+    return w->touched[i / 64] >> i % 64 & 1;
 }
 
 static void touch(struct watch *w, uint32_t i)

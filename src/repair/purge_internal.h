@@ -230,7 +230,8 @@ void purge_look(struct purge *p, uint64_t at_us);
 /* Whoever is out of the ring for good is not asked: what it has can never come back. */
 static inline bool purge_passes(const struct member *m)
 {
-    return MUTANT(late_returns, m->dead, ring_value_aside(m));
+    MUTANT(late_returns, return ring_value_aside(m));
+    return m->dead;
 }
 
 #endif

@@ -334,7 +334,8 @@ static void ask_same(struct purge *p, const struct turn *t, struct round *r)
  * is for what a member read whose clock was refused by the one that it read from. */
 static void wait_for_clocks(struct purge *p, const struct turn *t, struct round *r)
 {
-    uint64_t wait_ms = MUTANT(purge_no_wait, p->config.row_age_max_ms + PURGE_MARGIN_MS, 0);
+    uint64_t wait_ms = p->config.row_age_max_ms + PURGE_MARGIN_MS;
+    MUTANT(purge_no_wait, wait_ms = 0);
     r->after_hlc = r->clock_hlc + hlc_from_ms(wait_ms);
     uint64_t at_us = turn_when_us(t, r->after_hlc), least_us = t->now.mono_us + wait_ms * 1000;
     r->lag_end_us = least_us + PURGE_LAG_MAX_US;

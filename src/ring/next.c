@@ -99,10 +99,11 @@ static bool may_switch(const struct view *w)
             return false;
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         const struct ring_word *word = w->words[i];
-        if (leaves(w, i) && word->whole_epoch != w->v->source_epoch)
+        bool whole = word->whole_epoch == w->v->source_epoch;
+        if (leaves(w, i) && !whole)
             return false;
-        if (moves(w, i, RING_GAINS) &&
-            (MUTANT(read_before_whole, word->whole_epoch != w->v->source_epoch, false) || !word->alive))
+        MUTANT(read_before_whole, whole = true);
+        if (moves(w, i, RING_GAINS) && (!whole || !word->alive))
             return false;
         if (moves(w, i, RING_LOSES) && (!adopted(w, i) || !word->alive))
             return false;
@@ -115,8 +116,9 @@ static bool may_switch(const struct view *w)
  * source_epoch, that no majority with it is left at an older one. */
 static bool may_finish(const struct view *w)
 {
+    MUTANT(no_switch_fence, return true);
     for (uint32_t i = 0; i < w->v->member_count; i++)
-        if (moves(w, i, RING_LOSES) && MUTANT(no_switch_fence, !adopted(w, i), false))
+        if (moves(w, i, RING_LOSES) && !adopted(w, i))
             return false;
     return true;
 }
@@ -239,6 +241,7 @@ static const struct member *next_given_up(const struct view *w)
 /* Without it every partition has a majority of its homes, which the new ones read. */
 static bool is_dispensable(const struct view *w, uint32_t member)
 {
+    MUTANT(aside_loses, return true);
     for (uint32_t p = 0; p < w->v->partitions; p++) {
         const uint16_t *list = w->ring->table + (size_t)p * w->ring->width;
         uint32_t living = 0;
@@ -258,6 +261,7 @@ static bool leaves_enough(const struct ring_value *v)
     uint32_t count = 0;
     for (uint32_t i = 0; i < v->member_count; i++)
         count += v->members[i].weight > 0;
+    MUTANT(aside_on_edge, return true);
     return count > v->replicas && count > RING_LEAST;
 }
 
@@ -273,9 +277,7 @@ static enum ring_step step_for(const struct view *w, uint32_t member)
         return RING_WAIT;
     if (ring_value_aside(m))
         return RING_TOO_LATE;
-    bool may = MUTANT(aside_on_edge, leaves_enough(w->v), true) &&
-               MUTANT(aside_loses, is_dispensable(w, member), true);
-    return may ? RING_SET_ASIDE : RING_WAIT;
+    return leaves_enough(w->v) && is_dispensable(w, member) ? RING_SET_ASIDE : RING_WAIT;
 }
 
 static int next_unasked(const struct view *w, enum ring_step *step, struct ring_value *out)

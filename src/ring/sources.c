@@ -45,8 +45,7 @@ static void read_majority(const struct ring *r, const struct ring_slot *slots, u
             add(out, slots[i].from);
     }
     out->needed = majority_of(homes) - own;
-    if (MUTANT(aside_loses, false, r->value.queue[0].kind == RING_ASIDE))
-        out->needed = 1 - own;
+    MUTANT(aside_loses, if (r->value.queue[0].kind == RING_ASIDE) out->needed = 1 - own);
     out->lossy = out->needed > out->count;
     if (out->lossy)
         out->needed = out->count;

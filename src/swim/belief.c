@@ -17,8 +17,9 @@ bool swim_belief_newer(struct swim_belief a, struct swim_belief b)
 {
     if (a.generation != b.generation)
         return a.generation > b.generation;
+    MUTANT(stale_incarnation, if (a.incarnation < b.incarnation) return true);
     if (a.incarnation != b.incarnation)
-        return MUTANT(stale_incarnation, a.incarnation > b.incarnation, true);
+        return a.incarnation > b.incarnation;
     return a.state > b.state;
 }
 
@@ -196,8 +197,9 @@ static void hear_of_self(struct swim *s, const struct gossip *g)
         s->counters.ignored++;
         return;
     }
-    if (g->state == MEMBER_ALIVE || g->incarnation < s->incarnation || MUTANT(no_refutation, false, true))
+    if (g->state == MEMBER_ALIVE || g->incarnation < s->incarnation)
         return;
+    MUTANT(no_refutation, return);
     s->incarnation = g->incarnation + 1;
     s->transmits = 0;
     s->counters.refutations++;
