@@ -62,11 +62,11 @@ static uint32_t distance(const struct client_node *p)
 /* Moves the nearest `wanted` to the front. */
 static void nearest_first(struct client *c, struct client_node **homes, uint32_t count, uint32_t wanted)
 {
-    uint32_t turn = (uint32_t)prng_below(&c->prng, count);
+    uint32_t offset = (uint32_t)prng_below(&c->prng, count);
     for (uint32_t i = 0; i < wanted; i++) {
         uint32_t best = i;
         for (uint32_t k = i; k < count; k++) {
-            uint32_t other = i + (k - i + turn) % (count - i);
+            uint32_t other = i + (k - i + offset) % (count - i);
             if (k == i || distance(homes[other]) < distance(homes[best]))
                 best = other;
         }

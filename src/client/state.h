@@ -186,9 +186,9 @@ struct client_request {
     struct client_node *via_node; /* NULL: its name is not known yet */
     size_t weight_bytes;
     /* How it goes. */
-    uint64_t began_us;   /* the call */
-    uint64_t turn_us;    /* when its time began */
-    uint64_t timeout_us; /* how much it has */
+    uint64_t began_us;    /* the call */
+    uint64_t admitted_us; /* when its time began */
+    uint64_t timeout_us;  /* how much it has */
     uint64_t deadline_us;
     uint64_t hedge_us; /* UINT64_MAX: no more hedges */
     uint64_t retry_us; /* UINT64_MAX: nothing to be tried again */
@@ -269,7 +269,7 @@ struct client {
     int32_t mean_share;   /* of their time that ended ones took (window.c) */
     uint64_t narrowed_us; /* when the window last became smaller */
     uint64_t progress_us; /* when something was last answered */
-    bool turning;
+    bool admitting;
     uint64_t last_submit_us;
     uint32_t hedge_tokens; /* in 1/CLIENT_HEDGE_EARN of a hedge */
     struct heap request_timers;

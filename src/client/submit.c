@@ -265,7 +265,7 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->after_token = o->after.token;
     r->limit = o->limit;
     r->fault = o->fault;
-    r->began_us = r->turn_us = now_us;
+    r->began_us = r->admitted_us = now_us;
     r->timeout_us = timeout_us(c, o);
     r->deadline_us = now_us + r->timeout_us;
     r->hedge_us = r->retry_us = UINT64_MAX;
@@ -335,7 +335,7 @@ bool client_submit_again(struct client *c, uint64_t now_us, const struct late_pu
     r->row = row_ref(&late->row);
     r->fate = FATE_UNKNOWN; /* so it keeps its stamp */
     r->weight_bytes = blob_bytes(r->key).len + blob_bytes(r->row.payload).len;
-    r->began_us = r->turn_us = now_us;
+    r->began_us = r->admitted_us = now_us;
     r->timeout_us = TIMEOUT_DEFAULT_US;
     r->deadline_us = now_us + TIMEOUT_DEFAULT_US;
     r->hedge_us = r->retry_us = UINT64_MAX;

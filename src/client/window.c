@@ -27,17 +27,17 @@ void client_window_wait(struct client *c, uint64_t now_us, struct client_request
 
 void client_window_fill(struct client *c, uint64_t now_us)
 {
-    if (c->turning || c->closed)
+    if (c->admitting || c->closed)
         return; /* one that ends at once gives its turn to the next in the loop below */
-    c->turning = true;
+    c->admitting = true;
     while (c->begun < c->window && !list_empty(&c->waiting)) {
         struct client_request *r = container_of(list_pop_front(&c->waiting), struct client_request, link);
-        r->turn_us = now_us;
+        r->admitted_us = now_us;
         r->deadline_us = now_us + r->timeout_us;
         c->begun++;
         client_request_begin(c, now_us, r);
     }
-    c->turning = false;
+    c->admitting = false;
 }
 
 bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r)
@@ -51,12 +51,12 @@ bool client_window_may_come(struct client *c, uint64_t now_us, struct client_req
 
 static void adapt(struct client *c, uint64_t now_us, const struct client_request *r, int status)
 {
-    uint64_t took_us = now_us - r->turn_us;
+    uint64_t took_us = now_us - r->admitted_us;
     bool whole = status == KV_E_OVERLOADED || took_us >= r->timeout_us;
     int32_t share = whole ? SHARE_ONE : (int32_t)(took_us * SHARE_ONE / r->timeout_us);
     c->mean_share += (share * MEAN_OF - c->mean_share) / MEAN_OF;
     int32_t mean = c->mean_share / MEAN_OF;
-    if (mean > SHARE_SLOW && r->turn_us >= c->narrowed_us) {
+    if (mean > SHARE_SLOW && r->admitted_us >= c->narrowed_us) {
         c->window = c->window / 2 > CLIENT_WINDOW_MIN ? c->window / 2 : CLIENT_WINDOW_MIN;
         c->narrowed_us = now_us;
     } else if (mean < SHARE_QUICK && !list_empty(&c->waiting) && c->window < CLIENT_WINDOW_MAX) {

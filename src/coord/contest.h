@@ -96,17 +96,17 @@ void contest_take_back(struct contest *c);
 
 /* ---- update_reply.c: what clients are told */
 
-void update_fail_all(struct updates *u, const struct turn *at, struct contest *c, struct list *askers,
+void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
                      int status);
 
 /* The batch is decided, or has changed nothing. */
-void update_answer_batch(struct updates *u, const struct turn *at, struct contest *c, struct stamp stamp);
+void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp);
 
 /* What became of it cannot be known, and asking again does not help; of a first copy that is late, that it is not made. */
-void update_lose_track(struct updates *u, const struct turn *at, struct contest *c, struct asker *a);
+void update_lose_track(struct updates *u, const struct step *at, struct contest *c, struct asker *a);
 
 /* Those whose time is up. */
-void update_expire(struct updates *u, const struct turn *at, struct contest *c);
+void update_expire(struct updates *u, const struct step *at, struct contest *c);
 
 /* ---- recall.c: requests that come again, or late */
 

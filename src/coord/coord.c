@@ -131,7 +131,7 @@ static void ask_again(struct request *r)
     }
 }
 
-void request_run(struct coord *c, const struct turn *t, struct request *r)
+void request_run(struct coord *c, const struct step *t, struct request *r)
 {
     if (t->now.mono_us >= r->retry_us)
         ask_again(r);
@@ -142,7 +142,7 @@ void request_run(struct coord *c, const struct turn *t, struct request *r)
 }
 
 /* Runs what is due, as far as the outbox has room. */
-static void run_due(struct coord *c, const struct turn *t)
+static void run_due(struct coord *c, const struct step *t)
 {
     while (heap_deadline(&c->timers) <= t->now.mono_us && outbox_room(t->out) > ROOM_MIN) {
         struct request *r = container_of(heap_first(&c->timers), struct request, timer);
@@ -152,9 +152,9 @@ static void run_due(struct coord *c, const struct turn *t)
 }
 
 /* Its clock never goes back. */
-static struct turn turn_of(struct coord *c, const struct turn *at)
+static struct step step_of(struct coord *c, const struct step *at)
 {
-    struct turn t = *at;
+    struct step t = *at;
     c->hlc = at->hlc > c->hlc ? at->hlc : c->hlc;
     t.hlc = c->hlc;
     return t;
@@ -170,9 +170,9 @@ static bool within_one_change(const struct ring *earlier, const struct ring *lat
     return v->epoch == next || (v->phase != RING_STABLE && v->since <= next);
 }
 
-void coord_ring_set(struct coord *c, const struct turn *at, const struct ring *ring)
+void coord_ring_set(struct coord *c, const struct step *at, const struct ring *ring)
 {
-    struct turn t = turn_of(c, at);
+    struct step t = step_of(c, at);
     KV_ASSERT(ring->value.member_count <= MEMBERS_MAX);
     bool one_change = c->ring && within_one_change(c->ring, ring);
     peers_sweep(c, c->ring, ring);
@@ -192,9 +192,9 @@ void coord_ring_set(struct coord *c, const struct turn *at, const struct ring *r
     run_due(c, &t);
 }
 
-void coord_peer_set(struct coord *c, const struct turn *at, uint32_t member, bool reachable)
+void coord_peer_set(struct coord *c, const struct step *at, uint32_t member, bool reachable)
 {
-    struct turn t = turn_of(c, at);
+    struct step t = step_of(c, at);
     struct coord_member *peer = peer_add(c, member);
     if (!peer || peer->connected == reachable)
         return;
@@ -235,7 +235,7 @@ static uint64_t timeout_of(const struct msg_request *q)
 
 /* A put began when its stamp was minted: every resend of it, through any coordinator, is as old, and is
  * refused like the first when it is too old: purging relies on that (repair/purge.h). */
-static uint64_t began_hlc(const struct turn *t, const struct msg_request *q)
+static uint64_t began_hlc(const struct step *t, const struct msg_request *q)
 {
     return q->op == OP_PUT && q->row.stamp.hlc < t->hlc ? q->row.stamp.hlc : t->hlc;
 }
@@ -255,7 +255,7 @@ static int admit(const struct coord *c, const struct message *m)
 
 /* The slot's lasting parts (key, trace, generation, the timer's place in no heap) stay; the rest begins anew.
  */
-static void request_begin(struct coord *c, const struct turn *t, struct request *r, struct endpoint from,
+static void request_begin(struct coord *c, const struct step *t, struct request *r, struct endpoint from,
                           const struct message *m)
 {
     const struct msg_request *q = &m->request;
@@ -285,9 +285,9 @@ static void request_begin(struct coord *c, const struct turn *t, struct request 
 /* One get in so many measures a home that it would not have asked. */
 #define EXPLORE_EVERY 64
 
-void coord_request(struct coord *c, const struct turn *at, struct endpoint from, const struct message *m)
+void coord_request(struct coord *c, const struct step *at, struct endpoint from, const struct message *m)
 {
-    struct turn t = turn_of(c, at);
+    struct step t = step_of(c, at);
     int status = admit(c, m);
     struct request *r = status == KV_OK ? slot_take(c) : NULL;
     if (r && buf_set(&r->key, m->request.key) != KV_OK) {
@@ -334,9 +334,9 @@ static void late_answer(struct coord *c, struct now now, uint32_t member, const 
     }
 }
 
-void coord_answer(struct coord *c, const struct turn *at, uint32_t member, const struct message *m)
+void coord_answer(struct coord *c, const struct step *at, uint32_t member, const struct message *m)
 {
-    struct turn t = turn_of(c, at);
+    struct step t = step_of(c, at);
     uint32_t attempt;
     struct request *r = request_of(c, m->id, &attempt);
     uint32_t p = r ? request_position(r, member) : PLAN_NONE;
@@ -352,9 +352,9 @@ void coord_answer(struct coord *c, const struct turn *at, uint32_t member, const
     request_run(c, &t, r);
 }
 
-void coord_tick(struct coord *c, const struct turn *at)
+void coord_tick(struct coord *c, const struct step *at)
 {
-    struct turn t = turn_of(c, at);
+    struct step t = step_of(c, at);
     run_due(c, &t);
 }
 

@@ -69,7 +69,7 @@ struct coord_config {
     uint32_t value_max_bytes;
     /* Takes over a strict get that finds an update's row at too few homes: whether that was decided, only
      * another round of updates can tell (coord/update.h). `m` asks for it. */
-    void (*settle)(void *arg, const struct turn *at, struct endpoint client, const struct message *m);
+    void (*settle)(void *arg, const struct step *at, struct endpoint client, const struct message *m);
     void *settle_arg;
 };
 
@@ -78,23 +78,23 @@ void coord_destroy(struct coord *c);
 
 /* Adopts a ring (borrowed until the next call). Requests in flight are planned again under it, with the same
  * row and stamp. What does not fit in half of the outbox is due at once, with the next tick. */
-void coord_ring_set(struct coord *c, const struct turn *at, const struct ring *ring);
+void coord_ring_set(struct coord *c, const struct step *at, const struct ring *ring);
 
 /* Whether a member can be sent to. On a loss, requests that wait for it go on elsewhere at once; on a return,
  * those that still need it ask it again. Members may be told of before the ring is. */
-void coord_peer_set(struct coord *c, const struct turn *at, uint32_t member, bool reachable);
+void coord_peer_set(struct coord *c, const struct step *at, uint32_t member, bool reachable);
 bool coord_peer_reachable(const struct coord *c, uint32_t member);
 
 /* MSG_REQUEST with OP_GET, OP_PUT or OP_STAMP. The caller has checked key, row, stamp and limits; `hlc` is
  * now on the cluster's clock: expiry is tested against it and it is sent as began_hlc. The answer is EF_SEND
  * of MSG_RESPONSE with the request's id to `from`, maybe at once. KV_E_OVERLOADED is answered when all slots
  * are in use. That bytes in flight are bounded is the caller's business, too (coord_bytes_in_flight). */
-void coord_request(struct coord *c, const struct turn *at, struct endpoint from, const struct message *m);
+void coord_request(struct coord *c, const struct step *at, struct endpoint from, const struct message *m);
 
 /* WRITE_ACK and READ_REPLY from `member` whose id is ID_COORD's; late and duplicate ones are ignored. */
-void coord_answer(struct coord *c, const struct turn *at, uint32_t member, const struct message *m);
+void coord_answer(struct coord *c, const struct step *at, uint32_t member, const struct message *m);
 
-void coord_tick(struct coord *c, const struct turn *at);
+void coord_tick(struct coord *c, const struct step *at);
 uint64_t coord_deadline_us(const struct coord *c);
 
 /* Requests not answered yet, and all in flight (answered ones that still care for their hints included). */

@@ -134,7 +134,7 @@ static void distances(const struct coord *c, const struct request *r, uint8_t ou
 /* ---- the answer */
 
 /* What was slow is learned even if no request waits for it: else it would seem as fast as ever. */
-static void learn_from_silence(const struct turn *t, const struct request *r)
+static void learn_from_silence(const struct step *t, const struct request *r)
 {
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
@@ -143,7 +143,7 @@ static void learn_from_silence(const struct turn *t, const struct request *r)
     }
 }
 
-static void finish(struct coord *c, const struct turn *t, struct request *r, int status, bool proven,
+static void finish(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
                    struct row owned)
 {
     learn_from_silence(t, r);
@@ -151,7 +151,7 @@ static void finish(struct coord *c, const struct turn *t, struct request *r, int
     request_end(c, r);
 }
 
-static void fail(struct coord *c, const struct turn *t, struct request *r)
+static void fail(struct coord *c, const struct step *t, struct request *r)
 {
     finish(c, t, r, request_failure(r), false, row_absent());
 }
@@ -172,14 +172,14 @@ static bool can_take(const struct request *r, uint32_t p)
     return holder || (!request_strict(r) && homes_missing(r));
 }
 
-static void write_back_to(struct coord *c, const struct turn *t, struct request *r, uint32_t p)
+static void write_back_to(struct coord *c, const struct step *t, struct request *r, uint32_t p)
 {
     bool holder = plan_holders(&r->shape) & position_bit(p);
     target_write(c, t, r, p, holder ? 0 : homes_missing(r), TRACE_WRITE_BACK);
 }
 
 /* Every member that answered with an older row is sent the newest, once. */
-static void repair_stale(struct coord *c, const struct turn *t, struct request *r)
+static void repair_stale(struct coord *c, const struct step *t, struct request *r)
 {
     MUTANT(drop_write_back, return);
     for (uint32_t p = 0; p < r->shape.width; p++) {
@@ -191,7 +191,7 @@ static void repair_stale(struct coord *c, const struct turn *t, struct request *
 }
 
 /* First the winner was picked; only now is asked whether it is dead. */
-static void answer_row(struct coord *c, const struct turn *t, struct request *r)
+static void answer_row(struct coord *c, const struct step *t, struct request *r)
 {
     struct row row = row_absent();
     int status = KV_OK;
@@ -235,7 +235,7 @@ static struct holding holding_of(const struct request *r, uint64_t now_us)
 }
 
 /* Sends the row to as many more as are needed. */
-static void spread(struct coord *c, const struct turn *t, struct request *r)
+static void spread(struct coord *c, const struct step *t, struct request *r)
 {
     const struct plan_shape *s = &r->shape;
     struct holding h = holding_of(r, t->now.mono_us);
@@ -265,7 +265,7 @@ static bool covers(const struct request *r, position_set holders)
     return position_count(whole) >= majority_of(r->shape.homes);
 }
 
-static void hand_over(struct coord *c, const struct turn *t, struct request *r)
+static void hand_over(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t now_us = t->now.mono_us;
     struct message m = {.type = MSG_REQUEST, .id = r->client_id};
@@ -280,7 +280,7 @@ static void hand_over(struct coord *c, const struct turn *t, struct request *r)
 }
 
 /* A sloppy get that finds no member to take the row answers all the same: it promises no more. */
-static void write_back(struct coord *c, const struct turn *t, struct request *r)
+static void write_back(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t now_us = t->now.mono_us;
     position_set has = 0;
@@ -317,7 +317,7 @@ static position_set readers(const struct request *r, uint64_t now_us)
 }
 
 /* Keeps as many reads going as answers are wanted, those that are slow not counted. */
-static void ask(struct coord *c, const struct turn *t, struct request *r)
+static void ask(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t now_us = t->now.mono_us;
     uint8_t distance[PREFERENCE_MAX];
@@ -339,7 +339,7 @@ static void ask(struct coord *c, const struct turn *t, struct request *r)
 
 /* The farthest home is asked too, without waiting for it: a home that was slow once would never be measured
  * again. */
-static void explore(struct coord *c, const struct turn *t, struct request *r)
+static void explore(struct coord *c, const struct step *t, struct request *r)
 {
     uint8_t distance[PREFERENCE_MAX];
     position_set idle = readers(r, t->now.mono_us) & positions_below(r->shape.homes);
@@ -370,7 +370,7 @@ static bool refused_for_now(const struct target *g)
 /* R answers, and no row: absence is proven by the answers of N - M + 1 homes; without them the rest of the N
  * is asked. A home that is only slow may be the one that has the row, so all answers are awaited, however
  * long it takes: a sloppy answer comes unproven only when homes cannot be reached. */
-static void prove_absence(struct coord *c, const struct turn *t, struct request *r)
+static void prove_absence(struct coord *c, const struct step *t, struct request *r)
 {
     position_set awaited = 0, busy = 0;
     if (homes_answered(r) >= plan_cover(r->shape.homes)) {
@@ -409,7 +409,7 @@ static bool another_may_answer(const struct request *r, uint64_t now_us)
     return false;
 }
 
-static void judge(struct coord *c, const struct turn *t, struct request *r)
+static void judge(struct coord *c, const struct step *t, struct request *r)
 {
     uint32_t answered = request_acked(r), waiting = 0;
     if (answered < r->needed) {
@@ -448,7 +448,7 @@ static uint64_t next_wake_us(const struct request *r, uint64_t now_us)
     return at;
 }
 
-void get_run(struct coord *c, const struct turn *t, struct request *r)
+void get_run(struct coord *c, const struct step *t, struct request *r)
 {
     if (r->phase == PHASE_READ) {
         ask(c, t, r);
@@ -478,7 +478,7 @@ static void row_came(struct coord *c, struct request *r, struct target *g, const
     request_hold(c, r, owned);
 }
 
-static void read_answered(struct coord *c, const struct turn *t, struct request *r, struct target *g,
+static void read_answered(struct coord *c, const struct step *t, struct request *r, struct target *g,
                           bool latest, const struct message *m)
 {
     const struct msg_read_reply *a = &m->read_reply;
@@ -504,7 +504,7 @@ static void read_answered(struct coord *c, const struct turn *t, struct request 
     }
 }
 
-void get_answered(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void get_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m)
 {
     struct target *g = &r->targets[position];

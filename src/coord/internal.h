@@ -142,7 +142,7 @@ struct coord {
 
 /* ---- coord.c */
 
-void request_run(struct coord *c, const struct turn *t, struct request *r);
+void request_run(struct coord *c, const struct step *t, struct request *r);
 
 /* Sets the timer; a time that is past already is due in the next step. */
 void request_wake(struct coord *c, struct request *r, uint64_t at_us);
@@ -210,17 +210,17 @@ static inline bool target_silent(const struct target *g, uint64_t now_us, uint64
 /* The id of the latest message to it. */
 uint64_t target_id(const struct request *r, const struct target *g);
 
-void target_read(struct coord *c, const struct turn *t, struct request *r, uint32_t position, bool hedge);
+void target_read(struct coord *c, const struct step *t, struct request *r, uint32_t position, bool hedge);
 
 /* Sends r->row; `hints` are the holders whose hints go with it. */
-void target_write(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void target_write(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   position_set hints, enum trace_kind why);
 
 /* It will not do what it was asked in its latest message. */
 void target_refused(const struct request *r, struct target *g, int status);
 
 /* It has another ring than we had: `epoch` is its. */
-void target_wrong_ring(const struct coord *c, const struct turn *t, struct request *r, struct target *g,
+void target_wrong_ring(const struct coord *c, const struct step *t, struct request *r, struct target *g,
                        uint64_t epoch);
 
 /* It did what it was asked, in its latest message or in a former one. */
@@ -232,18 +232,18 @@ bool target_back(struct target *g);
 
 /* ---- put.c, get.c */
 
-void put_run(struct coord *c, const struct turn *t, struct request *r);
-void put_answered(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void put_run(struct coord *c, const struct step *t, struct request *r);
+void put_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m);
-void get_run(struct coord *c, const struct turn *t, struct request *r);
-void get_answered(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void get_run(struct coord *c, const struct step *t, struct request *r);
+void get_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m);
 
 /* ---- reply.c */
 
 /* Tells the client. The caller moves the request to its next phase or ends it. `owned` is the row of the
  * answer. */
-void request_reply(struct coord *c, const struct turn *t, struct request *r, int status, bool proven,
+void request_reply(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
                    struct row owned);
 
 /* Refuses a request that has no slot. */
@@ -255,8 +255,8 @@ int request_failure(const struct request *r);
 
 /* ---- trace.c */
 
-void trace(struct request *r, const struct turn *t, enum trace_kind kind, uint32_t member, uint32_t other,
+void trace(struct request *r, const struct step *t, enum trace_kind kind, uint32_t member, uint32_t other,
            int status, struct stamp stamp);
-void trace_unreachable(struct request *r, const struct turn *t);
+void trace_unreachable(struct request *r, const struct step *t);
 
 #endif

@@ -41,7 +41,7 @@ static position_set vacant(const struct request *r)
 static struct plan_view view_of(const struct coord *c, const struct request *r, uint64_t now_us)
 {
     struct plan_view v = {.self = request_position(r, c->config.self), .holders = plan_holders(&r->shape)};
-    position_set noted = 0, has = 0;
+    position_set hinted = 0, has = 0;
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
         bool coming = on_its_way(r, g, now_us);
@@ -53,16 +53,16 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
             v.no_hints |= position_bit(p);
         if (g->ok || coming)
             has |= position_bit(p);
-        noted |= g->hints_kept | (coming ? g->hints_sent : 0u);
+        hinted |= g->hints_kept | (coming ? g->hints_sent : 0u);
     }
     v.fallbacks = positions_below(r->shape.listed) & ~positions_below(r->shape.homes);
-    v.covered = (has & v.holders) | noted;
-    v.vacant = vacant(r) & ~noted;
+    v.covered = (has & v.holders) | hinted;
+    v.vacant = vacant(r) & ~hinted;
     return v;
 }
 
 /* Sends until nothing is left that could be sent now. */
-static void send_planned(struct coord *c, const struct turn *t, struct request *r)
+static void send_planned(struct coord *c, const struct step *t, struct request *r)
 {
     for (;;) {
         struct plan_view v = view_of(c, r, t->now.mono_us);
@@ -100,7 +100,7 @@ static uint64_t patience_ends_us(const struct request *r, uint64_t now_us)
     return at;
 }
 
-static void answer(struct coord *c, const struct turn *t, struct request *r, int status)
+static void answer(struct coord *c, const struct step *t, struct request *r, int status)
 {
     request_reply(c, t, r, status, false, row_absent());
     r->phase = PHASE_SETTLE;
@@ -110,7 +110,7 @@ static void answer(struct coord *c, const struct turn *t, struct request *r, int
  * are awaited all the same: if they are refusals too, nothing was applied, and the client learns more than
  * from "timeout". It is certain: nothing is on its way then, so the request ends, and nothing is applied
  * later. */
-static void judge(struct coord *c, const struct turn *t, struct request *r)
+static void judge(struct coord *c, const struct step *t, struct request *r)
 {
     uint32_t acked = request_acked(r);
     position_set hoped = request_done(r, request_ok(r) | pending(r)) & request_counted(r);
@@ -124,7 +124,7 @@ static void judge(struct coord *c, const struct turn *t, struct request *r)
 
 /* An answered put stays in its slot until every holder has the row or a hint, nothing more can be done, or
  * its time is up. */
-static void settle(struct coord *c, const struct turn *t, struct request *r)
+static void settle(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t last = r->deadline_us + COORD_WRITE_PATIENCE_US;
     uint64_t next = patience_ends_us(r, t->now.mono_us);
@@ -135,7 +135,7 @@ static void settle(struct coord *c, const struct turn *t, struct request *r)
         request_wake(c, r, next < last ? next : last);
 }
 
-void put_run(struct coord *c, const struct turn *t, struct request *r)
+void put_run(struct coord *c, const struct step *t, struct request *r)
 {
     send_planned(c, t, r);
     if (r->phase == PHASE_PUT)
@@ -148,7 +148,7 @@ void put_run(struct coord *c, const struct turn *t, struct request *r)
     }
 }
 
-void put_answered(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void put_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m)
 {
     struct target *g = &r->targets[position];

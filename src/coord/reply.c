@@ -69,7 +69,7 @@ void reply_name_full(struct arena *arena, struct msg_response *out, uint32_t mem
     out->trace = lines;
 }
 
-void request_reply(struct coord *c, const struct turn *t, struct request *r, int status, bool proven,
+void request_reply(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
                    struct row owned)
 {
     KV_ASSERT(!request_answered(r));

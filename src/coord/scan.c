@@ -322,7 +322,7 @@ static int judge(const struct scans *all, const struct scan *s, bool is_complete
     return s->strict_complete && !is_complete ? KV_E_UNAVAILABLE : KV_OK;
 }
 
-static void finish(struct scans *all, struct scan *s, const struct turn *at)
+static void finish(struct scans *all, struct scan *s, const struct step *at)
 {
     bool is_complete = s->asked_count && complete(all, s);
     struct message *m = outbox_send(at->out, s->client, MSG_SCAN_PAGE, s->client_id);
@@ -339,7 +339,7 @@ static void finish(struct scans *all, struct scan *s, const struct turn *at)
 }
 
 /* All have answered, and none has found anything: what lies behind that is the same page. */
-static bool goes_on(struct scans *all, struct scan *s, const struct turn *at)
+static bool goes_on(struct scans *all, struct scan *s, const struct step *at)
 {
     if (s->waiting || s->found_count || s->front_end || at->now.mono_us >= s->began_us + SCAN_GOES_ON_US ||
         outbox_room(at->out) <= MEMBERS_MAX || !complete(all, s))
@@ -351,7 +351,7 @@ static bool goes_on(struct scans *all, struct scan *s, const struct turn *at)
 }
 
 /* Answers when all members have, or when it is not worth waiting any longer; else sets the timer. */
-static void scan_run(struct scans *all, struct scan *s, const struct turn *at)
+static void scan_run(struct scans *all, struct scan *s, const struct step *at)
 {
     uint64_t now_us = at->now.mono_us;
     uint64_t patience_us = s->began_us + SCAN_PATIENCE_US;
@@ -396,7 +396,7 @@ static int scan_begin(struct scan *s, uint64_t now_us, struct endpoint from, con
     return KV_OK;
 }
 
-void scans_request(struct scans *s, const struct turn *at, struct endpoint from, const struct message *m)
+void scans_request(struct scans *s, const struct step *at, struct endpoint from, const struct message *m)
 {
     struct scan *scan = slot_take(s);
     int status = !s->ring ? KV_E_UNAVAILABLE : scan ? KV_OK : KV_E_OVERLOADED;
@@ -475,7 +475,7 @@ static struct asked *asked_of(struct scan *s, uint32_t member)
     return NULL;
 }
 
-void scans_answer(struct scans *s, const struct turn *at, uint32_t member, const struct message *m)
+void scans_answer(struct scans *s, const struct step *at, uint32_t member, const struct message *m)
 {
     uint64_t serial = id_serial(m->id);
     struct scan *scan = &s->slots[serial & (SCANS_MAX - 1)];
@@ -501,7 +501,7 @@ void scans_answer(struct scans *s, const struct turn *at, uint32_t member, const
 }
 
 /* A member there is no memory for stays unreachable. */
-void scans_peer_set(struct scans *s, const struct turn *at, uint32_t member, bool is_reachable)
+void scans_peer_set(struct scans *s, const struct step *at, uint32_t member, bool is_reachable)
 {
     if (is_reachable) {
         (void)map_set(&s->reachable, member, s);
@@ -519,7 +519,7 @@ void scans_peer_set(struct scans *s, const struct turn *at, uint32_t member, boo
     }
 }
 
-void scans_tick(struct scans *s, const struct turn *at)
+void scans_tick(struct scans *s, const struct step *at)
 {
     while (heap_deadline(&s->timers) <= at->now.mono_us && outbox_room(at->out) > MEMBERS_MAX) {
         struct scan *scan = container_of(heap_first(&s->timers), struct scan, timer);

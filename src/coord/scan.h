@@ -32,13 +32,13 @@ void scans_destroy(struct scans *s);
 void scans_ring_set(struct scans *s, struct now now, const struct ring *ring);
 
 /* Whether a member can be sent to; self always can. */
-void scans_peer_set(struct scans *s, const struct turn *at, uint32_t member, bool reachable);
+void scans_peer_set(struct scans *s, const struct step *at, uint32_t member, bool reachable);
 
 /* MSG_SCAN; answered with MSG_SCAN_PAGE, maybe at once. The caller has checked the cursor and the prefix. */
-void scans_request(struct scans *s, const struct turn *at, struct endpoint from, const struct message *m);
+void scans_request(struct scans *s, const struct step *at, struct endpoint from, const struct message *m);
 /* MSG_RANGE_PAGE, id ID_SCAN's; late and duplicate ones are ignored. */
-void scans_answer(struct scans *s, const struct turn *at, uint32_t member, const struct message *m);
-void scans_tick(struct scans *s, const struct turn *at);
+void scans_answer(struct scans *s, const struct step *at, uint32_t member, const struct message *m);
+void scans_tick(struct scans *s, const struct step *at);
 uint64_t scans_deadline_us(const struct scans *s);
 uint32_t scans_active(const struct scans *s);
 

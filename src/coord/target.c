@@ -37,7 +37,7 @@ uint64_t target_id(const struct request *r, const struct target *g)
     return id_make(ID_COORD, serial);
 }
 
-static struct message *send(struct coord *c, const struct turn *t, struct request *r, struct target *g,
+static struct message *send(struct coord *c, const struct step *t, struct request *r, struct target *g,
                             enum message_type type)
 {
     target_move(g, TARGET_SENT);
@@ -49,13 +49,13 @@ static struct message *send(struct coord *c, const struct turn *t, struct reques
 }
 
 /* The key, valid as long as the outbox: the slot may be another request's before the outbox is empty. */
-static bool lend_key(const struct turn *t, const struct request *r, struct bytes *out)
+static bool lend_key(const struct step *t, const struct request *r, struct bytes *out)
 {
     *out = arena_copy(&t->out->arena, buf_bytes(&r->key));
     return out->len == r->key.len;
 }
 
-void target_read(struct coord *c, const struct turn *t, struct request *r, uint32_t position, bool hedge)
+void target_read(struct coord *c, const struct step *t, struct request *r, uint32_t position, bool hedge)
 {
     struct target *g = &r->targets[position];
     struct bytes key;
@@ -83,7 +83,7 @@ static uint32_t partner(const struct request *r, uint32_t position)
     return 0;
 }
 
-static void trace_write(struct request *r, const struct turn *t, uint32_t position, position_set hints,
+static void trace_write(struct request *r, const struct step *t, uint32_t position, position_set hints,
                         enum trace_kind why)
 {
     uint32_t member = r->targets[position].peer->member;
@@ -95,7 +95,7 @@ static void trace_write(struct request *r, const struct turn *t, uint32_t positi
     }
 }
 
-void target_write(struct coord *c, const struct turn *t, struct request *r, uint32_t position,
+void target_write(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   position_set hints, enum trace_kind why)
 {
     struct target *g = &r->targets[position];
@@ -141,7 +141,7 @@ void target_refused(const struct request *r, struct target *g, int status)
 /* No refusal: it is sent the same again, at once when we have adopted a newer ring since. One that is behind
  * has heard of our ring by our message and is fetching it. What it was sent may have been applied all the
  * same, when a new ring came between. */
-void target_wrong_ring(const struct coord *c, const struct turn *t, struct request *r, struct target *g,
+void target_wrong_ring(const struct coord *c, const struct step *t, struct request *r, struct target *g,
                        uint64_t epoch)
 {
     if (g->state != TARGET_SENT && g->state != TARGET_LOST)

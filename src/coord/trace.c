@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-void trace(struct request *r, const struct turn *t, enum trace_kind kind, uint32_t member, uint32_t other,
+void trace(struct request *r, const struct step *t, enum trace_kind kind, uint32_t member, uint32_t other,
            int status, struct stamp stamp)
 {
     if (!(r->flags & REQ_EXPLAIN) || request_answered(r))
@@ -26,7 +26,7 @@ void trace(struct request *r, const struct turn *t, enum trace_kind kind, uint32
     };
 }
 
-void trace_unreachable(struct request *r, const struct turn *t)
+void trace_unreachable(struct request *r, const struct step *t)
 {
     position_set concerned = r->op == OP_PUT ? plan_holders(&r->shape) : positions_below(r->shape.homes);
     for (uint32_t p = 0; concerned >> p; p++) {

@@ -70,14 +70,14 @@ static uint64_t contest_id(const struct contest *c)
     return id_make(ID_UPDATE, (uint64_t)c->serial * CONTESTS_MAX + c->slot);
 }
 
-static struct message *send(const struct contest *c, const struct turn *at, uint32_t member,
+static struct message *send(const struct contest *c, const struct step *at, uint32_t member,
                             enum message_type type, struct bytes *key)
 {
     *key = arena_copy(&at->out->arena, buf_bytes(&c->key));
     return key->len == c->key.len ? outbox_send(at->out, to_peer(member), type, contest_id(c)) : NULL;
 }
 
-static void pause(struct updates *u, const struct turn *at, struct contest *c)
+static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
     uint64_t us = c->goes_on ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
     c->goes_on = false;
@@ -108,7 +108,7 @@ static bool take_seats(struct updates *u, struct contest *c)
     return there >= c->needed;
 }
 
-static void prepare(struct updates *u, const struct turn *at, struct contest *c)
+static void prepare(struct updates *u, const struct step *at, struct contest *c)
 {
     const struct deed *deeds;
     if (!u->ring || !take_seats(u, c)) {
@@ -142,7 +142,7 @@ static void prepare(struct updates *u, const struct turn *at, struct contest *c)
 }
 
 /* False: it cannot be reached. What is sent all the same may come to another node, at an address that was this one's. */
-static bool write_to(const struct updates *u, const struct contest *c, const struct turn *at, uint32_t member,
+static bool write_to(const struct updates *u, const struct contest *c, const struct step *at, uint32_t member,
                      const struct msg_write *w)
 {
     struct bytes key;
@@ -155,7 +155,7 @@ static bool write_to(const struct updates *u, const struct contest *c, const str
     return true;
 }
 
-static void decide(struct updates *u, const struct turn *at, struct contest *c)
+static void decide(struct updates *u, const struct step *at, struct contest *c)
 {
     c->result.stamp = c->ballot;
     c->result.flags |= ROW_UPDATED;
@@ -181,7 +181,7 @@ static void decide(struct updates *u, const struct turn *at, struct contest *c)
 
 /* Every home has promised to accept nothing below the ballot, so the newest row is decided once a majority has it, under
  * the stamp that it has. If a home is silent this is not enough: it may yet accept a row between the two. */
-static void restore(struct updates *u, const struct turn *at, struct contest *c)
+static void restore(struct updates *u, const struct step *at, struct contest *c)
 {
     struct msg_write w = {.flags = WRITE_BACK, .began_hlc = c->ballot.hlc, .base = c->ballot};
     c->restores = true;
@@ -198,7 +198,7 @@ static void restore(struct updates *u, const struct turn *at, struct contest *c)
 }
 
 /* Applies what waits to the newest row. */
-static void apply(struct updates *u, const struct turn *at, struct contest *c)
+static void apply(struct updates *u, const struct step *at, struct contest *c)
 {
     struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
     uint64_t made = 0;
@@ -231,7 +231,7 @@ static void apply(struct updates *u, const struct turn *at, struct contest *c)
 }
 
 /* One round (streak.h). What would change nothing has to ask all the same. */
-static bool go_on(struct updates *u, const struct turn *at, struct contest *c)
+static bool go_on(struct updates *u, const struct step *at, struct contest *c)
 {
     struct stamp last;
     if (!u->recalls || !u->is_last || !u->ring || u->ring->value.phase != RING_STABLE)
@@ -257,14 +257,14 @@ static bool go_on(struct updates *u, const struct turn *at, struct contest *c)
     return true;
 }
 
-static void start(struct updates *u, const struct turn *at, struct contest *c)
+static void start(struct updates *u, const struct step *at, struct contest *c)
 {
     if (!go_on(u, at, c))
         prepare(u, at, c);
 }
 
 /* The batch has its answers; what came meanwhile is next. */
-static void over(struct updates *u, const struct turn *at, struct contest *c, struct stamp stamp)
+static void over(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
 {
     update_answer_batch(u, at, c, stamp);
     if (c->count)
@@ -274,7 +274,7 @@ static void over(struct updates *u, const struct turn *at, struct contest *c, st
 }
 
 /* A majority has accepted the ballot, or promised it, and this row is the newest. */
-static void succeed(struct updates *u, const struct turn *at, struct contest *c, const struct row *row)
+static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
 {
     struct stamp stamp = row->stamp;
     if (u->recalls)
@@ -283,7 +283,7 @@ static void succeed(struct updates *u, const struct turn *at, struct contest *c,
 }
 
 /* Another's row is there: whether ours was before it the homes may recall. */
-static void doubt(struct updates *u, const struct turn *at, struct contest *c)
+static void doubt(struct updates *u, const struct step *at, struct contest *c)
 {
     if (u->forgets)
         update_fail_all(u, at, c, &c->batch, KV_E_TIMEOUT);
@@ -296,7 +296,7 @@ static void doubt(struct updates *u, const struct turn *at, struct contest *c)
 /* A majority has promised. A row that changes gets a new stamp, and is another version to clients: so one that is there,
  * but not at enough of those that have answered, waits for the others, unless this is the `last` chance. If they lack it,
  * too, it is brought to them as it is. */
-static void prepared(struct updates *u, const struct turn *at, struct contest *c, bool last)
+static void prepared(struct updates *u, const struct step *at, struct contest *c, bool last)
 {
     uint32_t promised = 0, agree = 0, silent = 0, full = 0;
     if (stamp_cmp(c->newest.stamp, c->ballot) >= 0) { /* a put whose clock was ahead */
@@ -379,7 +379,7 @@ static struct contest *begin(struct updates *u, uint64_t token, struct bytes key
     return c;
 }
 
-void updates_request(struct updates *u, const struct turn *at, struct endpoint from, const struct message *m)
+void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m)
 {
     const struct msg_request *q = &m->request;
     uint64_t token = key_token(q->key);
@@ -439,7 +439,7 @@ static void promised(struct contest *c, struct seat *s, const struct message *m)
 }
 
 /* Too many have refused. When all have, and there is but one home a slot, nothing was accepted anywhere. */
-static void lose(struct updates *u, const struct turn *at, struct contest *c)
+static void lose(struct updates *u, const struct step *at, struct contest *c)
 {
     uint32_t denied = 0, answered = 0;
     for (uint32_t i = 0; i < c->seat_count; i++) {
@@ -454,7 +454,7 @@ static void lose(struct updates *u, const struct turn *at, struct contest *c)
         wake(u, c, at->now.mono_us + DENIAL_US);
 }
 
-void updates_answer(struct updates *u, const struct turn *at, uint32_t member, const struct message *m)
+void updates_answer(struct updates *u, const struct step *at, uint32_t member, const struct message *m)
 {
     struct contest *c = contest_of(u, m->id);
     bool reading = m->type == MSG_READ_REPLY;
@@ -487,7 +487,7 @@ void updates_answer(struct updates *u, const struct turn *at, uint32_t member, c
 }
 
 /* This node may be cut off and not know it yet: what surely did nothing is sent to another one. */
-static void silence(struct updates *u, const struct turn *at, struct contest *c)
+static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
     if (c->phase == PHASE_PREPARE && c->failures >= SILENCES_MAX)
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
@@ -497,7 +497,7 @@ static void silence(struct updates *u, const struct turn *at, struct contest *c)
         end(u, c);
 }
 
-void updates_tick(struct updates *u, const struct turn *at)
+void updates_tick(struct updates *u, const struct step *at)
 {
     while (heap_deadline(&u->timers) <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
         struct contest *c = container_of(heap_first(&u->timers), struct contest, timer);
@@ -513,7 +513,7 @@ void updates_tick(struct updates *u, const struct turn *at)
     }
 }
 
-void updates_ring_set(struct updates *u, const struct turn *at, const struct ring *ring)
+void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring)
 {
     u->ring = ring;
     for (uint32_t i = 0; i < u->slot_count; i++)

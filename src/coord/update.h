@@ -36,7 +36,7 @@ int updates_create(const struct coord *coord, uint64_t seed, uint32_t value_max_
 void updates_destroy(struct updates *u);
 
 /* Borrowed until the next call. */
-void updates_ring_set(struct updates *u, const struct turn *at, const struct ring *ring);
+void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring);
 
 /* Whether every member has said that it recalls the updates it has accepted: else none that comes again is taken; and
  * whether one does not: then all goes on as in its release. */
@@ -48,11 +48,11 @@ void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token,
                   void *node);
 
 /* MSG_REQUEST with OP_UPDATE; answered with MSG_RESPONSE, maybe at once. */
-void updates_request(struct updates *u, const struct turn *at, struct endpoint from, const struct message *m);
+void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m);
 
 /* READ_REPLY and WRITE_ACK, id ID_UPDATE's. */
-void updates_answer(struct updates *u, const struct turn *at, uint32_t member, const struct message *m);
-void updates_tick(struct updates *u, const struct turn *at);
+void updates_answer(struct updates *u, const struct step *at, uint32_t member, const struct message *m);
+void updates_tick(struct updates *u, const struct step *at);
 uint64_t updates_deadline_us(const struct updates *u);
 uint32_t updates_active(const struct updates *u); /* keys */
 uint64_t updates_bytes_in_flight(const struct updates *u);

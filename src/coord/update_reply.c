@@ -5,7 +5,7 @@
 #include "kv_error.h"
 
 /* It is on no list then, and the caller's. */
-static void answer(struct updates *u, const struct turn *at, struct contest *c, struct asker *a, int status,
+static void answer(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status,
                    struct row owned)
 {
     struct message *m = outbox_send(at->out, a->from, MSG_RESPONSE, a->id);
@@ -37,21 +37,21 @@ static void answer(struct updates *u, const struct turn *at, struct contest *c, 
     u->bytes -= a->weight_bytes;
 }
 
-static void reply(struct updates *u, const struct turn *at, struct contest *c, struct asker *a, int status,
+static void reply(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status,
                   struct row owned)
 {
     answer(u, at, c, a, status, owned);
     asker_free(a);
 }
 
-void update_fail_all(struct updates *u, const struct turn *at, struct contest *c, struct list *askers,
+void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
                      int status)
 {
     while (!list_empty(askers))
         reply(u, at, c, container_of(askers->next, struct asker, link), status, row_absent());
 }
 
-void update_answer_batch(struct updates *u, const struct turn *at, struct contest *c, struct stamp stamp)
+void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
 {
     while (!list_empty(&c->batch)) {
         struct asker *a = container_of(c->batch.next, struct asker, link);
@@ -64,7 +64,7 @@ void update_answer_batch(struct updates *u, const struct turn *at, struct contes
     c->result = row_absent();
 }
 
-void update_lose_track(struct updates *u, const struct turn *at, struct contest *c, struct asker *a)
+void update_lose_track(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
 {
     int status = a->again ? KV_E_TIMEOUT : KV_E_STALE;
     reply(u, at, c, a, status, row_absent());
@@ -73,7 +73,7 @@ void update_lose_track(struct updates *u, const struct turn *at, struct contest 
 
 /* Only those that wait have surely done nothing. The others are in the
  * result, which goes on being sent for the rest of the batch, and homes are told of them with it. */
-void update_expire(struct updates *u, const struct turn *at, struct contest *c)
+void update_expire(struct updates *u, const struct step *at, struct contest *c)
 {
     struct list *const lists[] = {&c->waiting, &c->batch};
     for (int i = 0; i < 2; i++)

@@ -151,15 +151,15 @@ static int ask(struct kv *kv, struct ride *ride, bool explain)
 static void make_one(struct load *l)
 {
     uint32_t every = l->rate / WAYS_A_SECOND | 1u; /* odd: puts and gets in turn */
-    uint64_t turn = l->made++;
+    uint64_t number = l->made++;
     uint32_t side = throw_dice(l) % SIDES;
     struct kv *kv = client(l, l->lab.cut[0] ? side : 0);
     struct ride *ride = kv && l->in_flight < IN_FLIGHT_MAX ? malloc(sizeof *ride) : NULL;
     if (ride) {
-        *ride = (struct ride){l, throw_dice(l) % KEYS, (uint8_t)side, turn % 2 == 0, 0};
+        *ride = (struct ride){l, throw_dice(l) % KEYS, (uint8_t)side, number % 2 == 0, 0};
         ride->number = ride->puts ? next_number(l) : l->stored[ride->key];
     }
-    if (ride && ask(kv, ride, turn % every == 0) == KV_OK) {
+    if (ride && ask(kv, ride, number % every == 0) == KV_OK) {
         l->in_flight++;
     } else {
         this_second(l)->failed++;

@@ -4,7 +4,7 @@
  * at once, as long as none could see or undo what another one does; answers go out in order.
  *
  *     redis_conn.c     sockets: bytes in, bytes out, limits
- *     redis_turn.c     commands: which may begin, which answers may go
+ *     redis_queue.c     commands: which may begin, which answers may go
  *     redis_table.c    which commands there are
  *     redis_string.c   values
  *     redis_key.c      keys: are they there, how long do they live
@@ -92,7 +92,7 @@ struct track {
     bool all;                                    /* BCAST: of keys that it has not read, too */
     enum { TRACK_ALL, TRACK_IN, TRACK_OUT } opt; /* which reads: all; OPTIN, OPTOUT */
     uint32_t span;         /* so many commands follow that CLIENT CACHING was said for */
-    uint32_t turns;        /* it was turned on so often */
+    uint32_t session;      /* it was turned on so often */
     bool target;           /* others have redirected to this one */
     uint64_t redirect;     /* id of the connection that is told instead; 0: none */
     struct redis_conn *to; /* NULL: it is gone */
@@ -223,16 +223,16 @@ void redis_cut(struct redis *r);                     /* the clients that are lef
 bool redis_stopped(const struct redis *r);
 void redis_destroy(struct redis *r);
 
-/* ---- commands: redis_turn.c ---- */
+/* ---- commands: redis_queue.c ---- */
 
 /* Lets a connection's commands begin and its answers go, as far as they may. */
-void redis_turn(struct redis_conn *conn);
+void redis_advance(struct redis_conn *conn);
 
 /* It has been given its turn: writes, reads on or not, or closes, before the loop sleeps (redis_conn.c). */
 void redis_touch(struct redis_conn *conn);
 
 /* Ends the connection without a word, and says why in the log, though not each time. */
-void redis_turn_out(struct redis_conn *conn, const char *why);
+void redis_disconnect(struct redis_conn *conn, const char *why);
 
 /* Where to say something that is no answer. */
 struct buf *redis_push(struct redis_conn *conn);

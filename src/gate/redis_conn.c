@@ -127,7 +127,7 @@ static void end_input(struct redis_conn *conn, bool deaf)
 {
     conn->ended = true;
     conn->deaf |= deaf;
-    redis_turn(conn);
+    redis_advance(conn);
 }
 
 /* New bytes, which are not in conn->in yet. */
@@ -139,10 +139,10 @@ static void take(struct redis_conn *conn, struct bytes came)
         conn->closed |= buf_append(&conn->in, came) != KV_OK;
         conn->rest = bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at);
     }
-    redis_turn(conn);
+    redis_advance(conn);
 }
 
-void redis_turn_out(struct redis_conn *conn, const char *why)
+void redis_disconnect(struct redis_conn *conn, const char *why)
 {
     struct redis *redis = conn->redis;
     uint64_t now = uv_now(conn->gate->loop);
@@ -167,10 +167,10 @@ static bool begin(struct redis_conn *conn, uint8_t first)
         return conn->tls != NULL;
     }
     if (tls_begins(first))
-        redis_turn_out(conn, "it speaks TLS, and this gate has no --keys");
+        redis_disconnect(conn, "it speaks TLS, and this gate has no --keys");
     else if (conn->gate->keys && (uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&peer, &len) != 0 ||
                                   !address_is_loopback((struct sockaddr *)&peer)))
-        redis_turn_out(conn, "it does not speak TLS, and comes from another machine");
+        redis_disconnect(conn, "it does not speak TLS, and comes from another machine");
     return !conn->closed;
 }
 
@@ -188,7 +188,7 @@ static void take_sealed(struct redis_conn *conn, struct bytes came)
     if (plain.len)
         take(conn, buf_bytes(&plain)); /* what is left of it is copied */
     else if (conn->ended)
-        redis_turn(conn);
+        redis_advance(conn);
     else
         redis_touch(conn);
     buf_deinit(&plain);
@@ -212,7 +212,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     } else if (conn->rest.len) { /* it is in place */
         conn->in.len += (size_t)n;
         conn->rest = bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at);
-        redis_turn(conn);
+        redis_advance(conn);
     } else {
         take(conn, bytes_of(buf->base, (size_t)n));
     }
@@ -243,7 +243,7 @@ static void on_written(uv_write_t *request, int status)
     if (status < 0)
         end_input(conn, true);
     else
-        redis_turn(conn);
+        redis_advance(conn);
 }
 
 /* All that will ever be said is in conn->out, or sent. */
@@ -331,7 +331,7 @@ static void serve(struct redis_conn *conn)
         close_conn(conn);
     else if (full && conn->out.len == 0) {
         gate_stay_awake(conn->gate);
-        redis_turn(conn);
+        redis_advance(conn);
     }
 }
 

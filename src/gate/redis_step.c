@@ -83,7 +83,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 
 /* ---- a step ---- */
 
-struct step {
+struct key_step {
     step_fn work;
     void (*end)(struct command *c);
     void *state; /* of the command */
@@ -93,7 +93,7 @@ struct step {
 /* Runs the commands, and says what is to be written. */
 static bool work_out(struct command *c, const struct modified *now, struct kv_update *to)
 {
-    struct step *s = c->state;
+    struct key_step *s = c->state;
     s->cell = (struct cell){.arena = &c->arena,
                             .key = c->argv[1],
                             .there = now->there,
@@ -122,7 +122,7 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
 
 static void end(struct command *c)
 {
-    struct step *s = c->state;
+    struct key_step *s = c->state;
     c->state = s->state;
     s->end(c);
 }
@@ -151,12 +151,12 @@ void step_run(struct command *c, struct bytes key, step_fn work, void (*then)(st
         return;
     void *state = c->state;
     struct bytes *argv = arena_alloc(&c->arena, 2 * sizeof *argv);
-    struct step *s = argv ? command_state(c, sizeof *s) : NULL;
+    struct key_step *s = argv ? command_state(c, sizeof *s) : NULL;
     if (!argv)
         command_error(c, "ERR out of memory");
     if (!s)
         return;
-    *s = (struct step){.work = work, .end = then, .state = state};
+    *s = (struct key_step){.work = work, .end = then, .state = state};
     argv[0] = c->argv[0];
     argv[1] = key;
     c->words = c->argv;

@@ -37,7 +37,7 @@ struct noted {
 struct track_read {
     struct track_read *next;
     uint64_t changes; /* when it began */
-    uint32_t turns;
+    uint32_t session;
     struct bytes key;
 };
 
@@ -62,7 +62,7 @@ static void tell(struct redis_conn *conn, struct bytes stored)
         reply_null(&r);
     }
     if (r.failed || r.to->len > UNREAD_MAX)
-        redis_turn_out(to, "it does not read what has changed");
+        redis_disconnect(to, "it does not read what has changed");
     redis_touch(to);
 }
 
@@ -147,7 +147,7 @@ bool track_reads_key(struct command *c, struct bytes key)
         return false;
     }
     n->reads++;
-    *r = (struct track_read){c->reads, n->changes, c->conn->track.turns, bytes_of(r + 1, key.len)};
+    *r = (struct track_read){c->reads, n->changes, c->conn->track.session, bytes_of(r + 1, key.len)};
     if (key.len)
         memcpy(r + 1, key.data, key.len);
     c->reads = r;
@@ -186,7 +186,7 @@ void track_answered(struct command *c)
 {
     struct redis_conn *conn = c->conn;
     for (const struct track_read *r = c->reads; r && conn->track.on && !conn->closed; r = r->next) {
-        struct noted *n = r->turns == conn->track.turns ? find(conn, r->key) : NULL;
+        struct noted *n = r->session == conn->track.session ? find(conn, r->key) : NULL;
         bool old = !n || r->changes != n->changes || !conn->redis->track.ready;
         if (old)
             tell(conn, r->key);
@@ -288,7 +288,7 @@ static void turn_off(struct redis_conn *conn)
     free_prefixes(t);
     own_free(t->own);
     list_remove(&t->link);
-    *t = (struct track){.target = t->target, .turns = t->turns};
+    *t = (struct track){.target = t->target, .session = t->session};
 }
 
 /* Nodes tell only while somebody wants to know. */
@@ -412,7 +412,7 @@ static const char *parse(const struct command *c, struct track *t)
 static void turn_on(struct command *c)
 {
     struct redis_conn *conn = c->conn;
-    struct track t = {.on = true, .target = conn->track.target, .turns = conn->track.turns + 1};
+    struct track t = {.on = true, .target = conn->track.target, .session = conn->track.session + 1};
     const char *why = parse(c, &t);
     if (why) {
         free_prefixes(&t);

@@ -45,7 +45,7 @@ static inline struct endpoint to_conn(uint64_t conn)
 /* What a store has of a key (EV_STORE_HAS). */
 struct store_has {
     struct stamp row; /* of its row, dead or alive; {0, 0}: there is none */
-    bool noted;       /* there is a hint for it, for any member */
+    bool hinted;      /* there is a hint for it, for any member */
 };
 
 /* What there is of a member's hints (EV_STORE_TOTALS). */

@@ -106,7 +106,7 @@ struct effect {
             /* A row goes only if it still has exactly this stamp. One batch: all of them at once. Not synced
              * whatever `--sync` says: a power cut may bring rows back. */
             const struct row_version *entries;
-            bool unless_noted; /* and only if no hint of any member names the key */
+            bool unless_hinted; /* and only if no hint of any member names the key */
         } remove;
         struct {
             uint32_t count; /* 1..STORE_KEYS_MAX */
@@ -140,8 +140,8 @@ struct outbox {
     struct arena arena;
 };
 
-/* One call of a part of the node: what time it is, on all clocks, and where to put what it wants done. */
-struct turn {
+/* One node_step, as a part of the node sees it: what time it is, on all clocks, and where to put what it wants done. */
+struct step {
     struct now now;
     uint64_t hlc;  /* now on the cluster's clock: what expires before it is dead */
     uint64_t said; /* ... or its durable floor, when that is lower: it never goes back */

@@ -186,7 +186,7 @@ static void give(struct node *n)
             t.from.count++;
         }
         t.from.needed = 1;
-        if (takeover_want(n->heal.entropy, n->now, p, &t) != KV_OK)
+        if (takeover_want(n->entropy, n->now, p, &t) != KV_OK)
             a->stage = ASIDE_WAITS; /* all over again */
     }
 }

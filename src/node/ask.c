@@ -2,6 +2,7 @@
  * or put into the ring's queue by a new epoch, and answered when that is decided. The change itself is made
  * by the node that drives the ring (change.c): from then on it depends neither on this node nor on the client
  * that asked. */
+#include "model/majority.h"
 #include "node/internal.h"
 
 #include <stdio.h>
@@ -108,7 +109,7 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
         votes = votes || v->members[i].id == n->self;
         reached += v->members[i].id == n->self || (p && p->reachable);
     }
-    if (votes && reached > voters / 2)
+    if (votes && reached >= majority_of(voters))
         return KV_OK;
     if (!votes)
         snprintf(error, TEXT_MAX, "this node is still joining and has no vote: ask another");

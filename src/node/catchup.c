@@ -124,9 +124,9 @@ static void go_on(struct node *n)
 {
     struct catchup *c = &n->catchup;
     if (c->stage == CATCHUP_HINTS && !owed(n) && !waits_for_peers(n)) {
-        if (entropy_catch_up(n->heal.entropy))
+        if (entropy_catch_up(n->entropy))
             c->stage = CATCHUP_COMPARE;
-    } else if (c->stage == CATCHUP_COMPARE && entropy_caught_up(n->heal.entropy)) {
+    } else if (c->stage == CATCHUP_COMPARE && entropy_caught_up(n->entropy)) {
         c->stage = CATCHUP_DONE;
     }
 }

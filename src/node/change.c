@@ -21,7 +21,7 @@
  * it leaves, handed over what it keeps for others, which is on no other disk maybe. 0: not yet. */
 static uint64_t whole(const struct node *n)
 {
-    bool keeps = adopt_leaving(n) && (n->replica.noting || hints_waiting(n->hints, 0));
+    bool keeps = adopt_leaving(n) && (n->replica.hinting || hints_waiting(n->hints, 0));
     return keeps ? 0 : n->gains.whole;
 }
 

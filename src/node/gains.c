@@ -111,7 +111,7 @@ static void count(struct node *n)
     g->lost += lost;
     g->source_epoch = epoch;
     g->began_us = n->now.mono_us;
-    g->began_bytes = takeover_counters(n->heal.entropy).bytes;
+    g->began_bytes = takeover_counters(n->entropy).bytes;
     if (g->total)
         say_begin(n, lost);
 }
@@ -144,7 +144,7 @@ static void want_all(struct node *n)
     for (uint32_t p = 0; p < n->partitions; p++) {
         struct takeover t = {.urgency = URGENCY, .filled = g->begun_before};
         if (!is_done(g, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
-            takeover_want(n->heal.entropy, n->now, p, &t) != KV_OK) {
+            takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
             g->note_us = n->now.mono_us + META_RETRY_US; /* all over again */
             return;
         }
@@ -209,8 +209,7 @@ void gains_tick(struct node *n)
 {
     struct gains *g = &n->gains;
     uint32_t partition, before = g->done_count;
-    while (n->heal.entropy && n->ring->value.phase != RING_STABLE &&
-           takeover_whole(n->heal.entropy, &partition))
+    while (n->entropy && n->ring->value.phase != RING_STABLE && takeover_whole(n->entropy, &partition))
         set_done(g, partition);
     bool all = g->done_count == g->total && g->done_count > before;
     if (all || g->note_us <= n->now.mono_us)
@@ -221,7 +220,7 @@ void gains_tick(struct node *n)
 
 uint64_t gains_deadline_us(const struct node *n)
 {
-    if (n->heal.entropy && takeover_has_news(n->heal.entropy))
+    if (n->entropy && takeover_has_news(n->entropy))
         return 0;
     return n->gains.note_us < n->gains.log_us ? n->gains.note_us : n->gains.log_us;
 }
@@ -231,7 +230,7 @@ uint64_t gains_deadline_us(const struct node *n)
 struct msg_progress gains_progress(const struct node *n)
 {
     const struct gains *g = &n->gains;
-    uint64_t bytes = n->heal.entropy ? takeover_counters(n->heal.entropy).bytes : 0;
+    uint64_t bytes = n->entropy ? takeover_counters(n->entropy).bytes : 0;
     return (struct msg_progress){.source_epoch = g->source_epoch,
                                  .partitions_done = g->done_count,
                                  .partitions_total = g->total,

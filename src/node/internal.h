@@ -9,11 +9,12 @@
  *     adopt.c      the ring: fetched, in force        ask.c        changes of the ring, asked for
  *     change.c     ... and driven, epoch by epoch     centre.c     what only the hub does
  *     requests.c   a client's requests, checked       replica.c    this node's own rows
- *     gains.c      partitions taken over              heal.c       anti-entropy, and rows lost to damage
- *     sweep.c      purging                            stores.c     peers' stores: restored backups
+ *     gains.c      partitions taken over              comparing.c  anti-entropy
+ *     purging.c    dead rows                          stores.c     peers' stores: restored backups
  *     hlc.c        the clock and its floor            status.c     STATUS and STATS
  *     catchup.c    what this node missed when away    standin.c    copies for members that are away
- *     follow.c     clients that are told of changes        aside.c      members that are away for long
+ *     follow.c     clients that are told of changes   aside.c      members that are away for long
+ *     damaged.c    rows lost to a bad disk            promises.c   what updates were promised
  *
  * Every function here runs inside node_step: `n->now` and `n->out` are that step's. */
 #ifndef NODE_INTERNAL_H
@@ -37,7 +38,8 @@
 #include "node/deeds.h"
 #include "node/follow.h"
 #include "node/gains.h"
-#include "node/heal.h"
+#include "node/comparing.h"
+#include "node/damaged.h"
 #include "node/held.h"
 #include "node/standin.h"
 #include "node/promises.h"
@@ -79,7 +81,7 @@ enum node_op {
     OP_GAINS,
     OP_RETURNS
 };
-#define OP_BITS 8u /* above them: which partitions are whole (heal.c), which note (gains.c) */
+#define OP_BITS 8u /* above them: which partitions are whole (damaged.c), which note (gains.c) */
 
 /* One line a minute per subject. */
 struct log_limit {
@@ -149,7 +151,7 @@ const struct addr *peers_where(const struct peer *p); /* it is alive; it is up *
 void peers_say_hello(struct node *n, struct peer *p);
 /* Whoever refuses us is not asked again at the shell's pace. */
 void peers_leave_alone(struct node *n, struct peer *p, uint64_t delay_us);
-void peers_turn_away(struct node *n, struct peer *p, uint64_t pause_us); /* it is not where it was dialled */
+void peers_not_there(struct node *n, struct peer *p, uint64_t pause_us); /* it is not where it was dialled */
 void peers_message(struct node *n, struct peer *p, struct message *m);   /* WELCOME, REFUSED */
 void peers_member_changes(struct node *n);
 void peers_tick(struct node *n);
@@ -415,7 +417,7 @@ struct replica {
     uint32_t active;
     uint64_t bytes;
     uint64_t began_us; /* the newest one */
-    uint32_t noting;   /* active ones that write a hint */
+    uint32_t hinting;  /* active ones that write a hint */
     bool full;         /* the disk was, at the last write */
     uint64_t durable;  /* sequence of the store at the last write */
     uint64_t rows_written, reads, pages, stale, wrong_ring, refused;
@@ -437,18 +439,18 @@ void replica_deinit(struct node *n);
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row);
 void write_pack(void *node, uint64_t op, struct blob *pack);
 
-/* ---- sweep.c ---- */
+/* ---- purging.c ---- */
 
-int sweep_create(struct node *n);   /* KV_E_NO_MEMORY */
-int sweep_ring_set(struct node *n); /* KV_E_NO_MEMORY */
-void sweep_peer_set(struct node *n, uint32_t member, bool reachable);
-void sweep_question(struct node *n, struct endpoint from, const struct message *m);
-void sweep_answer(struct node *n, const struct message *m);
-void sweep_stored(struct node *n, const struct event *in);
-void sweep_tick(struct node *n);
-uint64_t sweep_deadline_us(const struct node *n);
-void sweep_check(const struct node *n);
-void sweep_deinit(struct node *n);
+int purging_create(struct node *n);   /* KV_E_NO_MEMORY */
+int purging_ring_set(struct node *n); /* KV_E_NO_MEMORY */
+void purging_peer_set(struct node *n, uint32_t member, bool reachable);
+void purging_question(struct node *n, struct endpoint from, const struct message *m);
+void purging_answer(struct node *n, const struct message *m);
+void purging_stored(struct node *n, const struct event *in);
+void purging_tick(struct node *n);
+uint64_t purging_deadline_us(const struct node *n);
+void purging_check(const struct node *n);
+void purging_deinit(struct node *n);
 
 /* ---- requests.c ---- */
 struct request_counts {
@@ -548,7 +550,9 @@ struct node {
     struct standin standin;
     struct aside aside;
     struct drop *drop;
-    struct heal heal;
+    struct entropy *entropy;
+    uint64_t entropy_round_us; /* 0: only when asked */
+    struct damaged damaged;
     struct catchup catchup;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
@@ -565,7 +569,7 @@ struct node {
     /* Of the step that is running. */
     struct now now;
     struct outbox *out;
-    struct turn turn;
+    struct step step;
     uint32_t looped; /* effects before this one have been looked at for the loop-back */
 };
 
@@ -583,7 +587,7 @@ void parts_deinit(struct node *n);
 /* ---- node.c ---- */
 
 void node_written(struct node *n, const struct event *in); /* of an operation of this folder */
-const struct turn *turn_of(struct node *n);                /* of the step that is running */
+const struct step *step_of(struct node *n);                /* of the step that is running */
 /* Ends the process; `text` is static or in the outbox's arena. */
 void node_exit(struct node *n, int status, const char *text);
 bool log_may(struct node *n, struct log_limit *limit);

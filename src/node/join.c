@@ -84,7 +84,7 @@ void join_message(struct node *n, struct peer *p, const struct message *m)
         n->join.hub_addr = r->hub_addr;
     /* A node that refuses does not say which member it is: not the hub. */
     if (r->status == KV_E_NOT_COORDINATOR)
-        peers_turn_away(n, p, REFUSED_RETRY_US);
+        peers_not_there(n, p, REFUSED_RETRY_US);
     if (log_may(n, &n->join.refused))
         outbox_log(n->out, LOG_WARN, "event=join_refused peer=%s status=%s text=\"%s\"", peers_name(n, p->id),
                    kv_error_word(r->status), r->text);

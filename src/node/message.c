@@ -26,7 +26,7 @@ static void client_message(struct node *n, struct inbound *c, struct message *m)
     case MSG_READ: requests_check_rows(n, c, m); break;
     case MSG_FOLLOW: follow_message(n, c->id, m); break;
     case MSG_CHANGE: ask_message(n, c, m); break;
-    case MSG_REPAIR: heal_order(n, from, m->id); break;
+    case MSG_REPAIR: comparing_order(n, from, m->id); break;
     case MSG_FAULT:
         outbox_send(n->out, from, MSG_FAULT_REPLY, m->id)->fault_reply.status = KV_E_NOT_PERMITTED;
         break;
@@ -66,8 +66,8 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     case MSG_PULL: break;
     case MSG_ROOTS:
     case MSG_COMPARE:
-    case MSG_MERGE: heal_question(n, from, m); break;
-    case MSG_PURGE: sweep_question(n, from, m); break;
+    case MSG_MERGE: comparing_question(n, from, m); break;
+    case MSG_PURGE: purging_question(n, from, m); break;
     case MSG_PREPARE:
     case MSG_ACCEPT: change_question(n, from, m); break;
     case MSG_PROGRESS: change_progress(n, m); break;
@@ -101,27 +101,27 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
         if (m->from != n->self)
             stores_acknowledged(n, peers_find(n, m->from), m->write_ack.sequence);
         if (n->updates && id_owner(m->id) == ID_UPDATE)
-            updates_answer(n->updates, turn_of(n), m->from, m);
+            updates_answer(n->updates, step_of(n), m->from, m);
         else if (n->coord && id_owner(m->id) == ID_COORD)
-            coord_answer(n->coord, turn_of(n), m->from, m);
+            coord_answer(n->coord, step_of(n), m->from, m);
         else if (n->hints && id_owner(m->id) == ID_HINTS)
-            hints_acked(n->hints, turn_of(n), m->from, m);
+            hints_acked(n->hints, step_of(n), m->from, m);
         break;
     case MSG_READ_REPLY:
         bound_reply(n, m);
         if (n->updates && id_owner(m->id) == ID_UPDATE)
-            updates_answer(n->updates, turn_of(n), m->from, m);
+            updates_answer(n->updates, step_of(n), m->from, m);
         else if (n->coord)
-            coord_answer(n->coord, turn_of(n), m->from, m);
+            coord_answer(n->coord, step_of(n), m->from, m);
         break;
     case MSG_RANGE_PAGE:
         if (n->scans)
-            scans_answer(n->scans, turn_of(n), m->from, m);
+            scans_answer(n->scans, step_of(n), m->from, m);
         break;
     case MSG_LEAVES:
     case MSG_COMPARED:
-    case MSG_MERGED: heal_answer(n, m); break;
-    case MSG_PURGE_REPLY: sweep_answer(n, m); break;
+    case MSG_MERGED: comparing_answer(n, m); break;
+    case MSG_PURGE_REPLY: purging_answer(n, m); break;
     case MSG_SYNC_REPLY:
     case MSG_LIST: membership_message(n, from, m); break;
     case MSG_RING: adopt_message(n, m); break;
@@ -235,7 +235,7 @@ void message_own(struct node *n, struct message *m)
     case MSG_RANGE: replica_message(n, self, m, false); break;
     case MSG_PREPARE:
     case MSG_ACCEPT: change_question(n, self, m); break;
-    case MSG_PURGE: sweep_question(n, self, m); break;
+    case MSG_PURGE: purging_question(n, self, m); break;
     default: answer_message(n, self, m); break;
     }
 }

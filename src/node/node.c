@@ -1,5 +1,5 @@
-/* One turn of a node: the event goes to the part it concerns; what the parts say to this node itself is
- * looped back within the turn, in order; then cluster, epoch and clock are put into everything that leaves.
+/* One step of a node: the event goes to the part it concerns; what the parts say to this node itself is
+ * looped back within the step, in order; then cluster, epoch and clock are put into everything that leaves.
  *
  * Invariant: after a step no effect is a message to this node itself. */
 #include "base/mutant.h"
@@ -56,7 +56,7 @@ static void take_config(struct node *n, const struct node_config *c)
     MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);
     n->hlc.settled_us = UINT64_MAX;
-    n->heal.look_us = UINT64_MAX;
+    n->damaged.look_us = UINT64_MAX;
     n->hlc.due_us = UINT64_MAX;
     n->adopt.retry_us = UINT64_MAX;
     n->adopt.mark_us = UINT64_MAX;
@@ -94,7 +94,7 @@ int node_create(const struct node_config *config, struct node **out, char error[
     if (!n)
         return KV_E_NO_MEMORY;
     take_config(n, config);
-    heal_config(n, config);
+    comparing_config(n, config);
     aside_config(n, config);
     n->purge_interval_us = config->purge_interval_us;
     n->transfer_rate_bytes = config->transfer_rate_bytes;
@@ -162,10 +162,10 @@ void node_exit(struct node *n, int status, const char *text)
     n->exited = true;
 }
 
-const struct turn *turn_of(struct node *n)
+const struct step *step_of(struct node *n)
 {
-    n->turn = (struct turn){.now = n->now, .hlc = hlc_now(n), .said = hlc_said(n), .out = n->out};
-    return &n->turn;
+    n->step = (struct step){.now = n->now, .hlc = hlc_now(n), .said = hlc_said(n), .out = n->out};
+    return &n->step;
 }
 
 uint32_t node_self(const struct node *n)
@@ -220,7 +220,7 @@ void node_written(struct node *n, const struct event *in)
     case OP_RETURNS: break; /* on a full disk it is written with the next change */
     case OP_ADDRESSES: addresses_written(n, in->written.status); break;
     case OP_PROMISES: promises_noted(n, in->written.status); break;
-    case OP_WHOLE: heal_whole_written(n, in); break;
+    case OP_WHOLE: damaged_whole_written(n, in); break;
     case OP_GAINS: gains_noted(n, in); break;
     }
 }

@@ -91,7 +91,7 @@ void node_destroy(struct node *n);
 /* Hints found in the store at the start; before EV_START. */
 int node_hint_total(struct node *n, uint32_t member, uint64_t count, uint64_t bytes);
 
-/* One turn. `in` is borrowed for this call; the effects in `out` stay valid until the next call. */
+/* One step. `in` is borrowed for this call; the effects in `out` stay valid until the next call. */
 void node_step(struct node *n, struct now now, const struct event *in, struct outbox *out);
 
 /* When it must be stepped with EV_TICK again (monotonic); UINT64_MAX: never. */

@@ -41,10 +41,10 @@ struct part {
     }
 
 STANDS_ALONE(paxos, n->now, n->out)
-STANDS_ALONE(coord, turn_of(n))
-STANDS_ALONE(updates, turn_of(n))
-STANDS_ALONE(scans, turn_of(n))
-STANDS_ALONE(hints, turn_of(n))
+STANDS_ALONE(coord, step_of(n))
+STANDS_ALONE(updates, step_of(n))
+STANDS_ALONE(scans, step_of(n))
+STANDS_ALONE(hints, step_of(n))
 STANDS_ALONE(drop, n->now, n->out)
 
 #define WHOLE_TIME(name) tick_##name, deadline_##name, check_##name, deinit_##name
@@ -59,7 +59,7 @@ static int ring_paxos(struct node *n)
     return paxos_ring_set(n->paxos, &n->ring->value);
 }
 
-static void settle(void *node, const struct turn *at, struct endpoint client, const struct message *m)
+static void settle(void *node, const struct step *at, struct endpoint client, const struct message *m)
 {
     updates_request(((struct node *)node)->updates, at, client, m);
 }
@@ -73,13 +73,13 @@ static int create_coord(struct node *n)
 
 static int ring_coord(struct node *n)
 {
-    coord_ring_set(n->coord, turn_of(n), n->ring);
+    coord_ring_set(n->coord, step_of(n), n->ring);
     return KV_OK;
 }
 
 static void peer_coord(struct node *n, uint32_t member, bool reachable)
 {
-    coord_peer_set(n->coord, turn_of(n), member, reachable);
+    coord_peer_set(n->coord, step_of(n), member, reachable);
 }
 
 static int create_updates(struct node *n)
@@ -92,7 +92,7 @@ static int create_updates(struct node *n)
 
 static int ring_updates(struct node *n)
 {
-    updates_ring_set(n->updates, turn_of(n), n->ring);
+    updates_ring_set(n->updates, step_of(n), n->ring);
     peers_recall(n);
     return KV_OK;
 }
@@ -110,7 +110,7 @@ static int ring_scans(struct node *n)
 
 static void peer_scans(struct node *n, uint32_t member, bool reachable)
 {
-    scans_peer_set(n->scans, turn_of(n), member, reachable);
+    scans_peer_set(n->scans, step_of(n), member, reachable);
 }
 
 /* They may be there before: adopt_restore. */
@@ -153,8 +153,11 @@ static const struct part parts[] = {
     {create_hints, ring_hints, peer_hints, WHOLE_TIME(hints)},
     {create_drop, ring_drop, NULL, WHOLE_TIME(drop)},
     /* Purging releases what it holds before anti-entropy forgets it. */
-    {sweep_create, sweep_ring_set, sweep_peer_set, sweep_tick, sweep_deadline_us, sweep_check, sweep_deinit},
-    {heal_create, heal_ring_set, heal_peer_set, heal_tick, heal_deadline_us, heal_check, heal_deinit},
+    {purging_create, purging_ring_set, purging_peer_set, purging_tick, purging_deadline_us, purging_check,
+     purging_deinit},
+    {NULL, damaged_ring_set, NULL, damaged_tick, damaged_deadline_us, NULL, NULL},
+    {comparing_create, comparing_ring_set, comparing_peer_set, comparing_tick, comparing_deadline_us,
+     comparing_check, comparing_deinit},
     {NULL, catchup_ring_set, catchup_peer_set, catchup_tick, catchup_deadline_us, NULL, NULL},
     {standin_create, standin_ring_set, standin_peer_set, standin_tick, standin_deadline_us, NULL,
      standin_deinit},
@@ -239,11 +242,11 @@ static void written(struct node *n, const struct event *in)
     case ID_NODE: node_written(n, in); break;
     case ID_PAXOS: paxos_written(n->paxos, in, n->out); break;
     case ID_REPLICA: replica_written(n, in); break;
-    case ID_HINTS: hints_written(n->hints, turn_of(n), in); break;
+    case ID_HINTS: hints_written(n->hints, step_of(n), in); break;
     case ID_DROP: drop_written(n->drop, n->now, in, n->out); break;
     case ID_TAKEOVER:
-    case ID_ENTROPY: heal_stored(n, in); break;
-    case ID_PURGE: sweep_stored(n, in); break;
+    case ID_ENTROPY: comparing_stored(n, in); break;
+    case ID_PURGE: purging_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part writes */
     }
     if (n->follow.count)
@@ -255,11 +258,11 @@ static void page(struct node *n, const struct event *in)
 {
     switch (id_owner(in->page.op)) {
     case ID_REPLICA: replica_page(n, in); break;
-    case ID_HINTS: hints_page(n->hints, turn_of(n), in); break;
+    case ID_HINTS: hints_page(n->hints, step_of(n), in); break;
     case ID_DROP: drop_page(n->drop, n->now, in, n->out); break;
     case ID_TAKEOVER:
-    case ID_ENTROPY: heal_stored(n, in); break;
-    case ID_PURGE: sweep_stored(n, in); break;
+    case ID_ENTROPY: comparing_stored(n, in); break;
+    case ID_PURGE: purging_stored(n, in); break;
     case ID_FOLLOW: follow_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part reads pages */
     }
@@ -271,9 +274,9 @@ void parts_stored(struct node *n, const struct event *in)
     case EV_STORE_WRITTEN: written(n, in); break;
     case EV_STORE_READ: replica_read(n, in); break;
     case EV_STORE_PAGE: page(n, in); break;
-    case EV_STORE_TREE: heal_stored(n, in); break;
-    case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : sweep_stored)(n, in); break;
+    case EV_STORE_TREE: comparing_stored(n, in); break;
+    case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : purging_stored)(n, in); break;
     case EV_STORE_TOTALS: hints_counted(n->hints, n->now, in); break;
-    default: KV_ASSERT(in->type == EV_STORE_GAPS); heal_gaps(n, in);
+    default: KV_ASSERT(in->type == EV_STORE_GAPS); damaged_gaps(n, in);
     }
 }

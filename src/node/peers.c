@@ -6,6 +6,7 @@
  * A member is dialled at the address that membership has. If it is not there, other addresses are tried
  * (addresses.c); when another member answers, the address is recorded as that member's. */
 #include "base/mutant.h"
+#include "model/majority.h"
 #include "node/internal.h"
 
 #include <stdlib.h>
@@ -49,7 +50,7 @@ bool peers_are_most(const struct node *n)
         reached += n->peers.items[i].reachable;
         all++;
     }
-    return 2 * reached > all;
+    return reached >= majority_of(all);
 }
 
 const char *peers_name(const struct node *n, uint32_t member)
@@ -125,7 +126,7 @@ static void look_elsewhere(struct node *n, struct peer *p)
 }
 
 /* Another answers there, or it refuses us. When all places have had their turn, that is for `pause_us`. */
-void peers_turn_away(struct node *n, struct peer *p, uint64_t pause_us)
+void peers_not_there(struct node *n, struct peer *p, uint64_t pause_us)
 {
     struct addr next;
     uint32_t before = p->place;
@@ -144,7 +145,7 @@ void peers_turn_away(struct node *n, struct peer *p, uint64_t pause_us)
  * is urgent for a node that is not among most of the members; they are found by the few. */
 static void met_one_of_us(struct node *n, struct peer *p)
 {
-    peers_turn_away(n, p, n->ring && peers_are_most(n) ? REFUSED_RETRY_US : AGAIN_RETRY_US);
+    peers_not_there(n, p, n->ring && peers_are_most(n) ? REFUSED_RETRY_US : AGAIN_RETRY_US);
 }
 
 /* Membership learned another address of a member. A connection to the very same process stays: the two
@@ -379,7 +380,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
                        peers_name(n, p->id), addr_format(&p->addr, text), w->name, w->cluster,
                        (unsigned long long)w->store_id);
         }
-        peers_turn_away(n, p, REFUSED_RETRY_US);
+        peers_not_there(n, p, REFUSED_RETRY_US);
         return;
     }
     if (!stores_began(n, w->store_id, w->generation, w->sequence)) {
@@ -452,7 +453,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
     if (r->status == KV_E_AGAIN)
         peers_leave_alone(n, p, AGAIN_RETRY_US);
     else
-        peers_turn_away(n, p, REFUSED_RETRY_US);
+        peers_not_there(n, p, REFUSED_RETRY_US);
 }
 
 void peers_message(struct node *n, struct peer *p, struct message *m)

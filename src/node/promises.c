@@ -282,7 +282,7 @@ struct blob *promises_pass(const struct node *n, const struct blob *pack)
         if (pack_take(&rest, &p) != KV_OK)
             break;
         if (!promise_allows_repair(n, key_token(p.key), &p.row)) {
-            entropy_again(n->heal.entropy, n->now, token_partition(key_token(p.key), n->partitions));
+            entropy_again(n->entropy, n->now, token_partition(key_token(p.key), n->partitions));
             continue;
         }
         memcpy(allowed->data + len, row, (size_t)(rest.data - row));

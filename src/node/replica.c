@@ -68,7 +68,7 @@ static int begin(struct node *n, struct endpoint from, const struct message *m, 
 static void end(struct replica *r, struct replica_op *op)
 {
     r->active--;
-    r->noting -= op->hint_count > 0;
+    r->hinting -= op->hint_count > 0;
     r->bytes -= op->bytes;
     free(op->asked);
     op->asked = NULL;
@@ -144,7 +144,7 @@ static uint32_t hint_bytes(const struct msg_write *w)
 
 /* A member that leaves the ring takes no more hints, nor one that came with a change that may yet be undone:
  * it could not hand them over any more. */
-static bool takes_notes(const struct node *n, uint64_t bytes)
+static bool takes_hints(const struct node *n, uint64_t bytes)
 {
     return adopt_stays(n) && hints_room(n->hints, n->now, bytes);
 }
@@ -155,7 +155,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     int rc = check_write(n, m);
     if (rc == KV_E_AGAIN && promise_holds_up(n, w))
         return held_keep(n, from, m, counts);
-    if (rc == KV_OK && w->hint_count && !takes_notes(n, (uint64_t)hint_bytes(w) * w->hint_count))
+    if (rc == KV_OK && w->hint_count && !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count))
         rc = KV_E_OVERLOADED;
     struct replica_op *op = NULL;
     if (rc == KV_OK)
@@ -172,7 +172,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
         op->stamp = w->row.stamp;
     }
     op->deletes = (w->row.flags & ROW_TOMBSTONE) != 0;
-    n->replica.noting += op->hint_count > 0;
+    n->replica.hinting += op->hint_count > 0;
     struct effect *e = node_write_row(n, op_id(&n->replica, op), w->key, &w->row);
     e->write.hint_count = op->hint_count;
     memcpy(e->write.hints, op->hints, sizeof e->write.hints);
@@ -207,7 +207,7 @@ void replica_written(struct node *n, const struct event *in)
         /* No memory to count a hint: the write stands and is acknowledged, the hint is counted at the next
          * start. */
         for (uint8_t i = 0; i < op->hint_count; i++)
-            (void)hints_noted(n->hints, n->now, op->hints[i], op->bytes);
+            (void)hints_added(n->hints, n->now, op->hints[i], op->bytes);
     }
     status = status_now(n, op, in->written.unsure ? KV_E_TIMEOUT : status);
     n->asked.puts_ok += op->counts && status == KV_OK;
@@ -438,16 +438,16 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
 void replica_check(const struct node *n)
 {
     const struct replica *r = &n->replica;
-    uint32_t active = 0, noting = 0;
+    uint32_t active = 0, hinting = 0;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < r->cap; i++) {
         if (r->ops[i].type == MSG_NONE)
             continue;
         active++;
-        noting += r->ops[i].hint_count > 0;
+        hinting += r->ops[i].hint_count > 0;
         bytes += r->ops[i].bytes;
     }
-    KV_ASSERT(active == r->active && noting == r->noting && bytes == r->bytes);
+    KV_ASSERT(active == r->active && hinting == r->hinting && bytes == r->bytes);
 }
 
 void replica_deinit(struct node *n)

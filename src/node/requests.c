@@ -89,9 +89,9 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         n->asked.local_gets++;
         replica_local_get(n, from, m);
     } else if (q->op == OP_UPDATE) {
-        updates_request(n->updates, turn_of(n), from, m);
+        updates_request(n->updates, step_of(n), from, m);
     } else {
-        coord_request(n->coord, turn_of(n), from, m);
+        coord_request(n->coord, step_of(n), from, m);
     }
 }
 
@@ -175,7 +175,7 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
         q->limit = SCAN_PAGE_MAX;
     q->timeout_us = bounded_timeout_us(q->timeout_us);
     n->asked.scans++;
-    scans_request(n->scans, turn_of(n), to_conn(c->id), m);
+    scans_request(n->scans, step_of(n), to_conn(c->id), m);
 }
 
 void requests_check(struct node *n, struct inbound *c, struct message *m)

@@ -146,7 +146,7 @@ static int take(struct node *n, uint32_t partition, uint32_t missing)
     struct standin *s = &n->standin;
     struct takeover t = {.from = sources(n, partition), .urgency = (uint8_t)missing, .filled = true};
     /* Without a source there is nothing to copy, and the copy is not whole: a home that is back changes that. */
-    int rc = t.from.count ? takeover_want(n->heal.entropy, n->now, partition, &t) : KV_OK;
+    int rc = t.from.count ? takeover_want(n->entropy, n->now, partition, &t) : KV_OK;
     bit_set(s->seats, partition, rc == KV_OK);
     s->count += rc == KV_OK;
     return rc;
@@ -155,8 +155,8 @@ static int take(struct node *n, uint32_t partition, uint32_t missing)
 static void leave(struct node *n, uint32_t partition)
 {
     struct standin *s = &n->standin;
-    takeover_cancel(n->heal.entropy, partition);
-    entropy_stands_in(n->heal.entropy, partition, false);
+    takeover_cancel(n->entropy, partition);
+    entropy_stands_in(n->entropy, partition, false);
     bit_set(s->seats, partition, false);
     bit_set(s->whole, partition, false);
 }
@@ -169,7 +169,7 @@ static void compare_again(struct node *n)
     s->again_us = n->now.mono_us + AGAIN_US;
     for (uint32_t p = 0; s->count && s->whole_count == s->count && p < n->partitions; p++) {
         struct takeover t = {.from = sources(n, p), .urgency = 1, .filled = true};
-        if (bit(s->whole, p) && t.from.count && takeover_want(n->heal.entropy, n->now, p, &t) != KV_OK)
+        if (bit(s->whole, p) && t.from.count && takeover_want(n->entropy, n->now, p, &t) != KV_OK)
             return;
     }
 }
@@ -261,10 +261,10 @@ static void take_in(struct node *n)
 {
     struct standin *s = &n->standin;
     uint32_t partition, before = s->whole_count;
-    while (takeover_whole(n->heal.entropy, &partition)) {
+    while (takeover_whole(n->entropy, &partition)) {
         s->whole_count += !bit(s->whole, partition);
         bit_set(s->whole, partition, true);
-        entropy_stands_in(n->heal.entropy, partition, true);
+        entropy_stands_in(n->entropy, partition, true);
     }
     if (s->whole_count > before && s->whole_count == s->count)
         outbox_log(n->out, LOG_INFO, "event=stands_in partitions=%u ms=%llu", s->count,
@@ -273,7 +273,7 @@ static void take_in(struct node *n)
 
 void standin_tick(struct node *n)
 {
-    if (!n->heal.entropy || !n->ring || n->ring->value.phase != RING_STABLE)
+    if (!n->entropy || !n->ring || n->ring->value.phase != RING_STABLE)
         return;
     take_in(n);
     if (n->standin.look_us <= n->now.mono_us)
@@ -285,7 +285,7 @@ void standin_tick(struct node *n)
 uint64_t standin_deadline_us(const struct node *n)
 {
     const struct standin *s = &n->standin;
-    if (!n->heal.entropy || n->stopping)
+    if (!n->entropy || n->stopping)
         return UINT64_MAX;
     return s->away && s->again_us < s->look_us ? s->again_us : s->look_us;
 }

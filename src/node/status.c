@@ -290,8 +290,7 @@ static void add_hub(const struct node *n, struct table *t)
 
 static void add_move(const struct node *n, struct table *t)
 {
-    struct takeover_counters c =
-        n->heal.entropy ? takeover_counters(n->heal.entropy) : (struct takeover_counters){0};
+    struct takeover_counters c = n->entropy ? takeover_counters(n->entropy) : (struct takeover_counters){0};
     struct msg_progress p = gains_progress(n);
     add(t, "transfer_partitions_done", p.partitions_done);
     add(t, "transfer_partitions_total", p.partitions_total);
@@ -366,7 +365,7 @@ static void add_paxos(const struct node *n, struct table *t)
 static void add_missed(const struct node *n, struct table *t)
 {
     const struct entropy_missed *missed = NULL;
-    uint32_t count = n->heal.entropy ? entropy_missed(n->heal.entropy, &missed) : 0;
+    uint32_t count = n->entropy ? entropy_missed(n->entropy, &missed) : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct {
             const char *name;
@@ -383,10 +382,9 @@ static void add_missed(const struct node *n, struct table *t)
     }
 }
 
-static void add_heal(const struct node *n, struct table *t)
+static void add_entropy(const struct node *n, struct table *t)
 {
-    struct entropy_counters c =
-        n->heal.entropy ? entropy_counters(n->heal.entropy) : (struct entropy_counters){0};
+    struct entropy_counters c = n->entropy ? entropy_counters(n->entropy) : (struct entropy_counters){0};
     add(t, "entropy_rounds", c.rounds);
     add(t, "entropy_last_round_us", c.last_round_us);
     add(t, "entropy_partitions_compared", c.compared);
@@ -404,11 +402,11 @@ static void add_heal(const struct node *n, struct table *t)
     add(t, "entropy_bytes_received", c.bytes_received);
     add(t, "entropy_repair_left", c.repair_left);
     add(t, "entropy_repair_missed", c.repair_missed);
-    add(t, "partitions_damaged", heal_damaged(n));
+    add(t, "partitions_damaged", damaged_partitions(n));
     add_missed(n, t);
 }
 
-static void add_sweep(const struct node *n, struct table *t)
+static void add_purge(const struct node *n, struct table *t)
 {
     struct purge_counters c = n->purge ? purge_counters(n->purge) : (struct purge_counters){0};
     uint64_t stopped = 0;
@@ -438,8 +436,8 @@ void stats_send(struct node *n, struct endpoint to, uint64_t id)
         add_paxos(n, &t);
         add_copies(n, &t);
         add_move(n, &t);
-        add_heal(n, &t);
-        add_sweep(n, &t);
+        add_entropy(n, &t);
+        add_purge(n, &t);
     }
     struct message *m = outbox_send(n->out, to, MSG_STATS, id);
     m->stats = (struct msg_stats){.count = t.count, .stats = t.stats};

@@ -9,7 +9,7 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
-    purge_wrote(n->purge, turn_of(n), key, row);
+    purge_wrote(n->purge, step_of(n), key, row);
     if (n->promises.table)
         promise_writing(n, key_token(key), row);
     follow_write(n, op, key, row);
@@ -28,7 +28,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     uint64_t newest = 0;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
-        purge_wrote(n->purge, turn_of(n), p.key, &p.row);
+        purge_wrote(n->purge, step_of(n), p.key, &p.row);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))
             newest = hlc;
     }

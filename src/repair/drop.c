@@ -217,7 +217,7 @@ static bool page_delete(struct drop *d, const struct event *in, struct outbox *o
     e->op = id_make(ID_DROP, ++d->serial);
     e->remove.count = in->page.count;
     e->remove.entries = rows;
-    e->remove.unless_noted = true;
+    e->remove.unless_hinted = true;
     return true;
 }
 

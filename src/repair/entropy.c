@@ -88,7 +88,7 @@ int entropy_ring_set(struct entropy *e, struct now now, const struct ring *ring)
     return KV_OK;
 }
 
-struct peer_state *entropy_peer(const struct entropy *e, uint32_t member)
+struct partner *entropy_peer(const struct entropy *e, uint32_t member)
 {
     return map_get(&e->by_member, member);
 }
@@ -98,7 +98,7 @@ static int peers_grow(struct entropy *e)
     if (e->peer_count < e->peer_cap)
         return KV_OK;
     uint32_t cap = e->peer_cap ? 2 * e->peer_cap : 16;
-    struct peer_state **grown = realloc(e->peers, cap * sizeof *grown);
+    struct partner **grown = realloc(e->peers, cap * sizeof *grown);
     if (!grown)
         return KV_E_NO_MEMORY;
     e->peers = grown;
@@ -106,9 +106,9 @@ static int peers_grow(struct entropy *e)
     return KV_OK;
 }
 
-static struct peer_state *peer_made(struct entropy *e, uint32_t member)
+static struct partner *peer_made(struct entropy *e, uint32_t member)
 {
-    struct peer_state *p = entropy_peer(e, member);
+    struct partner *p = entropy_peer(e, member);
     if (p)
         return p;
     p = peers_grow(e) == KV_OK ? calloc(1, sizeof *p) : NULL;
@@ -127,7 +127,7 @@ static struct peer_state *peer_made(struct entropy *e, uint32_t member)
 /* A peer there is no memory for is not compared with; should it be lost and return, it is tried again. */
 void entropy_peer_set(struct entropy *e, struct now now, uint32_t member, bool reachable)
 {
-    struct peer_state *p = peer_made(e, member);
+    struct partner *p = peer_made(e, member);
     if (!p || p->reachable == reachable)
         return;
     p->reachable = reachable;
@@ -339,14 +339,14 @@ static struct serve *serve_of(struct entropy *e, uint64_t op)
     return v->state != SERVE_NONE && v->op == op ? v : NULL;
 }
 
-void entropy_question(struct entropy *e, const struct turn *at, struct endpoint from, const struct message *m,
+void entropy_question(struct entropy *e, const struct step *at, struct endpoint from, const struct message *m,
                       bool lacks)
 {
     serve_question(e, from, m, lacks, at);
 }
 
 /* Sessions end with the ring they began under, so an answer to one is of its ring. */
-void entropy_answer(struct entropy *e, const struct turn *at, uint32_t member, const struct message *m)
+void entropy_answer(struct entropy *e, const struct step *at, uint32_t member, const struct message *m)
 {
     struct session *s = session_of(e, m->id);
     if (s && s->member == member)
@@ -362,7 +362,7 @@ static uint64_t op_of_event(const struct event *in)
     }
 }
 
-void entropy_stored(struct entropy *e, const struct turn *at, const struct event *in)
+void entropy_stored(struct entropy *e, const struct step *at, const struct event *in)
 {
     uint64_t op = op_of_event(in);
     struct session *s = session_of(e, op);
@@ -377,7 +377,7 @@ void entropy_stored(struct entropy *e, const struct turn *at, const struct event
 
 /* ---- time */
 
-void entropy_tick(struct entropy *e, const struct turn *at)
+void entropy_tick(struct entropy *e, const struct step *at)
 {
     for (uint32_t i = 0; i < SESSIONS_ALL; i++)
         if (e->sessions[i].state != SESSION_NONE && e->sessions[i].at_us <= at->now.mono_us)
@@ -470,7 +470,7 @@ void entropy_check(const struct entropy *e)
     KV_ASSERT(e->slice.state == SLICE_NONE || e->ring);
     KV_ASSERT(e->slice.count <= ENTROPY_SLICE_MAX && e->slice.at <= e->slice.count);
     for (uint32_t i = 0; i < e->peer_count; i++) {
-        const struct peer_state *p = e->peers[i];
+        const struct partner *p = e->peers[i];
         KV_ASSERT(!p->todo || (p->reachable && e->slice.state == SLICE_COMPARING));
         KV_ASSERT(!p->at_once || p->reachable);
     }

@@ -89,16 +89,16 @@ void entropy_yield_set(struct entropy *e, bool foreground);
 
 /* A peer's ROOTS, COMPARE or MERGE. `lacks`: rows that this node missed are still on their way to it, so that it cannot
  * give back what the peer has lost. */
-void entropy_question(struct entropy *e, const struct turn *at, struct endpoint from, const struct message *m,
+void entropy_question(struct entropy *e, const struct step *at, struct endpoint from, const struct message *m,
                       bool lacks);
 
 /* LEAVES, COMPARED, MERGED, from any member. */
-void entropy_answer(struct entropy *e, const struct turn *at, uint32_t member, const struct message *m);
+void entropy_answer(struct entropy *e, const struct step *at, uint32_t member, const struct message *m);
 
 /* EV_STORE_TREE, _PAGE or _WRITTEN of an ID_ENTROPY operation. */
-void entropy_stored(struct entropy *e, const struct turn *at, const struct event *in);
+void entropy_stored(struct entropy *e, const struct step *at, const struct event *in);
 
-void entropy_tick(struct entropy *e, const struct turn *at);
+void entropy_tick(struct entropy *e, const struct step *at);
 uint64_t entropy_deadline_us(const struct entropy *e);
 
 /* An operator's order: see above. It begins with the next tick, after one that is under way. What will be

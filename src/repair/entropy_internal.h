@@ -30,7 +30,7 @@
 #define SLOTS         (SLOT_SERVES + ENTROPY_SERVES)
 _Static_assert(SLOTS <= 1u << SLOT_BITS, "a slot fits its bits");
 
-struct peer_state {
+struct partner {
     uint32_t id;
     bool reachable;
     bool gives;        /* it knows askers that take over */
@@ -97,7 +97,7 @@ struct pass {
  * one it has told the leaves to, for ENTROPY_ENGAGED_US after the last question. Others are answered `held`
  * and ask again later. */
 
-enum again { AGAIN_NO, AGAIN_IN_TURN, AGAIN_WITH_ALL };
+enum again { AGAIN_NO, AGAIN_IN_ROUND, AGAIN_WITH_ALL };
 
 struct partition_state {
     uint8_t held;   /* by purging: how often */
@@ -221,7 +221,7 @@ struct entropy {
     struct entropy_config config;
     const struct ring *ring; /* NULL: none yet */
     struct map by_member;
-    struct peer_state **peers;
+    struct partner **peers;
     uint32_t peer_count, peer_cap;
     struct partition_state *partitions;
     uint32_t partition_count;
@@ -247,7 +247,7 @@ struct entropy {
 
 /* A new id for the session in the slot. */
 uint64_t entropy_op(struct entropy *e, uint32_t slot);
-struct peer_state *entropy_peer(const struct entropy *e, uint32_t member); /* NULL: nothing known of it */
+struct partner *entropy_peer(const struct entropy *e, uint32_t member); /* NULL: nothing known of it */
 bool entropy_held(const struct entropy *e, uint32_t partition);
 
 /* Whether the member's question about rows of the partition is answered, or the member is asked: not while
@@ -287,13 +287,13 @@ void entropy_received(struct entropy *e, bool taking, const struct message *m, u
 
 uint32_t round_slices(const struct entropy *e);
 void round_start(struct entropy *e, uint64_t now_us);
-void round_tick(struct entropy *e, const struct turn *t);
+void round_tick(struct entropy *e, const struct step *t);
 uint64_t round_deadline_us(const struct entropy *e);
-void round_tree(struct entropy *e, const struct event *in, const struct turn *t);
+void round_tree(struct entropy *e, const struct event *in, const struct step *t);
 void round_drop(struct entropy *e); /* the slice at hand */
 void round_again(struct entropy *e, uint32_t partition, uint64_t now_us);
 /* A session is over; what it has not compared, and why, is tried again or not. */
-void round_session_over(struct entropy *e, const struct turn *t, uint32_t member, uint64_t left, int why);
+void round_session_over(struct entropy *e, const struct step *t, uint32_t member, uint64_t left, int why);
 bool round_busy(const struct entropy *e, uint32_t partition);
 
 /* ---- entropy_missed.c ---- */
@@ -312,9 +312,9 @@ int session_reserve(struct session *s);
 void session_begin_wanted(struct session *s, uint32_t member, uint64_t trees, const struct takeover *how);
 /* Which of these trees is of the partition; ENTROPY_SLICE_MAX: none. */
 uint32_t session_tree(const struct session *s, uint64_t trees, uint32_t partition);
-void session_answer(struct entropy *e, struct session *s, const struct message *m, const struct turn *t);
-void session_stored(struct entropy *e, struct session *s, const struct event *in, const struct turn *t);
-void session_due(struct entropy *e, struct session *s, const struct turn *t);
+void session_answer(struct entropy *e, struct session *s, const struct message *m, const struct step *t);
+void session_stored(struct entropy *e, struct session *s, const struct event *in, const struct step *t);
+void session_due(struct entropy *e, struct session *s, const struct step *t);
 /* Without a message to any peer. */
 void session_drop(struct session *s);
 void session_deinit(struct session *s);
@@ -323,8 +323,8 @@ void session_check(const struct entropy *e, const struct session *s);
 /* ---- entropy_serve.c ---- */
 
 void serve_question(struct entropy *e, struct endpoint from, const struct message *m, bool lacks,
-                    const struct turn *t);
-void serve_stored(struct entropy *e, struct serve *v, const struct event *in, const struct turn *t);
+                    const struct step *t);
+void serve_stored(struct entropy *e, struct serve *v, const struct event *in, const struct step *t);
 void serve_drop(struct serve *v);
 void serve_deinit(struct serve *v);
 bool serve_busy(const struct serve *v, uint32_t partition);
@@ -335,7 +335,7 @@ void takeover_init(struct entropy *e);
 void takeover_drop(struct entropy *e); /* all that is wanted */
 void takeover_wake(struct entropy *e, uint64_t now_us);
 void takeover_again(struct entropy *e, uint32_t partition, uint64_t now_us); /* a row of it was held back */
-void takeover_tick(struct entropy *e, const struct turn *t);
+void takeover_tick(struct entropy *e, const struct step *t);
 bool takeover_busy(const struct entropy *e, uint32_t partition);
 
 /* Leaves out what was cancelled since the session began: rows that came after drop.h was there would stay for

@@ -17,7 +17,7 @@ uint32_t round_slices(const struct entropy *e)
 
 /* Each pair of homes meets once: the earlier begins. For an operator's order this node does, whatever its
  * place: only its own hashes are known to be right. So it does when it was away. */
-static bool pair_wanted(const struct entropy *e, const struct peer_state *p, bool earlier, uint8_t again)
+static bool pair_wanted(const struct entropy *e, const struct partner *p, bool earlier, uint8_t again)
 {
     if (!p || !p->reachable)
         return false;
@@ -70,7 +70,7 @@ void round_again(struct entropy *e, uint32_t partition, uint64_t now_us)
     bool all = e->slice.kind == SLICE_OF_PASS && e->pass.repair;
     e->again_count += p->again == AGAIN_NO;
     if (p->again != AGAIN_WITH_ALL)
-        p->again = all ? AGAIN_WITH_ALL : AGAIN_IN_TURN;
+        p->again = all ? AGAIN_WITH_ALL : AGAIN_IN_ROUND;
     e->again_us = now_us + ENTROPY_AGAIN_US;
 }
 
@@ -97,9 +97,9 @@ static void fill_again(struct entropy *e)
 /* ---- a slice: its hashes, then sessions, each partition with one peer; and so on until all had theirs */
 
 static void slice_end(struct entropy *e, uint64_t now_us);
-static void slice_compare(struct entropy *e, const struct turn *t);
+static void slice_compare(struct entropy *e, const struct step *t);
 
-static void ask_tree(struct entropy *e, bool rehash, const struct turn *t)
+static void ask_tree(struct entropy *e, bool rehash, const struct step *t)
 {
     struct slice *s = &e->slice;
     s->op = entropy_op(e, SLOT_SLICE);
@@ -107,7 +107,7 @@ static void ask_tree(struct entropy *e, bool rehash, const struct turn *t)
 }
 
 /* The next tree that is wanted, from s->at on. */
-static void slice_hash(struct entropy *e, const struct turn *t)
+static void slice_hash(struct entropy *e, const struct step *t)
 {
     struct slice *s = &e->slice;
     while (s->at < s->count && !s->trees[s->at].rehash &&
@@ -130,7 +130,7 @@ static void slice_fill(struct entropy *e, enum slice_kind kind)
         slice_add(e, first + i, AGAIN_NO);
 }
 
-static void slice_begin(struct entropy *e, enum slice_kind kind, const struct turn *t)
+static void slice_begin(struct entropy *e, enum slice_kind kind, const struct step *t)
 {
     struct slice *s = &e->slice;
     s->kind = (uint8_t)kind;
@@ -146,7 +146,7 @@ static void slice_begin(struct entropy *e, enum slice_kind kind, const struct tu
 }
 
 /* A partition whose rows cannot be read is left out with all peers. */
-void round_tree(struct entropy *e, const struct event *in, const struct turn *t)
+void round_tree(struct entropy *e, const struct event *in, const struct step *t)
 {
     struct slice *s = &e->slice;
     struct tree *tree = &s->trees[s->at];
@@ -191,7 +191,7 @@ static struct session *free_session(struct entropy *e)
 }
 
 /* What a session did not get to; not for ever. */
-static void try_again(struct entropy *e, struct peer_state *p, uint64_t trees, int why, uint64_t now_us)
+static void try_again(struct entropy *e, struct partner *p, uint64_t trees, int why, uint64_t now_us)
 {
     if (!p->reachable || ++p->tries >= ENTROPY_TRIES) {
         missed_trees(e, trees, p->id, why);
@@ -201,7 +201,7 @@ static void try_again(struct entropy *e, struct peer_state *p, uint64_t trees, i
     p->retry_us = now_us + ENTROPY_RETRY_US;
 }
 
-static void begin_session(struct entropy *e, struct session *s, struct peer_state *p, const struct turn *t)
+static void begin_session(struct entropy *e, struct session *s, struct partner *p, const struct step *t)
 {
     uint64_t trees = not_engaged(e, p->id, p->todo, t->now.mono_us);
     p->todo = 0;
@@ -212,7 +212,7 @@ static void begin_session(struct entropy *e, struct session *s, struct peer_stat
 }
 
 /* When every partition has been compared with one peer: the next ones, or the end. */
-static void stage_end(struct entropy *e, const struct turn *t)
+static void stage_end(struct entropy *e, const struct step *t)
 {
     struct slice *s = &e->slice;
     bool more = false;
@@ -231,11 +231,11 @@ static void stage_end(struct entropy *e, const struct turn *t)
 }
 
 /* Begins what can be begun; the stage ends when there is nothing left to do. */
-static void slice_go_on(struct entropy *e, const struct turn *t)
+static void slice_go_on(struct entropy *e, const struct step *t)
 {
     bool more = false;
     for (uint32_t i = 0; i < e->peer_count && e->slice.state == SLICE_COMPARING; i++) {
-        struct peer_state *p = e->peers[i];
+        struct partner *p = e->peers[i];
         struct session *s = free_session(e);
         if (s && p->todo && p->retry_us <= t->now.mono_us)
             begin_session(e, s, p, t);
@@ -247,14 +247,14 @@ static void slice_go_on(struct entropy *e, const struct turn *t)
         stage_end(e, t);
 }
 
-static void slice_compare(struct entropy *e, const struct turn *t)
+static void slice_compare(struct entropy *e, const struct step *t)
 {
     struct slice *s = &e->slice;
     s->state = SLICE_COMPARING;
     for (uint32_t i = 0; i < s->count; i++) {
         const struct tree *tree = &s->trees[i];
         bool wanted = tree->known && tree->pair_at < tree->pair_count;
-        struct peer_state *p = wanted ? entropy_peer(e, tree->pairs[tree->pair_at]) : NULL;
+        struct partner *p = wanted ? entropy_peer(e, tree->pairs[tree->pair_at]) : NULL;
         if (wanted && (!p || !p->reachable))
             missed_trees(e, UINT64_C(1) << i, tree->pairs[tree->pair_at], KV_E_UNAVAILABLE);
         if (!p || !p->reachable)
@@ -266,7 +266,7 @@ static void slice_compare(struct entropy *e, const struct turn *t)
     slice_go_on(e, t);
 }
 
-void round_session_over(struct entropy *e, const struct turn *t, uint32_t member, uint64_t left, int why)
+void round_session_over(struct entropy *e, const struct step *t, uint32_t member, uint64_t left, int why)
 {
     if (left)
         try_again(e, entropy_peer(e, member), left, why, t->now.mono_us);
@@ -340,7 +340,7 @@ static void pass_begin(struct entropy *e, uint64_t now_us)
     struct pass *pass = &e->pass;
     *pass = (struct pass){.repair = e->repair_wanted, .catch_up = e->catch_up_wanted, .due_us = now_us};
     for (uint32_t i = 0; i < e->peer_count; i++) {
-        struct peer_state *p = e->peers[i];
+        struct partner *p = e->peers[i];
         bool due = p->due_us <= now_us;
         p->at_once = p->reachable && (pass->repair || pass->catch_up || due);
         if (p->at_once && (pass->repair || !pass->catch_up))
@@ -354,7 +354,7 @@ static void pass_begin(struct entropy *e, uint64_t now_us)
 }
 
 /* What is due in its turn goes first: it is little. */
-void round_tick(struct entropy *e, const struct turn *t)
+void round_tick(struct entropy *e, const struct step *t)
 {
     if (e->slice.state == SLICE_COMPARING)
         slice_go_on(e, t);

@@ -38,7 +38,7 @@ static struct blob *keys_to_fetch(const struct session *s, uint64_t salt)
 }
 
 /* Asks about s->span. */
-static void ask_compare(struct entropy *e, struct session *s, bool fetch, const struct turn *t)
+static void ask_compare(struct entropy *e, struct session *s, bool fetch, const struct step *t)
 {
     uint64_t op = session_op(e, s);
     struct blob *digests = fetch ? keys_to_fetch(s, op) : s->own_count ? digests_of(s, op) : NULL;
@@ -110,7 +110,7 @@ static void pass(struct entropy *e, struct session *s, uint64_t token)
     s->trees &= ~passed;
 }
 
-static void next_range(struct entropy *e, struct session *s, const struct turn *t)
+static void next_range(struct entropy *e, struct session *s, const struct step *t)
 {
     struct cursor upto = place_at(&s->upto);
     if (s->wanted && (s->partly || upto.token))
@@ -132,7 +132,7 @@ static void next_range(struct entropy *e, struct session *s, const struct turn *
 
 /* ---- COMPARED */
 
-void session_begin_push(struct entropy *e, struct session *s, const struct turn *t)
+void session_begin_push(struct entropy *e, struct session *s, const struct step *t)
 {
     if (s->takes) {
         next_range(e, s, t);
@@ -145,7 +145,7 @@ void session_begin_push(struct entropy *e, struct session *s, const struct turn 
         session_fail(e, s, KV_E_NO_MEMORY, t);
 }
 
-void session_compare(struct entropy *e, struct session *s, const struct turn *t)
+void session_compare(struct entropy *e, struct session *s, const struct step *t)
 {
     for (uint32_t i = 0; i < s->own_count; i++)
         s->own[i].fate = FATE_NONE;
@@ -209,7 +209,7 @@ static int check_next(const struct session *s, const struct msg_compared *m)
 
 /* Books and checks an answer. The rows in it are those of s->span, which was asked about. */
 static int check_compared(struct entropy *e, const struct session *s, const struct message *m,
-                          const struct turn *t)
+                          const struct step *t)
 {
     const struct msg_compared *c = &m->compared;
     struct pack_facts facts = {0};
@@ -240,7 +240,7 @@ static int take_compared(struct entropy *e, struct session *s, const struct msg_
     return take_conflicts(e, s, m);
 }
 
-void session_compared(struct entropy *e, struct session *s, const struct message *m, const struct turn *t)
+void session_compared(struct entropy *e, struct session *s, const struct message *m, const struct step *t)
 {
     if (s->takes && m->compared.status == KV_E_OVERLOADED) {
         session_go_to(s, SESSION_COMPARE);
@@ -276,7 +276,7 @@ static bool is_missed(const struct entropy *e, const struct session *s, const st
     return false;
 }
 
-static void send_rows(struct entropy *e, struct session *s, const struct turn *t)
+static void send_rows(struct entropy *e, struct session *s, const struct step *t)
 {
     struct blob *pack = parcel_pack(&s->parcel);
     if (!pack) {
@@ -292,7 +292,7 @@ static void send_rows(struct entropy *e, struct session *s, const struct turn *t
 }
 
 /* Page after page, until there is enough for a message. */
-void session_push(struct entropy *e, struct session *s, const struct turn *t)
+void session_push(struct entropy *e, struct session *s, const struct step *t)
 {
     if (s->parcel.rows == 0)
         parcel_begin(&s->parcel, t->hlc);
@@ -324,7 +324,7 @@ static int take_wanted(struct entropy *e, struct session *s, const struct event 
     return i > 0 ? span_behind(&s->span, in->page.entries[i - 1].key) : KV_OK;
 }
 
-void session_push_page(struct entropy *e, struct session *s, const struct event *in, const struct turn *t)
+void session_push_page(struct entropy *e, struct session *s, const struct event *in, const struct step *t)
 {
     bool full = false;
     int rc = in->page.status ? in->page.status : take_wanted(e, s, in, &full);
@@ -338,7 +338,7 @@ void session_push_page(struct entropy *e, struct session *s, const struct event 
 
 /* ---- FETCH */
 
-void session_fetch(struct entropy *e, struct session *s, const struct turn *t)
+void session_fetch(struct entropy *e, struct session *s, const struct step *t)
 {
     if (count_fate(s, FATE_FETCH) == 0)
         next_range(e, s, t);
@@ -357,7 +357,7 @@ static int take_fetched(struct session *s, const struct msg_compared *m)
     return m->done ? KV_OK : place_set(&s->from, m->next);
 }
 
-void session_fetched(struct entropy *e, struct session *s, const struct message *m, const struct turn *t)
+void session_fetched(struct entropy *e, struct session *s, const struct message *m, const struct step *t)
 {
     int rc = check_compared(e, s, m, t);
     if (rc == KV_OK)

@@ -51,7 +51,7 @@ static uint64_t new_op(struct entropy *e, struct serve *v)
 
 /* An answer that says no more than how it went. */
 static void reply(struct entropy *e, struct endpoint to, enum message_type question, uint64_t id, int status,
-                  const struct turn *t)
+                  const struct step *t)
 {
     enum message_type type = question == MSG_ROOTS     ? MSG_LEAVES
                              : question == MSG_COMPARE ? MSG_COMPARED
@@ -66,7 +66,7 @@ static void reply(struct entropy *e, struct endpoint to, enum message_type quest
     entropy_sent(e, false, m, 0, t->now.mono_us);
 }
 
-static void give_up(struct entropy *e, struct serve *v, int status, const struct turn *t)
+static void give_up(struct entropy *e, struct serve *v, int status, const struct step *t)
 {
     static const enum message_type questions[] = {
         [SERVE_ROOTS] = MSG_ROOTS, [SERVE_COMPARE] = MSG_COMPARE, [SERVE_MERGE] = MSG_MERGE};
@@ -77,7 +77,7 @@ static void give_up(struct entropy *e, struct serve *v, int status, const struct
 
 /* ---- ROOTS */
 
-static void send_leaves(struct entropy *e, struct serve *v, const struct turn *t)
+static void send_leaves(struct entropy *e, struct serve *v, const struct step *t)
 {
     struct bytes hashes = arena_copy(&t->out->arena, buf_bytes(&v->hashes));
     struct partition_leaves *list = arena_alloc(&t->out->arena, (v->differ + 1) * sizeof *list);
@@ -102,7 +102,7 @@ static void add_held(struct serve *v)
     v->leaves[v->differ++] = (struct partition_leaves){.partition = v->roots[v->at].partition, .held = true};
 }
 
-static void next_root(struct entropy *e, struct serve *v, const struct turn *t)
+static void next_root(struct entropy *e, struct serve *v, const struct step *t)
 {
     for (; v->at < v->count && entropy_held(e, v->roots[v->at].partition); v->at++)
         add_held(v);
@@ -149,7 +149,7 @@ static int add_differing(struct entropy *e, struct serve *v, const uint64_t leav
     return add_leaves(v, leaves);
 }
 
-static void on_tree(struct entropy *e, struct serve *v, const struct event *in, const struct turn *t)
+static void on_tree(struct entropy *e, struct serve *v, const struct event *in, const struct step *t)
 {
     int rc = in->tree.status;
     if (rc == KV_OK && v->gives && in->tree.gaps)
@@ -176,7 +176,7 @@ static bool may_ask(const struct entropy *e, uint32_t partition, uint32_t member
     return partition < e->partition_count && e->partitions[partition].stands_in;
 }
 
-static int begin_roots(struct entropy *e, struct serve *v, const struct message *m, const struct turn *t)
+static int begin_roots(struct entropy *e, struct serve *v, const struct message *m, const struct step *t)
 {
     const struct msg_roots *q = &m->roots;
     if (q->count > COMPARE_PARTITIONS_MAX)
@@ -197,7 +197,7 @@ static int begin_roots(struct entropy *e, struct serve *v, const struct message 
 
 /* ---- COMPARE */
 
-static void send_compared(struct entropy *e, struct serve *v, const struct turn *t)
+static void send_compared(struct entropy *e, struct serve *v, const struct step *t)
 {
     uint8_t *bits = arena_alloc(&t->out->arena, COMPARE_DIGESTS_MAX / 8);
     size_t conflicts = v->conflict_count * sizeof *v->conflicts;
@@ -224,7 +224,7 @@ static void send_compared(struct entropy *e, struct serve *v, const struct turn 
     serve_drop(v);
 }
 
-static void next_page(struct entropy *e, struct serve *v, const struct turn *t)
+static void next_page(struct entropy *e, struct serve *v, const struct step *t)
 {
     bool enough = v->parcel.pack.len >= v->limit_bytes || v->looked_bytes >= ENTROPY_READ_MAX_BYTES;
     if (enough || !span_ask(&v->span, new_op(e, v), v->limit_bytes, false, t->out))
@@ -267,7 +267,7 @@ static int take_entries(struct serve *v, const struct page_entry *entries, uint3
     return rc;
 }
 
-static int take_page(struct serve *v, const struct event *in, const struct turn *t, bool *full)
+static int take_page(struct serve *v, const struct event *in, const struct step *t, bool *full)
 {
     uint32_t count = span_count(&v->span, in), taken;
     enum digest_verdict *verdicts = arena_alloc(&t->out->arena, (count + 1) * sizeof *verdicts);
@@ -282,7 +282,7 @@ static int take_page(struct serve *v, const struct event *in, const struct turn 
     return rc == KV_OK && taken > 0 ? span_behind(&v->span, in->page.entries[taken - 1].key) : rc;
 }
 
-static void on_page(struct entropy *e, struct serve *v, const struct event *in, const struct turn *t)
+static void on_page(struct entropy *e, struct serve *v, const struct event *in, const struct step *t)
 {
     bool full = false;
     int rc = in->page.status ? in->page.status : take_page(v, in, t, &full);
@@ -294,7 +294,7 @@ static void on_page(struct entropy *e, struct serve *v, const struct event *in, 
         next_page(e, v, t);
 }
 
-static int begin_compare(struct entropy *e, struct serve *v, const struct message *m, const struct turn *t)
+static int begin_compare(struct entropy *e, struct serve *v, const struct message *m, const struct step *t)
 {
     const struct msg_compare *q = &m->compare;
     if (!span_sets_ok(e->ring->value.partitions, q->sets, q->count))
@@ -333,7 +333,7 @@ static int begin_compare(struct entropy *e, struct serve *v, const struct messag
 
 /* ---- MERGE */
 
-static int begin_merge(struct entropy *e, struct serve *v, const struct message *m, const struct turn *t)
+static int begin_merge(struct entropy *e, struct serve *v, const struct message *m, const struct step *t)
 {
     struct pack_facts facts;
     int rc = m->merge.pack
@@ -353,7 +353,7 @@ static int begin_merge(struct entropy *e, struct serve *v, const struct message 
     return KV_OK;
 }
 
-static void on_written(struct entropy *e, struct serve *v, int status, const struct turn *t)
+static void on_written(struct entropy *e, struct serve *v, int status, const struct step *t)
 {
     if (status != KV_OK) {
         give_up(e, v, status, t);
@@ -366,7 +366,7 @@ static void on_written(struct entropy *e, struct serve *v, int status, const str
 /* ---- dispatch */
 
 static int begin(struct entropy *e, struct endpoint from, const struct message *m, bool lacks,
-                 const struct turn *t)
+                 const struct step *t)
 {
     struct serve *v = free_serve(e);
     bool same_ring = e->ring && m->ring_epoch == e->ring->value.epoch;
@@ -387,7 +387,7 @@ static int begin(struct entropy *e, struct endpoint from, const struct message *
 }
 
 void serve_question(struct entropy *e, struct endpoint from, const struct message *m, bool lacks,
-                    const struct turn *t)
+                    const struct step *t)
 {
     e->counters.served++;
     entropy_received(e, false, m, 0, t->now.mono_us);
@@ -398,7 +398,7 @@ void serve_question(struct entropy *e, struct endpoint from, const struct messag
     reply(e, from, m->type, m->id, rc, t);
 }
 
-void serve_stored(struct entropy *e, struct serve *v, const struct event *in, const struct turn *t)
+void serve_stored(struct entropy *e, struct serve *v, const struct event *in, const struct step *t)
 {
     switch ((enum serve_state)v->state) {
     case SERVE_ROOTS: on_tree(e, v, in, t); break;

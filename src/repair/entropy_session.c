@@ -82,7 +82,7 @@ void session_deinit(struct session *s)
     parcel_deinit(&s->parcel);
 }
 
-void session_end(struct entropy *e, struct session *s, const struct turn *t)
+void session_end(struct entropy *e, struct session *s, const struct step *t)
 {
     if (s->wanted) {
         takeover_read(e, s, s->trees);
@@ -93,7 +93,7 @@ void session_end(struct entropy *e, struct session *s, const struct turn *t)
         round_session_over(e, t, s->member, 0, KV_OK);
 }
 
-void session_fail(struct entropy *e, struct session *s, int why, const struct turn *t)
+void session_fail(struct entropy *e, struct session *s, int why, const struct step *t)
 {
     uint64_t left = s->trees;
     if (s->wanted) {
@@ -131,14 +131,14 @@ void session_wait_for_store(struct session *s)
     s->at_us = UINT64_MAX;
 }
 
-void session_wait_for_peer(struct session *s, const struct turn *t)
+void session_wait_for_peer(struct session *s, const struct step *t)
 {
     s->waits = true;
     s->at_us = t->now.mono_us + ENTROPY_ANSWER_US;
 }
 
 /* Arena or heap are exhausted: a little later they may not be. */
-void session_wait_for_memory(struct session *s, const struct turn *t)
+void session_wait_for_memory(struct session *s, const struct step *t)
 {
     s->waits = false;
     s->at_us = t->now.mono_us + ENTROPY_RETRY_US;
@@ -171,7 +171,7 @@ int session_span(const struct entropy *e, struct session *s, unsigned which, con
 
 /* ---- TREES: those of a slice have its hashes */
 
-static void ask_tree(struct entropy *e, struct session *s, const struct turn *t)
+static void ask_tree(struct entropy *e, struct session *s, const struct step *t)
 {
     uint64_t left = s->trees;
     while (left && s->list[__builtin_ctzll(left)].known)
@@ -201,7 +201,7 @@ static void on_tree(struct session *s, const struct event *in)
 
 /* ---- ROOTS */
 
-static void ask_roots(struct entropy *e, struct session *s, const struct turn *t)
+static void ask_roots(struct entropy *e, struct session *s, const struct step *t)
 {
     struct partition_root *roots = arena_alloc(&t->out->arena, ENTROPY_SLICE_MAX * sizeof *roots);
     uint32_t count = 0;
@@ -287,7 +287,7 @@ static int take_leaves(struct entropy *e, struct session *s, const struct msg_le
     return KV_OK;
 }
 
-static void on_leaves(struct entropy *e, struct session *s, const struct message *m, const struct turn *t)
+static void on_leaves(struct entropy *e, struct session *s, const struct message *m, const struct step *t)
 {
     entropy_received(e, s->takes, m, 0, t->now.mono_us);
     int rc = m->leaves.status ? m->leaves.status : take_leaves(e, s, &m->leaves, t->now.mono_us);
@@ -301,7 +301,7 @@ static void on_leaves(struct entropy *e, struct session *s, const struct message
 
 /* ---- DIGESTS: a new range, and what we have in it */
 
-static void read_own(struct entropy *e, struct session *s, const struct turn *t)
+static void read_own(struct entropy *e, struct session *s, const struct step *t)
 {
     if (span_ask(&s->span, session_op(e, s), 0, true, t->out))
         session_wait_for_store(s);
@@ -314,7 +314,7 @@ static uint64_t hlc_before(uint64_t hlc, uint64_t ms)
     return hlc > hlc_from_ms(ms) ? hlc - hlc_from_ms(ms) : 0;
 }
 
-static void begin_range(struct entropy *e, struct session *s, const struct turn *t)
+static void begin_range(struct entropy *e, struct session *s, const struct step *t)
 {
     s->own_count = 0;
     s->until_hlc = s->takes || e->aside ? UINT64_MAX : hlc_before(t->hlc, ENTROPY_YOUNG_MS);
@@ -341,7 +341,7 @@ static int take_own(struct session *s, const struct event *in)
     return rc;
 }
 
-static void on_own_page(struct entropy *e, struct session *s, const struct event *in, const struct turn *t)
+static void on_own_page(struct entropy *e, struct session *s, const struct event *in, const struct step *t)
 {
     KV_ASSERT(in->page.count <= SCAN_PAGE_MAX);
     int rc = in->page.status ? in->page.status : take_own(s, in);
@@ -367,7 +367,7 @@ static bool must_pause(const struct entropy *e, struct session *s, uint64_t now_
 }
 
 /* Until it waits for something. */
-static void run(struct entropy *e, struct session *s, const struct turn *t)
+static void run(struct entropy *e, struct session *s, const struct step *t)
 {
     while (s->state != SESSION_NONE && !s->waits && !must_pause(e, s, t->now.mono_us)) {
         switch ((enum session_state)s->state) {
@@ -386,7 +386,7 @@ static void run(struct entropy *e, struct session *s, const struct turn *t)
 }
 
 /* A peer that does not answer is not asked again before its next turn: it would hold up all others. */
-void session_due(struct entropy *e, struct session *s, const struct turn *t)
+void session_due(struct entropy *e, struct session *s, const struct step *t)
 {
     if (s->waits) {
         if (!s->wanted)
@@ -397,7 +397,7 @@ void session_due(struct entropy *e, struct session *s, const struct turn *t)
     }
 }
 
-static void on_merged(struct entropy *e, struct session *s, const struct message *m, const struct turn *t)
+static void on_merged(struct entropy *e, struct session *s, const struct message *m, const struct step *t)
 {
     entropy_received(e, false, m, 0, t->now.mono_us);
     if (m->merged.status == KV_OK)
@@ -406,7 +406,7 @@ static void on_merged(struct entropy *e, struct session *s, const struct message
         session_fail(e, s, m->merged.status, t);
 }
 
-void session_answer(struct entropy *e, struct session *s, const struct message *m, const struct turn *t)
+void session_answer(struct entropy *e, struct session *s, const struct message *m, const struct step *t)
 {
     enum session_state state = (enum session_state)s->state;
     if (state == SESSION_ROOTS && m->type == MSG_LEAVES)
@@ -420,7 +420,7 @@ void session_answer(struct entropy *e, struct session *s, const struct message *
     run(e, s, t);
 }
 
-static void on_written(struct entropy *e, struct session *s, int status, const struct turn *t)
+static void on_written(struct entropy *e, struct session *s, int status, const struct step *t)
 {
     if (status != KV_OK)
         session_fail(e, s, status, t);
@@ -430,7 +430,7 @@ static void on_written(struct entropy *e, struct session *s, int status, const s
         session_go_to(s, SESSION_FETCH);
 }
 
-void session_stored(struct entropy *e, struct session *s, const struct event *in, const struct turn *t)
+void session_stored(struct entropy *e, struct session *s, const struct event *in, const struct step *t)
 {
     switch ((enum session_state)s->state) {
     case SESSION_TREES: on_tree(s, in); break;
@@ -445,7 +445,7 @@ void session_check(const struct entropy *e, const struct session *s)
 {
     if (s->state == SESSION_NONE)
         return;
-    const struct peer_state *p = entropy_peer(e, s->member);
+    const struct partner *p = entropy_peer(e, s->member);
     KV_ASSERT(p && p->reachable && s->own_count <= COMPARE_DIGESTS_MAX);
     KV_ASSERT(s->trees || s->state == SESSION_DIGESTS); /* nothing differs: it is about to end */
     KV_ASSERT(s->wanted == (s - e->sessions >= ENTROPY_SESSIONS) && (s->wanted || !s->takes));

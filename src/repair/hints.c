@@ -131,7 +131,7 @@ static void pass_stop(struct hints *h, struct keeper *k)
 }
 
 /* Said once, and again when there are more. */
-static void note_unreadable(struct keeper *k, struct outbox *out)
+static void log_unreadable(struct keeper *k, struct outbox *out)
 {
     if (k->found > k->unreadable)
         outbox_log(
@@ -145,9 +145,9 @@ static void note_unreadable(struct keeper *k, struct outbox *out)
 
 static void pass_end(struct hints *h, struct keeper *k, uint64_t now_us, struct outbox *out)
 {
-    bool clean = !k->failed && !k->blocked && !k->noted;
-    bool again = k->failed || k->noted;
-    note_unreadable(k, out);
+    bool clean = !k->failed && !k->blocked && !k->added;
+    bool again = k->failed || k->added;
+    log_unreadable(k, out);
     pass_stop(h, k);
     k->blocked = k->blocked && !again;
     if (clean) {
@@ -192,7 +192,7 @@ static void pass_begin(struct hints *h, struct keeper *k, uint64_t now_us, struc
         wake(h, k, now_us + HINTS_RETRY_US);
         return;
     }
-    k->failed = k->blocked = k->stopping = k->noted = k->last_page = false;
+    k->failed = k->blocked = k->stopping = k->added = k->last_page = false;
     k->found = 0;
     k->after_token = 0;
     buf_clear(&k->after_key);
@@ -216,7 +216,7 @@ static void page_over(struct hints *h, struct keeper *k, uint64_t now_us, struct
 
 /* ---- events */
 
-void hints_page(struct hints *h, const struct turn *at, const struct event *in)
+void hints_page(struct hints *h, const struct step *at, const struct event *in)
 {
     uint32_t entry;
     struct keeper *k = keeper_by_op(h, in->page.op, &entry);
@@ -244,7 +244,7 @@ static bool has_no_room(int status)
     return status == KV_E_OVERLOADED || status == KV_E_FULL || status == KV_E_WRONG_RING;
 }
 
-void hints_acked(struct hints *h, const struct turn *at, uint32_t member, const struct message *m)
+void hints_acked(struct hints *h, const struct step *at, uint32_t member, const struct message *m)
 {
     uint32_t i;
     struct keeper *k = keeper_by_op(h, m->id, &i);
@@ -266,7 +266,7 @@ static void forgotten(struct hints *h, struct keeper *k, const struct entry *e)
         k->count--;
 }
 
-void hints_written(struct hints *h, const struct turn *at, const struct event *in)
+void hints_written(struct hints *h, const struct step *at, const struct event *in)
 {
     uint32_t i;
     struct keeper *k = keeper_by_op(h, in->written.op, &i);
@@ -296,7 +296,7 @@ static void keeper_due(struct hints *h, struct keeper *k, uint64_t now_us, struc
     }
 }
 
-void hints_tick(struct hints *h, const struct turn *at)
+void hints_tick(struct hints *h, const struct step *at)
 {
     if (outbox_room(at->out) > OUT_MAX / 2)
         room_tick(h, at->now.mono_us, at->out);
@@ -370,7 +370,7 @@ int hints_total_add(struct hints *h, uint32_t member, uint64_t count, uint64_t b
     return KV_OK;
 }
 
-int hints_noted(struct hints *h, struct now now, uint32_t member, uint64_t bytes)
+int hints_added(struct hints *h, struct now now, uint32_t member, uint64_t bytes)
 {
     struct keeper *k = keeper_of(h, member);
     if (!k)
@@ -378,8 +378,8 @@ int hints_noted(struct hints *h, struct now now, uint32_t member, uint64_t bytes
     k->count++;
     k->bytes += bytes;
     h->bytes += bytes;
-    room_noted(h, k, now.mono_us, bytes);
-    k->noted = true;
+    room_added(h, k, now.mono_us, bytes);
+    k->added = true;
     if (k->state == PASS_NONE)
         k->blocked = false;
     wake_if_wanted(h, k, now.mono_us + HINTS_RETRY_US);

@@ -11,7 +11,7 @@
  * What the store cannot read is not handed over from here: this disk has lost it, as if it were one of the W
  * disks that may be lost. Other homes that took the put give it to the member by anti-entropy, other
  * fallbacks by their own hints. The hint stays, and hints_waiting goes on counting it, until the store is
- * mended (node/heal.c): then the row is there again, or known to be gone. The others are handed over
+ * mended (node/damaged.c): then the row is there again, or known to be gone. The others are handed over
  * meanwhile.
  *
  * Bounded: HINTS_WINDOW rows in flight per member and HINTS_RATE_BYTES a second, so that a node that just
@@ -71,18 +71,18 @@ bool hints_room(struct hints *h, struct now now, uint64_t bytes);
 
 /* A row with a hint for `member` was written (EV_STORE_WRITTEN ok). KV_E_NO_MEMORY only when the member is
  * new here. */
-int hints_noted(struct hints *h, struct now now, uint32_t member, uint64_t bytes);
+int hints_added(struct hints *h, struct now now, uint32_t member, uint64_t bytes);
 
 /* EV_STORE_PAGE of EF_STORE_HINTS; EV_STORE_WRITTEN of EF_STORE_HINT_DONE; WRITE_ACK; all with ID_HINTS's
  * ids; late ones are ignored. `hlc` is sent as began_hlc: the content was read now. */
-void hints_page(struct hints *h, const struct turn *at, const struct event *in);
-void hints_written(struct hints *h, const struct turn *at, const struct event *in);
-void hints_acked(struct hints *h, const struct turn *at, uint32_t member, const struct message *m);
+void hints_page(struct hints *h, const struct step *at, const struct event *in);
+void hints_written(struct hints *h, const struct step *at, const struct event *in);
+void hints_acked(struct hints *h, const struct step *at, uint32_t member, const struct message *m);
 
 /* EV_STORE_TOTALS. */
 void hints_counted(struct hints *h, struct now now, const struct event *in);
 
-void hints_tick(struct hints *h, const struct turn *at);
+void hints_tick(struct hints *h, const struct step *at);
 uint64_t hints_deadline_us(const struct hints *h);
 
 uint64_t hints_waiting(const struct hints *h, uint32_t member); /* member 0: all */

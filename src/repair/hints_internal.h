@@ -58,7 +58,7 @@ struct keeper {
     bool failed;                       /* a hint of this pass stays */
     bool blocked;                      /* ... and another pass would not help until a member is back */
     bool stopping;                     /* no further page in this pass */
-    bool noted;                        /* a hint was added since the pass began */
+    bool added;                        /* a hint was added since the pass began */
     bool last_page;                    /* the page at hand is the pass's last */
     uint32_t unreadable;               /* hints whose rows the store could not read, as known; */
     uint32_t found;      /* and in this pass so far; a whole page that cannot be read is one too */
@@ -77,7 +77,7 @@ struct recount {
     uint64_t asked_us;
     uint64_t due_us;        /* UINT64_MAX: it need not */
     uint64_t rest_until_us; /* not sooner */
-    uint64_t noted_bytes;   /* since it was last asked */
+    uint64_t added_bytes;   /* since it was last asked */
     uint64_t before_bytes;  /* ... and before that, should it fail */
 };
 
@@ -103,7 +103,7 @@ bool hints_reachable(const struct hints *h, uint32_t member);
 
 /* ---- hints_room.c */
 
-void room_noted(struct hints *h, struct keeper *k, uint64_t now_us, uint64_t bytes);
+void room_added(struct hints *h, struct keeper *k, uint64_t now_us, uint64_t bytes);
 void room_tick(struct hints *h, uint64_t now_us, struct outbox *out);
 
 /* ---- hints_entry.c */

@@ -16,7 +16,7 @@ static uint64_t room_left(const struct hints *h)
 static void want_count(struct hints *h, uint64_t now_us)
 {
     struct recount *r = &h->recount;
-    if (r->asked || r->noted_bytes == 0 || r->due_us != UINT64_MAX)
+    if (r->asked || r->added_bytes == 0 || r->due_us != UINT64_MAX)
         return;
     r->due_us = now_us > r->rest_until_us ? now_us : r->rest_until_us;
 }
@@ -31,12 +31,12 @@ bool hints_room(struct hints *h, struct now now, uint64_t bytes)
 
 /* When half of the room that the last count left is used up, so that the next one is there before the rest
  * is. */
-void room_noted(struct hints *h, struct keeper *k, uint64_t now_us, uint64_t bytes)
+void room_added(struct hints *h, struct keeper *k, uint64_t now_us, uint64_t bytes)
 {
     k->bound_count++;
     k->bound_bytes += bytes;
-    h->recount.noted_bytes += bytes;
-    if (h->recount.noted_bytes >= room_left(h))
+    h->recount.added_bytes += bytes;
+    if (h->recount.added_bytes >= room_left(h))
         want_count(h, now_us);
 }
 
@@ -49,8 +49,8 @@ void room_tick(struct hints *h, uint64_t now_us, struct outbox *out)
     r->asked = true;
     r->asked_us = now_us;
     r->due_us = UINT64_MAX;
-    r->before_bytes = r->noted_bytes;
-    r->noted_bytes = 0;
+    r->before_bytes = r->added_bytes;
+    r->added_bytes = 0;
     for (uint32_t i = 0; i < h->count; i++)
         h->keepers[i]->bound_count = h->keepers[i]->bound_bytes = 0;
 }
@@ -75,7 +75,7 @@ void hints_counted(struct hints *h, struct now now, const struct event *in)
     r->asked = false;
     r->rest_until_us = now.mono_us + (rest_us > REST_MIN_US ? rest_us : REST_MIN_US);
     if (in->totals.status != KV_OK) {
-        r->noted_bytes += r->before_bytes;
+        r->added_bytes += r->before_bytes;
         return;
     }
     for (uint32_t i = 0; i < in->totals.count; i++) {

@@ -90,7 +90,7 @@ static void up_add(struct purge *p, uint32_t member)
     p->up[p->up_count++] = member;
 }
 
-void purge_peer_set(struct purge *p, const struct turn *t, uint32_t member, bool reachable)
+void purge_peer_set(struct purge *p, const struct step *t, uint32_t member, bool reachable)
 {
     up_remove(p, member);
     if (reachable)
@@ -101,7 +101,7 @@ void purge_peer_set(struct purge *p, const struct turn *t, uint32_t member, bool
     purge_look(p, t->now.mono_us);
 }
 
-int purge_ring_set(struct purge *p, const struct turn *t, const struct ring *ring)
+int purge_ring_set(struct purge *p, const struct step *t, const struct ring *ring)
 {
     rounds_end(p, t, PURGE_RING);
     guards_clear(p);
@@ -113,9 +113,9 @@ int purge_ring_set(struct purge *p, const struct turn *t, const struct ring *rin
 
 /* ---- time */
 
-uint64_t turn_when_us(const struct turn *t, uint64_t hlc)
+uint64_t step_when_us(const struct step *t, uint64_t hlc)
 {
-    if (turn_past(t, hlc))
+    if (step_past(t, hlc))
         return t->now.mono_us;
     return t->now.mono_us + (hlc_to_ms(hlc - t->said) + 1) * 1000;
 }
@@ -133,7 +133,7 @@ static bool may_look(const struct purge *p)
 }
 
 /* One look at a time; the next one a little later. */
-static void look(struct purge *p, const struct turn *t)
+static void look(struct purge *p, const struct step *t)
 {
     if (p->look_us > t->now.mono_us || !may_look(p))
         return;
@@ -145,7 +145,7 @@ static void look(struct purge *p, const struct turn *t)
         p->look_us = t->now.mono_us + p->config.interval_us;
 }
 
-void purge_tick(struct purge *p, const struct turn *t)
+void purge_tick(struct purge *p, const struct step *t)
 {
     while (heap_deadline(&p->timers) <= t->now.mono_us && outbox_room(t->out) > OUT_MAX / 2)
         round_due(p, t, container_of(heap_first(&p->timers), struct round, timer));
@@ -163,7 +163,7 @@ uint64_t purge_deadline_us(const struct purge *p)
 
 /* ---- dispatch */
 
-void purge_wrote(struct purge *p, const struct turn *t, struct bytes key, const struct row *row)
+void purge_wrote(struct purge *p, const struct step *t, struct bytes key, const struct row *row)
 {
     uint64_t due = mark_due_hlc(row);
     if (!p->marks || (due == 0 && p->watched == 0))
@@ -174,13 +174,13 @@ void purge_wrote(struct purge *p, const struct turn *t, struct bytes key, const 
     guard_wrote(p, partition, token);
 }
 
-void purge_asked(struct purge *p, const struct turn *t, struct endpoint from, uint32_t member, bool busy,
+void purge_asked(struct purge *p, const struct step *t, struct endpoint from, uint32_t member, bool busy,
                  const struct message *m)
 {
     guard_asked(p, t, from, member, busy, m);
 }
 
-void purge_answered(struct purge *p, const struct turn *t, uint32_t member, const struct message *m)
+void purge_answered(struct purge *p, const struct step *t, uint32_t member, const struct message *m)
 {
     uint32_t index = purge_id_index(m->id);
     if (id_owner(m->id) != ID_PURGE || purge_id_side(m->id) != SIDE_ROUND || index >= PURGE_ROUNDS_MAX)
@@ -199,7 +199,7 @@ static uint64_t op_of(const struct event *in)
     }
 }
 
-void purge_stored(struct purge *p, const struct turn *t, const struct event *in)
+void purge_stored(struct purge *p, const struct step *t, const struct event *in)
 {
     uint64_t op = op_of(in);
     uint32_t index = purge_id_index(op);

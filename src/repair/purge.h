@@ -78,27 +78,27 @@ int purge_create(const struct purge_config *config, struct purge **out);
 void purge_destroy(struct purge *p);
 
 /* Borrowed until the next call. Ends all rounds and forgets all watches. KV_E_NO_MEMORY. */
-int purge_ring_set(struct purge *p, const struct turn *t, const struct ring *ring);
+int purge_ring_set(struct purge *p, const struct step *t, const struct ring *ring);
 
 /* All other members must be reachable for a round. */
-void purge_peer_set(struct purge *p, const struct turn *t, uint32_t member, bool reachable);
+void purge_peer_set(struct purge *p, const struct step *t, uint32_t member, bool reachable);
 
 /* A row on its way into this store, from any sender: called for each, when it is given to the store. `row`
  * may be without its payload. */
-void purge_wrote(struct purge *p, const struct turn *t, struct bytes key, const struct row *row);
+void purge_wrote(struct purge *p, const struct step *t, struct bytes key, const struct row *row);
 
 /* MSG_PURGE from `member` under this node's own ring epoch. `busy`: anti-entropy is open on the
  * partition here. The answer goes to `from`, maybe at once. */
-void purge_asked(struct purge *p, const struct turn *t, struct endpoint from, uint32_t member, bool busy,
+void purge_asked(struct purge *p, const struct step *t, struct endpoint from, uint32_t member, bool busy,
                  const struct message *m);
 
 /* MSG_PURGE_REPLY; late and duplicate ones are ignored. */
-void purge_answered(struct purge *p, const struct turn *t, uint32_t member, const struct message *m);
+void purge_answered(struct purge *p, const struct step *t, uint32_t member, const struct message *m);
 
 /* EV_STORE_PAGE, EV_STORE_HAS and EV_STORE_WRITTEN of ID_PURGE's operations. */
-void purge_stored(struct purge *p, const struct turn *t, const struct event *in);
+void purge_stored(struct purge *p, const struct step *t, const struct event *in);
 
-void purge_tick(struct purge *p, const struct turn *t);
+void purge_tick(struct purge *p, const struct step *t);
 uint64_t purge_deadline_us(const struct purge *p);
 
 /* Partitions that anti-entropy has to keep off, until it may return as often: to be asked after each call

@@ -50,12 +50,12 @@ static void watch_end(struct purge *p, struct watch *w)
 }
 
 /* KV_E_STALE, KV_E_NO_MEMORY, KV_E_OVERLOADED. */
-static int watch_begin(struct purge *p, const struct turn *t, const struct msg_purge *m)
+static int watch_begin(struct purge *p, const struct step *t, const struct msg_purge *m)
 {
     struct guard *g = &p->guards[m->partition];
     if (watch_find(p, m->partition, m->round))
         return KV_OK;
-    if (m->round <= g->last_round || turn_past(t, m->round + hlc_from_ms(p->config.row_age_max_ms)))
+    if (m->round <= g->last_round || step_past(t, m->round + hlc_from_ms(p->config.row_age_max_ms)))
         return KV_E_STALE;
     if (m->round > t->hlc + hlc_from_ms(PURGE_MARGIN_MS))
         return KV_E_AGAIN; /* the driver's clock is ahead of all: it must not become the newest for good */
@@ -91,7 +91,7 @@ void guard_wrote(struct purge *p, uint32_t partition, uint64_t token)
 /* ---- holds */
 
 /* KV_E_OVERLOADED, KV_E_NO_MEMORY. */
-static int hold_begin(struct purge *p, const struct turn *t, const struct msg_purge *m)
+static int hold_begin(struct purge *p, const struct step *t, const struct msg_purge *m)
 {
     uint32_t held = 0;
     list_each (node, &p->holds)
@@ -150,14 +150,14 @@ bool purge_hold_changed(struct purge *p, uint32_t *partition, bool *held)
 
 /* ---- answers */
 
-static void reply(const struct turn *t, struct endpoint to, uint64_t id, int status, struct bytes passed)
+static void reply(const struct step *t, struct endpoint to, uint64_t id, int status, struct bytes passed)
 {
     struct message *m = outbox_send(t->out, to, MSG_PURGE_REPLY, id);
     m->purge_reply = (struct msg_purge_reply){.status = status, .hlc = t->hlc, .passed = passed};
 }
 
 /* Room for a bit a key; NULL: no memory. */
-static uint8_t *bits_make(const struct turn *t, uint32_t count)
+static uint8_t *bits_make(const struct step *t, uint32_t count)
 {
     uint8_t *bits = arena_alloc(&t->out->arena, (count + 7) / 8);
     if (bits)
@@ -165,7 +165,7 @@ static uint8_t *bits_make(const struct turn *t, uint32_t count)
     return bits;
 }
 
-static void reply_bits(const struct turn *t, struct endpoint to, uint64_t id, uint8_t *bits, uint32_t count)
+static void reply_bits(const struct step *t, struct endpoint to, uint64_t id, uint8_t *bits, uint32_t count)
 {
     if (bits)
         reply(t, to, id, KV_OK, bytes_of(bits, (count + 7) / 8));
@@ -206,7 +206,7 @@ static void ask_end(struct purge *p, struct ask *a)
 }
 
 /* Keys are borrowed from the message, which is valid as long as the effect. */
-static int ask_has(struct purge *p, const struct turn *t, struct endpoint from, const struct message *m)
+static int ask_has(struct purge *p, const struct step *t, struct endpoint from, const struct message *m)
 {
     const struct msg_purge *q = &m->purge;
     struct bytes *keys = arena_alloc(&t->out->arena, q->count * sizeof *keys);
@@ -222,7 +222,7 @@ static int ask_has(struct purge *p, const struct turn *t, struct endpoint from, 
     return KV_OK;
 }
 
-static int ask_delete(struct purge *p, const struct turn *t, struct endpoint from, const struct message *m)
+static int ask_delete(struct purge *p, const struct step *t, struct endpoint from, const struct message *m)
 {
     struct ask *a = ask_begin(p, from, m);
     if (!a)
@@ -235,7 +235,7 @@ static int ask_delete(struct purge *p, const struct turn *t, struct endpoint fro
 }
 
 /* At a home: the keys whose row is exactly the one that is meant. */
-static uint8_t *bits_same(const struct turn *t, const struct ask *a, const struct event *in)
+static uint8_t *bits_same(const struct step *t, const struct ask *a, const struct event *in)
 {
     uint8_t *bits = bits_make(t, a->count);
     for (uint32_t i = 0; bits && i < a->count; i++) {
@@ -247,12 +247,12 @@ static uint8_t *bits_same(const struct turn *t, const struct ask *a, const struc
 
 /* At another member: those of which it has nothing, and got nothing since it was asked. What it has counts as
  * having come, so that a second question finds the same. */
-static uint8_t *bits_none(const struct turn *t, struct watch *w, const struct event *in)
+static uint8_t *bits_none(const struct step *t, struct watch *w, const struct event *in)
 {
     uint8_t *bits = bits_make(t, w->count);
     for (uint32_t i = 0; bits && i < w->count; i++) {
         const struct store_has *has = &in->has.keys[i];
-        if (!stamp_is_zero(has->row) || has->noted)
+        if (!stamp_is_zero(has->row) || has->hinted)
             touch(w, i);
         if (!touched(w, i))
             bits[i / 8] |= (uint8_t)(1u << i % 8);
@@ -260,7 +260,7 @@ static uint8_t *bits_none(const struct turn *t, struct watch *w, const struct ev
     return bits;
 }
 
-static void has(struct purge *p, const struct turn *t, struct ask *a, const struct event *in)
+static void has(struct purge *p, const struct step *t, struct ask *a, const struct event *in)
 {
     struct watch *w = a->step == PURGE_NONE ? watch_find(p, a->partition, a->round) : NULL;
     struct bytes nothing = {NULL, 0};
@@ -274,7 +274,7 @@ static void has(struct purge *p, const struct turn *t, struct ask *a, const stru
         reply(t, a->from, a->id, KV_E_NOT_FOUND, nothing);
 }
 
-void guard_stored(struct purge *p, const struct turn *t, struct ask *a, const struct event *in)
+void guard_stored(struct purge *p, const struct step *t, struct ask *a, const struct event *in)
 {
     if (in->type == EV_STORE_HAS) {
         KV_ASSERT(in->has.status != KV_OK || in->has.count == a->count);
@@ -290,7 +290,7 @@ void guard_stored(struct purge *p, const struct turn *t, struct ask *a, const st
 
 /* Those of the question that nothing has come for; it may have fewer keys than the watch, in the same order.
  * What the watch does not know has not passed. */
-static void answer_untouched(const struct turn *t, struct endpoint from, const struct message *m,
+static void answer_untouched(const struct step *t, struct endpoint from, const struct message *m,
                              const struct watch *w)
 {
     const struct msg_purge *q = &m->purge;
@@ -320,7 +320,7 @@ static bool is_page(const struct purge *p, const struct msg_purge *q)
     return q->count > 0;
 }
 
-static int check(const struct purge *p, const struct turn *t, uint32_t member, bool home,
+static int check(const struct purge *p, const struct step *t, uint32_t member, bool home,
                  const struct msg_purge *q)
 {
     uint32_t preference[PREFERENCE_MAX];
@@ -330,11 +330,11 @@ static int check(const struct purge *p, const struct turn *t, uint32_t member, b
         return KV_E_NOT_PERMITTED;
     if (q->step != PURGE_STILL && home != (q->step != PURGE_NONE))
         return KV_E_NOT_PERMITTED;
-    return turn_past(t, q->after_hlc) ? KV_OK : KV_E_AGAIN;
+    return step_past(t, q->after_hlc) ? KV_OK : KV_E_AGAIN;
 }
 
 /* KV_OK: it was answered, or will be. */
-static int ask(struct purge *p, const struct turn *t, struct endpoint from, bool busy, bool home,
+static int ask(struct purge *p, const struct step *t, struct endpoint from, bool busy, bool home,
                const struct message *m)
 {
     const struct msg_purge *q = &m->purge;
@@ -359,7 +359,7 @@ static int ask(struct purge *p, const struct turn *t, struct endpoint from, bool
     return KV_OK;
 }
 
-void guard_asked(struct purge *p, const struct turn *t, struct endpoint from, uint32_t member, bool busy,
+void guard_asked(struct purge *p, const struct step *t, struct endpoint from, uint32_t member, bool busy,
                  const struct message *m)
 {
     const struct msg_purge *q = &m->purge;

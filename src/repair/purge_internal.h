@@ -57,17 +57,17 @@ struct mark {
 uint64_t mark_due_hlc(const struct row *row);
 
 /* Something there may be purged from `due_hlc` on. */
-void mark_set(struct purge *p, const struct turn *t, uint32_t partition, uint64_t due_hlc);
+void mark_set(struct purge *p, const struct step *t, uint32_t partition, uint64_t due_hlc);
 
 /* Rows were left over, or the look was broken off: another one later, the later the more of them were in vain
  * (`idle`). */
-void mark_again(struct purge *p, const struct turn *t, uint32_t partition);
+void mark_again(struct purge *p, const struct step *t, uint32_t partition);
 
 /* What a ring makes of the marks. KV_E_NO_MEMORY. */
-int marks_ring_set(struct purge *p, const struct turn *t);
+int marks_ring_set(struct purge *p, const struct step *t);
 
 /* The next partition to list; UINT32_MAX: none now, and `look_us` says when. */
-uint32_t marks_next(struct purge *p, const struct turn *t);
+uint32_t marks_next(struct purge *p, const struct step *t);
 
 /* ---- purge_round.c */
 
@@ -114,14 +114,14 @@ struct round {
 };
 
 /* Lists a partition. False: no memory, or no room. */
-bool round_begin(struct purge *p, const struct turn *t, uint32_t partition);
-void round_due(struct purge *p, const struct turn *t, struct round *r);
-void round_stored(struct purge *p, const struct turn *t, struct round *r, const struct event *in);
-void round_answered(struct purge *p, const struct turn *t, struct round *r, uint32_t member,
+bool round_begin(struct purge *p, const struct step *t, uint32_t partition);
+void round_due(struct purge *p, const struct step *t, struct round *r);
+void round_stored(struct purge *p, const struct step *t, struct round *r, const struct event *in);
+void round_answered(struct purge *p, const struct step *t, struct round *r, uint32_t member,
                     const struct msg_purge_reply *reply);
-void round_end(struct purge *p, const struct turn *t, struct round *r, enum purge_end why);
-void rounds_end(struct purge *p, const struct turn *t, enum purge_end why);
-void rounds_member_lost(struct purge *p, const struct turn *t, uint32_t member);
+void round_end(struct purge *p, const struct step *t, struct round *r, enum purge_end why);
+void rounds_end(struct purge *p, const struct step *t, enum purge_end why);
+void rounds_member_lost(struct purge *p, const struct step *t, uint32_t member);
 
 /* Whether a round has something under way. */
 static inline bool round_talks(const struct round *r)
@@ -172,9 +172,9 @@ struct ask {
 };
 
 int guards_ring_set(struct purge *p);
-void guard_asked(struct purge *p, const struct turn *t, struct endpoint from, uint32_t member, bool busy,
+void guard_asked(struct purge *p, const struct step *t, struct endpoint from, uint32_t member, bool busy,
                  const struct message *m);
-void guard_stored(struct purge *p, const struct turn *t, struct ask *a, const struct event *in);
+void guard_stored(struct purge *p, const struct step *t, struct ask *a, const struct event *in);
 void guard_wrote(struct purge *p, uint32_t partition, uint64_t token);
 void guards_expire(struct purge *p, uint64_t now_us);
 uint64_t guards_deadline_us(const struct purge *p);
@@ -216,13 +216,13 @@ static inline bool purge_stable(const struct purge *p)
 }
 
 /* Whether a hybrid time is past, for good. */
-static inline bool turn_past(const struct turn *t, uint64_t hlc)
+static inline bool step_past(const struct step *t, uint64_t hlc)
 {
     return t->said > hlc;
 }
 
 /* When it will be, as far as one can tell; now, if it is. */
-uint64_t turn_when_us(const struct turn *t, uint64_t hlc);
+uint64_t step_when_us(const struct step *t, uint64_t hlc);
 
 /* A new look may be possible at once. */
 void purge_look(struct purge *p, uint64_t at_us);

@@ -19,15 +19,15 @@ uint64_t mark_due_hlc(const struct row *row)
     return dead > UINT64_MAX - margin ? 0 : dead + margin;
 }
 
-static uint64_t ready_us(const struct turn *t, const struct mark *m)
+static uint64_t ready_us(const struct step *t, const struct mark *m)
 {
-    uint64_t dead_us = turn_when_us(t, m->due_hlc);
+    uint64_t dead_us = step_when_us(t, m->due_hlc);
     return dead_us > m->look_us ? dead_us : m->look_us;
 }
 
 /* A mark that is due earlier stays as it is: so a row that dies after the look that is due anyway does not
  * make that come sooner. */
-void mark_set(struct purge *p, const struct turn *t, uint32_t partition, uint64_t due_hlc)
+void mark_set(struct purge *p, const struct step *t, uint32_t partition, uint64_t due_hlc)
 {
     struct mark *m = &p->marks[partition];
     if (!m->driven || due_hlc == 0)
@@ -41,7 +41,7 @@ void mark_set(struct purge *p, const struct turn *t, uint32_t partition, uint64_
     purge_look(p, ready_us(t, m));
 }
 
-void mark_again(struct purge *p, const struct turn *t, uint32_t partition)
+void mark_again(struct purge *p, const struct step *t, uint32_t partition)
 {
     struct mark *m = &p->marks[partition];
     m->due_hlc = DUE_NOW;
@@ -66,7 +66,7 @@ static bool drives(const struct purge *p, uint32_t partition)
 }
 
 /* What another member drove until now is not known here: it is looked at once. */
-static void mark_ring_set(struct purge *p, const struct turn *t, uint32_t partition)
+static void mark_ring_set(struct purge *p, const struct step *t, uint32_t partition)
 {
     struct mark *m = &p->marks[partition];
     if (m->looking)
@@ -86,7 +86,7 @@ static void mark_ring_set(struct purge *p, const struct turn *t, uint32_t partit
         m->due_hlc = 0;
 }
 
-int marks_ring_set(struct purge *p, const struct turn *t)
+int marks_ring_set(struct purge *p, const struct step *t)
 {
     int rc = tables_make(p);
     if (rc != KV_OK)
@@ -100,7 +100,7 @@ int marks_ring_set(struct purge *p, const struct turn *t)
 }
 
 /* In turn, so that one with dead rows without end does not keep the others from theirs. */
-uint32_t marks_next(struct purge *p, const struct turn *t)
+uint32_t marks_next(struct purge *p, const struct step *t)
 {
     p->look_us = UINT64_MAX;
     for (uint32_t n = 0; n < p->driven_count; n++) {

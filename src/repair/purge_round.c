@@ -53,7 +53,7 @@ static uint64_t next_id(struct purge *p, struct round *r)
 /* ---- the end */
 
 /* What was asked for may still be answered: it is late then. */
-static void round_free(struct purge *p, const struct turn *t, struct round *r)
+static void round_free(struct purge *p, const struct step *t, struct round *r)
 {
     move(p, r, ROUND_FREE);
     heap_remove(&p->timers, &r->timer);
@@ -65,7 +65,7 @@ static void round_free(struct purge *p, const struct turn *t, struct round *r)
     purge_look(p, t->now.mono_us + PURGE_PACE_US);
 }
 
-void round_end(struct purge *p, const struct turn *t, struct round *r, enum purge_end why)
+void round_end(struct purge *p, const struct step *t, struct round *r, enum purge_end why)
 {
     struct mark *m = &p->marks[r->partition];
     p->counters.ends[why]++;
@@ -80,7 +80,7 @@ void round_end(struct purge *p, const struct turn *t, struct round *r, enum purg
     round_free(p, t, r);
 }
 
-void rounds_end(struct purge *p, const struct turn *t, enum purge_end why)
+void rounds_end(struct purge *p, const struct step *t, enum purge_end why)
 {
     for (uint32_t i = 0; i < PURGE_ROUNDS_MAX; i++) {
         if (p->rounds[i])
@@ -92,14 +92,14 @@ void rounds_end(struct purge *p, const struct turn *t, enum purge_end why)
 
 /* A row on its way into the store has marked its partition, and a look takes the mark away: it must see that
  * row. Looking for keys, be it for none, waits its turn among the writes; pages do not. */
-static void fence_ask(struct purge *p, const struct turn *t, struct round *r)
+static void fence_ask(struct purge *p, const struct step *t, struct round *r)
 {
     struct effect *e = outbox_add(t->out, EF_STORE_HAS);
     e->op = next_id(p, r);
 }
 
 /* There is no time limit on the store: it always answers. */
-static void page_ask(struct purge *p, const struct turn *t, struct round *r)
+static void page_ask(struct purge *p, const struct step *t, struct round *r)
 {
     uint64_t token = p->marks[r->partition].resume_token;
     heap_remove(&p->timers, &r->timer);
@@ -120,7 +120,7 @@ static uint32_t free_place(const struct purge *p)
     return i;
 }
 
-bool round_begin(struct purge *p, const struct turn *t, uint32_t partition)
+bool round_begin(struct purge *p, const struct step *t, uint32_t partition)
 {
     struct round *r = calloc(1, sizeof *r);
     if (!r)
@@ -161,14 +161,14 @@ static int take_row(struct purge *p, struct round *r, const struct page_entry *e
 
 /* Takes the dead ones; of those that will be, the mark is told. False: the page is not finished, for the
  * round is full (`resume_token` says where it stands) or there is no memory. */
-static bool take_page(struct purge *p, const struct turn *t, struct round *r, const struct event *in)
+static bool take_page(struct purge *p, const struct step *t, struct round *r, const struct event *in)
 {
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *e = &in->page.entries[i];
         uint64_t due = mark_due_hlc(&e->row), token = key_token(e->key);
         if (due == 0)
             continue;
-        if (!turn_past(t, due)) {
+        if (!step_past(t, due)) {
             mark_set(p, t, r->partition, due);
             continue;
         }
@@ -180,9 +180,9 @@ static bool take_page(struct purge *p, const struct turn *t, struct round *r, co
     return true;
 }
 
-static void ask_same(struct purge *p, const struct turn *t, struct round *r);
+static void ask_same(struct purge *p, const struct step *t, struct round *r);
 
-static void fence_passed(struct purge *p, const struct turn *t, struct round *r, int status)
+static void fence_passed(struct purge *p, const struct step *t, struct round *r, int status)
 {
     if (status != KV_OK) {
         round_end(p, t, r, PURGE_REFUSED);
@@ -194,7 +194,7 @@ static void fence_passed(struct purge *p, const struct turn *t, struct round *r,
 
 /* Rows of one token that a page ends between are passed over until the next look: hardly ever are there two.
  */
-static void page_listed(struct purge *p, const struct turn *t, struct round *r, const struct event *in)
+static void page_listed(struct purge *p, const struct step *t, struct round *r, const struct event *in)
 {
     struct mark *m = &p->marks[r->partition];
     bool finished = in->page.status == KV_OK && take_page(p, t, r, in);
@@ -214,7 +214,7 @@ static void page_listed(struct purge *p, const struct turn *t, struct round *r, 
     }
 }
 
-void round_stored(struct purge *p, const struct turn *t, struct round *r, const struct event *in)
+void round_stored(struct purge *p, const struct step *t, struct round *r, const struct event *in)
 {
     if (in->type == EV_STORE_HAS) {
         KV_ASSERT(r->state == ROUND_FENCED);
@@ -272,7 +272,7 @@ static uint32_t whom(const struct purge *p, struct round *r)
 }
 
 /* The keys as a message has them; NULL: no memory. */
-static const struct row_version *versions(const struct turn *t, const struct round *r)
+static const struct row_version *versions(const struct step *t, const struct round *r)
 {
     struct row_version *rows = arena_alloc(&t->out->arena, r->count * sizeof *rows);
     struct bytes keys = arena_copy(&t->out->arena, buf_bytes(&r->keys));
@@ -296,7 +296,7 @@ static enum purge_step step_of(enum round_state state)
 }
 
 /* The state's message to all members that have not done its step. */
-static void send(struct purge *p, const struct turn *t, struct round *r)
+static void send(struct purge *p, const struct step *t, struct round *r)
 {
     const struct row_version *rows = versions(t, r);
     if (!rows || outbox_room(t->out) < p->ring->value.member_count) {
@@ -322,7 +322,7 @@ static void send(struct purge *p, const struct turn *t, struct round *r)
     wake(p, r, t->now.mono_us + PURGE_ANSWER_US);
 }
 
-static void ask_same(struct purge *p, const struct turn *t, struct round *r)
+static void ask_same(struct purge *p, const struct step *t, struct round *r)
 {
     r->clock_hlc = r->after_hlc;
     move(p, r, ROUND_SAME);
@@ -332,12 +332,12 @@ static void ask_same(struct purge *p, const struct turn *t, struct round *r)
 
 /* All that began before a member was asked will be too old then, on every clock that is past it; the margin
  * is for what a member read whose clock was refused by the one that it read from. */
-static void wait_for_clocks(struct purge *p, const struct turn *t, struct round *r)
+static void wait_for_clocks(struct purge *p, const struct step *t, struct round *r)
 {
     uint64_t wait_ms = p->config.row_age_max_ms + PURGE_MARGIN_MS;
     MUTANT(purge_no_wait, wait_ms = 0);
     r->after_hlc = r->clock_hlc + hlc_from_ms(wait_ms);
-    uint64_t at_us = turn_when_us(t, r->after_hlc), least_us = t->now.mono_us + wait_ms * 1000;
+    uint64_t at_us = step_when_us(t, r->after_hlc), least_us = t->now.mono_us + wait_ms * 1000;
     r->lag_end_us = least_us + PURGE_LAG_MAX_US;
     move(p, r, ROUND_WAITING);
     wake(p, r, at_us > least_us && at_us < r->lag_end_us ? at_us : least_us);
@@ -360,7 +360,7 @@ static void drop_lost(struct purge *p, struct round *r)
 }
 
 /* Everybody has answered. */
-static void step_done(struct purge *p, const struct turn *t, struct round *r)
+static void step_done(struct purge *p, const struct step *t, struct round *r)
 {
     drop_lost(p, r);
     if (r->count == 0) {
@@ -386,7 +386,7 @@ static void step_done(struct purge *p, const struct turn *t, struct round *r)
 }
 
 /* Some have done it, the clocks of others are not there yet: only these are asked again. */
-static void wait_for_laggards(struct purge *p, const struct turn *t, struct round *r)
+static void wait_for_laggards(struct purge *p, const struct step *t, struct round *r)
 {
     if (r->state != ROUND_STILL || t->now.mono_us >= r->lag_end_us) {
         round_end(p, t, r, PURGE_CLOCK);
@@ -424,7 +424,7 @@ static uint32_t member_index(const struct purge *p, uint32_t member)
     return i;
 }
 
-void round_answered(struct purge *p, const struct turn *t, struct round *r, uint32_t member,
+void round_answered(struct purge *p, const struct step *t, struct round *r, uint32_t member,
                     const struct msg_purge_reply *reply)
 {
     uint32_t i = member_index(p, member);
@@ -451,7 +451,7 @@ void round_answered(struct purge *p, const struct turn *t, struct round *r, uint
         step_done(p, t, r);
 }
 
-void rounds_member_lost(struct purge *p, const struct turn *t, uint32_t member)
+void rounds_member_lost(struct purge *p, const struct step *t, uint32_t member)
 {
     if (!p->ring || p->talking == 0)
         return;
@@ -465,11 +465,11 @@ void rounds_member_lost(struct purge *p, const struct turn *t, uint32_t member)
 /* ---- time */
 
 /* The driver's own clock is asked like any other's; but while it is not there, the others need not be. */
-static void waited(struct purge *p, const struct turn *t, struct round *r)
+static void waited(struct purge *p, const struct step *t, struct round *r)
 {
     if (!p->all_up) {
         round_end(p, t, r, PURGE_SILENCE);
-    } else if (!turn_past(t, r->after_hlc)) {
+    } else if (!step_past(t, r->after_hlc)) {
         if (t->now.mono_us >= r->lag_end_us)
             round_end(p, t, r, PURGE_CLOCK);
         else
@@ -484,7 +484,7 @@ static void waited(struct purge *p, const struct turn *t, struct round *r)
     }
 }
 
-void round_due(struct purge *p, const struct turn *t, struct round *r)
+void round_due(struct purge *p, const struct step *t, struct round *r)
 {
     switch ((enum round_state)r->state) {
     case ROUND_PAUSED:

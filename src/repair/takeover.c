@@ -128,13 +128,13 @@ static uint64_t earlier(uint64_t a, uint64_t b)
 
 /* The member to read it from: one that has not failed, with few sessions. NULL: none now; `*again_us` is when
  * to look again. */
-static struct peer_state *choose_source(const struct entropy *e, const struct want *w, uint64_t now_us,
-                                        uint64_t *again_us)
+static struct partner *choose_source(const struct entropy *e, const struct want *w, uint64_t now_us,
+                                     uint64_t *again_us)
 {
-    struct peer_state *best = NULL;
+    struct partner *best = NULL;
     uint32_t least = UINT32_MAX;
     for (uint32_t i = 0; i < w->what.from.count; i++) {
-        struct peer_state *p = entropy_peer(e, w->what.from.members[i]);
+        struct partner *p = entropy_peer(e, w->what.from.members[i]);
         bool can = p && p->reachable && (p->gives || w->what.mends);
         if (w->read >> i & 1 || !can || p->giving >= per_source(e))
             continue;
@@ -158,10 +158,10 @@ static bool is_waiting(const struct entropy *e, uint32_t partition, uint64_t now
 }
 
 /* The first of the most urgent partitions that can be read now, and from which member. NULL: none. */
-static struct peer_state *choose(struct entropy *e, uint32_t *first, uint64_t now_us)
+static struct partner *choose(struct entropy *e, uint32_t *first, uint64_t now_us)
 {
     struct takeovers *all = &e->takeovers;
-    struct peer_state *best = NULL;
+    struct partner *best = NULL;
     uint32_t best_rank = 0;
     all->wake_us = UINT64_MAX;
     for (uint32_t n = 0; all->wanted && n < e->partition_count; n++) {
@@ -175,7 +175,7 @@ static struct peer_state *choose(struct entropy *e, uint32_t *first, uint64_t no
             all->wake_us = earlier(all->wake_us, w->at_us > now_us ? w->at_us : now_us + TAKEOVER_RETRY_US);
             continue;
         }
-        struct peer_state *p = choose_source(e, w, now_us, &all->wake_us);
+        struct partner *p = choose_source(e, w, now_us, &all->wake_us);
         if (!p)
             continue;
         best = p;
@@ -215,13 +215,13 @@ static struct session *free_session(struct entropy *e)
     return NULL;
 }
 
-void takeover_tick(struct entropy *e, const struct turn *t)
+void takeover_tick(struct entropy *e, const struct step *t)
 {
     struct takeovers *all = &e->takeovers;
     while (all->wake_us <= t->now.mono_us) {
         uint32_t first = 0;
         struct session *s = free_session(e);
-        struct peer_state *p = s ? choose(e, &first, t->now.mono_us) : NULL;
+        struct partner *p = s ? choose(e, &first, t->now.mono_us) : NULL;
         if (!s)
             all->wake_us = UINT64_MAX; /* the next that ends wakes us */
         if (!p)
@@ -356,7 +356,7 @@ struct takeover_counters takeover_counters(const struct entropy *e)
 
 void takeover_source_set(struct entropy *e, struct now now, uint32_t member, bool gives)
 {
-    struct peer_state *p = entropy_peer(e, member);
+    struct partner *p = entropy_peer(e, member);
     if (!p || p->gives == gives)
         return;
     p->gives = gives;

@@ -69,9 +69,9 @@ struct sim_config {
     sim_store_lost_fn lost; /* called for each row that a disk loses; may be NULL */
     void *lost_arg;
     struct witness *witness; /* called for what stores take; may be NULL */
-    void (*turns)(
+    void (*ring_changes)(
         void *arg); /* called when another ring becomes the newest, before and after; NULL: is not */
-    void *turns_arg;
+    void *ring_changes_arg;
 };
 
 struct sim;

@@ -13,7 +13,7 @@
 #define STOP_LIMIT_US UINT64_C(10000000)
 
 /* What befalls a change of the ring on purpose. */
-#define AT_TURNS                                                                                 \
+#define AT_NEW_RINGS                                                                             \
     (FAULT_BIT(CRASH) | FAULT_BIT(POWER) | FAULT_BIT(STOP) | FAULT_BIT(PAUSE) | FAULT_BIT(CUT) | \
      FAULT_BIT(ONE_WAY) | FAULT_BIT(PARTITION) | FAULT_BIT(PARTIAL) | FAULT_BIT(CLOG) |          \
      FAULT_BIT(SLOW_DISK))
@@ -37,10 +37,10 @@ struct faults {
     bool born[SIM_NODES_MAX + 1]; /* it was started, or is a founder */
     bool lost[SIM_NODES_MAX + 1]; /* with the whole machine */
     struct ring_operator *ring_operator;
-    struct sim_store *backup; /* of the node that a RESTORE will strike; NULL: none */
-    struct sim_timer next;    /* a new one begins */
-    struct sim_timer end;     /* the next of the active ones ends */
-    struct sim_timer turn;    /* the ring has just changed */
+    struct sim_store *backup;  /* of the node that a RESTORE will strike; NULL: none */
+    struct sim_timer next;     /* a new one begins */
+    struct sim_timer end;      /* the next of the active ones ends */
+    struct sim_timer new_ring; /* the ring has just changed */
     struct fault active[ACTIVE_MAX];
     int64_t jumped_ms[SIM_NODES_MAX + 1]; /* jumps stay */
 };
@@ -505,11 +505,11 @@ static void fire_next(struct sim *s, struct sim_timer *t)
 }
 
 /* The phases of a change are short: what strikes at any time strikes none of them. */
-static void fire_turn(struct sim *s, struct sim_timer *t)
+static void fire_new_ring(struct sim *s, struct sim_timer *t)
 {
-    struct faults *f = container_of(t, struct faults, turn);
+    struct faults *f = container_of(t, struct faults, new_ring);
     if (f->on && sim_ring(s)->value.phase != RING_STABLE && prng_below(&s->prng, 2))
-        begin_any(f, f->classes & AT_TURNS);
+        begin_any(f, f->classes & AT_NEW_RINGS);
 }
 
 void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, uint64_t us)
@@ -534,9 +534,9 @@ struct faults *faults_create(struct sim *s, uint32_t enabled, uint64_t gap_us)
     f->gap_us = gap_us;
     f->next = (struct sim_timer){.fire = fire_next, .embedded = true};
     f->end = (struct sim_timer){.fire = fire_end, .embedded = true};
-    f->turn = (struct sim_timer){.fire = fire_turn, .embedded = true};
-    if (enabled & AT_TURNS)
-        s->rings.alarm = &f->turn;
+    f->new_ring = (struct sim_timer){.fire = fire_new_ring, .embedded = true};
+    if (enabled & AT_NEW_RINGS)
+        s->rings.alarm = &f->new_ring;
     return f;
 }
 
@@ -545,7 +545,7 @@ void faults_destroy(struct faults *f)
     if (!f)
         return;
     f->sim->rings.alarm = NULL;
-    sim_cancel(f->sim, &f->turn);
+    sim_cancel(f->sim, &f->new_ring);
     sim_cancel(f->sim, &f->next);
     sim_cancel(f->sim, &f->end);
     operator_destroy(f->ring_operator);

@@ -82,7 +82,7 @@ uint64_t sim_look_hlc(const struct node *n)
 
 uint64_t sim_look_compared(const struct node *n)
 {
-    return entropy_counters(n->heal.entropy).compared;
+    return entropy_counters(n->entropy).compared;
 }
 
 uint64_t sim_look_hints(const struct node *n, uint32_t member)

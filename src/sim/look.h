@@ -27,7 +27,7 @@ uint64_t sim_look_hlc(const struct node *n);
 /* Partitions that the node has compared with other homes. */
 uint64_t sim_look_compared(const struct node *n);
 
-/* Notes kept for a member; 0: for all. */
+/* Hints kept for a member; 0: for all. */
 uint64_t sim_look_hints(const struct node *n, uint32_t member);
 
 /* What a node without work keeps: nothing. The name of what it does keep, NULL: nothing. */

@@ -22,7 +22,7 @@
 #define PAUSE_GAP_MIN_US UINT64_C(100000)
 #define PAUSE_GAP_MAX_US UINT64_C(2000000)
 
-enum kind { KIND_DEADLINE, KIND_PACKET, KIND_TURN };
+enum kind { KIND_DEADLINE, KIND_PACKET, KIND_PAUSE };
 
 struct happening {
     struct heap_node due;
@@ -39,9 +39,9 @@ struct packet {
     uint8_t bytes[];
 };
 
-struct peer {
+struct host {
     struct happening deadline;
-    struct happening turn; /* when it pauses, or goes on */
+    struct happening pause; /* when it pauses, or goes on */
     struct roster roster;
     uint64_t sent_bytes;
     uint64_t generation;
@@ -67,7 +67,7 @@ struct members {
     struct members_traffic traffic;
     uint64_t false_deaths, false_burials, false_suspicions, paused_deaths;
     uint64_t trace;
-    struct peer peers[MEMBERS_SIM_MAX + 1];
+    struct host hosts[MEMBERS_SIM_MAX + 1];
 };
 
 struct swim_config members_memberlist_config(void)
@@ -182,7 +182,7 @@ static void post(struct members *w, uint32_t from, uint32_t to, bool stream, con
     else
         encode(w, m);
     size_t len = w->bytes.len;
-    w->peers[from].sent_bytes += len;
+    w->hosts[from].sent_bytes += len;
     KV_ASSERT(stream || len <= DATAGRAM_MAX_BYTES);
     note(w, (uint64_t)m->type << 48 | (uint64_t)from << 24 | to, len);
     if (stream) {
@@ -213,7 +213,7 @@ static bool absent(enum member_state state)
 
 static void count_mistake(struct members *w, const struct member_change *c)
 {
-    struct peer *about = &w->peers[c->member];
+    struct host *about = &w->hosts[c->member];
     if (!roster_runs(&about->roster) || !about->blamable) {
         w->paused_deaths += roster_runs(&about->roster) && c->now.state == MEMBER_DEAD;
         return;
@@ -232,8 +232,8 @@ static void count_mistake(struct members *w, const struct member_change *c)
 static void look(struct members *w, uint32_t i)
 {
     struct member_change c;
-    while (roster_next_change(&w->peers[i].roster, &c)) {
-        struct peer *about = &w->peers[c.member];
+    while (roster_next_change(&w->hosts[i].roster, &c)) {
+        struct host *about = &w->hosts[c.member];
         note(w, (uint64_t)i << 32 | c.member, (uint64_t)c.now.state << 32 | c.now.incarnation);
         if (!absent(c.before) && absent(c.now.state)) {
             about->dead_views++;
@@ -248,7 +248,7 @@ static void look(struct members *w, uint32_t i)
 /* Carries out what a member wants. */
 static void settle_call(struct members *w, uint32_t i)
 {
-    struct peer *p = &w->peers[i];
+    struct host *p = &w->hosts[i];
     if (w->calls++ % CHECK_CALLS == 0)
         roster_check(&p->roster);
     for (uint32_t k = 0; k < w->out.count; k++) {
@@ -267,13 +267,13 @@ static void settle_call(struct members *w, uint32_t i)
 
 static void tick(struct members *w, uint32_t i)
 {
-    roster_tick(&w->peers[i].roster, now_of(w), &w->out);
+    roster_tick(&w->hosts[i].roster, now_of(w), &w->out);
     settle_call(w, i);
 }
 
 static void receive(struct members *w, struct packet *p)
 {
-    struct peer *to = &w->peers[p->to];
+    struct host *to = &w->hosts[p->to];
     struct message m;
     struct bytes in = bytes_of(p->bytes, p->len);
     if (p->stream) {
@@ -292,7 +292,7 @@ static void receive(struct members *w, struct packet *p)
 
 static void arrive(struct members *w, struct packet *p)
 {
-    struct peer *to = &w->peers[p->to];
+    struct host *to = &w->hosts[p->to];
     if (!roster_runs(&to->roster) || (to->paused && !p->stream && to->socket_count == SOCKET_BUFFER)) {
         free(p);
     } else if (to->paused) {
@@ -303,7 +303,7 @@ static void arrive(struct members *w, struct packet *p)
     }
 }
 
-static void empty_socket(struct members *w, struct peer *p)
+static void empty_socket(struct members *w, struct host *p)
 {
     for (struct list *it; (it = list_pop_front(&p->socket)) != NULL;) {
         struct packet *packet = container_of(it, struct packet, waiting);
@@ -315,15 +315,15 @@ static void empty_socket(struct members *w, struct peer *p)
     p->socket_count = 0;
 }
 
-static void take_turn(struct members *w, uint32_t i)
+static void pause_or_resume(struct members *w, uint32_t i)
 {
-    struct peer *p = &w->peers[i];
+    struct host *p = &w->hosts[i];
     if (p->paused)
         members_resume(w, i);
     else
         members_pause(w, i);
     uint64_t gap_us = PAUSE_GAP_MIN_US + prng_below(&w->prng, PAUSE_GAP_MAX_US - PAUSE_GAP_MIN_US);
-    schedule(w, &p->turn, w->now_us + (p->paused ? w->pause_us : gap_us));
+    schedule(w, &p->pause, w->now_us + (p->paused ? w->pause_us : gap_us));
 }
 
 static bool step(struct members *w, uint64_t end_us)
@@ -336,8 +336,8 @@ static bool step(struct members *w, uint64_t end_us)
     heap_remove(&w->events, first);
     switch (e->kind) {
     case KIND_PACKET: arrive(w, container_of(e, struct packet, event)); break;
-    case KIND_DEADLINE: tick(w, (uint32_t)(container_of(e, struct peer, deadline) - w->peers)); break;
-    case KIND_TURN: take_turn(w, (uint32_t)(container_of(e, struct peer, turn) - w->peers)); break;
+    case KIND_DEADLINE: tick(w, (uint32_t)(container_of(e, struct host, deadline) - w->hosts)); break;
+    case KIND_PAUSE: pause_or_resume(w, (uint32_t)(container_of(e, struct host, pause) - w->hosts)); break;
     }
     return true;
 }
@@ -363,22 +363,22 @@ static bool is_absent(const struct roster *r, uint32_t member)
 static void count_absent(struct members *w, uint32_t i, int change)
 {
     for (uint32_t k = 1; k <= w->config.nodes; k++)
-        if (is_absent(&w->peers[i].roster, k))
-            w->peers[k].dead_views += (uint32_t)change;
+        if (is_absent(&w->hosts[i].roster, k))
+            w->hosts[k].dead_views += (uint32_t)change;
 }
 
 /* What it was just told is no news. */
 static void look_the_first_time(struct members *w, uint32_t i)
 {
     struct member_change c;
-    while (roster_next_change(&w->peers[i].roster, &c))
+    while (roster_next_change(&w->hosts[i].roster, &c))
         ;
 }
 
 /* As if they had met long ago: the news of so many meetings would take minutes to be told. */
 static void introduce(struct members *w, uint32_t i)
 {
-    struct roster *r = &w->peers[i].roster;
+    struct roster *r = &w->hosts[i].roster;
     for (uint32_t k = 1; k <= w->config.nodes; k++) {
         struct addr addr = addr_of(k);
         if (k != i)
@@ -391,7 +391,7 @@ static void introduce(struct members *w, uint32_t i)
 
 static void start(struct members *w, uint32_t i)
 {
-    struct peer *p = &w->peers[i];
+    struct host *p = &w->hosts[i];
     KV_ASSERT(!roster_runs(&p->roster));
     struct swim_config config = w->config.swim;
     config.self = i;
@@ -414,11 +414,11 @@ static void start(struct members *w, uint32_t i)
 
 static void end(struct members *w, uint32_t i)
 {
-    struct peer *p = &w->peers[i];
+    struct host *p = &w->hosts[i];
     if (roster_runs(&p->roster))
         count_absent(w, i, -1);
     heap_remove(&w->events, &p->deadline.due);
-    heap_remove(&w->events, &p->turn.due);
+    heap_remove(&w->events, &p->pause.due);
     roster_destroy(&p->roster);
     p->paused = false;
     empty_socket(w, p);
@@ -438,9 +438,9 @@ struct members *members_create(const struct members_config *config)
     arena_init(&w->arena, WIRE_ARENA_MAX_BYTES);
     KV_ASSERT(outbox_init(&w->out) == KV_OK);
     for (uint32_t i = 1; i <= config->nodes; i++) {
-        list_init(&w->peers[i].socket);
-        w->peers[i].deadline.kind = KIND_DEADLINE;
-        w->peers[i].turn.kind = KIND_TURN;
+        list_init(&w->hosts[i].socket);
+        w->hosts[i].deadline.kind = KIND_DEADLINE;
+        w->hosts[i].pause.kind = KIND_PAUSE;
         start(w, i);
         count_absent(w, i, -1);
         introduce(w, i);
@@ -487,12 +487,12 @@ bool members_settle(struct members *w, uint64_t limit_us)
 
 bool members_crash(struct members *w, uint32_t member, uint64_t limit_us, struct members_detection *out)
 {
-    struct peer *p = &w->peers[member];
+    struct host *p = &w->hosts[member];
     KV_ASSERT(roster_runs(&p->roster));
     end(w, member);
     uint32_t observers = 0;
     for (uint32_t i = 1; i <= w->config.nodes; i++)
-        observers += roster_runs(&w->peers[i].roster);
+        observers += roster_runs(&w->hosts[i].roster);
     uint64_t began_us = w->now_us;
     bool seen = false;
     *out = (struct members_detection){UINT64_MAX, UINT64_MAX};
@@ -515,7 +515,7 @@ void members_restart(struct members *w, uint32_t member)
 
 void members_pause(struct members *w, uint32_t member)
 {
-    struct peer *p = &w->peers[member];
+    struct host *p = &w->hosts[member];
     KV_ASSERT(roster_runs(&p->roster) && !p->paused);
     p->paused = true;
     p->blamable = false;
@@ -526,7 +526,7 @@ void members_pause(struct members *w, uint32_t member)
  * its timers. */
 void members_resume(struct members *w, uint32_t member)
 {
-    struct peer *p = &w->peers[member];
+    struct host *p = &w->hosts[member];
     KV_ASSERT(roster_runs(&p->roster) && p->paused);
     p->paused = false;
     bool timers_first = prng_below(&w->prng, 2) == 0;
@@ -542,11 +542,11 @@ void members_run_pausing(struct members *w, uint32_t count, uint64_t pause_us, u
     KV_ASSERT(count <= w->config.nodes);
     w->pause_us = pause_us;
     for (uint32_t i = 1; i <= count; i++)
-        schedule(w, &w->peers[i].turn, w->now_us + prng_below(&w->prng, PAUSE_GAP_MAX_US));
+        schedule(w, &w->hosts[i].pause, w->now_us + prng_below(&w->prng, PAUSE_GAP_MAX_US));
     members_run(w, duration_us);
     for (uint32_t i = 1; i <= count; i++) {
-        heap_remove(&w->events, &w->peers[i].turn.due);
-        if (w->peers[i].paused)
+        heap_remove(&w->events, &w->hosts[i].pause.due);
+        if (w->hosts[i].paused)
             members_resume(w, i);
     }
 }
@@ -565,7 +565,7 @@ struct members_traffic members_traffic(const struct members *w)
 
 uint64_t members_sent_bytes(const struct members *w, uint32_t member)
 {
-    return w->peers[member].sent_bytes;
+    return w->hosts[member].sent_bytes;
 }
 
 uint64_t members_false_deaths(const struct members *w)

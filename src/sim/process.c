@@ -475,7 +475,7 @@ int sim_start(struct sim *s, uint32_t node)
     p->last_write_us = s->now_us;
     for (uint32_t member = 1; member <= SIM_MEMBERS_MAX; member++) {
         uint64_t bytes;
-        uint32_t count = sim_store_notes(p->store, member, &bytes);
+        uint32_t count = sim_store_hints(p->store, member, &bytes);
         if (count)
             KV_ASSERT(node_hint_total(p->node, member, count, bytes) == KV_OK);
     }

@@ -51,15 +51,15 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch)
         return;
     s->tally.counts[TALLY_RING]++;
-    if (s->config.turns)
-        s->config.turns(s->config.turns_arg);
+    if (s->config.ring_changes)
+        s->config.ring_changes(s->config.ring_changes_arg);
     struct ring *last = s->rings.newest;
     if (last)
         count_aside(s, &last->value, &r->value);
     KV_ASSERT(ring_create_after(&r->value, last, &s->rings.newest) == KV_OK);
     ring_destroy(last);
-    if (s->config.turns)
-        s->config.turns(s->config.turns_arg);
+    if (s->config.ring_changes)
+        s->config.ring_changes(s->config.ring_changes_arg);
     if (s->rings.alarm)
         sim_schedule(s, s->rings.alarm, s->now_us + sim_between(s, 1, ALARM_MAX_US));
 }

@@ -118,7 +118,7 @@ static void lost(struct bytes key, bool wiped, void *arg)
 }
 
 /* What was told holds until the ring is another, and under that one, too. */
-static void turns(void *arg)
+static void ring_changes(void *arg)
 {
     const struct run *r = arg;
     if (r->workload)
@@ -186,8 +186,8 @@ static void set_up(struct run *r)
         .lost = lost,
         .lost_arg = r,
         .witness = &r->witness,
-        .turns = turns,
-        .turns_arg = r,
+        .ring_changes = ring_changes,
+        .ring_changes_arg = r,
     };
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);

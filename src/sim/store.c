@@ -38,7 +38,7 @@ struct sim_store *sim_store_copy(const struct sim_store *st)
     copy->lost_arg = st->lost_arg;
     copy->witness = st->witness;
     copy_table(&st->rows, &copy->rows);
-    copy_table(&st->notes, &copy->notes);
+    copy_table(&st->hints, &copy->hints);
     copy->gaps = st->gaps;
     copy->mending = st->mending;
     for (uint32_t i = 0; i < st->meta_count; i++)
@@ -68,7 +68,7 @@ void sim_store_destroy(struct sim_store *st)
     sim_store_sync(st);
     free(st->undo);
     table_deinit(&st->rows);
-    table_deinit(&st->notes);
+    table_deinit(&st->hints);
     for (uint32_t i = 0; i < st->meta_count; i++)
         buf_deinit(&st->meta[i].value);
     free(st);
@@ -110,15 +110,15 @@ const struct row *sim_store_row(const struct sim_store *st, struct bytes key)
     return r ? &r->row : NULL;
 }
 
-uint32_t sim_store_notes(const struct sim_store *st, uint32_t member, uint64_t *bytes)
+uint32_t sim_store_hints(const struct sim_store *st, uint32_t member, uint64_t *bytes)
 {
     uint32_t count = 0;
     *bytes = 0;
-    for (size_t i = 0; i < st->notes.count; i++) {
-        if (st->notes.records[i].at.member != member)
+    for (size_t i = 0; i < st->hints.count; i++) {
+        if (st->hints.records[i].at.member != member)
             continue;
         count++;
-        *bytes += st->notes.records[i].bytes;
+        *bytes += st->hints.records[i].bytes;
     }
     return count;
 }
@@ -227,7 +227,7 @@ static bool changes(const struct sim_job *job)
 
 static struct table *table_of(struct sim_store *st, uint32_t member)
 {
-    return member ? &st->notes : &st->rows;
+    return member ? &st->hints : &st->rows;
 }
 
 /* Before a record is changed. */
@@ -349,19 +349,19 @@ static void merge(struct sim_store *st, const struct effect *e)
     merge_row(st, e->write.key, &e->write.row);
     for (uint8_t i = 0; i < e->write.hint_count; i++) {
         remember(st, e->write.hints[i], e->write.key);
-        struct record *note = table_find_or_add(&st->notes, e->write.hints[i], e->write.key);
-        if (stamp_cmp(e->write.row.stamp, note->stamp) < 0)
+        struct record *hint = table_find_or_add(&st->hints, e->write.hints[i], e->write.key);
+        if (stamp_cmp(e->write.row.stamp, hint->stamp) < 0)
             continue;
-        note->stamp = e->write.row.stamp;
-        note->bytes = e->write.key.len + blob_bytes(e->write.row.payload).len;
+        hint->stamp = e->write.row.stamp;
+        hint->bytes = e->write.key.len + blob_bytes(e->write.row.payload).len;
     }
 }
 
 static int hint_done(struct sim_store *st, const struct effect *e)
 {
     struct bytes key = e->hint_done.key;
-    struct record *note = table_find(&st->notes, e->hint_done.member, key);
-    if (!note || stamp_cmp(note->stamp, e->hint_done.stamp) > 0)
+    struct record *hint = table_find(&st->hints, e->hint_done.member, key);
+    if (!hint || stamp_cmp(hint->stamp, e->hint_done.stamp) > 0)
         return KV_OK;
     struct record *r = e->hint_done.drop_row ? table_find(&st->rows, 0, key) : NULL;
     int newer = r ? stamp_cmp(r->row.stamp, e->hint_done.stamp) : 0;
@@ -369,8 +369,8 @@ static int hint_done(struct sim_store *st, const struct effect *e)
         return KV_E_AGAIN;
     remember(st, e->hint_done.member, key);
     remember(st, 0, key);
-    table_drop(&st->notes, note);
-    if (r && newer == 0 && !is_noted(st, key))
+    table_drop(&st->hints, hint);
+    if (r && newer == 0 && !is_hinted(st, key))
         table_drop(&st->rows, r);
     return KV_OK;
 }
@@ -381,7 +381,8 @@ static uint32_t delete_rows(struct sim_store *st, const struct effect *e)
     for (uint32_t i = 0; i < e->remove.count; i++) {
         const struct row_version *v = &e->remove.entries[i];
         struct record *r = table_find(&st->rows, 0, v->key);
-        if (!r || stamp_cmp(r->row.stamp, v->stamp) != 0 || (e->remove.unless_noted && is_noted(st, v->key)))
+        if (!r || stamp_cmp(r->row.stamp, v->stamp) != 0 ||
+            (e->remove.unless_hinted && is_hinted(st, v->key)))
             continue;
         if (st->witness && id_owner(e->op) == ID_PURGE)
             witness_purged(st->witness, v->key, v->stamp);

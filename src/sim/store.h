@@ -58,7 +58,7 @@ void sim_store_each(const struct sim_store *st,
 struct bytes sim_store_meta(const struct sim_store *st, const char *name); /* {NULL, 0}: none */
 void sim_store_meta_put(struct sim_store *st, const char *name, struct bytes value);
 const struct row *sim_store_row(const struct sim_store *st, struct bytes key); /* NULL: none */
-uint32_t sim_store_notes(const struct sim_store *st, uint32_t member, uint64_t *bytes);
+uint32_t sim_store_hints(const struct sim_store *st, uint32_t member, uint64_t *bytes);
 void sim_store_full(struct sim_store *st, bool full); /* writes fail with KV_E_FULL while it is */
 
 /* Blocks that cannot be read any more: the rows of this run are gone, and what is left is a gap

@@ -58,21 +58,21 @@ static void read_range(const struct sim_store *st, const struct effect *e, uint3
 static void read_hints(const struct sim_store *st, const struct effect *e, uint32_t limit,
                        struct page_entry *entries, struct event *out)
 {
-    size_t i = table_behind(&st->notes, e->hints.member, &e->hints.after);
+    size_t i = table_behind(&st->hints, e->hints.member, &e->hints.after);
     out->page.next = e->hints.after;
-    for (; out->page.count < limit && i < st->notes.count; i++) {
-        const struct record *note = &st->notes.records[i];
-        if (note->at.member != e->hints.member)
+    for (; out->page.count < limit && i < st->hints.count; i++) {
+        const struct record *hint = &st->hints.records[i];
+        if (hint->at.member != e->hints.member)
             break;
-        bool unreadable = gaps_has(&st->gaps, note->at.token);
-        const struct row *row = unreadable ? NULL : sim_store_row(st, note->at.key);
-        entries[out->page.count++] = (struct page_entry){.key = note->at.key,
+        bool unreadable = gaps_has(&st->gaps, hint->at.token);
+        const struct row *row = unreadable ? NULL : sim_store_row(st, hint->at.key);
+        entries[out->page.count++] = (struct page_entry){.key = hint->at.key,
                                                          .row = row ? row_ref(row) : row_absent(),
-                                                         .hint = note->stamp,
+                                                         .hint = hint->stamp,
                                                          .unreadable = unreadable};
-        out->page.next = record_cursor(note);
+        out->page.next = record_cursor(hint);
     }
-    out->page.done = i == st->notes.count || st->notes.records[i].at.member != e->hints.member;
+    out->page.done = i == st->hints.count || st->hints.records[i].at.member != e->hints.member;
 }
 
 static void read_rows(const struct sim_store *st, const struct effect *e, uint32_t limit,
@@ -139,7 +139,7 @@ static void read_has(const struct sim_store *st, const struct effect *e, struct 
             out->has.status = KV_E_CORRUPT;
         const struct row *row = sim_store_row(st, e->has.keys[i]);
         has[i] = (struct store_has){.row = row ? row->stamp : (struct stamp){0, 0},
-                                    .noted = is_noted(st, e->has.keys[i])};
+                                    .hinted = is_hinted(st, e->has.keys[i])};
     }
     out->has.op = e->op;
     out->has.count = e->has.count;
@@ -173,16 +173,16 @@ static void read_tree(struct sim_store *st, const struct effect *e, struct arena
 static void read_totals(const struct sim_store *st, const struct effect *e, struct arena *arena,
                         struct event *out)
 {
-    struct hint_total *totals = must(arena_alloc(arena, (st->notes.count + 1) * sizeof *totals));
+    struct hint_total *totals = must(arena_alloc(arena, (st->hints.count + 1) * sizeof *totals));
     struct hint_total *t = NULL;
-    for (size_t i = 0; i < st->notes.count; i++) {
-        const struct record *note = &st->notes.records[i];
-        if (!t || t->member != note->at.member) {
+    for (size_t i = 0; i < st->hints.count; i++) {
+        const struct record *hint = &st->hints.records[i];
+        if (!t || t->member != hint->at.member) {
             t = &totals[out->totals.count++];
-            *t = (struct hint_total){.member = note->at.member};
+            *t = (struct hint_total){.member = hint->at.member};
         }
         t->count++;
-        t->bytes += note->bytes;
+        t->bytes += hint->bytes;
     }
     out->type = EV_STORE_TOTALS;
     out->totals.op = e->op;

@@ -37,7 +37,7 @@ struct sim_store {
     struct witness *witness;
     uint32_t partitions; /* Q of the hash trees; 0: not asked for yet */
     struct table rows;
-    struct table notes;
+    struct table hints;
     struct gaps gaps;
     uint32_t mending; /* how often rows were lost to damage */
     struct meta meta[META_MAX];
@@ -59,10 +59,10 @@ static inline void *must(void *p)
     return p;
 }
 
-static inline bool is_noted(const struct sim_store *st, struct bytes key)
+static inline bool is_hinted(const struct sim_store *st, struct bytes key)
 {
-    for (size_t i = 0; i < st->notes.count; i++)
-        if (bytes_eq(st->notes.records[i].at.key, key))
+    for (size_t i = 0; i < st->hints.count; i++)
+        if (bytes_eq(st->hints.records[i].at.key, key))
             return true;
     return false;
 }

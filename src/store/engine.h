@@ -84,7 +84,7 @@ struct mend {
 #define RECLAIM_MAX 256u
 struct reclaim {
     uint64_t tokens[RECLAIM_MAX];
-    uint64_t noted; /* above RECLAIM_MAX: any key may have been deleted */
+    uint64_t count; /* above RECLAIM_MAX: any key may have been deleted */
     uint32_t round;
     uint32_t rest, resting; /* rounds without a question: after the last ones, and of them still to come */
 };
@@ -215,8 +215,8 @@ int gaps_load(struct store *s);
 /* With what else is in the batch. Synced. */
 int gaps_open(struct store *s, struct token_run run);
 
-/* At once: who has notes must be known before a row may be dropped. They are far fewer than rows. */
-int mend_notes(struct store *s);
+/* At once: who has hints must be known before a row may be dropped. They are far fewer than rows. */
+int mend_hints(struct store *s);
 
 /* The engine is about to be closed: a mending under way begins anew afterwards. */
 void mend_stop(struct store *s);
@@ -261,7 +261,7 @@ void engine_options_destroy(struct store *s);
 /* ---- merge.c: the merge law of each family */
 
 rocksdb_mergeoperator_t *row_merge_create(void);
-rocksdb_mergeoperator_t *note_merge_create(void);
+rocksdb_mergeoperator_t *hint_merge_create(void);
 
 /* The name of a family's law; NULL: it has none. */
 const char *family_law(enum family family);
@@ -347,13 +347,13 @@ int members_load(struct store *s);
 int members_add(struct member_set *set, uint32_t member);
 
 /* Whether a hint for any member but `except` (0: for any) names the key. */
-int noted(struct store *s, uint32_t except, uint64_t token, struct bytes key, bool *found);
+int hinted(struct store *s, uint32_t except, uint64_t token, struct bytes key, bool *found);
 
 /* ---- remove.c: before a batch is begun, and then in it */
 
-/* Whether the row is still the one that is named, and with `unless_noted` no hint names its key but that of
+/* Whether the row is still the one that is named, and with `unless_hinted` no hint names its key but that of
  * `except` (0: none at all). */
-int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_noted,
+int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_hinted,
                uint32_t except, bool *may);
 void batch_delete(struct store *s, uint64_t token, struct bytes key);
 
@@ -399,7 +399,7 @@ int space_check(struct store *s, uint64_t bytes, bool deletes);
 /* ---- reclaim.c */
 
 /* A row of this token was deleted. */
-void reclaim_note(struct store *s, uint64_t token);
+void reclaim_add(struct store *s, uint64_t token);
 
 /* Asks the engine for the room of what was deleted; a few times a second while the disk is full. True: it was
  * asked often enough, and may have to be opened anew. */

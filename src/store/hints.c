@@ -53,7 +53,7 @@ int members_load(struct store *s)
     while (walk_valid(&w) && status == KV_OK) {
         struct cursor at;
         struct bytes key = walk_key(&w);
-        if (!engine_key_split(key, NOTE_PREFIX_BYTES, &at)) {
+        if (!engine_key_split(key, HINT_PREFIX_BYTES, &at)) {
             status = KV_E_CORRUPT;
             break;
         }
@@ -62,7 +62,7 @@ int members_load(struct store *s)
         if (member == UINT32_MAX)
             break;
         struct engine_key following;
-        note_prefix(&following, member + 1);
+        hint_prefix(&following, member + 1);
         walk_seek(&w, engine_key_bytes(&following));
     }
     int walked = walk_end(&w);
@@ -72,11 +72,11 @@ int members_load(struct store *s)
 /* ---- pages */
 
 /* Behind the last hint of a member; empty for the last member there can be. */
-static struct bytes notes_end(struct engine_key *k, uint32_t member)
+static struct bytes hints_end(struct engine_key *k, uint32_t member)
 {
     k->len = 0;
     if (member != UINT32_MAX)
-        note_prefix(k, member + 1);
+        hint_prefix(k, member + 1);
     return engine_key_bytes(k);
 }
 
@@ -91,11 +91,11 @@ struct hint_page {
 static int page_take(struct hint_page *p, const struct walk *w, struct arena *arena)
 {
     struct cursor at;
-    struct note note;
-    if (!engine_key_split(walk_key(w), NOTE_PREFIX_BYTES, &at) || !note_decode(walk_value(w), &note))
+    struct hint hint;
+    if (!engine_key_split(walk_key(w), HINT_PREFIX_BYTES, &at) || !hint_decode(walk_value(w), &hint))
         return KV_E_CORRUPT;
     struct page_entry *entry = &p->entries[p->count];
-    *entry = (struct page_entry){.key = arena_copy(arena, at.key), .hint = note.stamp};
+    *entry = (struct page_entry){.key = arena_copy(arena, at.key), .hint = hint.stamp};
     if (!entry->key.data)
         return KV_E_NO_MEMORY;
     int status = engine_get_row(w->store, entry->key, w->store->read_any, false, &entry->row);
@@ -131,11 +131,11 @@ int store_hints(struct store *s, uint32_t member, struct cursor after, uint32_t 
         return KV_E_NO_MEMORY;
 
     struct engine_key from, to;
-    note_key(&from, member, after.token, after.key);
+    hint_key(&from, member, after.token, after.key);
     engine_key_successor(&from);
     struct walk w;
     int status = KV_OK;
-    walk_begin(&w, s, FAMILY_HINTS, engine_key_bytes(&from), notes_end(&to, member));
+    walk_begin(&w, s, FAMILY_HINTS, engine_key_bytes(&from), hints_end(&to, member));
     for (; walk_valid(&w) && status == KV_OK && page.count < limit &&
            page.payload_bytes < PAGE_PAYLOAD_MAX_BYTES;
          walk_next(&w))
@@ -161,27 +161,27 @@ int store_hints(struct store *s, uint32_t member, struct cursor after, uint32_t 
 /* ---- done */
 
 /* `*found` false: no such hint. */
-static int note_get(struct store *s, const struct engine_key *key, bool *found, struct note *out)
+static int hint_get(struct store *s, const struct engine_key *key, bool *found, struct hint *out)
 {
     rocksdb_pinnableslice_t *slice;
     int status = engine_get(s, FAMILY_HINTS, engine_key_bytes(key), s->read_any, &slice);
     *found = slice != NULL;
-    if (status == KV_OK && slice && !note_decode(slice_bytes(slice), out))
+    if (status == KV_OK && slice && !hint_decode(slice_bytes(slice), out))
         status = KV_E_CORRUPT;
     rocksdb_pinnableslice_destroy(slice);
     return status;
 }
 
-int noted(struct store *s, uint32_t except, uint64_t token, struct bytes key, bool *found)
+int hinted(struct store *s, uint32_t except, uint64_t token, struct bytes key, bool *found)
 {
     *found = false;
     for (size_t i = 0; i < s->members.count; i++) {
         if (s->members.ids[i] == except)
             continue;
         struct engine_key k;
-        struct note note;
-        note_key(&k, s->members.ids[i], token, key);
-        int status = note_get(s, &k, found, &note);
+        struct hint hint;
+        hint_key(&k, s->members.ids[i], token, key);
+        int status = hint_get(s, &k, found, &hint);
         if (status != KV_OK || *found)
             return status;
     }
@@ -206,11 +206,11 @@ int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct s
         return KV_E_FULL;
     uint64_t token = key_token(key);
     struct engine_key k;
-    struct note note;
+    struct hint hint;
     bool found;
-    note_key(&k, member, token, key);
-    int status = note_get(s, &k, &found, &note);
-    if (status != KV_OK || !found || stamp_cmp(note.stamp, stamp) > 0)
+    hint_key(&k, member, token, key);
+    int status = hint_get(s, &k, &found, &hint);
+    if (status != KV_OK || !found || stamp_cmp(hint.stamp, stamp) > 0)
         return status == KV_E_CORRUPT ? KV_E_AGAIN : status; /* when the store is mended */
 
     bool row_goes = false;

@@ -19,13 +19,13 @@
 #include "model/row.h"
 
 #define TOKEN_BYTES       8u
-#define NOTE_PREFIX_BYTES 4u
-#define NOTE_VALUE_BYTES  20u
+#define HINT_PREFIX_BYTES 4u
+#define HINT_VALUE_BYTES  20u
 
 /* Room for the longest key of any family, and for the zero byte that turns it into its successor. */
 struct engine_key {
     size_t len;
-    uint8_t data[NOTE_PREFIX_BYTES + TOKEN_BYTES + KEY_MAX_BYTES + 1];
+    uint8_t data[HINT_PREFIX_BYTES + TOKEN_BYTES + KEY_MAX_BYTES + 1];
 };
 
 static inline void engine_key_append(struct engine_key *k, struct bytes bytes)
@@ -50,15 +50,15 @@ static inline void data_key(struct engine_key *k, uint64_t token, struct bytes k
 }
 
 /* Where the hints of a member begin. */
-static inline void note_prefix(struct engine_key *k, uint32_t member)
+static inline void hint_prefix(struct engine_key *k, uint32_t member)
 {
     be32_put(k->data, member);
-    k->len = NOTE_PREFIX_BYTES;
+    k->len = HINT_PREFIX_BYTES;
 }
 
-static inline void note_key(struct engine_key *k, uint32_t member, uint64_t token, struct bytes key)
+static inline void hint_key(struct engine_key *k, uint32_t member, uint64_t token, struct bytes key)
 {
-    note_prefix(k, member);
+    hint_prefix(k, member);
     engine_key_append_token(k, token);
     engine_key_append(k, key);
 }
@@ -98,21 +98,21 @@ static inline bool engine_key_split(struct bytes in, size_t skip, struct cursor 
     return true;
 }
 
-struct note {
+struct hint {
     struct stamp stamp;
     uint32_t size;
 };
 
-static inline void note_encode(const struct note *n, uint8_t out[NOTE_VALUE_BYTES])
+static inline void hint_encode(const struct hint *n, uint8_t out[HINT_VALUE_BYTES])
 {
     be64_put(out, n->stamp.hlc);
     be64_put(out + 8, n->stamp.origin);
     be32_put(out + 16, n->size);
 }
 
-static inline bool note_decode(struct bytes in, struct note *out)
+static inline bool hint_decode(struct bytes in, struct hint *out)
 {
-    if (in.len != NOTE_VALUE_BYTES)
+    if (in.len != HINT_VALUE_BYTES)
         return false;
     out->stamp = (struct stamp){.hlc = be64_get(in.data), .origin = be64_get(in.data + 8)};
     out->size = be32_get(in.data + 16);

@@ -101,7 +101,7 @@ static void find_readable(struct store *s, place damaged, struct engine_key *fou
 
 /* From `from` on, before `until` (empty: to the end): its rows are lost. Both ends count, for several keys
  * may share a token. */
-static void note_gap(struct mend *m, const struct engine_key *from, const struct engine_key *until)
+static void add_gap(struct mend *m, const struct engine_key *from, const struct engine_key *until)
 {
     if (m->family != FAMILY_DATA)
         return; /* the home will miss the rows of a lost hint, and gets them by anti-entropy */
@@ -164,7 +164,7 @@ static int copy_step(struct store *s)
     if (read == KV_E_CORRUPT) {
         struct engine_key next;
         find_readable(s, place_of(engine_key_bytes(&m->at)), &next);
-        note_gap(m, &m->at, &next);
+        add_gap(m, &m->at, &next);
         done = next.len == 0;
         m->at = next;
     } else if (read != KV_OK) {
@@ -285,7 +285,7 @@ int store_mend(struct store *s, struct store_mended *out)
     return store_damaged(s) ? KV_E_AGAIN : trust_again(s);
 }
 
-int mend_notes(struct store *s)
+int mend_hints(struct store *s)
 {
     struct store_mended mended;
     int status = KV_OK;

@@ -7,12 +7,12 @@
  * and `delete_value` does nothing. A merge allocates nothing and copies once. */
 #include "store/engine.h"
 
-static int note_merge_encoded(struct bytes a, struct bytes b)
+static int hint_merge_encoded(struct bytes a, struct bytes b)
 {
-    struct note note_a = {0}, note_b = {0};
-    (void)note_decode(a, &note_a);
-    (void)note_decode(b, &note_b);
-    return stamp_cmp(note_b.stamp, note_a.stamp) > 0 ? 1 : 0;
+    struct hint hint_a = {0}, hint_b = {0};
+    (void)hint_decode(a, &hint_a);
+    (void)hint_decode(b, &hint_b);
+    return stamp_cmp(hint_b.stamp, hint_a.stamp) > 0 ? 1 : 0;
 }
 
 typedef int (*merge_law)(struct bytes a, struct bytes b);
@@ -51,20 +51,20 @@ static char *row_partial_merge(void *state, const char *key, size_t key_length, 
     return winner(row_merge_encoded, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
 }
 
-static char *note_full_merge(void *state, const char *key, size_t key_length, const char *existing,
+static char *hint_full_merge(void *state, const char *key, size_t key_length, const char *existing,
                              size_t existing_length, const char *const *operands, const size_t *lengths,
                              int count, unsigned char *success, size_t *length)
 {
     (void)state, (void)key, (void)key_length;
-    return winner(note_merge_encoded, bytes_of(existing, existing_length), operands, lengths, count, success,
+    return winner(hint_merge_encoded, bytes_of(existing, existing_length), operands, lengths, count, success,
                   length);
 }
 
-static char *note_partial_merge(void *state, const char *key, size_t key_length, const char *const *operands,
+static char *hint_partial_merge(void *state, const char *key, size_t key_length, const char *const *operands,
                                 const size_t *lengths, int count, unsigned char *success, size_t *length)
 {
     (void)state, (void)key, (void)key_length;
-    return winner(note_merge_encoded, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
+    return winner(hint_merge_encoded, (struct bytes){NULL, 0}, operands, lengths, count, success, length);
 }
 
 static void keep_value(void *state, const char *value, size_t length)
@@ -78,11 +78,11 @@ static void keep_state(void *state)
 }
 
 /* The names are on the disk: a store opened with another law is refused (dir.c). */
-static const char row_law[] = "gureum.row.1", note_law[] = "gureum.note.1";
+static const char row_law[] = "gureum.row.1", hint_law[] = "gureum.note.1";
 
 const char *family_law(enum family family)
 {
-    return family == FAMILY_DATA ? row_law : family == FAMILY_HINTS ? note_law : NULL;
+    return family == FAMILY_DATA ? row_law : family == FAMILY_HINTS ? hint_law : NULL;
 }
 
 static const char *row_name(void *state)
@@ -91,10 +91,10 @@ static const char *row_name(void *state)
     return row_law;
 }
 
-static const char *note_name(void *state)
+static const char *hint_name(void *state)
 {
     (void)state;
-    return note_law;
+    return hint_law;
 }
 
 rocksdb_mergeoperator_t *row_merge_create(void)
@@ -103,8 +103,8 @@ rocksdb_mergeoperator_t *row_merge_create(void)
                                         row_name);
 }
 
-rocksdb_mergeoperator_t *note_merge_create(void)
+rocksdb_mergeoperator_t *hint_merge_create(void)
 {
-    return rocksdb_mergeoperator_create(NULL, keep_state, note_full_merge, note_partial_merge, keep_value,
-                                        note_name);
+    return rocksdb_mergeoperator_create(NULL, keep_state, hint_full_merge, hint_partial_merge, keep_value,
+                                        hint_name);
 }

@@ -67,7 +67,7 @@ static void gate_init(pthread_rwlock_t *gate)
     pthread_rwlockattr_destroy(&attributes);
 }
 
-/* What has to be known before anything is written. In this order: to mend the notes, gaps have to be known.
+/* What has to be known before anything is written. In this order: to mend the hints, gaps have to be known.
  */
 static int state_load(struct store *s, const char **what)
 {
@@ -77,10 +77,10 @@ static int state_load(struct store *s, const char **what)
         status = doubt_settle(s);
     if (status != KV_OK)
         return status;
-    *what = "the notes";
+    *what = "the hints";
     status = members_load(s);
     if (status == KV_E_CORRUPT)
-        status = mend_notes(s) == KV_OK ? members_load(s) : status;
+        status = mend_hints(s) == KV_OK ? members_load(s) : status;
     if (status != KV_OK)
         return status;
     *what = "the hash tree";

@@ -3,7 +3,7 @@
 #include "store/engine.h"
 
 #define BLOOM_BITS_PER_KEY   10.0 /* 1% false positives; an absent key then costs 0.6 us */
-#define NOTES_IN_MEMORY_MAX  8u   /* of one key for one member; hot.h does the same for rows, at less cost */
+#define HINTS_IN_MEMORY_MAX  8u   /* of one key for one member; hot.h does the same for rows, at less cost */
 #define WRITE_BUFFERS_MAX    4    /* one fills while the others wait for a slow disk */
 #define OPEN_FILES_MAX       256  /* each holds its index and filter in memory, about 1 MiB */
 #define OPENING_THREADS      2
@@ -90,8 +90,8 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->family_options[FAMILY_META] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_TREE] = family_options(s->cache, TREE_BUFFER_BYTES, options->table_bytes);
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_DATA], row_merge_create());
-    rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], note_merge_create());
-    rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], NOTES_IN_MEMORY_MAX);
+    rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
+    rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);
 
     s->read_any = rocksdb_readoptions_create();
     s->read_cached = rocksdb_readoptions_create();

@@ -84,19 +84,19 @@ static void member_end(struct totals *t)
     t->count = t->bytes = 0;
 }
 
-static bool add_note(const struct walk *w, void *arg)
+static bool add_hint(const struct walk *w, void *arg)
 {
     struct totals *t = arg;
     struct bytes key = walk_key(w);
     struct cursor at;
-    struct note note;
-    if (!engine_key_split(key, NOTE_PREFIX_BYTES, &at) || !note_decode(walk_value(w), &note))
+    struct hint hint;
+    if (!engine_key_split(key, HINT_PREFIX_BYTES, &at) || !hint_decode(walk_value(w), &hint))
         return false;
     if (be32_get(key.data) != t->member)
         member_end(t);
     t->member = be32_get(key.data);
     t->count++;
-    t->bytes += note.size;
+    t->bytes += hint.size;
     return true;
 }
 
@@ -104,7 +104,7 @@ int store_hint_totals(struct store *s,
                       void (*visit)(uint32_t member, uint64_t count, uint64_t bytes, void *arg), void *arg)
 {
     struct totals t = {.visit = visit, .arg = arg};
-    int status = family_pass(s, FAMILY_HINTS, NULL, add_note, &t);
+    int status = family_pass(s, FAMILY_HINTS, NULL, add_hint, &t);
     member_end(&t);
     return status;
 }

@@ -13,10 +13,10 @@
 #define RECLAIM_ROUNDS   8u /* of asking: what a compaction has moved to the next level is compacted there */
 #define RECLAIM_REST_MAX 1024u /* some minutes; then only the next delete begins it anew */
 
-void reclaim_note(struct store *s, uint64_t token)
+void reclaim_add(struct store *s, uint64_t token)
 {
     struct reclaim *r = &s->reclaim;
-    r->tokens[r->noted++ % RECLAIM_MAX] = token;
+    r->tokens[r->count++ % RECLAIM_MAX] = token;
     r->round = r->rest = r->resting = 0;
 }
 
@@ -47,7 +47,7 @@ static void compact(struct store *s, uint64_t first, uint64_t last)
 bool reclaim_step(struct store *s)
 {
     struct reclaim *r = &s->reclaim;
-    if (!r->noted)
+    if (!r->count)
         return false;
     if (r->resting) {
         r->resting--;
@@ -57,9 +57,9 @@ bool reclaim_step(struct store *s)
         flush_all(s);
         return false;
     }
-    if (r->noted > RECLAIM_MAX)
+    if (r->count > RECLAIM_MAX)
         compact(s, 0, UINT64_MAX);
-    for (uint32_t i = 0; r->noted <= RECLAIM_MAX && i < r->noted; i++)
+    for (uint32_t i = 0; r->count <= RECLAIM_MAX && i < r->count; i++)
         compact(s, r->tokens[i], r->tokens[i] + (r->tokens[i] < UINT64_MAX));
     if (r->round <= RECLAIM_ROUNDS)
         return false;
@@ -67,6 +67,6 @@ bool reclaim_step(struct store *s)
     r->rest = r->rest ? 2 * r->rest : RECLAIM_ROUNDS;
     r->resting = r->rest;
     if (r->rest > RECLAIM_REST_MAX)
-        r->noted = 0;
+        r->count = 0;
     return true;
 }

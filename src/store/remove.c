@@ -2,7 +2,7 @@
  * writer's thread, so that no write comes between; the comparison sees all operands of its key folded. */
 #include "store/engine.h"
 
-int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_noted,
+int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_hinted,
                uint32_t except, bool *may)
 {
     struct row row;
@@ -11,8 +11,8 @@ int row_may_go(struct store *s, const struct row_version *v, uint64_t token, boo
     int status = engine_get_row(s, v->key, s->read_any, true, &row);
     if (status == KV_OK && (row_is_absent(&row) || stamp_cmp(row.stamp, v->stamp) != 0))
         return KV_OK;
-    if (status == KV_OK && unless_noted)
-        status = noted(s, except, token, v->key, &wanted);
+    if (status == KV_OK && unless_hinted)
+        status = hinted(s, except, token, v->key, &wanted);
     *may = status == KV_OK && !wanted;
     return status == KV_E_CORRUPT ? KV_OK : status; /* it cannot be compared, so it stays */
 }
@@ -26,7 +26,7 @@ void batch_delete(struct store *s, uint64_t token, struct bytes key)
     tree_mark(s, token);
 }
 
-int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_noted,
+int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_hinted,
                  uint32_t *deleted)
 {
     size_t going[STORE_KEYS_MAX];
@@ -41,7 +41,7 @@ int store_delete(struct store *s, const struct row_version *rows, size_t count, 
         if (!key_ok(rows[i].key))
             return KV_E_INVALID;
         tokens[goes] = key_token(rows[i].key);
-        int status = row_may_go(s, &rows[i], tokens[goes], unless_noted, 0, &may);
+        int status = row_may_go(s, &rows[i], tokens[goes], unless_hinted, 0, &may);
         if (status != KV_OK)
             return status;
         if (may)
@@ -67,7 +67,7 @@ int store_has(struct store *s, const struct bytes *keys, size_t count, struct st
             return KV_E_INVALID;
         int status = engine_get_row(s, keys[i], s->read_any, true, &row);
         if (status == KV_OK)
-            status = noted(s, 0, key_token(keys[i]), keys[i], &has[i].noted);
+            status = hinted(s, 0, key_token(keys[i]), keys[i], &has[i].hinted);
         if (status != KV_OK)
             return status;
         has[i].row = row.stamp;

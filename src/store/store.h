@@ -121,10 +121,10 @@ int store_hints(struct store *s, uint32_t member, struct cursor after, uint32_t 
  */
 int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct stamp stamp, bool drop_row);
 
-/* Deletes, all in one batch, each row that still has exactly the stamp it is named with; with `unless_noted`
+/* Deletes, all in one batch, each row that still has exactly the stamp it is named with; with `unless_hinted`
  * only if no hint names its key. At most STORE_KEYS_MAX keys, each once. A row that cannot be read because
  * its block is damaged stays. `*deleted`: how many went. Not synced: a power cut may bring them back. */
-int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_noted,
+int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_hinted,
                  uint32_t *deleted);
 
 /* What there is of each key, in order. At most STORE_KEYS_MAX keys. */

@@ -92,14 +92,14 @@ static void batch_hot_row(struct store *s, const struct engine_key *key, const s
     row_release(&there);
 }
 
-static void batch_notes(struct store *s, const struct store_put *put, uint64_t token)
+static void batch_hints(struct store *s, const struct store_put *put, uint64_t token)
 {
-    struct note note = {put->row.stamp, (uint32_t)row_store_bytes(put->key, &put->row)};
-    uint8_t value[NOTE_VALUE_BYTES];
-    note_encode(&note, value);
+    struct hint hint = {put->row.stamp, (uint32_t)row_store_bytes(put->key, &put->row)};
+    uint8_t value[HINT_VALUE_BYTES];
+    hint_encode(&hint, value);
     for (uint8_t i = 0; i < put->hint_count; i++) {
         struct engine_key key;
-        note_key(&key, put->hints[i], token, put->key);
+        hint_key(&key, put->hints[i], token, put->key);
         family_merge(s, FAMILY_HINTS, &key, bytes_of(value, sizeof value));
     }
 }
@@ -170,7 +170,7 @@ static void batch_put(struct store *s, const struct store_put *put, size_t i)
         batch_hot_row(s, &key, put);
     else if (!s->once.beaten[i])
         batch_row(s, &key, &put->row, false);
-    batch_notes(s, put, token);
+    batch_hints(s, put, token);
     tree_mark(s, token);
 }
 
@@ -211,7 +211,7 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
     *sequence = status == KV_OK || status == KV_E_FULL ? s->written + (status == KV_E_FULL) : 0;
     for (size_t i = 0; status == KV_OK && i < count; i++)
         if (puts[i].row.flags & ROW_TOMBSTONE)
-            reclaim_note(s, key_token(puts[i].key));
+            reclaim_add(s, key_token(puts[i].key));
     return status;
 }
 

@@ -311,8 +311,8 @@ static inline enum member_state swim_own_state(const struct swim *s)
 }
 
 /* Every public function that is told the time begins with swim_enter, which takes it over; every one that
- * may emit ends with swim_end_turn, which passes on news. */
+ * may emit ends with swim_end_step, which passes on news. */
 void swim_enter(struct swim *s, struct now now);
-void swim_end_turn(struct swim *s, struct outbox *out);
+void swim_end_step(struct swim *s, struct outbox *out);
 
 #endif

@@ -153,7 +153,7 @@ void swim_enter(struct swim *s, struct now now)
     swim_gossip_enter(s);
 }
 
-void swim_end_turn(struct swim *s, struct outbox *out)
+void swim_end_step(struct swim *s, struct outbox *out)
 {
     if (s->phase == SWIM_RUNNING)
         swim_gossip_tick(s, out);
@@ -171,7 +171,7 @@ void swim_tick(struct swim *s, struct now now, struct outbox *out)
     swim_bury(s, out);
     swim_absent_tick(s, out);
     swim_sync_tick(s, out);
-    swim_end_turn(s, out);
+    swim_end_step(s, out);
 }
 
 /* ---- members --------------------------------------------------------------------------------- */
@@ -240,7 +240,7 @@ void swim_datagram(struct swim *s, struct now now, const struct addr *from, cons
     case MSG_NACK: swim_probe_nack(s, p); break;
     default: break;
     }
-    swim_end_turn(s, out);
+    swim_end_step(s, out);
 }
 
 void swim_leave(struct swim *s, struct now now, struct outbox *out)

@@ -111,5 +111,5 @@ void swim_sync(struct swim *s, struct now now, struct endpoint from, const struc
         if (differ)
             send_table(s, to_peer(m->sync.from), MSG_SYNC, next_id(s), true, out);
     }
-    swim_end_turn(s, out);
+    swim_end_step(s, out);
 }

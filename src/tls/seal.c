@@ -16,7 +16,7 @@ void seal_init(struct seal *s, const uint8_t secret[TLS_SECRET_BYTES])
     memcpy(s->key, secret + 8, sizeof s->key);
 }
 
-static uint64_t turn_of(uint64_t counter)
+static uint64_t step_of(uint64_t counter)
 {
     return counter >> SEAL_KEY_BITS;
 }
@@ -58,7 +58,7 @@ int seal_close(struct seal *s, struct bytes datagram, struct buf *out)
 {
     if (buf_reserve(out, SEAL_EXTRA_BYTES + datagram.len) != KV_OK)
         return KV_E_NO_MEMORY;
-    if (turn_of(s->counter + 1) != turn_of(s->counter) && !next_key(s->key, s->key))
+    if (step_of(s->counter + 1) != step_of(s->counter) && !next_key(s->key, s->key))
         return KV_E_NO_MEMORY;
     uint8_t *at = out->data + out->len;
     at[0] = SEAL_BEGINS;
@@ -98,14 +98,14 @@ int seal_open(struct seal *s, struct bytes sealed, struct buf *out)
         return KV_E_CORRUPT;
     uint64_t counter = be64_get(sealed.data + 9);
     struct bytes hidden = bytes_of(sealed.data + HEAD_BYTES, sealed.len - SEAL_EXTRA_BYTES);
-    uint64_t turns = turn_of(counter) - turn_of(s->counter); /* huge: of the key before */
-    if (!is_new(s, counter) || turns > 1)
+    uint64_t renewals = step_of(counter) - step_of(s->counter); /* huge: of the key before */
+    if (!is_new(s, counter) || renewals > 1)
         return KV_E_STALE;
     if (buf_reserve(out, hidden.len) != KV_OK)
         return KV_E_NO_MEMORY;
     memcpy(tag, sealed.data + sealed.len - TAG_BYTES, TAG_BYTES);
     memcpy(key, s->key, sizeof key);
-    if (turns && !next_key(s->key, key))
+    if (renewals && !next_key(s->key, key))
         return KV_E_NO_MEMORY;
     int rc = crypt(key, false, counter, sealed.data, hidden, out->data + out->len, tag);
     if (rc == KV_OK) { /* only now: a forged one must move neither window nor key */

@@ -111,7 +111,7 @@ static struct name *name_add(struct names *n, const struct addr *addr)
     return it;
 }
 
-int names_resolve(struct names *n, const struct addr *addr, uint32_t turn, struct sockaddr_storage *out)
+int names_resolve(struct names *n, const struct addr *addr, uint32_t attempt, struct sockaddr_storage *out)
 {
     if (numeric(addr, out))
         return KV_OK;
@@ -125,7 +125,7 @@ int names_resolve(struct names *n, const struct addr *addr, uint32_t turn, struc
         return KV_E_AGAIN;
     if (!it->count)
         return KV_E_NO_NODE;
-    *out = it->addrs[(it->first + turn) % it->count];
+    *out = it->addrs[(it->first + attempt) % it->count];
     return KV_OK;
 }
 
@@ -135,11 +135,11 @@ uint32_t names_count(const struct names *n, const struct addr *addr)
     return it && it->count ? it->count : 1;
 }
 
-void names_found(struct names *n, const struct addr *addr, uint32_t turn)
+void names_found(struct names *n, const struct addr *addr, uint32_t attempt)
 {
     struct name *it = find(n, addr);
     if (it && it->count)
-        it->first = (it->first + turn) % it->count;
+        it->first = (it->first + attempt) % it->count;
 }
 
 void names_doubt(struct names *n, const struct addr *addr)

@@ -23,15 +23,15 @@ struct names {
 
 void names_init(struct names *n, uv_loop_t *loop);
 
-/* One of its addresses: `turn` 0 is the one to begin with, names_count says how many there are. KV_E_AGAIN:
+/* One of its addresses: `attempt` 0 is the one to begin with, names_count says how many there are. KV_E_AGAIN:
  * it is being looked up, ask again. KV_E_NO_NODE: there is no such name, as far as is known.
  * KV_E_OVERLOADED: the table is full. */
-int names_resolve(struct names *n, const struct addr *addr, uint32_t turn, struct sockaddr_storage *out);
+int names_resolve(struct names *n, const struct addr *addr, uint32_t attempt, struct sockaddr_storage *out);
 uint32_t names_count(const struct names *n, const struct addr *addr);
 
-/* A node answers at the address of that turn; or none does at any of them, and before the next attempt the
+/* A node answers at the address of that attempt; or none does at any of them, and before the next attempt the
  * name is looked up anew: it may have moved. */
-void names_found(struct names *n, const struct addr *addr, uint32_t turn);
+void names_found(struct names *n, const struct addr *addr, uint32_t attempt);
 void names_doubt(struct names *n, const struct addr *addr);
 
 /* Waits for the resolver: at start only. Returns how many addresses there are; 0: none. */

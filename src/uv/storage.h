@@ -49,7 +49,7 @@ struct storage_job {
     struct store_run run; /* of a page */
     uint32_t member;
     struct stamp stamp;
-    bool flag;                    /* stamp_only, drop_row, unless_noted, rehash */
+    bool flag;                    /* stamp_only, drop_row, unless_hinted, rehash */
     uint32_t changes;             /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;                   /* and whether its row may stay in memory */
     uint32_t count;               /* of `versions` or `keys`, which live in the arena */

@@ -83,7 +83,7 @@ static int job_copy_versions(struct storage_job *job, const struct effect *e)
 {
     arena_begin(job);
     KV_ASSERT(e->remove.count > 0 && e->remove.count <= STORE_KEYS_MAX);
-    job->flag = e->remove.unless_noted;
+    job->flag = e->remove.unless_hinted;
     job->count = e->remove.count;
     job->versions = arena_alloc(&job->arena, job->count * sizeof *job->versions);
     for (uint32_t i = 0; job->versions && i < job->count; i++) {

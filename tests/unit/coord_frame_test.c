@@ -18,7 +18,7 @@ static void without_a_ring_everything_is_unavailable(void **state)
     assert_int_equal(coord_create(&config, &c), KV_OK);
     assert_int_equal(outbox_init(&out), KV_OK);
     struct message m = {.type = MSG_REQUEST, .id = 7, .request = {.op = OP_GET, .key = bytes_str("key")}};
-    coord_request(c, &(struct turn){.now = now, .hlc = 1, .out = &out}, to_conn(3), &m);
+    coord_request(c, &(struct step){.now = now, .hlc = 1, .out = &out}, to_conn(3), &m);
     assert_int_equal(out.count, 1);
     assert_int_equal(out.effects[0].send.to.conn, 3);
     assert_int_equal(out.effects[0].send.message.id, 7);
@@ -36,9 +36,9 @@ static void members_may_be_told_of_before_the_ring(void **state)
     struct coord *c;
     assert_int_equal(coord_create(&config, &c), KV_OK);
     assert_true(coord_peer_reachable(c, 1)); /* itself */
-    coord_peer_set(c, &(struct turn){.now = w->now, .out = &w->out}, 2, true);
-    coord_peer_set(c, &(struct turn){.now = w->now, .out = &w->out}, 55, true);
-    coord_ring_set(c, &(struct turn){.now = w->now, .out = &w->out}, w->ring);
+    coord_peer_set(c, &(struct step){.now = w->now, .out = &w->out}, 2, true);
+    coord_peer_set(c, &(struct step){.now = w->now, .out = &w->out}, 55, true);
+    coord_ring_set(c, &(struct step){.now = w->now, .out = &w->out}, w->ring);
     assert_true(coord_peer_reachable(c, 2));
     assert_false(coord_peer_reachable(c, 3));
     assert_false(coord_peer_reachable(c, 55)); /* no member: forgotten */
@@ -64,7 +64,7 @@ static void request(struct world *w, uint64_t id, const struct row *row)
                         .request = {.op = row ? OP_PUT : OP_GET, .timeout_us = 1000000, .key = w->key}};
     if (row)
         m.request.row = *row;
-    coord_request(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(1), &m);
+    coord_request(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(1), &m);
 }
 
 static uint32_t responses(struct world *w, int status)
@@ -93,7 +93,7 @@ static void slots_are_limited_and_outboxes_too(void **state)
     assert_int_equal(coord_in_flight(w->coord), REQUESTS_MAX);
     coord_check(w->coord);
     /* All of them want to go on elsewhere when a home is lost: as many steps as that needs. */
-    coord_peer_set(w->coord, &(struct turn){.now = w->now, .out = &w->out}, AT(w, 1), false);
+    coord_peer_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, AT(w, 1), false);
     uint32_t sent = 0, steps = 0;
     for (;; steps++) {
         assert_true(w->out.count <= OUT_MAX / 2 + PREFERENCE_MAX + REPLICAS_MAX);
@@ -103,7 +103,7 @@ static void slots_are_limited_and_outboxes_too(void **state)
         coord_check(w->coord);
         if (coord_deadline_us(w->coord) > w->now.mono_us)
             break;
-        coord_tick(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+        coord_tick(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
     }
     assert_int_equal(sent, REQUESTS_MAX);
     assert_int_equal(steps, 3);
@@ -111,14 +111,14 @@ static void slots_are_limited_and_outboxes_too(void **state)
     w->now.mono_us += 1000000;
     uint32_t told = 0;
     while (coord_deadline_us(w->coord) <= w->now.mono_us) {
-        coord_tick(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+        coord_tick(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
         told += responses(w, KV_E_TIMEOUT);
         outbox_reset(&w->out);
     }
     assert_int_equal(told, REQUESTS_MAX);
     w->now.mono_us += COORD_WRITE_PATIENCE_US;
     while (coord_deadline_us(w->coord) <= w->now.mono_us) {
-        coord_tick(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+        coord_tick(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
         outbox_reset(&w->out);
     }
     assert_int_equal(coord_in_flight(w->coord), 0);
@@ -143,7 +143,7 @@ static void bytes_in_flight_are_counted(void **state)
     assert_int_equal(row.payload->refs, 1 + 7); /* one for each request in flight, however many replicas */
     for (uint32_t i = 0; i < 10; i++) {
         w->now.mono_us += 1000000;
-        coord_tick(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+        coord_tick(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
         outbox_reset(&w->out);
     }
     assert_int_equal(coord_bytes_in_flight(w->coord), 0);

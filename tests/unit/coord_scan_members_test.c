@@ -6,12 +6,12 @@ static void without_enough_homes_a_page_is_not_complete(void **state)
 {
     struct world *w = world_create();
     fill(w, 500);
-    scans_peer_set(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, 2, false);
+    scans_peer_set(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, 2, false);
     ask(w, "", 1000);
     assert_int_equal(w->letter_count, 4);
     serve_all(w, "");
     assert_int_equal(w->page.complete, 1); /* one is away: two homes of everything are left */
-    scans_peer_set(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, 3, false);
+    scans_peer_set(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, 3, false);
     ask(w, "", 1000);
     serve_all(w, "");
     assert_int_equal(w->page.status, KV_OK);
@@ -55,7 +55,7 @@ static void a_lost_member_is_waited_for_no_longer(void **state)
     while (w->letter_count > 1)
         serve(w, w->letters[0].member == 4 ? 1 : 0, "");
     assert_false(w->answered);
-    scans_peer_set(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, 4, false);
+    scans_peer_set(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, 4, false);
     collect(w);
     assert_true(w->answered);
     assert_int_equal(w->page.count, 100);
@@ -78,7 +78,7 @@ static void the_silent_are_waited_for_with_patience(void **state)
         for (;;) {
             assert_false(w->answered);
             w->now.mono_us = scans_deadline_us(w->scans);
-            scans_tick(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+            scans_tick(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
             collect(w);
             if (w->answered)
                 break;
@@ -99,7 +99,7 @@ static void the_last_home_makes_a_late_page_complete(void **state)
     while (w->letter_count > 2)
         serve(w, 0, "");
     w->now.mono_us += SCAN_PATIENCE_US;
-    scans_tick(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+    scans_tick(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
     assert_false(w->answered);
     serve(w, 0, ""); /* now it is, and the last one is not waited for */
     assert_true(w->answered);
@@ -113,7 +113,7 @@ static void change_ring(struct world *w, const struct ring_spec *spec)
     w->ring = rings_make(spec);
     scans_ring_set(w->scans, w->now, w->ring);
     ring_destroy(old);
-    scans_tick(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+    scans_tick(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
     collect(w);
 }
 
@@ -155,7 +155,7 @@ static void who_has_another_ring_is_asked_again(void **state)
             answer(w, &l, &wrong);
             assert_true(scans_deadline_us(w->scans) == w->now.mono_us + SCAN_RETRY_US);
             w->now.mono_us += SCAN_RETRY_US;
-            scans_tick(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+            scans_tick(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
             collect(w);
         }
         assert_false(w->answered);
@@ -163,7 +163,7 @@ static void who_has_another_ring_is_asked_again(void **state)
             struct letter l = w->letters[w->letter_count - 1];
             lose(w, w->letter_count - 1);
             answer(w, &l, &wrong);
-            scans_peer_set(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, MEMBERS,
+            scans_peer_set(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, MEMBERS,
                            false);
         }
         serve_all(w, "");
@@ -228,7 +228,7 @@ static void nobody_there_is_unavailable(void **state)
     assert_int_equal(outbox_init(&out), KV_OK);
     struct ring *ring = make_ring();
     for (int i = 0; i < 2; i++) {
-        scans_request(s, &(struct turn){.now = now, .hlc = 1, .out = &out}, to_conn(9),
+        scans_request(s, &(struct step){.now = now, .hlc = 1, .out = &out}, to_conn(9),
                       &m); /* first without a ring, then with no member */
         assert_int_equal(out.effects[0].send.message.scan_page.status, KV_E_UNAVAILABLE);
         outbox_reset(&out);

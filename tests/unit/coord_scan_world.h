@@ -68,7 +68,7 @@ static inline struct world *world_create(void)
     assert_int_equal(outbox_init(&w->out), KV_OK);
     scans_ring_set(w->scans, w->now, w->ring);
     for (uint32_t id = 2; id <= MEMBERS; id++)
-        scans_peer_set(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, id, true);
+        scans_peer_set(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, id, true);
     return w;
 }
 
@@ -141,7 +141,7 @@ static inline void ask_raw(struct world *w, const struct msg_scan *q)
 {
     struct message m = {.type = MSG_SCAN, .id = 77, .scan = *q};
     w->answered = false;
-    scans_request(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(9), &m);
+    scans_request(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(9), &m);
     collect(w);
 }
 
@@ -172,7 +172,7 @@ static inline void lose(struct world *w, uint32_t i)
 static inline void answer(struct world *w, const struct letter *l, const struct msg_range_page *page)
 {
     struct message m = {.type = MSG_RANGE_PAGE, .id = l->id, .range_page = *page};
-    scans_answer(w->scans, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, l->member, &m);
+    scans_answer(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, l->member, &m);
     collect(w);
 }
 

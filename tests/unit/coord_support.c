@@ -53,9 +53,9 @@ static struct world *create(uint32_t members, uint32_t replicas, uint32_t positi
     assert_int_equal(outbox_init(&w->out), KV_OK);
     struct coord_config config = {.self = w->self, .value_max_bytes = VALUE_MAX_BYTES};
     assert_int_equal(coord_create(&config, &w->coord), KV_OK);
-    coord_ring_set(w->coord, &(struct turn){.now = w->now, .out = &w->out}, w->ring);
+    coord_ring_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, w->ring);
     for (uint32_t i = 0; i < members; i++)
-        coord_peer_set(w->coord, &(struct turn){.now = w->now, .out = &w->out}, ids[i], true);
+        coord_peer_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, ids[i], true);
     assert_int_equal(w->out.count, 0);
     return w;
 }
@@ -145,7 +145,7 @@ struct row world_row(struct world *w, uint64_t hlc, const char *text)
 uint64_t world_request(struct world *w, const struct msg_request *request)
 {
     struct message m = {.type = MSG_REQUEST, .id = w->next_id++, .request = *request};
-    coord_request(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(1), &m);
+    coord_request(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, to_conn(1), &m);
     collect(w);
     return m.id;
 }
@@ -184,7 +184,7 @@ void world_wait(struct world *w, uint64_t us)
         uint64_t at = coord_deadline_us(w->coord);
         if (at > w->now.mono_us)
             w->now.mono_us = at;
-        coord_tick(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out});
+        coord_tick(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
         collect(w);
     }
     w->now.mono_us = end;
@@ -192,7 +192,7 @@ void world_wait(struct world *w, uint64_t us)
 
 void world_peer(struct world *w, uint32_t member, bool reachable)
 {
-    coord_peer_set(w->coord, &(struct turn){.now = w->now, .out = &w->out}, member, reachable);
+    coord_peer_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, member, reachable);
     collect(w);
 }
 
@@ -202,7 +202,7 @@ static void set_ring(struct world *w, struct ring *next)
     w->old_rings[w->old_ring_count++] = w->ring;
     w->ring = next;
     learn_list(w);
-    coord_ring_set(w->coord, &(struct turn){.now = w->now, .out = &w->out}, w->ring);
+    coord_ring_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, w->ring);
     collect(w);
 }
 
@@ -278,7 +278,7 @@ static void answer_it(struct world *w, uint32_t member, struct message *m)
     uint64_t epoch = w->ring->value.epoch;
     int status = m->type == MSG_WRITE_ACK ? m->write_ack.status : m->read_reply.status;
     m->ring_epoch = w->answer_epoch ? w->answer_epoch : epoch + (status == KV_E_WRONG_RING);
-    coord_answer(w->coord, &(struct turn){.now = w->now, .hlc = w->hlc, .out = &w->out}, member, m);
+    coord_answer(w->coord, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out}, member, m);
     collect(w);
 }
 

@@ -29,7 +29,7 @@ struct answer {
 /* A member's store, as far as the key goes. */
 struct replica {
     struct row row;
-    uint32_t hints[WORLD_MEMBERS_MAX + 1]; /* notes by member id */
+    uint32_t hints[WORLD_MEMBERS_MAX + 1]; /* hints by member id */
     int refuses;                           /* the status it answers everything with; KV_OK: it serves */
     bool behind;                           /* it was away, and says so */
     uint32_t writes, reads;

@@ -108,12 +108,12 @@ static void nobody_is_forgotten(void **state)
         struct world *w = world_with_dead(dead);
         assert_int_equal(outcome(w, true, 0, 0), KV_OK);
         for (uint32_t p = 0; p < 3; p++) {
-            uint32_t notes = 0;
+            uint32_t hints = 0;
             for (uint32_t id = 1; id <= NODES; id++) {
                 assert_true(!w->replicas[id].hints[AT(w, p)] || (w->accepted[9] & 1u << id));
-                notes += w->replicas[id].hints[AT(w, p)];
+                hints += w->replicas[id].hints[AT(w, p)];
             }
-            assert_int_equal(notes, dead & 1u << AT(w, p) ? 1 : 0);
+            assert_int_equal(hints, dead & 1u << AT(w, p) ? 1 : 0);
         }
         assert_int_equal(coord_in_flight(w->coord), 0);
         world_destroy(w);

@@ -22,9 +22,9 @@ struct table {
     uint32_t full; /* members whose disks the answer names */
 };
 
-static struct turn turn_of(struct table *t)
+static struct step step_of(struct table *t)
 {
-    return (struct turn){.now = t->w->now, .hlc = t->w->hlc, .out = &t->w->out};
+    return (struct step){.now = t->w->now, .hlc = t->w->hlc, .out = &t->w->out};
 }
 
 static void collect(struct table *t)
@@ -51,7 +51,7 @@ static void collect(struct table *t)
 
 static void ask(struct table *t, struct update what)
 {
-    struct turn at = turn_of(t);
+    struct step at = step_of(t);
     struct message m = {
         .type = MSG_REQUEST,
         .id = 9,
@@ -67,7 +67,7 @@ static void begin_as(struct table *t, struct update what)
 {
     *t = (struct table){.w = world_create(5, 3, 0)};
     assert_int_equal(updates_create(t->w->coord, 1, 1000, &t->updates), KV_OK);
-    struct turn at = turn_of(t);
+    struct step at = step_of(t);
     updates_ring_set(t->updates, &at, t->w->ring);
     ask(t, what);
 }
@@ -79,7 +79,7 @@ static void begin(struct table *t)
 
 static void reply_with(struct table *t, uint32_t position, const struct row *row, bool full)
 {
-    struct turn at = turn_of(t);
+    struct step at = step_of(t);
     struct message m = {.type = MSG_READ_REPLY,
                         .id = t->id,
                         .read_reply = {.status = KV_OK, .row = *row, .promised = 1, .full = full}};
@@ -94,7 +94,7 @@ static void reply(struct table *t, uint32_t position, const struct row *row)
 
 static void written(struct table *t, uint32_t position, int status)
 {
-    struct turn at = turn_of(t);
+    struct step at = step_of(t);
     struct message m = {.type = MSG_WRITE_ACK, .id = t->id, .write_ack = {.status = status}};
     updates_answer(t->updates, &at, AT(t->w, position), &m);
     collect(t);
@@ -103,7 +103,7 @@ static void written(struct table *t, uint32_t position, int status)
 static void wait(struct table *t, uint64_t us)
 {
     t->w->now.mono_us += us;
-    struct turn at = turn_of(t);
+    struct step at = step_of(t);
     updates_tick(t->updates, &at);
     collect(t);
 }
@@ -233,7 +233,7 @@ static void one_whose_time_is_up_stays_in_the_row(void **state)
     struct table t;
     struct row absent = row_absent();
     begin_as(&t, (struct update){.what = UPDATE_ADD, .number = 1});
-    struct turn at = turn_of(&t);
+    struct step at = step_of(&t);
     struct message m = {.type = MSG_REQUEST,
                         .id = 10,
                         .request = {.op = OP_UPDATE,

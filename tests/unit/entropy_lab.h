@@ -165,7 +165,7 @@ static void lab_around(const struct lab *lab, bool before)
 static void lab_stored(struct lab *lab, uint32_t node, const struct event *in)
 {
     lab_around(lab, true);
-    entropy_stored(lab->nodes[node], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+    entropy_stored(lab->nodes[node], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                    in);
     lab_around(lab, false);
     lab_take(lab, node);
@@ -286,10 +286,10 @@ static void lab_hear(struct lab *lab, uint32_t from, uint32_t to, struct message
     lab_around(lab, true);
     if (m->type == MSG_ROOTS || m->type == MSG_COMPARE || m->type == MSG_MERGE)
         entropy_question(lab->nodes[to],
-                         &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+                         &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                          to_conn(from), m, false);
     else
-        entropy_answer(lab->nodes[to], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+        entropy_answer(lab->nodes[to], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                        from, m);
     lab_around(lab, false);
     lab_take(lab, to);
@@ -347,7 +347,7 @@ static void lab_tick(struct lab *lab)
         if (entropy_deadline_us(lab->nodes[id]) > lab->now.mono_us)
             continue;
         lab_around(lab, true);
-        entropy_tick(lab->nodes[id], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out});
+        entropy_tick(lab->nodes[id], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out});
         lab_around(lab, false);
         lab_take(lab, id);
     }

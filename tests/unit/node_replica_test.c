@@ -101,8 +101,8 @@ static void hints_are_kept_and_counted(void **state)
     assert_int_equal(hints_waiting(b.node->hints, 4), 1);
     assert_int_equal(hints_bytes(b.node->hints), 2 * (3 + 5));
 
-    /* No room for notes: refused, so that it does not count. */
-    assert_int_equal(hints_noted(b.node->hints, b.now, 3, HINTS_MAX_BYTES), KV_OK);
+    /* No room for hints: refused, so that it does not count. */
+    assert_int_equal(hints_added(b.node->hints, b.now, 3, HINTS_MAX_BYTES), KV_OK);
     m = write_of(&b, "key", "value");
     m.write.hint_count = 1;
     m.write.hints[0] = 3;
@@ -266,8 +266,8 @@ static void what_a_new_ring_overtakes_is_not_acknowledged(void **state)
     bench_destroy(&b);
 }
 
-/* It takes no more notes, and is not whole before the last one is handed over. */
-static void who_leaves_takes_no_notes(void **state)
+/* It takes no more hints, and is not whole before the last one is handed over. */
+static void who_leaves_takes_no_hints(void **state)
 {
     struct bench b;
     bench_member(&b, 4);
@@ -335,7 +335,7 @@ int main(void)
         cmocka_unit_test(reads_and_pages),
         cmocka_unit_test(a_put_ends_what_updates_did),
         cmocka_unit_test(what_a_new_ring_overtakes_is_not_acknowledged),
-        cmocka_unit_test(who_leaves_takes_no_notes),
+        cmocka_unit_test(who_leaves_takes_no_hints),
         cmocka_unit_test(many_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,7 @@ enum { MEMBERS = 5, HOMES = 3, PARTITIONS = 8, KEYS_MAX = 700, OPS_MAX = 4000 };
  * which a power cut may bring back. */
 struct cell {
     struct row row;
-    bool noted;
+    bool hinted;
     struct stamp highest;
     struct row row_before;
     struct stamp highest_before;
@@ -164,12 +164,12 @@ static inline uint64_t hlc_of(const struct world *w, uint32_t member)
     return clock_peek(&w->places[member].clock, wall_ms(w, member));
 }
 
-static inline struct turn turn_of(struct world *w, uint32_t member)
+static inline struct step step_of(struct world *w, uint32_t member)
 {
     struct place *at = &w->places[member];
     uint64_t hlc = hlc_of(w, member);
     at->floor = hlc > at->floor ? hlc : at->floor;
-    return (struct turn){.now = {w->now_us, wall_ms(w, member)}, .hlc = hlc, .said = hlc, .out = &w->out};
+    return (struct step){.now = {w->now_us, wall_ms(w, member)}, .hlc = hlc, .said = hlc, .out = &w->out};
 }
 
 /* What a message of another one's clock does to this one's (node/hlc.c). */

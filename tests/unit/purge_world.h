@@ -81,11 +81,11 @@ static inline void cell_set(struct world *w, struct cell *c, const struct row *r
 /* A row reaches a member's store, by whatever way. That an older row lives where a newer one was is what
  * purge must never make possible; at a home, where it counts. */
 static inline void world_write(struct world *w, uint32_t member, uint32_t key, const struct row *row,
-                               bool noted)
+                               bool hinted)
 {
     struct place *at = &w->places[member];
     struct cell *c = &at->cells[key];
-    struct turn t = turn_of(w, member);
+    struct step t = step_of(w, member);
     if (at->purge) {
         purge_wrote(at->purge, &t, bytes_str(w->keys[key]), row);
         collect(w, member);
@@ -95,7 +95,7 @@ static inline void world_write(struct world *w, uint32_t member, uint32_t key, c
         fail_msg("%s is back from the dead at member %u", w->keys[key], member);
     if (row_wins(row, &c->row))
         cell_set(w, c, row);
-    c->noted |= noted;
+    c->hinted |= hinted;
 }
 
 static inline struct row alive_row(uint64_t hlc)
@@ -152,7 +152,7 @@ static inline void serve_has(struct world *w, const struct asked *op, struct eve
     in->has.keys = keys;
     for (uint32_t i = 0; i < op->e.has.count; i++) {
         const struct cell *c = &w->places[op->member].cells[op->keys[i]];
-        keys[i] = (struct store_has){c->row.stamp, c->noted};
+        keys[i] = (struct store_has){c->row.stamp, c->hinted};
     }
 }
 
@@ -194,7 +194,7 @@ static inline void world_serve(struct world *w, uint32_t index, int status)
         in.written.status = status;
     struct place *at = &w->places[op->member];
     if (at->purge) {
-        struct turn t = turn_of(w, op->member);
+        struct step t = step_of(w, op->member);
         WORLD_CALL(purge_stored(at->purge, &t, &in));
         collect(w, op->member);
     }
@@ -209,7 +209,7 @@ static inline void deliver_copy(struct world *w, struct parcel *mail)
     if (!at->purge)
         return;
     hear(w, mail->to, mail->m.hlc);
-    struct turn t = turn_of(w, mail->to);
+    struct step t = step_of(w, mail->to);
     if (mail->m.type == MSG_PURGE) {
         WORLD_CALL(purge_asked(at->purge, &t, to_peer(mail->from), mail->from, at->busy, &mail->m));
     } else {
@@ -235,7 +235,7 @@ static inline void world_tick(struct world *w)
         struct place *at = &w->places[id];
         if (!at->purge || purge_deadline_us(at->purge) > w->now_us)
             continue;
-        struct turn t = turn_of(w, id);
+        struct step t = step_of(w, id);
         WORLD_CALL(purge_tick(at->purge, &t));
         collect(w, id);
     }
@@ -305,7 +305,7 @@ static inline void world_start(struct world *w, uint32_t id)
     assert_int_equal(purge_create(&config, &at->purge), KV_OK);
     clock_receive(&at->clock, at->floor);
     memset(at->held, 0, sizeof at->held);
-    struct turn t = turn_of(w, id);
+    struct step t = step_of(w, id);
     for (uint32_t other = 1; other <= MEMBERS; other++) {
         if (other != id && w->places[other].purge)
             purge_peer_set(at->purge, &t, other, true);
@@ -320,7 +320,7 @@ static inline void world_reach(struct world *w, uint32_t id, bool reachable)
     for (uint32_t other = 1; other <= MEMBERS; other++) {
         if (other == id || !w->places[other].purge)
             continue;
-        struct turn t = turn_of(w, other);
+        struct step t = step_of(w, other);
         purge_peer_set(w->places[other].purge, &t, id, reachable);
         collect(w, other);
     }
@@ -368,7 +368,7 @@ static inline void world_ring_set(struct world *w, struct ring *ring)
     for (uint32_t id = 1; id <= MEMBERS; id++) {
         if (!w->places[id].purge)
             continue;
-        struct turn t = turn_of(w, id);
+        struct step t = step_of(w, id);
         assert_int_equal(purge_ring_set(w->places[id].purge, &t, ring), KV_OK);
         collect(w, id);
     }

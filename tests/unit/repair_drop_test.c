@@ -20,7 +20,7 @@ struct kept {
     char text[16];
     uint64_t token;
     struct stamp stamp; /* {0, 0}: gone */
-    bool noted;
+    bool hinted;
 };
 
 struct cellar {
@@ -63,7 +63,7 @@ static void collect(struct cellar *c)
             c->pages++;
         } else {
             assert_int_equal(e->type, EF_STORE_DELETE);
-            assert_true(e->remove.unless_noted);
+            assert_true(e->remove.unless_hinted);
             assert_in_range(e->remove.count, 1, STORE_KEYS_MAX);
             memcpy(c->doomed, e->remove.entries, e->remove.count * sizeof c->doomed[0]);
             for (uint32_t k = 0; k < e->remove.count; k++) { /* the bytes are the event's */
@@ -93,7 +93,7 @@ static struct cellar *cellar_create(void)
         snprintf(k->text, sizeof k->text, "key%u", i);
         k->token = key_token(bytes_str(k->text));
         k->stamp = (struct stamp){100 + i, 1};
-        k->noted = i % 10 == 0;
+        k->hinted = i % 10 == 0;
     }
     qsort(c->rows, ROWS, sizeof c->rows[0], kept_cmp);
     assert_int_equal(drop_ring_set(c->drop, c->now, c->ring), KV_OK);
@@ -155,7 +155,7 @@ static void answer_delete(struct cellar *c, int status)
     struct event in = {.type = EV_STORE_WRITTEN, .written = {.op = c->asked.op, .status = status}};
     for (uint32_t i = 0; i < c->asked.remove.count && status == KV_OK; i++) {
         struct kept *k = container_of((const char(*)[16])c->doomed[i].key.data, struct kept, text);
-        if (k->noted || stamp_cmp(k->stamp, c->doomed[i].stamp) != 0)
+        if (k->hinted || stamp_cmp(k->stamp, c->doomed[i].stamp) != 0)
             continue;
         k->stamp = (struct stamp){0, 0};
         in.written.deleted++;
@@ -177,11 +177,11 @@ static void run(struct cellar *c)
     }
 }
 
-static void assert_only_held_and_noted_are_left(const struct cellar *c)
+static void assert_only_held_and_hinted_are_left(const struct cellar *c)
 {
     uint32_t gone = 0;
     for (uint32_t i = 0; i < ROWS; i++) {
-        bool stays = c->rows[i].noted || is_held(c, &c->rows[i]);
+        bool stays = c->rows[i].hinted || is_held(c, &c->rows[i]);
         assert_int_equal(stays, !stamp_is_zero(c->rows[i].stamp));
         gone += !stays;
     }
@@ -189,14 +189,14 @@ static void assert_only_held_and_noted_are_left(const struct cellar *c)
     assert_int_equal(drop_rows(c->drop), gone);
 }
 
-static void what_is_not_held_goes_and_notes_keep_their_rows(void **state)
+static void what_is_not_held_goes_and_hints_keep_their_rows(void **state)
 {
     struct cellar *c = cellar_create();
     assert_int_equal(drop_deadline_us(c->drop), c->now.mono_us + DROP_DELAY_US);
     run(c);
-    assert_only_held_and_noted_are_left(c);
+    assert_only_held_and_hinted_are_left(c);
     assert_true(drop_deadline_us(c->drop) == UINT64_MAX);
-    /* Once more, as at the next start: nothing is left to be deleted but what is noted. */
+    /* Once more, as at the next start: nothing is left to be deleted but what is hinted. */
     uint64_t rows = drop_rows(c->drop);
     assert_int_equal(drop_ring_set(c->drop, c->now, c->ring), KV_OK);
     run(c);
@@ -214,7 +214,7 @@ static void a_row_that_was_written_meanwhile_stays(void **state)
             tick(c);
     }
     struct kept *k = container_of((const char(*)[16])c->doomed[0].key.data, struct kept, text);
-    k->noted = false;
+    k->hinted = false;
     k->stamp.hlc += 1000000;
     answer_delete(c, KV_OK);
     assert_false(stamp_is_zero(k->stamp));
@@ -248,7 +248,7 @@ static void a_newer_ring_ends_it_at_once(void **state)
         assert_int_equal(drop_ring_set(c->drop, c->now, c->ring), KV_OK);
         run(c);
         for (uint32_t i = 0; i < ROWS; i++)
-            assert_int_equal(c->rows[i].noted || is_held(c, &c->rows[i]), !stamp_is_zero(c->rows[i].stamp));
+            assert_int_equal(c->rows[i].hinted || is_held(c, &c->rows[i]), !stamp_is_zero(c->rows[i].stamp));
         cellar_destroy(c);
     }
 }
@@ -263,7 +263,7 @@ static void a_busy_store_is_given_rest(void **state)
     answer_delete(c, KV_OK);
     assert_int_equal(drop_deadline_us(c->drop), c->now.mono_us + DROP_REST * 30000);
     run(c);
-    assert_only_held_and_noted_are_left(c);
+    assert_only_held_and_hinted_are_left(c);
     cellar_destroy(c);
 }
 
@@ -276,7 +276,7 @@ static void a_full_disk_is_tried_again(void **state)
     answer_delete(c, KV_E_FULL);
     assert_int_equal(drop_deadline_us(c->drop), c->now.mono_us + DROP_RETRY_US);
     run(c);
-    assert_only_held_and_noted_are_left(c);
+    assert_only_held_and_hinted_are_left(c);
     cellar_destroy(c);
 }
 
@@ -290,7 +290,7 @@ static void a_run_that_cannot_be_read_is_passed_over(void **state)
     uint32_t left = 0;
     for (uint32_t i = 0; i < ROWS; i++) {
         const struct kept *k = &c->rows[i];
-        if (k->noted || is_held(c, k) || stamp_is_zero(k->stamp))
+        if (k->hinted || is_held(c, k) || stamp_is_zero(k->stamp))
             continue;
         left++;
         assert_true(k->token >= first.rows.after.token && k->token < first.rows.until_token);
@@ -343,7 +343,7 @@ static void what_is_spared_goes_when_its_homes_are_whole(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_not_held_goes_and_notes_keep_their_rows),
+        cmocka_unit_test(what_is_not_held_goes_and_hints_keep_their_rows),
         cmocka_unit_test(a_row_that_was_written_meanwhile_stays),
         cmocka_unit_test(a_newer_ring_ends_it_at_once),
         cmocka_unit_test(a_busy_store_is_given_rest),

@@ -108,7 +108,7 @@ static struct message ask(struct lab *lab, struct message *m)
 {
     m->from = 2;
     m->id = 77;
-    entropy_question(lab->nodes[1], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+    entropy_question(lab->nodes[1], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                      to_conn(2), m, false);
     assert_int_equal(lab->out.count, 1);
     assert_int_equal(lab->out.effects[0].type, EF_SEND);
@@ -210,7 +210,7 @@ static void too_many_questions_are_refused(void **state)
     for (uint32_t i = 0; i < ENTROPY_SERVES; i++) {
         m.id = i;
         entropy_question(lab->nodes[1],
-                         &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out}, to_conn(2),
+                         &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out}, to_conn(2),
                          &m, false);
         assert_int_equal(lab->out.effects[lab->out.count - 1].type, EF_STORE_TREE);
     }
@@ -279,12 +279,12 @@ static void echo(struct lab *lab, uint32_t from, uint32_t to, struct message *m)
         return;
     uint32_t other = from % lab->members + 1;
     struct message strange = {.type = m->type == MSG_LEAVES ? MSG_MERGED : MSG_LEAVES, .id = m->id};
-    entropy_answer(lab->nodes[to], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+    entropy_answer(lab->nodes[to], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                    other, m);
-    entropy_answer(lab->nodes[to], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+    entropy_answer(lab->nodes[to], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                    from, &strange);
     strange.id += 1u << 20;
-    entropy_answer(lab->nodes[to], &(struct turn){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
+    entropy_answer(lab->nodes[to], &(struct step){.now = lab->now, .hlc = lab_hlc(lab), .out = &lab->out},
                    from, &strange);
     assert_int_equal(lab->out.count, 0);
 }

@@ -18,7 +18,7 @@ static uint32_t others(const struct world *w, const struct item *it)
     return set;
 }
 
-static void notes_for_who_has_left_go_to_all_homes(void **state)
+static void hints_for_who_has_left_go_to_all_homes(void **state)
 {
     struct world *w = world_create();
     struct ring_spec without = {.epoch = 2, .replicas = 3, .after = ids_to(MEMBERS) & ~id_bit(3)};
@@ -29,14 +29,14 @@ static void notes_for_who_has_left_go_to_all_homes(void **state)
     world_ring_set(w, &without);
     world_tick(w);
     world_page(w, KV_OK);
-    /* A note goes with the last acknowledgement of its row. */
+    /* A hint goes with the last acknowledgement of its row. */
     struct item *it = &w->items[w->sent[0].item];
     while (w->items[w->sent[0].item].text == it->text) {
         assert_int_equal(w->forget_count, 0);
         world_ack(w, 0, KV_OK);
     }
     assert_int_equal(w->forget_count, 1);
-    for (world_serve(w); world_notes_left(w, 3); world_serve(w))
+    for (world_serve(w); world_hints_left(w, 3); world_serve(w))
         world_wait(w);
     world_nothing_waits(w, 3);
     assert_int_equal(hints_handed_over(w->hints), 100);
@@ -46,8 +46,8 @@ static void notes_for_who_has_left_go_to_all_homes(void **state)
     world_destroy(w);
 }
 
-/* All that can be reached get the row, at once and once; the note waits for the others without a timer. */
-static void an_heir_that_is_away_keeps_the_note(void **state)
+/* All that can be reached get the row, at once and once; the hint waits for the others without a timer. */
+static void an_heir_that_is_away_keeps_the_hint(void **state)
 {
     struct world *w = world_create();
     struct ring_spec without = {.epoch = 2, .replicas = 3, .after = ids_to(MEMBERS) & ~id_bit(3)};
@@ -62,7 +62,7 @@ static void an_heir_that_is_away_keeps_the_note(void **state)
     for (uint32_t i = 0; i < w->item_count; i++) {
         uint32_t homes = others(w, &w->items[i]);
         assert_int_equal(w->items[i].reached, homes & ~id_bit(5));
-        assert_int_equal(!stamp_is_zero(w->items[i].notes[3]), homes >> 5 & 1);
+        assert_int_equal(!stamp_is_zero(w->items[i].hints[3]), homes >> 5 & 1);
         waiting += homes >> 5 & 1;
     }
     assert_in_range(waiting, 30, 99);
@@ -72,10 +72,10 @@ static void an_heir_that_is_away_keeps_the_note(void **state)
     world_tick(w);
     for (world_serve(w); hints_deadline_us(w->hints) != UINT64_MAX; world_serve(w))
         world_wait(w);
-    assert_int_equal(world_notes_left(w, 3), waiting);
+    assert_int_equal(world_hints_left(w, 3), waiting);
     world_peer(w, 5, true);
     world_wait(w);
-    for (world_serve(w); world_notes_left(w, 3); world_serve(w))
+    for (world_serve(w); world_hints_left(w, 3); world_serve(w))
         world_wait(w);
     world_nothing_waits(w, 3);
     for (uint32_t i = 0; i < w->item_count; i++)
@@ -85,7 +85,7 @@ static void an_heir_that_is_away_keeps_the_note(void **state)
 
 /* A member that is there but no home of the key any more is as good as gone; of a slot that moves, both homes
  * are sent the row. */
-static void notes_follow_a_key_that_moves(void **state)
+static void hints_follow_a_key_that_moves(void **state)
 {
     for (enum ring_phase phase = RING_STABLE; phase <= RING_SWITCH; phase++) {
         struct world *w = world_create();
@@ -101,7 +101,7 @@ static void notes_follow_a_key_that_moves(void **state)
             world_peer(w, id, true);
         world_ring_set(w, &next);
         world_wait(w);
-        for (world_serve(w); world_notes_left(w, 3); world_serve(w))
+        for (world_serve(w); world_hints_left(w, 3); world_serve(w))
             world_wait(w);
         world_nothing_waits(w, 3);
         for (uint32_t i = 0; i < w->item_count; i++) {
@@ -122,7 +122,7 @@ static void notes_follow_a_key_that_moves(void **state)
 }
 
 /* Undone, it is a home again; done, it is out of the ring. */
-static void notes_for_who_is_given_up_wait_for_the_end_of_the_change(void **state)
+static void hints_for_who_is_given_up_wait_for_the_end_of_the_change(void **state)
 {
     for (int done = 0; done < 2; done++) {
         struct world *w = world_create();
@@ -150,7 +150,7 @@ static void notes_for_who_is_given_up_wait_for_the_end_of_the_change(void **stat
 }
 
 /* A member that leaves keeps nothing back: what an heir cannot be given now, another member keeps for it. */
-static void a_node_that_leaves_hands_its_notes_on(void **state)
+static void a_node_that_leaves_hands_its_hints_on(void **state)
 {
     for (int case_ = 0; case_ < 3; case_++) {
         struct world *w = world_create();
@@ -169,7 +169,7 @@ static void a_node_that_leaves_hands_its_notes_on(void **state)
             world_peer(w, id, id != 3 && id != 5);
         world_ring_set(w, &leaving);
         world_wait(w);
-        for (world_serve(w); world_notes_left(w, 3); world_serve(w))
+        for (world_serve(w); world_hints_left(w, 3); world_serve(w))
             world_wait(w);
         world_nothing_waits(w, 3);
         for (uint32_t i = 0; i < w->item_count; i++) {
@@ -204,7 +204,7 @@ static void a_node_that_leaves_alone_waits(void **state)
     world_ring_set(w, &leaving);
     world_wait(w);
     world_serve(w);
-    assert_int_equal(world_notes_left(w, 3), 10);
+    assert_int_equal(world_hints_left(w, 3), 10);
     assert_true(hints_deadline_us(w->hints) == UINT64_MAX);
     for (uint32_t id = 2; id <= MEMBERS; id++)
         world_peer(w, id, id != 3);
@@ -237,11 +237,11 @@ static void a_new_ring_begins_the_pass_anew(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(notes_for_who_has_left_go_to_all_homes),
-        cmocka_unit_test(an_heir_that_is_away_keeps_the_note),
-        cmocka_unit_test(notes_follow_a_key_that_moves),
-        cmocka_unit_test(notes_for_who_is_given_up_wait_for_the_end_of_the_change),
-        cmocka_unit_test(a_node_that_leaves_hands_its_notes_on),
+        cmocka_unit_test(hints_for_who_has_left_go_to_all_homes),
+        cmocka_unit_test(an_heir_that_is_away_keeps_the_hint),
+        cmocka_unit_test(hints_follow_a_key_that_moves),
+        cmocka_unit_test(hints_for_who_is_given_up_wait_for_the_end_of_the_change),
+        cmocka_unit_test(a_node_that_leaves_hands_its_hints_on),
         cmocka_unit_test(a_node_that_leaves_alone_waits),
         cmocka_unit_test(a_new_ring_begins_the_pass_anew),
     };

@@ -1,4 +1,4 @@
-/* Hints without memory: a member that there is none for has no notes here, and nothing else breaks. */
+/* Hints without memory: a member that there is none for has no hints here, and nothing else breaks. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

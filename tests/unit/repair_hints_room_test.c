@@ -13,23 +13,23 @@ static void room_is_limited(void **state)
     struct world *w = world_create();
     assert_true(hints_room(w->hints, w->now, HINTS_MAX_BYTES));
     assert_false(hints_room(w->hints, w->now, HINTS_MAX_BYTES + 1));
-    assert_int_equal(hints_noted(w->hints, w->now, 3, HINTS_MAX_BYTES / 2), KV_OK);
-    assert_int_equal(hints_noted(w->hints, w->now, 4, HINTS_MAX_BYTES / 2 - 10), KV_OK);
+    assert_int_equal(hints_added(w->hints, w->now, 3, HINTS_MAX_BYTES / 2), KV_OK);
+    assert_int_equal(hints_added(w->hints, w->now, 4, HINTS_MAX_BYTES / 2 - 10), KV_OK);
     assert_true(hints_room(w->hints, w->now, 10));
     assert_false(hints_room(w->hints, w->now, 11));
     assert_false(hints_room(w->hints, w->now, UINT64_MAX));
     world_destroy(w);
 }
 
-static void note_again(struct world *w, struct item *it)
+static void hint_again(struct world *w, struct item *it)
 {
     it->row.stamp.hlc += 1000;
-    it->notes[3] = it->row.stamp;
-    assert_int_equal(hints_noted(w->hints, w->now, 3, item_weight(it)), KV_OK);
+    it->hints[3] = it->row.stamp;
+    assert_int_equal(hints_added(w->hints, w->now, 3, item_weight(it)), KV_OK);
     world_tick(w);
 }
 
-/* Each put of a key adds its note's bytes, but there is only one note. */
+/* Each put of a key adds its hint's bytes, but there is only one hint. */
 static void a_key_put_again_and_again_uses_no_room(void **state)
 {
     enum { MAX_BYTES = 10000, PUTS = 2000 };
@@ -44,7 +44,7 @@ static void a_key_put_again_and_again_uses_no_room(void **state)
             counted++;
         }
         assert_true(hints_room(w->hints, w->now, item_weight(&w->items[0])));
-        note_again(w, &w->items[0]);
+        hint_again(w, &w->items[0]);
         assert_true(hints_bytes(w->hints) <= MAX_BYTES);
     }
     assert_in_range(counted, PUTS * 100 / MAX_BYTES, PUTS / 20);
@@ -58,7 +58,7 @@ static void a_key_put_again_and_again_uses_no_room(void **state)
     world_destroy(w);
 }
 
-/* What was noted while the store counts is added to what it finds; what was handed over is not. */
+/* What was hinted while the store counts is added to what it finds; what was handed over is not. */
 static void counting_forgets_nothing(void **state)
 {
     struct world *w = world_create_with(10000);
@@ -66,8 +66,8 @@ static void counting_forgets_nothing(void **state)
     world_tick(w);
     assert_true(w->counting);
     uint64_t exact = hints_bytes(w->hints);
-    note_again(w, &w->items[0]);
-    note_again(w, &w->items[0]);
+    hint_again(w, &w->items[0]);
+    hint_again(w, &w->items[0]);
     world_count(w, KV_OK);
     assert_int_equal(hints_waiting(w->hints, 3), 60 + 2);
     assert_int_equal(hints_bytes(w->hints), exact + 2 * item_weight(&w->items[0]));
@@ -75,23 +75,23 @@ static void counting_forgets_nothing(void **state)
     w->now.mono_us += 1000000;
     for (uint32_t i = 0; !w->counting; i++) {
         assert_in_range(i, 0, 40);
-        note_again(w, &w->items[0]);
+        hint_again(w, &w->items[0]);
     }
     world_peer(w, 3, true);
     world_tick(w);
     w->counting = false; /* ... but it is slow, and finds what it held before: */
     world_serve(w);
     for (uint32_t i = 0; i < 60; i++)
-        w->items[i].notes[3] = w->items[i].row.stamp;
+        w->items[i].hints[3] = w->items[i].row.stamp;
     w->counting = true;
     world_count(w, KV_OK);
     for (uint32_t i = 0; i < 60; i++)
-        w->items[i].notes[3] = (struct stamp){0, 0};
+        w->items[i].hints[3] = (struct stamp){0, 0};
     world_nothing_waits(w, 3);
     world_destroy(w);
 }
 
-/* A walk over many notes is dear: not at every refusal, and not for what is known. */
+/* A walk over many hints is dear: not at every refusal, and not for what is known. */
 static void counting_rests(void **state)
 {
     enum { TOOK_US = 3000000, WEIGHT = 104 };
@@ -105,7 +105,7 @@ static void counting_rests(void **state)
     assert_false(hints_room(w->hints, w->now, 1000));
     assert_true(hints_deadline_us(w->hints) == UINT64_MAX); /* nothing was added since */
     while (hints_room(w->hints, w->now, WEIGHT + 1))
-        note_again(w, &w->items[0]);
+        hint_again(w, &w->items[0]);
     assert_false(w->counting);
     assert_int_equal(hints_deadline_us(w->hints), counted_us + 9 * TOOK_US);
     world_wait(w);

@@ -8,7 +8,7 @@
 
 #include "unit/repair_support.h"
 
-static void notes_go_when_the_member_is_back(void **state)
+static void hints_go_when_the_member_is_back(void **state)
 {
     struct world *w = world_create();
     world_fill(w, 200, 100, 3);
@@ -19,9 +19,9 @@ static void notes_go_when_the_member_is_back(void **state)
     world_peer(w, 3, true);
     assert_true(hints_deadline_us(w->hints) <= w->now.mono_us); /* at once */
     world_tick(w);
-    for (int i = 0; i < 20 && world_notes_left(w, 3); i++) {
+    for (int i = 0; i < 20 && world_hints_left(w, 3); i++) {
         world_serve(w);
-        if (world_notes_left(w, 3))
+        if (world_hints_left(w, 3))
             world_wait(w);
     }
     world_nothing_waits(w, 3);
@@ -60,7 +60,7 @@ static void the_rate_is_limited(void **state)
     world_peer(w, 3, true);
     uint64_t began_us = w->now.mono_us;
     world_tick(w);
-    for (world_serve(w); world_notes_left(w, 3); world_serve(w)) {
+    for (world_serve(w); world_hints_left(w, 3); world_serve(w)) {
         double seconds = (double)(w->now.mono_us - began_us) / 1e6;
         assert_true((double)w->bytes_sent <= (seconds * (double)HINTS_RATE_BYTES) + 2.0 * (1 << 20));
         world_wait(w);
@@ -70,7 +70,7 @@ static void the_rate_is_limited(void **state)
     world_destroy(w);
 }
 
-static void a_purged_row_leaves_only_its_note_to_go(void **state)
+static void a_purged_row_leaves_only_its_hint_to_go(void **state)
 {
     struct world *w = world_create();
     world_fill(w, 3, 10, 3);
@@ -80,7 +80,7 @@ static void a_purged_row_leaves_only_its_note_to_go(void **state)
     world_page(w, KV_OK);
     assert_int_equal(w->sent_count, 2);
     assert_int_equal(w->forget_count, 1);
-    assert_int_equal(stamp_cmp(w->forget[0].stamp, w->items[1].notes[3]), 0);
+    assert_int_equal(stamp_cmp(w->forget[0].stamp, w->items[1].hints[3]), 0);
     world_serve(w);
     world_nothing_waits(w, 3);
     assert_int_equal(hints_handed_over(w->hints), 2);
@@ -107,12 +107,12 @@ static void what_is_refused_does_not_hold_up_the_rest(void **state)
                 while (i + 1 < w->sent_count && w->sent[i].item == poison)
                     i++;
                 world_ack(w, i, w->sent[i].item == poison ? KV_E_INVALID : KV_OK);
-            } else if (world_notes_left(w, 3) > 1)
+            } else if (world_hints_left(w, 3) > 1)
                 world_wait(w); /* for the rate */
             else
                 break;
         }
-        assert_int_equal(world_notes_left(w, 3), 1);
+        assert_int_equal(world_hints_left(w, 3), 1);
         assert_true(hints_waiting(w->hints, 3) >= 1);
         assert_in_range(hints_deadline_us(w->hints), w->now.mono_us + 1, w->now.mono_us + HINTS_RETRY_US);
         world_wait(w);
@@ -131,10 +131,10 @@ static void an_overloaded_member_is_left_alone_for_a_while(void **state)
     world_page(w, KV_OK);
     world_ack(w, 0, KV_E_OVERLOADED);
     world_serve(w); /* those already on their way arrive */
-    assert_int_equal(world_notes_left(w, 3), 200 - HINTS_WINDOW + 1);
+    assert_int_equal(world_hints_left(w, 3), 200 - HINTS_WINDOW + 1);
     assert_false(w->reading);
     assert_int_equal(hints_deadline_us(w->hints), w->now.mono_us + HINTS_RETRY_US);
-    while (world_notes_left(w, 3)) {
+    while (world_hints_left(w, 3)) {
         world_wait(w);
         world_serve(w);
     }
@@ -152,7 +152,7 @@ static void what_is_not_acknowledged_is_sent_again(void **state)
     struct mail late = world_take(w->sent, &w->sent_count, 0);
     uint64_t sent_us = w->now.mono_us;
     world_serve(w);
-    assert_int_equal(world_notes_left(w, 3), 1);
+    assert_int_equal(world_hints_left(w, 3), 1);
     world_wait(w);
     assert_int_equal(w->now.mono_us, sent_us + HINTS_ACK_TIMEOUT_US);
     assert_false(w->reading);
@@ -193,11 +193,11 @@ static void a_loss_ends_the_pass_and_a_return_begins_another(void **state)
     world_ack_mail(w, acked, KV_OK);
     assert_int_equal(w->forget_count, 1);
     world_forget(w, 0, KV_OK); /* done in the store all the same */
-    assert_int_equal(world_notes_left(w, 3), 99);
+    assert_int_equal(world_hints_left(w, 3), 99);
     assert_true(hints_waiting(w->hints, 3) >= 99); /* an upper bound */
     world_peer(w, 3, true);
     world_tick(w);
-    for (world_serve(w); world_notes_left(w, 3); world_serve(w))
+    for (world_serve(w); world_hints_left(w, 3); world_serve(w))
         world_wait(w);
     world_nothing_waits(w, 3);
     world_destroy(w);
@@ -209,7 +209,7 @@ static void counts_become_exact_after_a_clean_pass(void **state)
     struct world *w = world_create();
     world_fill(w, 5, 10, 3);
     for (int i = 0; i < 20; i++)
-        assert_int_equal(hints_noted(w->hints, w->now, 3, item_weight(&w->items[0])), KV_OK);
+        assert_int_equal(hints_added(w->hints, w->now, 3, item_weight(&w->items[0])), KV_OK);
     assert_int_equal(hints_waiting(w->hints, 3), 25);
     world_peer(w, 3, true);
     world_tick(w);
@@ -218,7 +218,7 @@ static void counts_become_exact_after_a_clean_pass(void **state)
     world_destroy(w);
 }
 
-static void a_note_during_the_pass_makes_another(void **state)
+static void a_hint_during_the_pass_makes_another(void **state)
 {
     struct world *w = world_create();
     world_fill(w, 5, 10, 3);
@@ -228,13 +228,13 @@ static void a_note_during_the_pass_makes_another(void **state)
     /* A newer row for a key that is being handed over: its hint must survive. */
     uint32_t item = w->sent[2].item;
     w->items[item].row.stamp.hlc += 1000;
-    w->items[item].notes[3] = w->items[item].row.stamp;
-    assert_int_equal(hints_noted(w->hints, w->now, 3, 20), KV_OK);
+    w->items[item].hints[3] = w->items[item].row.stamp;
+    assert_int_equal(hints_added(w->hints, w->now, 3, 20), KV_OK);
     for (uint32_t i = w->sent_count; i > 0; i--)
         world_ack(w, 0, KV_OK);
     while (w->forget_count)
         world_forget(w, 0, KV_OK);
-    assert_int_equal(world_notes_left(w, 3), 1);
+    assert_int_equal(world_hints_left(w, 3), 1);
     assert_true(hints_waiting(w->hints, 3) >= 1);
     world_wait(w);
     world_serve(w);
@@ -242,7 +242,7 @@ static void a_note_during_the_pass_makes_another(void **state)
     world_destroy(w);
 }
 
-static void a_note_for_a_member_that_is_there_goes_soon(void **state)
+static void a_hint_for_a_member_that_is_there_goes_soon(void **state)
 {
     struct world *w = world_create();
     world_peer(w, 3, true);
@@ -288,7 +288,7 @@ static void a_store_that_fails_is_asked_again(void **state)
     world_ack(w, 0, KV_OK);
     world_forget(w, 0, KV_E_FULL); /* the disk */
     world_serve(w);
-    assert_int_equal(world_notes_left(w, 3), 1);
+    assert_int_equal(world_hints_left(w, 3), 1);
     world_wait(w);
     world_serve(w);
     world_nothing_waits(w, 3);
@@ -306,8 +306,8 @@ static void a_row_that_cannot_be_read_is_left_behind(void **state)
         world_tick(w);
         for (world_serve(w); hints_deadline_us(w->hints) != UINT64_MAX; world_serve(w))
             world_wait(w);
-        assert_int_equal(world_notes_left(w, 3), 1);
-        assert_false(stamp_is_zero(w->items[7].notes[3]));
+        assert_int_equal(world_hints_left(w, 3), 1);
+        assert_false(stamp_is_zero(w->items[7].hints[3]));
         assert_int_equal(hints_handed_over(w->hints), 99);
         assert_int_equal(hints_waiting(w->hints, 3), 1);
         assert_int_equal(hints_unreadable(w->hints), 1);
@@ -370,7 +370,7 @@ static void strange_answers_are_ignored(void **state)
     uint64_t op = w->forget[0].id;
     world_forget(w, 0, KV_OK);
     struct event e = {.type = EV_STORE_WRITTEN, .written = {.op = op}};
-    hints_written(w->hints, &(struct turn){.now = w->now, .out = &w->out}, &e);
+    hints_written(w->hints, &(struct step){.now = w->now, .out = &w->out}, &e);
     assert_int_equal(hints_handed_over(w->hints), 1);
     world_serve(w);
     world_nothing_waits(w, 3);
@@ -432,8 +432,8 @@ static void random_runs(void **state)
             } else if (dice < 95) {
                 struct item *it = &w->items[prng_below(&prng, w->item_count)];
                 it->row.stamp.hlc += 1000;
-                it->notes[3] = it->row.stamp;
-                assert_int_equal(hints_noted(w->hints, w->now, 3, item_weight(it)), KV_OK);
+                it->hints[3] = it->row.stamp;
+                assert_int_equal(hints_added(w->hints, w->now, 3, item_weight(it)), KV_OK);
             } else if (dice < 97) {
                 world_peer(w, 2 + (uint32_t)prng_below(&prng, 5), prng_below(&prng, 2));
             } else if (dice < 98) {
@@ -444,7 +444,7 @@ static void random_runs(void **state)
             } else if (w->counting) {
                 world_count(w, prng_below(&prng, 10) ? KV_OK : KV_E_CORRUPT);
             }
-            assert_true(hints_waiting(w->hints, 3) > 0 || world_notes_left(w, 3) == 0);
+            assert_true(hints_waiting(w->hints, 3) > 0 || world_hints_left(w, 3) == 0);
         }
         bool leaves = prng_below(&prng, 2);
         struct ring_spec last = {
@@ -467,17 +467,17 @@ static void random_runs(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(notes_go_when_the_member_is_back),
+        cmocka_unit_test(hints_go_when_the_member_is_back),
         cmocka_unit_test(a_page_is_finished_before_the_next),
         cmocka_unit_test(the_rate_is_limited),
-        cmocka_unit_test(a_purged_row_leaves_only_its_note_to_go),
+        cmocka_unit_test(a_purged_row_leaves_only_its_hint_to_go),
         cmocka_unit_test(what_is_refused_does_not_hold_up_the_rest),
         cmocka_unit_test(an_overloaded_member_is_left_alone_for_a_while),
         cmocka_unit_test(what_is_not_acknowledged_is_sent_again),
         cmocka_unit_test(a_loss_ends_the_pass_and_a_return_begins_another),
         cmocka_unit_test(counts_become_exact_after_a_clean_pass),
-        cmocka_unit_test(a_note_during_the_pass_makes_another),
-        cmocka_unit_test(a_note_for_a_member_that_is_there_goes_soon),
+        cmocka_unit_test(a_hint_during_the_pass_makes_another),
+        cmocka_unit_test(a_hint_for_a_member_that_is_there_goes_soon),
         cmocka_unit_test(what_the_store_holds_at_start_is_counted),
         cmocka_unit_test(a_store_that_fails_is_asked_again),
         cmocka_unit_test(a_row_that_cannot_be_read_is_left_behind),

@@ -414,7 +414,7 @@ static void strange_questions_are_refused(void **state)
     cases[11].q.round = hlc_of(w, 1) - hlc_from_ms(ROW_AGE_MAX_MS + 1000);
     for (uint32_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct message m = {.type = MSG_PURGE, .id = 77, .purge = cases[i].q};
-        struct turn t = turn_of(w, cases[i].to);
+        struct step t = step_of(w, cases[i].to);
         purge_asked(w->places[cases[i].to].purge, &t, to_peer(cases[i].from), cases[i].from, false, &m);
         collect(w, cases[i].to);
         while (w->op_count)
@@ -438,7 +438,7 @@ static void holds_of_rounds_that_ended_are_bounded(void **state)
     for (uint32_t i = 0; i < 300; i++) {
         struct message m = {
             .type = MSG_PURGE, .id = 77, .purge = {PURGE_STILL, partition, hlc_of(w, 1) + i, 5, 1, &row}};
-        struct turn t = turn_of(w, home);
+        struct step t = step_of(w, home);
         purge_asked(w->places[home].purge, &t, to_peer(driver), driver, false, &m);
         collect(w, home);
         while (w->op_count)
@@ -464,7 +464,7 @@ static void strange_answers_are_ignored(void **state)
     uint8_t all = 0xff;
     struct message m = {.type = MSG_PURGE_REPLY, .id = w->mail.items[0]->m.id};
     m.purge_reply.passed = bytes_of(&all, 1);
-    struct turn t = turn_of(w, driver);
+    struct step t = step_of(w, driver);
     purge_answered(w->places[driver].purge, &t, other, &m); /* was not asked */
     purge_answered(w->places[driver].purge, &t, 99, &m);
     m.id++;
@@ -486,7 +486,7 @@ static void a_key_that_stays_is_looked_for_less_and_less(void **state)
     struct world *w = world_create(1, false);
     struct row row = now_dead(w);
     write_homes(w, 0, &row);
-    w->places[nth(w, 0, HOMES)].cells[0].noted = true;
+    w->places[nth(w, 0, HOMES)].cells[0].hinted = true;
     assert_true(world_run(w, 100 * INTERVAL));
     uint64_t rounds = counters_of(w, nth(w, 0, 0)).ends[PURGE_EMPTY] - 1; /* but the look of the start */
     assert_true(rounds >= 7 && rounds <= 13);

@@ -76,7 +76,7 @@ static void a_ring_there_is_no_memory_for(void **state)
     struct ring *ring = world_ring(1, 0);
     struct outbox out;
     assert_int_equal(outbox_init(&out), KV_OK);
-    struct turn t = {.now = {START_US, WALL_MS}, .hlc = 5, .said = 5, .out = &out};
+    struct step t = {.now = {START_US, WALL_MS}, .hlc = 5, .said = 5, .out = &out};
     struct purge_config config = {.self = 1, .row_age_max_ms = ROW_AGE_MAX_MS};
     struct purge *purge;
     assert_int_equal(purge_create(&config, &purge), KV_OK);
@@ -99,7 +99,7 @@ static void a_member_there_is_no_memory_for(void **state)
 {
     struct world *w = world_create(1, false);
     uint32_t driver = nth(w, 0, 0);
-    struct turn t = turn_of(w, driver);
+    struct step t = step_of(w, driver);
     /* Until its list has to grow. */
     for (uint32_t id = 100; id < 100 + 16 - (MEMBERS - 1); id++)
         purge_peer_set(w->places[driver].purge, &t, id, true);

@@ -142,7 +142,7 @@ static void a_fallback_with_a_row_or_a_hint_keeps_the_key(void **state)
         if (kind < 2)
             world_write(w, fallback, 0, kind ? &row : &old, true);
         else
-            c->noted = true; /* a hint whose row is gone */
+            c->hinted = true; /* a hint whose row is gone */
         write_homes(w, 0, &row);
         write_homes(w, 1, &row);
         assert_true(world_run(w, 20 * INTERVAL));
@@ -153,7 +153,7 @@ static void a_fallback_with_a_row_or_a_hint_keeps_the_key(void **state)
         if (kind < 2)
             write_homes(w, 0, &c->row);
         c->row = row_absent();
-        c->noted = false;
+        c->hinted = false;
         assert_true(world_run(w, 16 * INTERVAL + ROUND_US));
         assert_int_equal(rows_left(w), 0);
         world_destroy(w);

@@ -80,8 +80,8 @@ void world_fill(struct world *w, uint32_t count, size_t bytes, uint32_t member)
         it->row = (struct row){.kind = ROW_REGISTER, .stamp = {100 + i, 1}, .raw_size = (uint32_t)bytes};
         it->row.payload = blob_create(bytes);
         memset(it->row.payload->data, 'x', bytes);
-        it->notes[member] = it->row.stamp;
-        assert_int_equal(hints_noted(w->hints, w->now, member, item_weight(it)), KV_OK);
+        it->hints[member] = it->row.stamp;
+        assert_int_equal(hints_added(w->hints, w->now, member, item_weight(it)), KV_OK);
     }
     qsort(w->items, count, sizeof w->items[0], item_cmp);
 }
@@ -145,7 +145,7 @@ static void collect(struct world *w)
 
 void world_tick(struct world *w)
 {
-    hints_tick(w->hints, &(struct turn){.now = w->now, .out = &w->out});
+    hints_tick(w->hints, &(struct step){.now = w->now, .out = &w->out});
     collect(w);
 }
 
@@ -168,20 +168,20 @@ void world_page(struct world *w, int status)
     e.page.entries = entries;
     for (uint32_t i = 0; i < w->item_count && status == KV_OK; i++) {
         struct item *it = &w->items[i];
-        struct stamp note = it->notes[w->read.hints.member];
+        struct stamp hint = it->hints[w->read.hints.member];
         bool behind = w->read.hints.after.key.len == 0 || it->token > w->read.hints.after.token;
-        if (!behind || stamp_is_zero(note))
+        if (!behind || stamp_is_zero(hint))
             continue;
         if (e.page.count == w->read.hints.limit || bytes >= 1u << 20) {
             e.page.done = false;
             break;
         }
         entries[e.page.count++] =
-            (struct page_entry){bytes_str(it->text), it->damaged ? row_absent() : it->row, note, it->damaged};
+            (struct page_entry){bytes_str(it->text), it->damaged ? row_absent() : it->row, hint, it->damaged};
         e.page.next = (struct cursor){it->token, bytes_str(it->text)};
         bytes += item_weight(it);
     }
-    hints_page(w->hints, &(struct turn){.now = w->now, .hlc = HLC, .out = &w->out}, &e);
+    hints_page(w->hints, &(struct step){.now = w->now, .hlc = HLC, .out = &w->out}, &e);
     collect(w);
 }
 
@@ -195,9 +195,9 @@ void world_count(struct world *w, int status)
         struct hint_total *t = &totals[e.totals.count];
         *t = (struct hint_total){.member = member};
         for (uint32_t i = 0; i < w->item_count; i++) {
-            bool noted = !stamp_is_zero(w->items[i].notes[member]);
-            t->count += noted;
-            t->bytes += noted ? item_weight(&w->items[i]) : 0;
+            bool hinted = !stamp_is_zero(w->items[i].hints[member]);
+            t->count += hinted;
+            t->bytes += hinted ? item_weight(&w->items[i]) : 0;
         }
         e.totals.count += t->count > 0;
     }
@@ -217,7 +217,7 @@ struct mail world_take(struct mail *list, uint32_t *count, uint32_t i)
 void world_ack_mail(struct world *w, struct mail m, int status)
 {
     struct message a = {.type = MSG_WRITE_ACK, .id = m.id, .write_ack = {.status = status}};
-    hints_acked(w->hints, &(struct turn){.now = w->now, .out = &w->out}, m.member, &a);
+    hints_acked(w->hints, &(struct step){.now = w->now, .out = &w->out}, m.member, &a);
     collect(w);
 }
 
@@ -232,11 +232,11 @@ void world_ack(struct world *w, uint32_t i, int status)
 void world_forget(struct world *w, uint32_t i, int status)
 {
     struct mail m = world_take(w->forget, &w->forget_count, i);
-    struct stamp *note = &w->items[m.item].notes[m.member];
-    if (status == KV_OK && stamp_cmp(*note, m.stamp) <= 0)
-        *note = (struct stamp){0, 0};
+    struct stamp *hint = &w->items[m.item].hints[m.member];
+    if (status == KV_OK && stamp_cmp(*hint, m.stamp) <= 0)
+        *hint = (struct stamp){0, 0};
     struct event e = {.type = EV_STORE_WRITTEN, .written = {.op = m.id, .status = status}};
-    hints_written(w->hints, &(struct turn){.now = w->now, .out = &w->out}, &e);
+    hints_written(w->hints, &(struct step){.now = w->now, .out = &w->out}, &e);
     collect(w);
 }
 
@@ -262,17 +262,17 @@ void world_peer(struct world *w, uint32_t member, bool reachable)
     collect(w);
 }
 
-uint32_t world_notes_left(const struct world *w, uint32_t member)
+uint32_t world_hints_left(const struct world *w, uint32_t member)
 {
     uint32_t left = 0;
     for (uint32_t i = 0; i < w->item_count; i++)
-        left += !stamp_is_zero(w->items[i].notes[member]);
+        left += !stamp_is_zero(w->items[i].hints[member]);
     return left;
 }
 
 void world_nothing_waits(struct world *w, uint32_t member)
 {
-    assert_int_equal(world_notes_left(w, member), 0);
+    assert_int_equal(world_hints_left(w, member), 0);
     assert_int_equal(hints_waiting(w->hints, member), 0);
     assert_int_equal(hints_bytes(w->hints), 0);
     assert_true(hints_deadline_us(w->hints) == UINT64_MAX);

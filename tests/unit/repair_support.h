@@ -1,5 +1,5 @@
 /* Hints over a simulated store and members that answer when the test says so: what hints.c asked for lies in
- * three trays, rows sent, notes to forget, and the page to read. */
+ * three trays, rows sent, hints to forget, and the page to read. */
 #ifndef TESTS_UNIT_REPAIR_SUPPORT_H
 #define TESTS_UNIT_REPAIR_SUPPORT_H
 
@@ -13,12 +13,12 @@ enum { MEMBERS = 5, SELF = 1, KEYS_MAX = 1000, MAIL_MAX = 1024 };
 
 #define HLC UINT64_C(123456)
 
-/* A key of the store: its row, and the stamps of the notes on it, by member. */
+/* A key of the store: its row, and the stamps of the hints on it, by member. */
 struct item {
     uint64_t token;
     char text[16];
     struct row row;
-    struct stamp notes[MEMBERS + 2];
+    struct stamp hints[MEMBERS + 2];
     bool damaged;                   /* the row */
     uint32_t reached;               /* the members that were sent it and acknowledged, bit by id */
     uint32_t moved_to[MEMBERS + 2]; /* by member: the members that were sent a hint for it, as bits */
@@ -61,7 +61,7 @@ void world_destroy(struct world *w);
 
 uint64_t item_weight(const struct item *it);
 
-/* `count` rows with `bytes` of payload that `member` is a home of, each with a note for it that the store
+/* `count` rows with `bytes` of payload that `member` is a home of, each with a hint for it that the store
  * told of. */
 void world_fill(struct world *w, uint32_t count, size_t bytes, uint32_t member);
 
@@ -70,11 +70,11 @@ void world_tick(struct world *w);
 /* Lets time go by to the next deadline. */
 void world_wait(struct world *w);
 
-/* The store answers: the page asked for; forget[i], which it does unless the note is newer. */
+/* The store answers: the page asked for; forget[i], which it does unless the hint is newer. */
 void world_page(struct world *w, int status);
 void world_forget(struct world *w, uint32_t i, int status);
 
-/* It has counted all notes. */
+/* It has counted all hints. */
 void world_count(struct world *w, int status);
 
 /* The member answers sent[i], or something that was taken from there. */
@@ -85,7 +85,7 @@ struct mail world_take(struct mail *list, uint32_t *count, uint32_t i);
 /* Store and members answer everything, until there is nothing to do without time going by. */
 void world_serve(struct world *w);
 
-uint32_t world_notes_left(const struct world *w, uint32_t member);
+uint32_t world_hints_left(const struct world *w, uint32_t member);
 void world_nothing_waits(struct world *w, uint32_t member);
 
 #endif

@@ -93,7 +93,7 @@ static void a_damaged_source_does_not_count(void **state)
 
 static uint32_t asked[4], asked_count;
 
-static void note_asked(struct lab *lab, uint32_t from, uint32_t to, struct message *m)
+static void hint_asked(struct lab *lab, uint32_t from, uint32_t to, struct message *m)
 {
     (void)lab;
     (void)from;
@@ -114,7 +114,7 @@ static void the_most_urgent_come_first(void **state)
         want(lab, lowest, from, 2, false);
         urgent++;
     }
-    lab->meddle = note_asked;
+    lab->meddle = hint_asked;
     for (uint32_t id = 1; id < JOINER; id++)
         lab_reach(lab, id, true);
     lab_run(lab, SECOND);

@@ -188,7 +188,7 @@ static bool is_given_up(struct sim *s, void *node)
 
 /* Away for too long, it is given up for a change; it comes back, waits for the end of it, is a member as
  * before, and hands over what it has kept all the time. */
-static void given_up_with_notes(void **state)
+static void given_up_with_hints(void **state)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct sim *s = five_of_six(seed);
@@ -199,7 +199,7 @@ static void given_up_with_notes(void **state)
         sim_kill(s, home);
         sim_run(s, 15 * SECOND_US);
         put_ok(s, client, other, "key", "v", NULL);
-        expect(s, sim_store_notes(sim_store(s, keeper), home, &bytes) == 1);
+        expect(s, sim_store_hints(sim_store(s, keeper), home, &bytes) == 1);
         sim_kill(s, keeper);
         sim_start(s, home);
         sim_start(s, 6);
@@ -209,7 +209,7 @@ static void given_up_with_notes(void **state)
         sim_start(s, keeper);
         expect_rest(s, 6);
         expect(s, node_self(sim_node(s, keeper)) == keeper);
-        expect(s, sim_store_notes(sim_store(s, keeper), home, &bytes) == 0);
+        expect(s, sim_store_hints(sim_store(s, keeper), home, &bytes) == 0);
         expect(s, hints_waiting(sim_node(s, keeper)->hints, 0) == 0);
         sim_destroy(s);
     }
@@ -407,7 +407,7 @@ int main(void)
         cmocka_unit_test(a_node_joins_and_leaves),
         cmocka_unit_test(the_dead_are_removed),
         cmocka_unit_test(given_up_and_alive),
-        cmocka_unit_test(given_up_with_notes),
+        cmocka_unit_test(given_up_with_hints),
         cmocka_unit_test(a_join_is_undone),
         cmocka_unit_test(two_at_once),
         cmocka_unit_test(a_minority_changes_nothing),

@@ -83,19 +83,19 @@ static void put_numbered(uint32_t count)
         put(number(i, text), i + 1, "value");
 }
 
-static struct effect delete_of(const struct row_version *v, bool unless_noted)
+static struct effect delete_of(const struct row_version *v, bool unless_hinted)
 {
     struct effect e = {.type = EF_STORE_DELETE};
     e.remove.count = 1;
     e.remove.entries = v;
-    e.remove.unless_noted = unless_noted;
+    e.remove.unless_hinted = unless_hinted;
     return e;
 }
 
-static uint32_t deleted(struct bytes key, uint64_t hlc, bool unless_noted)
+static uint32_t deleted(struct bytes key, uint64_t hlc, bool unless_hinted)
 {
     struct row_version v = {key, {hlc, 1}};
-    struct done d = run(delete_of(&v, unless_noted));
+    struct done d = run(delete_of(&v, unless_hinted));
     assert_int_equal(d.event.type, EV_STORE_WRITTEN);
     assert_int_equal(d.event.written.status, KV_OK);
     uint32_t count = d.event.written.deleted;
@@ -175,8 +175,8 @@ static void queries_wait_for_their_turn(void **state)
     assert_int_equal(e.type, EV_STORE_HAS);
     assert_true(e.has.op == 3);
     assert_int_equal(e.has.count, 2);
-    assert_true(stamp_is_zero(e.has.keys[0].row) && !e.has.keys[0].noted);
-    assert_true(e.has.keys[1].row.hlc == 5 && e.has.keys[1].noted);
+    assert_true(stamp_is_zero(e.has.keys[0].row) && !e.has.keys[0].hinted);
+    assert_true(e.has.keys[1].row.hlc == 5 && e.has.keys[1].hinted);
     sim_job_release(second, &e);
 }
 

@@ -25,7 +25,7 @@ struct sim *cluster(uint64_t seed, uint32_t nodes);
 /* Whether all running nodes serve under one ring and each reaches every running member, and no other. */
 bool is_settled(struct sim *s, void *arg);
 
-/* ... and no note waits for a running member. */
+/* ... and no hint waits for a running member. */
 bool is_handed_over(struct sim *s, void *arg);
 
 #define expect(s, ok) expect_at((s), (ok), #ok, __FILE__, __LINE__)

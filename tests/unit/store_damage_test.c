@@ -150,22 +150,22 @@ static void a_damaged_block_is_reported(void **state)
     store_close(s);
 }
 
-static void noted_rows(struct store *s)
+static void hinted_rows(struct store *s)
 {
     static uint8_t value[VALUE_BYTES];
     for (uint32_t i = 0; i < ROWS; i++) {
         char text[KEY_TEXT_BYTES];
-        assert_int_equal(put_noted(s, key_number(i, text), row_of(i + 1, value, sizeof value), 2, 0), KV_OK);
+        assert_int_equal(put_hinted(s, key_number(i, text), row_of(i + 1, value, sizeof value), 2, 0), KV_OK);
     }
     flush_rows(s);
 }
 
 /* Rows that are kept for another member: those in the damaged block are named, and all others are there. */
-static void a_damaged_block_holds_up_no_other_notes(void **state)
+static void a_damaged_block_holds_up_no_other_hints(void **state)
 {
     char table[PATH_BYTES];
     struct store *s = open_ok(*state);
-    noted_rows(s);
+    hinted_rows(s);
     store_close(s);
     find_file(*state, ".sst", table);
     flip_bit(table, file_size(table) / 3, 0);
@@ -293,7 +293,7 @@ int main(int argc, char **argv)
         CASE(a_torn_tail_is_cut),
         CASE(a_cold_block_is_left_to_a_reader_who_may_wait),
         CASE(a_damaged_block_is_reported),
-        CASE(a_damaged_block_holds_up_no_other_notes),
+        CASE(a_damaged_block_holds_up_no_other_hints),
         CASE(a_missing_list_of_files_is_refused),
         CASE(a_missing_log_is_refused),
         CASE(a_lost_manifest_is_refused),

@@ -9,11 +9,11 @@
 
 enum { ALICE = 2, BOB = 7 };
 
-static uint32_t delete_one(struct store *s, struct bytes key, uint64_t hlc, bool unless_noted)
+static uint32_t delete_one(struct store *s, struct bytes key, uint64_t hlc, bool unless_hinted)
 {
     uint32_t deleted;
     struct row_version v = {key, {hlc, 1}};
-    assert_int_equal(store_delete(s, &v, 1, unless_noted, &deleted), KV_OK);
+    assert_int_equal(store_delete(s, &v, 1, unless_hinted, &deleted), KV_OK);
     return deleted;
 }
 
@@ -55,13 +55,13 @@ static void only_the_version_that_was_meant_goes(void **state)
     store_close(s);
 }
 
-static void a_note_of_anybody_keeps_a_row(void **state)
+static void a_hint_of_anybody_keeps_a_row(void **state)
 {
     struct store *s = open_ok(*state);
     struct bytes k = bytes_str("k");
-    assert_int_equal(put_noted(s, k, row_text(5, "v"), ALICE, BOB), KV_OK);
+    assert_int_equal(put_hinted(s, k, row_text(5, "v"), ALICE, BOB), KV_OK);
     for (int reopened = 0; reopened < 2; reopened++) {
-        assert_true(has_one(s, k).noted);
+        assert_true(has_one(s, k).hinted);
         assert_int_equal(delete_one(s, k, 5, true), 0);
         store_close(s);
         s = open_ok(*state);
@@ -69,13 +69,13 @@ static void a_note_of_anybody_keeps_a_row(void **state)
     assert_int_equal(store_hint_done(s, ALICE, k, (struct stamp){5, 1}, false), KV_OK);
     assert_int_equal(delete_one(s, k, 5, true), 0);
     assert_int_equal(store_hint_done(s, BOB, k, (struct stamp){5, 1}, false), KV_OK);
-    assert_false(has_one(s, k).noted);
+    assert_false(has_one(s, k).hinted);
     assert_int_equal(delete_one(s, k, 5, true), 1);
 
-    /* A note whose row has gone is a note still. */
-    assert_int_equal(put_noted(s, k, row_text(6, "v"), ALICE, 0), KV_OK);
+    /* A hint whose row has gone is a hint still. */
+    assert_int_equal(put_hinted(s, k, row_text(6, "v"), ALICE, 0), KV_OK);
     assert_int_equal(delete_one(s, k, 6, false), 1);
-    assert_true(has_one(s, k).noted && !row_there(s, k));
+    assert_true(has_one(s, k).hinted && !row_there(s, k));
     store_close(s);
 }
 
@@ -100,7 +100,7 @@ static void a_batch_takes_those_that_match(void **state)
     assert_int_equal(store_has(s, keys, MOST, has), KV_OK);
     for (uint32_t i = 0; i < MOST; i++) {
         assert_true(has[i].row.hlc == (i % 3 ? 0 : i + 1));
-        assert_false(has[i].noted);
+        assert_false(has[i].hinted);
     }
     uint64_t count;
     assert_int_equal(store_count_rows(s, NULL, &count), KV_OK);
@@ -158,7 +158,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, scratch_setup, scratch_teardown)
         CASE(only_the_version_that_was_meant_goes),
-        CASE(a_note_of_anybody_keeps_a_row),
+        CASE(a_hint_of_anybody_keeps_a_row),
         CASE(a_batch_takes_those_that_match),
         CASE(a_hot_key_is_gone_too),
         CASE(an_unreadable_row_stays),

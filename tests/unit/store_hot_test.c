@@ -158,8 +158,8 @@ static void old_writes_of_a_hot_key(void **state)
     store_close(s);
 }
 
-/* Whose note it is matters, not whether its row won: each note of a batch is kept. */
-static void beaten_rows_leave_their_notes(void **state)
+/* Whose hint it is matters, not whether its row won: each hint of a batch is kept. */
+static void beaten_rows_leave_their_hints(void **state)
 {
     struct store *s = open_ok(*state);
     char text[KEY_TEXT_BYTES];
@@ -197,7 +197,7 @@ int main(void)
         CASE(any_batches_leave_the_newest_rows),
         CASE(two_hot_keys_in_one_place),
         CASE(old_writes_of_a_hot_key),
-        CASE(beaten_rows_leave_their_notes),
+        CASE(beaten_rows_leave_their_hints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -360,12 +360,12 @@ static void nor_one_that_was_under_way_when_it_was_found(void **state)
 }
 
 /* A thousand rows that are kept for member 2, and a damaged block of what says so. */
-static struct store *with_damaged_notes(const char *dir, bool first_block)
+static struct store *with_damaged_hints(const char *dir, bool first_block)
 {
     char table[PATH_BYTES], text[KEY_TEXT_BYTES];
     struct store *s = open_small(dir);
     for (uint32_t i = 0; i < 1000; i++)
-        assert_int_equal(put_noted(s, key_number(i, text), row_text(i + 1, "v"), 2, 0), KV_OK);
+        assert_int_equal(put_hinted(s, key_number(i, text), row_text(i + 1, "v"), 2, 0), KV_OK);
     flush_rows(s);
     table_in(s, FAMILY_HINTS, table);
     store_close(s);
@@ -373,10 +373,10 @@ static struct store *with_damaged_notes(const char *dir, bool first_block)
     return open_small(dir);
 }
 
-/* Who has notes is asked when the store is opened, from the first block. */
-static void damaged_notes_keep_no_store_from_opening(void **state)
+/* Who has hints is asked when the store is opened, from the first block. */
+static void damaged_hints_keep_no_store_from_opening(void **state)
 {
-    struct store *s = with_damaged_notes(*state, true);
+    struct store *s = with_damaged_hints(*state, true);
     char text[KEY_TEXT_BYTES];
     assert_false(store_damaged(s));
     for (uint32_t i = 0; i < 1000; i++)
@@ -384,17 +384,17 @@ static void damaged_notes_keep_no_store_from_opening(void **state)
     store_close(s);
 }
 
-/* Forgetting one note must not end the process for another's block. */
-static void a_damaged_note_waits(void **state)
+/* Forgetting one hint must not end the process for another's block. */
+static void a_damaged_hint_waits(void **state)
 {
-    struct store *s = with_damaged_notes(*state, false);
+    struct store *s = with_damaged_hints(*state, false);
     char text[KEY_TEXT_BYTES];
     uint32_t waiting = 0, deleted;
     for (uint32_t i = 0; i < 1000; i++) {
         struct stamp stamp = {.hlc = i + 1, .origin = 1};
         struct row_version v = {key_number(i, text), stamp};
         assert_int_equal(store_delete(s, &v, 1, true, &deleted), KV_OK);
-        assert_int_equal(deleted, 0); /* it is noted, or that is not known */
+        assert_int_equal(deleted, 0); /* it is hinted, or that is not known */
         int status = store_hint_done(s, 2, v.key, stamp, false);
         assert_true(status == KV_OK || status == KV_E_AGAIN);
         waiting += status == KV_E_AGAIN;
@@ -417,8 +417,8 @@ int main(void)
         CASE(a_missing_table_is_mended),
         CASE(a_compaction_that_meets_damage_stops_no_writes),
         CASE(nor_one_that_was_under_way_when_it_was_found),
-        CASE(damaged_notes_keep_no_store_from_opening),
-        CASE(a_damaged_note_waits),
+        CASE(damaged_hints_keep_no_store_from_opening),
+        CASE(a_damaged_hint_waits),
         CASE(a_table_that_is_not_open_is_left_to_a_reader_who_may_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* Power cuts: of what had not been synced any page may be there, torn, or zero, in any log. Every row that
  * was synced is there afterwards; and damage to what was synced is never taken for the end of the log.
  *
- * A child writes, notes in a journal what it had synced and how long the logs were then, and ends without
+ * A child writes, hints in a journal what it had synced and how long the logs were then, and ends without
  * closing the store. This process plays the disk that loses its power. */
 #include "unit/store_support.h"
 
@@ -164,7 +164,7 @@ static void write_row(struct writer *w, size_t len, bool sync)
     assert_int_equal(put(w->store, key_number(number, text), row_number(number, len), sync), KV_OK);
 }
 
-static void note_synced(struct writer *w)
+static void hint_synced(struct writer *w)
 {
     w->journal.synced = w->journal.written;
     list_extents(w->dir, w->journal.logs);
@@ -188,7 +188,7 @@ static void write_one_more(struct writer *w, size_t bytes)
 {
     for (int i = 0; i < 10; i++)
         write_row(w, w->unmarked ? 9000 : 100, true);
-    note_synced(w);
+    hint_synced(w);
     write_row(w, bytes, false);
 }
 
@@ -198,7 +198,7 @@ static void write_two_logs(struct writer *w)
     for (int i = 0; i < 10; i++)
         write_row(w, 3000, false);
     assert_int_equal(store_sync(w->store), KV_OK);
-    note_synced(w);
+    hint_synced(w);
     for (int i = 0; i < 10; i++)
         write_row(w, 3000, false);
     next_log(w);
@@ -215,7 +215,7 @@ static void write_forged(struct writer *w)
     crc32c_init(&crc);
     write_one_more(w, 1);
     assert_int_equal(store_sync(w->store), KV_OK);
-    note_synced(w);
+    hint_synced(w);
     for (int i = 0; i < COUNT; i++) {
         uint8_t *header = value[i], *payload = header + LOG_HEADER_BYTES;
         struct log_mark mark = {.key = 0, .first_log = w->journal.logs[0].log, .synced = UINT32_MAX};
@@ -243,9 +243,9 @@ static void write_anything(struct writer *w, uint64_t seed)
         bool sync = !hold_background && (kind == 0 || (kind == 1 && prng_below(&prng, 8) == 0));
         write_row(w, prng_below(&prng, largest), sync);
         if (sync)
-            note_synced(w);
+            hint_synced(w);
         else if (kind == 1 && !hold_background && prng_below(&prng, 8) == 0 && store_sync(w->store) == KV_OK)
-            note_synced(w);
+            hint_synced(w);
         if (!hold_background && prng_below(&prng, 40) == 0)
             next_log(w);
     }

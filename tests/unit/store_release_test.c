@@ -57,7 +57,7 @@ struct holders {
     uint32_t count, members[16];
 };
 
-static void note_holder(uint32_t member, uint64_t count, uint64_t bytes, void *arg)
+static void hint_holder(uint32_t member, uint64_t count, uint64_t bytes, void *arg)
 {
     struct holders *h = arg;
     (void)count;
@@ -112,7 +112,7 @@ static char *text_of(const char *dir)
     assert_non_null(out);
     arena_init(&arena, 64u << 20);
     say_rows(out, s, &arena);
-    assert_int_equal(store_hint_totals(s, note_holder, &holders), KV_OK);
+    assert_int_equal(store_hint_totals(s, hint_holder, &holders), KV_OK);
     for (uint32_t i = 0; i < holders.count; i++)
         say_hints(out, s, holders.members[i], &arena);
     say_trees(out, s);

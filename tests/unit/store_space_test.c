@@ -133,7 +133,7 @@ static void writes_stop_before_the_disk_is_full(void **state)
 {
     struct store *s = open_ok(*state);
     put_numbered(s, ROWS, VALUE_BYTES, true);
-    assert_int_equal(put_noted(s, bytes_str("noted"), row_text(5, "v"), 2, 0), KV_OK);
+    assert_int_equal(put_hinted(s, bytes_str("hinted"), row_text(5, "v"), 2, 0), KV_OK);
     static uint8_t mebibyte[1 << 20];
     free_bytes = 10 << 20;
     assert_int_equal(put(s, bytes_str("large"), row_of(1, mebibyte, sizeof mebibyte), true), KV_E_FULL);
@@ -142,7 +142,7 @@ static void writes_stop_before_the_disk_is_full(void **state)
     assert_int_equal(count_numbered(s, ROWS, VALUE_BYTES), ROWS);
     /* What shrinks the store, or lets it go on later, may use the reserve. */
     assert_int_equal(store_meta_put(s, "floor", bytes_str("8 bytes!")), KV_OK);
-    assert_int_equal(store_hint_done(s, 2, bytes_str("noted"), (struct stamp){5, 1}, true), KV_OK);
+    assert_int_equal(store_hint_done(s, 2, bytes_str("hinted"), (struct stamp){5, 1}, true), KV_OK);
 
     free_bytes = 100 << 20;
     assert_int_equal(put_one(s), KV_OK); /* at once */
@@ -552,11 +552,11 @@ static void what_was_deleted_is_asked_for_again(void **state)
 {
     struct store *s = open_ok(*state);
     uint32_t times = 0, rounds = 0;
-    reclaim_note(s, 1);
-    while (s->reclaim.noted && rounds++ < 10000)
+    reclaim_add(s, 1);
+    while (s->reclaim.count && rounds++ < 10000)
         times += reclaim_step(s);
     assert_in_range(times, 3, 20);
-    assert_int_equal(s->reclaim.noted, 0); /* and not for ever */
+    assert_int_equal(s->reclaim.count, 0); /* and not for ever */
     store_close(s);
 }
 

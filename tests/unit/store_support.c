@@ -112,7 +112,7 @@ int put(struct store *s, struct bytes key, struct row row, bool sync)
     return status;
 }
 
-int put_noted(struct store *s, struct bytes key, struct row row, uint32_t first, uint32_t second)
+int put_hinted(struct store *s, struct bytes key, struct row row, uint32_t first, uint32_t second)
 {
     struct store_put one = {.key = key, .row = row, .hint_count = second ? 2 : 1, .hints = {first, second}};
     uint64_t sequence;

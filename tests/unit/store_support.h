@@ -34,7 +34,7 @@ struct row tombstone(uint64_t hlc);
 
 /* Writes one row, which it releases. */
 int put(struct store *s, struct bytes key, struct row row, bool sync);
-int put_noted(struct store *s, struct bytes key, struct row row, uint32_t first, uint32_t second);
+int put_hinted(struct store *s, struct bytes key, struct row row, uint32_t first, uint32_t second);
 
 /* "key-00000042" in `text`. */
 #define KEY_TEXT_BYTES 32

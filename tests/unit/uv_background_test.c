@@ -78,7 +78,7 @@ static void test_deletes_and_queries_see_what_was_asked_before(void **state)
     submit_has(4, 1);
     wait_for(2);
     assert_int_equal(t.has.row.hlc, 2);
-    assert_false(t.has.noted);
+    assert_false(t.has.hinted);
     wait_for(4);
     assert_true(in_order());
     assert_int_equal(t.deleted, 1);

@@ -118,7 +118,7 @@ static void test_meta_and_hints_keep_their_place_among_puts(void **state)
     buf_deinit(&value);
 }
 
-static void test_notes_are_counted(void **state)
+static void test_hints_are_counted(void **state)
 {
     char text[32];
     struct effect write = {.type = EF_STORE_WRITE, .op = 1};
@@ -133,7 +133,7 @@ static void test_notes_are_counted(void **state)
     assert_int_equal(storage_submit(t.storage, &count), KV_OK);
     wait_for(2);
     assert_int_equal(t.status[1], KV_OK);
-    assert_int_equal(t.notes, 2);
+    assert_int_equal(t.hints, 2);
 }
 
 /* A page of a transfer: one effect, one batch, however many rows. */
@@ -330,7 +330,7 @@ int main(void)
         test(test_a_batch_that_takes_a_second_is_counted),
         test(test_a_large_row_is_not_written_on_the_loop),
         test(test_meta_and_hints_keep_their_place_among_puts),
-        test(test_notes_are_counted),
+        test(test_hints_are_counted),
         test(test_a_pack_is_one_batch),
         test(test_interval_syncs_in_time_and_none_never),
         test(test_stop_writes_what_was_submitted),

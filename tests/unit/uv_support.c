@@ -461,7 +461,7 @@ static bool on_done(struct storage_job *job, void *arg)
         t.sequence = e->written.sequence;
     }
     for (uint32_t i = 0; e->type == EV_STORE_TOTALS && i < e->totals.count; i++)
-        t.notes += e->totals.members[i].count;
+        t.hints += e->totals.members[i].count;
     storage_job_release(job);
     return t.most == 0 || t.count % t.most != 0;
 }

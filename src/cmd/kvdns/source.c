@@ -95,7 +95,7 @@ void source_apply(struct server *s, struct bytes part)
 /* ---- what is told ---- */
 
 /* Of update.c: no zone's name is empty. */
-static bool is_turn(struct bytes key)
+static bool is_head(struct bytes key)
 {
     return key.len >= sizeof DNS_PREFIX && key.data[sizeof DNS_PREFIX - 1] == '/';
 }
@@ -163,10 +163,10 @@ static void on_event(const struct kv_event *e, void *arg)
     struct source *source = arg;
     struct server *s = source->server;
     struct bytes key = bytes_of(e->key, e->key_len);
-    struct part *p = is_turn(key) ? NULL : part_find(source, key);
+    struct part *p = is_head(key) ? NULL : part_find(source, key);
     switch (e->kind) {
     case KV_EVENT_PUT:
-        if (!is_turn(key))
+        if (!is_head(key))
             put_in(source, key, bytes_of(e->value, e->value_len));
         break;
     case KV_EVENT_DELETED:

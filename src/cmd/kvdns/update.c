@@ -1,5 +1,5 @@
 /* Zones changed by messages (RFC 2136). What only adds and removes is put, which works on both sides of a cut. What depends
- * on what is there is decided by a majority: a key of each zone, its *turn*, has the last such update, and who replaces it
+ * on what is there is decided by a majority: a key of each zone, its *head*, has the last such update, and who replaces it
  * by its own has seen all before. */
 #include <stdlib.h>
 #include <sys/random.h>
@@ -9,9 +9,9 @@
 #include "kv_error.h"
 #include "kv_update.h"
 
-#define TURN_PREFIX  DNS_PREFIX "/" /* no zone's name is empty */
-#define TURN_TAGS    32u            /* the newest, of which the last one's part follows */
-#define TRIES_MAX    20u /* when others take their turn first, or what they did is not known here yet */
+#define HEAD_PREFIX  DNS_PREFIX "/" /* no zone's name is empty */
+#define HEAD_TAGS    32u            /* the newest, of which the last one's part follows */
+#define TRIES_MAX    20u            /* when others replace it first, or what they did is not known here yet */
 #define AGAIN_MS     100u
 #define ANSWER_BYTES (DNS_UDP_LEAST + TSIG_ROOM)
 
@@ -24,8 +24,8 @@ struct update {
     struct dns_zone *zone;
     answer_fn done;
     void *arg;
-    struct buf part, key, turn_key, turn;
-    struct kv_stamp stamp; /* of the turn that was seen; zero: there was none */
+    struct buf part, key, head_key, head;
+    struct kv_stamp stamp; /* of the head that was seen; zero: there was none */
     unsigned tries;
     uv_timer_t again;
 };
@@ -36,8 +36,8 @@ static void on_again_closed(uv_handle_t *handle)
     buf_deinit(&u->in);
     buf_deinit(&u->part);
     buf_deinit(&u->key);
-    buf_deinit(&u->turn_key);
-    buf_deinit(&u->turn);
+    buf_deinit(&u->head_key);
+    buf_deinit(&u->head);
     free(u);
 }
 
@@ -100,13 +100,13 @@ static int make_part(struct update *u)
     return rc;
 }
 
-/* ---- taking turns ---- */
+/* ---- the head ---- */
 
-static void take_turn(struct update *u);
+static void replace_head(struct update *u);
 
 static void on_again(uv_timer_t *timer)
 {
-    take_turn(timer->data);
+    replace_head(timer->data);
 }
 
 static void try_again(struct update *u)
@@ -117,30 +117,30 @@ static void try_again(struct update *u)
         uv_timer_start(&u->again, on_again, AGAIN_MS, 0);
 }
 
-/* Whether all updates that the turn names are known here. Its last one may have been left in the middle: then its key is
+/* Whether all updates that the head names are known here. Its last one may have been left in the middle: then its key is
  * missing, and is put by us, too. */
-static bool catch_up(struct update *u, struct bytes turn)
+static bool catch_up(struct update *u, struct bytes head)
 {
     uint8_t count;
     struct bytes tags;
     struct dns_part part;
-    if (bytes_take_byte(&turn, &count) || bytes_take(&turn, (size_t)count * DNS_TAG_BYTES, &tags) ||
-        dns_part_read(turn, &part) != KV_OK)
+    if (bytes_take_byte(&head, &count) || bytes_take(&head, (size_t)count * DNS_TAG_BYTES, &tags) ||
+        dns_part_read(head, &part) != KV_OK)
         return true; /* none of ours */
     if (!dns_zone_covers(u->zone, &part)) {
         struct buf key = {0};
         if (dns_part_key(part.zone, dns_part_tag(&part, 0), &key) == KV_OK)
-            (void)kv_put(u->server->kv, key.data, key.len, turn.data, turn.len, NULL, NULL, NULL);
+            (void)kv_put(u->server->kv, key.data, key.len, head.data, head.len, NULL, NULL, NULL);
         buf_deinit(&key);
-        source_apply(u->server, turn);
+        source_apply(u->server, head);
     }
     part.updates = tags;
     part.update_count = count;
     return dns_zone_covers(u->zone, &part);
 }
 
-/* The new turn: our tag, those before it, our part. */
-static int write_turn(struct update *u, struct bytes before)
+/* The new head: our tag, those before it, our part. */
+static int write_head(struct update *u, struct bytes before)
 {
     uint8_t count = 0;
     struct bytes tags = {0};
@@ -148,16 +148,16 @@ static int write_turn(struct update *u, struct bytes before)
     int rc = dns_part_read(buf_bytes(&u->part), &part);
     if (rc || bytes_take_byte(&before, &count) || bytes_take(&before, (size_t)count * DNS_TAG_BYTES, &tags))
         count = 0;
-    count = count < TURN_TAGS ? count : TURN_TAGS - 1;
-    buf_clear(&u->turn);
-    if (rc || (rc = buf_append_byte(&u->turn, (uint8_t)(count + 1))) ||
-        (rc = buf_append(&u->turn, part.updates)) ||
-        (rc = buf_append(&u->turn, bytes_of(tags.data, (size_t)count * DNS_TAG_BYTES))))
+    count = count < HEAD_TAGS ? count : HEAD_TAGS - 1;
+    buf_clear(&u->head);
+    if (rc || (rc = buf_append_byte(&u->head, (uint8_t)(count + 1))) ||
+        (rc = buf_append(&u->head, part.updates)) ||
+        (rc = buf_append(&u->head, bytes_of(tags.data, (size_t)count * DNS_TAG_BYTES))))
         return rc;
-    return buf_append(&u->turn, buf_bytes(&u->part));
+    return buf_append(&u->head, buf_bytes(&u->part));
 }
 
-static void on_turn_taken(const struct kv_result *r, void *arg)
+static void on_head_replaced(const struct kv_result *r, void *arg)
 {
     struct update *u = arg;
     if (r->status == KV_OK)
@@ -168,15 +168,15 @@ static void on_turn_taken(const struct kv_result *r, void *arg)
         finish(u, DNS_SERVFAIL);
 }
 
-static void on_turn_read(const struct kv_result *r, void *arg)
+static void on_head_read(const struct kv_result *r, void *arg)
 {
     struct update *u = arg;
-    struct bytes turn = r->status == KV_OK ? bytes_of(r->value, r->value_len) : (struct bytes){0};
+    struct bytes head = r->status == KV_OK ? bytes_of(r->value, r->value_len) : (struct bytes){0};
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
         finish(u, DNS_SERVFAIL); /* no majority */
         return;
     }
-    if (!catch_up(u, turn)) {
+    if (!catch_up(u, head)) {
         try_again(u);
         return;
     }
@@ -187,20 +187,20 @@ static void on_turn_read(const struct kv_result *r, void *arg)
         return;
     }
     if (rc == KV_OK)
-        rc = write_turn(u, turn);
+        rc = write_head(u, head);
     struct kv_update take = {.condition = r->status == KV_OK ? KV_IF_STAMP : KV_IF_ABSENT,
                              .stamp = r->stamp,
-                             .value = u->turn.data,
-                             .value_len = u->turn.len};
-    if (rc != KV_OK ||
-        kv_update(u->server->kv, u->turn_key.data, u->turn_key.len, &take, NULL, on_turn_taken, u) != KV_OK)
+                             .value = u->head.data,
+                             .value_len = u->head.len};
+    if (rc != KV_OK || kv_update(u->server->kv, u->head_key.data, u->head_key.len, &take, NULL,
+                                 on_head_replaced, u) != KV_OK)
         finish(u, DNS_SERVFAIL);
 }
 
-static void take_turn(struct update *u)
+static void replace_head(struct update *u)
 {
     static const struct kv_update READ = {.what = KV_READ};
-    if (kv_update(u->server->kv, u->turn_key.data, u->turn_key.len, &READ, NULL, on_turn_read, u) != KV_OK)
+    if (kv_update(u->server->kv, u->head_key.data, u->head_key.len, &READ, NULL, on_head_read, u) != KV_OK)
         finish(u, DNS_SERVFAIL);
 }
 
@@ -219,7 +219,7 @@ static unsigned begin(struct update *u, const struct sockaddr *from)
     if (rcode)
         return rcode;
     dns_name_print(dns_question_name(&u->q), name);
-    return !s->zones.complete || buf_printf(&u->turn_key, TURN_PREFIX "%s", name) ? DNS_SERVFAIL
+    return !s->zones.complete || buf_printf(&u->head_key, HEAD_PREFIX "%s", name) ? DNS_SERVFAIL
                                                                                   : DNS_NOERROR;
 }
 
@@ -243,7 +243,7 @@ void update_begin(struct server *s, const struct sockaddr *from, struct bytes in
     if (rcode) {
         finish(u, rcode);
     } else if (u->wish.condition_count) {
-        take_turn(u);
+        replace_head(u);
     } else {
         int rc = make_part(u);
         if (rc == KV_OK)

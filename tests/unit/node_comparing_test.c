@@ -163,7 +163,7 @@ static uint32_t page_bytes_after(uint64_t us)
     struct message repair = message_of(&b, MSG_REPAIR); /* something is due */
     say(&b, client(&b), &repair);
     tick_at(&b, b.now.mono_us);
-    uint32_t bytes = takeover_page_bytes(b.node->heal.entropy);
+    uint32_t bytes = takeover_page_bytes(b.node->entropy);
     bench_destroy(&b);
     return bytes;
 }
@@ -193,7 +193,7 @@ static uint64_t first_us(uint64_t round_us)
     c->repair_round_us = round_us;
     bench_start(&b, c);
     peer_up(&b, 2);
-    uint64_t at = heal_deadline_us(b.node);
+    uint64_t at = comparing_deadline_us(b.node);
     bench_destroy(&b);
     return at;
 }
@@ -210,10 +210,10 @@ static void who_stops_begins_nothing(void **state)
     struct bench b;
     bench_member(&b, 2);
     peer_up(&b, 2);
-    assert_true(heal_deadline_us(b.node) != UINT64_MAX);
+    assert_true(comparing_deadline_us(b.node) != UINT64_MAX);
     struct event stop = {.type = EV_STOP};
     step(&b, &stop);
-    assert_true(heal_deadline_us(b.node) == UINT64_MAX);
+    assert_true(comparing_deadline_us(b.node) == UINT64_MAX);
     bench_destroy(&b);
 }
 

@@ -9,33 +9,33 @@ static void pass_on_holds(struct node *n)
     bool held;
     while (purge_hold_changed(n->purge, &partition, &held)) {
         if (held)
-            entropy_hold(n->heal.entropy, partition);
+            entropy_hold(n->entropy, partition);
         else
-            entropy_release(n->heal.entropy, partition);
+            entropy_release(n->entropy, partition);
     }
 }
 
-int sweep_create(struct node *n)
+int purging_create(struct node *n)
 {
     struct purge_config config = {
         .self = n->self, .interval_us = n->purge_interval_us, .row_age_max_ms = n->row_age_max_ms};
     return purge_create(&config, &n->purge);
 }
 
-int sweep_ring_set(struct node *n)
+int purging_ring_set(struct node *n)
 {
-    int rc = purge_ring_set(n->purge, turn_of(n), n->ring);
+    int rc = purge_ring_set(n->purge, step_of(n), n->ring);
     pass_on_holds(n);
     return rc;
 }
 
-void sweep_peer_set(struct node *n, uint32_t member, bool reachable)
+void purging_peer_set(struct node *n, uint32_t member, bool reachable)
 {
-    purge_peer_set(n->purge, turn_of(n), member, reachable);
+    purge_peer_set(n->purge, step_of(n), member, reachable);
     pass_on_holds(n);
 }
 
-void sweep_question(struct node *n, struct endpoint from, const struct message *m)
+void purging_question(struct node *n, struct endpoint from, const struct message *m)
 {
     if (!n->purge || n->stopping)
         return;
@@ -45,45 +45,45 @@ void sweep_question(struct node *n, struct endpoint from, const struct message *
         return;
     }
     bool busy = n->ring->value.phase != RING_STABLE || m->purge.partition >= n->partitions ||
-                entropy_busy(n->heal.entropy, m->purge.partition);
-    purge_asked(n->purge, turn_of(n), from, m->from, busy, m);
+                entropy_busy(n->entropy, m->purge.partition);
+    purge_asked(n->purge, step_of(n), from, m->from, busy, m);
     pass_on_holds(n);
 }
 
-void sweep_answer(struct node *n, const struct message *m)
+void purging_answer(struct node *n, const struct message *m)
 {
     if (!n->purge || n->stopping || m->ring_epoch != adopt_epoch(n))
         return;
-    purge_answered(n->purge, turn_of(n), m->from, m);
+    purge_answered(n->purge, step_of(n), m->from, m);
     pass_on_holds(n);
 }
 
-void sweep_stored(struct node *n, const struct event *in)
+void purging_stored(struct node *n, const struct event *in)
 {
-    purge_stored(n->purge, turn_of(n), in);
+    purge_stored(n->purge, step_of(n), in);
     pass_on_holds(n);
 }
 
-void sweep_tick(struct node *n)
+void purging_tick(struct node *n)
 {
-    if (sweep_deadline_us(n) > n->now.mono_us)
+    if (purging_deadline_us(n) > n->now.mono_us)
         return;
-    purge_tick(n->purge, turn_of(n));
+    purge_tick(n->purge, step_of(n));
     pass_on_holds(n);
 }
 
-uint64_t sweep_deadline_us(const struct node *n)
+uint64_t purging_deadline_us(const struct node *n)
 {
     return n->purge && !n->stopping ? purge_deadline_us(n->purge) : UINT64_MAX;
 }
 
-void sweep_deinit(struct node *n)
+void purging_deinit(struct node *n)
 {
     if (n->purge)
         purge_destroy(n->purge);
 }
 
-void sweep_check(const struct node *n)
+void purging_check(const struct node *n)
 {
     if (n->purge)
         purge_check(n->purge);

@@ -110,7 +110,7 @@ void command_done(struct command *c)
     }
     metrics_add(&c->gate->metrics, c->info ? metrics_call(&c->gate->metrics, "redis", c->info->name) : NULL,
                 uv_hrtime() / 1000 - c->begun_us, c->failed);
-    redis_turn(conn);
+    redis_advance(conn);
 }
 
 /* ---- what commands have in common ---- */
@@ -194,7 +194,7 @@ void command_wrote(struct command *c, const struct kv_result *r)
     conn->waited = false;
 }
 
-/* ---- the turn ---- */
+/* ---- advancing the queue ---- */
 
 struct buf *redis_push(struct redis_conn *conn)
 {
@@ -298,7 +298,7 @@ static bool begin(struct redis_conn *conn)
     }
     const struct command_info *info = command_find(conn->argv[0]);
     if (!info && speaks_http(conn->argv[0])) {
-        redis_turn_out(conn, "it speaks HTTP, as a web page would; nothing was done");
+        redis_disconnect(conn, "it speaks HTTP, as a web page would; nothing was done");
         return false;
     }
     enum access access = access_of(conn, info);
@@ -390,7 +390,7 @@ static bool go_on(struct redis_conn *conn)
     return true;
 }
 
-void redis_turn(struct redis_conn *conn)
+void redis_advance(struct redis_conn *conn)
 {
     if (conn->turning)
         return;
