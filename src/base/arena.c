@@ -121,6 +121,8 @@ const char *arena_printf(struct arena *a, const char *format, ...)
 void arena_reset(struct arena *a)
 {
     size_t kept = 0;
+    if (a->used_bytes == 0)
+        return; /* as after most steps of a node */
     struct arena_chunk **link = &a->first;
     while (*link && kept + (*link)->cap <= KEEP_BYTES) {
         kept += (*link)->cap;

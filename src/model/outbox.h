@@ -100,6 +100,7 @@ struct effect {
             bool headers;         /* no payloads wanted */
             bool gaps;            /* also where rows were lost: to compare. Else the page ends before a gap,
                                    * and one that would begin there is KV_E_CORRUPT */
+            bool listing; /* only `after` and `prefix` are set, and rows in memory do as well as the disk's */
         } rows;
         struct {
             uint32_t count; /* 1..STORE_KEYS_MAX, each key once */

@@ -147,6 +147,7 @@ static void list(struct node *n, struct feed *f, struct cursor after)
     f->op = id_make(ID_FOLLOW, ++n->follow.serial);
     struct effect *e = outbox_add(n->out, EF_STORE_ROWS);
     e->op = f->op;
+    e->rows.listing = true;
     e->rows.after = after;
     e->rows.prefix = buf_bytes(&f->prefix);
 }

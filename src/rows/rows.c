@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "kv_error.h"
-#include "model/key.h"
 
 int rows_init(struct rows *t)
 {
@@ -18,11 +17,6 @@ void rows_deinit(struct rows *t)
         segment_clear(&t->segments[i]);
     free(t->segments);
     t->segments = NULL;
-}
-
-static uint32_t segment_of(uint64_t token)
-{
-    return token_partition(token, ROWS_SEGMENTS);
 }
 
 /* Around each change of a segment. */
@@ -74,7 +68,7 @@ static void keep(struct rows *t, struct segment *g, uint32_t at, struct bytes ke
 bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out)
 {
     uint64_t token = key_token(key);
-    struct segment *g = &t->segments[segment_of(token)];
+    struct segment *g = &t->segments[rows_segment(token)];
     uint32_t at = segment_find(g, token, key);
     *out = row_absent();
     if (at == SEGMENT_NONE)
@@ -93,22 +87,22 @@ bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out
 void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
-        __builtin_prefetch(&t->segments[segment_of(tokens[i])]);
+        __builtin_prefetch(&t->segments[rows_segment(tokens[i])]);
     for (uint32_t i = 0; i < count; i++)
-        segment_expect_place(&t->segments[segment_of(tokens[i])], tokens[i]);
+        segment_expect_place(&t->segments[rows_segment(tokens[i])], tokens[i]);
     for (uint32_t i = 0; i < count; i++)
-        segment_expect_row(&t->segments[segment_of(tokens[i])], tokens[i]);
+        segment_expect_row(&t->segments[rows_segment(tokens[i])], tokens[i]);
 }
 
 uint32_t rows_changes(const struct rows *t, struct bytes key)
 {
-    return t->segments[segment_of(key_token(key))].changes;
+    return t->segments[rows_segment(key_token(key))].changes;
 }
 
 void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t changes)
 {
     uint64_t token = key_token(key);
-    struct segment *g = &t->segments[segment_of(token)];
+    struct segment *g = &t->segments[rows_segment(token)];
     if (g->complete || g->changes != changes)
         return;
     uint32_t at = segment_find(g, token, key);
@@ -124,7 +118,7 @@ static bool is_loading(const struct rows *t, uint32_t segment)
 void rows_written(struct rows *t, struct bytes key, const struct row *row)
 {
     uint64_t token = key_token(key);
-    uint32_t number = segment_of(token), marks = MARK_USED;
+    uint32_t number = rows_segment(token), marks = MARK_USED;
     struct segment *g = &t->segments[number];
     uint32_t at = segment_find(g, token, key);
     g->changes++;
@@ -144,7 +138,7 @@ void rows_written(struct rows *t, struct bytes key, const struct row *row)
 void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
 {
     uint64_t token = key_token(key);
-    struct segment *g = &t->segments[segment_of(token)];
+    struct segment *g = &t->segments[rows_segment(token)];
     uint32_t at = segment_find(g, token, key);
     g->changes++;
     g->spoiled = true;
@@ -157,7 +151,7 @@ void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
 
 void rows_forget(struct rows *t, struct token_run run)
 {
-    for (uint32_t i = segment_of(run.first); i <= segment_of(run.last); i++)
+    for (uint32_t i = rows_segment(run.first); i <= rows_segment(run.last); i++)
         forget(t, &t->segments[i]);
 }
 
@@ -184,19 +178,25 @@ static size_t room(const struct rows *t)
     return limit > t->bytes ? limit - t->bytes : 0;
 }
 
-bool rows_load_begin(struct rows *t, struct rows_load *load)
+/* SEGMENT_NONE: the round is over. */
+static uint32_t next_in_round(struct rows *t)
 {
     while (t->next < ROWS_SEGMENTS && t->segments[t->next].complete)
         t->next++;
-    bool round_is_over = t->next == ROWS_SEGMENTS;
-    if (round_is_over)
-        t->next = 0;
-    if (round_is_over || room(t) == 0)
+    if (t->next < ROWS_SEGMENTS)
+        return t->next;
+    t->next = 0;
+    return SEGMENT_NONE;
+}
+
+bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited)
+{
+    uint32_t from = awaited != SEGMENT_NONE ? awaited : next_in_round(t), to = from;
+    if (from == SEGMENT_NONE || room(t) == 0)
         return false;
-    uint32_t to = t->next;
-    while (to < ROWS_SEGMENTS && to - t->next < ROWS_LOAD_SEGMENTS && !t->segments[to].complete)
+    while (to < ROWS_SEGMENTS && to - from < ROWS_LOAD_SEGMENTS && !t->segments[to].complete)
         t->segments[to++].spoiled = false;
-    load->from = t->loading_from = t->next;
+    load->from = t->loading_from = from;
     load->to = t->loading_to = to;
     load->room_bytes = room(t);
     load->payload_max = payload_max(t);
@@ -214,7 +214,7 @@ struct token_run rows_load_run(const struct rows_load *load)
 int rows_load_add(struct rows_load *load, struct bytes key, const struct row *row)
 {
     uint64_t token = key_token(key);
-    struct segment *g = &load->segments[segment_of(token) - load->from];
+    struct segment *g = &load->segments[rows_segment(token) - load->from];
     uint32_t marks;
     struct blob *held = held_create(key, row, load->payload_max, &marks);
     load->bytes -= g->bytes;
@@ -228,7 +228,7 @@ bool rows_load_enough(struct rows_load *load, uint64_t token)
 {
     if (load->count < ROWS_LOAD_ROWS)
         return false;
-    load->to = segment_of(token) + 1;
+    load->to = rows_segment(token) + 1;
     return true;
 }
 
@@ -269,6 +269,7 @@ static void adopt(struct rows *t, struct segment *g, struct segment *read)
         g->cap = read->cap;
         g->count = read->count;
         g->bytes = read->bytes;
+        g->prefixes = read->prefixes;
         g->complete = true;
     } else {
         segment_clear(read);
@@ -278,7 +279,7 @@ static void adopt(struct rows *t, struct segment *g, struct segment *read)
 
 void rows_load_end(struct rows *t, struct rows_load *load, bool whole, uint64_t token)
 {
-    uint32_t done = whole ? load->to : segment_of(token);
+    uint32_t done = whole ? load->to : rows_segment(token);
     for (uint32_t i = load->from; i < t->loading_to; i++) {
         struct segment *read = &load->segments[i - load->from];
         if (i < done && !t->segments[i].spoiled)
@@ -287,5 +288,6 @@ void rows_load_end(struct rows *t, struct rows_load *load, bool whole, uint64_t 
             segment_clear(read);
     }
     t->loading_from = t->loading_to = 0;
-    t->next = done + !whole;
+    if (load->from == t->next)
+        t->next = done + !whole;
 }

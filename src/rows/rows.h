@@ -18,6 +18,7 @@
 #define ROWS_ROWS_H
 
 #include "model/gaps.h"
+#include "model/key.h"
 #include "rows/segment.h"
 
 #define ROWS_SEGMENTS       16384u /* a power of two: of 100 million rows one has 6,000, swept in 0.1 ms */
@@ -34,6 +35,11 @@ struct rows {
     uint32_t next;                     /* to be read whole */
     uint32_t loading_from, loading_to; /* are being read */
 };
+
+static inline uint32_t rows_segment(uint64_t token)
+{
+    return token_partition(token, ROWS_SEGMENTS);
+}
 
 /* KV_E_NO_MEMORY. */
 int rows_init(struct rows *t);
@@ -79,9 +85,10 @@ struct rows_load {
     struct segment segments[ROWS_LOAD_SEGMENTS];
 };
 
-/* Chooses the next ones that are not complete. False: there are none up to the end, and the next call begins
- * anew; or they have no room. Then `load` belongs to the thread that reads, until rows_load_end. */
-bool rows_load_begin(struct rows *t, struct rows_load *load);
+/* Chooses the next ones that are not complete: from `awaited` on, which is such a one, unless that is SEGMENT_NONE. Then
+ * `load` belongs to the thread that reads, until rows_load_end. False: there are none up to the end, and the next call
+ * begins anew; or they have no room. */
+bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited);
 
 /* The tokens that are to be read. */
 struct token_run rows_load_run(const struct rows_load *load);

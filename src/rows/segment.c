@@ -101,6 +101,7 @@ int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t ma
         return KV_E_NO_MEMORY;
     }
     put(g, half_of(token) | marks, row);
+    prefixes_add(&g->prefixes, held_key(row));
     g->count++;
     g->bytes += held_bytes(row, marks);
     return KV_OK;
@@ -164,5 +165,6 @@ void segment_clear(struct segment *g)
     g->rows = NULL;
     g->cap = 0;
     g->bytes = 0;
+    g->prefixes = (struct prefixes){{0}};
     g->complete = false;
 }

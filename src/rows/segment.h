@@ -4,6 +4,7 @@
 #define ROWS_SEGMENT_H
 
 #include "rows/held.h"
+#include "rows/prefixes.h"
 
 struct segment {
     struct blob **rows; /* `cap` of them, and behind them the halves of their tokens; NULL: a free place */
@@ -13,6 +14,7 @@ struct segment {
     bool complete;    /* no other key of the run has a row */
     bool spoiled;     /* a row went while the segment was being read: that is not to be trusted */
     size_t bytes;
+    struct prefixes prefixes;
 };
 
 #define SEGMENT_NONE UINT32_MAX

@@ -161,6 +161,13 @@ int store_tree_hash(struct store *s, uint32_t partition, uint32_t partitions, bo
  * to be recorded. */
 bool store_tree_known(struct store *s, uint32_t partition, uint32_t partitions, struct store_tree *out);
 
+/* How many leaves of the tree's partition store_tree_hash would read; 0 also before the store keeps trees. */
+uint32_t store_tree_dirty(struct store *s, const struct store_tree *tree);
+
+/* In place of store_tree_hash: the caller has hashed all rows that the partition has now, and no write is under way.
+ * True: store_tree_keep has to follow. */
+bool store_tree_vouch(struct store *s, struct store_tree *tree);
+
 /* KV_E_FULL: no space to record what a next call builds on. Without `more` none is needed: the same leaves
  * are then just read once more next time. */
 int store_tree_keep(struct store *s, const struct store_tree *tree);

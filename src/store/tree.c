@@ -286,6 +286,20 @@ bool store_tree_known(struct store *s, uint32_t partition, uint32_t partitions, 
     return known;
 }
 
+uint32_t store_tree_dirty(struct store *s, const struct store_tree *tree)
+{
+    struct tree *t = &s->tree;
+    pthread_mutex_lock(&t->lock);
+    uint64_t dirty = t->partitions == tree->partitions ? t->parts[tree->partition].dirty : 0;
+    pthread_mutex_unlock(&t->lock);
+    return (uint32_t)__builtin_popcountll(dirty);
+}
+
+bool store_tree_vouch(struct store *s, struct store_tree *tree)
+{
+    return take_leaves(&s->tree, false, tree) == KV_OK && tree->leaves;
+}
+
 struct leaf_reader {
     struct walk walk;
     uint64_t rows;

@@ -45,10 +45,26 @@ void rowcount_stop(struct rowcount *r)
     atomic_store(&r->stop, true);
 }
 
-void rowcount_poll(struct rowcount *r, uv_loop_t *loop, uint64_t rows_written)
+static uint64_t written(const struct storage_counters *c)
 {
-    uint64_t now = uv_hrtime() / 1000;
-    if (r->running || atomic_load(&r->stop) || (r->counted && rows_written == r->rows_written))
+    return c->rows + c->rows_deleted + c->hints_done;
+}
+
+static bool in_memory(const struct storage_counters *c)
+{
+    return c->rows_whole == 100;
+}
+
+void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c)
+{
+    uint64_t now = uv_hrtime() / 1000, rows_written = written(c);
+    if (in_memory(c)) {
+        r->rows = c->rows_held; /* the estimate, should they cease to fit */
+        r->counted = false;
+        return;
+    }
+    if (c->rows_loading || r->running || atomic_load(&r->stop) ||
+        (r->counted && rows_written == r->rows_written))
         return;
     if (r->counted && now - r->ended_us < ROWCOUNT_DUTY * r->cost_us)
         return;
@@ -58,7 +74,12 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, uint64_t rows_written)
         r->running = false;
 }
 
-uint64_t rowcount_behind(const struct rowcount *r, uint64_t rows_written)
+uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c)
 {
-    return rows_written - r->known_at + (r->counted ? 0 : r->rows);
+    return in_memory(c) ? c->rows_held : r->rows;
+}
+
+uint64_t rowcount_behind(const struct rowcount *r, const struct storage_counters *c)
+{
+    return in_memory(c) ? 0 : written(c) - r->known_at + (r->counted ? 0 : r->rows);
 }

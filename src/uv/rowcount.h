@@ -1,12 +1,12 @@
-/* How many rows a node holds. The engine's own estimate is far off with merges, so rows are counted: in the
- * pool, and so rarely that counting takes at most a hundredth of one core. */
+/* How many rows a node holds. The engine's own estimate is far off with merges. So unless all are in memory, or on their
+ * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core. */
 #ifndef UV_ROWCOUNT_H
 #define UV_ROWCOUNT_H
 
 #include <uv.h>
 
 #include "base/list.h"
-#include "store/store.h"
+#include "uv/storage.h"
 
 #define ROWCOUNT_DUTY 100u /* a count that cost t is followed by at least 100 t of rest */
 
@@ -31,9 +31,11 @@ void rowcount_init(struct rowcount *r, struct store *store);
 void rowcount_stop(struct rowcount *r);
 
 /* Called about once a second: counts again if something was written since and it is time. */
-void rowcount_poll(struct rowcount *r, uv_loop_t *loop, uint64_t rows_written);
+void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c);
 
-/* Rows written or deleted since the count in `rows` began: by at most so many it is wrong. */
-uint64_t rowcount_behind(const struct rowcount *r, uint64_t rows_written);
+uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c);
+
+/* Rows written or deleted since that count began: by at most so many it is wrong. */
+uint64_t rowcount_behind(const struct rowcount *r, const struct storage_counters *c);
 
 #endif

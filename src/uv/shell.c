@@ -242,7 +242,7 @@ static void on_second(uv_timer_t *timer)
     struct storage_counters c = storage_counters(s->storage);
     check_disk(s, &c);
     storage_use_memory(s->storage, s->options.memory_bytes);
-    rowcount_poll(&s->rows, s->loop, c.rows + c.rows_deleted + c.hints_done);
+    rowcount_poll(&s->rows, s->loop, &c);
     if (s->stopping && shell_now_us() - s->stop_us > STOP_GRACE_US) {
         shell_log(s, LOG_WARN, "event=stop_grace_over");
         shell_end(s, 0);
@@ -342,7 +342,6 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     }
     storage_use_memory(s->storage, options->memory_bytes);
     rowcount_init(&s->rows, store);
-    rowcount_poll(&s->rows, loop, 0);
     alarm_init(&s->tick, loop, on_tick, s);
     uv_timer_init(loop, &s->second);
     uv_timer_start(&s->second, on_second, 1000, 1000);

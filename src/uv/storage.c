@@ -127,7 +127,7 @@ int storage_submit(struct storage *s, struct effect *effect)
         gather(s, job);
     } else {
         s->unread_turns = 0;
-        read_submit(s, job);
+        list_push_back(&s->postponed, &job->link);
     }
     return KV_OK;
 }
@@ -168,13 +168,27 @@ static bool is_small(const struct storage *s)
     return bytes <= STORAGE_INLINE_MAX_BYTES;
 }
 
+/* Under the lock. */
+static bool is_at_rest(const struct storage *s)
+{
+    return !s->busy && list_empty(&s->queue) && list_empty(&s->completed) && !s->full &&
+           !store_damaged(s->store);
+}
+
+bool storage_at_rest(struct storage *s)
+{
+    pthread_mutex_lock(&s->lock);
+    bool rests = is_at_rest(s);
+    pthread_mutex_unlock(&s->lock);
+    return rests;
+}
+
 /* Whether what was gathered is better written here and now: it saves two changes of threads. Several writes
  * are if no read would have to wait, and they are not so many that two threads are worth it. None overtakes
  * what the thread has completed: the rows in memory hear of everything in its order. Called under the lock. */
 static bool inline_is_better(const struct storage *s)
 {
-    if (s->busy || !list_empty(&s->queue) || !list_empty(&s->completed) || s->slow_disk_ms || s->full ||
-        store_damaged(s->store))
+    if (!is_at_rest(s) || s->slow_disk_ms)
         return false;
     bool alone = s->gathered_count == 1;
     bool unread = s->unread_turns >= STORAGE_INLINE_UNREAD && s->gathered_count <= STORAGE_INLINE_MAX;
@@ -234,6 +248,8 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
 {
     uint32_t count = 0;
     bool more = true;
+    read_continue(s);
+    walk_continue(s);
     wake_to_mend(s);
     start_writing(s);
     rows_sweep(&s->rows);
@@ -247,7 +263,8 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
 
 bool storage_pending(const struct storage *s)
 {
-    return s->gathered_count > 0 || !list_empty(&s->finished) || s->rows.bytes > s->rows.limit_bytes;
+    return s->gathered_count > 0 || !list_empty(&s->finished) || !list_empty(&s->postponed) ||
+           walk_pending(s) || s->rows.bytes > s->rows.limit_bytes;
 }
 
 static void on_wake(uv_async_t *wake)
@@ -273,6 +290,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     list_init(&s->postponed);
     list_init(&s->cold);
     list_init(&s->background);
+    list_init(&s->walks);
     list_init(&s->spare);
     list_init(&s->queue);
     list_init(&s->completed);
@@ -317,6 +335,7 @@ struct storage_counters storage_counters(struct storage *s)
     c.rows_held = s->rows.count;
     c.rows_bytes = s->rows.bytes;
     c.rows_whole = s->rows.complete * UINT64_C(100) / ROWS_SEGMENTS;
+    c.rows_loading = s->loader.running;
     c.cold_reads = s->reads.cold_reads;
     c.pages = s->reads.pages;
     return c;
@@ -349,7 +368,7 @@ void storage_stop(struct storage *s)
 void storage_destroy(struct storage *s)
 {
     KV_ASSERT(s->joined && s->pool_jobs == 0);
-    struct list *const left[] = {&s->finished, &s->postponed, &s->cold, &s->background, &s->spare};
+    struct list *const left[] = {&s->finished, &s->postponed, &s->cold, &s->background, &s->walks, &s->spare};
     struct list *node;
     for (size_t i = 0; i < sizeof left / sizeof *left; i++)
         while ((node = list_pop_front(left[i])) != NULL)

@@ -49,7 +49,7 @@ struct storage_job {
     struct store_run run; /* of a page */
     uint32_t member;
     struct stamp stamp;
-    bool flag;                    /* stamp_only, drop_row, unless_hinted, rehash */
+    bool flag;                    /* stamp_only, drop_row, unless_hinted, rehash, listing */
     uint32_t changes;             /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;                   /* and whether its row may stay in memory */
     uint32_t count;               /* of `versions` or `keys`, which live in the arena */
@@ -77,6 +77,7 @@ struct storage_counters {
         row_cache_hits, cold_reads, pages, full_errors;
     uint64_t rows_held, rows_bytes; /* in memory now */
     uint64_t rows_whole;            /* percent of all tokens whose rows are all there */
+    bool rows_loading;              /* more are being read */
     uint64_t last_sync_us;
     uint64_t mended;                    /* rows that were copied out of damaged tables */
     uint64_t slow_writes, last_slow_us; /* batches that took STORAGE_SLOW_US or more; how long the last one */
@@ -89,8 +90,8 @@ typedef bool storage_done(struct storage_job *job, void *arg);
 int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, storage_done *done, void *arg,
                    struct storage **out);
 
-/* Takes over a store effect: its row's reference moves into the job (the effect becomes EF_NONE). Reads may
- * complete at once: they are then given to `done` by the next storage_flush. KV_E_NO_MEMORY. */
+/* Takes over a store effect: its row's reference moves into the job (the effect becomes EF_NONE). It begins
+ * with the next storage_flush. KV_E_NO_MEMORY. */
 int storage_submit(struct storage *s, struct effect *effect);
 
 /* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, at

@@ -152,6 +152,7 @@ static int fill_read(struct storage_job *job, const struct effect *e)
         job->run.limit_bytes = e->rows.limit_bytes;
         job->run.headers = e->rows.headers;
         job->run.gaps = e->rows.gaps;
+        job->flag = e->rows.listing;
         rc = rc == KV_OK ? buf_set(&job->prefix, e->rows.prefix) : rc;
         job->run.prefix = buf_bytes(&job->prefix);
         return rc;
@@ -222,4 +223,26 @@ int job_create(struct storage *s, struct effect *effect, struct storage_job **ou
     effect->type = EF_NONE;
     *out = job;
     return KV_OK;
+}
+
+void job_set_tree(struct storage_job *job, int status, bool gaps)
+{
+    job->event.type = EV_STORE_TREE;
+    job->event.tree.op = job->op;
+    job->event.tree.status = status;
+    job->event.tree.partition = job->tree->partition;
+    job->event.tree.gaps = gaps;
+    job->event.tree.hashes = job->tree->hashes;
+}
+
+void job_set_page(struct storage_job *job, int status, const struct page_entry *entries, uint32_t count,
+                  struct cursor next, bool done)
+{
+    job->event.type = EV_STORE_PAGE;
+    job->event.page.op = job->op;
+    job->event.page.status = status;
+    job->event.page.count = count;
+    job->event.page.entries = entries;
+    job->event.page.next = next;
+    job->event.page.done = done;
 }

@@ -21,28 +21,6 @@ static void set_read(struct storage_job *job, int status, struct row *row)
     job->event.read.full = job->storage->full;
 }
 
-static void set_tree(struct storage_job *job, int status, bool gaps)
-{
-    job->event.type = EV_STORE_TREE;
-    job->event.tree.op = job->op;
-    job->event.tree.status = status;
-    job->event.tree.partition = job->tree->partition;
-    job->event.tree.gaps = gaps;
-    job->event.tree.hashes = job->tree->hashes;
-}
-
-static void set_page(struct storage_job *job, int status, const struct page_entry *entries, uint32_t count,
-                     struct cursor next, bool done)
-{
-    job->event.type = EV_STORE_PAGE;
-    job->event.page.op = job->op;
-    job->event.page.status = status;
-    job->event.page.count = count;
-    job->event.page.entries = entries;
-    job->event.page.next = next;
-    job->event.page.done = done;
-}
-
 static void read_page(struct storage_job *job)
 {
     struct store *store = job->storage->store;
@@ -60,20 +38,7 @@ static void read_page(struct storage_job *job)
                          &done);
     else
         rc = store_rows(store, run, &job->arena, &entries, &count, &next, &done);
-    set_page(job, rc, entries, rc == KV_OK ? count : 0, next, done);
-}
-
-/* On the loop's thread. KV_E_AGAIN: from the disk. */
-static int read_page_here(struct storage_job *job)
-{
-    struct rows_page page = {.after = job->run.after,
-                             .prefix = buf_bytes(&job->prefix),
-                             .limit = job->run.limit,
-                             .arena = &job->arena};
-    int rc = rows_page(&job->storage->rows, &page);
-    if (rc == KV_OK)
-        set_page(job, KV_OK, page.entries, page.count, page.next, page.done);
-    return rc;
+    job_set_page(job, rc, entries, rc == KV_OK ? count : 0, next, done);
 }
 
 static void add_total(uint32_t member, uint64_t count, uint64_t bytes, void *arg)
@@ -99,8 +64,8 @@ static void read_tree(struct storage_job *job)
     struct store_tree *tree = job->tree;
     struct store *store = job->storage->store;
     int rc = store_tree_hash(store, tree->partition, tree->partitions, job->flag, tree);
-    set_tree(job, rc,
-             store_has_gap(store, partitions_run(tree->partition, tree->partition, tree->partitions)));
+    job_set_tree(job, rc,
+                 store_has_gap(store, partitions_run(tree->partition, tree->partition, tree->partitions)));
 }
 
 static void read_in_pool(struct storage_job *job)
@@ -132,7 +97,7 @@ static void pool_work(uv_work_t *work)
 static void start_cold(struct storage *s);
 
 /* `job` is finished; the rows that it read count until they are released. */
-static void finish(struct storage *s, struct storage_job *job)
+void read_finish(struct storage *s, struct storage_job *job)
 {
     const struct event *e = &job->event;
     if (e->type == EV_STORE_READ)
@@ -181,7 +146,7 @@ static void pool_done(uv_work_t *work, int status)
     if (job->type == EF_STORE_TREE && job->event.tree.status == KV_OK && !s->joined)
         gather(s, job);
     else
-        finish(s, job);
+        read_finish(s, job);
     start_cold(s);
 }
 
@@ -204,6 +169,12 @@ static void start_cold(struct storage *s)
         s->pool_jobs++;
         s->pool_background += is_background(job);
     }
+}
+
+void read_cold(struct storage *s, struct storage_job *job)
+{
+    list_push_back(is_background(job) ? &s->background : &s->cold, &job->link);
+    start_cold(s);
 }
 
 /* KV_E_AGAIN: in the pool. */
@@ -244,7 +215,7 @@ static void start_read(struct storage *s, struct storage_job *job)
         int rc = read_here(s, job, &row);
         if (rc != KV_E_AGAIN) {
             set_read(job, rc, &row);
-            finish(s, job);
+            read_finish(s, job);
             return;
         }
     } else if (job->type == EF_STORE_TREE) {
@@ -252,29 +223,25 @@ static void start_read(struct storage *s, struct storage_job *job)
          * clients' reads. */
         if (!job->flag &&
             store_tree_known(s->store, job->tree->partition, job->tree->partitions, job->tree)) {
-            set_tree(job, KV_OK, false);
-            finish(s, job);
+            job_set_tree(job, KV_OK, false);
+            read_finish(s, job);
             return;
         }
     } else if (job->type != EF_STORE_TOTALS) {
         s->reads.pages++;
-        if (job->type == EF_STORE_RANGE && read_page_here(job) == KV_OK) {
-            finish(s, job);
+        if (job->type == EF_STORE_RANGE && walk_page(s, job))
             return;
-        }
     }
-    list_push_back(is_background(job) ? &s->background : &s->cold, &job->link);
-    start_cold(s);
+    if (!walk_takes(s, job))
+        read_cold(s, job);
 }
 
+/* Those of a turn together, so that the processor fetches their rows side by side. */
 void read_continue(struct storage *s)
 {
-    while (!list_empty(&s->postponed) && s->read_bytes < STORAGE_READ_MAX_BYTES)
+    for (uint32_t i = 0; !list_empty(&s->postponed) && s->read_bytes < STORAGE_READ_MAX_BYTES; i++) {
+        if (i % ROWS_EXPECTED == 0)
+            rows_foresee(&s->rows, &s->postponed);
         start_read(s, container_of(list_pop_front(&s->postponed), struct storage_job, link));
-}
-
-void read_submit(struct storage *s, struct storage_job *job)
-{
-    list_push_back(&s->postponed, &job->link);
-    read_continue(s);
+    }
 }

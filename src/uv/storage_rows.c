@@ -62,7 +62,7 @@ void rows_foresee(const struct rows *rows, const struct list *jobs)
     uint32_t count = 0;
     for (const struct list *it = jobs->next; it != jobs && count < ROWS_EXPECTED; it = it->next) {
         const struct storage_job *job = container_of(it, struct storage_job, link);
-        if (job->type == EF_STORE_WRITE)
+        if (job->type == EF_STORE_WRITE || job->type == EF_STORE_READ)
             tokens[count++] = key_token(job->put.key);
     }
     rows_expect(rows, tokens, count);
@@ -141,6 +141,8 @@ static void load_done(uv_work_t *work, int status)
     struct storage *s = container_of(work, struct storage, loader.work);
     struct loader *l = &s->loader;
     rows_load_end(&s->rows, &l->load, l->whole, l->token);
+    if (!s->rows.segments[l->load.from].complete)
+        l->in_vain = l->load.from;
     s->pool_jobs--;
     l->running = false;
     if (l->status != KV_E_FULL)
@@ -151,7 +153,7 @@ static void load_done(uv_work_t *work, int status)
 void load_next(struct storage *s)
 {
     struct loader *l = &s->loader;
-    if (l->running || s->joined || s->full || !rows_load_begin(&s->rows, &l->load))
+    if (l->running || s->joined || s->full || !rows_load_begin(&s->rows, &l->load, walk_awaited(s)))
         return;
     l->store = s->store;
     l->running = uv_queue_work(s->loop, &l->work, load_work, load_done) == 0;
@@ -160,6 +162,7 @@ void load_next(struct storage *s)
 
 void loader_init(struct loader *l)
 {
+    l->in_vain = SEGMENT_NONE;
     arena_init(&l->arena, LOAD_ARENA_MAX_BYTES);
 }
 

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "rows/rows.h"
+#include "rows/walk.h"
 #include "uv/storage.h"
 
 /* Reads segments of the rows in memory whole, in the pool: storage_rows.c. */
@@ -18,6 +18,7 @@ struct loader {
     bool whole;     /* ... to the end */
     int status;
     bool running;
+    uint32_t in_vain; /* the last segment that a load began with and did not complete */
 };
 
 struct storage {
@@ -28,9 +29,10 @@ struct storage {
     void *arg;
     struct list gathered;   /* loop's thread: submitted this turn */
     struct list finished;   /* loop's thread: to be given to done */
-    struct list postponed;  /* loop's thread: reads for which there is no memory yet */
+    struct list postponed;  /* loop's thread: reads that have not begun */
     struct list cold;       /* loop's thread: jobs for which the pool has no place yet */
     struct list background; /* loop's thread: those of them that come last */
+    struct list walks;      /* loop's thread: jobs that go over the rows in memory, or wait for them */
     struct list spare;
     uint32_t spare_count;
     uint32_t gathered_count;
@@ -92,21 +94,12 @@ void load_next(struct storage *s);
 void loader_init(struct loader *l);
 void loader_deinit(struct loader *l);
 
-/* storage_page.c: a page of a scan: the heads of the next rows behind `after` that begin so, in the order of tokens.
- * Keys and entries live in the arena. */
-struct rows_page {
-    struct cursor after;
-    struct bytes prefix;
-    uint32_t limit; /* entries at most */
-    struct arena *arena;
-    struct page_entry *entries;
-    uint32_t count;
-    struct cursor next; /* all up to here was looked at */
-    bool done;          /* nothing is behind it */
-};
-
-/* KV_E_AGAIN: not all of the next rows are in memory. KV_E_NO_MEMORY. */
-int rows_page(const struct rows *t, struct rows_page *page);
+/* storage_walk.c: for the loop's thread. */
+bool walk_takes(struct storage *s, struct storage_job *job); /* false: it is one for the store */
+bool walk_page(struct storage *s, struct storage_job *job);  /* at once; false: its rows are not in memory */
+void walk_continue(struct storage *s);
+bool walk_pending(const struct storage *s);
+uint32_t walk_awaited(const struct storage *s); /* the segment to load first; SEGMENT_NONE: any */
 
 /* storage_mend.c: for the thread that is in the write side. A step, if one is due; the job that it returns
  * reports rows that were lost, else NULL. */
@@ -117,6 +110,9 @@ struct storage_job *job_of_gaps(struct storage *s); /* NULL: no memory */
  */
 int job_create(struct storage *s, struct effect *effect, struct storage_job **out);
 void job_free(struct storage_job *job);
+void job_set_tree(struct storage_job *job, int status, bool gaps);
+void job_set_page(struct storage_job *job, int status, const struct page_entry *entries, uint32_t count,
+                  struct cursor next, bool done);
 
 /* What the write side does, though it may only look. */
 bool job_is_write(const struct storage_job *job);
@@ -124,10 +120,12 @@ bool job_is_write(const struct storage_job *job);
 /* storage.c: to the write side, with the next flush. */
 void gather(struct storage *s, struct storage_job *job);
 
-/* storage_read.c: reads, and what they wait for. */
-void read_submit(struct storage *s, struct storage_job *job);
+/* The write side does nothing, and the rows in memory know all that it has done. */
+bool storage_at_rest(struct storage *s);
 
-/* Some memory of finished reads may have become free. */
+/* storage_read.c: begins the reads that were submitted, as far as there is memory for what they find. */
 void read_continue(struct storage *s);
+void read_cold(struct storage *s, struct storage_job *job); /* in the pool */
+void read_finish(struct storage *s, struct storage_job *job);
 
 #endif

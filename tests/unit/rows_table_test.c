@@ -197,7 +197,10 @@ static void get_key(uint32_t key)
 static void load_some(void)
 {
     if (!w.loading) {
-        w.loading = !w.full && rows_load_begin(&w.rows, &w.load);
+        uint32_t awaited = (uint32_t)draw(SEGMENTS);
+        if (w.rows.segments[awaited].complete || draw(2))
+            awaited = SEGMENT_NONE;
+        w.loading = !w.full && rows_load_begin(&w.rows, &w.load, awaited);
         w.load_at = w.load.from * PER_SEGMENT;
         return;
     }

@@ -36,9 +36,11 @@ static void test_background_work_leaves_threads(void **state)
         struct effect e = {.type = EF_STORE_ROWS, .op = op};
         assert_int_equal(storage_submit(t.storage, &e), KV_OK);
     }
+    storage_flush(t.storage, 0);
     assert_int_equal(t.storage->pool_background, STORAGE_BACKGROUND_MAX);
     struct effect range = {.type = EF_STORE_RANGE, .op = 1000, .range = {.limit = 1}};
     assert_int_equal(storage_submit(t.storage, &range), KV_OK);
+    storage_flush(t.storage, 0);
     assert_int_equal(t.storage->pool_jobs, STORAGE_BACKGROUND_MAX + 1);
     wait_for(1 + PAGES + 1);
     assert_int_equal(t.page_count, PAGES + 1);
@@ -129,6 +131,7 @@ static void test_trees_are_read_in_the_pool_and_kept_by_the_thread(void **state)
     assert_int_equal(storage_counters(t.storage).tree_leaves, 2 * TREE_LEAVES + 1);
     assert_int_equal(t.status[104], KV_OK);
     submit_tree(106, false);
+    storage_flush(t.storage, 0);
     assert_int_equal(t.storage->pool_jobs, 0); /* nothing was written since, and the hashes are in memory */
     wait_for(106);
     assert_int_equal(t.status[105], KV_OK);
@@ -196,7 +199,7 @@ static void test_waiting_for_the_pool_makes_no_count_dear(void **state)
     for (int i = 0; i < POOL_THREADS; i++)
         assert_int_equal(uv_queue_work(&t.loop, &busy[i], hold, let_go), 0);
     rowcount_init(&r, t.store);
-    rowcount_poll(&r, &t.loop, 1);
+    rowcount_poll(&r, &t.loop, &(struct storage_counters){.rows = 1});
     usleep(HELD_MS * 1000);
     assert_true(r.running);
     uint64_t free_us = shell_now_us();

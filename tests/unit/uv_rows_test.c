@@ -293,8 +293,10 @@ static void fill_store(void)
     uint64_t sequence;
     for (uint32_t i = 0; i < MANY; i++) {
         struct store_put *put = &puts[i % AT_ONCE];
+        row_release(&put->row);
         snprintf(names[i % AT_ONCE], sizeof names[0], "k%u", i);
-        *put = (struct store_put){.key = bytes_str(names[i % AT_ONCE]), .row = row_of(i + 1, 0)};
+        *put = (struct store_put){.key = bytes_str(names[i % AT_ONCE]),
+                                  .row = row_of(i + 1, i % 50 ? i % 3 : 5000)};
         if (i % AT_ONCE == AT_ONCE - 1)
             assert_int_equal(store_write(t.store, puts, AT_ONCE, false, &sequence), KV_OK);
     }
@@ -315,15 +317,16 @@ static void same_pages(struct prng *prng)
     struct rows_page page = {.after.token = prng_u64(prng),
                              .prefix = bytes_str(prefixes[prng_below(prng, 5)]),
                              .limit = 1 + (uint32_t)prng_below(prng, SCAN_PAGE_MAX),
+                             .values = prng_below(prng, 2),
                              .arena = &arena};
+    struct store_run run = {
+        .after = page.after, .prefix = page.prefix, .limit = page.limit, .headers = !page.values};
     struct page_entry *entries;
     struct cursor next;
     uint32_t count;
     bool done;
     assert_int_equal(rows_page(&t.storage->rows, &page), KV_OK);
-    assert_int_equal(
-        store_range(t.store, page.after, page.prefix, page.limit, &arena, &entries, &count, &next, &done),
-        KV_OK);
+    assert_int_equal(store_rows(t.store, &run, &arena, &entries, &count, &next, &done), KV_OK);
     assert_true(page.count <= page.limit);
     for (uint32_t i = 0; i < count || i < page.count; i++) {
         if (i >= count) {
@@ -333,8 +336,14 @@ static void same_pages(struct prng *prng)
         } else {
             assert_true(bytes_eq(page.entries[i].key, entries[i].key));
             assert_int_equal(stamp_cmp(page.entries[i].row.stamp, entries[i].row.stamp), 0);
+            assert_true(
+                bytes_eq(blob_bytes(page.entries[i].row.payload), blob_bytes(entries[i].row.payload)));
         }
     }
+    while (count)
+        row_release(&entries[--count].row);
+    while (page.count)
+        row_release(&page.entries[--page.count].row);
     arena_deinit(&arena);
 }
 
@@ -353,6 +362,84 @@ static void test_pages_from_memory_are_those_of_the_disk(void **state)
         same_pages(&prng);
 }
 
+/* ---- walks ---- */
+
+static void submit_listing(uint64_t token, const char *prefix)
+{
+    struct effect e = {.type = EF_STORE_ROWS,
+                       .rows = {.after.token = token, .prefix = bytes_str(prefix), .listing = true}};
+    assert_int_equal(storage_submit(t.storage, &e), KV_OK);
+}
+
+static void submit_tree(uint32_t partition, uint32_t partitions)
+{
+    struct effect e = {.type = EF_STORE_TREE, .tree = {.partition = partition, .partitions = partitions}};
+    assert_int_equal(storage_submit(t.storage, &e), KV_OK);
+}
+
+static void wait_without_the_pool(void)
+{
+    for (uint32_t before = t.count; t.count == before; uv_run(&t.loop, UV_RUN_NOWAIT)) {
+        storage_flush(t.storage, UINT32_MAX);
+        assert_int_equal(t.storage->pool_background, 0);
+    }
+    assert_int_equal(t.status[t.count - 1], KV_OK);
+}
+
+/* As the store has kept them, or reads them; and as they are by the rows on disk. */
+static void assert_hashes_are_true(uint32_t partition, uint32_t partitions)
+{
+    for (int rehash = 0; rehash < 2; rehash++) {
+        struct store_tree tree;
+        assert_int_equal(store_tree_hash(t.store, partition, partitions, rehash, &tree), KV_OK);
+        assert_int_equal(store_tree_keep(t.store, &tree), KV_OK);
+        assert_memory_equal(tree.hashes, t.hashes, sizeof t.hashes);
+    }
+}
+
+static void test_after_a_start_the_store_is_read_once(void **state)
+{
+    enum { PARTITIONS = 64 };
+    fill_store();
+    submit_tree(0, PARTITIONS); /* from now on the store keeps trees */
+    wait_for(1);
+    storage_use_memory(t.storage, 64 << 20);
+    submit_tree(PARTITIONS - 1, PARTITIONS);
+    wait_without_the_pool();
+    assert_int_equal(storage_counters(t.storage).tree_leaves, TREE_LEAVES);
+    assert_hashes_are_true(PARTITIONS - 1, PARTITIONS);
+    submit_listing(UINT64_MAX / 2, "k");
+    wait_without_the_pool();
+    assert_int_equal(t.page_count, SCAN_PAGE_MAX);
+
+    while (storage_counters(t.storage).rows_loading)
+        storage_turn();
+    assert_int_equal(storage_counters(t.storage).rows_held, MANY);
+    t.page_count = 0;
+    submit_listing(0, "k3999"); /* segments without such a key are not looked at, so one page has all */
+    wait_without_the_pool();
+    assert_int_equal(t.page_count, 11);
+}
+
+/* The row is in the store, and not yet in memory, when its partition is hashed. */
+static void test_hashes_that_miss_a_write_are_not_kept(void **state)
+{
+    submit_tree(0, 1);
+    wait_for(1);
+    storage_use_memory(t.storage, 64 << 20);
+    while (storage_counters(t.storage).rows_loading)
+        storage_turn();
+    storage_slow_disk(t.storage, 1); /* so that the other thread writes */
+    write_row(1, 10);
+    while (storage_counters(t.storage).rows == 0)
+        storage_flush(t.storage, 0);
+    submit_tree(0, 1);
+    wait_for(3);
+    submit_tree(0, 1);
+    wait_for(4);
+    assert_hashes_are_true(0, 1);
+}
+
 /* ---- more rows than fit ---- */
 
 /* Reading them whole ends in the midst of a page: what lies behind is not known to be absent. */
@@ -369,6 +456,11 @@ static void test_rows_that_do_not_fit_are_there(void **state)
     close_storage();
     open_storage(SYNC_ALWAYS);
     storage_use_memory(t.storage, 1);
+    t.count = 0;
+    for (uint64_t i = 0; i < 4; i++) /* some wait for rows that will have no room */
+        submit_listing(i * (UINT64_MAX / 4), "");
+    wait_for(4);
+    assert_true(t.page_count > 0);
     while (t.storage->loader.running)
         storage_turn();
     assert_in_range(storage_counters(t.storage).rows_held, 1, ROWS - 1);
@@ -463,6 +555,10 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_reads_are_what_the_store_holds, tell_seed),
         cmocka_unit_test_setup_teardown(test_pages_from_memory_are_those_of_the_disk, storage_setup,
+                                        storage_teardown),
+        cmocka_unit_test_setup_teardown(test_after_a_start_the_store_is_read_once, storage_setup,
+                                        storage_teardown),
+        cmocka_unit_test_setup_teardown(test_hashes_that_miss_a_write_are_not_kept, storage_setup,
                                         storage_teardown),
         cmocka_unit_test_setup_teardown(test_rows_that_do_not_fit_are_there, storage_setup, storage_teardown),
         cmocka_unit_test_setup_teardown(test_a_refused_write_is_not_known, storage_setup, storage_teardown),

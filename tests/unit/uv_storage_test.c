@@ -262,6 +262,7 @@ static void test_reads_wait_for_memory(void **state)
     wait_for(1);
     for (uint32_t i = 0; i < READS; i++)
         read_row(1);
+    storage_flush(t.storage, 0);
     assert_in_range(t.storage->read_bytes, STORAGE_READ_MAX_BYTES, STORAGE_READ_MAX_BYTES + VALUE);
     t.most = 10;
     assert_int_equal(storage_flush(t.storage, UINT32_MAX), 9); /* the tenth said that it is enough */
