@@ -31,6 +31,12 @@ void client_follow_look(struct client *c)
     c->follow.due_us = 0;
 }
 
+void client_follow_look_at(struct client *c, struct kv_follower *f)
+{
+    f->look = true;
+    c->follow.due_us = 0;
+}
+
 uint64_t client_follow_hlc(const struct client *c)
 {
     return client_clock_peek(&c->clock, c->follow.now_us);
@@ -73,7 +79,7 @@ int client_follow(struct client *c, uint64_t now_us, const struct client_followi
     map_init(&f->doubted);
     list_push_back(&c->follow.followers, &f->link);
     c->follow.now_us = now_us;
-    client_follow_look(c);
+    client_follow_look_at(c, f);
     *out = f;
     return KV_OK;
 }
@@ -181,13 +187,25 @@ void client_follow_expiry(struct client *c, const struct kv_follower *f)
         client_follow_due(c, next > hlc ? c->follow.now_us + (hlc_to_ms(next - hlc) + 1) * 1000 : 0);
 }
 
+/* Whether any follower is to be looked at. */
+static bool spread_look(struct client *c)
+{
+    bool any = false;
+    list_each (it, &c->follow.followers) {
+        struct kv_follower *f = container_of(it, struct kv_follower, link);
+        f->look |= c->follow.look;
+        any |= f->look;
+    }
+    c->follow.look = false;
+    return any;
+}
+
 void client_follow_tick(struct client *c, uint64_t now_us)
 {
     if (c->follow.due_us > now_us)
         return;
     free_ended(c, false);
-    bool look = c->follow.look;
-    c->follow.look = false;
+    bool look = spread_look(c);
     c->follow.now_us = now_us;
     c->follow.due_us = UINT64_MAX;
     if (!client_follows(c) || c->closed)
@@ -201,8 +219,9 @@ void client_follow_tick(struct client *c, uint64_t now_us)
     }
     list_each (it, &c->follow.followers) {
         struct kv_follower *f = container_of(it, struct kv_follower, link);
-        if (ring && look)
+        if (ring && f->look)
             client_follow_assign(c, f, ring);
+        f->look = false;
         client_follow_feeds(c, f);
         client_follow_ask(c, f);
         known_tick(&f->known, client_follow_hlc(c));

@@ -60,6 +60,7 @@ struct kv_follower {
     uint32_t number;
     uint32_t flags;
     bool ended;
+    bool look; /* who tells it of what has to be looked at again */
     struct buf prefix;
     kv_event_fn told;
     void *arg;
@@ -83,7 +84,7 @@ struct kv_follower {
 struct client_follow {
     struct list followers;
     struct list orphans; /* doubts whose follower is gone */
-    bool look;           /* who tells of what has to be looked at again */
+    bool look;           /* the same, for all of them */
     uint64_t now_us;     /* of the last event */
     uint64_t due_us;     /* UINT64_MAX: never */
     uint64_t last_id;    /* of a BEGIN */
@@ -99,6 +100,7 @@ struct client_follow {
 void client_follow_init(struct client *c);
 void client_follow_deinit(struct client *c);
 void client_follow_look(struct client *c); /* a node is there, or is gone, or the ring is another */
+void client_follow_look_at(struct client *c, struct kv_follower *f); /* what concerns no other follower */
 void client_follow_due(struct client *c, uint64_t at_us);
 void client_follow_tick(struct client *c, uint64_t now_us);
 uint64_t client_follow_hlc(const struct client *c);

@@ -48,34 +48,48 @@ static struct feed *feed_make(struct kv_follower *f, const struct client_node *p
 /* How well a node can tell of a partition: the lower the better. */
 enum fitness { FIT_HOME, FIT_HOME_BEHIND, FIT_FALLBACK, FIT_NOT };
 
-static enum fitness fitness(const struct client *c, const struct kv_follower *f, const struct client_node *p,
-                            bool home)
+static enum fitness fitness(const struct client *c, const struct kv_follower *f, const struct client_node *p)
 {
-    if (!p || p->state != NODE_READY || !p->follows)
+    if (p->state != NODE_READY || !p->follows)
         return FIT_NOT;
     const struct feed *feed = feed_of(f, p);
     if (feed && feed->shun_us > c->follow.now_us)
         return FIT_NOT;
-    return !home ? FIT_FALLBACK : p->misses ? FIT_HOME_BEHIND : FIT_HOME;
+    return p->misses ? FIT_HOME_BEHIND : FIT_HOME;
 }
 
-/* Who tells of this partition from now on: who does already, unless another one is fitter. One that is just being
- * dialled for the first time is waited for. */
-static uint32_t choose(struct client *c, struct kv_follower *f, const struct ring *ring, uint32_t partition)
+/* A member of the ring as a follower sees it: found once, and not for each of its partitions. */
+struct candidate {
+    uint32_t teller; /* its slot and one */
+    uint8_t fit;     /* as a home */
+    bool opening;    /* it is being dialled for the first time */
+};
+
+static struct candidate candidate_of(const struct client *c, const struct kv_follower *f, uint32_t member)
 {
-    uint32_t ids[PREFERENCE_MAX], count = ring_preference(ring, partition, ids);
+    const struct client_node *p = map_get(&c->members, member);
+    if (!p || p->member != member) /* another member may answer at its address */
+        return (struct candidate){.fit = FIT_NOT};
+    return (struct candidate){p->slot + 1, (uint8_t)fitness(c, f, p),
+                              p->failures == 0 && p->state <= NODE_GREETED};
+}
+
+/* Who tells of this partition from now on: who does already, unless another one is fitter. A home that is opening is
+ * waited for. */
+static uint32_t choose(struct kv_follower *f, const struct ring *ring, const struct candidate *members,
+                       uint32_t partition)
+{
+    const uint16_t *list = ring->table + (size_t)partition * ring->width;
     uint32_t now = f->tellers[partition], chosen = 0;
     enum fitness best = FIT_NOT;
     bool opening = false;
-    for (uint32_t i = 0; i < count; i++) {
-        struct client_node *p = map_get(&c->members, ids[i]);
-        if (p && p->member != ids[i])
-            continue; /* another member answers at its address */
-        enum fitness fit = fitness(c, f, p, i < ring->homes);
-        opening = opening || (p && i < ring->homes && p->failures == 0 && p->state <= NODE_GREETED);
-        if (fit < best || (fit == best && fit < FIT_NOT && p->slot + 1 == now)) {
+    for (uint32_t i = 0; i < ring->width && list[i] != RING_NOBODY; i++) {
+        const struct candidate *m = &members[list[i]];
+        enum fitness fit = i < ring->homes || m->fit == FIT_NOT ? m->fit : FIT_FALLBACK;
+        opening = opening || (i < ring->homes && m->opening);
+        if (fit < best || (fit == best && fit < FIT_NOT && m->teller == now)) {
             best = fit;
-            chosen = p->slot + 1;
+            chosen = m->teller;
         }
     }
     bool home = best == FIT_HOME || best == FIT_HOME_BEHIND;
@@ -128,7 +142,7 @@ static void assign_all(struct client *c, struct kv_follower *f)
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[i];
         struct feed *feed = feed_of(f, p);
-        if (fitness(c, f, p, true) < FIT_NOT && p->in_ring && (!feed || feed->state == FEED_NONE) &&
+        if (fitness(c, f, p) < FIT_NOT && p->in_ring && (!feed || feed->state == FEED_NONE) &&
             (feed = feed_make(f, p)))
             feed->begins = true;
     }
@@ -165,8 +179,11 @@ void client_follow_assign(struct client *c, struct kv_follower *f, const struct 
         assign_all(c, f);
         return;
     }
+    struct candidate members[MEMBERS_MAX];
+    for (uint32_t i = 0; i < ring->value.member_count; i++)
+        members[i] = candidate_of(c, f, ring->value.members[i].id);
     for (uint32_t p = f->first; p < f->end; p++) {
-        uint32_t teller = choose(c, f, ring, p);
+        uint32_t teller = choose(f, ring, members, p);
         if (teller != f->tellers[p] && (!teller || feed_make(f, c->nodes[teller - 1])))
             hand_over(f, p, teller);
     }
@@ -301,7 +318,7 @@ static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int 
     for (uint32_t p = 0; p < f->partitions; p++)
         if (f->tellers[p] == slot + 1)
             hand_over(f, p, 0);
-    client_follow_look(c);
+    client_follow_look_at(c, f);
 }
 
 static struct kv_follower *find(const struct client *c, uint32_t number)
@@ -395,7 +412,7 @@ void client_follow_feeds(struct client *c, struct kv_follower *f)
         if (f->feeds[i]->shun_us) {
             bool over = f->feeds[i]->shun_us <= c->follow.now_us;
             f->feeds[i]->shun_us = over ? 0 : f->feeds[i]->shun_us;
-            (over ? client_follow_look(c) : client_follow_due(c, f->feeds[i]->shun_us));
+            (over ? client_follow_look_at(c, f) : client_follow_due(c, f->feeds[i]->shun_us));
         }
     }
 }

@@ -295,6 +295,25 @@ static void one_more_than_nodes_take_is_told_why(void **state)
     world_deinit(&p.w);
 }
 
+/* Else a thousand would cost a thousand times a thousand. The node's state is changed behind the client's back, so a
+ * follower that is looked at again would leave that node. */
+static void a_new_follower_leaves_the_others_as_they_are(void **state)
+{
+    struct played p;
+    struct kv_follower *second;
+    begin(&p, 0);
+    list(&p, 1, NULL);
+    list(&p, 2, NULL);
+    uint32_t slot = p.w.nodes[2].slot;
+    p.w.client->nodes[slot]->misses = true;
+    struct client_following all = {.told = on_event, .arg = &p};
+    assert_int_equal(client_follow(p.w.client, p.w.now_us, &all, &second), KV_OK);
+    look(&p);
+    assert_int_equal(p.lists[1], p.w.ring.partitions);
+    assert_int_equal(p.follower->feeds[slot]->state, FEED_TELLS);
+    world_deinit(&p.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +324,7 @@ int main(void)
         cmocka_unit_test(every_copy_is_told),
         cmocka_unit_test(what_was_left_untold_before_a_second_begin_is_listed),
         cmocka_unit_test(one_more_than_nodes_take_is_told_why),
+        cmocka_unit_test(a_new_follower_leaves_the_others_as_they_are),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
