@@ -24,7 +24,8 @@ Against, each where it is installed, all on this machine:
   cluster  Redis Cluster, three primaries and three replicas; a get asks the primary, as ours with R=1 asks one home
   etcd     three members; a put is on two disks. Its load comes from scripts/etcd-load.go (needs golang-go and
            golang-etcd-server-dev); the others' from kvbench. "follow 100, 1000 a second": so many follow all keys while 1,000
-           a second are put. An op is a change that one of them is told of, and latencies count from its acknowledgement
+           a second are put. An op is a change that one of them is told of, and latencies count from its acknowledgement.
+           "follow 9900": ten for each of 990 prefixes; ours at a gate, by keyspace notifications
 A ratio above 1 is for us in ops/s, and against us in CPU; it is the median of the rounds' ratios.
 
 A store that has been in use, where nothing is as it was just after loading:
@@ -184,9 +185,12 @@ get 50 handles R=2 vs cluster|cluster --workload get|cluster|--workload get
 get 50 by the gate vs cluster|cluster --workload get|cluster|gate --workload get
 told 9900, 10 a second vs redis|steps redis told-10 9900|redis|steps gate told-10 9900
 put 50, one handle vs etcd|etcd_load 50 1|etcd|--workload put --clients 1 --pipeline 50
-follow 1, 1000 a second vs etcd|etcd_load 1 1 1000|etcd|follow --clients 1 --rate 1000
-follow 100, 1000 a second vs etcd|etcd_load 100 1 1000|etcd|follow --clients 100 --rate 1000
-follow 1, 20000 a second vs etcd|etcd_load 1 1 20000|etcd|follow --clients 1 --rate 20000
+follow 1, 1000 a second vs etcd|etcd_load 1 1 1000 1|etcd|follow --clients 1 --rate 1000
+follow 100, 1000 a second vs etcd|etcd_load 100 1 1000 1|etcd|follow --clients 100 --rate 1000
+follow 1, 20000 a second vs etcd|etcd_load 1 1 20000 1|etcd|follow --clients 1 --rate 20000
+follow 100, 20000 a second vs etcd|etcd_load 100 1 20000 1|etcd|follow --clients 100 --rate 20000
+follow 9900, 1000 a second vs etcd|etcd_load 99 100 1000 990|etcd|steps gate told-1000-990 9900
+follow 9900, 20000 a second vs etcd|etcd_load 99 100 20000 990|etcd|steps gate told-20000-990 9900
 TABLE
 [ ${#COMPARISONS[@]} -gt 0 ] || die "no comparison's name matches '$ONLY'"
 

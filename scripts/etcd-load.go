@@ -1,7 +1,7 @@
 // Load on etcd, for bench-peers.sh, built against Debian's golang-etcd-server-dev; etcd has no C client. CLIENTS
 // connections, PIPELINE operations of each in flight, for SECONDS, 100-byte values on RECORDS keys; prints what
 // `kvbench --json` would. With RATE it is what `kvbench follow` does: one connection puts so often, and the others watch
-// all keys, each PIPELINE times.
+// all keys, each PIPELINE times; or, where keys have so many PREFIXES, one of these each time.
 package main
 
 import (
@@ -84,7 +84,7 @@ func put(endpoints []string, clients, pipeline, seconds, records int) {
 		len(all), float64(len(all))/took, failed, quantile(all, 0.5), quantile(all, 0.99))
 }
 
-func follow(endpoints []string, clients, pipeline, seconds, records, rate int) {
+func follow(endpoints []string, clients, pipeline, seconds, records, rate, prefixes int) {
 	const waitMost = 5 * time.Second // for the last changes
 	var ready sync.WaitGroup
 	var lock sync.Mutex
@@ -96,8 +96,9 @@ func follow(endpoints []string, clients, pipeline, seconds, records, rate int) {
 		client := connect(endpoints, c)
 		for p := 0; p < pipeline; p++ {
 			ready.Add(1)
+			prefix := fmt.Sprintf("user%d/", (c*pipeline+p)%prefixes)
 			go func() {
-				changes := client.Watch(context.Background(), "user", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+				changes := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 				<-changes
 				ready.Done()
 				for some := range changes {
@@ -124,14 +125,14 @@ func follow(endpoints []string, clients, pipeline, seconds, records, rate int) {
 		go func(i int) {
 			var value [8]byte
 			binary.LittleEndian.PutUint64(value[:], uint64(i))
-			_, err := client.Put(context.Background(), fmt.Sprintf("user%d", i%records), string(value[:]))
+			_, err := client.Put(context.Background(), fmt.Sprintf("user%d/%d", i%prefixes, i%records), string(value[:]))
 			if err != nil {
 				atomic.AddInt64(&failed, 1)
 			}
 			atomic.StoreInt64(&acked[i], int64(time.Since(begin)))
 		}(i)
 	}
-	wanted := int64(len(acked)) * int64(clients*pipeline)
+	wanted := int64(len(acked)) * int64(clients*pipeline/prefixes)
 	for end := time.Now().Add(waitMost); atomic.LoadInt64(&events) < wanted && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
@@ -144,13 +145,13 @@ func follow(endpoints []string, clients, pipeline, seconds, records, rate int) {
 }
 
 func main() {
-	if len(os.Args) != 6 && len(os.Args) != 7 {
-		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS [RATE]")
+	if len(os.Args) != 6 && len(os.Args) != 8 {
+		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS [RATE PREFIXES]")
 		os.Exit(2)
 	}
 	endpoints := strings.Split(os.Args[1], ",")
-	if len(os.Args) == 7 {
-		follow(endpoints, number(2), number(3), number(4), number(5), number(6))
+	if len(os.Args) == 8 {
+		follow(endpoints, number(2), number(3), number(4), number(5), number(6), number(7))
 	} else {
 		put(endpoints, number(2), number(3), number(4), number(5))
 	}

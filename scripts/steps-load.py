@@ -9,6 +9,7 @@ usage: steps-load.py PORT WHAT KEYS SECONDS [wait]
   lock       SET NX PX and the script that gives it back, in turn, of one of KEYS locks
   told-RATE  so many SETs a second, of which KEYS connections are told; an op is one that one of them is told of, and
              its latency counts from the answer to the SET
+  told-RATE-PREFIXES  the same where keys have so many prefixes, and each connection follows one
 
 With `wait` a WAIT 1 follows each command. Prints what `kvbench --json` would.
 """
@@ -21,6 +22,7 @@ import sys
 import time
 
 CLIENTS = 50
+UNANSWERED = 1000  # SETs: with more the socket would block, and nobody take the notifications
 FIELD = "v" * 100
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
 
@@ -59,31 +61,33 @@ def fill(port, keys, fields):
             answers.readline()
 
 
-def told(port, followers, seconds, rate):
+def told(port, followers, seconds, rate, prefixes=1):
     ready, times, answered, sent = selectors.DefaultSelector(), [], {}, 0
     writer = socket.create_connection(("127.0.0.1", port))
     writer.sendall(command("CONFIG", "SET", "notify-keyspace-events", "KA"))
     writer.recv(4096)
-    for _ in range(followers):
+    for i in range(followers):
         s = socket.create_connection(("127.0.0.1", port))
-        s.sendall(command("PSUBSCRIBE", "__keyspace@0__:told*"))
+        s.sendall(command("PSUBSCRIBE", "__keyspace@0__:told%d/*" % (i % prefixes)))
         if not s.recv(4096).startswith(b"*3"):
             sys.exit("steps-load.py: a connection cannot subscribe")
         ready.register(s, selectors.EVENT_READ)
     ready.register(writer, selectors.EVENT_READ)
     wanted, begin = int(rate * seconds), time.perf_counter()
-    while len(times) < wanted * followers and time.perf_counter() < begin + seconds + 10:
-        while sent < wanted and begin + sent / rate <= time.perf_counter():
-            writer.sendall(command("SET", "told%d" % sent, sent))
-            sent += 1
+    events = sum(len(range(i % prefixes, followers, prefixes)) for i in range(wanted))
+    while len(times) < events and time.perf_counter() < begin + seconds + 10:
+        due = min(wanted, int((time.perf_counter() - begin) * rate) + 1, len(answered) + UNANSWERED)
+        if due > sent:
+            writer.sendall(b"".join(command("SET", "told%d/%d" % (i % prefixes, i), i) for i in range(sent, due)))
+            sent = due
         for key, _ in ready.select(0.001):
             came, now = key.fileobj.recv(65536), time.perf_counter()
             if key.fileobj is writer:
                 for _ in range(came.count(b"\n")):
                     answered[len(answered)] = now
             else:
-                times += [max(0, now - answered.get(int(n), now)) for n in re.findall(rb":told(\d+)\r", came)]
-    return times, time.perf_counter() - begin, wanted * followers - len(times)
+                times += [max(0, now - answered.get(int(n), now)) for n in re.findall(rb":told\d+/(\d+)\r", came)]
+    return times, time.perf_counter() - begin, events - len(times)
 
 
 def report(what, times, took, failed):
@@ -98,7 +102,7 @@ def main():
         sys.exit(__doc__)
     port, (what, _, size), keys, seconds = int(sys.argv[1]), sys.argv[2].partition("-"), int(sys.argv[3]), float(sys.argv[4])
     if what == "told":
-        report(what, *told(port, keys, seconds, float(size)))
+        report(what, *told(port, keys, seconds, *map(int, size.split("-"))))
         return
     waits, fields = sys.argv[5:] == ["wait"], int(size or 10)
     suffix, answers = (command("WAIT", 1, 0), 2) if waits else (b"", 1)
