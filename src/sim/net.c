@@ -375,6 +375,12 @@ static void watch_clock(struct sim *s, uint32_t node, uint64_t hlc)
     p->said_hlc = hlc;
 }
 
+/* A strict put reads and writes under one id, and a home may answer the read after the write. */
+static uint64_t question_of(const struct message *m)
+{
+    return m->type == MSG_WRITE || m->type == MSG_WRITE_ACK ? ~m->id : m->id;
+}
+
 /* A node serves only its own epoch, and refuses requests under another one: the proof of ring/next.c rests on
  * it. */
 static void watch_epochs(struct sim *s, struct sim_conn *c, int from, const struct message *m)
@@ -385,15 +391,16 @@ static void watch_epochs(struct sim *s, struct sim_conn *c, int from, const stru
     case MSG_READ:
     case MSG_RANGE:
         /* Asked again under the next ring, before the answer came, it is the first question that is answered. */
-        if (!map_get(&c->asked[from], m->id))
-            KV_ASSERT(map_set(&c->asked[from], m->id, (void *)(uintptr_t)(m->ring_epoch + 1)) == KV_OK);
+        if (!map_get(&c->asked[from], question_of(m)))
+            KV_ASSERT(map_set(&c->asked[from], question_of(m), (void *)(uintptr_t)(m->ring_epoch + 1)) ==
+                      KV_OK);
         return;
     case MSG_WRITE_ACK: status = m->write_ack.status; break;
     case MSG_READ_REPLY: status = m->read_reply.status; break;
     case MSG_RANGE_PAGE: status = m->range_page.status; break;
     default: return;
     }
-    uint64_t asked = (uint64_t)(uintptr_t)map_remove(&c->asked[1 - from], m->id);
+    uint64_t asked = (uint64_t)(uintptr_t)map_remove(&c->asked[1 - from], question_of(m));
     if (asked && status == KV_OK && asked != m->ring_epoch + 1 && !s->crossed)
         s->crossed = c->ends[from].node;
 }
