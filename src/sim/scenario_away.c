@@ -65,6 +65,27 @@ static void aside_hands_over(struct run *r)
 const struct scenario scenario_aside_hands_over = {
     "aside_hands_over", "a node that was set aside gives what only it has", 5, aside_hands_over};
 
+/* Three of five are left, and could change the ring; but new homes would read only the one that missed the put. */
+static void two_homes_stay(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    crash(r, at[2]);
+    expect_put(r, "key", "value", true);
+    crash(r, at[0]);
+    crash(r, at[1]);
+    start(r, at[2]);
+    rest(r, 6 * SCENARIO_ASIDE_US / 1000);
+    expect(r, epoch_of(r, at[2]) == 1, "the ring stays as it is");
+    expect(r, get(r, "key", true, NULL) == KV_E_UNAVAILABLE, "strict requests wait for one of the two");
+    start(r, at[0]);
+    expect_aside(r, at[1], 120000);
+    expect_value(r, "key", "value", true);
+}
+const struct scenario scenario_two_homes_stay = {
+    "two_homes_stay", "two homes of a key die at once; neither is set aside before the other is back", 5,
+    two_homes_stay};
+
 static void three_stay(struct run *r)
 {
     expect_put(r, "key", "value", true);

@@ -73,6 +73,7 @@
 #define AWAY_SCENARIO_TABLE(X) \
     X(set_aside_and_back, 600) \
     X(aside_hands_over, 600)   \
+    X(two_homes_stay, 600)     \
     X(three_stay, 600)         \
     X(away_for_too_long, 40)
 
