@@ -331,8 +331,8 @@ test-all: ## every test that make test has not just passed: all clusters, unit t
 	@scripts/deps.sh --container || echo "the test of the container is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all
 
-test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousand, purging, an upgrade from the first release, the ring that grows under load, ten minutes of following, fuzzers for ten minutes each, long simulations, all rounds under a sanitizer
-	@for t in hostile purge grow follow; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
+test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousand, purging, an upgrade from the first release, the ring that grows under load, ten minutes of following, four of five nodes killed with a million keys, fuzzers for ten minutes each, long simulations, all rounds under a sanitizer
+	@for t in hostile purge grow follow return last_node; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
 	@KV_RELEASE=3e7f7cb scripts/run-tests.sh --build $(BUILD) --match upgrade cluster
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
 	@$(MAKE) MODE=release unit

@@ -7,6 +7,7 @@ need_words
 
 up last
 words_tsv | head -n 20000 >"$TMP/keys.tsv"
+[ -z "${KV_LONG:-}" ] || seq 980000 | sed 's|.*|key/&\t&|' >>"$TMP/keys.tsv"
 must kvcli load "$TMP/keys.tsv"
 
 may_die() { [ "$(number_of "$(kvcli --json health)" may_die)" -ge "$1" ]; }
@@ -23,7 +24,7 @@ putting() {
 echo 2 >"$TMP/w"
 start_job putting
 for node in 2 4 1 3; do
-    soon "one more may die" 60 may_die 1
+    soon "one more may die" 300 may_die 1
     [ "$node" != 3 ] || { touch "$TMP/over" && wait "$job"; }
     must cluster kill "$node"
     must cluster wait dead "$node"
@@ -34,6 +35,6 @@ exits "the last node has every key, with $(lines_of "$TMP/put") that were put me
     kvcli -r 1 check "$TMP/keys.tsv"
 
 must cluster start 1 2 3 4
-soon "all is whole again by itself" 60 kvcli health
+soon "all is whole again by itself" 300 kvcli health
 exits "and every key is there" 0 "^$(lines_of "$TMP/keys.tsv") equal, 0 different or failed, 0 missing" kvcli check "$TMP/keys.tsv"
 done_testing

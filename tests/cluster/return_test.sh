@@ -21,6 +21,7 @@ compare() {
 
 up return
 words_tsv | head -n 40000 >"$TMP/keys.tsv"
+[ -z "${KV_LONG:-}" ] || seq 110000 | sed 's|.*|key/&\t&|' >>"$TMP/keys.tsv"
 KEYS=$(lines_of "$TMP/keys.tsv")
 
 must cluster kill 2 4
