@@ -16,8 +16,10 @@ async function open(options = {}, address = url) {
 
 const node = (page, name) => page.getByRole('button', { name: new RegExp(`^${name},`) });
 const seen = (page, name, word) => page.getByRole('button', { name: new RegExp(`^${name}, ${word},`) }).waitFor();
+// The page moves to another gate when its own dies: a condition that is waited for may meet one that is half loaded.
+
 // Of the last 30 s, in which a busy machine may have kept some waiting.
-const allAnswered = (page) => page.waitForFunction(() => document.getElementById('available').textContent === '100 %');
+const allAnswered = (page) => page.waitForFunction(() => document.getElementById('available')?.textContent === '100 %');
 
 const tops = (page) => page.$$eval('main > section:not([hidden])', (list) => list.map((it) => Math.round(it.getBoundingClientRect().top + scrollY)));
 
@@ -31,7 +33,7 @@ async function put(page, key, value, via = '') {
     await page.fill('#value', value);
     await page.selectOption('#via', via);
     await page.click('button[value=put]');
-    await page.waitForFunction(() => /^put: /.test(document.getElementById('answer').textContent));
+    await page.waitForFunction(() => /^put: /.test(document.getElementById('answer')?.textContent));
     return page.textContent('#answer');
 }
 
@@ -59,7 +61,7 @@ async function seeItHold() {
     await seen(page, 'n2', 'dead');
     await allAnswered(page);
     check('n2 is dead, and all is answered', true);
-    await page.waitForFunction(() => document.getElementById('health').textContent.startsWith('n2 is away'));
+    await page.waitForFunction(() => document.getElementById('health')?.textContent.startsWith('n2 is away'));
     check('the page says how whole the data is', true);
     check('what happened is told', (await page.textContent('#events')).includes('n2 is dead'));
     await order(page, 'n2', 'back');
@@ -70,7 +72,7 @@ async function seeItHold() {
     await order(page, 'n1', 'kill');
     await page.waitForURL((now) => now.port !== new URL(before).port);
     await seen(page, 'n1', 'dead');
-    await page.waitForFunction(() => document.getElementById('load-button').textContent === 'Stop');
+    await page.waitForFunction(() => document.getElementById('load-button')?.textContent === 'Stop');
     check('the page goes on at another gate, and so does its load', (await page.textContent('#events')).includes('another gate'));
     await order(page, 'n1', 'back');
     await seen(page, 'n1', 'alive');
@@ -95,7 +97,7 @@ async function cutIt() {
     await page.mouse.move(from.x, from.y, { steps: 5 });
     await page.mouse.move(beyond(to, from).x, beyond(to, from).y, { steps: 5 });
     await page.mouse.up();
-    await page.waitForFunction(() => document.getElementById('summary').textContent.includes('the network is cut'));
+    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is cut'));
     check('a line through the ring cuts it', (await page.textContent('#summary')).match(/cut: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
     check('the cut stays drawn', (await page.getAttribute('#ring .cut', 'd')).startsWith('M'));
     check('both sides take a put', [await put(page, 'city', 'Seoul', 'n1'), await put(page, 'city', 'Busan', 'n4')].map((text) => text.startsWith('put: ok')), [true, true]);
@@ -112,7 +114,7 @@ async function findKey() {
     const evil = '<img src=x onerror="document.title=1">';
     check('any text can be put', (await put(page, evil, evil)).startsWith('put: ok'));
     await page.click('button[value=get]');
-    await page.waitForFunction(() => document.getElementById('answer').textContent.startsWith('get: ok'));
+    await page.waitForFunction(() => document.getElementById('answer')?.textContent.startsWith('get: ok'));
     check('and stays text', [(await page.textContent('#answer')).includes(evil), await page.locator('main img').count(), await page.title()], [true, 0, 'Gureum']);
     await page.waitForFunction(() => document.querySelectorAll('#copies .key-home').length === 3);
     await page.waitForFunction(() => document.querySelectorAll('#ring .node.home').length === 3);
@@ -133,7 +135,7 @@ async function grow() {
     await order(page, '', 'add');
     await seen(page, 'n6', 'alive');
     await seen(page, 'n7', 'alive');
-    await page.waitForFunction(() => document.getElementById('summary').textContent === '7 nodes, 7 alive');
+    await page.waitForFunction(() => document.getElementById('summary')?.textContent === '7 nodes, 7 alive');
     check('two nodes are added, one right after the other', await page.locator('#ring .node').count(), 7);
     await page.context().close();
 }
@@ -226,11 +228,11 @@ async function strangers() {
     check('the gate does not answer to that name', (await page.textContent('body')).includes('not known by that name'));
     await own.fill('#key', 'secret');
     await own.click('button[value=get]');
-    await own.waitForFunction(() => document.getElementById('answer').textContent.startsWith('get: '));
+    await own.waitForFunction(() => document.getElementById('answer')?.textContent.startsWith('get: '));
     check('it has written nothing', (await own.textContent('#answer')).startsWith('get: ok: kept'));
     await own.fill('#key', 'stolen');
     await own.click('button[value=get]');
-    await own.waitForFunction(() => document.getElementById('answer').textContent.startsWith('get: no'));
+    await own.waitForFunction(() => document.getElementById('answer')?.textContent.startsWith('get: no'));
     check('no command got through', true);
     await seen(own, 'n2', 'alive');
     check('and no order', await own.textContent('#load-button'), 'Start');
@@ -258,9 +260,9 @@ async function belowPath() {
     check('below a path a key can be put', (await put(page, 'proxied', 'yes')).startsWith('put: ok'));
     await page.waitForFunction(() => document.querySelectorAll('#copies .key-home').length === 3);
     await page.click('#load-button');
-    await page.waitForFunction(() => document.getElementById('load-button').textContent === 'Stop');
+    await page.waitForFunction(() => document.getElementById('load-button')?.textContent === 'Stop');
     await page.click('#load-button');
-    await page.waitForFunction(() => document.getElementById('load-button').textContent === 'Start');
+    await page.waitForFunction(() => document.getElementById('load-button')?.textContent === 'Start');
     check('and everything is asked for there', elsewhere, []);
     await page.context().close();
     proxy.close();
@@ -274,7 +276,7 @@ async function get(page, key, via = '') {
     await page.fill('#key', key);
     await page.selectOption('#via', via);
     await page.click('button[value=get]');
-    await page.waitForFunction(() => /^get: /.test(document.getElementById('answer').textContent));
+    await page.waitForFunction(() => /^get: /.test(document.getElementById('answer')?.textContent));
     return page.textContent('#answer');
 }
 
@@ -290,7 +292,7 @@ async function oddInput() {
     await page.fill('#rate', '300');
     await page.press('#rate', 'Enter');
     await page.waitForFunction(() => fetch('load').then((it) => it.json()).then((load) => load.rate === 300));
-    await page.waitForFunction(() => document.getElementById('load-button').textContent === 'Stop');
+    await page.waitForFunction(() => document.getElementById('load-button')?.textContent === 'Stop');
     check('Enter in the rate sets it, and stops nothing', true);
     await page.click('#load-button');
     await page.context().close();
@@ -304,7 +306,7 @@ async function byKeyboard() {
     }
     await page.focus('#cut-form button');
     await page.keyboard.press('Enter');
-    await page.waitForFunction(() => document.getElementById('summary').textContent.includes('the network is cut'));
+    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is cut'));
     check('the network can be cut by keyboard', (await page.textContent('#summary')).match(/cut: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
     check('and the page says from where it looks', (await page.textContent('#summary')).includes('as most nodes see it'));
     await page.focus('[data-order=heal]');
@@ -371,7 +373,7 @@ async function hub() {
     await page.click('#load-button');
     await allAnswered(page);
     await order(page, 'n1', 'kill');
-    await page.waitForFunction(() => parseFloat(document.getElementById('available').textContent) < 60);
+    await page.waitForFunction(() => parseFloat(document.getElementById('available')?.textContent) < 60);
     check('with a hub the same kill takes everything down, and the page shows it', true);
     await page.context().close();
 }
