@@ -109,6 +109,7 @@ struct process {
         uint32_t incarnation;
     } believed[SIM_MEMBERS_MAX + 1]; /* of each member, since the start */
     uint64_t epoch_seen;             /* of its ring, since the start */
+    uint64_t epoch_most;             /* the newest that it has had, in any life */
     uint64_t epoch_believed;         /* when `believed` was last looked at */
     bool paused;
     struct list backlog;                    /* timers that fired meanwhile, in order */

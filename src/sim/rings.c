@@ -47,6 +47,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     if (!r || r->value.epoch == p->epoch_seen)
         return;
     p->epoch_seen = r->value.epoch;
+    p->epoch_most = p->epoch_seen > p->epoch_most ? p->epoch_seen : p->epoch_most;
     compare(s, r);
     if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch)
         return;

@@ -42,6 +42,13 @@ static bool side_broken(struct sim *s, bool after, struct bytes key, struct stam
     return missing >= majority_of(out->homes);
 }
 
+/* Its store was put back to before it left that ring. Until a member tells it so nothing is promised of what it answers
+ * (src/README.md, "Promises"). */
+static bool has_gone_back(const struct process *p, const struct ring *ring)
+{
+    return p->put_back && p->epoch_most > ring->value.epoch;
+}
+
 /* Whether a majority of a ring's homes still answers under it, and does not have it. */
 static bool older_broken(struct sim *s, const struct ring *ring, struct bytes key, struct stamp stamp,
                          struct settled *out)
@@ -52,7 +59,7 @@ static bool older_broken(struct sim *s, const struct ring *ring, struct bytes ke
         uint32_t node = sim_ring_process(s, ring, homes[i]);
         const struct node *n = node ? sim_node(s, node) : NULL;
         missing += n && node_ring(n) && node_ring(n)->value.epoch == ring->value.epoch &&
-                   misses(s, node, key, stamp);
+                   !has_gone_back(&s->processes[node], ring) && misses(s, node, key, stamp);
     }
     *out = (struct settled){ring->value.epoch, ring->homes - missing, ring->homes};
     return missing >= majority_of(ring->homes);
