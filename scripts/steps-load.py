@@ -22,7 +22,7 @@ import sys
 import time
 
 CLIENTS = 50
-UNANSWERED = 1000  # SETs: with more the socket would block, and nobody take the notifications
+UNANSWERED = 1000  # SETs in flight; more could block the send, and notifications are not read while it blocks
 FIELD = "v" * 100
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
 

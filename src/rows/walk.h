@@ -1,4 +1,4 @@
-/* Runs of tokens, read from complete segments (rows.h): what the store would find there, at a twentieth of the cost. */
+/* Runs of tokens, read from complete segments (rows.h): what the store would find there, without its iterators. */
 #ifndef ROWS_WALK_H
 #define ROWS_WALK_H
 
@@ -6,7 +6,8 @@
 #include "model/event.h"
 #include "rows/rows.h"
 
-#define ROWS_WALK_MAX 8192u /* rows that one call looks at, and the rest of a segment: under a millisecond */
+#define ROWS_WALK_MAX \
+    8192u /* rows that one call looks at, and the rest of a segment: clients wait meanwhile */
 
 /* The first segment that a walk over `run` needs, and that is not complete. SEGMENT_NONE: it has all. */
 uint32_t rows_lacking(const struct rows *t, struct token_run run);
