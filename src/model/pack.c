@@ -25,7 +25,7 @@ static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
     return at + bytes.len;
 }
 
-static uint8_t *put_row(uint8_t *at, struct bytes key, const struct row *row)
+uint8_t *pack_put(uint8_t *at, struct bytes key, const struct row *row)
 {
     struct bytes payload = blob_bytes(row->payload);
     be32_put(at, (uint32_t)key.len);
@@ -45,7 +45,7 @@ struct blob *pack_rows(const struct page_entry *entries, uint32_t count)
         return NULL;
     uint8_t *at = pack->data;
     for (uint32_t i = 0; i < count; i++)
-        at = put_row(at, entries[i].key, &entries[i].row);
+        at = pack_put(at, entries[i].key, &entries[i].row);
     KV_ASSERT(at == pack->data + bytes);
     return pack;
 }

@@ -26,6 +26,9 @@ static inline size_t pack_row_bytes(struct bytes key, const struct row *row)
     return PACK_ROW_EXTRA_BYTES + key.len + ROW_HEADER_BYTES + blob_bytes(row->payload).len;
 }
 
+/* Writes these bytes at `at`; returns where they end. */
+uint8_t *pack_put(uint8_t *at, struct bytes key, const struct row *row);
+
 /* How many of the entries, from the first on, fit into `limit_bytes` and PACK_ROWS_MAX: at least one, if
  * there is one, whatever its size. */
 uint32_t pack_fit(const struct page_entry *entries, uint32_t count, size_t limit_bytes);

@@ -16,6 +16,7 @@
 #include "store/hot.h"
 #include "store/layout.h"
 #include "store/log.h"
+#include "store/sorter.h"
 #include "store/store.h"
 
 enum family {
@@ -24,14 +25,17 @@ enum family {
     FAMILY_HINTS,
     FAMILY_META,
     FAMILY_TREE,
+    FAMILY_JOURNAL, /* is there at times only (journal.c) */
     FAMILY_COUNT,
 };
 
-#define DATA_BUFFER_BYTES  (16u << 20) /* a quarter of that on a small disk, and of LOG_MAX_BYTES */
-#define HINTS_BUFFER_BYTES (4u << 20)
-#define META_BUFFER_BYTES  (1u << 20)
-#define TREE_BUFFER_BYTES  (4u << 20)  /* marks of the same partition many times: few flushes */
-#define LOG_MAX_BYTES      (32u << 20) /* above it the oldest rows are flushed and their log dropped */
+#define DATA_BUFFER_BYTES    (16u << 20) /* a quarter of that on a small disk, and of LOG_MAX_BYTES */
+#define HINTS_BUFFER_BYTES   (4u << 20)
+#define META_BUFFER_BYTES    (1u << 20)
+#define TREE_BUFFER_BYTES    (4u << 20) /* marks of the same partition many times: few flushes */
+#define JOURNAL_ROUND_BYTES  (4u << 20) /* of rows, for one round of the sorter's hand; none on a small disk */
+#define JOURNAL_BUFFER_BYTES (8u << 20)  /* of two rounds: half of the entries never reach a table */
+#define LOG_MAX_BYTES        (32u << 20) /* above it the oldest rows are flushed and their log dropped */
 
 /* Members that have, or had, hints since the store was opened: few, sorted. The writer's thread only. */
 struct member_set {
@@ -68,7 +72,13 @@ struct tree {
 struct once {
     uint16_t cells[ONCE_CELLS];
     uint64_t tokens[ONCE_PUTS_MAX];
-    bool beaten[ONCE_PUTS_MAX];
+    bool left_out[ONCE_PUTS_MAX]; /* of the data family: it has lost, or the journal takes it */
+};
+
+struct journal {
+    size_t round_bytes;   /* 0: nothing is written to it */
+    size_t unswept_bytes; /* that the hand has not moved for yet */
+    uint64_t next;        /* number of an entry */
 };
 
 /* A family whose tables are damaged is copied, as far as it can be read, into another one (mend.c). */
@@ -108,6 +118,7 @@ struct store {
     struct gaps gaps;                /* of the data; written under the gate */
     uint32_t mendings;               /* that left gaps, since the start; likewise */
     atomic_uint_least64_t wanted_us; /* a client's read has last waited for the disk (rest.c) */
+    struct sorter sorter;
 
     /* The writer's thread only. */
     rocksdb_writebatch_t *batch; /* begins with a mark (log.h) */
@@ -115,6 +126,7 @@ struct store {
     uint64_t written;            /* sequence of the last batch that went well */
     uint64_t opened;             /* ... and what it was when the engine was opened */
     struct once once;
+    struct journal journal;
     struct hot hot;
     struct member_set members;
     struct tree tree; /* in parts; see there */
@@ -188,6 +200,11 @@ const char *family_next_name(const struct store *s, enum family family);
 /* Opens `db` with the families that there are, and drops what is left of a mending that did not come to its
  * end, unless it is for `reading` only. `*text`: the engine's error. */
 void families_open(struct store *s, bool reading, char **text);
+
+/* While the engine is open. `*out` is NULL after an error; `*handle` unless there is one. */
+int family_create(struct store *s, enum family family, const char *name,
+                  rocksdb_column_family_handle_t **out);
+int family_drop(struct store *s, rocksdb_column_family_handle_t **handle);
 
 /* Adds to the batch which name each family has once `family` has its next one. */
 void families_batch_next(struct store *s, enum family family);
@@ -286,20 +303,43 @@ int engine_get_row(struct store *s, struct bytes key, const rocksdb_readoptions_
 
 /* ---- iterate.c: a walk over a run of one family, [from, to) */
 
+enum walk_how {
+    WALK_LONG =
+        1, /* over megabytes: a disk gives two to three times as much when it is asked for more at once */
+    WALK_TABLES = 2,  /* without the rows that wait in the sorter */
+    WALK_NO_GATE = 4, /* the writer's thread, which may have shut it */
+};
+
+/* Of the rows in the sorter. */
+struct walk_waiting {
+    uint64_t hand;             /* before the engine's iterator was made */
+    uint32_t chain, chain_end; /* these were not copied yet */
+    struct buf copy;
+    struct bytes key, row; /* the next one in it; no key: there is none */
+    struct bytes rest;
+};
+
 struct walk {
     struct store *store;
     enum family family;
+    unsigned how;
+    int status;
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *it; /* NULL: the engine is closed */
-    struct engine_key to;   /* the engine borrows it for as long as the walk lasts */
+    struct walk_waiting waiting;
+    bool at_engine, at_waiting; /* which of them has the key at hand */
+    struct engine_key to;       /* the engine borrows it for as long as the walk lasts */
 };
 
 /* Stands on the first key of the run. `to` empty: to the end of the family. */
-void walk_begin(struct walk *w, struct store *s, enum family family, struct bytes from, struct bytes to);
+void walk_begin_as(struct walk *w, struct store *s, enum family family, struct bytes from, struct bytes to,
+                   unsigned how);
 
-/* The same for one that will go over megabytes: a disk gives two to three times as much when it is asked for more at
- * once. */
-void walk_begin_long(struct walk *w, struct store *s, enum family family, struct bytes from, struct bytes to);
+static inline void walk_begin(struct walk *w, struct store *s, enum family family, struct bytes from,
+                              struct bytes to)
+{
+    walk_begin_as(w, s, family, from, to, 0);
+}
 
 /* Whether the walk stands on a key; false at the end *and* on damage, which only walk_end tells apart. */
 bool walk_valid(const struct walk *w);
@@ -340,6 +380,25 @@ void family_merge(struct store *s, enum family family, const struct engine_key *
 void family_put(struct store *s, enum family family, const struct engine_key *key, struct bytes value);
 void family_delete(struct store *s, enum family family, const struct engine_key *key);
 
+/* ---- journal.c */
+
+/* Those of the puts that are better sorted first, which are then `left_out`; NULL: none. */
+struct sorter_entry *journal_take(struct store *s, const struct store_put *puts, size_t count);
+
+/* In place of engine_commit; takes the entry over. */
+int journal_commit(struct store *s, struct sorter_entry *entry, bool sync);
+
+/* Before a batch is begun: all rows that wait go to the data family; or they do if one of this key is among them. */
+int journal_drain(struct store *s);
+int journal_settle(struct store *s, uint64_t token, struct bytes key);
+
+void journal_close(struct store *s);
+
+/* Fills the sorter for an engine that was just opened. After KV_E_CORRUPT a store that is not in use yet can go on
+ * without those rows, in doubt (doubt.c). */
+int journal_load(struct store *s);
+int journal_give_up(struct store *s);
+
 /* ---- hints.c */
 
 /* Finds the members that have hints. */
@@ -352,7 +411,7 @@ int hinted(struct store *s, uint32_t except, uint64_t token, struct bytes key, b
 /* ---- remove.c: before a batch is begun, and then in it */
 
 /* Whether the row is still the one that is named, and with `unless_hinted` no hint names its key but that of
- * `except` (0: none at all). */
+ * `except` (0: none at all). If so, no row of its key waits in the sorter any more. */
 int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_hinted,
                uint32_t except, bool *may);
 void batch_delete(struct store *s, uint64_t token, struct bytes key);
@@ -369,6 +428,7 @@ int tree_forget(struct store *s);
 /* A row of this token is written or deleted by the batch at hand: marks its leaf in that batch, if it is not
  * marked yet. */
 void tree_mark(struct store *s, uint64_t token);
+void tree_expect(const struct store *s, const uint64_t *tokens, size_t count); /* these are marked next */
 
 /* That batch has been committed, well or not: `status`. */
 void tree_committed(struct store *s, int status, const uint64_t *tokens, size_t count);

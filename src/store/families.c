@@ -3,12 +3,13 @@
 #include "store/engine.h"
 
 #define META_FAMILIES "store.families"
+#define NOTED         FAMILY_JOURNAL /* it has a byte for each family before this one */
 #define NAMES         2u
 #define HANDLES_MAX   (NAMES * FAMILY_COUNT)
 
 static const char *const names[FAMILY_COUNT][NAMES] = {
     [FAMILY_DEFAULT] = {"default"}, [FAMILY_DATA] = {"data", "data.2"}, [FAMILY_HINTS] = {"hints", "hints.2"},
-    [FAMILY_META] = {"meta"},       [FAMILY_TREE] = {"tree"},
+    [FAMILY_META] = {"meta"},       [FAMILY_TREE] = {"tree"},           [FAMILY_JOURNAL] = {"journal"},
 };
 
 const char *family_name(const struct store *s, enum family family)
@@ -21,7 +22,7 @@ const char *family_next_name(const struct store *s, enum family family)
     return names[family][!s->names[family]];
 }
 
-/* What is to be opened: all that there are, and the first name of a family that there is not. */
+/* What is to be opened: all that there are, and the first name of a family that has to be there. */
 struct opening {
     int count;
     const char *list[HANDLES_MAX];
@@ -57,7 +58,7 @@ static void plan(const struct store *s, struct opening *o)
     o->count = 0;
     for (int f = 0; f < FAMILY_COUNT; f++) {
         bool second = is_listed(found, count, names[f][1]),
-             first = !second || is_listed(found, count, names[f][0]);
+             first = (!second && f != FAMILY_JOURNAL) || is_listed(found, count, names[f][0]);
         const bool there[NAMES] = {first, second};
         for (unsigned k = 0; k < NAMES; k++) {
             o->place[f][k] = there[k] ? o->count : -1;
@@ -80,7 +81,7 @@ static unsigned name_in_use(struct store *s, int family)
     slice = rocksdb_get_pinned_cf(s->db, s->read_any, s->families[FAMILY_META], META_FAMILIES,
                                   strlen(META_FAMILIES), &error);
     struct bytes value = slice ? slice_bytes(slice) : (struct bytes){NULL, 0};
-    if (value.len == FAMILY_COUNT)
+    if (value.len == NOTED)
         name = value.data[family] == 1;
     rocksdb_pinnableslice_destroy(slice);
     rocksdb_free(error);
@@ -114,7 +115,7 @@ void families_open(struct store *s, bool reading, char **text)
         bool both = place[0] >= 0 && place[1] >= 0;
         unsigned name = both ? name_in_use(s, f) : place[1] >= 0;
         s->names[f] = (uint8_t)name;
-        s->families[f] = o.handles[place[name]];
+        s->families[f] = place[name] >= 0 ? o.handles[place[name]] : NULL;
         if (both && reading)
             rocksdb_column_family_handle_destroy(o.handles[place[!name]]);
         else if (both)
@@ -124,9 +125,38 @@ void families_open(struct store *s, bool reading, char **text)
 
 void families_batch_next(struct store *s, enum family family)
 {
-    uint8_t value[FAMILY_COUNT];
+    uint8_t value[NOTED];
     memcpy(value, s->names, sizeof value);
     value[family] = !value[family];
     rocksdb_writebatch_put_cf(s->batch, s->families[FAMILY_META], META_FAMILIES, strlen(META_FAMILIES),
                               (const char *)value, sizeof value);
+}
+
+/* The engine does not tell its own recovery that its list of files could not be written, and aborts when that runs. */
+static int changed(struct store *s, char *error)
+{
+    int status = engine_status(error);
+    if (status == KV_E_FULL)
+        space_refused(s);
+    return status;
+}
+
+int family_create(struct store *s, enum family family, const char *name, rocksdb_column_family_handle_t **out)
+{
+    char *error = NULL;
+    rocksdb_column_family_handle_t *made =
+        rocksdb_create_column_family(s->db, s->family_options[family], name, &error);
+    *out = error ? NULL : made; /* after an error a handle of nothing, which must not be destroyed */
+    return changed(s, error);
+}
+
+int family_drop(struct store *s, rocksdb_column_family_handle_t **handle)
+{
+    char *error = NULL;
+    rocksdb_drop_column_family(s->db, *handle, &error);
+    if (!error) {
+        rocksdb_column_family_handle_destroy(*handle);
+        *handle = NULL;
+    }
+    return changed(s, error);
 }

@@ -7,6 +7,7 @@
  *     tree    | 0 |                                       -> | Q 4 |
  *     tree    | 1 | partition 4 |                         -> | leaves whose hash is not to be trusted 8 |
  *     tree    | 2 | partition 4 |                         -> | hash 8 | x 64
+ *     journal | number 8 | hand 8 |                       -> rows as pack.h has them
  *
  * A hint's size is that of its key and encoded row. A partition of which the tree says nothing has no leaf
  * whose hash is to be trusted. */
@@ -74,6 +75,15 @@ static inline void tree_key(struct engine_key *k, enum tree_kind kind, uint32_t 
     k->data[0] = (uint8_t)kind;
     be32_put(k->data + 1, partition);
     k->len = TREE_KEY_BYTES;
+}
+
+#define JOURNAL_KEY_BYTES 16u
+
+static inline void journal_key(struct engine_key *k, uint64_t number, uint64_t hand)
+{
+    be64_put(k->data, number);
+    be64_put(k->data + 8, hand);
+    k->len = JOURNAL_KEY_BYTES;
 }
 
 /* The least key above this one: nothing sorts between a byte string and itself with a zero behind. */

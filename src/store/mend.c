@@ -66,7 +66,7 @@ static bool is_readable(struct store *s, place at, struct engine_key *found)
     for (size_t i = PLACE_BYTES; i-- > 0; at >>= 8)
         from[i] = (uint8_t)at;
     struct walk w;
-    walk_begin(&w, s, s->mend.family, bytes_of(from, sizeof from), (struct bytes){NULL, 0});
+    walk_begin_as(&w, s, s->mend.family, bytes_of(from, sizeof from), (struct bytes){NULL, 0}, WALK_TABLES);
     found->len = 0;
     if (walk_valid(&w))
         engine_key_append(found, walk_key(&w));
@@ -126,12 +126,7 @@ static int copy_begin(struct store *s)
     if (status != KV_OK)
         return status;
     rocksdb_options_set_disable_auto_compactions(s->family_options[m->family], 0);
-    char *error = NULL;
-    rocksdb_column_family_handle_t *copy = rocksdb_create_column_family(
-        s->db, s->family_options[m->family], family_next_name(s, m->family), &error);
-    if (!error)
-        m->copy = copy; /* after an error a handle of nothing, which must not be destroyed */
-    return engine_status(error);
+    return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
 }
 
 /* Reads the next keys into the batch. `*done`: there are no more. */
@@ -140,7 +135,7 @@ static int copy_read(struct store *s, bool *done)
     struct mend *m = &s->mend;
     struct walk w;
     size_t bytes = 0;
-    walk_begin(&w, s, m->family, engine_key_bytes(&m->at), (struct bytes){NULL, 0});
+    walk_begin_as(&w, s, m->family, engine_key_bytes(&m->at), (struct bytes){NULL, 0}, WALK_TABLES);
     for (; walk_valid(&w) && bytes < STEP_BYTES; walk_next(&w)) {
         struct bytes key = walk_key(&w), value = walk_value(&w);
         rocksdb_writebatch_merge_cf(s->batch, m->copy, (const char *)key.data, key.len,
@@ -229,10 +224,8 @@ static int copy_end(struct store *s)
     for (uint32_t i = 0; i < m->gaps.count; i++)
         tree_touched(s, m->gaps.runs[i]);
 
-    char *error = NULL;
-    rocksdb_drop_column_family(s->db, old, &error);
-    rocksdb_free(error); /* the next opening drops it */
-    rocksdb_column_family_handle_destroy(old);
+    if (family_drop(s, &old) != KV_OK) /* the next opening drops it */
+        rocksdb_column_family_handle_destroy(old);
     return KV_OK;
 }
 

@@ -71,8 +71,14 @@ static void gate_init(pthread_rwlock_t *gate)
  */
 static int state_load(struct store *s, const char **what)
 {
+    *what = "the journal";
+    int status = journal_load(s);
+    if (status == KV_E_CORRUPT)
+        status = journal_give_up(s);
+    if (status != KV_OK)
+        return status;
     *what = "what is damaged";
-    int status = gaps_load(s);
+    status = gaps_load(s);
     if (status == KV_OK)
         status = doubt_settle(s);
     if (status != KV_OK)
@@ -98,6 +104,19 @@ static int store_start(struct store *s, char error[STORE_ERROR_MAX])
         snprintf(error, STORE_ERROR_MAX, "cannot read %s in the store in %s: %s", what, s->dir,
                  kv_error_text(status));
     return status;
+}
+
+static void store_free(struct store *s)
+{
+    engine_stop(s);
+    sorter_deinit(&s->sorter);
+    engine_options_destroy(s);
+    pthread_rwlock_destroy(&s->gate);
+    tree_deinit(s);
+    free(s->members.ids);
+    free(s->dir);
+    close(s->owner);
+    free(s);
 }
 
 int store_open(const char *dir, const struct store_options *options, struct store **out,
@@ -129,6 +148,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     s->owner = owner;
     s->unwatched_bytes = SPACE_LOOK_BYTES; /* the first write looks */
     hot_init(&s->hot);
+    sorter_init(&s->sorter);
     gate_init(&s->gate);
     pthread_mutex_init(&s->tree.lock, NULL);
     engine_options_create(s, options);
@@ -136,7 +156,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     if (status == KV_OK)
         *out = s;
     else
-        store_close(s);
+        store_free(s);
     return status;
 }
 
@@ -150,13 +170,7 @@ static void seal(struct store *s)
 
 void store_close(struct store *s)
 {
+    journal_close(s);
     seal(s);
-    engine_stop(s);
-    engine_options_destroy(s);
-    pthread_rwlock_destroy(&s->gate);
-    tree_deinit(s);
-    free(s->members.ids);
-    free(s->dir);
-    close(s->owner);
-    free(s);
+    store_free(s);
 }

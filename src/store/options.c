@@ -82,6 +82,9 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->cache = rocksdb_cache_create_lru(cache_bytes);
     unsigned part = space_is_small(s->dir) ? 4 : 1;
     s->log_max_bytes = LOG_MAX_BYTES / part;
+    s->journal.round_bytes = options->journal_bytes ? options->journal_bytes
+                             : part == 1            ? JOURNAL_ROUND_BYTES
+                                                    : 0;
     s->options = database_options(options->create, s->log_max_bytes);
 
     s->family_options[FAMILY_DEFAULT] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
@@ -89,6 +92,7 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->family_options[FAMILY_HINTS] = family_options(s->cache, HINTS_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_META] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_TREE] = family_options(s->cache, TREE_BUFFER_BYTES, options->table_bytes);
+    s->family_options[FAMILY_JOURNAL] = family_options(s->cache, JOURNAL_BUFFER_BYTES, options->table_bytes);
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_DATA], row_merge_create());
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);

@@ -27,7 +27,7 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
         if (stop && atomic_load(stop))
             return KV_E_AGAIN;
         stretch_begin(&stretch);
-        walk_begin_long(&w, s, family, engine_key_bytes(&at), (struct bytes){NULL, 0});
+        walk_begin_as(&w, s, family, engine_key_bytes(&at), (struct bytes){NULL, 0}, WALK_LONG);
         /* From here on, so that each slice gets on however long it took to begin. */
         for (uint64_t until_ms = mono_ms() + SLICE_MS; walk_valid(&w) && intact && mono_ms() < until_ms;
              walk_next(&w))

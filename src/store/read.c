@@ -26,8 +26,8 @@ int engine_get(struct store *s, enum family family, struct bytes key, const rock
     return error ? engine_read_status(s, family, error) : KV_E_AGAIN;
 }
 
-static int get_row(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
-                   bool stamp_only, struct row *out)
+static int get_written(struct store *s, uint64_t token, struct bytes key,
+                       const rocksdb_readoptions_t *options, bool stamp_only, struct row *out)
 {
     struct engine_key k;
     data_key(&k, token, key);
@@ -38,6 +38,29 @@ static int get_row(struct store *s, uint64_t token, struct bytes key, const rock
     struct bytes encoded = slice_bytes(slice);
     status = stamp_only ? row_decode_header(encoded, out) : row_decode(encoded, out);
     rocksdb_pinnableslice_destroy(slice);
+    return status;
+}
+
+/* The winner of what the engine has and what waits for it. See sorter.h for the hand. */
+static int get_row(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
+                   bool stamp_only, struct row *out)
+{
+    struct row waiting = row_absent();
+    uint64_t hand;
+    int status;
+    do {
+        row_release(out);
+        row_release(&waiting);
+        hand = s->sorter.hand;
+        status = sorter_get(&s->sorter, token, key, stamp_only, &waiting);
+        if (status == KV_OK)
+            status = get_written(s, token, key, options, stamp_only, out);
+    } while (status == KV_OK && !row_is_absent(&waiting) && hand != s->sorter.hand);
+    if (status == KV_OK && row_wins(&waiting, out)) {
+        row_release(out);
+        *out = row_ref(&waiting);
+    }
+    row_release(&waiting);
     return status;
 }
 

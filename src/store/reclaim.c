@@ -26,7 +26,8 @@ static void flush_all(struct store *s)
     rocksdb_flushoptions_set_wait(options, 0);
     for (int f = 0; f < FAMILY_COUNT; f++) {
         char *error = NULL; /* no room even for that: the next write is told */
-        rocksdb_flush_cf(s->db, options, s->families[f], &error);
+        if (s->families[f])
+            rocksdb_flush_cf(s->db, options, s->families[f], &error);
         rocksdb_free(error);
     }
     rocksdb_flushoptions_destroy(options);

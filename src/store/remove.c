@@ -13,6 +13,8 @@ int row_may_go(struct store *s, const struct row_version *v, uint64_t token, boo
         return KV_OK;
     if (status == KV_OK && unless_hinted)
         status = hinted(s, except, token, v->key, &wanted);
+    if (status == KV_OK && !wanted)
+        status = journal_settle(s, token, v->key);
     *may = status == KV_OK && !wanted;
     return status == KV_E_CORRUPT ? KV_OK : status; /* it cannot be compared, so it stays */
 }

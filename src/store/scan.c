@@ -142,3 +142,34 @@ int store_rows(struct store *s, const struct store_run *run, struct arena *arena
     stretch_end(s, &stretch, 1);
     return status;
 }
+
+static int visit_row(const struct walk *w, store_visit *visit, void *arg)
+{
+    struct bytes value = walk_value(w);
+    struct cursor at;
+    struct packed_row row;
+    if (!engine_key_split(walk_key(w), 0, &at) || row_peek(value, &row.row) != KV_OK)
+        return KV_E_CORRUPT;
+    row.key = at.key;
+    row.payload = bytes_of(value.data + ROW_HEADER_BYTES, value.len - ROW_HEADER_BYTES);
+    return visit(arg, at.token, &row);
+}
+
+int store_each(struct store *s, struct token_run run, store_visit *visit, void *arg)
+{
+    struct engine_key from = {.len = 0}, to = {.len = 0};
+    struct stretch stretch;
+    struct walk w;
+    int status = KV_OK;
+    engine_key_append_token(&from, run.first);
+    if (run.last < UINT64_MAX)
+        engine_key_append_token(&to, run.last + 1);
+    stretch_begin(&stretch);
+    walk_begin_as(&w, s, FAMILY_DATA, engine_key_bytes(&from), engine_key_bytes(&to), WALK_LONG);
+    const struct token_run *gap = gaps_in(&s->gaps, run);
+    for (; walk_valid(&w) && status == KV_OK && !at_gap(&w, gap); walk_next(&w))
+        status = visit_row(&w, visit, arg);
+    int walked = walk_end(&w);
+    stretch_end(s, &stretch, 1);
+    return status != KV_OK ? status : gap ? KV_E_CORRUPT : walked;
+}

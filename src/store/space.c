@@ -142,6 +142,12 @@ int engine_reopen(struct store *s)
         engine_stop(s);
         engine_start_reading(s); /* the room that was proven has gone again, and gets go on */
     }
+    /* A write that had failed may be in the log all the same. Rows that cannot be had back are missed at the next start. */
+    if (journal_load(s) != KV_OK) {
+        engine_stop(s);
+        s->refused = true;
+        status = KV_E_IO;
+    }
     pthread_rwlock_unlock(&s->gate);
     return status == KV_OK && s->written < written ? KV_E_IO : status;
 }

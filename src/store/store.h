@@ -2,7 +2,7 @@
  *
  * Four column families: `data` (big-endian token, key -> encoded row, merged by the merge law), `hints`
  * (member id, token, key -> stamp, size), `meta` (name -> bytes), `tree` (hashes of runs of rows; all of it
- * can be made anew from the rows).
+ * can be made anew from the rows). A busy store has a fifth, `journal`: rows on their way to `data`.
  *
  * Thread use: store_write, store_sync, store_meta_put, store_hint_done, store_delete, store_has,
  * store_tree_keep and store_recover from one thread at a time; everything else from any. A process must not
@@ -22,6 +22,7 @@
 #include "base/buf.h"
 #include "model/event.h"
 #include "model/gaps.h"
+#include "model/pack.h"
 
 struct store;
 
@@ -38,7 +39,9 @@ struct store;
 struct store_options {
     size_t block_cache_bytes; /* 0: STORE_CACHE_MIN_BYTES, until store_cache_resize */
     size_t table_bytes;       /* of the engine's files; 0: 64 MiB */
-    bool create;              /* make the directory and an empty store when there is none */
+    size_t
+        journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
+    bool create;       /* make the directory and an empty store when there is none */
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it
@@ -107,6 +110,12 @@ struct store_run {
  * there is nothing to release. */
 int store_rows(struct store *s, const struct store_run *run, struct arena *arena, struct page_entry **entries,
                uint32_t *count, struct cursor *next, bool *done);
+
+/* Shows all rows of a run in order, borrowed from the engine, until `visit` returns anything but KV_OK, and returns that.
+ * KV_E_CORRUPT: at damage or a gap; all rows before the last one shown were. The engine cannot be opened anew meanwhile,
+ * so `visit` has to end it within some milliseconds, and must not use the store. */
+typedef int store_visit(void *arg, uint64_t token, const struct packed_row *row);
+int store_each(struct store *s, struct token_run run, store_visit *visit, void *arg);
 
 /* A page of the hints for `member`, each with its data row (payload included: the caller releases the rows).
  * Bounded by `limit` and about 1 MiB of payload; after an error there is nothing to release. A row that

@@ -68,26 +68,16 @@ void tree_deinit(struct store *s)
  * when it compacts. */
 int tree_forget(struct store *s)
 {
-    char *error = NULL;
     tree_clear(&s->tree);
     pthread_rwlock_wrlock(&s->gate);
     rocksdb_column_family_handle_t **family = &s->families[FAMILY_TREE];
-    if (*family) {
-        rocksdb_drop_column_family(s->db, *family, &error);
-        if (!error) {
-            rocksdb_column_family_handle_destroy(*family);
-            *family = NULL;
-        }
-    }
-    if (!error) {
-        rocksdb_column_family_handle_t *fresh = rocksdb_create_column_family(
-            s->db, s->family_options[FAMILY_TREE], family_name(s, FAMILY_TREE), &error);
-        *family = error ? NULL : fresh; /* after an error a handle of nothing, which must not be destroyed */
-    }
-    if (!error)
+    int status = *family ? family_drop(s, family) : KV_OK;
+    if (status == KV_OK)
+        status = family_create(s, FAMILY_TREE, family_name(s, FAMILY_TREE), family);
+    if (status == KV_OK)
         atomic_fetch_and(&s->damaged, ~(1u << FAMILY_TREE));
     pthread_rwlock_unlock(&s->gate);
-    return engine_status(error);
+    return status;
 }
 
 static void batch_tree(struct store *s, enum tree_kind kind, uint32_t partition, struct bytes value)
@@ -155,6 +145,12 @@ int tree_load(struct store *s)
 }
 
 /* ---- writing */
+
+void tree_expect(const struct store *s, const uint64_t *tokens, size_t count)
+{
+    for (size_t i = 0; s->tree.partitions && i < count; i++)
+        __builtin_prefetch(&s->tree.parts[token_partition(tokens[i], s->tree.partitions)].marked);
+}
 
 void tree_mark(struct store *s, uint64_t token)
 {
@@ -346,9 +342,8 @@ static int leaves_read(struct store *s, struct store_tree *out)
     engine_key_append_token(&from, leaf_first_token(out->partition, leaf, out->partitions));
     if (end)
         engine_key_append_token(&to, end);
-    bool many = out->leaves == ALL_LEAVES;
-    (many ? walk_begin_long : walk_begin)(&r.walk, s, FAMILY_DATA, engine_key_bytes(&from),
-                                          engine_key_bytes(&to));
+    walk_begin_as(&r.walk, s, FAMILY_DATA, engine_key_bytes(&from), engine_key_bytes(&to),
+                  out->leaves == ALL_LEAVES ? WALK_LONG : 0);
     for (; leaf < TREE_LEAVES && status == KV_OK && r.rows < TREE_ROWS_MAX && r.bytes < TREE_READ_MAX_BYTES;
          leaf++) {
         if (!(out->leaves >> leaf & 1))

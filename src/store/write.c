@@ -1,5 +1,6 @@
 /* Writes: one batch of the engine for one call, so all of it or nothing is in the log. A row is a merge
- * operand and nothing is read, except for keys that are written often (hot.h). */
+ * operand and nothing is read, except for keys that are written often (hot.h). Small rows that come
+ * together are sorted first (sorter.h). */
 #include "store/engine.h"
 
 #define SMALL_PAYLOAD_BYTES 1024u      /* up to here header and payload are put together on the stack */
@@ -142,16 +143,16 @@ static void once_find(struct once *o, const struct store_put *puts, size_t count
     memset(o->cells, 0, count > 1 ? sizeof o->cells : 0);
     for (size_t i = 0; i < count && i < ONCE_PUTS_MAX; i++) {
         o->tokens[i] = key_token(puts[i].key);
-        o->beaten[i] = false;
+        o->left_out[i] = false;
         if (count == 1)
             return;
         uint16_t *cell = once_cell(o, puts, i);
         if (*cell && !row_wins(&puts[i].row, &puts[*cell - 1].row)) {
-            o->beaten[i] = true;
+            o->left_out[i] = true;
             continue;
         }
         if (*cell)
-            o->beaten[*cell - 1] = true;
+            o->left_out[*cell - 1] = true;
         *cell = (uint16_t)(i + 1);
     }
 }
@@ -166,9 +167,9 @@ static void batch_put(struct store *s, const struct store_put *put, size_t i)
     data_key(&key, token, put->key);
     if (!known)
         batch_row(s, &key, &put->row, false);
-    else if (!s->once.beaten[i] && hot_written(&s->hot, token))
+    else if (!s->once.left_out[i] && hot_written(&s->hot, token))
         batch_hot_row(s, &key, put);
-    else if (!s->once.beaten[i])
+    else if (!s->once.left_out[i])
         batch_row(s, &key, &put->row, false);
     batch_hints(s, put, token);
     tree_mark(s, token);
@@ -186,9 +187,12 @@ static void written(struct store *s, int status, const struct store_put *puts, s
 
 static int write_batch(struct store *s, const struct store_put *puts, size_t count, bool sync)
 {
+    once_find(&s->once, puts, count);
+    tree_expect(s, s->once.tokens, count < ONCE_PUTS_MAX ? count : ONCE_PUTS_MAX);
+    struct sorter_entry *entry = journal_take(s, puts, count);
     for (size_t i = 0; i < count; i++)
         batch_put(s, &puts[i], i);
-    int status = engine_commit(s, sync);
+    int status = entry ? journal_commit(s, entry, sync) : engine_commit(s, sync);
     written(s, status, puts, count);
     return status;
 }
@@ -204,7 +208,6 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
     if (status != KV_OK)
         return status;
 
-    once_find(&s->once, puts, count);
     do
         status = write_batch(s, puts, count, sync);
     while (status == KV_E_AGAIN);

@@ -80,20 +80,28 @@ static void full_after(int error_number, enum call call, int calls)
 /* ---- the store */
 
 enum mode { ALWAYS, INTERVAL, NONE, MODES };
+enum { TOGETHER = 50 }; /* with the second such write the store makes its journal */
 
 struct run {
     struct store *store;
     enum mode mode;
+    uint32_t together; /* rows of a write */
     uint32_t acknowledged;
     const char *what;
 };
 
 static int put_next(struct run *r)
 {
-    char text[KEY_TEXT_BYTES];
-    struct bytes key = key_number(r->acknowledged, text);
-    int status = put(r->store, key, row_text(r->acknowledged + 1, "value"), r->mode == ALWAYS);
-    r->acknowledged += status == KV_OK;
+    char texts[TOGETHER][KEY_TEXT_BYTES];
+    struct store_put puts[TOGETHER];
+    uint64_t sequence;
+    for (uint32_t i = 0; i < r->together; i++)
+        puts[i] = (struct store_put){.key = key_number(r->acknowledged + i, texts[i]),
+                                     .row = row_text(r->acknowledged + 1, "value")};
+    int status = store_write(r->store, puts, r->together, r->mode == ALWAYS, &sequence);
+    for (uint32_t i = 0; i < r->together; i++)
+        row_release(&puts[i].row);
+    r->acknowledged += status == KV_OK ? r->together : 0;
     if (status != KV_OK && status != KV_E_FULL)
         fail_msg("%s: a put is answered %s", r->what, kv_error_word(status));
     return status;
@@ -137,13 +145,16 @@ static void recovers(struct run *r)
     }
 }
 
-static void fill_and_make_room(const char *dir, enum mode mode, int error_number, enum call call, int calls)
+static void fill_and_make_room(const char *dir, enum mode mode, int error_number, enum call call, int calls,
+                               uint32_t together)
 {
     char what[128];
-    struct run r = {.mode = mode, .what = what};
-    snprintf(what, sizeof what, "mode %d, %s %d on: %s", mode,
+    struct run r = {.mode = mode, .together = together, .what = what};
+    snprintf(what, sizeof what, "mode %d, %u together, %s %d on: %s", mode, together,
              call == CALL_WRITE ? "from write" : "from sync", calls, strerror(error_number));
     r.store = open_ok(dir);
+    for (int i = 0; together > 1 && i < 3 * calls + 1; i++)
+        assert_int_equal(put_next(&r), KV_OK);
     full_after(error_number, call, calls);
     for (int i = 0; i < 6; i++) {
         (void)put_next(&r);
@@ -172,7 +183,9 @@ static void each_call(const char *dir, int error_number, enum call call, int cal
     for (enum mode mode = 0; mode < MODES; mode++)
         for (int calls = 0; calls < calls_max; calls++) {
             assert_true(snprintf(path, sizeof path, "%s/%d-%d", dir, mode, calls) < PATH_BYTES);
-            fill_and_make_room(path, mode, error_number, call, calls);
+            fill_and_make_room(path, mode, error_number, call, calls, 1);
+            assert_true(snprintf(path, sizeof path, "%s/%d-%d-together", dir, mode, calls) < PATH_BYTES);
+            fill_and_make_room(path, mode, error_number, call, calls, TOGETHER);
         }
     fault_dir = NULL;
 }

@@ -1,7 +1,7 @@
 /* Power cuts: of what had not been synced any page may be there, torn, or zero, in any log. Every row that
  * was synced is there afterwards; and damage to what was synced is never taken for the end of the log.
  *
- * A child writes, hints in a journal what it had synced and how long the logs were then, and ends without
+ * A child writes, notes in a ledger what it had synced and how long the logs were then, and ends without
  * closing the store. This process plays the disk that loses its power. */
 #include "unit/store_support.h"
 
@@ -51,9 +51,9 @@ static bool is_there(struct store *s, uint32_t number)
     return true;
 }
 
-/* ---- the journal */
+/* ---- the ledger */
 
-struct journal {
+struct ledger {
     uint32_t synced; /* rows 0 to here */
     uint32_t written;
     struct extent {
@@ -94,31 +94,31 @@ static void list_extents(const char *dir, struct extent logs[LOGS_MAX])
     }
 }
 
-static void journal_path(const char *dir, char path[PATH_BYTES])
+static void ledger_path(const char *dir, char path[PATH_BYTES])
 {
-    assert_true(snprintf(path, PATH_BYTES, "%s/journal", dir) < PATH_BYTES);
+    assert_true(snprintf(path, PATH_BYTES, "%s/ledger", dir) < PATH_BYTES);
 }
 
-static void journal_write(const char *dir, const struct journal *j)
+static void ledger_write(const char *dir, const struct ledger *j)
 {
     char path[PATH_BYTES];
-    journal_path(dir, path);
+    ledger_path(dir, path);
     int fd = open(path, O_CREAT | O_WRONLY | O_TRUNC | O_CLOEXEC, 0644);
     assert_int_equal(write(fd, j, sizeof *j), sizeof *j);
     close(fd);
 }
 
-static void journal_read(const char *dir, struct journal *j)
+static void ledger_read(const char *dir, struct ledger *j)
 {
     char path[PATH_BYTES];
-    journal_path(dir, path);
+    ledger_path(dir, path);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     assert_true(fd >= 0);
     assert_int_equal(read(fd, j, sizeof *j), sizeof *j);
     close(fd);
 }
 
-static off_t synced_bytes(const struct journal *j, uint64_t log)
+static off_t synced_bytes(const struct ledger *j, uint64_t log)
 {
     for (size_t i = 0; i < LOGS_MAX; i++)
         if (j->logs[i].log == log)
@@ -132,7 +132,7 @@ static off_t synced_bytes(const struct journal *j, uint64_t log)
 static _Atomic bool hold_background;
 static pthread_t writer;
 
-/* Syncs take no time here: what is on the disk says the journal. */
+/* Syncs take no time here: what is on the disk says the ledger. */
 #define INTERPOSE __attribute__((visibility("default")))
 
 INTERPOSE int fdatasync(int fd)
@@ -152,22 +152,37 @@ struct writer {
     struct store *store;
     const char *dir;
     bool unmarked; /* as the first release wrote */
-    struct journal journal;
+    struct ledger ledger;
 };
 
 static void write_row(struct writer *w, size_t len, bool sync)
 {
     char text[KEY_TEXT_BYTES];
-    uint32_t number = w->journal.written++;
+    uint32_t number = w->ledger.written++;
     if (w->unmarked)
         rocksdb_writebatch_clear(w->store->batch);
     assert_int_equal(put(w->store, key_number(number, text), row_number(number, len), sync), KV_OK);
 }
 
-static void hint_synced(struct writer *w)
+/* So that they go through the sorter. */
+static void write_together(struct writer *w, size_t len, bool sync)
 {
-    w->journal.synced = w->journal.written;
-    list_extents(w->dir, w->journal.logs);
+    enum { COUNT = 12 };
+    char texts[COUNT][KEY_TEXT_BYTES];
+    struct store_put puts[COUNT];
+    uint64_t sequence;
+    for (uint32_t i = 0; i < COUNT; i++, w->ledger.written++)
+        puts[i] = (struct store_put){.key = key_number(w->ledger.written, texts[i]),
+                                     .row = row_number(w->ledger.written, len)};
+    assert_int_equal(store_write(w->store, puts, COUNT, sync, &sequence), KV_OK);
+    for (uint32_t i = 0; i < COUNT; i++)
+        row_release(&puts[i].row);
+}
+
+static void note_synced(struct writer *w)
+{
+    w->ledger.synced = w->ledger.written;
+    list_extents(w->dir, w->ledger.logs);
 }
 
 /* A new log, while the one before is not synced yet, and will not be: from now on a sync would wait for ever.
@@ -188,7 +203,7 @@ static void write_one_more(struct writer *w, size_t bytes)
 {
     for (int i = 0; i < 10; i++)
         write_row(w, w->unmarked ? 9000 : 100, true);
-    hint_synced(w);
+    note_synced(w);
     write_row(w, bytes, false);
 }
 
@@ -198,7 +213,7 @@ static void write_two_logs(struct writer *w)
     for (int i = 0; i < 10; i++)
         write_row(w, 3000, false);
     assert_int_equal(store_sync(w->store), KV_OK);
-    hint_synced(w);
+    note_synced(w);
     for (int i = 0; i < 10; i++)
         write_row(w, 3000, false);
     next_log(w);
@@ -215,10 +230,10 @@ static void write_forged(struct writer *w)
     crc32c_init(&crc);
     write_one_more(w, 1);
     assert_int_equal(store_sync(w->store), KV_OK);
-    hint_synced(w);
+    note_synced(w);
     for (int i = 0; i < COUNT; i++) {
         uint8_t *header = value[i], *payload = header + LOG_HEADER_BYTES;
-        struct log_mark mark = {.key = 0, .first_log = w->journal.logs[0].log, .synced = UINT32_MAX};
+        struct log_mark mark = {.key = 0, .first_log = w->ledger.logs[0].log, .synced = UINT32_MAX};
         header[LOG_LENGTH_AT] = LOG_HEAD_BYTES;
         header[LOG_TYPE_AT] = LOG_FULL;
         payload[1] = 1; /* the sequence: 256 */
@@ -241,11 +256,12 @@ static void write_anything(struct writer *w, uint64_t seed)
     uint64_t steps = 1 + prng_below(&prng, 60), largest = prng_below(&prng, 2) ? 200 : 40000;
     for (uint64_t i = 0; i < steps; i++) {
         bool sync = !hold_background && (kind == 0 || (kind == 1 && prng_below(&prng, 8) == 0));
-        write_row(w, prng_below(&prng, largest), sync);
+        (largest == 200 && !hold_background ? write_together : write_row)(w, prng_below(&prng, largest),
+                                                                          sync);
         if (sync)
-            hint_synced(w);
+            note_synced(w);
         else if (kind == 1 && !hold_background && prng_below(&prng, 8) == 0 && store_sync(w->store) == KV_OK)
-            hint_synced(w);
+            note_synced(w);
         if (!hold_background && prng_below(&prng, 40) == 0)
             next_log(w);
     }
@@ -269,7 +285,7 @@ static int write_and_die(const char *what, const char *dir)
         write_forged(&w);
     else
         write_anything(&w, number);
-    journal_write(dir, &w.journal);
+    ledger_write(dir, &w.ledger);
     _exit(0);
 }
 
@@ -296,10 +312,10 @@ static void lose(const char *path, off_t page, off_t from, enum loss loss)
 }
 
 struct scene {
-    char dir[PATH_BYTES]; /* of the child: its journal, and store/ */
+    char dir[PATH_BYTES]; /* of the child: its ledger, and store/ */
     char copy[PATH_BYTES];
     char store[PATH_BYTES];
-    struct journal journal;
+    struct ledger ledger;
     struct extent logs[LOGS_MAX]; /* as the child left them */
 };
 
@@ -311,7 +327,7 @@ static void scene_begin(struct scene *sc, const char *dir, const char *what)
     assert_true(snprintf(sc->store, sizeof sc->store, "%s/%s/store", dir, what) < PATH_BYTES);
     assert_int_equal(mkdir(sc->dir, 0755), 0);
     assert_int_equal(run_self(what, sc->dir), 0);
-    journal_read(sc->dir, &sc->journal);
+    ledger_read(sc->dir, &sc->ledger);
     list_extents(sc->dir, sc->logs);
     copy_dir(sc->store, sc->copy);
 }
@@ -343,9 +359,9 @@ static bool all_synced_is_there(const struct scene *sc, const char *what, off_t 
     if (store_open(sc->store, &(struct store_options){0}, &s, error) != KV_OK)
         fail_msg("%s at %ld: %s", what, (long)at, error);
     bool doubt = was_in_doubt(s);
-    for (uint32_t n = 0; n < sc->journal.written; n++)
-        if (!is_there(s, n) && n < sc->journal.synced)
-            fail_msg("%s at %ld: row %u of %u synced ones is lost", what, (long)at, n, sc->journal.synced);
+    for (uint32_t n = 0; n < sc->ledger.written; n++)
+        if (!is_there(s, n) && n < sc->ledger.synced)
+            fail_msg("%s at %ld: row %u of %u synced ones is lost", what, (long)at, n, sc->ledger.synced);
     store_close(s);
     return doubt;
 }
@@ -357,7 +373,7 @@ static void each_page_is_lost(const struct scene *sc)
 {
     char path[PATH_BYTES];
     for (const struct extent *log = sc->logs; log < sc->logs + LOGS_MAX && log->log; log++) {
-        off_t synced = synced_bytes(&sc->journal, log->log);
+        off_t synced = synced_bytes(&sc->ledger, log->log);
         log_path(sc->dir, log->log, path);
         for (off_t page = synced / PAGE_BYTES * PAGE_BYTES; page < log->bytes; page += PAGE_BYTES) {
             for (enum loss loss = 0; loss < LOSSES; loss++) {
@@ -379,7 +395,7 @@ static void a_write_that_was_never_acknowledged_may_be_lost_in_part(void **state
     struct scene sc;
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
         scene_begin(&sc, *state, sizes[i]);
-        assert_int_equal(sc.journal.synced, 10);
+        assert_int_equal(sc.ledger.synced, 10);
         each_page_is_lost(&sc);
     }
 }
@@ -389,7 +405,7 @@ static void an_unsynced_end_may_begin_in_an_older_log(void **state)
     struct scene sc;
     scene_begin(&sc, *state, "t0");
     assert_true(sc.logs[1].log != 0);
-    assert_int_equal(sc.journal.synced, 10);
+    assert_int_equal(sc.ledger.synced, 10);
     each_page_is_lost(&sc);
 }
 
@@ -405,7 +421,7 @@ static void any_power_cut_keeps_what_was_synced(void **state)
         scene_begin(&sc, *state, what);
         uint64_t odds = 1 + prng_below(&prng, 8);
         for (const struct extent *log = sc.logs; log < sc.logs + LOGS_MAX && log->log; log++) {
-            off_t synced = synced_bytes(&sc.journal, log->log);
+            off_t synced = synced_bytes(&sc.ledger, log->log);
             log_path(sc.dir, log->log, path);
             for (off_t page = synced / PAGE_BYTES * PAGE_BYTES; page < log->bytes; page += PAGE_BYTES)
                 if (prng_below(&prng, odds) == 0)
@@ -430,7 +446,7 @@ static void a_few_zeros_may_be_left_in_an_older_log(void **state)
         scene_again(&sc);
         assert_int_equal(truncate(path, sc.logs[0].bytes), 0);
         assert_int_equal(truncate(path, sc.logs[0].bytes + zeros), 0);
-        sc.journal.synced = sc.journal.written;
+        sc.ledger.synced = sc.ledger.written;
         all_synced_is_there(&sc, "zeros", zeros);
     }
 }
@@ -444,7 +460,7 @@ static void lost_pages_are_refused(const char *dir, const char *what, off_t rest
     char path[PATH_BYTES];
     scene_begin(&sc, dir, what);
     log_path(sc.dir, sc.logs[0].log, path);
-    off_t synced = synced_bytes(&sc.journal, sc.logs[0].log);
+    off_t synced = synced_bytes(&sc.ledger, sc.logs[0].log);
     for (off_t page = 0; page + rest < synced; page += PAGE_BYTES)
         for (enum loss loss = 0; loss < LOSSES; loss++) {
             scene_again(&sc);
@@ -466,7 +482,7 @@ static void a_garbled_end_leaves_the_store_in_doubt(void **state)
     char path[PATH_BYTES];
     scene_begin(&sc, *state, "o1");
     log_path(sc.dir, sc.logs[0].log, path);
-    off_t synced = synced_bytes(&sc.journal, sc.logs[0].log), page = (synced - 1) / PAGE_BYTES * PAGE_BYTES;
+    off_t synced = synced_bytes(&sc.ledger, sc.logs[0].log), page = (synced - 1) / PAGE_BYTES * PAGE_BYTES;
     struct store *s = open_ok(sc.store);
     uint64_t sequence = store_sequence(s);
     store_close(s);
@@ -476,7 +492,7 @@ static void a_garbled_end_leaves_the_store_in_doubt(void **state)
     s = open_ok(sc.store); /* it is remembered */
     assert_true(store_sequence(s) > sequence);
     assert_true(was_in_doubt(s));
-    assert_false(is_there(s, sc.journal.synced - 1));
+    assert_false(is_there(s, sc.ledger.synced - 1));
     store_close(s);
     s = open_ok(sc.store);
     assert_false(was_in_doubt(s));
@@ -517,7 +533,7 @@ static void an_older_log_that_is_short_is_refused(void **state)
     log_path(sc.dir, sc.logs[0].log, path);
     for (off_t cut = 1; cut < 10000; cut = cut * 3 + 1) {
         scene_again(&sc);
-        assert_int_equal(truncate(path, synced_bytes(&sc.journal, sc.logs[0].log) - cut), 0);
+        assert_int_equal(truncate(path, synced_bytes(&sc.ledger, sc.logs[0].log) - cut), 0);
         open_refused(sc.store, KV_E_CORRUPT, "had been synced");
     }
 }
@@ -530,7 +546,7 @@ static void no_value_passes_for_a_record(void **state)
     char path[PATH_BYTES];
     scene_begin(&sc, *state, "f0");
     log_path(sc.dir, sc.logs[0].log, path);
-    off_t synced = synced_bytes(&sc.journal, sc.logs[0].log);
+    off_t synced = synced_bytes(&sc.ledger, sc.logs[0].log);
     for (off_t lost = 1; lost < 200; lost += 20) {
         uint8_t zeros[200] = {0};
         scene_again(&sc);

@@ -60,7 +60,7 @@ struct store *open_ok(const char *dir)
 {
     struct store *s = NULL;
     char error[STORE_ERROR_MAX];
-    int status = store_open(dir, &(struct store_options){.create = true}, &s, error);
+    int status = store_open(dir, &(struct store_options){.create = true, .journal_bytes = 16384}, &s, error);
     if (status != KV_OK)
         fail_msg("%s (%s)", error, kv_error_word(status));
     assert_string_equal(error, "");

@@ -22,6 +22,7 @@
 int scratch_setup(void **state);
 int scratch_teardown(void **state);
 
+/* Its journal is short: some hundred rows that are written together make a round of the sorter. */
 struct store *open_ok(const char *dir);
 
 /* Opens what must be refused, with `status` and a sentence that holds `word` and the path. */
