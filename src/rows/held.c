@@ -1,29 +1,44 @@
 /* See held.h. */
 #include "rows/held.h"
 
-struct blob *held_create(struct bytes key, const struct row *row, size_t payload_max, uint32_t *marks)
+static void fill(struct blob *b, const struct row_view *v, struct bytes payload)
 {
-    struct bytes payload = blob_bytes(row->payload);
-    *marks = payload.len > payload_max ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
-    if (*marks)
-        payload = bytes_of(&row->payload, *marks == MARK_APART ? sizeof row->payload : 0);
-    struct blob *b = blob_create((payload.len + 7) / 8 * 8 + sizeof(struct held) + key.len);
-    if (!b)
-        return NULL;
     b->len = (uint32_t)payload.len;
     if (payload.len)
         memcpy(b->data, payload.data, payload.len);
     struct held *h = held_of(b);
-    *h = (struct held){.stamp = row->stamp,
-                       .expires_hlc = row->expires_hlc,
-                       .raw_size = row->raw_size,
-                       .key_len = (uint16_t)key.len,
-                       .kind = row->kind,
-                       .flags = row->flags};
-    memcpy(h->key, key.data, key.len);
-    if (*marks == MARK_APART)
-        blob_ref(row->payload);
+    *h = (struct held){.stamp = v->row->stamp,
+                       .expires_hlc = v->row->expires_hlc,
+                       .raw_size = v->row->raw_size,
+                       .key_len = (uint16_t)v->key.len,
+                       .kind = v->row->kind,
+                       .flags = v->row->flags};
+    memcpy(h->key, v->key.data, v->key.len);
+}
+
+struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t *marks)
+{
+    struct bytes payload = v->payload;
+    struct blob *apart = NULL;
+    *marks = payload.len > payload_max ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
+    if (*marks == MARK_APART && !(apart = v->row->payload ? blob_ref(v->row->payload) : blob_copy(payload)))
+        return NULL;
+    if (*marks)
+        payload = bytes_of(&apart, apart ? sizeof apart : 0);
+    struct blob *b = blob_create((payload.len + 7) / 8 * 8 + sizeof(struct held) + v->key.len);
+    if (b)
+        fill(b, v, payload);
+    else
+        blob_unref(apart);
     return b;
+}
+
+bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v)
+{
+    bool fits = b->refs == 1 && !(marks & (MARK_APART | MARK_BARE)) && b->len == v->payload.len;
+    if (fits)
+        fill(b, v, v->payload);
+    return fits;
 }
 
 struct blob *held_payload(struct blob *b, uint32_t marks)

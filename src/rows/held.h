@@ -42,9 +42,24 @@ static inline struct bytes held_key(struct blob *b)
     return bytes_of(h->key, h->key_len);
 }
 
+/* A row that comes: its payload is borrowed, and is `row->payload`'s unless that is NULL. */
+struct row_view {
+    struct bytes key;
+    const struct row *row;
+    struct bytes payload;
+};
+
+static inline struct row_view row_view_of(struct bytes key, const struct row *row)
+{
+    return (struct row_view){key, row, blob_bytes(row->payload)};
+}
+
 /* A payload of more than `payload_max` is left out. `*marks` gets what the others have to know. NULL: no
  * memory. */
-struct blob *held_create(struct bytes key, const struct row *row, size_t payload_max, uint32_t *marks);
+struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t *marks);
+
+/* Another row of the key in the same memory. False: it has another size, or an answer that is being sent refers to it. */
+bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v);
 void held_release(struct blob *b, uint32_t marks);
 
 /* What it takes of the allocator's memory. */

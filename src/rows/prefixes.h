@@ -5,7 +5,7 @@
 #ifndef ROWS_PREFIXES_H
 #define ROWS_PREFIXES_H
 
-#include "base/hash.h"
+#include "base/bytes.h"
 
 #define PREFIX_LENGTHS 4u /* 2, 4, 8 and 16 bytes */
 
@@ -17,8 +17,12 @@ struct prefixes {
 static inline struct prefixes prefixes_of(struct bytes key)
 {
     struct prefixes p = {{0}};
-    for (size_t i = 0, len = 2; i < PREFIX_LENGTHS && len <= key.len; i++, len *= 2)
-        p.bits[i] = 1u << hash64(bytes_of(key.data, len)) % 32;
+    uint64_t sum = 0;
+    for (size_t i = 0, at = 0, len = 2; i < PREFIX_LENGTHS && len <= key.len; i++, len *= 2) {
+        for (; at < len; at += 2)
+            sum = (sum + (uint64_t)(key.data[at] << 8 | key.data[at + 1])) * UINT64_C(0x9e3779b97f4a7c15);
+        p.bits[i] = 1u << (sum >> 59); /* Fibonacci hashing: this is done for every row that is loaded */
+    }
     return p;
 }
 

@@ -49,17 +49,17 @@ static size_t payload_max(const struct rows *t)
 }
 
 /* Puts a row into its place, or into a new one. */
-static void keep(struct rows *t, struct segment *g, uint32_t at, struct bytes key, const struct row *row,
+static void keep(struct rows *t, struct segment *g, uint32_t at, const struct row_view *v,
                  uint32_t more_marks)
 {
     uint32_t marks;
-    struct blob *held = held_create(key, row, payload_max(t), &marks);
+    struct blob *held = held_create(v, payload_max(t), &marks);
     int status = held ? KV_OK : KV_E_NO_MEMORY;
     count_out(t, g);
     if (held && at != SEGMENT_NONE)
         segment_replace(g, at, held, marks | more_marks);
     else if (held)
-        status = segment_add(g, key_token(key), held, marks | more_marks);
+        status = segment_add(g, key_token(v->key), held, marks | more_marks);
     count_in(t, g);
     if (status != KV_OK)
         forget(t, g); /* what is missing here must not be taken for absent */
@@ -106,8 +106,9 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
     if (g->complete || g->changes != changes)
         return;
     uint32_t at = segment_find(g, token, key);
+    struct row_view v = row_view_of(key, row);
     if (at == SEGMENT_NONE || *segment_marks(g, at) & MARK_UNSURE)
-        keep(t, g, at, key, row, MARK_USED);
+        keep(t, g, at, &v, MARK_USED);
 }
 
 static bool is_loading(const struct rows *t, uint32_t segment)
@@ -115,16 +116,16 @@ static bool is_loading(const struct rows *t, uint32_t segment)
     return segment >= t->loading_from && segment < t->loading_to;
 }
 
-void rows_written(struct rows *t, struct bytes key, const struct row *row)
+void rows_written(struct rows *t, struct row_view v)
 {
-    uint64_t token = key_token(key);
+    uint64_t token = key_token(v.key);
     uint32_t number = rows_segment(token), marks = MARK_USED;
     struct segment *g = &t->segments[number];
-    uint32_t at = segment_find(g, token, key);
+    uint32_t at = segment_find(g, token, v.key);
     g->changes++;
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
-        if (!row_wins(row, &there))
+        if (!row_wins(v.row, &there) || held_overwrite(g->rows[at], *segment_marks(g, at), &v))
             return;
         marks = *segment_marks(g, at) & (MARK_USED | MARK_UNSURE);
     } else if (!g->complete) {
@@ -132,7 +133,7 @@ void rows_written(struct rows *t, struct bytes key, const struct row *row)
             return; /* the store may have a newer one */
         marks = MARK_UNSURE;
     }
-    keep(t, g, at, key, row, marks);
+    keep(t, g, at, &v, marks);
 }
 
 void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
@@ -200,7 +201,8 @@ bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited)
     load->to = t->loading_to = to;
     load->room_bytes = room(t);
     load->payload_max = payload_max(t);
-    load->bytes = load->count = 0;
+    load->bytes = load->read_bytes = load->count = 0;
+    load->last = NULL;
     memset(load->segments, 0, (to - load->from) * sizeof *load->segments);
     return true;
 }
@@ -211,25 +213,35 @@ struct token_run rows_load_run(const struct rows_load *load)
                               partition_first_token(load->to, ROWS_SEGMENTS) - 1};
 }
 
-int rows_load_add(struct rows_load *load, struct bytes key, const struct row *row)
+/* Neighbours have about as many rows, unless this node is no home of one. So an index is made at once as large as the
+ * one before, instead of growing some twenty times. */
+static void load_enter(struct rows_load *load, struct segment *g)
 {
-    uint64_t token = key_token(key);
-    struct segment *g = &load->segments[rows_segment(token) - load->from];
-    uint32_t marks;
-    struct blob *held = held_create(key, row, load->payload_max, &marks);
-    load->bytes -= g->bytes;
-    int status = held ? segment_add(g, token, held, marks) : KV_E_NO_MEMORY;
-    load->bytes += g->bytes;
-    load->count++;
-    return status == KV_OK && load->bytes > load->room_bytes ? KV_E_FULL : status;
+    struct segment *before = load->last;
+    load->last = g;
+    if (!before)
+        return;
+    load->bytes -= before->bytes;
+    segment_fit(before);
+    load->bytes += before->bytes;
+    segment_reserve(g, before->count);
 }
 
-bool rows_load_enough(struct rows_load *load, uint64_t token)
+int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v)
 {
-    if (load->count < ROWS_LOAD_ROWS)
-        return false;
-    load->to = rows_segment(token) + 1;
-    return true;
+    struct segment *g = &load->segments[rows_segment(token) - load->from];
+    if (g != load->last && (load->count >= ROWS_LOAD_ROWS || load->read_bytes >= ROWS_LOAD_BYTES))
+        return KV_E_AGAIN;
+    size_t had_bytes = g->bytes;
+    if (g != load->last)
+        load_enter(load, g);
+    uint32_t marks;
+    struct blob *held = held_create(&v, load->payload_max, &marks);
+    int status = held ? segment_add(g, token, held, marks) : KV_E_NO_MEMORY;
+    load->bytes += g->bytes - had_bytes;
+    load->read_bytes += v.payload.len;
+    load->count++;
+    return status == KV_OK && load->bytes > load->room_bytes ? KV_E_FULL : status;
 }
 
 /* Moves what is in `g` to what was read, where it is newer or not there at all. */
@@ -277,9 +289,9 @@ static void adopt(struct rows *t, struct segment *g, struct segment *read)
     count_in(t, g);
 }
 
-void rows_load_end(struct rows *t, struct rows_load *load, bool whole, uint64_t token)
+void rows_load_end(struct rows *t, struct rows_load *load, int status, uint64_t token)
 {
-    uint32_t done = whole ? load->to : rows_segment(token);
+    uint32_t done = status == KV_OK ? load->to : rows_segment(token);
     for (uint32_t i = load->from; i < t->loading_to; i++) {
         struct segment *read = &load->segments[i - load->from];
         if (i < done && !t->segments[i].spoiled)
@@ -289,5 +301,5 @@ void rows_load_end(struct rows *t, struct rows_load *load, bool whole, uint64_t 
     }
     t->loading_from = t->loading_to = 0;
     if (load->from == t->next)
-        t->next = done + !whole;
+        t->next = done + (status != KV_OK && status != KV_E_AGAIN);
 }

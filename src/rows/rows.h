@@ -60,7 +60,7 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
 void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count);
 
 /* A write is complete. */
-void rows_written(struct rows *t, struct bytes key, const struct row *row);
+void rows_written(struct rows *t, struct row_view v);
 
 /* The key's row went, which was no newer than `stamp`. */
 void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp);
@@ -74,14 +74,16 @@ bool rows_sweep(struct rows *t);
 /* ---- reading segments whole */
 
 #define ROWS_LOAD_SEGMENTS 1024u
-#define ROWS_LOAD_ROWS     4096u /* enough at a time: some 5 ms of work */
+#define ROWS_LOAD_ROWS     32768u     /* enough at a time: some 20 ms of work; */
+#define ROWS_LOAD_BYTES    (8u << 20) /* or so much of values */
 
 struct rows_load {
-    uint32_t from, to; /* segments; `to` comes nearer when there are many rows */
+    uint32_t from, to; /* segments */
     size_t room_bytes;
     size_t payload_max;
-    size_t bytes;
+    size_t bytes, read_bytes;
     uint64_t count;
+    struct segment *last; /* that a row was added to */
     struct segment segments[ROWS_LOAD_SEGMENTS];
 };
 
@@ -93,15 +95,12 @@ bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited);
 /* The tokens that are to be read. */
 struct token_run rows_load_run(const struct rows_load *load);
 
-/* The next row in the order of tokens. KV_E_FULL: there is no room for more; KV_E_NO_MEMORY. */
-int rows_load_add(struct rows_load *load, struct bytes key, const struct row *row);
+/* The next row in the order of tokens. KV_E_AGAIN: it begins a segment, and this load has enough; KV_E_FULL: there is no
+ * room for more; KV_E_NO_MEMORY. */
+int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v);
 
-/* Everything below `token` was added. True: that is enough for one load, which now ends with the segment that
- * `token` is in. */
-bool rows_load_enough(struct rows_load *load, uint64_t token);
-
-/* All segments that lie below `token` were read whole. `whole`: all of the run was. Otherwise the one that
- * could not be read is left out until the next round. */
-void rows_load_end(struct rows *t, struct rows_load *load, bool whole, uint64_t token);
+/* KV_OK: all of the run was read. Else the segments were that lie below `token`; its own is next after KV_E_AGAIN, and
+ * after an error is left out until the next round. */
+void rows_load_end(struct rows *t, struct rows_load *load, int status, uint64_t token);
 
 #endif

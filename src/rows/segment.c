@@ -94,6 +94,17 @@ static bool resize(struct segment *g, uint32_t cap)
     return true;
 }
 
+void segment_reserve(struct segment *g, uint32_t count)
+{
+    (void)resize(g, count + count / 4);
+}
+
+void segment_fit(struct segment *g)
+{
+    if (g->cap > PLACES_MIN && g->count < g->cap / 2)
+        segment_reserve(g, g->count);
+}
+
 int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t marks)
 {
     if (is_full(g) && !resize(g, g->cap + g->cap / 4)) {
@@ -149,8 +160,8 @@ void segment_sweep(struct segment *g)
     }
     if (g->count == 0)
         segment_clear(g);
-    else if (g->cap > PLACES_MIN && g->count < g->cap / 2)
-        (void)resize(g, g->count + g->count / 4);
+    else
+        segment_fit(g);
 }
 
 void segment_clear(struct segment *g)

@@ -31,6 +31,10 @@ static inline uint32_t *segment_marks(const struct segment *g, uint32_t at)
     return (uint32_t *)(void *)(g->rows + g->cap) + at;
 }
 
+/* An index for so many rows, no fewer than there are; and a smaller one if most places are free. Without memory all stays. */
+void segment_reserve(struct segment *g, uint32_t count);
+void segment_fit(struct segment *g);
+
 /* Takes over a row of a key that has no place yet. KV_E_NO_MEMORY: it is released. */
 int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t marks);
 

@@ -83,23 +83,19 @@ static void *run_thread(void *arg)
             break; /* stopping, and nothing is left */
         s->busy = true;
         let_gather(s);
-        struct list mine, results;
+        struct list mine;
         list_init(&mine);
-        list_init(&results);
-        struct list *node;
-        while ((node = list_pop_front(&s->queue)) != NULL)
-            list_push_back(&mine, node);
+        list_splice(&mine, &s->queue);
         uint64_t begun_us = mono_us();
         be_slow(s, begun_us);
         pthread_mutex_unlock(&s->lock);
-        write_all(s, &mine, &results);
+        write_all(s, &mine);
         sync_if_due(s, false);
         try_recover(s); /* also when there is never nothing to write */
         count_slow(s, begun_us);
         struct storage_job *told = mend_step(s);
         pthread_mutex_lock(&s->lock);
-        while ((node = list_pop_front(&results)) != NULL)
-            list_push_back(&s->completed, node);
+        list_splice(&s->completed, &mine);
         complete(s, told);
         s->published = s->writes;
         s->busy = false;
@@ -135,23 +131,21 @@ int storage_submit(struct storage *s, struct effect *effect)
 /* To `finished`, when the rows in memory know what was done. */
 static void finish_writes(struct storage *s, struct list *jobs)
 {
-    struct list *node;
-    for (uint32_t i = 0; !list_empty(jobs); i++) {
-        if (i % ROWS_EXPECTED == 0)
-            rows_foresee(&s->rows, jobs);
-        node = list_pop_front(jobs);
-        rows_follow(&s->rows, container_of(node, struct storage_job, link));
-        list_push_back(&s->finished, node);
+    uint32_t i = 0;
+    list_each (it, jobs) {
+        if (i++ % ROWS_EXPECTED == 0)
+            rows_foresee(&s->rows, it, jobs);
+        rows_follow(&s->rows, container_of(it, struct storage_job, link));
     }
+    list_splice(&s->finished, jobs);
 }
 
 static void collect_completed(struct storage *s)
 {
-    struct list mine, *node;
+    struct list mine;
     list_init(&mine);
     pthread_mutex_lock(&s->lock);
-    while ((node = list_pop_front(&s->completed)) != NULL)
-        list_push_back(&mine, node);
+    list_splice(&mine, &s->completed);
     pthread_mutex_unlock(&s->lock);
     finish_writes(s, &mine);
 }
@@ -203,11 +197,9 @@ static void start_writing(struct storage *s)
     pthread_mutex_lock(&s->lock);
     bool here = inline_is_better(s);
     bool was_timed = s->unsynced_since_us != 0;
-    struct list *node;
     if (!here) {
         bool was_empty = list_empty(&s->queue);
-        while ((node = list_pop_front(&s->gathered)) != NULL)
-            list_push_back(&s->queue, node);
+        list_splice(&s->queue, &s->gathered);
         if (was_empty && !s->busy)
             pthread_cond_signal(&s->work);
     } else {
@@ -217,12 +209,10 @@ static void start_writing(struct storage *s)
     s->gathered_count = 0;
     if (!here)
         return;
-    struct list mine;
-    list_init(&mine);
     uint64_t begun_us = mono_us();
-    write_all(s, &s->gathered, &mine);
+    write_all(s, &s->gathered);
     count_slow(s, begun_us);
-    finish_writes(s, &mine);
+    finish_writes(s, &s->gathered);
     s->writes.inline_writes++;
     pthread_mutex_lock(&s->lock);
     s->published = s->writes;
@@ -300,7 +290,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     pthread_cond_init(&s->work, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    loader_init(&s->loader);
+    s->loader.in_vain = SEGMENT_NONE;
     if (rows_init(&s->rows) != KV_OK || uv_async_init(loop, &s->wake, on_wake) != 0 ||
         pthread_create(&s->thread, NULL, run_thread, s) != 0) {
         rows_deinit(&s->rows);
@@ -377,7 +367,6 @@ void storage_destroy(struct storage *s)
             else
                 storage_job_release(container_of(node, struct storage_job, link));
     rows_deinit(&s->rows);
-    loader_deinit(&s->loader);
     pthread_cond_destroy(&s->work);
     pthread_mutex_destroy(&s->lock);
     free(s);

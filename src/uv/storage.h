@@ -32,26 +32,30 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_COLD_MAX         16u /* jobs in the pool: its threads are never idle with these */
 #define STORAGE_BACKGROUND_MAX   2u  /* of them such as no client waits for, so that threads are left */
 #define STORAGE_READ_MAX_BYTES   (UINT64_C(32) << 20) /* of values read, not yet stepped; then others wait */
-#define STORAGE_SPARE_MAX        512u                 /* jobs kept for use again */
+#define STORAGE_SPARE_MAX        2048u                /* jobs kept for use again */
 #define JOB_KEY_INLINE_BYTES     256u
 
 struct storage;
 
+/* Hundreds are in flight, and cold by the time that they complete: what a get or put touches comes first. */
 struct storage_job {
     struct list link;
     struct storage *storage;
-    enum effect_type type;
     uint64_t op;
-    struct event event; /* the completion */
-    /* The request, copied or owned. */
-    struct store_put put; /* also key and member of the other kinds */
-    struct blob *pack;    /* of a merge */
+    struct blob *pack; /* of a merge */
+    enum effect_type type;
+    uint32_t read_bytes; /* booked in storage's */
+    uint32_t changes;    /* EF_STORE_READ: rows_changes when it began, */
+    bool keeps;          /* and whether its row may stay in memory */
+    bool flag;           /* stamp_only, drop_row, unless_hinted, rehash, listing */
+    bool has_arena;
+    struct buf key_long;  /* keys above JOB_KEY_INLINE_BYTES, meta values */
+    struct store_put put; /* also the key of the other kinds */
+    uint8_t key_inline[JOB_KEY_INLINE_BYTES];
+    struct event event;   /* the completion */
     struct store_run run; /* of a page */
     uint32_t member;
     struct stamp stamp;
-    bool flag;                    /* stamp_only, drop_row, unless_hinted, rehash, listing */
-    uint32_t changes;             /* EF_STORE_READ: rows_changes when it began, */
-    bool keeps;                   /* and whether its row may stay in memory */
     uint32_t count;               /* of `versions` or `keys`, which live in the arena */
     struct row_version *versions; /* EF_STORE_DELETE */
     struct bytes *keys;           /* EF_STORE_HAS */
@@ -61,13 +65,9 @@ struct storage_job {
     uint32_t mending;          /* EF_STORE_WHOLE */
     struct token_run whole;
     const char *meta_name;
-    uint8_t key_inline[JOB_KEY_INLINE_BYTES];
-    struct buf key_long; /* keys above that, meta values, prefixes */
     struct buf prefix;
     struct arena arena; /* entries of a page, and what comes in numbers */
-    bool has_arena;
-    uint32_t read_bytes; /* booked in storage's */
-    uint64_t took_us;    /* a read in the pool */
+    uint64_t took_us;   /* a read in the pool */
     uv_work_t work;
 };
 

@@ -49,7 +49,7 @@ void storage_job_release(struct storage_job *job)
     /* Large buffers are not worth keeping for the next small key. */
     if (job->key_long.cap > 2 * KEY_MAX_BYTES)
         buf_deinit(&job->key_long);
-    memset(&job->event, 0, sizeof job->event);
+    e->type = EV_START; /* none of a store: it holds nothing */
     job->put.hint_count = 0;
     if (s->spare_count == STORAGE_SPARE_MAX) {
         job_free(job);

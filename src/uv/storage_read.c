@@ -241,7 +241,7 @@ void read_continue(struct storage *s)
 {
     for (uint32_t i = 0; !list_empty(&s->postponed) && s->read_bytes < STORAGE_READ_MAX_BYTES; i++) {
         if (i % ROWS_EXPECTED == 0)
-            rows_foresee(&s->rows, &s->postponed);
+            rows_foresee(&s->rows, s->postponed.next, &s->postponed);
         start_read(s, container_of(list_pop_front(&s->postponed), struct storage_job, link));
     }
 }

@@ -1,13 +1,12 @@
 /* The rows in memory (rows/rows.h) follow the store: what the write side has done reaches them before it
- * reaches the node, and after a start they are read from it, beside all else, a few thousand at a time. */
+ * reaches the node, and after a start they are read from it, beside all else, some ten thousand at a time. */
 #include "kv_error.h"
 #include "model/key.h"
 #include "model/pack.h"
 #include "uv/memory.h"
 #include "uv/storage_state.h"
 
-#define LOAD_ARENA_MAX_BYTES (8u << 20)
-#define ROWS_MEMORY_MIN      ((size_t)16 << 20) /* beside what the engine keeps: the least of blocks and rows */
+#define ROWS_MEMORY_MIN ((size_t)16 << 20) /* beside what the engine keeps: the least of blocks and rows */
 
 /* ---- what writes mean */
 
@@ -20,14 +19,8 @@ static void follow_pack(struct rows *rows, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row row;
-    while (rest.len && pack_take(&rest, &row) == KV_OK) {
-        row.row.payload = blob_copy(row.payload);
-        if (row.payload.len && !row.row.payload)
-            forget_key(rows, row.key);
-        else
-            rows_written(rows, row.key, &row.row);
-        row_release(&row.row);
-    }
+    while (rest.len && pack_take(&rest, &row) == KV_OK)
+        rows_written(rows, (struct row_view){row.key, &row.row, row.payload});
 }
 
 static void follow_gaps(struct rows *rows, const struct gaps *gaps)
@@ -56,11 +49,11 @@ static void follow_refused(struct rows *rows, const struct storage_job *job)
     }
 }
 
-void rows_foresee(const struct rows *rows, const struct list *jobs)
+void rows_foresee(const struct rows *rows, const struct list *from, const struct list *jobs)
 {
     uint64_t tokens[ROWS_EXPECTED];
     uint32_t count = 0;
-    for (const struct list *it = jobs->next; it != jobs && count < ROWS_EXPECTED; it = it->next) {
+    for (const struct list *it = from; it != jobs && count < ROWS_EXPECTED; it = it->next) {
         const struct storage_job *job = container_of(it, struct storage_job, link);
         if (job->type == EF_STORE_WRITE || job->type == EF_STORE_READ)
             tokens[count++] = key_token(job->put.key);
@@ -79,7 +72,7 @@ void rows_follow(struct rows *rows, const struct storage_job *job)
         return;
     }
     switch (job->type) {
-    case EF_STORE_WRITE: rows_written(rows, job->put.key, &job->put.row); break;
+    case EF_STORE_WRITE: rows_written(rows, row_view_of(job->put.key, &job->put.row)); break;
     case EF_STORE_MERGE: follow_pack(rows, job->pack); break;
     case EF_STORE_DELETE:
         for (uint32_t i = 0; i < job->count; i++)
@@ -96,43 +89,19 @@ void rows_follow(struct rows *rows, const struct storage_job *job)
 
 /* ---- reading them whole */
 
+static int load_row(void *arg, uint64_t token, const struct packed_row *row)
+{
+    struct loader *l = arg;
+    l->token = token;
+    return rows_load_add(&l->load, token, (struct row_view){row->key, &row->row, row->payload});
+}
+
 static void load_work(uv_work_t *work)
 {
     struct loader *l = container_of(work, struct loader, work);
-    struct token_run all = rows_load_run(&l->load);
-    struct store_run run = {.after.token = all.first, .until_token = all.last + 1};
-    uint8_t last[KEY_MAX_BYTES];
-    bool enough = false;
-    l->token = all.first;
-    l->whole = false;
-    l->status = KV_OK;
-    while (!l->whole && l->status == KV_OK) {
-        struct page_entry *entries;
-        struct cursor next;
-        uint32_t count;
-        arena_reset(&l->arena);
-        l->status = store_rows(l->store, &run, &l->arena, &entries, &count, &next, &l->whole);
-        if (l->status != KV_OK)
-            break;
-        for (uint32_t i = 0; i < count; i++) {
-            if (l->status == KV_OK) {
-                l->token = key_token(entries[i].key);
-                l->status = rows_load_add(&l->load, entries[i].key, &entries[i].row);
-            }
-            row_release(&entries[i].row);
-        }
-        if (l->status != KV_OK)
-            break; /* the segment of the row that did not fit was not read whole, nor any behind it */
-        l->token = next.token;
-        if (next.key.len)
-            memcpy(last, next.key.data, next.key.len);
-        run.after = (struct cursor){next.token, bytes_of(last, next.key.len)};
-        if (!enough && rows_load_enough(&l->load, next.token)) {
-            enough = true;
-            run.until_token = rows_load_run(&l->load).last + 1;
-        }
-    }
-    l->whole &= l->status == KV_OK;
+    struct token_run run = rows_load_run(&l->load);
+    l->token = run.first;
+    l->status = store_each(l->store, run, load_row, l);
 }
 
 static void load_done(uv_work_t *work, int status)
@@ -140,7 +109,7 @@ static void load_done(uv_work_t *work, int status)
     (void)status; /* never cancelled */
     struct storage *s = container_of(work, struct storage, loader.work);
     struct loader *l = &s->loader;
-    rows_load_end(&s->rows, &l->load, l->whole, l->token);
+    rows_load_end(&s->rows, &l->load, l->status, l->token);
     if (!s->rows.segments[l->load.from].complete)
         l->in_vain = l->load.from;
     s->pool_jobs--;
@@ -158,17 +127,6 @@ void load_next(struct storage *s)
     l->store = s->store;
     l->running = uv_queue_work(s->loop, &l->work, load_work, load_done) == 0;
     s->pool_jobs += l->running;
-}
-
-void loader_init(struct loader *l)
-{
-    l->in_vain = SEGMENT_NONE;
-    arena_init(&l->arena, LOAD_ARENA_MAX_BYTES);
-}
-
-void loader_deinit(struct loader *l)
-{
-    arena_deinit(&l->arena);
 }
 
 void storage_use_memory(struct storage *s, size_t bytes)

@@ -12,10 +12,8 @@
 struct loader {
     uv_work_t work;
     struct store *store;
-    struct arena arena;
     struct rows_load load;
     uint64_t token; /* got so far */
-    bool whole;     /* ... to the end */
     int status;
     bool running;
     uint32_t in_vain; /* the last segment that a load began with and did not complete */
@@ -76,8 +74,8 @@ static inline uint64_t mono_us(void)
 
 /* storage_write.c: for the thread that is in the write side. */
 
-/* Carries the jobs out, in order; runs of puts become batches. They end up in `to`. */
-void write_all(struct storage *s, struct list *jobs, struct list *to);
+/* Carries the jobs out, in order; runs of puts become batches. */
+void write_all(struct storage *s, struct list *jobs);
 void sync_if_due(struct storage *s, bool now);
 
 /* Of a batch that was begun then and is done. */
@@ -87,12 +85,11 @@ _Noreturn void storage_die(const char *what, int rc);
 
 /* storage_rows.c: for the loop's thread. What a job of the write side means for the rows in memory. */
 void rows_follow(struct rows *rows, const struct storage_job *job);
-void rows_foresee(const struct rows *rows, const struct list *jobs); /* the next ROWS_EXPECTED of them */
+void rows_foresee(const struct rows *rows, const struct list *from,
+                  const struct list *jobs); /* ROWS_EXPECTED of them */
 
 /* Reads on, if there is anything to read, and room. */
 void load_next(struct storage *s);
-void loader_init(struct loader *l);
-void loader_deinit(struct loader *l);
 
 /* storage_walk.c: for the loop's thread. */
 bool walk_takes(struct storage *s, struct storage_job *job); /* false: it is one for the store */

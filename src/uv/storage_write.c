@@ -24,6 +24,7 @@ static void set_written(const struct storage *s, struct storage_job *job, int st
     job->event.written.op = job->op;
     job->event.written.status = status;
     job->event.written.sequence = s->durable;
+    job->event.written.deleted = 0;
     job->event.written.unsure = status == KV_E_FULL && s->unsure;
 }
 
@@ -240,14 +241,11 @@ static void batch_write(struct storage *s, struct batch *b)
     b->count = b->rows = b->bytes = b->pack_bytes = 0;
 }
 
-/* In order of arrival. Results go to `to`. */
-void write_all(struct storage *s, struct list *jobs, struct list *to)
+void write_all(struct storage *s, struct list *jobs)
 {
     struct batch batch = {.count = 0};
-    struct list *node;
-    while ((node = list_pop_front(jobs)) != NULL) {
-        struct storage_job *job = container_of(node, struct storage_job, link);
-        list_push_back(to, &job->link);
+    list_each (it, jobs) {
+        struct storage_job *job = container_of(it, struct storage_job, link);
         bool joins = job->type == EF_STORE_WRITE || job->type == EF_STORE_MERGE;
         if (joins)
             batch_add(&batch, job);

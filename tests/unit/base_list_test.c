@@ -85,12 +85,30 @@ static void the_visited_node_may_be_removed(void **state)
     assert_list(&head, NULL, 0);
 }
 
+static void one_list_goes_behind_another(void **state)
+{
+    struct list head, other;
+    struct item items[] = {{.number = 0}, {.number = 1}, {.number = 2}};
+    list_init(&head);
+    list_init(&other);
+    list_splice(&head, &other);
+    assert_list(&head, NULL, 0);
+    list_push_back(&other, &items[0].link);
+    list_splice(&head, &other);
+    list_push_back(&other, &items[1].link);
+    list_push_back(&other, &items[2].link);
+    list_splice(&head, &other);
+    assert_list(&head, (int[]){0, 1, 2}, 3);
+    assert_list(&other, NULL, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pushes_at_both_ends_and_pops_in_front),
         cmocka_unit_test(removing_twice_is_harmless),
         cmocka_unit_test(the_visited_node_may_be_removed),
+        cmocka_unit_test(one_list_goes_behind_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -115,7 +115,7 @@ static void hear(void)
     struct bytes key = bytes_str(w.names[c.key]);
     struct row row = row_of(c.hlc);
     if (c.what == WRITE) {
-        rows_written(&w.rows, key, &row);
+        rows_written(&w.rows, row_view_of(key, &row));
         if (c.hlc > w.least[c.key] && !will_be_deleted(c.key))
             w.least[c.key] = c.hlc;
     } else if (c.what == DELETE)
@@ -205,19 +205,20 @@ static void load_some(void)
         return;
     }
     uint32_t end = w.load.to < SEGMENTS ? w.load.to * PER_SEGMENT : KEYS;
-    int status = draw(20) ? KV_OK : KV_E_CORRUPT;
+    int status = draw(20) ? KV_OK : draw(2) ? KV_E_AGAIN : KV_E_CORRUPT;
     uint64_t token = rows_load_run(&w.load).first;
     for (uint64_t n = draw(PER_SEGMENT); n && w.load_at < end && status == KV_OK; n--, w.load_at++) {
         struct row row = row_of(w.disk[w.load_at]);
+        struct bytes key = bytes_str(w.names[w.load_at]);
         if (row.stamp.hlc)
-            status = rows_load_add(&w.load, bytes_str(w.names[w.load_at]), &row);
+            status = rows_load_add(&w.load, key_token(key), row_view_of(key, &row));
         row_release(&row);
     }
     if (w.load_at > w.load.from * PER_SEGMENT)
         token = key_token(bytes_str(w.names[w.load_at - 1]));
     if (status == KV_OK && w.load_at < end)
         return;
-    rows_load_end(&w.rows, &w.load, status == KV_OK, token);
+    rows_load_end(&w.rows, &w.load, status, token);
     w.loading = false;
 }
 
@@ -289,7 +290,7 @@ static void test_no_get_tells_of_what_was_replaced(void **state)
         hits += w.hits;
         complete += w.complete;
         if (w.loading)
-            rows_load_end(&w.rows, &w.load, false, 0);
+            rows_load_end(&w.rows, &w.load, KV_E_CORRUPT, 0);
         rows_deinit(&w.rows);
     }
     assert_true(hits > runs * 300 && complete > runs * 10);
