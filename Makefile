@@ -133,6 +133,7 @@ CLIENT_SRC := $(call src-of,client)
 CMD_SRC    := $(call src-of,cmd/*)
 GATE_SRC   := $(call src-of,gate gate/types)
 TLS_SRC    := $(call src-of,tls)
+STREAM_SRC := $(call src-of,stream)
 CHECK_SRC  := $(sort $(wildcard src/sim/check_*.c src/sim/history*.c))
 CLIENT_PURE_SRC := $(filter-out src/client/uv% src/client/blocking%,$(CLIENT_SRC))
 PROTO      := $(sort $(wildcard proto/*.proto))
@@ -158,13 +159,13 @@ LIBTLS   := $(OUT)/libtls.a
 $(LIBCORE):  $(call obj-of,$(CORE_SRC))
 $(LIBWIRE):  $(call obj-of,$(WIRE_SRC)) $(GEN_OBJ)
 $(LIBSTORE): $(call obj-of,$(STORE_SRC))
-$(LIBUV):    $(call obj-of,$(UV_SRC))
+$(LIBUV):    $(call obj-of,$(UV_SRC) $(STREAM_SRC))
 $(LIBSIM):   $(call obj-of,$(SIM_SRC))
 $(LIBPURE):  $(call obj-of,$(CLIENT_PURE_SRC))
 $(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC),$(CMD_SRC)))
 $(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/uv_keys.c)
 $(LIBGATE):  $(call obj-of,$(filter-out $(MAIN_SRC),$(GATE_SRC)))
-$(LIBCLIENT): $(call obj-of,$(filter-out src/client/uv_keys.c,$(CLIENT_SRC)))
+$(LIBCLIENT): $(call obj-of,$(filter-out src/client/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
 
 ALL_LIBS := $(LIBCORE) $(LIBWIRE) $(LIBSTORE) $(LIBUV) $(LIBSIM) $(LIBPURE) $(LIBCMD) $(LIBGATE) $(LIBTLS) $(LIBCLIENT)
 
@@ -284,7 +285,7 @@ $(LIBKV) $(LIBKVKEYS): $(OUT)/%.a: $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 	$(Q)$(OBJCOPY) --localize-hidden $(OBJ)/$*.o
 	$(Q)rm -f $@ && $(AR) qcsD $@ $(OBJ)/$*.o
 
-ALL_SRC := $(sort $(CORE_SRC) $(WIRE_SRC) $(STORE_SRC) $(UV_SRC) $(SIM_SRC) $(CLIENT_SRC) $(CMD_SRC) $(GATE_SRC) $(TLS_SRC) $(PROTO))
+ALL_SRC := $(sort $(CORE_SRC) $(WIRE_SRC) $(STORE_SRC) $(UV_SRC) $(SIM_SRC) $(CLIENT_SRC) $(CMD_SRC) $(GATE_SRC) $(TLS_SRC) $(STREAM_SRC) $(PROTO))
 $(OUT)/sources.list: FORCE
 	@mkdir -p $(@D)
 	@printf '%s\n' $(ALL_SRC) | cmp -s - $@ || printf '%s\n' $(ALL_SRC) > $@

@@ -32,19 +32,20 @@ declare -A MAY=(
     [wire]="base model"
     [store]="base model"
     [tls]="base"
+    [stream]="base tls"
     [rows]="base model"
     [dns]="base"
-    [uv]="base model node rows wire store tls"
+    [uv]="base model node rows wire store tls stream"
     [sim]="base model ring swim hub paxos coord repair node wire client"
-    [client]="base model ring wire tls"
+    [client]="base model ring wire tls stream"
     [cmd]="$PURE wire store uv sim client tls"
-    [gate]="base cmd tls"
+    [gate]="base cmd tls stream"
     [include]=""
 )
 
 # System header (a glob) -> the folders that may include it. "client-shell" is src/client/uv*.[ch] and blocking*.[ch].
 OWNED=(
-    "uv.h              uv client-shell cmd gate"
+    "uv.h              uv stream client-shell cmd gate"
     "rocksdb/*         store"
     "openssl/*         tls"
     "lz4*.h            model"
@@ -114,6 +115,9 @@ check_own_header() {
     fi
     if [ "$target" = cmd ] && ! one_of "$header" 'cmd/shared/*' "$(cut -d/ -f2,3 <<<"$file")/*"; then
         breach "$at: $header belongs to another program; what programs share is in cmd/shared/"
+    fi
+    if [ "$target:$folder" = stream:client ] && ! is_client_shell "$file"; then
+        breach "$at: $header is for the client's shell; its pure part does without"
     fi
     if is_client_shell "src/$header" && [ "$folder" != cmd ] && ! is_client_shell "$file"; then
         breach "$at: $header is the client's shell; its pure part and sim/ do without"

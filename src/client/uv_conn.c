@@ -10,10 +10,8 @@
 #include "base/assert.h"
 #include "client/uv_handle.h"
 #include "wire/input.h"
-#include "wire/output.h"
 
 #define DIRECT_MIN_BYTES (16u << 10) /* a rest of payload above this is received in place */
-#define VECTORS_MAX      64u         /* written at once */
 #define KEEP_BYTES       (1u << 20)  /* an output buffer larger than this is given back when it is empty */
 
 enum conn_state { CONN_OPENING, CONN_OPEN, CONN_CLOSED };
@@ -23,7 +21,7 @@ struct kv_conn {
     uint32_t node;
     enum conn_state state;
     struct addr addr;
-    uv_tcp_t tcp;
+    struct stream stream;
     uv_connect_t connect;
     uv_getaddrinfo_t lookup;
     struct addrinfo *found; /* what its name stands for; NULL: a numeric address */
@@ -33,15 +31,13 @@ struct kv_conn {
     bool looking_up;
     bool tcp_closed;
     struct list dirty;
-    struct tls *tls;   /* NULL: in the clear */
-    struct buf sealed; /* its own bytes, which wait for the next flush */
     struct input in;
-    /* Sending. */
-    struct output out;
-    struct output writing; /* handed to libuv */
-    bool write_out;
-    uv_write_t write;
 };
+
+static struct kv_conn *conn_of(struct stream *stream)
+{
+    return container_of(stream, struct kv_conn, stream);
+}
 
 /* ---- the end of a connection ---- */
 
@@ -50,11 +46,7 @@ static void free_when_over(struct kv_conn *c)
     struct kv *kv = c->kv;
     if (!c->tcp_closed || c->looking_up)
         return;
-    if (c->tls)
-        kv->secure.destroy(c->tls);
-    buf_deinit(&c->sealed);
-    output_deinit(&c->out);
-    output_deinit(&c->writing);
+    stream_deinit(&c->stream);
     input_deinit(&c->in);
     uv_freeaddrinfo(c->found);
     free(c);
@@ -89,7 +81,7 @@ static void shut(struct kv_conn *c)
     if (c->looking_up)
         uv_cancel((uv_req_t *)&c->lookup);
     if (!c->again)
-        uv_close((uv_handle_t *)&c->tcp, on_tcp_closed);
+        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
 }
 
 /* It ended by itself: the core is told. */
@@ -102,6 +94,18 @@ static void lost(struct kv_conn *c, const char *reason)
     shut(c);
     client_lost(kv->core, kv_now_us(), node, reason);
     kv_effects(kv);
+}
+
+/* It may have been cut: then not even that is heard. */
+static void failed(struct stream *stream, int status)
+{
+    struct kv_conn *c = conn_of(stream);
+    if (c->cut)
+        return;
+    if (status == STREAM_E_TLS && stream->tls)
+        lost(c, stream->all->tls->why(stream->tls));
+    else
+        lost(c, status == UV_EOF ? "it closed the connection" : uv_strerror(status));
 }
 
 void kv_conn_close(struct kv *kv, uint32_t node)
@@ -142,13 +146,18 @@ static int take_frame(struct kv_conn *c, struct bytes *in)
     return rc == INPUT_WHOLE ? deliver(c) : rc;
 }
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+static uv_buf_t place(struct stream *stream)
 {
-    struct kv_conn *c = handle->data;
-    struct bytes place = c->tls ? (struct bytes){NULL, 0} : input_place(&c->in, DIRECT_MIN_BYTES);
-    (void)suggested;
-    *out = place.len ? uv_buf_init((char *)(uintptr_t)place.data, (unsigned)place.len)
-                     : uv_buf_init((char *)c->kv->received, KV_RECEIVE_BYTES);
+    struct kv_conn *c = conn_of(stream);
+    struct bytes rest = stream->tls ? (struct bytes){NULL, 0} : input_place(&c->in, DIRECT_MIN_BYTES);
+    return rest.len ? uv_buf_init((char *)(uintptr_t)rest.data, (unsigned)rest.len)
+                    : uv_buf_init((char *)c->kv->received, KV_RECEIVE_BYTES);
+}
+
+static bool heard(struct stream *stream, struct bytes came)
+{
+    (void)came;
+    return !conn_of(stream)->cut;
 }
 
 static int take_frames(struct kv_conn *c, struct bytes in)
@@ -166,48 +175,25 @@ static void use(struct kv_conn *c)
     kv_effects(c->kv);
 }
 
-/* Decrypts what came, if anything did, and goes on with the handshake until the connection can be used. */
-static int take_sealed(struct kv_conn *c, struct bytes came)
+static void secured(struct stream *stream)
 {
-    struct kv *kv = c->kv;
-    struct buf plain = {0};
-    int rc = kv->secure.receive(c->tls, came, &plain, &c->sealed);
-    if (c->sealed.len && !list_linked(&c->dirty))
-        list_push_back(&kv->dirty, &c->dirty);
-    if (rc == KV_E_NOT_PERMITTED) {
-        lost(c, kv->secure.why(c->tls));
-    } else if (rc == KV_OK && c->state == CONN_OPENING && kv->secure.ready(c->tls)) {
-        if (kv->secure.is_node(c->tls))
-            use(c);
-        else
-            lost(c, "its certificate is not that of a node");
-    }
-    if (c->state == CONN_OPEN && plain.len)
-        rc = take_frames(c, buf_bytes(&plain));
-    buf_deinit(&plain);
-    return rc;
+    if (stream->all->tls->peer(stream->tls)->role == IDENTITY_MEMBER)
+        use(conn_of(stream));
+    else
+        lost(conn_of(stream), "its certificate is not that of a node");
 }
 
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+static void received(struct stream *stream, struct bytes plain)
 {
-    struct kv_conn *c = stream->data;
+    struct kv_conn *c = conn_of(stream);
     struct kv *kv = c->kv;
     int rc = KV_OK;
-    if (c->cut)
-        return;
-    if (n < 0) {
-        lost(c, n == UV_EOF ? "it closed the connection" : uv_strerror((int)n));
-        return;
-    }
-    if (n == 0)
-        return;
-    if ((uint8_t *)buf->base != kv->received) {
-        if (input_received(&c->in, (size_t)n) == INPUT_WHOLE)
-            rc = deliver(c);
-    } else {
-        struct bytes in = bytes_of(buf->base, (size_t)n);
-        rc = c->tls ? take_sealed(c, in) : take_frames(c, in);
-    }
+    if (stream->sealed.len && !list_linked(&c->dirty))
+        list_push_back(&kv->dirty, &c->dirty);
+    if (stream->tls || plain.data == kv->received)
+        rc = take_frames(c, plain);
+    else if (input_received(&c->in, plain.len) == INPUT_WHOLE)
+        rc = deliver(c);
     if (c->state != CONN_OPEN)
         return;
     if (rc) {
@@ -234,7 +220,11 @@ void kv_conn_send(struct kv *kv, const struct client_effect *e)
         struct kv_conn *c = node < kv->conn_cap ? kv->conns[node] : NULL;
         if (!c || c->state != CONN_OPEN)
             continue; /* it went down meanwhile, which the core hears or has heard */
-        int rc = encoded ? encoded : output_add_frame(&c->out, buf_bytes(&kv->frame), &frame);
+        struct output *out = &c->stream.out;
+        size_t head = out->bytes.len;
+        int rc = encoded ? encoded : buf_append(&out->bytes, buf_bytes(&kv->frame));
+        if (rc == KV_OK)
+            rc = output_add_payloads(out, head, frame.payloads, frame.payload_count);
         if (rc)
             kv_log_line(kv, "node=%s event=not_sent error=%s", client_node_label(kv->core, node),
                         kv_error_word(rc));
@@ -243,77 +233,27 @@ void kv_conn_send(struct kv *kv, const struct client_effect *e)
     }
 }
 
-static void on_written(uv_write_t *request, int status)
-{
-    struct kv_conn *c = request->data;
-    c->write_out = false;
-    output_clear(&c->writing, KEEP_BYTES);
-    if (c->state == CONN_CLOSED)
-        return;
-    if (status < 0 && !c->cut)
-        lost(c, uv_strerror(status));
-    else
-        kv_conn_flush(c);
-}
-
-/* What the socket does not take at once is written in the background. */
-static int write_rest(struct kv_conn *c, size_t done)
-{
-    struct output spare = c->writing; /* empty, with its capacity */
-    c->writing = c->out;
-    c->out = spare;
-    size_t max = 2 * c->writing.cut_count + 1;
-    struct bytes *v = malloc(max * sizeof *v);
-    unsigned count = v ? output_vectors(&c->writing, done, v, (unsigned)max) : 0;
-    c->write.data = c;
-    int rc = v ? uv_write(&c->write, (uv_stream_t *)&c->tcp, (uv_buf_t *)v, count, on_written) : UV_ENOMEM;
-    c->write_out = rc == 0;
-    free(v);
-    return rc;
-}
-
-/* What was gathered becomes what is sent. */
-static int seal_output(struct kv_conn *c)
-{
-    struct bytes v[VECTORS_MAX];
-    int rc = KV_OK;
-    for (size_t done = 0; done < c->out.total_bytes && rc == KV_OK;) {
-        unsigned count = output_vectors(&c->out, done, v, VECTORS_MAX);
-        rc = c->kv->secure.send(c->tls, v, count, &c->sealed);
-        while (count)
-            done += v[--count].len;
-    }
-    output_clear(&c->out, 0);
-    c->out.bytes = c->sealed;
-    c->out.total_bytes = c->sealed.len;
-    c->sealed = (struct buf){0};
-    return rc;
-}
-
 void kv_conn_flush(struct kv_conn *c)
 {
     list_remove(&c->dirty);
-    if (c->tls && c->state != CONN_CLOSED && !c->write_out && seal_output(c) != KV_OK) {
-        lost(c, c->kv->secure.why(c->tls));
-        return;
-    }
-    if ((c->state != CONN_OPEN && !c->tls) || c->state == CONN_CLOSED || c->write_out ||
-        c->out.total_bytes == 0)
-        return; /* on_written comes back to it */
-    struct bytes v[VECTORS_MAX];
-    size_t done = 0;
-    int rc = 0;
-    while (!c->cut && done < c->out.total_bytes && rc >= 0) {
-        unsigned count = output_vectors(&c->out, done, v, VECTORS_MAX);
-        rc = uv_try_write((uv_stream_t *)&c->tcp, (uv_buf_t *)v, count);
-        done += rc > 0 ? (size_t)rc : 0;
-    }
-    if (rc == UV_EAGAIN)
-        rc = write_rest(c, done);
-    else
-        output_clear(&c->out, KEEP_BYTES);
-    if (rc < 0)
-        lost(c, uv_strerror(rc));
+    if (c->cut)
+        stream_discard(&c->stream);
+    int rc = c->cut || c->state == CONN_CLOSED ? 0 : stream_flush(&c->stream);
+    if (rc != 0)
+        failed(&c->stream, rc);
+}
+
+static void written(struct stream *stream, int status)
+{
+    if (status < 0)
+        failed(stream, status);
+    kv_conn_flush(conn_of(stream));
+}
+
+void kv_conns_init(struct kv *kv)
+{
+    static const struct stream_calls calls = {place, heard, secured, received, failed, written};
+    kv->streams = (struct streams){.calls = &calls, .keep_bytes = KEEP_BYTES};
 }
 
 struct kv_conn *kv_conn_of_dirty(struct list *link)
@@ -339,7 +279,7 @@ static void not_there(struct kv_conn *c, int status)
 {
     c->again = c->next != NULL;
     if (c->again)
-        uv_close((uv_handle_t *)&c->tcp, on_tcp_closed);
+        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
     else
         lost(c, uv_strerror(status));
 }
@@ -353,20 +293,20 @@ static void on_connect(uv_connect_t *request, int status)
         not_there(c, status);
         return;
     }
-    status = uv_tcp_nodelay(&c->tcp, 1);
+    status = uv_tcp_nodelay(&c->stream.tcp, 1);
     if (status == 0)
-        status = uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+        status = stream_read(&c->stream, true);
     if (status < 0) {
         lost(c, uv_strerror(status));
         return;
     }
-    if (!c->kv->secure.keys) {
+    if (!c->kv->keys) {
         use(c);
         return;
     }
-    c->tls = c->kv->secure.create(c->kv->secure.keys, false);
-    if (c->tls)
-        (void)take_sealed(c, (struct bytes){NULL, 0});
+    c->stream.tls = c->kv->streams.tls->create(c->kv->keys, false);
+    if (c->stream.tls)
+        stream_greet(&c->stream);
     else
         lost(c, "out of memory");
 }
@@ -374,16 +314,16 @@ static void on_connect(uv_connect_t *request, int status)
 static void connect_to(struct kv_conn *c, const struct sockaddr *sa)
 {
     c->connect.data = c;
-    int rc = uv_tcp_connect(&c->connect, &c->tcp, sa, on_connect);
+    int rc = uv_tcp_connect(&c->connect, &c->stream.tcp, sa, on_connect);
     if (rc < 0)
         not_there(c, rc);
 }
 
 static void open_socket(struct kv_conn *c)
 {
-    uv_tcp_init(c->kv->loop, &c->tcp);
-    uv_unref((uv_handle_t *)&c->tcp); /* only requests keep the loop alive */
-    c->tcp.data = c;
+    stream_init(&c->stream, &c->kv->streams, c->kv->loop);
+    uv_unref((uv_handle_t *)&c->stream.tcp); /* only requests keep the loop alive */
+    c->stream.tcp.data = c;
 }
 
 static void try_next(struct kv_conn *c)

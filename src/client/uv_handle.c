@@ -232,8 +232,9 @@ static void on_prepare(uv_prepare_t *prepare)
 void kv_free(struct kv *kv)
 {
     client_destroy(kv->core);
-    if (kv->secure.free_keys)
-        kv->secure.free_keys(kv->secure.keys);
+    if (kv->keys)
+        kv->streams.tls->keys_free(kv->keys);
+    streams_deinit(&kv->streams);
     arena_deinit(&kv->arena);
     buf_deinit(&kv->frame);
     free(kv->conns);
@@ -345,6 +346,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     struct kv *kv = calloc(1, sizeof *kv);
     if (!kv)
         return kv_refuse(rc, kv_error_text(rc));
+    kv_conns_init(kv);
     kv->received = malloc(KV_RECEIVE_BYTES);
     if (kv->received)
         rc = open_core(options, &kv->core);

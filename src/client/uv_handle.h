@@ -11,7 +11,7 @@
 
 #include "base/list.h"
 #include "client/client.h"
-#include "client/uv_keys.h"
+#include "stream/stream.h"
 #include "wire/wire.h"
 
 #define KV_RECEIVE_BYTES (64u << 10) /* the handle's one receive buffer */
@@ -20,7 +20,8 @@ struct kv_conn;
 struct kv_blocking;
 
 struct kv {
-    struct kv_secure secure; /* keys NULL: everything is said in the clear */
+    struct tls_keys *keys; /* NULL: everything is said in the clear */
+    struct streams streams;
     uv_loop_t *loop;
     struct client *core;
     uv_prepare_t prepare; /* keeps the loop alive while requests are pending */
@@ -63,6 +64,7 @@ void kv_free(struct kv *kv);                /* one that is closed */
 void kv_log_line(struct kv *kv, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* uv_conn.c */
+void kv_conns_init(struct kv *kv);
 void kv_conn_dial(struct kv *kv, uint32_t node, const struct addr *addr);
 void kv_conn_close(struct kv *kv, uint32_t node);
 void kv_conn_send(struct kv *kv, const struct client_effect *e);

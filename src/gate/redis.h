@@ -42,6 +42,7 @@
 #include "gate/walk.h"
 #include "kv_follow.h"
 #include "kv_update.h"
+#include "stream/stream.h"
 
 #define REDIS_WINDOW_MAX    512u       /* commands of a connection that are not answered yet */
 #define REDIS_WINDOW_FIRST  4u         /* until it is known how large its answers are */
@@ -116,8 +117,7 @@ struct tracks {
 struct redis_conn {
     struct redis *redis;
     struct gate *gate;
-    uv_tcp_t tcp;
-    uv_write_t write;
+    struct stream stream;
     struct list link;     /* redis->conns, in the order of their last bytes */
     struct list dirty;    /* has output */
     struct list commands; /* struct command, oldest first */
@@ -129,22 +129,18 @@ struct redis_conn {
     struct bytes rest; /* the same, or bytes that have just come and are not copied */
     struct bytes *argv;
     uint32_t argv_cap;
-    struct buf out, writing;
     struct buf pushed;    /* not between the members of an answer: */
     uint32_t members;     /* so many are to come */
-    struct tls *tls;      /* NULL: in the clear */
-    struct buf sealed;    /* its own bytes, which wait for the next flush */
-    bool begun;           /* the first byte has told which */
+    bool begun;           /* the first byte has told whether it speaks TLS */
     struct identity who;  /* where that matters */
     size_t held_bytes;    /* of answers whose turn has not come */
     size_t counted_bytes; /* in gate->waiting_bytes */
     size_t taken;         /* bytes of the whole command that waits for others; 0: there is none */
-    bool turning, reading, busy;
+    bool turning;
     bool waits;   /* what has come, for a command that has to end first */
     bool ended;   /* the client says no more; what it has said is done */
     bool deaf;    /* and reads no more: the answers are not heard */
     bool closing; /* after the answers that are due */
-    bool told;    /* TLS: that nothing more will come */
     bool closed;
     /* What the client said. */
     uint64_t id;
@@ -193,6 +189,7 @@ struct command {
 
 struct redis {
     struct gate *gate;
+    struct streams streams;
     uv_tcp_t listener;
     uv_prepare_t prepare;
     uv_timer_t timer;

@@ -9,17 +9,19 @@
 #define TIMER_MS    1000u
 #define WARN_MS     60000u /* between lines about clients that are turned out */
 
+static struct redis_conn *conn_of(struct stream *stream)
+{
+    return container_of(stream, struct redis_conn, stream);
+}
+
 /* ---- closing ---- */
 
 static void free_conn(struct redis_conn *conn)
 {
-    tls_destroy(conn->tls);
-    buf_deinit(&conn->sealed);
+    stream_deinit(&conn->stream);
     multi_deinit(&conn->multi);
     resp_deinit(&conn->resp);
     buf_deinit(&conn->in);
-    buf_deinit(&conn->out);
-    buf_deinit(&conn->writing);
     buf_deinit(&conn->pushed);
     free(conn->argv);
     free(conn);
@@ -28,7 +30,7 @@ static void free_conn(struct redis_conn *conn)
 /* libuv has let go of it, and no answer of the cluster is due that would come here. */
 static void free_when_over(struct redis_conn *conn)
 {
-    if (conn->tcp.data == NULL && list_empty(&conn->commands))
+    if (conn->stream.tcp.data == NULL && list_empty(&conn->commands))
         free_conn(conn);
 }
 
@@ -45,13 +47,13 @@ static void close_conn(struct redis_conn *conn)
 {
     conn->closed = true;
     wait_leave(conn);
-    if (uv_is_closing((uv_handle_t *)&conn->tcp))
+    if (uv_is_closing((uv_handle_t *)&conn->stream.tcp))
         return;
     (void)gate_waits(conn->gate, conn->counted_bytes, 0);
     conn->counted_bytes = 0;
     list_remove(&conn->link);
     list_remove(&conn->dirty);
-    uv_close((uv_handle_t *)&conn->tcp, on_closed);
+    uv_close((uv_handle_t *)&conn->stream.tcp, on_closed);
     notify_forget(conn);
     track_forget(conn);
 }
@@ -61,8 +63,8 @@ static void close_conn(struct redis_conn *conn)
 /* Above the gate's limit the one that wants more goes. */
 bool redis_count_bytes(struct redis_conn *conn)
 {
-    size_t now = conn->in.cap + conn->out.cap + conn->multi.commands.cap + conn->writing.cap +
-                 conn->pushed.cap + conn->held_bytes,
+    size_t now = conn->in.cap + conn->stream.out.bytes.cap + conn->multi.commands.cap +
+                 conn->stream.writing.bytes.cap + conn->pushed.cap + conn->held_bytes,
            before = conn->counted_bytes;
     if (conn->closed)
         return false;
@@ -77,25 +79,20 @@ bool redis_count_bytes(struct redis_conn *conn)
 
 /* ---- reading ---- */
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+static uv_buf_t place(struct stream *stream)
 {
-    struct redis_conn *conn = handle->data;
+    struct redis_conn *conn = conn_of(stream);
     struct redis *redis = conn->redis;
-    (void)suggested;
-    if (conn->rest.len == 0 || conn->tls) {
-        *out = uv_buf_init((char *)redis->received, sizeof redis->received);
-        return;
-    }
+    if (conn->rest.len == 0 || stream->tls)
+        return uv_buf_init((char *)redis->received, sizeof redis->received);
     /* A length that a client says makes room only as fast as bytes come. */
     size_t missing = resp_missing(&conn->resp, conn->rest.len), most = conn->in.len + sizeof redis->received;
     missing = missing < sizeof redis->received ? sizeof redis->received : missing < most ? missing : most;
-    if (buf_reserve(&conn->in, missing) != KV_OK) {
-        *out = uv_buf_init(NULL, 0);
-        return;
-    }
+    if (buf_reserve(&conn->in, missing) != KV_OK)
+        return uv_buf_init(NULL, 0);
     conn->rest.data = conn->in.data + conn->in_at; /* it may have moved, and nothing may come */
     size_t room = conn->in.cap - conn->in.len;
-    *out = uv_buf_init((char *)conn->in.data + conn->in.len, (unsigned)(room < (1u << 30) ? room : 1u << 30));
+    return uv_buf_init((char *)conn->in.data + conn->in.len, (unsigned)(room < (1u << 30) ? room : 1u << 30));
 }
 
 /* What no command has taken stays, in a buffer of the connection's own. */
@@ -130,15 +127,19 @@ static void end_input(struct redis_conn *conn, bool deaf)
     redis_advance(conn);
 }
 
-/* New bytes, which are not in conn->in yet. */
-static void take(struct redis_conn *conn, struct bytes came)
+/* What no command takes of it is copied. */
+static void received(struct stream *stream, struct bytes plain)
 {
-    if (conn->rest.len == 0) {
-        conn->rest = came;
-    } else {
-        conn->closed |= buf_append(&conn->in, came) != KV_OK;
-        conn->rest = bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at);
+    struct redis_conn *conn = conn_of(stream);
+    if (plain.len == 0) {
+        redis_touch(conn);
+        return;
     }
+    if (conn->rest.len && stream->tls)
+        conn->closed |= buf_append(&conn->in, plain) != KV_OK;
+    else if (conn->rest.len)
+        conn->in.len += plain.len; /* it is in place */
+    conn->rest = conn->rest.len ? bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at) : plain;
     redis_advance(conn);
 }
 
@@ -163,150 +164,88 @@ static bool begin(struct redis_conn *conn, uint8_t first)
         return true;
     conn->begun = true;
     if (tls_begins(first) && conn->gate->keys) {
-        conn->tls = tls_create_for_users(conn->gate->keys);
-        return conn->tls != NULL;
+        conn->stream.tls = tls_create_for_users(conn->gate->keys);
+        return conn->stream.tls != NULL;
     }
     if (tls_begins(first))
         redis_disconnect(conn, "it speaks TLS, and this gate has no --keys");
-    else if (conn->gate->keys && (uv_tcp_getpeername(&conn->tcp, (struct sockaddr *)&peer, &len) != 0 ||
-                                  !address_is_loopback((struct sockaddr *)&peer)))
+    else if (conn->gate->keys &&
+             (uv_tcp_getpeername(&conn->stream.tcp, (struct sockaddr *)&peer, &len) != 0 ||
+              !address_is_loopback((struct sockaddr *)&peer)))
         redis_disconnect(conn, "it does not speak TLS, and comes from another machine");
     return !conn->closed;
 }
 
-static void take_sealed(struct redis_conn *conn, struct bytes came)
+static bool heard(struct stream *stream, struct bytes came)
 {
-    struct buf plain = {0};
-    int rc = tls_receive(conn->tls, came, &plain, &conn->sealed);
-    if (rc != KV_OK && rc != KV_E_CLOSED)
-        log_line(&conn->gate->log, LOG_WARN, "event=not_let_in id=%llu text=\"%s\"",
-                 (unsigned long long)conn->id, tls_why(conn->tls));
-    conn->ended |= rc == KV_E_CLOSED;
-    conn->closing |= rc != KV_OK && rc != KV_E_CLOSED;
-    if (tls_ready(conn->tls) && conn->who.role == IDENTITY_NONE)
-        conn->who = *tls_peer(conn->tls);
-    if (plain.len)
-        take(conn, buf_bytes(&plain)); /* what is left of it is copied */
-    else if (conn->ended)
-        redis_advance(conn);
-    else
-        redis_touch(conn);
-    buf_deinit(&plain);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
-{
-    struct redis_conn *conn = stream->data;
-    if (n <= 0) {
-        if (n < 0)
-            end_input(conn, n != UV_EOF);
-        return;
-    }
+    struct redis_conn *conn = conn_of(stream);
     conn->heard_ms = uv_now(conn->gate->loop);
     list_remove(&conn->link);
     list_push_back(&conn->redis->conns, &conn->link);
-    if (!begin(conn, (uint8_t)buf->base[0])) {
+    bool welcome = begin(conn, came.data[0]);
+    if (!welcome)
         close_conn(conn);
-    } else if (conn->tls) {
-        take_sealed(conn, bytes_of(buf->base, (size_t)n));
-    } else if (conn->rest.len) { /* it is in place */
-        conn->in.len += (size_t)n;
-        conn->rest = bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at);
-        redis_advance(conn);
-    } else {
-        take(conn, bytes_of(buf->base, (size_t)n));
+    return welcome;
+}
+
+static void secured(struct stream *stream)
+{
+    conn_of(stream)->who = *tls_peer(stream->tls);
+}
+
+static void ended(struct stream *stream, int status)
+{
+    struct redis_conn *conn = conn_of(stream);
+    if (status != STREAM_E_TLS || !stream->tls) {
+        end_input(conn, status != UV_EOF);
+        return;
     }
+    log_line(&conn->gate->log, LOG_WARN, "event=not_let_in id=%llu text=\"%s\"", (unsigned long long)conn->id,
+             tls_why(stream->tls));
+    conn->closing = true; /* when it has been told why */
+    redis_touch(conn);
 }
 
 /* While a command waits for others, or for the client to read, what follows it stays in the socket. */
 static void read_or_not(struct redis_conn *conn)
 {
     bool want = !conn->closing && !conn->ended && (!conn->waits || conn->rest.len < KEPT_BYTES);
-    if (want == conn->reading)
-        return;
-    conn->reading = want;
-    if (want)
-        uv_read_start((uv_stream_t *)&conn->tcp, on_alloc, on_read);
-    else
-        uv_read_stop((uv_stream_t *)&conn->tcp);
+    (void)stream_read(&conn->stream, want);
 }
 
 /* ---- writing: once a turn of the loop ---- */
 
-static void on_written(uv_write_t *request, int status)
+static void written(struct stream *stream, int status)
 {
-    struct redis_conn *conn = request->data;
-    conn->busy = false;
-    buf_deinit(&conn->writing);
-    if (uv_is_closing((uv_handle_t *)&conn->tcp))
-        return;
+    struct redis_conn *conn = conn_of(stream);
     if (status < 0)
         end_input(conn, true);
     else
         redis_advance(conn);
 }
 
-/* All that will ever be said is in conn->out, or sent. */
+/* All that will ever be said is in the stream. */
 static bool is_over(const struct redis_conn *conn)
 {
     return conn->closing && list_empty(&conn->commands);
 }
 
-/* What is to be said becomes what is sent. */
-static bool seal(struct redis_conn *conn)
-{
-    struct bytes said = buf_bytes(&conn->out);
-    if (said.len && tls_send(conn->tls, &said, 1, &conn->sealed) != KV_OK)
-        return false;
-    if (is_over(conn) && !conn->told) {
-        conn->told = true;
-        tls_end(conn->tls, &conn->sealed);
-    }
-    struct buf spare = conn->out;
-    buf_clear(&spare);
-    conn->out = conn->sealed;
-    conn->sealed = spare;
-    return true;
-}
-
 static void flush(struct redis_conn *conn)
 {
-    if (conn->deaf)
-        buf_clear(&conn->out);
-    else if (conn->tls && !conn->busy && !seal(conn)) {
-        close_conn(conn);
+    if (conn->deaf) {
+        stream_discard(&conn->stream);
         return;
     }
-    if (conn->busy || conn->out.len == 0)
-        return;
-    uv_buf_t b = uv_buf_init((char *)conn->out.data, (unsigned)conn->out.len);
-    int rc = uv_try_write((uv_stream_t *)&conn->tcp, &b, 1);
-    size_t written = rc > 0 ? (size_t)rc : 0;
-    if (rc < 0 && rc != UV_EAGAIN) {
+    conn->stream.last = is_over(conn);
+    if (stream_flush(&conn->stream) != 0) {
         gate_stay_awake(conn->gate);
         end_input(conn, true);
-        return;
-    }
-    if (written == conn->out.len) {
-        buf_clear(&conn->out);
-        if (conn->out.cap > KEPT_BYTES)
-            buf_deinit(&conn->out);
-        return;
-    }
-    conn->writing = conn->out;
-    conn->out = (struct buf){0};
-    b = uv_buf_init((char *)conn->writing.data + written, (unsigned)(conn->writing.len - written));
-    conn->write.data = conn;
-    conn->busy = true;
-    if (uv_write(&conn->write, (uv_stream_t *)&conn->tcp, &b, 1, on_written) != 0) {
-        conn->busy = false;
-        close_conn(conn);
     }
 }
 
 void redis_touch(struct redis_conn *conn)
 {
-    if (uv_is_closing((uv_handle_t *)&conn->tcp) || conn->tcp.data == NULL) {
+    if (uv_is_closing((uv_handle_t *)&conn->stream.tcp) || conn->stream.tcp.data == NULL) {
         free_when_over(conn);
         return;
     }
@@ -318,18 +257,18 @@ void redis_touch(struct redis_conn *conn)
 /* Answers go out; those that made room for others let these begin. */
 static void serve(struct redis_conn *conn)
 {
-    bool full = conn->out.len >= REDIS_OUTPUT_BYTES;
+    bool full = conn->stream.out.bytes.len >= REDIS_OUTPUT_BYTES;
     if (conn->ended || conn->closing)
         wait_leave(conn);
     flush(conn);
-    if (conn->closed || (is_over(conn) && conn->out.len == 0 && !conn->busy)) {
+    if (conn->closed || (is_over(conn) && stream_queued(&conn->stream) == 0)) {
         close_conn(conn);
         return;
     }
     read_or_not(conn);
     if (!redis_count_bytes(conn))
         close_conn(conn);
-    else if (full && conn->out.len == 0) {
+    else if (full && conn->stream.out.bytes.len == 0) {
         gate_stay_awake(conn->gate);
         redis_advance(conn);
     }
@@ -388,14 +327,14 @@ static void on_connection(uv_stream_t *listener, int status)
     redis->conn_count++;
     redis->gate->metrics.connections++;
     redis->gate->metrics.open++;
-    uv_tcp_init(redis->gate->loop, &conn->tcp);
-    conn->tcp.data = conn;
-    if (uv_accept(listener, (uv_stream_t *)&conn->tcp) != 0) {
+    stream_init(&conn->stream, &redis->streams, redis->gate->loop);
+    conn->stream.tcp.data = conn;
+    if (uv_accept(listener, (uv_stream_t *)&conn->stream.tcp) != 0) {
         close_conn(conn);
         return;
     }
-    uv_tcp_nodelay(&conn->tcp, 1);
-    uv_tcp_keepalive(&conn->tcp, 1, KEEPALIVE_S);
+    uv_tcp_nodelay(&conn->stream.tcp, 1);
+    uv_tcp_keepalive(&conn->stream.tcp, 1, KEEPALIVE_S);
     read_or_not(conn);
 }
 
@@ -427,7 +366,9 @@ int redis_start(struct gate *g, struct redis **out)
     uint64_t seed = uv_hrtime();
     (void)uv_random(NULL, NULL, &seed, sizeof seed, 0, NULL);
     prng_init(&r->random, seed);
+    static const struct stream_calls calls = {place, heard, secured, received, ended, written};
     r->gate = g;
+    r->streams = (struct streams){.calls = &calls, .tls = &tls_calls, .keep_bytes = KEPT_BYTES};
     list_init(&r->conns);
     list_init(&r->dirty);
     list_init(&r->spare);
@@ -475,6 +416,7 @@ void redis_destroy(struct redis *r)
 {
     for (struct list *it; (it = list_pop_front(&r->spare)) != NULL;)
         free(container_of(it, struct command, link));
+    streams_deinit(&r->streams);
     scripts_forget(r);
     known_forget(r);
     waits_destroy(r);

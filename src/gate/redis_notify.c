@@ -57,7 +57,7 @@ static void tell(const struct subscription *s, struct bytes channel, struct byte
         reply_bytes(&r, buf_bytes(&s->name));
     reply_bytes(&r, channel);
     reply_bytes(&r, text);
-    if (r.failed || s->conn->out.len > UNREAD_MAX_BYTES)
+    if (r.failed || s->conn->stream.out.bytes.len > UNREAD_MAX_BYTES)
         redis_disconnect(s->conn, "it does not read its notifications");
     redis_touch(s->conn);
 }

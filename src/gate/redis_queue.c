@@ -47,7 +47,7 @@ static void release(struct command *c)
 struct reply *command_reply(struct command *c)
 {
     bool first = c->conn->commands.next == &c->link && !c->conn->closed;
-    c->reply = (struct reply){.to = first ? &c->conn->out : &c->own,
+    c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
                               .resp3 = c->conn->resp3 && !(c->cell && c->cell->resp2)};
     c->reply_from = c->reply.to->len;
     return &c->reply;
@@ -198,14 +198,14 @@ void command_wrote(struct command *c, const struct kv_result *r)
 
 struct buf *redis_push(struct redis_conn *conn)
 {
-    return conn->members ? &conn->pushed : &conn->out;
+    return conn->members ? &conn->pushed : &conn->stream.out.bytes;
 }
 
 /* A transaction on several keys has its answers one after the other (redis_multi.c). */
 static void count_members(struct redis_conn *conn, const struct command *c)
 {
     if (conn->members && --conn->members == 0 && conn->pushed.len) {
-        conn->closed |= buf_append(&conn->out, buf_bytes(&conn->pushed)) != KV_OK;
+        conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&conn->pushed)) != KV_OK;
         buf_deinit(&conn->pushed);
     }
     conn->members += c->members;
@@ -219,7 +219,7 @@ static void send_answers(struct redis_conn *conn)
             break;
         conn->held_bytes -= c->own.cap;
         if (c->own.len && !conn->closed)
-            conn->closed |= buf_append(&conn->out, buf_bytes(&c->own)) != KV_OK;
+            conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&c->own)) != KV_OK;
         count_members(conn, c);
         track_answered(c);
         release(c);
@@ -244,7 +244,7 @@ static bool may_pass(const struct command *earlier, enum access access, uint64_t
 static bool may_begin(const struct redis_conn *conn, enum access access, uint64_t key_hash)
 {
     if (conn->command_count >= conn->window ||
-        conn->out.len + conn->writing.len + conn->held_bytes >= REDIS_OUTPUT_BYTES)
+        stream_queued(&conn->stream) + conn->held_bytes >= REDIS_OUTPUT_BYTES)
         return false;
     list_each (it, &conn->commands)
         if (!may_pass(container_of(it, struct command, link), access, key_hash))

@@ -53,7 +53,7 @@ void run_reset(struct command *c)
     multi_reset(c->conn);
     notify_forget(c->conn);
     track_forget(c->conn);
-    c->conn->who = c->conn->tls ? *tls_peer(c->conn->tls) : (struct identity){0};
+    c->conn->who = c->conn->stream.tls ? *tls_peer(c->conn->stream.tls) : (struct identity){0};
     reply_simple(command_reply(c), "RESET");
     command_done(c);
 }
@@ -176,10 +176,10 @@ static void say_client(const struct redis_conn *conn, struct buf *out)
     struct address theirs, ours;
     uv_os_fd_t fd = -1;
     uint64_t now = uv_now(conn->gate->loop);
-    size_t waiting = conn->out.len + conn->writing.len;
-    say_address(&conn->tcp, uv_tcp_getpeername, &theirs);
-    say_address(&conn->tcp, uv_tcp_getsockname, &ours);
-    (void)uv_fileno((const uv_handle_t *)&conn->tcp, &fd);
+    size_t waiting = stream_queued(&conn->stream);
+    say_address(&conn->stream.tcp, uv_tcp_getpeername, &theirs);
+    say_address(&conn->stream.tcp, uv_tcp_getsockname, &ours);
+    (void)uv_fileno((const uv_handle_t *)&conn->stream.tcp, &fd);
     (void)buf_printf(out,
                      "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=N db=%u sub=0 psub=0 "
                      "ssub=0 multi=%d ",
@@ -191,10 +191,10 @@ static void say_client(const struct redis_conn *conn, struct buf *out)
                      "qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%u "
                      "omem=%zu tot-mem=%zu ",
                      conn->rest.len, conn->in.cap - conn->in.len, conn->argv_cap * sizeof *conn->argv,
-                     conn->multi.commands.cap, conn->out.cap, conn->out.len, waiting, conn->command_count,
-                     waiting, sizeof *conn + conn->counted_bytes);
+                     conn->multi.commands.cap, conn->stream.out.bytes.cap, conn->stream.out.bytes.len,
+                     waiting, conn->command_count, waiting, sizeof *conn + conn->counted_bytes);
     (void)buf_printf(out, "events=%s cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
-                     conn->busy ? "rw" : "r", conn->last ? conn->last->name : "NULL",
+                     stream_busy(&conn->stream) ? "rw" : "r", conn->last ? conn->last->name : "NULL",
                      conn->who.name[0] ? conn->who.name : "default", (long long)track_redirect(conn),
                      conn->resp3 ? 3 : 2, conn->library, conn->library_version);
 }

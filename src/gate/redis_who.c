@@ -31,7 +31,7 @@ void command_login(struct command *c, struct bytes name, struct bytes password,
     if (!l)
         return;
     l->then = then;
-    if (uv_tcp_getpeername(&c->conn->tcp, (struct sockaddr *)&peer, &len) == 0)
+    if (uv_tcp_getpeername(&c->conn->stream.tcp, (struct sockaddr *)&peer, &len) == 0)
         (void)uv_ip_name((struct sockaddr *)&peer, address, sizeof address);
     if (c->gate->users)
         users_check(c->gate->users, c->gate->loop, address, name, password, on_checked, c);

@@ -263,3 +263,6 @@ int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES])
                ? KV_OK
                : KV_E_INVALID;
 }
+
+const struct tls_calls tls_calls = {tls_create, tls_destroy, tls_receive, tls_send,     tls_end,
+                                    tls_ready,  tls_peer,    tls_why,     tls_keys_free};

@@ -60,6 +60,20 @@ const char *tls_why(const struct tls *t);
 /* What only both ends know, of this connection. */
 int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES]);
 
+/* The same through pointers, for stream/stream.c: programs that do without keys do without OpenSSL too. */
+struct tls_calls {
+    struct tls *(*create)(struct tls_keys *k, bool accepts);
+    void (*destroy)(struct tls *t);
+    int (*receive)(struct tls *t, struct bytes came, struct buf *plain, struct buf *out);
+    int (*send)(struct tls *t, const struct bytes *v, unsigned count, struct buf *out);
+    void (*end)(struct tls *t, struct buf *out);
+    bool (*ready)(const struct tls *t);
+    const struct identity *(*peer)(const struct tls *t);
+    const char *(*why)(const struct tls *t);
+    void (*keys_free)(struct tls_keys *k);
+};
+extern const struct tls_calls tls_calls;
+
 /* Whether a connection begins so; no frame of ours does. */
 static inline bool tls_begins(uint8_t first)
 {

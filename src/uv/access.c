@@ -62,7 +62,7 @@ static void answer(struct conn *c, const struct message *m, uint64_t cluster, co
 bool access_allows(struct shell *s, struct conn *c, const struct message *m)
 {
     char text[480], host[HOST_MAX_BYTES + 1];
-    const struct identity *who = c->tls ? tls_peer(c->tls) : NULL;
+    const struct identity *who = c->stream.tls ? tls_peer(c->stream.tls) : NULL;
     if (!who || (c->member && m->type != MSG_HELLO && m->type != MSG_WELCOME) || may(who, c, m))
         return true;
     snprintf(text, sizeof text, "%s %s%s%s may not %s here", identity_role_word(who->role), who->name,

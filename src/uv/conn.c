@@ -7,6 +7,7 @@
 void conn_init(struct conn *c, struct shell *shell)
 {
     memset(c, 0, sizeof *c);
+    stream_init(&c->stream, &shell->streams, shell->loop);
     c->shell = shell;
     c->serial = ++shell->conn_serial;
     c->since_us = shell_now_us();
@@ -16,8 +17,8 @@ void conn_init(struct conn *c, struct shell *shell)
 void conn_open(struct conn *c)
 {
     c->state = CONN_OPEN;
-    uv_tcp_nodelay(&c->tcp, 1);
-    uv_tcp_keepalive(&c->tcp, 1, 60);
+    uv_tcp_nodelay(&c->stream.tcp, 1);
+    uv_tcp_keepalive(&c->stream.tcp, 1, 60);
     conn_read_update(c);
 }
 
@@ -30,7 +31,7 @@ void conn_accept(struct conn *c, uint32_t member)
 
 static void on_closed(uv_handle_t *handle)
 {
-    struct conn *c = container_of((uv_tcp_t *)handle, struct conn, tcp);
+    struct conn *c = container_of((uv_tcp_t *)handle, struct conn, stream.tcp);
     tcp_conn_gone(c->shell, c);
 }
 
@@ -44,7 +45,7 @@ void conn_close(struct conn *c)
     list_remove(&c->waiting);
     conn_read_reset(c);
     conn_write_count(c);
-    uv_close((uv_handle_t *)&c->tcp, on_closed);
+    uv_close((uv_handle_t *)&c->stream.tcp, on_closed);
 }
 
 void conn_close_when_flushed(struct conn *c)
@@ -75,7 +76,7 @@ static bool frame_stalled(const struct conn *c, uint64_t now_us)
 /* Twice the time of a frame: a member that was stopped for a while is not worth dialling again. */
 static bool output_stalled(struct conn *c, uint64_t now_us)
 {
-    size_t left = uv_stream_get_write_queue_size((uv_stream_t *)&c->tcp);
+    size_t left = uv_stream_get_write_queue_size((uv_stream_t *)&c->stream.tcp);
     if (left == 0 || left != c->unwritten_bytes) {
         c->unwritten_bytes = left;
         c->unwritten_us = now_us;
@@ -96,9 +97,7 @@ bool conn_stalled(struct conn *c, uint64_t now_us)
 
 void conn_deinit(struct conn *c)
 {
-    tls_destroy(c->tls);
-    buf_deinit(&c->sealed);
-    conn_write_deinit(c);
+    stream_deinit(&c->stream);
     input_deinit(&c->in);
     buf_deinit(&c->held);
 }

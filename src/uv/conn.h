@@ -21,13 +21,10 @@
 #ifndef UV_CONN_H
 #define UV_CONN_H
 
-#include <uv.h>
-
 #include "base/list.h"
 #include "model/event.h"
-#include "tls/tls.h"
+#include "stream/stream.h"
 #include "wire/input.h"
-#include "wire/output.h"
 
 #define FRAME_SMALL_BYTES       4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
 #define CONN_VALUES_MAX_BYTES   (32u << 20) /* values queued for a client: this and four of the largest */
@@ -42,8 +39,8 @@
 #define CONN_SCRATCH_BYTES      (64u << 10)          /* the loop's receive buffer */
 #define CONN_READ_SHORT_BYTES   4096u
 #define CONN_DIRECT_MIN_BYTES   (16u << 10) /* a rest of payload above this is received in place */
-#define CONN_WRITE_VECTORS_MAX  512
-#define CONN_IDLE_KEEP_BYTES    4096u /* of buffers, by a connection that is quiet */
+#define CONN_KEEP_BYTES         (4u * CONN_SCRATCH_BYTES) /* of a buffer that is empty; */
+#define CONN_IDLE_KEEP_BYTES    4096u                     /* by a connection that is quiet */
 
 struct shell;
 
@@ -57,7 +54,7 @@ struct receive_pool {
 enum conn_state { CONN_DIALLING, CONN_OPEN, CONN_CLOSING };
 
 struct conn {
-    uv_tcp_t tcp;
+    struct stream stream;
     struct shell *shell;
     struct endpoint self; /* how the core calls it */
     uint64_t serial;      /* never used twice, dialled ones included */
@@ -69,7 +66,6 @@ struct conn {
     struct list stranger; /* in shell->strangers */
     struct list dirty;    /* in shell->dirty: has output */
     /* Reading: one frame at a time. */
-    bool reading;
     bool paused;         /* for it does not read its answers */
     struct list waiting; /* in a pool's line, or in shell->resumed */
     struct buf held;     /* received, but not looked at while it waits or is paused */
@@ -79,32 +75,31 @@ struct conn {
     uint64_t frame_since_us;   /* 0: between frames */
     struct receive_pool *pool; /* of `booked_bytes` */
     uint32_t booked_bytes;
-    struct tls *tls;   /* NULL: in the clear */
-    bool begun;        /* the first bytes have told which */
-    bool clear;        /* counted in shell->counters.clear */
-    struct buf sealed; /* TLS's own bytes, which wait for the next flush */
+    bool begun; /* the first bytes have told whether it speaks TLS */
+    bool clear; /* counted in shell->counters.clear */
     /* Writing. */
-    struct output out;
-    struct output in_kernel; /* handed to uv_write, not finished */
-    uint64_t counted_bytes;  /* of both, in shell->output_bytes */
-    bool writing;
+    uint64_t counted_bytes; /* that are queued, in shell->output_bytes */
     uint32_t unanswered;    /* requests of a client */
     uint32_t answer_bytes;  /* of its largest answer lately */
-    size_t unwritten_bytes; /* of in_kernel, when it was last looked at, */
+    size_t unwritten_bytes; /* that libuv had, when it was last looked at, */
     uint64_t unwritten_us;  /* and when that last changed */
-    uv_write_t write_request;
     /* Dialled only. */
     uv_connect_t connect_request;
 };
 
 /* ---- conn.c ---- */
 
+static inline struct conn *conn_of(struct stream *stream)
+{
+    return container_of(stream, struct conn, stream);
+}
+
+/* With a socket that is not connected yet. */
 void conn_init(struct conn *c, struct shell *shell);
 
 /* Starts reading; the socket is connected. A dialled one with keys has its handshake before it: tcp_ready tells when
  * it can be used. */
 void conn_open(struct conn *c);
-void conn_greet(struct conn *c); /* begins a dialled one's handshake */
 
 /* A valid HELLO was there. */
 void conn_accept(struct conn *c, uint32_t member);
@@ -122,6 +117,8 @@ bool conn_stalled(struct conn *c, uint64_t now_us);
 void conn_deinit(struct conn *c);
 
 /* ---- conn_read.c ---- */
+
+extern const struct stream_calls conn_calls;
 
 /* Starts or stops reading, as its state wants it. */
 void conn_read_update(struct conn *c);
@@ -149,18 +146,15 @@ bool conn_crowded(const struct conn *c);
 
 /* Writes everything queued. Called once per turn. */
 void conn_flush(struct conn *c);
+void conn_written(struct stream *stream, int status);
 
 /* Bytes that wait to be written. */
 static inline size_t conn_queued(const struct conn *c)
 {
-    return c->out.total_bytes + c->in_kernel.total_bytes;
+    return stream_queued(&c->stream);
 }
 
 /* Keeps shell->output_bytes right. */
 void conn_write_count(struct conn *c);
-
-/* Gives back what a connection keeps that has nothing to write. */
-void conn_write_trim(struct conn *c);
-void conn_write_deinit(struct conn *c);
 
 #endif

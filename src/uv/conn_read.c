@@ -183,17 +183,31 @@ void conn_feed(struct conn *c)
 
 /* ---- reading from the socket ---- */
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static uv_buf_t place(struct stream *stream)
 {
-    (void)suggested;
-    struct conn *c = container_of((uv_tcp_t *)handle, struct conn, tcp);
-    struct bytes place = c->tls ? (struct bytes){NULL, 0} : input_place(&c->in, CONN_DIRECT_MIN_BYTES);
-    if (place.len) {
-        *buf = uv_buf_init((char *)(uintptr_t)place.data, (unsigned)place.len);
-        return;
-    }
+    struct conn *c = conn_of(stream);
+    struct bytes rest = stream->tls ? (struct bytes){NULL, 0} : input_place(&c->in, CONN_DIRECT_MIN_BYTES);
+    if (rest.len)
+        return uv_buf_init((char *)(uintptr_t)rest.data, (unsigned)rest.len);
     bool scarce = c->shell->held_bytes > HELD_MAX_BYTES && !c->member;
-    *buf = uv_buf_init((char *)c->shell->scratch, scarce ? CONN_READ_SHORT_BYTES : CONN_SCRATCH_BYTES);
+    return uv_buf_init((char *)c->shell->scratch, scarce ? CONN_READ_SHORT_BYTES : CONN_SCRATCH_BYTES);
+}
+
+static void received(struct stream *stream, struct bytes plain)
+{
+    struct conn *c = conn_of(stream);
+    struct shell *s = c->shell;
+    if (stream->sealed.len && !list_linked(&c->dirty))
+        list_push_back(&s->dirty, &c->dirty);
+    if (stream->tls || plain.data == s->scratch) {
+        if (plain.len)
+            consume(c, plain);
+        conn_read_update(c);
+    } else if (input_received(&c->in, plain.len) == INPUT_WHOLE) {
+        int rc = frame_end(c);
+        if (rc != KV_OK)
+            shell_refuse_frame(s, c, rc);
+    }
 }
 
 /* ---- keys ---- */
@@ -206,7 +220,7 @@ static void refuse_keys(struct conn *c, const char *text)
                         .cluster = node_cluster_hash(c->shell->node),
                         .refused = {.status = KV_E_NOT_PERMITTED, .text = text}};
     shell_complain(c->shell, tcp_remote_host(c, host), "not_let_in", KV_E_NOT_PERMITTED, text);
-    if (!c->tls)
+    if (!c->stream.tls)
         conn_send(c, &m);
     conn_close_when_flushed(c);
 }
@@ -226,7 +240,7 @@ static void refuse_http(struct conn *c)
                            "This port is for nodes, kvcli and libkv. kvgate speaks HTTP.\n";
     char host[HOST_MAX_BYTES + 1];
     uv_buf_t buf = uv_buf_init(answer, sizeof answer - 1);
-    (void)uv_try_write((uv_stream_t *)&c->tcp, &buf, 1);
+    (void)uv_try_write((uv_stream_t *)&c->stream.tcp, &buf, 1);
     c->shell->counters.malformed++;
     shell_complain(c->shell, tcp_remote_host(c, host), "malformed_frame", KV_E_CORRUPT,
                    "it speaks HTTP, which kvgate does, and not this port");
@@ -234,23 +248,24 @@ static void refuse_http(struct conn *c)
 }
 
 /* The first byte tells whether it speaks TLS. False: the connection is closed. */
-static bool begin(struct conn *c, struct bytes came)
+static bool heard(struct stream *stream, struct bytes came)
 {
+    struct conn *c = conn_of(stream);
     struct shell *s = c->shell;
     if (c->begun)
         return true;
     c->begun = true;
-    if (!c->tls && speaks_http(came)) {
+    if (!c->stream.tls && speaks_http(came)) {
         refuse_http(c);
         return false;
     }
-    if (c->tls || !s->options.keys)
+    if (c->stream.tls || !s->options.keys)
         return true;
     if (tls_begins(came.data[0])) {
-        c->tls = tls_create(s->options.keys, true);
-        if (!c->tls)
+        c->stream.tls = tls_create(s->options.keys, true);
+        if (!c->stream.tls)
             conn_close(c);
-        return c->tls != NULL;
+        return c->stream.tls != NULL;
     }
     if (!s->options.open) {
         refuse_keys(c, "this cluster lets in only those who have a key (--keys)");
@@ -261,74 +276,24 @@ static bool begin(struct conn *c, struct bytes came)
     return true;
 }
 
-static void take_sealed(struct conn *c, struct bytes came)
+static void secured(struct stream *stream)
 {
-    struct shell *s = c->shell;
-    bool was_ready = tls_ready(c->tls);
-    struct buf plain = s->plain;
-    s->plain = (struct buf){0}; /* what is done with a message may come back here */
-    buf_clear(&plain);
-    int rc = tls_receive(c->tls, came, &plain, &c->sealed);
-    if (c->sealed.len && !list_linked(&c->dirty))
-        list_push_back(&s->dirty, &c->dirty);
-    if (rc == KV_OK && !was_ready && tls_ready(c->tls))
-        tcp_ready(s, c);
-    if (plain.len && c->state == CONN_OPEN)
-        consume(c, buf_bytes(&plain));
-    if (rc == KV_E_CLOSED)
-        conn_close(c);
-    else if (rc != KV_OK && c->state == CONN_OPEN)
-        refuse_keys(c, tls_why(c->tls));
-    if (s->plain.data)
-        buf_deinit(&plain);
+    tcp_ready(conn_of(stream)->shell, conn_of(stream));
+}
+
+static void ended(struct stream *stream, int status)
+{
+    if (status == STREAM_E_TLS && stream->tls)
+        refuse_keys(conn_of(stream), tls_why(stream->tls));
     else
-        s->plain = plain;
+        conn_close(conn_of(stream));
 }
 
-void conn_greet(struct conn *c)
-{
-    take_sealed(c, (struct bytes){NULL, 0});
-}
-
-static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
-{
-    struct conn *c = container_of((uv_tcp_t *)stream, struct conn, tcp);
-    struct shell *s = c->shell;
-    if (n == 0)
-        return;
-    if (n < 0) {
-        conn_close(c);
-        return;
-    }
-    s->counters.tcp_bytes_in += (uint64_t)n;
-    s->counters.reads++;
-    if (buf->base == (char *)s->scratch) {
-        if (!begin(c, bytes_of(buf->base, (size_t)n)))
-            return;
-        if (c->tls)
-            take_sealed(c, bytes_of(buf->base, (size_t)n));
-        else
-            consume(c, bytes_of(buf->base, (size_t)n));
-        conn_read_update(c);
-        return;
-    }
-    if (input_received(&c->in, (size_t)n) == INPUT_WHOLE) {
-        int rc = frame_end(c);
-        if (rc != KV_OK)
-            shell_refuse_frame(c->shell, c, rc);
-    }
-}
+const struct stream_calls conn_calls = {place, heard, secured, received, ended, conn_written};
 
 void conn_read_update(struct conn *c)
 {
-    if (c->state != CONN_OPEN)
-        return;
     bool wanted = !c->paused && !list_linked(&c->waiting) && !c->close_when_flushed;
-    if (wanted == c->reading)
-        return;
-    c->reading = wanted;
-    if (!wanted)
-        uv_read_stop((uv_stream_t *)&c->tcp);
-    else if (uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read) != 0)
+    if (c->state == CONN_OPEN && stream_read(&c->stream, wanted) != 0)
         conn_close(c);
 }

@@ -1,21 +1,9 @@
-/* What a connection has to say: gathered during a turn, written at its end with one call. What the socket
- * does not take at once goes to libuv, as `in_kernel`; meanwhile the next turns gather in `out`.
+/* What a connection has to say, and how much of it may wait.
  *
  * Invariant: shell->output_bytes is the sum of what all open clients' connections have queued. */
-#include <stddef.h>
-#include <stdlib.h>
-
 #include "base/assert.h"
 #include "kv_error.h"
 #include "uv/shell.h"
-
-#define KEEP_BYTES (4u * CONN_SCRATCH_BYTES) /* of a buffer that is empty */
-
-/* So a vector of bytes is one of libuv's. */
-_Static_assert(sizeof(uv_buf_t) == sizeof(struct bytes) &&
-                   offsetof(uv_buf_t, base) == offsetof(struct bytes, data) &&
-                   offsetof(uv_buf_t, len) == offsetof(struct bytes, len),
-               "uv_buf_t is laid out as struct bytes");
 
 /* ---- bounds ---- */
 
@@ -99,18 +87,23 @@ void conn_send(struct conn *c, const struct message *m)
 {
     if (c->state != CONN_OPEN || c->close_when_flushed)
         return;
-    size_t before = c->out.total_bytes;
-    int rc = output_add(&c->out, m);
+    struct output *out = &c->stream.out;
+    struct wire_frame frame;
+    size_t before = output_size(out), head = out->bytes.len;
+    int rc = wire_encode(m, &out->bytes, &frame);
+    if (rc == KV_OK)
+        rc = output_add_payloads(out, head, frame.payloads, frame.payload_count);
     if (rc != KV_OK) {
         shell_log(c->shell, LOG_ERROR, "event=unsendable type=%s status=%s", message_name(m->type),
                   kv_error_word(rc));
         conn_close(c); /* half a frame must never be followed by another */
         return;
     }
+    size_t bytes = output_size(out) - before;
     c->shell->counters.frames_out++;
-    traffic_out(&c->shell->counters, m->type, c->out.total_bytes - before);
-    c->shell->turn_output_bytes += c->out.total_bytes - before;
-    count_answer(c, m, c->out.total_bytes - before);
+    traffic_out(&c->shell->counters, m->type, bytes);
+    c->shell->turn_output_bytes += bytes;
+    count_answer(c, m, bytes);
     conn_write_count(c);
     if (!list_linked(&c->dirty))
         list_push_back(&c->shell->dirty, &c->dirty);
@@ -125,13 +118,15 @@ void conn_send(struct conn *c, const struct message *m)
 
 /* ---- writing ---- */
 
-static void after_flush(struct conn *c)
+void conn_flush(struct conn *c)
 {
     struct shell *s = c->shell;
+    list_remove(&c->dirty);
     if (c->state != CONN_OPEN)
         return;
+    int rc = stream_flush(&c->stream);
     conn_write_count(c);
-    if (c->close_when_flushed && conn_queued(c) == 0) {
+    if (rc != 0 || (c->close_when_flushed && conn_queued(c) == 0)) {
         conn_close(c);
     } else if (c->paused && !conn_crowded(c)) {
         c->paused = false;
@@ -140,97 +135,7 @@ static void after_flush(struct conn *c)
     }
 }
 
-static void on_written(uv_write_t *request, int status)
+void conn_written(struct stream *stream, int status)
 {
-    struct conn *c = container_of(request, struct conn, write_request);
-    output_clear(&c->in_kernel, KEEP_BYTES);
-    c->writing = false;
-    if (status < 0)
-        conn_close(c);
-    else
-        conn_flush(c);
-}
-
-static void write_rest(struct conn *c, size_t written)
-{
-    struct output swap = c->in_kernel;
-    c->in_kernel = c->out;
-    c->out = swap;
-    size_t max = 2 * c->in_kernel.cut_count + 1;
-    struct bytes *v = malloc(max * sizeof *v);
-    unsigned n = v ? output_vectors(&c->in_kernel, written, v, (unsigned)max) : 0;
-    int rc =
-        v ? uv_write(&c->write_request, (uv_stream_t *)&c->tcp, (uv_buf_t *)v, n, on_written) : UV_ENOMEM;
-    free(v); /* libuv has its own copy of the vectors */
-    if (rc != 0)
-        conn_close(c);
-    else
-        c->writing = true;
-}
-
-/* What was gathered becomes what is sent. */
-static int seal_output(struct conn *c)
-{
-    struct bytes v[CONN_WRITE_VECTORS_MAX];
-    int rc = KV_OK;
-    for (size_t done = 0; done < c->out.total_bytes && rc == KV_OK;) {
-        unsigned n = output_vectors(&c->out, done, v, CONN_WRITE_VECTORS_MAX);
-        rc = tls_send(c->tls, v, n, &c->sealed);
-        while (n)
-            done += v[--n].len;
-    }
-    struct buf spare = c->out.bytes;
-    output_clear(&c->out, SIZE_MAX);
-    buf_clear(&spare);
-    c->out.bytes = c->sealed;
-    c->out.total_bytes = c->sealed.len;
-    c->sealed = spare;
-    return rc;
-}
-
-void conn_flush(struct conn *c)
-{
-    list_remove(&c->dirty);
-    if (c->tls && c->state == CONN_OPEN && !c->writing && seal_output(c) != KV_OK) {
-        conn_close(c);
-        return;
-    }
-    if (c->state != CONN_OPEN || c->writing || c->out.total_bytes == 0) {
-        after_flush(c);
-        return;
-    }
-    struct bytes v[CONN_WRITE_VECTORS_MAX];
-    size_t written = 0;
-    while (written < c->out.total_bytes) {
-        unsigned n = output_vectors(&c->out, written, v, CONN_WRITE_VECTORS_MAX);
-        int rc = uv_try_write((uv_stream_t *)&c->tcp, (uv_buf_t *)v, n);
-        c->shell->counters.writes++;
-        if (rc == UV_EAGAIN)
-            break;
-        if (rc < 0) {
-            conn_close(c);
-            return;
-        }
-        written += (size_t)rc;
-    }
-    c->shell->counters.tcp_bytes_out += c->out.total_bytes;
-    if (written < c->out.total_bytes)
-        write_rest(c, written);
-    else
-        output_clear(&c->out, KEEP_BYTES);
-    after_flush(c);
-}
-
-void conn_write_trim(struct conn *c)
-{
-    if (c->out.total_bytes == 0 && c->out.bytes.cap > CONN_IDLE_KEEP_BYTES)
-        output_deinit(&c->out);
-    if (!c->writing && c->in_kernel.bytes.cap > CONN_IDLE_KEEP_BYTES)
-        output_deinit(&c->in_kernel);
-}
-
-void conn_write_deinit(struct conn *c)
-{
-    output_deinit(&c->out);
-    output_deinit(&c->in_kernel);
+    (status < 0 ? conn_close : conn_flush)(conn_of(stream));
 }

@@ -15,8 +15,8 @@ static void add_shell_stats(struct shell *s, struct message *m)
                          *repair = &c->traffic[CLASS_REPAIR];
     const struct stat_value mine[] = {
         {"connections", c->connections},
-        {"tcp_bytes_in", c->tcp_bytes_in},
-        {"tcp_bytes_out", c->tcp_bytes_out},
+        {"tcp_bytes_in", s->streams.bytes_in},
+        {"tcp_bytes_out", s->streams.bytes_out},
         {"udp_bytes_in", c->udp_bytes_in},
         {"udp_bytes_out", c->udp_bytes_out},
         {"udp_packets_in", c->udp_packets_in},
@@ -35,8 +35,8 @@ static void add_shell_stats(struct shell *s, struct message *m)
         {"repair_bytes_out", repair->bytes_out},
         {"frames_in", c->frames_in},
         {"frames_out", c->frames_out},
-        {"socket_reads", c->reads},
-        {"socket_writes", c->writes},
+        {"socket_reads", s->streams.reads},
+        {"socket_writes", s->streams.writes},
         {"connections_in_the_clear", c->clear},
         {"malformed", c->malformed},
         {"refused_connections", c->refused_connections},

@@ -316,6 +316,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     s->loop = loop;
     s->options = *options;
     s->node = node;
+    s->streams = (struct streams){.calls = &conn_calls, .tls = &tls_calls, .keep_bytes = CONN_KEEP_BYTES};
     if (s->options.stall_us == 0)
         s->options.stall_us = FRAME_STALL_MAX_US;
     s->pools[0].max_bytes = RECEIVE_CLIENTS;
@@ -369,6 +370,6 @@ void shell_deinit(struct shell *s)
     buf_deinit(&s->udp_out);
     buf_deinit(&s->udp_sealed);
     buf_deinit(&s->udp_plain);
-    buf_deinit(&s->plain);
+    streams_deinit(&s->streams);
     sealers_deinit(&s->seals);
 }

@@ -51,9 +51,8 @@ struct shell_options {
 };
 
 struct shell_counters {
-    uint64_t tcp_bytes_in, tcp_bytes_out, udp_bytes_in, udp_bytes_out, udp_packets_in, udp_packets_out;
-    uint64_t reads, writes, frames_in, frames_out, malformed, refused_connections, slow_readers, stalled,
-        answers_refused;
+    uint64_t udp_bytes_in, udp_bytes_out, udp_packets_in, udp_packets_out;
+    uint64_t frames_in, frames_out, malformed, refused_connections, slow_readers, stalled, answers_refused;
     uint64_t connections; /* open now */
     uint64_t clear;       /* of them in the clear, though this node has keys */
     struct traffic {
@@ -135,7 +134,7 @@ struct shell {
     uint64_t output_bytes;        /* queued for all clients */
     uint8_t scratch[CONN_SCRATCH_BYTES];
     uint8_t udp_scratch[2048];
-    struct buf plain;     /* what TLS has decrypted */
+    struct streams streams;
     struct sealers seals; /* keys of datagrams */
     struct arena receive_arena;
     struct buf udp_out, udp_sealed, udp_plain;

@@ -63,7 +63,7 @@ const char *tcp_remote_host(const struct conn *c, char out[HOST_MAX_BYTES + 1])
     struct sockaddr_storage a;
     int len = sizeof a;
     snprintf(out, HOST_MAX_BYTES + 1, "unknown");
-    if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&a, &len) == 0)
+    if (uv_tcp_getpeername(&c->stream.tcp, (struct sockaddr *)&a, &len) == 0)
         uv_ip_name((struct sockaddr *)&a, out, HOST_MAX_BYTES + 1);
     return out;
 }
@@ -93,8 +93,7 @@ static void on_connection(uv_stream_t *listener, int status)
     if (!c)
         return;
     conn_init(c, s);
-    uv_tcp_init(s->loop, &c->tcp);
-    if (uv_accept(listener, (uv_stream_t *)&c->tcp) != 0 || s->stopping || !make_room(s) ||
+    if (uv_accept(listener, (uv_stream_t *)&c->stream.tcp) != 0 || s->stopping || !make_room(s) ||
         place_take(s, c) != KV_OK) {
         conn_close(c);
         return;
@@ -218,7 +217,7 @@ static void on_connect(uv_connect_t *request, int status)
         return;
     }
     bool secure = s->options.keys && !p->in_the_clear;
-    if (secure && !(c->tls = tls_create(s->options.keys, false))) {
+    if (secure && !(c->stream.tls = tls_create(s->options.keys, false))) {
         conn_close(c);
         return;
     }
@@ -227,7 +226,7 @@ static void on_connect(uv_connect_t *request, int status)
     if (c->state != CONN_OPEN)
         return;
     if (secure)
-        conn_greet(c);
+        stream_greet(&c->stream);
     else
         tcp_ready(s, c);
 }
@@ -248,9 +247,10 @@ void tcp_ready(struct shell *s, struct conn *c)
 {
     uint8_t secret[TLS_SECRET_BYTES];
     struct dialled *p = c->self.conn ? NULL : map_get(&s->peers, c->self.peer);
-    if (c->tls && tls_secret(c->tls, secret) == KV_OK && tls_peer(c->tls)->role == IDENTITY_MEMBER)
+    if (c->stream.tls && tls_secret(c->stream.tls, secret) == KV_OK &&
+        tls_peer(c->stream.tls)->role == IDENTITY_MEMBER)
         udp_key(s, p ? &p->addr : NULL, secret);
-    else if (p && !c->tls)
+    else if (p && !c->stream.tls)
         sealers_forget(&s->seals, &p->addr); /* it may have started anew, without the key of before */
     if (p && p->conn == c)
         peer_ready(p, c);
@@ -268,11 +268,10 @@ static int peer_dial(struct dialled *p)
         return rc;
     }
     conn_init(c, s);
-    uv_tcp_init(s->loop, &c->tcp);
     c->self = to_peer(p->member);
     p->conn = c;
     p->dialled_us = shell_now_us();
-    if (uv_tcp_connect(&c->connect_request, &c->tcp, (struct sockaddr *)&a, on_connect) != 0)
+    if (uv_tcp_connect(&c->connect_request, &c->stream.tcp, (struct sockaddr *)&a, on_connect) != 0)
         conn_close(c);
     return KV_OK;
 }
@@ -380,7 +379,7 @@ void tcp_conn_gone(struct shell *s, struct conn *c)
 
 static void check_conn(struct shell *s, struct conn *c, uint64_t now_us)
 {
-    conn_write_trim(c);
+    stream_trim(&c->stream, CONN_IDLE_KEEP_BYTES);
     if (!conn_stalled(c, now_us))
         return;
     s->counters.stalled++;

@@ -1,4 +1,5 @@
-#include "wire/output.h"
+/* See output.h. */
+#include "stream/output.h"
 
 #include <stdlib.h>
 
@@ -6,7 +7,6 @@
 
 static int add_payload(struct output *o, struct blob *blob)
 {
-    o->total_bytes += blob->len;
     if (blob->len <= OUTPUT_COPY_MAX_BYTES)
         return buf_append(&o->bytes, blob_bytes(blob));
     if (o->cut_count == o->cut_cap) {
@@ -18,43 +18,24 @@ static int add_payload(struct output *o, struct blob *blob)
         o->cut_cap = cap;
     }
     o->cuts[o->cut_count++] = (struct output_cut){o->bytes.len, blob_ref(blob)};
+    o->cut_bytes += blob->len;
     return KV_OK;
 }
 
-/* The head is there, from byte `before` on. */
-static int add_payloads(struct output *o, size_t before, const struct wire_frame *frame)
+int output_add_payloads(struct output *o, size_t head, struct blob *const *payloads, uint32_t count)
 {
-    size_t cuts = o->cut_count, total_bytes = o->total_bytes;
+    size_t cuts = o->cut_count, cut_bytes = o->cut_bytes;
     int rc = KV_OK;
-    o->total_bytes += o->bytes.len - before;
-    for (uint32_t i = 0; i < frame->payload_count && rc == KV_OK; i++)
-        if (frame->payloads[i])
-            rc = add_payload(o, frame->payloads[i]);
+    for (uint32_t i = 0; i < count && rc == KV_OK; i++)
+        if (payloads[i])
+            rc = add_payload(o, payloads[i]);
     if (rc == KV_OK)
         return KV_OK;
     while (o->cut_count > cuts)
         blob_unref(o->cuts[--o->cut_count].blob);
-    o->bytes.len = before;
-    o->total_bytes = total_bytes;
+    o->bytes.len = head;
+    o->cut_bytes = cut_bytes;
     return rc;
-}
-
-int output_add(struct output *o, const struct message *m)
-{
-    struct wire_frame frame;
-    size_t before = o->bytes.len;
-    int rc = wire_encode(m, &o->bytes, &frame);
-    if (rc == KV_OK)
-        return add_payloads(o, before, &frame);
-    o->bytes.len = before;
-    return rc;
-}
-
-int output_add_frame(struct output *o, struct bytes head, const struct wire_frame *frame)
-{
-    size_t before = o->bytes.len;
-    int rc = buf_append(&o->bytes, head);
-    return rc == KV_OK ? add_payloads(o, before, frame) : rc;
 }
 
 unsigned output_vectors(const struct output *o, size_t skip, struct bytes *v, unsigned max)
@@ -82,8 +63,7 @@ void output_clear(struct output *o, size_t keep_bytes)
 {
     for (size_t i = 0; i < o->cut_count; i++)
         blob_unref(o->cuts[i].blob);
-    o->cut_count = 0;
-    o->total_bytes = 0;
+    o->cut_count = o->cut_bytes = 0;
     buf_clear(&o->bytes);
     if (o->bytes.cap > keep_bytes)
         buf_deinit(&o->bytes);
