@@ -333,7 +333,7 @@ test-all: ## every test that make test has not just passed: all clusters, unit t
 	@scripts/run-tests.sh --build $(BUILD) all
 
 test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousand, purging, an upgrade from the first release, the ring that grows under load, ten minutes of following, four of five nodes killed with a million keys, fuzzers for ten minutes each, long simulations, all rounds under a sanitizer
-	@for t in hostile purge grow follow return last_node; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
+	@for t in hostile purge grow follow return cable last_node; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
 	@KV_RELEASE=3e7f7cb scripts/run-tests.sh --build $(BUILD) --match upgrade cluster
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
 	@$(MAKE) MODE=release unit

@@ -161,9 +161,11 @@ static void set_up(struct run *r)
     struct prng away;
     prng_init(&away, config->seed ^ UINT64_C(0xa51de));
     bool asides = !config->scenario && prng_below(&away, 2);
-    uint64_t aside_us = 1000000 + prng_below(&away, 6000000);
-    uint64_t return_us =
-        asides ? 2000000 + prng_below(&away, 30000000) : scenario_return_us(config->scenario);
+    struct away_limits limits = scenario_away_limits(config->scenario);
+    if (asides) {
+        limits.aside_us = 1000000 + prng_below(&away, 6000000);
+        limits.return_us = 2000000 + prng_below(&away, 30000000);
+    }
     struct sim_config world = {
         .seed = config->seed,
         .nodes = r->nodes,
@@ -178,10 +180,8 @@ static void set_up(struct run *r)
         .purge_us = r->purges ? purge_us : 0,
         .row_age_max_ms = r->purges ? row_age_ms : 0,
         .repair_round_us = r->repairs ? 0 : UINT64_MAX,
-        .aside_us = asides      ? aside_us
-                    : return_us ? SCENARIO_ASIDE_US
-                                : 0,
-        .return_us = return_us,
+        .aside_us = limits.aside_us,
+        .return_us = limits.return_us,
         .log = config->log,
         .lost = lost,
         .lost_arg = r,

@@ -34,16 +34,6 @@ enum topology scenario_topology(const struct scenario *scenario, enum topology a
     return any;
 }
 
-uint64_t scenario_return_us(const struct scenario *scenario)
-{
-#define SCENARIO_ROW(name, seconds)   \
-    if (scenario == &scenario_##name) \
-        return seconds * UINT64_C(1000000);
-    AWAY_SCENARIO_TABLE(SCENARIO_ROW)
-#undef SCENARIO_ROW
-    return 0;
-}
-
 struct sim *sim_of(struct run *r)
 {
     return r->sim;
@@ -343,6 +333,16 @@ int put_once(struct run *r, const char *key, const char *value)
     return ask(
         r, &(struct workload_ask){
                .kind = HISTORY_PUT, .key = key, .value = value, .w = 1, .timeout_ms = REQUEST_TIMEOUT_MS});
+}
+
+int put_for(struct run *r, const char *key, const char *value, uint64_t ttl_ms)
+{
+    return ask(r, &(struct workload_ask){.kind = HISTORY_PUT,
+                                         .key = key,
+                                         .value = value,
+                                         .strict = true,
+                                         .ttl_ms = ttl_ms,
+                                         .timeout_ms = REQUEST_TIMEOUT_MS});
 }
 
 int del(struct run *r, const char *key, bool strict)

@@ -24,9 +24,11 @@ const struct scenario *scenario_find(const char *name);
 /* The topology that it is a story of; `any` for one that can be told of any. */
 enum topology scenario_topology(const struct scenario *scenario, enum topology any);
 
-/* How long a member may come back with what it has, where members are set aside after SCENARIO_ASIDE_US; 0: none is. */
-uint64_t scenario_return_us(const struct scenario *scenario);
-#define SCENARIO_ASIDE_US UINT64_C(10000000)
+/* After how long its members are set aside, and how long they may then come back with what they have; 0: none is. */
+struct away_limits {
+    uint64_t aside_us, return_us;
+};
+struct away_limits scenario_away_limits(const struct scenario *scenario);
 
 /* ---- what a script may say: nodes are 1.., times in milliseconds ---- */
 
@@ -75,7 +77,8 @@ uint64_t compared_by(struct run *r, uint32_t node); /* partitions, since it was 
 
 /* A request of the scenario's own client, and its status. A get's value stays until the next request. */
 int put(struct run *r, const char *key, const char *value, bool strict);
-int put_once(struct run *r, const char *key, const char *value); /* sloppy, W is 1 */
+int put_once(struct run *r, const char *key, const char *value);                 /* sloppy, W is 1 */
+int put_for(struct run *r, const char *key, const char *value, uint64_t ttl_ms); /* strict */
 int del(struct run *r, const char *key, bool strict);
 int get(struct run *r, const char *key, bool strict, const char **value);
 

@@ -68,14 +68,15 @@
     X(hub_coordinates_no_more, TOPOLOGY_CENTRAL) \
     X(hub_tells_no_more, TOPOLOGY_DIRECTORY)
 
-/* Those in which members that are away for long are set aside, and how many seconds they may come back with what they
- * have. */
-#define AWAY_SCENARIO_TABLE(X) \
-    X(set_aside_and_back, 600) \
-    X(aside_hands_over, 600)   \
-    X(two_homes_stay, 600)     \
-    X(three_stay, 600)         \
-    X(away_for_too_long, 40)
+/* Those in which members that are away are set aside: after how many seconds, and for how many they may come back with
+ * what they have. The last has the limits of kvd. */
+#define AWAY_SCENARIO_TABLE(X)     \
+    X(set_aside_and_back, 10, 600) \
+    X(aside_hands_over, 10, 600)   \
+    X(two_homes_stay, 10, 600)     \
+    X(three_stay, 10, 600)         \
+    X(away_for_too_long, 10, 40)   \
+    X(away_for_days, 600, 259200)
 
 #define SCENARIO_DECLARE(name, ...) extern const struct scenario scenario_##name;
 SCENARIO_TABLE(SCENARIO_DECLARE)

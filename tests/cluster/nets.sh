@@ -63,12 +63,14 @@ end() { # SIGNAL I...
     for i; do wait "${PIDS[i]}" 2>/dev/null; done
 }
 
+sees_alive() { # I COUNT
+    [ "$(inside kvcli --timeout 1000 -n "$(at "$1")" --via "$(at "$1")" status --tsv | awk -F'\t' '$5 == "alive"' | wc -l)" = "$2" ]
+}
+
 # all_meet [COUNT]: every node sees five alive; or the first COUNT see so many.
 all_meet() {
     local i count=${1:-5}
-    for ((i = 1; i <= count; i++)); do
-        [ "$(inside kvcli --timeout 1000 -n "$(at "$i")" --via "$(at "$i")" status --tsv | awk -F'\t' '$5 == "alive"' | wc -l)" = "$count" ] || return 1
-    done
+    for ((i = 1; i <= count; i++)); do sees_alive "$i" "$count" || return 1; done
 }
 
 found_all() {

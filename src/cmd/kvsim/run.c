@@ -124,7 +124,7 @@ static bool take_option(int letter, const char *value, void *to)
     case 'S': return take_u64(value, 0, UINT64_MAX, &o->seeds);
     case 'n': return take_u32(value, 0, 9, &o->nodes);
     case 'o': return take_u32(value, 0, 1000000, &o->ops);
-    case 'v': return take_u32(value, 1, 100000, &o->seconds);
+    case 'v': return take_u32(value, 1, 1000000, &o->seconds);
     case 'f': o->faults = value; return parse_classes(value, &o->classes);
     case 'c':
         o->all_scenarios = strcmp(value, "all") == 0;
