@@ -4,6 +4,7 @@
 kill_one() {
     scripts/cluster.sh kill 2 --dir "$DIR" >/dev/null && scripts/cluster.sh wait dead 2 --dir "$DIR" >/dev/null ||
         die "n2 is not seen dead"
+    [ -z "$HEAVY" ] || rm -r "$DIR/n2/data"
 }
 
 until_whole() {
@@ -15,7 +16,8 @@ until_whole() {
 }
 
 measure_copies() {
-    bench --load --value-size "$VALUE_SIZE" --clients 16 --pipeline 16 --ops 1 >/dev/null
+    [ -z "$HEAVY" ] || "$BIN/kvcli" node weight n2 16 >/dev/null 2>&1 || die "n2 does not get more weight"
+    bench --load ${HEAVY:+--in-order} --value-size "$VALUE_SIZE" --clients 16 --pipeline 16 --ops 1 >/dev/null
     until_whole
     fact "n2 has on its disk" MiB "$(du -sm "$DIR/n2" | cut -f1)"
     beside_load "n2 is dead, until every key has 3 copies again" kill_one until_whole

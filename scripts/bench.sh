@@ -22,6 +22,8 @@ Five nodes, three replicas, R=W=2, values of 100 bytes. Puts and gets of 1 clien
   --keys          instead: a cluster with keys against one without, in turns
   --copies        instead: a node is killed, and how long until the others have made its copies anew, beside 1000
                   operations a second; --value-size BYTES (100) and --records say how much it has
+  --heavy         with --copies, for many GiB: the node is a home of nearly every key, and its data is deleted when it is
+                  dead, so that the disk needs room for three times its rows, not six
   --json          print JSON, an object a line
   --dir DIR       where the nodes keep their data (build/bench)
 
@@ -30,9 +32,9 @@ core or do not make two different latencies of one client: look at their spread.
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH='' RECORDS=10000 SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' VALUE_SIZE=100 JSON='' DIR=build/bench BIN='' RATE=1000
+ROUNDS=5 SECONDS_EACH='' RECORDS=10000 SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' VALUE_SIZE=100 JSON='' DIR=build/bench BIN='' RATE=1000
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--sync]=SYNC [--only]=ONLY [--value-size]=VALUE_SIZE [--dir]=DIR)
-declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--json]=JSON)
+declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--json]=JSON)
 # shellcheck source-path=SCRIPTDIR source=bench-lib.sh
 . scripts/bench-lib.sh
 # shellcheck source-path=SCRIPTDIR source=bench-gossip.sh

@@ -24,7 +24,7 @@ begin json bench.sh "${SMALL[@]}" --only '^get 50 R=1$' --json --sync none
 begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
-begin copies bench.sh "${SMALL[@]}" --copies
+begin copies bench.sh "${SMALL[@]}" --copies --heavy
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 

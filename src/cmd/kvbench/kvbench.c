@@ -22,6 +22,7 @@ enum {
     KEY_DIST,
     KEY_STRICT,
     KEY_LOAD,
+    KEY_IN_ORDER,
     KEY_JSON,
     KEY_HISTORY,
     KEY_TIMEOUT,
@@ -50,6 +51,8 @@ static const struct argp_option OPTIONS[] = {
      "half read-modify-write. Or put; get; add: 1 to a counter each time",
      0},
     {"load", KEY_LOAD, 0, 0, "First write every record once", 0},
+    {"in-order", KEY_IN_ORDER, 0, 0,
+     "--load as kvcli restore does, in the order of tokens: gigabytes are there much sooner", 0},
     {"records", KEY_RECORDS, "N", 0, "Keys there are (10000)", 0},
     {"value-size", KEY_VALUE, "BYTES", 0, "Bytes of each value (100)", 0},
     {"distribution", KEY_DIST, "zipfian|uniform", 0, "How keys are chosen (zipfian, theta 0.99)", 0},
@@ -122,6 +125,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_VIA: o->via = arg; break;
     case KEY_WORKLOAD: o->workload = arg; break;
     case KEY_LOAD: o->load = true; break;
+    case KEY_IN_ORDER: o->in_order = true; break;
     case KEY_RECORDS: o->records = (uint64_t)number(state, "--records", arg, 1, 1e12); break;
     case KEY_VALUE: o->value_size = (uint32_t)number(state, "--value-size", arg, 0, 64 << 20); break;
     case KEY_CLIENTS: o->clients = (uint32_t)number(state, "--clients", arg, 1, 10000); break;

@@ -25,7 +25,7 @@ struct bench_options {
     double duration_s, rate;
     uint8_t r, w;
     enum distribution distribution;
-    bool strict, load, json, unique, quiet, no_final, redis_batch, redis_no_wait, phases, any_node,
+    bool strict, load, in_order, json, unique, quiet, no_final, redis_batch, redis_no_wait, phases, any_node,
         through_nodes;
     int file_count; /* check, timeline: HISTORY... */
     char *files[64];

@@ -14,6 +14,7 @@
 #include "cmd/kvbench/history.h"
 #include "cmd/shared/stop.h"
 #include "kv_update.h"
+#include "model/key.h"
 
 struct run;
 
@@ -25,6 +26,12 @@ struct client {
     uint32_t in_flight;
 };
 
+#define KEY_TEXT_BYTES 96u
+
+struct placed {
+    uint64_t token, number;
+};
+
 struct run {
     const struct bench_options *o;
     struct bench_result *result;
@@ -34,7 +41,8 @@ struct run {
     struct stop stop;
     struct workload workload;
     bool load_phase;
-    double rate; /* 0: as fast as it goes */
+    struct placed *order; /* of the load, with --in-order */
+    double rate;          /* 0: as fast as it goes */
     struct client *clients;
     uint64_t begun_ns, end_ns;
     uint64_t started, finished, limit; /* operations */
@@ -56,7 +64,7 @@ struct task {
     enum bench_op op;
     bool second_half; /* of a read-modify-write */
     uint64_t due_ns, start_ns;
-    char key[96];
+    char key[KEY_TEXT_BYTES];
     char tag[HISTORY_TAG_MAX];
 };
 
@@ -166,6 +174,30 @@ static bool adds(const struct run *r)
     return r->workload.letter == '+' && !r->load_phase;
 }
 
+static struct bytes key_of(const struct run *r, uint64_t number, char key[KEY_TEXT_BYTES])
+{
+    snprintf(key, KEY_TEXT_BYTES, "%s%s%llu", adds(r) ? "sum-" : "", r->o->key_prefix,
+             (unsigned long long)number);
+    return bytes_str(key);
+}
+
+static int by_token(const void *a, const void *b)
+{
+    const struct placed *x = a, *y = b;
+    return (x->token > y->token) - (x->token < y->token);
+}
+
+static int order_load(struct run *r)
+{
+    char key[KEY_TEXT_BYTES];
+    if (!(r->order = calloc(r->o->records, sizeof *r->order)))
+        return KV_E_NO_MEMORY;
+    for (uint64_t i = 0; i < r->o->records; i++)
+        r->order[i] = (struct placed){key_token(key_of(r, i, key)), i};
+    qsort(r->order, r->o->records, sizeof *r->order, by_token);
+    return KV_OK;
+}
+
 static int send_put(struct task *t)
 {
     struct run *r = t->client->run;
@@ -183,17 +215,16 @@ static void client_start(struct client *c, uint64_t due_ns)
     struct task *t = malloc(sizeof *t);
     if (!t)
         return;
-    uint64_t number = r->started;
+    uint64_t number = r->order ? r->order[r->started].number : r->started;
     *t = (struct task){.client = c, .op = BENCH_INSERT, .due_ns = due_ns, .start_ns = uv_hrtime()};
     if (!r->load_phase)
         t->op = workload_next(&r->workload, &number);
-    snprintf(t->key, sizeof t->key, "%s%s%llu", adds(r) ? "sum-" : "", r->o->key_prefix,
-             (unsigned long long)number);
+    struct bytes key = key_of(r, number, t->key);
     r->started++;
     c->in_flight++;
     struct kv_request request = request_of(r->o);
     int rc = t->op == BENCH_READ || t->op == BENCH_MODIFY
-                 ? kv_get(c->kv, t->key, strlen(t->key), &request, on_done, t)
+                 ? kv_get(c->kv, key.data, key.len, &request, on_done, t)
                  : send_put(t);
     if (rc != KV_OK) {
         struct kv_result failed = {.status = rc};
@@ -329,7 +360,9 @@ int bench_run(const struct bench_options *o, bool load_phase, struct bench_resul
         fprintf(stderr, "kvbench: cannot write %s: %m\n", o->history);
         return 2;
     }
-    int rc = r.value ? open_clients(&r) : KV_E_NO_MEMORY;
+    int rc = !r.value ? KV_E_NO_MEMORY : load_phase && o->in_order ? order_load(&r) : KV_OK;
+    if (rc == KV_OK)
+        rc = open_clients(&r);
     if (rc == KV_OK && stop_watch(&r.stop, &r.loop, on_stop, &r) != 0)
         rc = KV_E_IO;
     if (rc != KV_OK) {
@@ -340,6 +373,7 @@ int bench_run(const struct bench_options *o, bool load_phase, struct bench_resul
     uv_run(&r.loop, UV_RUN_DEFAULT);
     out->seconds = (double)(uv_hrtime() - r.begun_ns) / 1e9;
     uv_loop_close(&r.loop);
+    free(r.order);
     free(r.value);
     free(r.clients);
     if (r.history && fclose(r.history) != 0) {
