@@ -8,8 +8,9 @@
  * they say in their WELCOME, which is asked for again until nothing is left. A node that was away also compares
  * each of its partitions with a living home, which finds what no hint was kept for.
  *
- * A node that does not reach most members may be the one that is away, and hears of it only when it has answered
- * the first clients again: its word does not count from then on. */
+ * A node that is away hears of it only when it has answered the first clients again. So it asks the others by itself as
+ * soon as it may have been: when a probe of its own goes unheard, or it has stood still. And while it does not reach
+ * most members its word does not count. */
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "node/internal.h"
@@ -71,6 +72,15 @@ void catchup_begin(struct node *n, bool away)
         n->catchup.stage = CATCHUP_HINTS;
     ask_all(n);
     look(n);
+}
+
+/* A member that runs probes in every period. The first thing that it reads after a pause may be a get. */
+void catchup_idled(struct node *n, uint64_t idle_us)
+{
+    const struct swim_config *c = &n->swim_config;
+    MUTANT(waits_to_be_told, return);
+    if (idle_us > c->probe_interval_us + c->probe_deadline_us && n->started && !n->stopping)
+        catchup_begin(n, false);
 }
 
 int catchup_ring_set(struct node *n)

@@ -21,6 +21,7 @@ struct catchup {
 };
 
 void catchup_begin(struct node *n, bool away); /* this node has started, or others have not heard of it */
+void catchup_idled(struct node *n, uint64_t idle_us); /* so long after the step before */
 void catchup_told(struct node *n, struct peer *p, uint64_t keeps, bool first); /* by a WELCOME */
 int catchup_ring_set(struct node *n);
 void catchup_peer_set(struct node *n, uint32_t member, bool reachable);

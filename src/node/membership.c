@@ -1,5 +1,6 @@
 /* What this node itself has to do with its view of the members (roster.h): who it is, what it says, when it
  * speaks. */
+#include "base/mutant.h"
 #include "node/internal.h"
 
 int membership_create(struct node *n)
@@ -80,6 +81,9 @@ void membership_tick(struct node *n)
     if (membership_deadline_us(n) > n->now.mono_us)
         return;
     roster_tick(&n->members, n->now, n->out);
+    MUTANT(waits_to_be_told, return);
+    if (n->members.swim && swim_was_unheard(n->members.swim))
+        catchup_begin(n, false);
 }
 
 uint64_t membership_deadline_us(const struct node *n)

@@ -321,7 +321,9 @@ void node_step(struct node *n, struct now now, const struct event *in, struct ou
         return;
     n->out = out;
     n->looped = 0;
+    uint64_t idle_us = now.mono_us - n->now.mono_us;
     hlc_begin(n, now);
+    catchup_idled(n, idle_us);
     dispatch(n, in);
     /* Each may cause the other: what membership found out makes coordinators send, and so on. */
     do {

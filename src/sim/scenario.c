@@ -184,6 +184,14 @@ void split(struct run *r, uint32_t group)
                 sim_cut(r->sim, i, j, true);
 }
 
+void clients_reach(struct run *r, uint32_t group)
+{
+    for (uint32_t i = 1; i <= r->nodes; i++) {
+        sim_cut(r->sim, 0, i, !(group >> i & 1));
+        sim_cut(r->sim, i, 0, !(group >> i & 1));
+    }
+}
+
 void heal(struct run *r)
 {
     say(r, "the network is whole");
@@ -343,6 +351,11 @@ int put_for(struct run *r, const char *key, const char *value, uint64_t ttl_ms)
                                          .strict = true,
                                          .ttl_ms = ttl_ms,
                                          .timeout_ms = REQUEST_TIMEOUT_MS});
+}
+
+bool was_proven(const struct run *r)
+{
+    return r->answer.proven;
 }
 
 int del(struct run *r, const char *key, bool strict)

@@ -51,7 +51,8 @@ void wipe(struct run *r, uint32_t node);
 void cut_one_way(struct run *r, uint32_t from, uint32_t to);
 void cut(struct run *r, uint32_t a, uint32_t b);
 void split(struct run *r, uint32_t group); /* bit i: node i is on the other side; bit 0: the clients */
-void heal(struct run *r);                  /* the network */
+void clients_reach(struct run *r, uint32_t group); /* these nodes, and no others */
+void heal(struct run *r);                          /* the network */
 struct sim_link *link_of(struct run *r, uint32_t from, uint32_t to);
 void shift_clock(struct run *r, uint32_t node, int64_t ms);
 void slow_disk(struct run *r, uint32_t node, uint64_t ms);
@@ -81,6 +82,7 @@ int put_once(struct run *r, const char *key, const char *value);                
 int put_for(struct run *r, const char *key, const char *value, uint64_t ttl_ms); /* strict */
 int del(struct run *r, const char *key, bool strict);
 int get(struct run *r, const char *key, bool strict, const char **value);
+bool was_proven(const struct run *r); /* the absence that it found */
 
 /* ---- what must be seen: the first that is not ends the run ---- */
 

@@ -164,10 +164,7 @@ static void go_away(struct run *r, uint32_t node, enum absence how, const char *
     split(r, 1u << 0 | 1u << node);
     expect(r, !key || put_once(r, key, "here alone") == KV_OK, "a home takes a put by itself");
     rest(r, 10000);
-    for (uint32_t i = 1; i <= r->nodes; i++) { /* the clients change sides */
-        sim_cut(sim_of(r), 0, i, i == node);
-        sim_cut(sim_of(r), i, 0, i == node);
-    }
+    clients_reach(r, ~(1u << node));
 }
 
 static void away_for_days(struct run *r)

@@ -216,3 +216,37 @@ static void two_catch_up(struct run *r)
 const struct scenario scenario_two_catch_up = {
     "two_catch_up", "two of three homes return, and are not believed before they have what they missed", 5,
     two_catch_up};
+
+/* Three seeds in a row: each is cut off by itself; they still reach each other; they stand still. */
+static void back_before_they_know(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    uint64_t how = seed_of(r) % 3;
+    places_of(r, "key", at);
+    rest(r, 20000); /* founders learn of each other by and by that they say what they keep */
+    for (int i = 0; i < 30; i++) /* the client connects to all homes */
+        expect(r, get(r, "key", false, NULL) == KV_E_NOT_FOUND, "there is no such key yet");
+    split(r, 1u << at[0] | 1u << at[1]);
+    if (how == 0)
+        cut(r, at[0], at[1]);
+    for (int i = 0; how == 2 && i < 2; i++)
+        hold(r, at[i]);
+    rest(r, 1500);
+    for (int i = 0; i < 5; i++) /* it finds them silent: else the put would wait for them in its connections */
+        (void)get(r, "key", false, NULL);
+    rest(r, 500);
+    expect_put(r, "key", "there", false);
+    say(r, "the client reaches these two, before any other node does");
+    crash(r, at[2]); /* so that it asks them */
+    rest(r, 10);
+    clients_reach(r, 1u << at[0] | 1u << at[1]);
+    for (int i = 0; how == 2 && i < 2; i++)
+        resume(r, at[i]);
+    rest(r, 300);
+    for (int i = 0; i < 5; i++)
+        expect(r, get(r, "key", false, NULL) != KV_E_NOT_FOUND || !was_proven(r),
+               "their word proves nothing");
+}
+const struct scenario scenario_back_before_they_know = {
+    "back_before_they_know", "two homes are away too shortly to call others dead, and are not believed", 5,
+    back_before_they_know};

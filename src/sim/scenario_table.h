@@ -9,6 +9,7 @@
     X(rolling_restart)               \
     X(pause_and_refute)              \
     X(two_catch_up)                  \
+    X(back_before_they_know)         \
     X(homes_die_one_by_one)          \
     X(homes_stand_still)             \
     X(all_lose_power)                \

@@ -279,6 +279,7 @@ struct swim {
     uint64_t stalled_us; /* monotonic time less own time */
 
     uint32_t incarnation;
+    bool unheard;              /* swim_was_unheard has not told of it yet */
     struct swim_denial denial; /* not fetched yet; incarnation 0: none */
     bool news;          /* of our own: to be told at the end of this call, whatever the gossip interval */
     uint32_t transmits; /* of what we say of ourselves, since it changed */

@@ -173,6 +173,13 @@ static bool worth_telling(const struct swim_member *m)
            !addr_eq(&m->before.addr, &m->addr);
 }
 
+bool swim_was_unheard(struct swim *s)
+{
+    bool was = s->unheard;
+    s->unheard = false;
+    return was;
+}
+
 bool swim_next_denial(struct swim *s, struct swim_denial *out)
 {
     *out = s->denial;

@@ -57,6 +57,7 @@ static void fail(struct swim *s, struct swim_member *m)
     for (uint32_t i = 0; i < p->asked; i++)
         missing += p->relays[i] != 0;
     swim_awareness_add(&s->awareness, p->asked ? missing : 1);
+    s->unheard |= 2 * (1 + (uint32_t)missing) >= 2 + p->asked; /* of target, relays and this member */
     if (swim_same_life(m->belief, p->life))
         swim_accuse(s, m); /* else it has refuted or restarted meanwhile, which proves more than an ACK */
     p->phase = SWIM_IDLE;

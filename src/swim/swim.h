@@ -103,6 +103,10 @@ struct swim_denial {
 /* The last denial since the last call. False: there was none. */
 bool swim_next_denial(struct swim *s, struct swim_denial *out);
 
+/* Whether since the last call a probe has found no majority of those that it involved: this member may be the one that is
+ * cut off. That is known long before it calls any other dead, which local health makes it slow to do. */
+bool swim_was_unheard(struct swim *s);
+
 struct swim_counters {
     uint64_t probes, acks, nacks, indirect_probes, suspicions, deaths, refutations, syncs;
     uint64_t ignored;   /* from or about strangers */
