@@ -223,7 +223,7 @@ static void back_before_they_know(struct run *r)
     uint32_t at[PREFERENCE_MAX];
     uint64_t how = seed_of(r) % 3;
     places_of(r, "key", at);
-    rest(r, 20000); /* founders learn of each other by and by that they say what they keep */
+    rest(r, 20000);              /* founders learn of each other by and by that they say what they keep */
     for (int i = 0; i < 30; i++) /* the client connects to all homes */
         expect(r, get(r, "key", false, NULL) == KV_E_NOT_FOUND, "there is no such key yet");
     split(r, 1u << at[0] | 1u << at[1]);
@@ -232,7 +232,8 @@ static void back_before_they_know(struct run *r)
     for (int i = 0; how == 2 && i < 2; i++)
         hold(r, at[i]);
     rest(r, 1500);
-    for (int i = 0; i < 5; i++) /* it finds them silent: else the put would wait for them in its connections */
+    for (int i = 0; i < 5;
+         i++) /* it finds them silent: else the put would wait for them in its connections */
         (void)get(r, "key", false, NULL);
     rest(r, 500);
     expect_put(r, "key", "there", false);

@@ -16,7 +16,7 @@ static bool is_damage(const char *text)
 /* What a node has promised and knows of the ring cannot be had from others. */
 static bool is_mendable(enum family family)
 {
-    return family == FAMILY_DATA || family == FAMILY_HINTS || family == FAMILY_TREE;
+    return family != FAMILY_META && family != FAMILY_DEFAULT;
 }
 
 int engine_read_status(struct store *s, enum family family, char *error)

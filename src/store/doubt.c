@@ -1,6 +1,6 @@
 /* A store whose log ended in something that no write had left: up to a page of what it acknowledged last may be
  * missing, of any key. It is opened with one gap that has all tokens, so that it vouches for no key until the
- * node has compared it with the other homes (model/gaps.h).
+ * node has compared it with the other homes (model/gaps.h). So is one whose journal cannot be read (journal.c).
  *
  * Rows come back so, but what the node has promised cannot: store_meta_put keeps that out of the log's last page.
  * And the numbers of the writes that are gone must not be given again, or other members would take the store for

@@ -304,8 +304,7 @@ int engine_get_row(struct store *s, struct bytes key, const rocksdb_readoptions_
 /* ---- iterate.c: a walk over a run of one family, [from, to) */
 
 enum walk_how {
-    WALK_LONG =
-        1, /* over megabytes: a disk gives two to three times as much when it is asked for more at once */
+    WALK_LONG = 1,    /* over megabytes: a disk gives much more when it is asked for more at once */
     WALK_TABLES = 2,  /* without the rows that wait in the sorter */
     WALK_NO_GATE = 4, /* the writer's thread, which may have shut it */
 };
@@ -388,11 +387,11 @@ struct sorter_entry *journal_take(struct store *s, const struct store_put *puts,
 /* In place of engine_commit; takes the entry over. */
 int journal_commit(struct store *s, struct sorter_entry *entry, bool sync);
 
-/* Before a batch is begun: all rows that wait go to the data family; or they do if one of this key is among them. */
-int journal_drain(struct store *s);
+/* Before a batch is begun: if a row of this key waits, all that do go to the data family. */
 int journal_settle(struct store *s, uint64_t token, struct bytes key);
 
-void journal_close(struct store *s);
+/* They do in any case, and the family is dropped. If that fails it stays, as after a crash. */
+int journal_end(struct store *s);
 
 /* Fills the sorter for an engine that was just opened. After KV_E_CORRUPT a store that is not in use yet can go on
  * without those rows, in doubt (doubt.c). */

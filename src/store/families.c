@@ -144,6 +144,8 @@ static int changed(struct store *s, char *error)
 int family_create(struct store *s, enum family family, const char *name, rocksdb_column_family_handle_t **out)
 {
     char *error = NULL;
+    rocksdb_options_set_disable_auto_compactions(s->family_options[family],
+                                                 0); /* as of a damaged one before */
     rocksdb_column_family_handle_t *made =
         rocksdb_create_column_family(s->db, s->family_options[family], name, &error);
     *out = error ? NULL : made; /* after an error a handle of nothing, which must not be destroyed */

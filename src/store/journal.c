@@ -1,5 +1,6 @@
 /* What makes the rows in the sorter (sorter.h) durable: a family of the engine with one key for all rows of a write.
- * Its keys only grow, so that it costs the engine little; it is read at a start only.
+ * Its keys only grow, so that it costs the engine little. It is read at a start only: damage that a compaction meets
+ * loses nothing, for the sorter has the rows.
  *
  * One batch holds an entry, the rows that the hand passes for it, and the deletes of entries that are done. So after a
  * crash at any point the entries that are there, added in order, give the sorter as it was.
@@ -122,7 +123,7 @@ int journal_commit(struct store *s, struct sorter_entry *entry, bool sync)
 
 /* ---- emptying it */
 
-int journal_drain(struct store *s)
+static int drain(struct store *s)
 {
     int status = KV_OK;
     if (list_empty(&s->sorter.entries))
@@ -141,15 +142,24 @@ int journal_settle(struct store *s, uint64_t token, struct bytes key)
 {
     struct row row;
     int status = sorter_get(&s->sorter, token, key, true, &row);
-    return status == KV_OK && !row_is_absent(&row) ? journal_drain(s) : status;
+    return status == KV_OK && !row_is_absent(&row) ? drain(s) : status;
 }
 
-/* What has left it is on disk first. If anything fails it stays, as after a crash. */
-void journal_close(struct store *s)
+/* What has left it is on disk first. */
+int journal_end(struct store *s)
 {
-    if (s->db && s->families[FAMILY_JOURNAL] && !s->refused && journal_drain(s) == KV_OK &&
-        store_sync(s) == KV_OK)
-        (void)family_drop(s, &s->families[FAMILY_JOURNAL]);
+    if (!s->db || s->refused)
+        return KV_E_FULL;
+    if (!s->families[FAMILY_JOURNAL])
+        return KV_OK;
+    int status = drain(s);
+    if (status == KV_OK)
+        status = store_sync(s);
+    if (status == KV_OK)
+        status = family_drop(s, &s->families[FAMILY_JOURNAL]);
+    if (status == KV_OK)
+        atomic_fetch_and(&s->damaged, ~(1u << FAMILY_JOURNAL));
+    return status;
 }
 
 /* ---- after a start */
@@ -193,9 +203,14 @@ int journal_load(struct store *s)
 int journal_give_up(struct store *s)
 {
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int status = dir >= 0 && doubt_begin(dir) == 0 ? tree_forget(s) : KV_E_IO;
+    int status = dir >= 0 && doubt_begin(dir) == 0 ? KV_OK : KV_E_IO;
     if (dir >= 0)
         close(dir);
     sorter_clear(&s->sorter);
-    return status == KV_OK ? family_drop(s, &s->families[FAMILY_JOURNAL]) : status;
+    atomic_fetch_or(&s->damaged, 1u << FAMILY_JOURNAL);
+    if (status == KV_OK)
+        status = engine_reopen(s); /* a compaction may have met the damage, too */
+    if (status == KV_OK)
+        status = tree_forget(s);
+    return status == KV_OK ? journal_end(s) : status;
 }

@@ -125,7 +125,6 @@ static int copy_begin(struct store *s)
     int status = damage_fence(s);
     if (status != KV_OK)
         return status;
-    rocksdb_options_set_disable_auto_compactions(s->family_options[m->family], 0);
     return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
 }
 
@@ -260,6 +259,8 @@ int store_mend(struct store *s, struct store_mended *out)
     if (!store_damaged(s))
         return KV_OK;
     int status = space_check(s, STEP_BYTES, false);
+    if (status == KV_OK && is_damaged(s, FAMILY_JOURNAL))
+        status = journal_end(s);
     if (status == KV_OK && is_damaged(s, FAMILY_TREE))
         status = tree_forget(s);
     if (status == KV_OK && !store_damaged(s))

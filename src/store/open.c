@@ -170,7 +170,7 @@ static void seal(struct store *s)
 
 void store_close(struct store *s)
 {
-    journal_close(s);
+    (void)journal_end(s);
     seal(s);
     store_free(s);
 }

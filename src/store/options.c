@@ -82,9 +82,8 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->cache = rocksdb_cache_create_lru(cache_bytes);
     unsigned part = space_is_small(s->dir) ? 4 : 1;
     s->log_max_bytes = LOG_MAX_BYTES / part;
-    s->journal.round_bytes = options->journal_bytes ? options->journal_bytes
-                             : part == 1            ? JOURNAL_ROUND_BYTES
-                                                    : 0;
+    size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
+    s->journal.round_bytes = options->journal_bytes ? options->journal_bytes : round_bytes;
     s->options = database_options(options->create, s->log_max_bytes);
 
     s->family_options[FAMILY_DEFAULT] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);

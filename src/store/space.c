@@ -132,6 +132,7 @@ int engine_reopen(struct store *s)
 {
     char error[STORE_ERROR_MAX];
     uint64_t written = s->written;
+    bool failed = s->refused;
     if (s->db)
         rocksdb_cancel_all_background_work(s->db, 1);
     pthread_rwlock_wrlock(&s->gate);
@@ -142,8 +143,8 @@ int engine_reopen(struct store *s)
         engine_stop(s);
         engine_start_reading(s); /* the room that was proven has gone again, and gets go on */
     }
-    /* A write that had failed may be in the log all the same. Rows that cannot be had back are missed at the next start. */
-    if (journal_load(s) != KV_OK) {
+    /* A write that has failed may be in the journal all the same. If that cannot be read, only a start can tell the node. */
+    if (failed && journal_load(s) != KV_OK) {
         engine_stop(s);
         s->refused = true;
         status = KV_E_IO;

@@ -174,6 +174,7 @@ static void every_reader_sees_what_was_written(void **state)
                 flush_rows(m.store);
             } else if (what == 89 || what == 90) { /* as after a crash: the log is replayed */
                 uint32_t before = m.store->sorter.rows;
+                m.store->refused = true;
                 assert_int_equal(engine_reopen(m.store), KV_OK);
                 assert_int_equal(m.store->sorter.rows, before);
                 replayed += before > 0;
@@ -250,15 +251,23 @@ static void readers_miss_no_row_that_leaves_the_sorter(void **state)
 
 /* ---- on disk */
 
+static void flush_journal(struct store *s)
+{
+    char *error = NULL; /* of a compaction that has met damage: the next write is told, too */
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    rocksdb_flush_cf(s->db, options, s->families[FAMILY_JOURNAL], &error);
+    rocksdb_flushoptions_destroy(options);
+    rocksdb_free(error);
+}
+
 static int write_and_die(const char *dir)
 {
     struct store *s = open_ok(dir);
-    char *error = NULL;
     write_all_keys(s, 17);
     write_all_keys(s, 18);
     check_trees(s);
-    rocksdb_flush_cf(s->db, rocksdb_flushoptions_create(), s->families[FAMILY_JOURNAL], &error);
-    _exit(error || s->sorter.rows == 0);
+    flush_journal(s);
+    _exit(s->sorter.rows == 0);
 }
 
 static bool has_journal(const char *dir)
@@ -314,6 +323,39 @@ static void a_damaged_journal_is_a_gap_and_not_an_older_row(void **state)
     }
 }
 
+static void damage_that_is_met_while_the_store_runs_loses_nothing(void **state)
+{
+    char table[PATH_BYTES];
+    uint64_t found[KEYS], hlc = 17;
+    struct store_mended mended;
+    struct gaps gaps;
+    struct store *s = open_ok(*state);
+    write_all_keys(s, hlc);
+    flush_journal(s);
+    find_file(*state, ".sst", table);
+    flip_bit(table, 100, 0);
+    for (hlc += 16; !store_damaged(s); hlc += 16) { /* until the engine compacts it */
+        flush_journal(s);
+        write_all_keys(s, hlc);
+        assert_true(hlc < 100000);
+    }
+    assert_int_equal(store_mend(s, &mended), KV_OK);
+    assert_false(store_damaged(s));
+    scan(s, KEYS, found);
+    for (uint32_t key = 0; key < KEYS; key++)
+        assert_int_equal(found[key], hlc - 16);
+    write_all_keys(s, hlc);
+    assert_true(s->sorter.rows > 0);
+    store_close(s);
+    s = open_ok(*state);
+    scan(s, KEYS, found);
+    for (uint32_t key = 0; key < KEYS; key++)
+        assert_int_equal(found[key], hlc);
+    (void)store_gaps(s, &gaps);
+    assert_int_equal(gaps.count, 0);
+    store_close(s);
+}
+
 int main(int argc, char **argv)
 {
     for (uint32_t key = 0; key < KEYS; key++)
@@ -327,6 +369,7 @@ int main(int argc, char **argv)
         CASE(readers_miss_no_row_that_leaves_the_sorter),
         CASE(a_clean_stop_leaves_a_store_that_earlier_releases_know),
         CASE(a_damaged_journal_is_a_gap_and_not_an_older_row),
+        CASE(damage_that_is_met_while_the_store_runs_loses_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, tell_seed);
 }
