@@ -157,6 +157,13 @@ static bool is_waiting(const struct entropy *e, uint32_t partition, uint64_t now
     return w && !w->session && w->at_us <= now_us && !entropy_held(e, partition);
 }
 
+/* What a source could not give comes last, and in turn, lest it hold up all others. What one source has given is finished
+ * before more is begun: else hardly any partition would be whole before the end. */
+static uint32_t rank_of(const struct want *w)
+{
+    return !w->what.urgency ? 0 : w->failed ? 1 : 2u * w->what.urgency + (w->read != 0);
+}
+
 /* The first of the most urgent partitions that can be read now, and from which member. NULL: none. */
 static struct partner *choose(struct entropy *e, uint32_t *first, uint64_t now_us)
 {
@@ -167,8 +174,7 @@ static struct partner *choose(struct entropy *e, uint32_t *first, uint64_t now_u
     for (uint32_t n = 0; all->wanted && n < e->partition_count; n++) {
         uint32_t i = (all->at + n) % e->partition_count;
         const struct want *w = &all->wants[i];
-        /* What a source could not give comes last, and in turn, lest it hold up all others. */
-        uint32_t rank = !w->what.urgency ? 0 : w->failed ? 1 : w->what.urgency + 1u;
+        uint32_t rank = rank_of(w);
         if (rank <= best_rank || w->session)
             continue;
         if (!is_waiting(e, i, now_us)) {
@@ -196,7 +202,7 @@ static uint64_t fill_batch(struct entropy *e, struct session *s, uint32_t first,
     uint32_t count = 0;
     for (uint32_t i = first; i < e->partition_count && count < (alone ? 1 : TAKEOVER_BATCH); i++) {
         struct want *next = want_of(e, i);
-        if (!is_waiting(e, i, now_us) || next->what.urgency != w->what.urgency ||
+        if (!is_waiting(e, i, now_us) || next->what.urgency != w->what.urgency || !next->read != !w->read ||
             next->what.filled != w->what.filled || next->what.mends != w->what.mends ||
             !(source_bit(next, member) & (uint8_t)~next->read) || (next->failed && i != first))
             continue;

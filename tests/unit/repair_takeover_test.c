@@ -306,9 +306,8 @@ static void foreground_comes_first(void **state)
     lab_destroy(lab);
 }
 
-static void the_rate_is_kept(void **state)
+static void take_slowly(struct lab *lab)
 {
-    struct lab *lab = lab_joining(64, 4000, 1000, 9);
     entropy_destroy(lab->nodes[JOINER]);
     struct entropy_config config = {.self = JOINER,
                                     .row_age_max_ms = ROW_AGE_MAX_MS,
@@ -318,6 +317,32 @@ static void the_rate_is_kept(void **state)
     assert_int_equal(entropy_create(&config, &lab->nodes[JOINER]), KV_OK);
     assert_int_equal(entropy_ring_set(lab->nodes[JOINER], lab->now, lab->ring), KV_OK);
     lab_connect(lab);
+}
+
+/* As a stand-in does, which reads two homes: the percentage in `kvcli health` is of partitions that are whole. */
+static void partitions_become_whole_as_their_rows_come(void **state)
+{
+    enum { PARTITIONS = 2048, KEYS = 8000, BYTES = 1000 };
+    struct lab *lab = lab_joining(PARTITIONS, KEYS, BYTES, 9);
+    uint32_t whole = 0, partition, homes[PREFERENCE_MAX];
+    take_slowly(lab);
+    for (uint32_t p = 0; p < PARTITIONS; p++) {
+        ring_preference(lab->ring, p, homes);
+        want(lab, p, (struct ring_sources){.members = {homes[0], homes[1]}, .count = 2, .needed = 2}, 1,
+             true);
+    }
+    while (taken(lab).bytes < KEYS * BYTES / 2)
+        lab_run(lab, SECOND);
+    while (takeover_whole(lab->nodes[JOINER], &partition))
+        whole++;
+    assert_in_range(whole, PARTITIONS / 3, PARTITIONS);
+    lab_destroy(lab);
+}
+
+static void the_rate_is_kept(void **state)
+{
+    struct lab *lab = lab_joining(64, 4000, 1000, 9);
+    take_slowly(lab);
     want_all(lab);
     lab_run(lab, 2 * SECOND);
     /* What is on its way when the rate is used up still comes. */
@@ -386,6 +411,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_new_ring_begins_anew),
         cmocka_unit_test(foreground_comes_first),
         cmocka_unit_test(the_rate_is_kept),
+        cmocka_unit_test(partitions_become_whole_as_their_rows_come),
         cmocka_unit_test_teardown(whatever_happens_it_ends_whole, tell_seed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
