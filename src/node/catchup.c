@@ -39,6 +39,7 @@ static bool waits_for_peers(const struct node *n)
 /* What they said they keep for this node may be of before: they say it anew. */
 static void ask_all(struct node *n)
 {
+    n->catchup.doubted_us = n->now.mono_us;
     for (uint32_t i = 0; i < n->peers.count; i++)
         n->peers.items[i].owes = n->peers.items[i].up && n->peers.items[i].says_kept;
 }

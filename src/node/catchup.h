@@ -17,6 +17,7 @@ struct catchup {
     bool behind;              /* it was away, or a peer keeps rows for it */
     bool cut_off;             /* it does not reach most members any more */
     uint64_t since_us;
+    uint64_t doubted_us; /* what peers were asked before this says nothing of what they keep now */
     uint64_t ask_us;
 };
 

@@ -261,10 +261,10 @@ int peers_set(struct node *n)
 
 /* ---- HELLO, and what is answered to it ---- */
 
+/* Its id is the time, which the WELCOME brings back: several may be on their way. */
 void peers_say_hello(struct node *n, struct peer *p)
 {
-    p->hello_us = n->now.mono_us;
-    struct message *m = outbox_send(n->out, to_peer(p->id), MSG_HELLO, id_make(ID_PEERS, p->id));
+    struct message *m = outbox_send(n->out, to_peer(p->id), MSG_HELLO, id_make(ID_PEERS, n->now.mono_us));
     m->hello = (struct msg_hello){
         .role = ROLE_MEMBER,
         .cluster = n->cluster,
@@ -347,9 +347,10 @@ static bool found_another(struct node *n, const struct peer *p, const struct msg
 
 /* What was on its way for long, or was found waiting by a process that had stood still, says what time it
  * was; and no clock shows more than a stamp can hold. */
-static void learn_clock(const struct node *n, struct peer *p, const struct msg_welcome *w)
+static void learn_clock(const struct node *n, struct peer *p, const struct message *m)
 {
-    if (n->now.mono_us - p->hello_us > CLOCK_ROUND_TRIP_US || w->wall_ms > hlc_to_ms(UINT64_MAX))
+    const struct msg_welcome *w = &m->welcome;
+    if (n->now.mono_us - id_serial(m->id) > CLOCK_ROUND_TRIP_US || w->wall_ms > hlc_to_ms(UINT64_MAX))
         return;
     p->wall_offset_ms = (int64_t)w->wall_ms - (int64_t)(n->now.mono_us / 1000);
     p->offset_known = true;
@@ -402,7 +403,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     p->forgets = !w->recalls;
     p->sets_aside = w->sets_aside;
     peers_recall(n);
-    learn_clock(n, p, w);
+    learn_clock(n, p, m);
     learn_copies(n, p, w);
     n->peers.introduced = true;
     hlc_handshake(n, m->hlc);
@@ -467,10 +468,11 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME)
             return;
-        learn_clock(n, p, &m->welcome); /* as it was asked to by ask_time */
+        learn_clock(n, p, m); /* as it was asked to by ask_time */
         stores_acknowledged(n, p, m->welcome.durable);
         learn_copies(n, p, &m->welcome);
-        catchup_told(n, p, m->welcome.keeps, false);
+        if (id_serial(m->id) >= n->catchup.doubted_us)
+            catchup_told(n, p, m->welcome.keeps, false);
         return;
     }
     if (m->type == MSG_WELCOME)

@@ -18,6 +18,7 @@ comparing() {
 compare() {
     more 3 "$TMP/rounds"
     touch "$TMP/over"
+    # shellcheck disable=SC2154 # of start_job
     wait "$job"
     equals "$1: all keys are there in each of $(lines_of "$TMP/rounds") rounds" '' "$(grep -v "^$KEYS equal, 0 different or failed, 0 missing" "$TMP/rounds")"
     rm "$TMP/over" "$TMP/rounds"

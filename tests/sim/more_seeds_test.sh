@@ -35,8 +35,8 @@ case_of "20 seeds where a hub coordinates" "$KVSIM" --seed 4000 --seeds 20 --nod
 case_of "20 seeds where a hub keeps the list" "$KVSIM" --seed 5000 --seeds 20 --nodes 0 --topology directory --quiet
 case_of "seeds of notes forgotten by who was given up, of a join undone, of a slow stop while all heals, of a lone founder" \
     found 60001028 61002681 60001774 80000355 84003193 84008946
-case_of "seeds of rows held back by the promise of another key, of notes for a member that was away for too long, of one that begins anew where all have moved, of a doubt that ends by itself, of a delete on its way, of a read that is answered after its write, of a store put back to an older ring" \
-    found 90011828 2000934 3000129 50101928 105003171 220003768 220008773
+case_of "seeds of rows held back by the promise of another key, of notes for a member that was away for too long, of one that begins anew where all have moved, of a doubt that ends by itself, of a delete on its way, of a read that is answered after its write, of a store put back to an older ring, of a time that was told before a pause" \
+    found 90011828 2000934 3000129 50101928 105003171 220003768 220008773 330003536
 case_of "no faults, no surprises" "$KVSIM" --seed 3000 --seeds 10 --faults none --quiet
 case_of "the same runs in the sanitizer build" same_in asan
 case_of "the same runs in the debug build" same_in debug

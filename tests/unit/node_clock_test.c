@@ -75,6 +75,26 @@ static void what_no_clock_can_show_is_not_believed(void **state)
     bench_destroy(&b);
 }
 
+/* It has stood still, asks again, and finds the answer to the question before. */
+static void an_old_answer_is_not_taken_for_that_to_a_new_question(void **state)
+{
+    struct bench b;
+    member_of_five(&b);
+    struct peer *p = peers_find(b.node, 2);
+    int64_t before = p->wall_offset_ms;
+    struct message m = message_of(&b, MSG_WELCOME);
+    m.welcome = (struct msg_welcome){.cluster = "test", .name = "n2", .wall_ms = b.now.wall_ms, .keeps = 1};
+    say(&b, to_peer(2), &m);
+    b.now.mono_us += 9000000;
+    b.now.wall_ms += 9000;
+    step(&b, &(struct event){.type = EV_TICK});
+    assert_non_null(sent_to(&b, MSG_HELLO, to_peer(2)));
+    say(&b, to_peer(2), &m);
+    assert_int_equal(p->wall_offset_ms, before);
+    assert_true(p->owes);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -83,6 +103,7 @@ int main(void)
         cmocka_unit_test(a_clock_behind_is_pulled_along),
         cmocka_unit_test(a_few_peers_are_not_believed),
         cmocka_unit_test(what_no_clock_can_show_is_not_believed),
+        cmocka_unit_test(an_old_answer_is_not_taken_for_that_to_a_new_question),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -193,7 +193,7 @@ struct effect *meta_write(struct bench *b, const char *name)
 struct message message_of(struct bench *b, enum message_type type)
 {
     return (struct message){.type = type,
-                            .id = 77,
+                            .id = type == MSG_WELCOME ? id_make(ID_PEERS, b->now.mono_us) : 77,
                             .cluster = node_cluster_hash(b->node),
                             .ring_epoch = node_ring(b->node) ? node_ring(b->node)->value.epoch : 0,
                             .hlc = hlc_from_ms(b->now.wall_ms)};
