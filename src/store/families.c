@@ -148,7 +148,9 @@ int family_create(struct store *s, enum family family, const char *name, rocksdb
                                                  0); /* as of a damaged one before */
     rocksdb_column_family_handle_t *made =
         rocksdb_create_column_family(s->db, s->family_options[family], name, &error);
-    *out = error ? NULL : made; /* after an error a handle of nothing, which must not be destroyed */
+    if (error)
+        rocksdb_column_family_handle_destroy(made); /* a handle of nothing */
+    *out = error ? NULL : made;
     return changed(s, error);
 }
 
