@@ -24,6 +24,8 @@ Five nodes, three replicas, R=W=2, values of 100 bytes. Puts and gets of 1 clien
                   operations a second; --value-size BYTES (100) and --records say how much it has
   --heavy         with --copies, for many GiB: the node is a home of nearly every key, and its data is deleted when it is
                   dead, so that the disk needs room for three times its rows, not six
+  --cold          instead: gets of one program while a tenth of the rows fit in the nodes' memory, beside what fio reads
+                  from the same disk; --value-size and --records as above, some GiB in all
   --json          print JSON, an object a line
   --dir DIR       where the nodes keep their data (build/bench)
 
@@ -32,9 +34,9 @@ core or do not make two different latencies of one client: look at their spread.
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH='' RECORDS=10000 SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' VALUE_SIZE=100 JSON='' DIR=build/bench BIN='' RATE=1000
+ROUNDS=5 SECONDS_EACH='' RECORDS=10000 SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' VALUE_SIZE=100 JSON='' DIR=build/bench BIN='' RATE=1000
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--sync]=SYNC [--only]=ONLY [--value-size]=VALUE_SIZE [--dir]=DIR)
-declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--json]=JSON)
+declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--cold]=COLD [--json]=JSON)
 # shellcheck source-path=SCRIPTDIR source=bench-lib.sh
 . scripts/bench-lib.sh
 # shellcheck source-path=SCRIPTDIR source=bench-gossip.sh
@@ -45,6 +47,8 @@ declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--k
 . scripts/bench-keys.sh
 # shellcheck source-path=SCRIPTDIR source=bench-copies.sh
 . scripts/bench-copies.sh
+# shellcheck source-path=SCRIPTDIR source=bench-cold.sh
+. scripts/bench-cold.sh
 take_options "$@"
 need_nodes kvd kvcli kvbench
 
@@ -194,7 +198,7 @@ else
         measure_gossip
     else
         SECONDS_EACH=${SECONDS_EACH:-5}
-        if [ -n "$COPIES" ]; then measure_copies; else measure_all; fi
+        if [ -n "$COPIES" ]; then measure_copies; elif [ -n "$COLD" ]; then measure_cold; else measure_all; fi
     fi
 fi
 report

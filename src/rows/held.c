@@ -20,7 +20,8 @@ struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t 
 {
     struct bytes payload = v->payload;
     struct blob *apart = NULL;
-    *marks = payload.len > payload_max ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
+    bool bare = payload.len > payload_max || row_view_is_bare(v);
+    *marks = bare ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
     if (*marks == MARK_APART && !(apart = v->row->payload ? blob_ref(v->row->payload) : blob_copy(payload)))
         return NULL;
     if (*marks)
@@ -35,7 +36,8 @@ struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t 
 
 bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v)
 {
-    bool fits = b->refs == 1 && !(marks & (MARK_APART | MARK_BARE)) && b->len == v->payload.len;
+    bool fits = b->refs == 1 && b->len == v->payload.len &&
+                (marks & (MARK_APART | MARK_BARE)) == (row_view_is_bare(v) ? MARK_BARE : 0);
     if (fits)
         fill(b, v, v->payload);
     return fits;
@@ -71,6 +73,13 @@ size_t held_bytes(struct blob *b, uint32_t marks)
     size_t own = (size_t)(held_key(b).data - (const uint8_t *)b) + held_of(b)->key_len;
     size_t apart = marks & MARK_APART ? sizeof *b + held_payload(b, marks)->len : 0;
     return allocated(own) + (apart ? allocated(apart) : 0);
+}
+
+size_t held_value_bytes(struct blob *b, uint32_t marks)
+{
+    if (!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES)
+        return 0;
+    return held_bytes(b, marks) - allocated(sizeof *b + sizeof(struct held) + held_of(b)->key_len);
 }
 
 struct row held_head(struct blob *b)

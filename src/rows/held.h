@@ -10,14 +10,15 @@
 
 #include "model/row.h"
 
-#define HELD_COPY_MAX_BYTES 4096u /* longer payloads are not copied */
+#define HELD_COPY_MAX_BYTES  4096u /* longer payloads are not copied */
+#define HELD_STRIP_MIN_BYTES 64u   /* shorter ones take less than the rest of their row, and stay with it */
 
 /* Of a row in a segment. */
 enum mark {
     MARK_USED = 1,   /* since the last one in search of memory came by */
     MARK_UNSURE = 2, /* was written while the segment was being read: the store may have a newer one */
     MARK_APART = 4,  /* the payload is a pointer to its blob */
-    MARK_BARE = 8,   /* there is none: it is too large for this memory, and was left on disk */
+    MARK_BARE = 8,   /* there is none: it has no room, and is on disk only */
 };
 #define MARKS 15u
 
@@ -54,6 +55,19 @@ static inline struct row_view row_view_of(struct bytes key, const struct row *ro
     return (struct row_view){key, row, blob_bytes(row->payload)};
 }
 
+/* Whether it is only the head of a row that has a payload. */
+static inline bool row_view_is_bare(const struct row_view *v)
+{
+    return v->payload.len == 0 && v->row->raw_size > 0;
+}
+
+/* Leaves the payload out, if that is worth a read from disk. */
+static inline void row_view_strip(struct row_view *v)
+{
+    if (v->payload.len >= HELD_STRIP_MIN_BYTES)
+        v->payload = (struct bytes){NULL, 0};
+}
+
 /* A payload of more than `payload_max` is left out. `*marks` gets what the others have to know. NULL: no
  * memory. */
 struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t *marks);
@@ -62,8 +76,9 @@ struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t 
 bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v);
 void held_release(struct blob *b, uint32_t marks);
 
-/* What it takes of the allocator's memory. */
+/* What it takes of the allocator's memory, and how much less it would take if it were stripped. */
 size_t held_bytes(struct blob *b, uint32_t marks);
+size_t held_value_bytes(struct blob *b, uint32_t marks);
 
 /* The row, without its payload; and that, borrowed: NULL when it is empty, or left out. */
 struct row held_head(struct blob *b);

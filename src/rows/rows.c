@@ -23,6 +23,7 @@ void rows_deinit(struct rows *t)
 static void count_out(struct rows *t, const struct segment *g)
 {
     t->bytes -= g->bytes;
+    t->value_bytes -= g->value_bytes;
     t->count -= g->count;
     t->complete -= g->complete;
 }
@@ -30,6 +31,7 @@ static void count_out(struct rows *t, const struct segment *g)
 static void count_in(struct rows *t, const struct segment *g)
 {
     t->bytes += g->bytes;
+    t->value_bytes += g->value_bytes;
     t->count += g->count;
     t->complete += g->complete;
 }
@@ -94,20 +96,32 @@ void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count)
         segment_expect_row(&t->segments[rows_segment(tokens[i])], tokens[i]);
 }
 
+bool rows_has(const struct rows *t, struct bytes key)
+{
+    uint64_t token = key_token(key);
+    return segment_find(&t->segments[rows_segment(token)], token, key) != SEGMENT_NONE;
+}
+
 uint32_t rows_changes(const struct rows *t, struct bytes key)
 {
     return t->segments[rows_segment(key_token(key))].changes;
+}
+
+/* Whether this is the value that a bare row lacks. */
+static bool completes(const struct rows *t, const struct segment *g, uint32_t at, const struct row_view *v)
+{
+    return *segment_marks(g, at) & MARK_BARE && v->payload.len > 0 && v->payload.len <= payload_max(t) &&
+           stamp_cmp(held_of(g->rows[at])->stamp, v->row->stamp) == 0;
 }
 
 void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t changes)
 {
     uint64_t token = key_token(key);
     struct segment *g = &t->segments[rows_segment(token)];
-    if (g->complete || g->changes != changes)
-        return;
     uint32_t at = segment_find(g, token, key);
     struct row_view v = row_view_of(key, row);
-    if (at == SEGMENT_NONE || *segment_marks(g, at) & MARK_UNSURE)
+    bool known = at != SEGMENT_NONE && !(*segment_marks(g, at) & MARK_UNSURE);
+    if (known ? completes(t, g, at, &v) : !g->complete && g->changes == changes)
         keep(t, g, at, &v, MARK_USED);
 }
 
@@ -125,6 +139,8 @@ void rows_written(struct rows *t, struct row_view v)
     g->changes++;
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
+        if (g->stripped && *segment_marks(g, at) & MARK_BARE)
+            row_view_strip(&v); /* nobody has read it lately */
         if (!row_wins(v.row, &there) || held_overwrite(g->rows[at], *segment_marks(g, at), &v))
             return;
         marks = *segment_marks(g, at) & (MARK_USED | MARK_UNSURE);
@@ -156,14 +172,25 @@ void rows_forget(struct rows *t, struct token_run run)
         forget(t, &t->segments[i]);
 }
 
+/* Keys that have outgrown their share are given up until there is clearly more memory, or the store would be read over and
+ * over. */
+static bool keys_fit(struct rows *t)
+{
+    size_t share = t->limit_bytes - t->limit_bytes / 4, keys = t->bytes - t->value_bytes;
+    if (t->keys_need_bytes <= share && keys > share)
+        t->keys_need_bytes = keys + keys / 8;
+    return t->keys_need_bytes <= share;
+}
+
 bool rows_sweep(struct rows *t)
 {
     for (uint32_t i = 0; i < ROWS_SWEEP_SEGMENTS && t->bytes > t->limit_bytes; i++) {
         struct segment *g = &t->segments[t->hand];
         t->hand = (t->hand + 1) % ROWS_SEGMENTS;
-        count_out(t, g);
+        bool strips = keys_fit(t);
         uint32_t before = g->count;
-        segment_sweep(g);
+        count_out(t, g);
+        (strips ? segment_strip : segment_sweep)(g);
         g->spoiled |= g->count < before; /* what went may be newer than what is being read */
         count_in(t, g);
     }
@@ -179,10 +206,16 @@ static size_t room(const struct rows *t)
     return limit > t->bytes ? limit - t->bytes : 0;
 }
 
+static bool is_wanted(const struct rows *t, uint32_t segment)
+{
+    const struct segment *g = &t->segments[segment];
+    return !g->complete || (g->stripped && room(t) > t->limit_bytes / 16);
+}
+
 /* SEGMENT_NONE: the round is over. */
 static uint32_t next_in_round(struct rows *t)
 {
-    while (t->next < ROWS_SEGMENTS && t->segments[t->next].complete)
+    while (t->next < ROWS_SEGMENTS && !is_wanted(t, t->next))
         t->next++;
     if (t->next < ROWS_SEGMENTS)
         return t->next;
@@ -193,9 +226,12 @@ static uint32_t next_in_round(struct rows *t)
 bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited)
 {
     uint32_t from = awaited != SEGMENT_NONE ? awaited : next_in_round(t), to = from;
-    if (from == SEGMENT_NONE || room(t) == 0)
+    if (from == SEGMENT_NONE)
         return false;
-    while (to < ROWS_SEGMENTS && to - from < ROWS_LOAD_SEGMENTS && !t->segments[to].complete)
+    load->strips = keys_fit(t);
+    if (!load->strips && room(t) == 0)
+        return false;
+    while (to < ROWS_SEGMENTS && to - from < ROWS_LOAD_SEGMENTS && is_wanted(t, to))
         t->segments[to++].spoiled = false;
     load->from = t->loading_from = from;
     load->to = t->loading_to = to;
@@ -235,16 +271,19 @@ int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v)
     size_t had_bytes = g->bytes;
     if (g != load->last)
         load_enter(load, g);
+    load->read_bytes += v.key.len + v.payload.len;
+    if (load->strips && load->bytes >= load->room_bytes)
+        row_view_strip(&v);
+    g->stripped |= row_view_is_bare(&v);
     uint32_t marks;
     struct blob *held = held_create(&v, load->payload_max, &marks);
     int status = held ? segment_add(g, token, held, marks) : KV_E_NO_MEMORY;
     load->bytes += g->bytes - had_bytes;
-    load->read_bytes += v.payload.len;
     load->count++;
-    return status == KV_OK && load->bytes > load->room_bytes ? KV_E_FULL : status;
+    return status == KV_OK && !load->strips && load->bytes > load->room_bytes ? KV_E_FULL : status;
 }
 
-/* Moves what is in `g` to what was read, where it is newer or not there at all. */
+/* Moves what is in `g` to what was read, where it is newer, has the value, or is not there at all. */
 static int join(struct segment *read, struct segment *g)
 {
     int status = KV_OK;
@@ -260,8 +299,11 @@ static int join(struct segment *read, struct segment *g)
             other = held_head(read->rows[at]);
             *segment_marks(read, at) |= marks & MARK_USED;
         }
-        if (!row_wins(&mine, &other))
+        bool has_more = at != SEGMENT_NONE && *segment_marks(read, at) & ~marks & MARK_BARE &&
+                        stamp_cmp(mine.stamp, other.stamp) == 0;
+        if (!has_more && !row_wins(&mine, &other))
             continue;
+        read->stripped |= (marks & MARK_BARE) != 0;
         g->rows[i] = NULL;
         g->count--;
         if (at == SEGMENT_NONE)
@@ -281,6 +323,8 @@ static void adopt(struct rows *t, struct segment *g, struct segment *read)
         g->cap = read->cap;
         g->count = read->count;
         g->bytes = read->bytes;
+        g->value_bytes = read->value_bytes;
+        g->stripped = read->stripped;
         g->prefixes = read->prefixes;
         g->complete = true;
     } else {
@@ -300,6 +344,8 @@ void rows_load_end(struct rows *t, struct rows_load *load, int status, uint64_t 
             segment_clear(read);
     }
     t->loading_from = t->loading_to = 0;
+    if (t->complete == ROWS_SEGMENTS)
+        t->keys_need_bytes = 0;
     if (load->from == t->next)
         t->next = done + (status != KV_OK && status != KV_E_AGAIN);
 }

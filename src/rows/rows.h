@@ -3,8 +3,11 @@
  *
  * The token space is cut into segments. One that was read whole is *complete*: a key that is not in it has no
  * row, and a write goes into it without a look at the disk. In the others are the rows that were read lately
- * (Cassandra's row cache). Where memory ends, rows go that were not used for longest, and with the first one
- * its segment is no longer complete (second chance, Corbato 1968).
+ * (Cassandra's row cache).
+ *
+ * Where memory ends, what was not used for longest goes (second chance, Corbato 1968): values first, for as long as all
+ * keys and stamps fit in three quarters of it. Segments then stay complete, and of a get's two homes only the one that gives
+ * the value reads its disk. Beyond that whole rows go, and with the first one its segment is no longer complete.
  *
  * One thread owns the table, and tells it of each write when that is complete, before anyone is answered. So
  * no order between reads and writes is needed, since the merge law has none: of two rows of a key the larger
@@ -28,7 +31,9 @@
 struct rows {
     struct segment *segments;
     size_t bytes;
+    size_t value_bytes; /* of them: what stripping would give back */
     size_t limit_bytes;
+    size_t keys_need_bytes; /* at least, as was seen when they last did not fit */
     uint64_t count;
     uint32_t complete;                 /* segments */
     uint32_t hand;                     /* the next one to give memory back */
@@ -49,7 +54,10 @@ void rows_deinit(struct rows *t);
  * that is known to have no row has an absent one. */
 bool rows_get(struct rows *t, struct bytes key, bool stamp_only, struct row *out);
 
-/* A read has found `row`, whole, and began when rows_changes was `changes`. When memory is short nothing
+/* After a miss: whether the key is known to have a row, whose value is on disk. */
+bool rows_has(const struct rows *t, struct bytes key);
+
+/* A read has found `row`, or its head, and began when rows_changes was `changes`. When memory is short nothing
  * happens. */
 uint32_t rows_changes(const struct rows *t, struct bytes key);
 void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t changes);
@@ -75,11 +83,12 @@ bool rows_sweep(struct rows *t);
 
 #define ROWS_LOAD_SEGMENTS 1024u
 #define ROWS_LOAD_ROWS     32768u     /* enough at a time: some 20 ms of work; */
-#define ROWS_LOAD_BYTES    (8u << 20) /* or so much of values */
+#define ROWS_LOAD_BYTES    (8u << 20) /* or so much of keys and values */
 
 struct rows_load {
     uint32_t from, to; /* segments */
     size_t room_bytes;
+    bool strips; /* it goes on without values when the room is used up */
     size_t payload_max;
     size_t bytes, read_bytes;
     uint64_t count;
@@ -87,8 +96,8 @@ struct rows_load {
     struct segment segments[ROWS_LOAD_SEGMENTS];
 };
 
-/* Chooses the next ones that are not complete: from `awaited` on, which is such a one, unless that is SEGMENT_NONE. Then
- * `load` belongs to the thread that reads, until rows_load_end. False: there are none up to the end, and the next call
+/* Chooses the next ones that are not complete, or whose values have room again: from `awaited` on, which is not complete,
+ * unless that is SEGMENT_NONE. Then `load` belongs to the thread that reads, until rows_load_end. False: there are none up to the end, and the next call
  * begins anew; or they have no room. */
 bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited);
 

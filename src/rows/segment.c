@@ -105,6 +105,20 @@ void segment_fit(struct segment *g)
         segment_reserve(g, g->count);
 }
 
+static void count_in(struct segment *g, struct blob *row, uint32_t marks)
+{
+    g->bytes += held_bytes(row, marks);
+    g->value_bytes += held_value_bytes(row, marks);
+}
+
+static void release(struct segment *g, uint32_t at)
+{
+    uint32_t marks = *segment_marks(g, at);
+    g->bytes -= held_bytes(g->rows[at], marks);
+    g->value_bytes -= held_value_bytes(g->rows[at], marks);
+    held_release(g->rows[at], marks);
+}
+
 int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t marks)
 {
     if (is_full(g) && !resize(g, g->cap + g->cap / 4)) {
@@ -114,15 +128,15 @@ int segment_add(struct segment *g, uint64_t token, struct blob *row, uint32_t ma
     put(g, half_of(token) | marks, row);
     prefixes_add(&g->prefixes, held_key(row));
     g->count++;
-    g->bytes += held_bytes(row, marks);
+    count_in(g, row, marks);
     return KV_OK;
 }
 
 void segment_replace(struct segment *g, uint32_t at, struct blob *row, uint32_t marks)
 {
     uint32_t *there = segment_marks(g, at);
-    g->bytes += held_bytes(row, marks) - held_bytes(g->rows[at], *there);
-    held_release(g->rows[at], *there);
+    release(g, at);
+    count_in(g, row, marks);
     g->rows[at] = row;
     *there = (*there & ~MARKS) | marks;
 }
@@ -130,10 +144,8 @@ void segment_replace(struct segment *g, uint32_t at, struct blob *row, uint32_t 
 /* An entry that is searched from a home at or before the gap must not be cut off by it (Knuth 6.4, algorithm R). */
 void segment_remove(struct segment *g, uint32_t at)
 {
-    uint32_t marks = *segment_marks(g, at);
-    g->bytes -= held_bytes(g->rows[at], marks);
+    release(g, at);
     g->count--;
-    held_release(g->rows[at], marks);
     for (uint32_t next = behind(g, at); g->rows[next]; next = behind(g, next)) {
         uint32_t home = home_of(g, *segment_marks(g, next) & ~MARKS);
         bool between = at < next ? at < home && home <= next : at < home || home <= next;
@@ -164,6 +176,28 @@ void segment_sweep(struct segment *g)
         segment_fit(g);
 }
 
+/* Without memory for its head a row stays as it is. */
+static void strip(struct segment *g, uint32_t at)
+{
+    struct row head = held_head(g->rows[at]);
+    struct row_view v = {.key = held_key(g->rows[at]), .row = &head};
+    uint32_t marks;
+    struct blob *bare = held_create(&v, 0, &marks);
+    if (bare)
+        segment_replace(g, at, bare, marks | (*segment_marks(g, at) & MARK_UNSURE));
+    g->stripped = true;
+}
+
+void segment_strip(struct segment *g)
+{
+    for (uint32_t at = 0; at < g->cap && g->value_bytes > 0; at++) {
+        uint32_t *marks = segment_marks(g, at);
+        if (g->rows[at] && !(*marks & (MARK_USED | MARK_BARE)) && held_value_bytes(g->rows[at], *marks))
+            strip(g, at);
+        *marks &= ~(uint32_t)MARK_USED;
+    }
+}
+
 void segment_clear(struct segment *g)
 {
     for (uint32_t i = 0; g->count > 0; i++) {
@@ -175,7 +209,7 @@ void segment_clear(struct segment *g)
     free(g->rows);
     g->rows = NULL;
     g->cap = 0;
-    g->bytes = 0;
+    g->bytes = g->value_bytes = 0;
     g->prefixes = (struct prefixes){{0}};
-    g->complete = false;
+    g->complete = g->stripped = false;
 }

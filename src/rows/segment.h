@@ -13,7 +13,9 @@ struct segment {
     uint32_t changes; /* counts writes: what was read before the last one may not be filled in (rows.h) */
     bool complete;    /* no other key of the run has a row */
     bool spoiled;     /* a row went while the segment was being read: that is not to be trusted */
+    bool stripped;    /* values were left on disk for lack of room */
     size_t bytes;
+    size_t value_bytes; /* of them: what stripping would give back */
     struct prefixes prefixes;
 };
 
@@ -44,8 +46,9 @@ void segment_replace(struct segment *g, uint32_t at, struct blob *row, uint32_t 
 /* The rows behind it may move to the places before theirs. */
 void segment_remove(struct segment *g, uint32_t at);
 
-/* Releases all rows that were not used since the last time. */
+/* Releases all rows that were not used since the last time; or only their values. */
 void segment_sweep(struct segment *g);
+void segment_strip(struct segment *g);
 
 /* Releases all rows and the index. */
 void segment_clear(struct segment *g);

@@ -108,6 +108,7 @@ struct store {
     rocksdb_options_t *family_options[FAMILY_COUNT];
     rocksdb_cache_t *cache;
     rocksdb_readoptions_t *read_any;
+    rocksdb_readoptions_t *read_once;
     rocksdb_readoptions_t *read_cached;
     rocksdb_writeoptions_t *write_synced;
     rocksdb_writeoptions_t *write_unsynced;

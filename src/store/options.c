@@ -6,6 +6,7 @@
 #define HINTS_IN_MEMORY_MAX  8u   /* of one key for one member; hot.h does the same for rows, at less cost */
 #define WRITE_BUFFERS_MAX    4    /* one fills while the others wait for a slow disk */
 #define OPEN_FILES_MAX       256  /* each holds its index and filter in memory, about 1 MiB */
+#define CACHE_BYTES          (8u << 20) /* of blocks, for repair, which reads neighbours */
 #define OPENING_THREADS      2
 #define BACKGROUND_JOBS      2          /* one flush and one compaction: machines run several nodes */
 #define SYNC_EVERY_BYTES     (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
@@ -78,8 +79,7 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
 
 void engine_options_create(struct store *s, const struct store_options *options)
 {
-    size_t cache_bytes = options->block_cache_bytes ? options->block_cache_bytes : STORE_CACHE_MIN_BYTES;
-    s->cache = rocksdb_cache_create_lru(cache_bytes);
+    s->cache = rocksdb_cache_create_lru(CACHE_BYTES);
     unsigned part = space_is_small(s->dir) ? 4 : 1;
     s->log_max_bytes = LOG_MAX_BYTES / part;
     size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
@@ -97,6 +97,9 @@ void engine_options_create(struct store *s, const struct store_options *options)
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);
 
     s->read_any = rocksdb_readoptions_create();
+    /* A client's key has nothing to do with its neighbours in a block, and its row is kept by the caller. */
+    s->read_once = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(s->read_once, 0);
     s->read_cached = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(s->read_cached, READ_TIER_CACHE);
     s->write_synced = rocksdb_writeoptions_create();
@@ -111,19 +114,10 @@ void engine_options_destroy(struct store *s)
     rocksdb_writeoptions_destroy(s->write_unsynced);
     rocksdb_writeoptions_destroy(s->write_synced);
     rocksdb_readoptions_destroy(s->read_cached);
+    rocksdb_readoptions_destroy(s->read_once);
     rocksdb_readoptions_destroy(s->read_any);
     for (int i = 0; i < FAMILY_COUNT; i++)
         rocksdb_options_destroy(s->family_options[i]);
     rocksdb_options_destroy(s->options);
     rocksdb_cache_destroy(s->cache);
-}
-
-void store_cache_resize(struct store *s, size_t bytes)
-{
-    rocksdb_cache_set_capacity(s->cache, bytes);
-}
-
-size_t store_cache_used(const struct store *s)
-{
-    return rocksdb_cache_get_usage(s->cache);
 }

@@ -85,7 +85,8 @@ int store_read(struct store *s, struct bytes key, enum store_tier tier, bool sta
         pthread_rwlock_rdlock(&s->gate);
     }
     uint64_t token = key_token(key);
-    int status = get_row(s, token, key, tier == STORE_CACHED ? s->read_cached : s->read_any, stamp_only, out);
+    int status =
+        get_row(s, token, key, tier == STORE_CACHED ? s->read_cached : s->read_once, stamp_only, out);
     if (status == KV_OK && gaps_has(&s->gaps, token))
         status = KV_E_CORRUPT;
     pthread_rwlock_unlock(&s->gate);

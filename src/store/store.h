@@ -34,11 +34,8 @@ struct store;
  * page takes much longer. */
 #define STORE_LOOK_MAX 8192u
 
-#define STORE_CACHE_MIN_BYTES ((size_t)64 << 20)
-
 struct store_options {
-    size_t block_cache_bytes; /* 0: STORE_CACHE_MIN_BYTES, until store_cache_resize */
-    size_t table_bytes;       /* of the engine's files; 0: 64 MiB */
+    size_t table_bytes; /* of the engine's files; 0: 64 MiB */
     size_t
         journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
     bool create;       /* make the directory and an empty store when there is none */
@@ -67,10 +64,6 @@ struct store_put {
  * store's, after it. KV_E_FULL: nothing is written, unless `*sequence` is not 0: then it may be there all the
  * same once there is room. A key or row that can be none: KV_E_INVALID or KV_E_TOO_LARGE. */
 int store_write(struct store *s, const struct store_put *puts, size_t count, bool sync, uint64_t *sequence);
-
-/* How much of its tables the store may keep in memory, and how much it does. Callable from any thread. */
-void store_cache_resize(struct store *s, size_t bytes);
-size_t store_cache_used(const struct store *s);
 
 /* Makes everything written so far durable. */
 int store_sync(struct store *s);

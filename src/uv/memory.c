@@ -2,12 +2,11 @@
 
 #include <glob.h>
 #include <limits.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <uv.h>
-
-#include "store/store.h"
 
 static bool is_one_of(const char *name, const char *const names[])
 {
@@ -83,6 +82,6 @@ size_t memory_share(struct memory m, size_t used)
         share += (m.available_bytes - half) / 8;
     else
         share -= (half - m.available_bytes) / 2 < share ? (half - m.available_bytes) / 2 : share;
-    least = least < STORE_CACHE_MIN_BYTES ? least : STORE_CACHE_MIN_BYTES;
+    least = least < MEMORY_LEAST_BYTES ? least : MEMORY_LEAST_BYTES;
     return (size_t)(share > least ? share : least);
 }

@@ -1,9 +1,11 @@
-/* How much memory the store may take for its tables: it follows what the machine has to spare. */
+/* How much memory a node may take for its rows: it follows what the machine has to spare. */
 #ifndef UV_MEMORY_H
 #define UV_MEMORY_H
 
 #include <stddef.h>
 #include <stdint.h>
+
+#define MEMORY_LEAST_BYTES ((size_t)64 << 20) /* of a share, unless that is more than an eighth of all */
 
 struct memory {
     uint64_t total_bytes;     /* of the machine, or what this process is confined to */

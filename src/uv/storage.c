@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "uv/memory.h"
 #include "uv/storage_state.h"
 
 /* Under the lock, which is free meanwhile: until then, or until there may be something new. */
@@ -297,7 +298,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
         free(s);
         return KV_E_NO_MEMORY;
     }
-    s->rows.limit_bytes = STORE_CACHE_MIN_BYTES;
+    s->rows.limit_bytes = MEMORY_LEAST_BYTES;
     struct gaps gaps;
     (void)store_gaps(store, &gaps);
     struct storage_job *told = gaps.count ? job_of_gaps(s) : NULL;

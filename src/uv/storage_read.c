@@ -177,15 +177,21 @@ void read_cold(struct storage *s, struct storage_job *job)
     start_cold(s);
 }
 
-/* KV_E_AGAIN: in the pool. */
-static int read_from_disk(struct storage *s, const struct storage_job *job, struct row *row)
+/* While the disk is slow, only what the engine knows without it: its filters tell of most keys that have no row. */
+static int read_from_store(struct storage *s, const struct storage_job *job, struct row *row)
 {
-    s->reads.cold_reads++;
-    if (s->disk_us >= STORAGE_WARM_US)
-        return KV_E_AGAIN;
-    uint64_t begun_us = mono_us();
-    int rc = store_read(s->store, job->put.key, STORE_SOON, job->flag, row);
-    measure_read(s, mono_us() - begun_us);
+    int rc = KV_E_AGAIN;
+    if (s->disk_us < STORAGE_WARM_US) {
+        uint64_t begun_us = mono_us();
+        rc = store_read(s->store, job->put.key, STORE_SOON, job->flag, row);
+        measure_read(s, mono_us() - begun_us);
+        s->reads.cold_reads++;
+        return rc;
+    }
+    if (!rows_has(&s->rows, job->put.key))
+        rc = store_read(s->store, job->put.key, STORE_CACHED, job->flag, row);
+    s->reads.cached_reads += rc != KV_E_AGAIN;
+    s->reads.cold_reads += rc == KV_E_AGAIN;
     return rc;
 }
 
@@ -199,11 +205,8 @@ static int read_here(struct storage *s, struct storage_job *job, struct row *row
         return KV_OK;
     }
     job->changes = rows_changes(&s->rows, key);
-    job->keeps = !job->flag && !s->full;
-    int rc = store_read(s->store, key, STORE_CACHED, job->flag, row);
-    s->reads.cached_reads += rc != KV_E_AGAIN;
-    if (rc == KV_E_AGAIN)
-        rc = read_from_disk(s, job, row);
+    job->keeps = !s->full;
+    int rc = read_from_store(s, job, row);
     keep_row(s, job, rc, row);
     return rc;
 }

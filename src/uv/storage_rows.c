@@ -6,7 +6,7 @@
 #include "uv/memory.h"
 #include "uv/storage_state.h"
 
-#define ROWS_MEMORY_MIN ((size_t)16 << 20) /* beside what the engine keeps: the least of blocks and rows */
+#define ROWS_MORE_BYTES ((size_t)8 << 20) /* than their share, which may be next to nothing */
 
 /* ---- what writes mean */
 
@@ -132,10 +132,7 @@ void load_next(struct storage *s)
 void storage_use_memory(struct storage *s, size_t bytes)
 {
     if (!bytes)
-        bytes = memory_share(memory_now(), store_cache_used(s->store) + s->rows.bytes);
-    /* Of rows that do not fit the engine's blocks save more reads, where there is little memory. */
-    size_t engine = bytes < STORE_CACHE_MIN_BYTES ? bytes : STORE_CACHE_MIN_BYTES;
-    store_cache_resize(s->store, engine);
-    s->rows.limit_bytes = bytes - engine + ROWS_MEMORY_MIN;
+        bytes = memory_share(memory_now(), s->rows.bytes);
+    s->rows.limit_bytes = bytes + ROWS_MORE_BYTES;
     load_next(s);
 }

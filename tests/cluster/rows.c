@@ -81,7 +81,7 @@ int main(int argc, char **argv)
 {
     struct order order = {0};
     char error[STORE_ERROR_MAX] = "";
-    struct store_options options = {.block_cache_bytes = 8u << 20};
+    struct store_options options = {0};
     struct store *s;
     if (argc == 4 && strcmp(argv[1], "lose") == 0)
         order.every = (uint32_t)strtoul(argv[3], NULL, 10);

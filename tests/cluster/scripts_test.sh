@@ -25,6 +25,7 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
+begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 
@@ -35,6 +36,7 @@ declare -A SAYS=(
     [entropy]='put 50, default +[1-9]'
     [keys]='put 50: with keys over without +[0-9]'
     [copies]='again +[1-9].*p99 of each read'
+    [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )

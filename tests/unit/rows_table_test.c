@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <cmocka.h>
 
 #include "unit/rounds.h"
@@ -43,7 +44,7 @@ static struct world {
     struct rows_load load;
     bool loading;
     uint32_t load_at; /* the next key, in order of tokens */
-    uint64_t hits, complete;
+    uint64_t hits, complete, stripped;
 } w;
 
 /* Keys of a few segments, in the order of their tokens. */
@@ -177,6 +178,10 @@ static void get_key(uint32_t key)
         row_release(&row);
     } else if (!w.full && draw(2)) {
         row = row_of(w.disk[key]);
+        if (stamp_only) {
+            blob_unref(row.payload);
+            row.payload = NULL;
+        }
         rows_fill(&w.rows, name, &row, rows_changes(&w.rows, name));
         row_release(&row);
     } else if (w.slow.open) { /* one that took long comes back */
@@ -200,6 +205,8 @@ static void load_some(void)
         uint32_t awaited = (uint32_t)draw(SEGMENTS);
         if (w.rows.segments[awaited].complete || draw(2))
             awaited = SEGMENT_NONE;
+        if (w.rows.next >= SEGMENTS && draw(2))
+            w.rows.next = 0; /* the rest of the round has no keys */
         w.loading = !w.full && rows_load_begin(&w.rows, &w.load, awaited);
         w.load_at = w.load.from * PER_SEGMENT;
         return;
@@ -229,18 +236,23 @@ static void settle(void)
     for (uint32_t i = 0; i < KEYS; i++)
         get_key(i);
     w.complete += w.rows.segments[0].complete;
+    w.stripped += w.rows.segments[0].complete && w.rows.segments[0].stripped;
 }
 
 static void check_sums(void)
 {
-    size_t bytes = 0;
+    size_t bytes = 0, value_bytes = 0;
     uint64_t count = 0, complete = 0;
     for (uint32_t i = 0; i < ROWS_SEGMENTS; i++) {
+        const struct segment *g = &w.rows.segments[i];
+        for (uint32_t at = 0; at < g->cap; at++)
+            value_bytes += g->rows[at] ? held_value_bytes(g->rows[at], *segment_marks(g, at)) : 0;
         bytes += w.rows.segments[i].bytes;
         count += w.rows.segments[i].count;
         complete += w.rows.segments[i].complete;
     }
     assert_int_equal(bytes, w.rows.bytes);
+    assert_int_equal(value_bytes, w.rows.value_bytes);
     assert_int_equal(count, w.rows.count);
     assert_int_equal(complete, w.rows.complete);
 }
@@ -261,7 +273,7 @@ static void step(void)
         while (rows_sweep(&w.rows))
             ;
         break;
-    case 9: w.rows.limit_bytes = draw(3) ? 4u << 20 : draw(60000); break;
+    case 9: w.rows.limit_bytes = draw(3) ? 4u << 20 : draw(draw(2) ? 60000 : 8000); break;
     case 10:
         if (draw(w.full ? 2 : 20) == 0)
             open_anew();
@@ -275,7 +287,7 @@ static void step(void)
 
 static void test_no_get_tells_of_what_was_replaced(void **state)
 {
-    uint64_t hits = 0, complete = 0;
+    uint64_t hits = 0, complete = 0, stripped = 0;
     for (seed = first_seed; seed < first_seed + runs; seed++) {
         memset(&w, 0, sizeof w);
         name_keys();
@@ -289,17 +301,139 @@ static void test_no_get_tells_of_what_was_replaced(void **state)
         check_sums();
         hits += w.hits;
         complete += w.complete;
+        stripped += w.stripped;
         if (w.loading)
             rows_load_end(&w.rows, &w.load, KV_E_CORRUPT, 0);
         rows_deinit(&w.rows);
     }
-    assert_true(hits > runs * 300 && complete > runs * 10);
+    assert_true(hits > runs * 300 && complete > runs * 10 && stripped > runs);
+}
+
+/* ---- what goes when memory ends ---- */
+
+enum { MANY = 20000, VALUE_BYTES = 1000 };
+#define ALL_BYTES ((size_t)MANY * 1400)
+
+static struct named {
+    uint64_t token;
+    char key[16];
+} many[MANY];
+
+static int by_token(const void *a, const void *b)
+{
+    const struct named *x = a, *y = b;
+    return (x->token > y->token) - (x->token < y->token);
+}
+
+static int many_setup(void **state)
+{
+    for (uint32_t i = 0; i < MANY; i++) {
+        snprintf(many[i].key, sizeof many[i].key, "k%u", i);
+        many[i].token = key_token(bytes_str(many[i].key));
+    }
+    qsort(many, MANY, sizeof *many, by_token);
+    struct row *row = *state = malloc(sizeof *row);
+    *row = (struct row){.kind = ROW_REGISTER, .stamp = {1, 1}, .raw_size = VALUE_BYTES};
+    row->payload = blob_create(VALUE_BYTES);
+    memset(row->payload->data, 1, VALUE_BYTES);
+    return rows_init(&w.rows);
+}
+
+static int many_teardown(void **state)
+{
+    row_release(*state);
+    free(*state);
+    rows_deinit(&w.rows);
+    return 0;
+}
+
+/* As the storage does for some seconds with so much memory. Returns how many rows it has read. */
+static uint32_t live_with(size_t limit_bytes, const struct row *row)
+{
+    uint32_t read = 0;
+    w.rows.limit_bytes = limit_bytes;
+    for (int seconds = 0; seconds < 5;) {
+        while (rows_sweep(&w.rows))
+            ;
+        if (!rows_load_begin(&w.rows, &w.load, SEGMENT_NONE)) {
+            seconds++;
+            continue;
+        }
+        struct token_run run = rows_load_run(&w.load);
+        uint64_t token = run.first;
+        int status = KV_OK;
+        for (uint32_t i = 0; i < MANY && many[i].token <= run.last && status == KV_OK; i++) {
+            if (many[i].token < run.first)
+                continue;
+            token = many[i].token;
+            status = rows_load_add(&w.load, token, row_view_of(bytes_str(many[i].key), row));
+            read++;
+        }
+        rows_load_end(&w.rows, &w.load, status, token);
+        seconds += status == KV_E_FULL;
+    }
+    assert_true(w.rows.bytes <= limit_bytes);
+    return read;
+}
+
+static bool knows(uint32_t i, bool stamp_only)
+{
+    struct row row;
+    bool known = rows_get(&w.rows, bytes_str(many[i].key), stamp_only, &row);
+    assert_true(!known || blob_bytes(row.payload).len == (stamp_only ? 0 : VALUE_BYTES));
+    assert_true(!known || !row_is_absent(&row));
+    row_release(&row);
+    return known;
+}
+
+static uint32_t count_known(bool stamp_only)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < MANY; i++)
+        count += knows(i, stamp_only);
+    return count;
+}
+
+static void test_values_go_before_keys_and_come_back(void **state)
+{
+    const struct row *row = *state;
+    assert_int_equal(live_with(ALL_BYTES / 6, row), MANY);
+    assert_int_equal(w.rows.complete, ROWS_SEGMENTS);
+    assert_int_equal(count_known(true), MANY);
+    assert_in_range(count_known(false), 1, MANY / 6);
+    assert_false(knows(0, false));
+    rows_fill(&w.rows, bytes_str(many[0].key), row, 0);
+    assert_true(knows(0, false));
+    assert_int_equal(live_with(ALL_BYTES / 6, row), 0);
+
+    (void)live_with(ALL_BYTES * 2, row);
+    assert_int_equal(count_known(false), MANY);
+    assert_int_equal(live_with(ALL_BYTES / 6, row), 0);
+    assert_int_equal(count_known(true), MANY);
+}
+
+static void test_keys_that_do_not_fit_are_not_read_again_and_again(void **state)
+{
+    const struct row *row = *state;
+    assert_in_range(live_with(ALL_BYTES / 40, row), 1, MANY / 2);
+    assert_int_equal(live_with(ALL_BYTES / 40, row), 0);
+    for (uint32_t i = MANY - 200; i < MANY; i++) { /* their values need more than a quarter of the memory */
+        struct bytes key = bytes_str(many[i].key);
+        rows_fill(&w.rows, key, row, rows_changes(&w.rows, key));
+    }
+    (void)live_with(ALL_BYTES / 40, row);
+    assert_true(knows(MANY - 200, false) && knows(MANY - 1, false));
+    (void)live_with(ALL_BYTES / 6, row);
+    assert_int_equal(count_known(true), MANY);
 }
 
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_no_get_tells_of_what_was_replaced, tell_seed),
+        cmocka_unit_test_setup_teardown(test_values_go_before_keys_and_come_back, many_setup, many_teardown),
+        cmocka_unit_test_setup_teardown(test_keys_that_do_not_fit_are_not_read_again_and_again, many_setup,
+                                        many_teardown),
     };
     take_seeds(argc, argv, rounds_of(60));
     return cmocka_run_group_tests(tests, NULL, NULL);

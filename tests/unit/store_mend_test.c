@@ -344,7 +344,7 @@ static void a_table_that_is_not_open_is_left_to_a_reader_who_may_wait(void **sta
         struct tally any = read_all(s, STORE_ANY);
         assert_int_equal(any.right, ROWS);
         cached = read_all(s, STORE_CACHED);
-        assert_true(cached.damaged == 0 && cached.absent == 0 && cached.right > 0);
+        assert_true(cached.damaged == 0 && cached.absent == 0);
         store_close(s);
     }
 }

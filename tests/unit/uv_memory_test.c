@@ -47,7 +47,7 @@ static void they_give_back_what_others_need(void **state)
     assert_in_range(settle(used, 3, 16 * GIB, 7 * GIB), GIB / 2, GIB + 10);
     settle(used, 3, 16 * GIB, 12 * GIB);
     for (size_t i = 0; i < 3; i++)
-        assert_int_equal(used[i], STORE_CACHE_MIN_BYTES);
+        assert_int_equal(used[i], MEMORY_LEAST_BYTES);
 }
 
 static void a_small_container_is_not_filled(void **state)

@@ -118,6 +118,8 @@ static uint64_t read_now(struct random_run *r, uint64_t key)
         while (seen < t.count && t.ops[seen] != e.op)
             seen++;
         if (seen < t.count) {
+            if (t.status[seen] == KV_OK && !e.read.stamp_only)
+                assert_int_equal(blob_bytes(t.row.payload).len, t.row.raw_size);
             if (t.status[seen] == KV_OK)
                 return t.row.stamp.hlc;
             assert_true(r->damaged && t.status[seen] == KV_E_CORRUPT);
@@ -242,7 +244,10 @@ static void random_step(struct random_run *r, uint32_t *asked)
         storage_turn();
         return;
     } else if (what == 13) {
-        storage_use_memory(t.storage, prng_u64(&r->prng) % 4 ? 8 << 20 : 1);
+        storage_use_memory(t.storage, 8 << 20);
+        if (prng_u64(&r->prng) % 2 && !r->damaged)
+            t.storage->rows.limit_bytes =
+                prng_u64(&r->prng) % 2500; /* for the keys alone, or not even those */
         return;
     } else if (what == 14 && !k->deleting) {
         submit_handed_over(r, key, asked);
@@ -442,7 +447,7 @@ static void test_hashes_that_miss_a_write_are_not_kept(void **state)
 
 /* ---- more rows than fit ---- */
 
-/* Reading them whole ends in the midst of a page: what lies behind is not known to be absent. */
+/* Memory has all keys, and few of their values. */
 static void test_rows_that_do_not_fit_are_there(void **state)
 {
     enum { ROWS = 12000, BYTES = 2000, IN_FLIGHT = 50 };
@@ -463,15 +468,16 @@ static void test_rows_that_do_not_fit_are_there(void **state)
     assert_true(t.page_count > 0);
     while (t.storage->loader.running)
         storage_turn();
-    assert_in_range(storage_counters(t.storage).rows_held, 1, ROWS - 1);
+    assert_int_equal(storage_counters(t.storage).rows_held, ROWS);
     for (uint64_t op = 1; op <= ROWS; op++) {
         t.count = 0;
         read_row(op);
         wait_for(1);
-        assert_int_equal(t.row.stamp.hlc, op + 1);
+        assert_true(t.row.stamp.hlc == op + 1 && blob_bytes(t.row.payload).len == BYTES);
         row_release(&t.row);
         t.row = row_absent();
     }
+    assert_true(storage_counters(t.storage).cold_reads > ROWS / 2);
     t.count = 0;
 }
 

@@ -106,7 +106,7 @@ void world_start(struct world *w, const struct world_options *o)
     memset(w, 0, sizeof *w);
     snprintf(w->dir, sizeof w->dir, "/tmp/gureum-uv-XXXXXX");
     assert_non_null(mkdtemp(w->dir));
-    struct store_options so = {.block_cache_bytes = 8u << 20, .create = true};
+    struct store_options so = {.create = true};
     if (store_open(w->dir, &so, &w->store, error) != KV_OK ||
         boot_load(w->store, "test", &boot, error) != KV_OK)
         fail_msg("store: %s", error);
@@ -469,7 +469,7 @@ static bool on_done(struct storage_job *job, void *arg)
 void open_storage(enum sync_mode mode)
 {
     char error[STORE_ERROR_MAX];
-    struct store_options so = {.block_cache_bytes = 8u << 20, .journal_bytes = 2048, .create = true};
+    struct store_options so = {.journal_bytes = 2048, .create = true};
     assert_int_equal(store_open(t.dir, &so, &t.store, error), KV_OK);
     assert_int_equal(uv_loop_init(&t.loop), 0);
     assert_int_equal(storage_create(&t.loop, t.store, mode, on_done, &t, &t.storage), KV_OK);

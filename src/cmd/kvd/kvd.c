@@ -199,7 +199,7 @@ static int serve(const struct kvd_options *o, const struct addr *addr, const str
         .sync = o->sync,
         .lab = o->lab,
         .open = o->accept_open,
-        .memory_bytes = (size_t)o->block_cache_mib << 20,
+        .memory_bytes = (size_t)o->memory_mib << 20,
         .clock_skew_ms = o->clock_skew_ms,
         .log = *log,
     };
@@ -305,9 +305,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     struct node *node = NULL;
     struct boot boot = {0};
     static struct places others;
-    struct store_options so = {.block_cache_bytes = (size_t)o->block_cache_mib << 20,
-                               .table_bytes = (size_t)o->table_kib << 10,
-                               .create = true};
+    struct store_options so = {.table_bytes = (size_t)o->table_kib << 10, .create = true};
     uint64_t rows = 0;
     bool anew = false;
     int status = 1;

@@ -235,7 +235,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->purge_interval_us =
             (uint64_t)flag_number(state, "--purge-interval", arg, 1, 86400L * 365) * 1000000;
         break;
-    case KEY_CACHE: o->block_cache_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
+    case KEY_CACHE: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
     case KEY_TABLE: o->table_kib = (uint32_t)flag_number(state, "--table-size", arg, 4, 1 << 20); break;
     case KEY_SCHEDULING: parse_scheduling(state, arg, &o->batch_scheduling); break;
     case KEY_TRUST: o->trust_network = true; break;

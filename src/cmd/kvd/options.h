@@ -29,8 +29,8 @@ struct kvd_options {
     uint32_t weight;
     enum sync_mode sync;
     uint32_t value_max_bytes;
-    uint32_t block_cache_mib; /* 0: follows the machine's memory */
-    uint32_t table_kib;       /* 0: the default */
+    uint32_t memory_mib; /* 0: follows the machine's memory */
+    uint32_t table_kib;  /* 0: the default */
     bool batch_scheduling;
     bool trust_network;
     char keys[4096]; /* their folder; "": none */
