@@ -7,6 +7,7 @@
 #include "unit/rounds.h"
 #include "unit/seeds.h"
 
+#include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -249,6 +250,38 @@ static void readers_miss_no_row_that_leaves_the_sorter(void **state)
     store_close(r.store);
 }
 
+/* Happens once, between a reader's look at the sorter and that at the engine. */
+static struct store *overtaken;
+
+__attribute__((visibility("default"))) rocksdb_pinnableslice_t *
+rocksdb_get_pinned_cf(rocksdb_t *db, const rocksdb_readoptions_t *options,
+                      rocksdb_column_family_handle_t *family, const char *key, size_t len, char **error)
+{
+    __typeof__(rocksdb_get_pinned_cf) *get;
+    struct store *s = overtaken;
+    if (s) {
+        overtaken = NULL;
+        take_away(s, 1, ODD_NEW);
+    }
+    *(void **)&get = dlsym(RTLD_NEXT, "rocksdb_get_pinned_cf");
+    return get(db, options, family, key, len, error);
+}
+
+static void a_loser_in_the_sorter_does_not_outlive_the_row_that_is_taken_away(void **state)
+{
+    struct store *s = open_ok(*state);
+    struct row row;
+    write_all_keys(s, 2);
+    write_versions(s, (uint32_t[]){1}, (uint64_t[]){ODD_NEW}, 1);
+    write_versions(s, (uint32_t[]){1, 0, 2, 4}, (uint64_t[]){3, 3, 3, 3}, 4);
+    assert_int_equal(sorter_get(&s->sorter, key_token(key_of(1)), key_of(1), true, &row), KV_OK);
+    assert_int_equal(row.stamp.hlc, 3);
+    overtaken = s;
+    assert_int_equal(store_read(s, key_of(1), STORE_ANY, true, &row), KV_OK);
+    assert_true(!overtaken && row_is_absent(&row));
+    store_close(s);
+}
+
 /* ---- on disk */
 
 static void flush_journal(struct store *s)
@@ -367,6 +400,7 @@ int main(int argc, char **argv)
 #define CASE(f) cmocka_unit_test_setup_teardown(f, scratch_setup, scratch_teardown)
         CASE(every_reader_sees_what_was_written),
         CASE(readers_miss_no_row_that_leaves_the_sorter),
+        CASE(a_loser_in_the_sorter_does_not_outlive_the_row_that_is_taken_away),
         CASE(a_clean_stop_leaves_a_store_that_earlier_releases_know),
         CASE(a_damaged_journal_is_a_gap_and_not_an_older_row),
         CASE(damage_that_is_met_while_the_store_runs_loses_nothing),
