@@ -26,6 +26,7 @@ static void count_out(struct rows *t, const struct segment *g)
     t->value_bytes -= g->value_bytes;
     t->count -= g->count;
     t->complete -= g->complete;
+    t->stripped -= g->stripped;
 }
 
 static void count_in(struct rows *t, const struct segment *g)
@@ -34,6 +35,7 @@ static void count_in(struct rows *t, const struct segment *g)
     t->value_bytes += g->value_bytes;
     t->count += g->count;
     t->complete += g->complete;
+    t->stripped += g->stripped;
 }
 
 static void forget(struct rows *t, struct segment *g)

@@ -36,6 +36,7 @@ struct rows {
     size_t keys_need_bytes; /* at least, as was seen when they last did not fit */
     uint64_t count;
     uint32_t complete;                 /* segments */
+    uint32_t stripped;                 /* likewise */
     uint32_t hand;                     /* the next one to give memory back */
     uint32_t next;                     /* to be read whole */
     uint32_t loading_from, loading_to; /* are being read */

@@ -73,7 +73,9 @@ bool damage_tolerated(struct store *s, const char *error)
 void damage_fence_options(struct store *s)
 {
     for (int f = 0; f < FAMILY_COUNT; f++)
-        rocksdb_options_set_disable_auto_compactions(s->family_options[f], atomic_load(&s->damaged) >> f & 1);
+        rocksdb_options_set_disable_auto_compactions(s->family_options[f],
+                                                     atomic_load(&s->damaged) >> f & 1 ||
+                                                         (f == FAMILY_DATA && s->uncompacted_bytes));
 }
 
 int damage_fence(struct store *s)

@@ -133,11 +133,12 @@ struct store {
     struct tree tree; /* in parts; see there */
     struct mend mend;
     struct reclaim reclaim;
-    uint64_t ahead_bytes;     /* that the log has room for, about, before it grows (ahead.c) */
-    uint64_t unwatched_bytes; /* written since the file system was last asked for its free space */
-    uint64_t tried_ms;        /* monotonic: when a write last tried to recover */
-    bool scarce;              /* less than the reserve was free when the file system was last asked */
-    bool refused;             /* the engine itself has failed for lack of space; see space.c */
+    uint64_t ahead_bytes;       /* that the log has room for, about, before it grows (ahead.c) */
+    uint64_t unwatched_bytes;   /* written since the file system was last asked for its free space */
+    uint64_t uncompacted_bytes; /* that may yet be written before the engine compacts rows; 0: it does */
+    uint64_t tried_ms;          /* monotonic: when a write last tried to recover */
+    bool scarce;                /* less than the reserve was free when the file system was last asked */
+    bool refused;               /* the engine itself has failed for lack of space; see space.c */
     uint64_t log_max_bytes;
     enum { BALLAST_UNKNOWN, BALLAST_NONE, BALLAST_TAKEN } ballast; /* see space.c */
 };
@@ -366,6 +367,10 @@ struct stretch {
 };
 void stretch_begin(struct stretch *t);
 void stretch_end(struct store *s, const struct stretch *t, uint32_t rests);
+
+/* Whether compaction can wait any longer: when the engine was opened; before so much of rows is written. */
+void compaction_look(struct store *s);
+void compaction_count(struct store *s, uint64_t bytes);
 
 /* ---- write.c */
 

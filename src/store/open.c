@@ -34,6 +34,7 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
     if (status != KV_OK)
         return status;
     started(s);
+    compaction_look(s);
     return damage_fence(s);
 }
 

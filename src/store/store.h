@@ -37,8 +37,9 @@ struct store;
 struct store_options {
     size_t table_bytes; /* of the engine's files; 0: 64 MiB */
     size_t
-        journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
-    bool create;       /* make the directory and an empty store when there is none */
+        journal_bytes;   /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
+    bool create;         /* make the directory and an empty store when there is none */
+    bool compacts_later; /* see store_begin_compacting */
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it
@@ -64,6 +65,10 @@ struct store_put {
  * store's, after it. KV_E_FULL: nothing is written, unless `*sequence` is not 0: then it may be there all the
  * same once there is room. A key or row that can be none: KV_E_INVALID or KV_E_TOO_LARGE. */
 int store_write(struct store *s, const struct store_put *puts, size_t count, bool sync, uint64_t *sequence);
+
+/* Of a store that was opened with `compacts_later`: the engine may rewrite tables of rows from now on. It begins unasked once
+ * a few tables' worth was written, or many tables wait. */
+void store_begin_compacting(struct store *s);
 
 /* Makes everything written so far durable. */
 int store_sync(struct store *s);
@@ -165,6 +170,9 @@ bool store_tree_known(struct store *s, uint32_t partition, uint32_t partitions, 
 
 /* How many leaves of the tree's partition store_tree_hash would read; 0 also before the store keeps trees. */
 uint32_t store_tree_dirty(struct store *s, const struct store_tree *tree);
+
+/* Of which trees are kept; 0: of none yet. For the writer's thread. */
+uint32_t store_tree_partitions(const struct store *s);
 
 /* In place of store_tree_hash: the caller has hashed all rows that the partition has now, and no write is under way.
  * True: store_tree_keep has to follow. */

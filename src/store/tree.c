@@ -282,6 +282,11 @@ bool store_tree_known(struct store *s, uint32_t partition, uint32_t partitions, 
     return known;
 }
 
+uint32_t store_tree_partitions(const struct store *s)
+{
+    return s->tree.partitions;
+}
+
 uint32_t store_tree_dirty(struct store *s, const struct store_tree *tree)
 {
     struct tree *t = &s->tree;

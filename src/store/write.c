@@ -208,6 +208,7 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
     if (status != KV_OK)
         return status;
 
+    compaction_count(s, bytes);
     do
         status = write_batch(s, puts, count, sync);
     while (status == KV_E_AGAIN);

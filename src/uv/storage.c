@@ -71,7 +71,10 @@ static void *run_thread(void *arg)
             if (s->inline_busy)
                 continue;
             s->busy = true; /* keeps the loop's thread away from the store's write side */
+            bool compacts = s->compacts = s->compaction_wanted;
             pthread_mutex_unlock(&s->lock);
+            if (compacts)
+                store_begin_compacting(s->store);
             try_recover(s);
             sync_if_due(s, false);
             struct storage_job *told = mend_step(s);
@@ -223,6 +226,16 @@ static void start_writing(struct storage *s)
     pthread_mutex_unlock(&s->lock);
 }
 
+/* A thread that is never idle meanwhile writes enough for the store to begin by itself. */
+void storage_want_compaction(struct storage *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->compaction_wanted = true;
+    if (!s->compacts)
+        pthread_cond_signal(&s->work);
+    pthread_mutex_unlock(&s->lock);
+}
+
 /* A read has met damage while the thread was waiting for something to write. */
 static void wake_to_mend(struct storage *s)
 {
@@ -353,6 +366,7 @@ void storage_stop(struct storage *s)
     s->joined = true;
     sync_if_due(s, true);
     collect_completed(s);
+    walk_keep_hashes(s);
     uv_close((uv_handle_t *)&s->wake, NULL);
 }
 

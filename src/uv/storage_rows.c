@@ -135,4 +135,6 @@ void storage_use_memory(struct storage *s, size_t bytes)
         bytes = memory_share(memory_now(), s->rows.bytes);
     s->rows.limit_bytes = bytes + ROWS_MORE_BYTES;
     load_next(s);
+    if (s->full || (!s->loader.running && (s->rows.complete < ROWS_SEGMENTS || s->rows.stripped)))
+        storage_want_compaction(s); /* for its room, or because gets read the tables */
 }

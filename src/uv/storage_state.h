@@ -48,6 +48,7 @@ struct storage {
     bool busy;        /* the thread is in the store's write side */
     bool inline_busy; /* the loop's thread is */
     bool stopping;
+    bool compaction_wanted, compacts; /* the second: the store has been told */
     uint32_t slow_disk_ms;
     struct storage_counters published; /* of the write side */
     /* Of the thread that is in the write side. */
@@ -95,6 +96,7 @@ void load_next(struct storage *s);
 bool walk_takes(struct storage *s, struct storage_job *job); /* false: it is one for the store */
 bool walk_page(struct storage *s, struct storage_job *job);  /* at once; false: its rows are not in memory */
 void walk_continue(struct storage *s);
+void walk_keep_hashes(struct storage *s); /* when the thread has ended */
 bool walk_pending(const struct storage *s);
 uint32_t walk_awaited(const struct storage *s); /* the segment to load first; SEGMENT_NONE: any */
 
@@ -116,6 +118,9 @@ bool job_is_write(const struct storage_job *job);
 
 /* storage.c: to the write side, with the next flush. */
 void gather(struct storage *s, struct storage_job *job);
+
+/* See store_begin_compacting. To be said again and again. */
+void storage_want_compaction(struct storage *s);
 
 /* The write side does nothing, and the rows in memory know all that it has done. */
 bool storage_at_rest(struct storage *s);

@@ -6,7 +6,8 @@
 #include "kv_error.h"
 #include "uv/storage_state.h"
 
-#define WALK_US 500u /* then clients come first again */
+#define WALK_US 500u     /* then clients come first again */
+#define LAST_US 2000000u /* for hashes at a stop: some tens of millions of rows */
 #define MANY_LEAVES \
     (TREE_LEAVES / 4) /* fewer are read from the store sooner than their partition is loaded */
 
@@ -92,4 +93,25 @@ void walk_continue(struct storage *s)
         if (!(job->type == EF_STORE_TREE ? walk_tree : walk_page)(s, job))
             read_cold(s, job);
     }
+}
+
+/* After a start a node's word counts only when it has compared all its partitions. With these hashes it does that at once,
+ * and not when it has read all rows again. */
+void walk_keep_hashes(struct storage *s)
+{
+    uint32_t partitions = storage_at_rest(s) ? store_tree_partitions(s->store) : 0, kept = 0;
+    uint64_t until_us = mono_us() + LAST_US;
+    int rc = KV_OK;
+    for (uint32_t i = 0; i < partitions && rc == KV_OK && mono_us() < until_us; i++) {
+        struct store_tree tree = {.partition = i, .partitions = partitions};
+        if (!store_tree_dirty(s->store, &tree) || !rows_hash(&s->rows, i, partitions, tree.hashes) ||
+            !store_tree_vouch(s->store, &tree))
+            continue;
+        rc = store_tree_keep(s->store, &tree);
+        kept++;
+    }
+    if (kept && rc == KV_OK)
+        rc = store_sync(s->store); /* a log that ends synced is sealed when the store is closed */
+    if (rc != KV_OK && rc != KV_E_FULL && rc != KV_E_AGAIN)
+        storage_die("tree", rc);
 }

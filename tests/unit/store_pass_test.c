@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <time.h>
@@ -145,6 +146,55 @@ static void a_count_leaves_the_disk_to_clients(void **state)
     store_close(s);
 }
 
+/* ---- compaction after a start */
+
+static unsigned long new_tables(struct store *s)
+{
+    char *text = rocksdb_property_value_cf(s->db, s->families[FAMILY_DATA], "rocksdb.num-files-at-level0");
+    unsigned long count = strtoul(text, NULL, 10);
+    rocksdb_free(text);
+    return count;
+}
+
+/* With more new tables than the engine would leave alone. */
+static struct store *open_uncompacted(const char *dir, unsigned long tables)
+{
+    struct store *s;
+    char error[STORE_ERROR_MAX];
+    assert_int_equal(
+        store_open(dir, &(struct store_options){.create = true, .compacts_later = true}, &s, error), KV_OK);
+    while (new_tables(s) < tables) {
+        unsigned long before = new_tables(s);
+        put_numbered(s, 10, 10, false);
+        flush_rows(s);
+        assert_int_equal(new_tables(s), before + 1);
+    }
+    return s;
+}
+
+static void close_when_compacted(struct store *s)
+{
+    while (new_tables(s) >= 4)
+        usleep(1000);
+    store_close(s);
+}
+
+static void compaction_waits_until_it_is_of_use(void **state)
+{
+    if (space_is_small(*state))
+        skip();
+    struct store *s = open_uncompacted(*state, 8);
+    store_begin_compacting(s);
+    close_when_compacted(s);
+
+    s = open_uncompacted(*state, 8);
+    put_numbered(s, 2 * DATA_BUFFER_BYTES >> 20, 1 << 20, false);
+    close_when_compacted(s);
+
+    store_close(open_uncompacted(*state, 12));
+    close_when_compacted(open_uncompacted(*state, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +202,7 @@ int main(void)
         CASE(a_count_holds_up_nobody),
         CASE(a_count_ends_when_it_is_told),
         CASE(a_count_leaves_the_disk_to_clients),
+        CASE(compaction_waits_until_it_is_of_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

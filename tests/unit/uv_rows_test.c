@@ -424,6 +424,19 @@ static void test_after_a_start_the_store_is_read_once(void **state)
     submit_listing(0, "k3999"); /* segments without such a key are not looked at, so one page has all */
     wait_without_the_pool();
     assert_int_equal(t.page_count, 11);
+
+    write_row(1, 10); /* after a clean stop not even once, for hashes */
+    wait_for(t.count + 1);
+    assert_false(t.storage->compaction_wanted);
+    close_storage();
+    open_storage(SYNC_ALWAYS);
+    for (uint32_t i = 0; i < PARTITIONS; i++) {
+        assert_int_equal(
+            store_tree_dirty(t.store, &(struct store_tree){.partition = i, .partitions = PARTITIONS}), 0);
+        submit_tree(i, PARTITIONS);
+        wait_for(i + 1);
+        assert_hashes_are_true(i, PARTITIONS);
+    }
 }
 
 /* The row is in the store, and not yet in memory, when its partition is hashed. */
@@ -478,6 +491,8 @@ static void test_rows_that_do_not_fit_are_there(void **state)
         t.row = row_absent();
     }
     assert_true(storage_counters(t.storage).cold_reads > ROWS / 2);
+    storage_use_memory(t.storage, 1);
+    assert_true(t.storage->compaction_wanted);
     t.count = 0;
 }
 

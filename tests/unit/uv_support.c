@@ -469,7 +469,7 @@ static bool on_done(struct storage_job *job, void *arg)
 void open_storage(enum sync_mode mode)
 {
     char error[STORE_ERROR_MAX];
-    struct store_options so = {.journal_bytes = 2048, .create = true};
+    struct store_options so = {.journal_bytes = 2048, .create = true, .compacts_later = true};
     assert_int_equal(store_open(t.dir, &so, &t.store, error), KV_OK);
     assert_int_equal(uv_loop_init(&t.loop), 0);
     assert_int_equal(storage_create(&t.loop, t.store, mode, on_done, &t, &t.storage), KV_OK);

@@ -305,7 +305,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     struct node *node = NULL;
     struct boot boot = {0};
     static struct places others;
-    struct store_options so = {.table_bytes = (size_t)o->table_kib << 10, .create = true};
+    struct store_options so = {
+        .table_bytes = (size_t)o->table_kib << 10, .create = true, .compacts_later = true};
     uint64_t rows = 0;
     bool anew = false;
     int status = 1;
