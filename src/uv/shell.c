@@ -99,6 +99,8 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
         lab_order(s, c, m);
         return;
     }
+    if (m->type == MSG_REQUEST)
+        storage_loop_wanted(s->storage);
     struct event e = {.type = EV_MESSAGE, .message = {.from = c->self, .message = m}};
     for (int i = 0; i < 1 + v.twice && c->state == CONN_OPEN; i++) {
         if (v.delay_ms)

@@ -117,6 +117,11 @@ void gather(struct storage *s, struct storage_job *job)
     s->gathered_count++;
 }
 
+void storage_loop_wanted(struct storage *s)
+{
+    s->quiet_turns = 0;
+}
+
 int storage_submit(struct storage *s, struct effect *effect)
 {
     struct storage_job *job;
@@ -126,7 +131,7 @@ int storage_submit(struct storage *s, struct effect *effect)
     if (job_is_write(job)) {
         gather(s, job);
     } else {
-        s->unread_turns = 0;
+        storage_loop_wanted(s);
         list_push_back(&s->postponed, &job->link);
     }
     return KV_OK;
@@ -181,23 +186,25 @@ bool storage_at_rest(struct storage *s)
     return rests;
 }
 
-/* Whether what was gathered is better written here and now: it saves two changes of threads. Several writes
- * are if no read would have to wait, and they are not so many that two threads are worth it. None overtakes
+/* Whether what was gathered is better written here and now: it saves two changes of threads. Those of a
+ * lone client are; others if nothing would have to wait, and they are not so many that two threads are worth it. None overtakes
  * what the thread has completed: the rows in memory hear of everything in its order. Called under the lock. */
 static bool inline_is_better(const struct storage *s)
 {
     if (!is_at_rest(s) || s->slow_disk_ms)
         return false;
-    bool alone = s->gathered_count == 1;
-    bool unread = s->unread_turns >= STORAGE_INLINE_UNREAD && s->gathered_count <= STORAGE_INLINE_MAX;
-    return s->published.last_sync_us < STORAGE_INLINE_MAX_US && (alone || unread) && is_small(s);
+    bool alone = s->crowded_turns == 0;
+    bool quiet = s->quiet_turns >= STORAGE_INLINE_QUIET && s->gathered_count <= STORAGE_INLINE_MAX;
+    return s->published.last_sync_us < STORAGE_INLINE_MAX_US && (alone || quiet) && is_small(s);
 }
 
 static void start_writing(struct storage *s)
 {
     if (s->gathered_count == 0)
         return;
-    s->unread_turns++;
+    s->quiet_turns++;
+    s->crowded_turns =
+        s->gathered_count > 1 ? STORAGE_INLINE_LONE : s->crowded_turns - (s->crowded_turns > 0);
     pthread_mutex_lock(&s->lock);
     bool here = inline_is_better(s);
     bool was_timed = s->unsynced_since_us != 0;

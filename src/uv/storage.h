@@ -25,8 +25,9 @@ enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
 #define STORAGE_INLINE_MAX_US    UINT64_C(2000)   /* a slower disk is never synced on the loop's thread */
 #define STORAGE_INLINE_MAX_BYTES 65536u           /* and more than this neither */
 #define STORAGE_INLINE_MAX       64u              /* writes */
-#define STORAGE_INLINE_UNREAD    8u               /* turns without a read, before more than one write is */
-#define STORAGE_WARM_US          UINT64_C(100)    /* reads that take less come from memory, not from a disk */
+#define STORAGE_INLINE_QUIET     8u /* turns without a read or a request, before more than one write is */
+#define STORAGE_INLINE_LONE      4u /* turns with one write, before that is taken for a lone client's */
+#define STORAGE_WARM_US          UINT64_C(100) /* reads that take less come from memory, not from a disk */
 #define STORAGE_SLOW_US          UINT64_C(1000000) /* a batch of writes that takes longer is logged as slow */
 #define STORAGE_RECOVER_US       UINT64_C(500000)  /* a full disk is tried again this often */
 #define STORAGE_COLD_MAX         16u /* jobs in the pool: its threads are never idle with these */
@@ -97,6 +98,9 @@ int storage_submit(struct storage *s, struct effect *effect);
 /* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, at
  * most `max` times. Returns how often. */
 uint32_t storage_flush(struct storage *s, uint32_t max);
+
+/* Something has come that would wait for a sync on the loop's thread, and so may more of its kind: a request to coordinate. */
+void storage_loop_wanted(struct storage *s);
 
 /* Whether another storage_flush would find something to do. */
 bool storage_pending(const struct storage *s);

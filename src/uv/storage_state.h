@@ -34,8 +34,9 @@ struct storage {
     struct list spare;
     uint32_t spare_count;
     uint32_t gathered_count;
-    uint32_t unread_turns; /* in which something was written, since the last read */
-    uint32_t pool_jobs;    /* in libuv's pool */
+    uint32_t quiet_turns;   /* in which something was written, since storage_loop_wanted */
+    uint32_t crowded_turns; /* with one write each that are yet to come before those are a lone client's */
+    uint32_t pool_jobs;     /* in libuv's pool */
     uint32_t pool_background;
     uint64_t read_bytes; /* of finished reads */
     uint64_t disk_us;    /* what a row from the disk takes lately */

@@ -36,6 +36,32 @@ static void test_many_writes_of_a_turn_are_one_batch(void **state)
     assert_int_equal(c.rows, 300);
 }
 
+/* Whether `count` writes of one turn are done on the loop's thread, however slow this disk is. */
+static bool written_inline(uint32_t count)
+{
+    uint64_t before = storage_counters(t.storage).inline_writes;
+    pthread_mutex_lock(&t.storage->lock);
+    t.storage->published.last_sync_us = 0;
+    pthread_mutex_unlock(&t.storage->lock);
+    for (uint32_t i = 1; i <= count; i++)
+        write_row(t.count + i, 10);
+    wait_for(t.count + count);
+    return storage_counters(t.storage).inline_writes > before;
+}
+
+static void test_no_sync_holds_up_the_requests_of_many_clients(void **state)
+{
+    for (uint32_t i = 1; i < STORAGE_INLINE_QUIET; i++)
+        (void)written_inline(2);
+    assert_true(written_inline(2));
+    storage_loop_wanted(t.storage);
+    assert_false(written_inline(2));
+    for (uint32_t i = 1; i <= STORAGE_INLINE_LONE; i++) {
+        storage_loop_wanted(t.storage);
+        assert_int_equal(written_inline(1), i == STORAGE_INLINE_LONE);
+    }
+}
+
 static void test_a_batch_has_its_bounds(void **state)
 {
     for (uint64_t op = 1; op <= 2 * STORAGE_BATCH_MAX + 1; op++)
@@ -326,6 +352,7 @@ int main(void)
 #define test(name) cmocka_unit_test_setup_teardown(name, storage_setup, storage_teardown)
         test(test_a_lone_write_is_synced_at_once),
         test(test_many_writes_of_a_turn_are_one_batch),
+        test(test_no_sync_holds_up_the_requests_of_many_clients),
         test(test_a_batch_has_its_bounds),
         test(test_while_one_batch_syncs_the_next_gathers),
         test(test_a_batch_that_takes_a_second_is_counted),
