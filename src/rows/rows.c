@@ -230,7 +230,7 @@ bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited)
     uint32_t from = awaited != SEGMENT_NONE ? awaited : next_in_round(t), to = from;
     if (from == SEGMENT_NONE)
         return false;
-    load->strips = keys_fit(t);
+    load->strips = !t->limit_grows && keys_fit(t);
     if (!load->strips && room(t) == 0)
         return false;
     while (to < ROWS_SEGMENTS && to - from < ROWS_LOAD_SEGMENTS && is_wanted(t, to))

@@ -33,6 +33,7 @@ struct rows {
     size_t bytes;
     size_t value_bytes; /* of them: what stripping would give back */
     size_t limit_bytes;
+    bool limit_grows; /* soon: no values are left out of a load yet, which would have to be read again */
     size_t keys_need_bytes; /* at least, as was seen when they last did not fit */
     uint64_t count;
     uint32_t complete;                 /* segments */
@@ -98,8 +99,8 @@ struct rows_load {
 };
 
 /* Chooses the next ones that are not complete, or whose values have room again: from `awaited` on, which is not complete,
- * unless that is SEGMENT_NONE. Then `load` belongs to the thread that reads, until rows_load_end. False: there are none up to the end, and the next call
- * begins anew; or they have no room. */
+ * unless that is SEGMENT_NONE. Then `load` belongs to the thread that reads, until rows_load_end. False: there are none up to
+ * the end, and the next call begins anew; or they have no room. */
 bool rows_load_begin(struct rows *t, struct rows_load *load, uint32_t awaited);
 
 /* The tokens that are to be read. */

@@ -81,7 +81,9 @@ void engine_options_create(struct store *s, const struct store_options *options)
 {
     s->cache = rocksdb_cache_create_lru(CACHE_BYTES);
     unsigned part = space_is_small(s->dir) ? 4 : 1;
-    s->uncompacted_bytes = options->compacts_later && part == 1 ? 2 * DATA_BUFFER_BYTES : 0;
+    /* Small buffers would make hundreds of tables meanwhile. */
+    bool later = options->compacts_later && part == 1 && !options->table_bytes;
+    s->uncompacted_bytes = later ? 2 * DATA_BUFFER_BYTES : 0;
     s->log_max_bytes = LOG_MAX_BYTES / part;
     size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
     s->journal.round_bytes = options->journal_bytes ? options->journal_bytes : round_bytes;

@@ -22,6 +22,7 @@ int row_may_go(struct store *s, const struct row_version *v, uint64_t token, boo
 void batch_delete(struct store *s, uint64_t token, struct bytes key)
 {
     struct engine_key k;
+    store_begin_compacting(s); /* or its room would not come back */
     data_key(&k, token, key);
     family_delete(s, FAMILY_DATA, &k);
     hot_deleted(&s->hot, token);

@@ -67,7 +67,7 @@ struct store_put {
 int store_write(struct store *s, const struct store_put *puts, size_t count, bool sync, uint64_t *sequence);
 
 /* Of a store that was opened with `compacts_later`: the engine may rewrite tables of rows from now on. It begins unasked once
- * a few tables' worth was written, or many tables wait. */
+ * a few tables' worth was written, a row is taken away, or many tables wait. */
 void store_begin_compacting(struct store *s);
 
 /* Makes everything written so far durable. */

@@ -186,8 +186,8 @@ bool storage_at_rest(struct storage *s)
     return rests;
 }
 
-/* Whether what was gathered is better written here and now: it saves two changes of threads. Those of a
- * lone client are; others if nothing would have to wait, and they are not so many that two threads are worth it. None overtakes
+/* Whether what was gathered is better written here and now: it saves two changes of threads. A lone client's write
+ * is; others are if nothing would have to wait, and they are not so many that two threads are worth it. None overtakes
  * what the thread has completed: the rows in memory hear of everything in its order. Called under the lock. */
 static bool inline_is_better(const struct storage *s)
 {

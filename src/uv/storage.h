@@ -1,7 +1,7 @@
 /* The storage thread: writes are gathered during a turn of the loop and written in one batch, with one sync
  * (group commit): while one batch syncs, the next gathers. When nothing else is in flight a lone write is
  * synced on the loop's own thread, which saves two thread switches for a single client. Reads are answered
- * from the block cache on the loop's thread. What misses is read there too, for as long as the disk answers
+ * from the rows in memory on the loop's thread. What misses is read there too, for as long as the disk answers
  * at once because the kernel has the pages; else, and pages of rows always, in libuv's pool, a few at a time,
  * so that values that were read and not yet stepped never fill the memory.
  *

@@ -131,9 +131,9 @@ void load_next(struct storage *s)
 
 void storage_use_memory(struct storage *s, size_t bytes)
 {
-    if (!bytes)
-        bytes = memory_share(memory_now(), s->rows.bytes);
-    s->rows.limit_bytes = bytes + ROWS_MORE_BYTES;
+    size_t used = s->rows.bytes, share = bytes ? bytes : memory_share(memory_now(), used);
+    s->rows.limit_bytes = share + ROWS_MORE_BYTES;
+    s->rows.limit_grows = !bytes && share > used + used / 4;
     load_next(s);
     if (s->full || (!s->loader.running && (s->rows.complete < ROWS_SEGMENTS || s->rows.stripped)))
         storage_want_compaction(s); /* for its room, or because gets read the tables */

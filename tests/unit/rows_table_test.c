@@ -397,7 +397,12 @@ static uint32_t count_known(bool stamp_only)
 static void test_values_go_before_keys_and_come_back(void **state)
 {
     const struct row *row = *state;
-    assert_int_equal(live_with(ALL_BYTES / 6, row), MANY);
+    w.rows.limit_grows = true;
+    (void)live_with(ALL_BYTES / 6, row);
+    assert_true(w.rows.stripped == 0 && w.rows.count < MANY / 4);
+    w.rows.limit_grows = false;
+    uint64_t lacking = MANY - w.rows.count;
+    assert_int_equal(live_with(ALL_BYTES / 6, row), lacking);
     assert_int_equal(w.rows.complete, ROWS_SEGMENTS);
     assert_int_equal(count_known(true), MANY);
     assert_in_range(count_known(false), 1, MANY / 6);

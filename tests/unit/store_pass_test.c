@@ -174,8 +174,8 @@ static struct store *open_uncompacted(const char *dir, unsigned long tables)
 
 static void close_when_compacted(struct store *s)
 {
-    while (new_tables(s) >= 4)
-        usleep(1000);
+    for (time_t until = time(NULL) + 120; new_tables(s) >= 4; usleep(1000))
+        assert_true(time(NULL) < until);
     store_close(s);
 }
 
@@ -189,6 +189,14 @@ static void compaction_waits_until_it_is_of_use(void **state)
 
     s = open_uncompacted(*state, 8);
     put_numbered(s, 2 * DATA_BUFFER_BYTES >> 20, 1 << 20, false);
+    close_when_compacted(s);
+
+    s = open_uncompacted(*state, 8);
+    char text[KEY_TEXT_BYTES];
+    uint32_t deleted;
+    assert_int_equal(store_delete(s, &(struct row_version){key_number(0, text), {1, 1}}, 1, false, &deleted),
+                     KV_OK);
+    assert_int_equal(deleted, 1);
     close_when_compacted(s);
 
     store_close(open_uncompacted(*state, 12));
