@@ -41,7 +41,7 @@ cold_nodes() {
     fact "a node has on its disk, and rows in memory" MiB "$(du -sm "$DIR/n1" | cut -f1)" $(($(stat_sum memory_rows_bytes) / NODE_COUNT / 1048576))
 }
 
-# shellcheck disable=SC2046
+# shellcheck disable=SC2034,SC2046 # bench.sh reports MEASUREMENTS
 measure_cold() {
     local round r reads
     command -v fio >/dev/null || echo "fio is not installed: the disk alone is not measured" >&2
