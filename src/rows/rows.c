@@ -142,7 +142,7 @@ void rows_written(struct rows *t, struct row_view v)
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
         if (g->stripped && *segment_marks(g, at) & MARK_BARE)
-            row_view_strip(&v); /* nobody has read it lately */
+            row_view_strip(&v); /* the key was not read lately, so its new value stays on disk too */
         if (!row_wins(v.row, &there) || held_overwrite(g->rows[at], *segment_marks(g, at), &v))
             return;
         marks = *segment_marks(g, at) & (MARK_USED | MARK_UNSURE);
