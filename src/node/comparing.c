@@ -8,13 +8,14 @@ void comparing_config(struct node *n, const struct node_config *config)
     n->entropy_round_us = config->repair_round_us ? config->repair_round_us : ENTROPY_ROUND_US;
     if (config->repair_round_us == UINT64_MAX)
         n->entropy_round_us = 0;
+    n->entropy_scrub_us = config->scrub_us ? config->scrub_us : ENTROPY_SCRUB_US;
 }
 
 int comparing_create(struct node *n)
 {
     struct entropy_config config = {.self = n->self,
                                     .round_us = n->entropy_round_us,
-                                    .scrub_us = ENTROPY_SCRUB_US,
+                                    .scrub_us = n->entropy_scrub_us,
                                     .seed = prng_u64(&n->prng),
                                     .row_age_max_ms = n->row_age_max_ms,
                                     .take_rate_bytes = n->transfer_rate_bytes,

@@ -551,6 +551,7 @@ struct node {
     struct drop *drop;
     struct entropy *entropy;
     uint64_t entropy_round_us; /* 0: only when asked */
+    uint64_t entropy_scrub_us;
     struct damaged damaged;
     struct catchup catchup;
     struct purge *purge;

@@ -48,6 +48,7 @@ struct node_config {
      * long: the same on all nodes. 0: ROW_AGE_MAX_MS */
     uint32_t row_age_max_ms;
     uint64_t repair_round_us; /* homes compare everything within this; 0: the default; UINT64_MAX: never */
+    uint64_t scrub_us;        /* all rows are read from the disk within this; 0: ENTROPY_SCRUB_US */
     uint64_t
         standin_after_us; /* copies are made for a member that is away for so long; 0: the default; UINT64_MAX: never */
     /* A member that is away for so long is set aside by the others; 0 or UINT64_MAX: never. So long after

@@ -130,6 +130,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .join_count = o->join_count,
         .transfer_rate_bytes = o->transfer_rate_bytes,
         .repair_round_us = o->repair_round_us,
+        .scrub_us = o->scrub_us,
         .standin_after_us = o->standin_after_us ? o->standin_after_us
                             : o->lab            ? LAB_STANDIN_AFTER_US
                                                 : 0,

@@ -24,6 +24,7 @@ enum {
     KEY_REPLICAS,
     KEY_RATE,
     KEY_REPAIR,
+    KEY_SCRUB,
     KEY_PURGE,
     KEY_COPIES,
     KEY_REPLACE,
@@ -67,6 +68,10 @@ static const struct argp_option OPTIONS[] = {
      "While the ring changes: take over and give at most so many MiB a second (32)", 0},
     {"repair-interval", KEY_REPAIR, "SECONDS", 0,
      "Compare all rows with the other homes once in this time; 0: only when asked (600)", 0},
+    {"scrub-interval", KEY_SCRUB, "SECONDS", 0,
+     "Read all rows from the disk once in this time, to find damage; it is part of comparing, and so never "
+     "more frequent (86400)",
+     0},
     {"copies-after", KEY_COPIES, "SECONDS", 0,
      "Others make copies of what a member has when it is away for so long; 0: never (30; with --lab 5)", 0},
     {"replace-after", KEY_REPLACE, "SECONDS", 0,
@@ -225,6 +230,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->repair_round_us =
             (uint64_t)flag_number(state, "--repair-interval", arg, 0, 86400L * 365) * 1000000;
         o->repair_round_us = o->repair_round_us ? o->repair_round_us : UINT64_MAX;
+        break;
+    case KEY_SCRUB:
+        o->scrub_us = (uint64_t)flag_number(state, "--scrub-interval", arg, 1, 86400L * 365) * 1000000;
         break;
     case KEY_COPIES: o->standin_after_us = seconds_or_never(state, "--copies-after", arg); break;
     case KEY_REPLACE: o->aside_after_us = seconds_or_never(state, "--replace-after", arg); break;

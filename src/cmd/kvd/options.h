@@ -21,6 +21,7 @@ struct kvd_options {
     uint64_t aside_after_us;      /* 0: the default; UINT64_MAX: never */
     uint64_t return_within_us;    /* 0: the default */
     uint64_t repair_round_us;     /* 0: the default; UINT64_MAX: only when asked */
+    uint64_t scrub_us;            /* 0: the default */
     uint64_t purge_interval_us;   /* 0: the default */
     uint32_t replicas;
     enum topology topology;
