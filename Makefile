@@ -221,6 +221,7 @@ $(SIM_TESTS):    LDLIBS := $(WIRE_LIBS)
 $(CLIENT_TESTS): $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(CLIENT_TESTS): LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
 $(SHELL_TESTS):  $(call obj-of,$(CHECK_SRC)) $(LIBGATE) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+$(TEST_DIR)/uv_twin_test: $(LIBSIM) $(LIBPURE)
 $(SHELL_TESTS):  LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(CLI_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(LDNS_LIBS) $(TLS_LIBS)
 # A test named *_oom_test has the allocator in between: tests/unit/oom.h makes the n-th allocation fail.
 $(filter %_oom_test,$(TESTS)): LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc

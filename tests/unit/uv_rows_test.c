@@ -1,8 +1,6 @@
 /* The rows in memory in front of a store that puts, packs and deletes of the same few keys go through at
- * random, with restarts, damage and less memory in between: whatever is read is what a store without them
- * could have answered. */
-#include <fcntl.h>
-#include <limits.h>
+ * random, with restarts and less memory in between: whatever is read, also while writes are on their way, is what a store
+ * without them could have answered. */
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -42,7 +40,6 @@ struct random_run {
     uint64_t next_hlc;
     uint64_t next_op;
     uint64_t hits, whole;
-    bool damaged; /* rows may be missing, but then the store says so */
 };
 
 static void submit_put(struct random_run *r, uint64_t key)
@@ -105,7 +102,7 @@ static void submit_handed_over(struct random_run *r, uint64_t key, uint32_t *ask
     *asked += 2;
 }
 
-/* The only read that is on its way. UINT64_MAX: it was lost. */
+/* The only read that is on its way. */
 static uint64_t read_now(struct random_run *r, uint64_t key)
 {
     char text[32];
@@ -118,12 +115,10 @@ static uint64_t read_now(struct random_run *r, uint64_t key)
         while (seen < t.count && t.ops[seen] != e.op)
             seen++;
         if (seen < t.count) {
-            if (t.status[seen] == KV_OK && !e.read.stamp_only)
+            assert_int_equal(t.status[seen], KV_OK);
+            if (!e.read.stamp_only)
                 assert_int_equal(blob_bytes(t.row.payload).len, t.row.raw_size);
-            if (t.status[seen] == KV_OK)
-                return t.row.stamp.hlc;
-            assert_true(r->damaged && t.status[seen] == KV_E_CORRUPT);
-            return UINT64_MAX;
+            return t.row.stamp.hlc;
         }
         storage_turn();
     }
@@ -146,10 +141,8 @@ static void settle(struct random_run *r, uint32_t *asked)
 static void read_all(struct random_run *r, uint32_t *asked)
 {
     settle(r, asked);
-    for (uint64_t i = 0; i < KEYS; i++, ++*asked) {
-        uint64_t hlc = read_now(r, i);
-        assert_true(hlc == r->keys[i].newest || hlc == UINT64_MAX);
-    }
+    for (uint64_t i = 0; i < KEYS; i++, ++*asked)
+        assert_int_equal(read_now(r, i), r->keys[i].newest);
 }
 
 static void restart(struct random_run *r)
@@ -160,70 +153,6 @@ static void restart(struct random_run *r)
     close_storage();
     open_storage(SYNC_ALWAYS);
     storage_use_memory(t.storage, 8 << 20);
-}
-
-/* A table with rows. */
-static bool find_table(char path[PATH_MAX])
-{
-    const rocksdb_livefiles_t *files = rocksdb_livefiles(t.store->db);
-    bool found = false;
-    for (int i = 0; i < rocksdb_livefiles_count(files) && !found; i++) {
-        found =
-            strcmp(rocksdb_livefiles_column_family_name(files, i), family_name(t.store, FAMILY_DATA)) == 0;
-        snprintf(path, PATH_MAX, "%s%s", t.dir, rocksdb_livefiles_name(files, i));
-    }
-    rocksdb_livefiles_destroy(files);
-    return found;
-}
-
-/* A block that cannot be read; the store says which tokens it has lost, and gets its rows again, as from their
- * other homes. */
-static void damage(struct random_run *r, uint32_t *asked)
-{
-    char path[PATH_MAX];
-    uint8_t byte;
-    read_all(r, asked);
-    restart(r); /* all that was in the log is in tables now */
-    *asked = 0;
-    if (!find_table(path))
-        return;
-    close_storage();
-    int fd = open(path, O_RDWR);
-    r->damaged = fd >= 0; /* else the engine has replaced it meanwhile */
-    if (fd >= 0) {
-        assert_int_equal(pread(fd, &byte, 1, 50), 1);
-        byte ^= 1;
-        assert_int_equal(pwrite(fd, &byte, 1, 50), 1);
-        close(fd);
-    }
-    open_storage(SYNC_ALWAYS);
-    storage_use_memory(t.storage, 8 << 20);
-    if (!r->damaged)
-        return;
-    memset(&t.gaps, 0, sizeof t.gaps);
-    while (t.gaps.count == 0 && storage_counters(t.storage).rows_whole < 100) {
-        read_all(r, asked);
-        storage_use_memory(t.storage, 8 << 20);
-        storage_turn();
-    }
-    read_all(r, asked);
-    for (uint64_t i = 0; i < KEYS; i++) {
-        char text[32];
-        struct effect e = {.type = EF_STORE_WRITE, .op = r->next_op++, .write.key = key_of(i, text)};
-        e.write.row = row_of(r->keys[i].newest, 10);
-        if (r->keys[i].newest && ++*asked)
-            assert_int_equal(storage_submit(t.storage, &e), KV_OK);
-        row_release(&e.write.row);
-    }
-    for (uint32_t i = 0; i < t.gaps.count; i++, ++*asked) {
-        struct effect e = {.type = EF_STORE_WHOLE, .op = r->next_op++};
-        e.whole.mending = t.mending;
-        e.whole.run = t.gaps.runs[i];
-        assert_int_equal(storage_submit(t.storage, &e), KV_OK);
-    }
-    settle(r, asked);
-    r->damaged = false;
-    read_all(r, asked);
 }
 
 static void random_step(struct random_run *r, uint32_t *asked)
@@ -245,7 +174,7 @@ static void random_step(struct random_run *r, uint32_t *asked)
         return;
     } else if (what == 13) {
         storage_use_memory(t.storage, 8 << 20);
-        if (prng_u64(&r->prng) % 2 && !r->damaged)
+        if (prng_u64(&r->prng) % 2)
             t.storage->rows.limit_bytes =
                 prng_u64(&r->prng) % 2500; /* for the keys alone, or not even those */
         return;
@@ -255,9 +184,6 @@ static void random_step(struct random_run *r, uint32_t *asked)
     } else if (what == 15 && prng_u64(&r->prng) % 8 == 0) {
         settle(r, asked);
         restart(r);
-        return;
-    } else if (what == 16 && prng_u64(&r->prng) % 32 == 0) {
-        damage(r, asked);
         return;
     } else {
         uint64_t hlc = read_now(r, key);

@@ -420,7 +420,7 @@ static uint64_t op_of(const struct event *e)
     }
 }
 
-static int status_of(const struct event *e)
+int status_of(const struct event *e)
 {
     switch (e->type) {
     case EV_STORE_READ: return e->read.status;
@@ -442,6 +442,8 @@ static bool on_done(struct storage_job *job, void *arg)
         storage_job_release(job);
         return true;
     }
+    if (t.hear)
+        t.hear(e);
     assert_true(t.count < STORAGE_TEST_JOBS_MAX);
     t.ops[t.count] = op_of(e);
     t.status[t.count++] = status_of(e);

@@ -132,7 +132,8 @@ struct storage_test {
     uint64_t hashes[TREE_LEAVES];
     struct gaps gaps; /* of the last time that rows were lost */
     uint32_t mending;
-    uint32_t most; /* how many `done` wants in one turn; 0: all */
+    uint32_t most;                            /* how many `done` wants in one turn; 0: all */
+    void (*hear)(const struct event *answer); /* may be NULL */
 };
 
 extern struct storage_test t;
@@ -150,6 +151,7 @@ void write_row(uint64_t op, size_t value_bytes);
 void read_row(uint64_t op);
 
 void storage_turn(void);
+int status_of(const struct event *answer);
 
 /* Turns the loop until exactly so many completions came. */
 void wait_for(uint32_t count);
