@@ -33,9 +33,7 @@ cold_nodes() {
     RECORDS=$((RECORDS / 10)) cold_load
     mib=$(($(stat_sum memory_rows_bytes) / NODE_COUNT / 1048576 - 8))
     cold_load
-    scripts/cluster.sh down --dir "$DIR" >/dev/null
-    KVD_ARGS="${KVD_ARGS:-} --memory $((mib > 0 ? mib : 1))" scripts/cluster.sh up --dir "$DIR" --bin "$BIN" >/dev/null
-    nodes_pids "$DIR"
+    KVD_ARGS="${KVD_ARGS:-} --memory $((mib > 0 ? mib : 1))" nodes_restart "$BIN" "$DIR"
     until_whole
     until_loaded
     fact "a node has on its disk, and rows in memory" MiB "$(du -sm "$DIR/n1" | cut -f1)" $(($(stat_sum memory_rows_bytes) / NODE_COUNT / 1048576))
@@ -63,6 +61,10 @@ measure_cold() {
     [ ! -e "$RESULTS/disk" ] || fact "the disk's random reads" "a second, median, least, most" $(spread 1 "$RESULTS/disk")
     for r in 1 2; do
         fact "R=$r: reads of the store a get" "median, least, most" $(ratio 1 "reads R=$r" "get R=$r")
-        [ ! -e "$RESULTS/disk" ] || fact "R=$r: gets over the disk's reads" "median, least, most" $(ratio 1 "get R=$r" disk)
+        if ratio 1 "reads R=$r" "get R=$r" | awk '{ exit $1 >= 0.5 }'; then
+            echo "R=$r: most gets came from memory, and say nothing of the disk: it takes more --records" >&2
+        elif [ -e "$RESULTS/disk" ]; then
+            fact "R=$r: gets over the disk's reads" "median, least, most" $(ratio 1 "get R=$r" disk)
+        fi
     done
 }

@@ -141,6 +141,17 @@ nodes_up() {
     export KV_NODES
 }
 
+# nodes_restart BIN DIR: all of them, cleanly. Their ports are held meanwhile, or a cluster that starts then would take them.
+nodes_restart() {
+    (
+        # shellcheck source-path=SCRIPTDIR source=ports.sh
+        . scripts/ports.sh
+        BASE=$NODE_BASE hold_range --wait 10 || true
+        scripts/cluster.sh down --dir "$2" && scripts/cluster.sh up --dir "$2" --bin "$1"
+    ) >/dev/null || die "the nodes did not start again"
+    nodes_pids "$2"
+}
+
 # shellcheck disable=SC2034 # for scripts that source this
 nodes_pids() { NODE_PIDS=$(cat "$1"/n[1-9]*/pid | paste -sd' '); }
 

@@ -223,9 +223,7 @@ if compared_with etcd; then
 fi
 
 if [ -n "$RESTART" ]; then
-    scripts/cluster.sh down --dir "$DIR/ours" >/dev/null
-    scripts/cluster.sh up --dir "$DIR/ours" --bin "$BIN" >/dev/null
-    nodes_pids "$DIR/ours"
+    nodes_restart "$BIN" "$DIR/ours"
     GATE_PID=$(cat "$DIR/ours/n1/gate.pid")
     sleep 10
 fi

@@ -25,7 +25,7 @@ Five nodes, three replicas, R=W=2, values of 100 bytes. Puts and gets of 1 clien
   --heavy         with --copies, for many GiB: the node is a home of nearly every key, and its data is deleted when it is
                   dead, so that the disk needs room for three times its rows, not six
   --cold          instead: gets of one program while a tenth of the rows fit in the nodes' memory, beside what fio reads
-                  from the same disk; --value-size and --records as above, some GiB in all
+                  from the same disk; --value-size (1000) and --records (1500000) then take some GiB
   --json          print JSON, an object a line
   --dir DIR       where the nodes keep their data (build/bench)
 
@@ -34,7 +34,7 @@ core or do not make two different latencies of one client: look at their spread.
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH='' RECORDS=10000 SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' VALUE_SIZE=100 JSON='' DIR=build/bench BIN='' RATE=1000
+ROUNDS=5 SECONDS_EACH='' RECORDS='' SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' VALUE_SIZE='' JSON='' DIR=build/bench BIN='' RATE=1000
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--sync]=SYNC [--only]=ONLY [--value-size]=VALUE_SIZE [--dir]=DIR)
 declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--cold]=COLD [--json]=JSON)
 # shellcheck source-path=SCRIPTDIR source=bench-lib.sh
@@ -50,6 +50,8 @@ declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--k
 # shellcheck source-path=SCRIPTDIR source=bench-cold.sh
 . scripts/bench-cold.sh
 take_options "$@"
+[ -z "$COLD" ] || RECORDS=${RECORDS:-1500000} VALUE_SIZE=${VALUE_SIZE:-1000}
+RECORDS=${RECORDS:-10000} VALUE_SIZE=${VALUE_SIZE:-100}
 need_nodes kvd kvcli kvbench
 
 bench() { "$BIN/kvbench" --json --quiet --records "$RECORDS" "$@"; }

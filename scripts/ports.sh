@@ -23,15 +23,21 @@ all_free() {
 # The first port of this user with KV_BASE_PORT=auto, unless another process listens there.
 own_base() { echo $((8000 + $(id -u) % 60 * 400)); }
 
-# free_range LAST COMMAND...: sets BASE to the first range of 400 ports, up to LAST, that the command (which reads BASE)
-# says is free. Two that look at the same time do not find the same one: it is ours until this shell ends, by descriptor
-# 9, which a server that lives on must not inherit. Ports are the machine's, so $TMPDIR is not the place of the lock.
-free_range() {
-    local last=$1 locks=/tmp
-    shift
+# hold_range [FLOCK_OPTION...]: the 400 ports from BASE on are ours until this shell ends, by descriptor 9, which a server
+# that lives on must not inherit. Ports are the machine's, so $TMPDIR is not the place of the lock.
+hold_range() {
+    local locks=/tmp
     [ -w $locks ] || locks=${TMPDIR:-.}
+    { exec 9>"$locks/gureum-ports-$BASE"; } 2>/dev/null && flock "$@" 9
+}
+
+# free_range LAST COMMAND...: sets BASE to the first range, up to LAST, that the command (which reads BASE) says is free,
+# and holds it: two that look at the same time do not find the same one.
+free_range() {
+    local last=$1
+    shift
     for ((BASE = ${KV_BASE_FROM:-7600}; BASE <= last; BASE += 400)); do # tests that run side by side begin apart
-        { exec 9>"$locks/gureum-ports-$BASE"; } 2>/dev/null && flock --nonblock 9 && "$@" >/dev/null && return
+        hold_range --nonblock && "$@" >/dev/null && return
     done
     return 1
 }

@@ -283,7 +283,8 @@ lane_data() {
 }
 
 # run_lanes JOBS MODE:FILE...: so many at a time, each with ports of its own: a test may kill all its nodes, and nobody else
-# may take their ports meanwhile. They lie below those that Linux gives to clients.
+# may take their ports meanwhile. They lie below those that Linux gives to clients, and are whole ranges of ports.sh, so
+# that a test which needs more meets the locks of the next lane.
 run_lanes() {
     local jobs=$1 job l lane=()
     shift
@@ -294,7 +295,7 @@ run_lanes() {
             done
             wait -n || true
         done
-        KV_BASE_FROM=$((7600 + l * 5000)) run_scripts "${job%%:*}" "$TIMEOUT_S" "${job#*:}" &
+        KV_BASE_FROM=$((7600 + l * 13 * 400)) run_scripts "${job%%:*}" "$TIMEOUT_S" "${job#*:}" &
         lane[l]=$!
     done
     for l in "${lane[@]}"; do wait "$l" || true; done

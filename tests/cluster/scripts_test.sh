@@ -26,8 +26,21 @@ begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
+cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
+
+# The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
+ports_stay_held() (
+    . scripts/ports.sh
+    starts() { grep -cs event=starting "$TMP/cold/n1/log"; }
+    while kill -0 "$cold" 2>/dev/null && [ "$(starts)" != 2 ]; do
+        BASE=$(sed -n 's/^BASE=//p' "$TMP/cold/cluster.conf" 2>/dev/null)
+        [ -z "$BASE" ] || ! (hold_range --nonblock && all_free 1 && [ "$(starts)" = 1 ]) || return 1
+        sleep 0.1
+    done
+)
+check "nodes that a bench restarts keep their ports" ports_stay_held
 
 declare -A SAYS=(
     [bench]='put 1 +[1-9]'
@@ -51,6 +64,7 @@ for i in "${!NAMES[@]}"; do
         not_ok "$name" "exit $status, wanted: ${SAYS[$name]}" "$(cat "$TMP/$name.err" "$TMP/$name.out")"
     fi
 done
+matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
 equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
 
 # ---- those that take no cluster ----
