@@ -49,6 +49,9 @@ soon "three of its tables are damaged: the node notices" 40 has_noticed
 whole() { grep -q 'event=rows_back' "$(log_of "$1")" && [ "$(stat_of "$1" partitions_damaged)" = 0 ]; }
 soon "and is whole again" 40 whole 3
 note "$(grep -hoE 'event=rows_.*' "$(log_of 3)")"
+# By default it would have read a few of its some 2,400 partitions by now.
+has_scrubbed() { [ "$(stat_of 5 entropy_partitions_scrubbed)" -ge 1000 ]; }
+soon "nodes scrub as often as they are told" 40 has_scrubbed
 kill -TERM "$load"
 wait "$load"
 note "$(cat "$TMP/a.json")"
