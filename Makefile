@@ -14,23 +14,6 @@ OUT   := $(BUILD)/$(MODE)
 OBJ   := $(OUT)/obj
 GEN   := $(OUT)/gen
 
-# Where `make install` puts things: GNU's names. PREFIX is the older one of `prefix`.
-PREFIX      ?= /usr/local
-prefix      ?= $(PREFIX)
-exec_prefix ?= $(prefix)
-bindir      ?= $(exec_prefix)/bin
-libdir      ?= $(exec_prefix)/lib
-includedir  ?= $(prefix)/include
-datarootdir ?= $(prefix)/share
-datadir     ?= $(datarootdir)
-mandir      ?= $(datarootdir)/man
-docdir      ?= $(datarootdir)/doc/gureum
-unitdir     ?= $(exec_prefix)/lib/systemd/system
-sysconfdir  ?= /etc
-DESTDIR     ?=
-FUZZ_SECONDS ?= 60
-TIDY_CHECKS  ?= clang-analyzer-*,bugprone-*,performance-*,-bugprone-easily-swappable-parameters,-bugprone-assignment-in-if-condition,-bugprone-reserved-identifier,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling
-
 ifeq ($(origin CC),default)
 CC := $(if $(filter fuzz,$(MODE)),clang,gcc)
 endif
@@ -120,18 +103,18 @@ $(OBJ)/tests/%.o: WARNINGS += -Wno-unused-parameter
 
 # ---- sources and libraries ------------------------------------------------------------------------------------
 
-PURE_DIRS := base model ring swim hub paxos coord repair node rows dns
-src-of = $(foreach d,$(1),$(sort $(wildcard src/$(d)/*.c)))
+PURE_DIRS := base model ring swim hub paxos coord repair node rows dns collection
+src-of = $(foreach d,$(1),$(sort $(wildcard src/$(d)/*.c src/$(d)/*/*.c src/$(d)/*/*/*.c)))
 obj-of = $(addprefix $(OBJ)/,$(1:.c=.o))
 
 CORE_SRC   := $(call src-of,$(PURE_DIRS))
 WIRE_SRC   := $(call src-of,wire)
 STORE_SRC  := $(call src-of,store)
-UV_SRC     := $(call src-of,uv)
+UV_SRC     := $(call src-of,uv storage)
 SIM_SRC    := $(call src-of,sim)
 CLIENT_SRC := $(call src-of,client)
-CMD_SRC    := $(call src-of,cmd/*)
-GATE_SRC   := $(call src-of,gate gate/types)
+CMD_SRC    := $(call src-of,cmd)
+GATE_SRC   := $(call src-of,gate)
 TLS_SRC    := $(call src-of,tls)
 STREAM_SRC := $(call src-of,stream)
 CHECK_SRC  := $(sort $(wildcard src/sim/check_*.c src/sim/history*.c))
@@ -141,7 +124,7 @@ GEN_SRC    := $(PROTO:proto/%.proto=$(GEN)/%.pb-c.c)
 GEN_HDR    := $(GEN_SRC:.c=.h)
 GEN_OBJ    := $(GEN_SRC:.c=.o)
 
-MAIN_SRC := $(foreach p,kvd kvcli kvbench kvsim kvdns,src/cmd/$(p)/$(p).c) src/gate/kvgate.c
+MAIN_SRC := $(foreach p,kvd kvcli kvbench kvsim kvdns kvgate,src/cmd/$(p)/$(p).c)
 PROGRAMS := $(patsubst %.c,$(OUT)/%,$(notdir $(MAIN_SRC)))
 main-obj = $(call obj-of,$(filter %/$(1).c,$(MAIN_SRC)))
 
@@ -164,7 +147,7 @@ $(LIBSIM):   $(call obj-of,$(SIM_SRC))
 $(LIBPURE):  $(call obj-of,$(CLIENT_PURE_SRC))
 $(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC),$(CMD_SRC)))
 $(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/uv_keys.c)
-$(LIBGATE):  $(call obj-of,$(filter-out $(MAIN_SRC),$(GATE_SRC)))
+$(LIBGATE):  $(call obj-of,$(GATE_SRC))
 $(LIBCLIENT): $(call obj-of,$(filter-out src/client/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
 
 ALL_LIBS := $(LIBCORE) $(LIBWIRE) $(LIBSTORE) $(LIBUV) $(LIBSIM) $(LIBPURE) $(LIBCMD) $(LIBGATE) $(LIBTLS) $(LIBCLIENT)
@@ -256,7 +239,7 @@ $(call obj-of,$(GATE_SRC)): CPPFLAGS += $(LUA_CPPFLAGS)
 $(call obj-of,src/store/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
 
 # The page's files are built into the gate.
-$(OBJ)/src/gate/http_page.o: $(wildcard src/gate/page/*)
+$(OBJ)/src/gate/http_page.o: $(wildcard src/gate/lab/page/*)
 
 $(OBJ)/%.o: %.c Makefile
 	@mkdir -p $(@D)
@@ -310,12 +293,13 @@ $(FUZZERS): $(FUZZ_DIR)/%: $(OBJ)/tests/fuzz/%.o
 	$(call say,LD,$@)
 	$(Q)$(call link,-fsanitize=fuzzer)
 
+# `gureum` is cluster.sh, which finds the rest of itself by its link.
+$(OUT)/gureum: scripts/cluster.sh
+	@ln -sfn $(abspath $<) $@
+
 # ---- targets --------------------------------------------------------------------------------------------------
 
-C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
-CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
-
-.PHONY: deb deb-files all libs tests test test-all test-long unit cluster-test sim soak mutants fuzz fuzzers bench bench-peers tidy fmt fmt-check deps stage install uninstall dist tsan-test clean help FORCE
+.PHONY: all libs tests test test-all deps clean help FORCE
 
 all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a into build/MODE/ (MODE=release, debug, asan or tsan)
 
@@ -333,157 +317,16 @@ test-all: ## every test that make test has not just passed: all clusters, unit t
 	@scripts/deps.sh --container || echo "the test of the container is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all
 
-test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousand, purging, an upgrade from the first release, the ring that grows under load, ten minutes of following, four of five nodes killed with a million keys, fuzzers for ten minutes each, long simulations, all rounds under a sanitizer
-	@for t in hostile purge grow follow return cable last_node; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
-	@KV_RELEASE=3e7f7cb scripts/run-tests.sh --build $(BUILD) --match upgrade cluster
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
-	@$(MAKE) MODE=release unit
-	@$(MAKE) MODE=asan all tests
-	@scripts/run-tests.sh --build $(BUILD) --mode asan --match cli cluster
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan unit
-	@FUZZ_SECONDS=600 scripts/run-tests.sh --build $(BUILD) fuzz
-
-unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD picks some
-	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' unit
-
-cluster-test: all $(TOOLS) ## run the tests that start real nodes; T=WORD picks some
-	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' cluster
-
-sim: $(OUT)/kvsim ## a thousand simulated clusters, each from its seed; SIM="--seeds 50 --nodes 9" says otherwise
-	@$(OUT)/kvsim $(or $(SIM),--seeds 1000 --nodes 0 --quiet)
-
-soak: $(OUT)/kvsim ## simulated clusters until one fails or you stop it
-	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
-
-mutants: ## plant bugs, one after the other, and count the seeds until the simulator finds each
-	@$(MAKE) MODE=mutants $(BUILD)/mutants/kvsim
-	@$(BUILD)/mutants/kvsim mutants
-
-tsan-test: ## unit tests of uv/ and store/, and a small cluster under load, with ThreadSanitizer
-	@$(MAKE) MODE=tsan all $(patsubst $(OUT)/%,$(BUILD)/tsan/%,$(filter $(TEST_DIR)/uv_% $(TEST_DIR)/store_%,$(TESTS)))
-	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match uv_ unit
-	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match store_ unit
-	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match tsan cluster
-
-fuzz: ## build the fuzzers with clang and run each for FUZZ_SECONDS (60), four at a time; T=WORD picks some
-	@FUZZ_SECONDS=$(FUZZ_SECONDS) scripts/run-tests.sh --build $(BUILD) --match '$(T)' fuzz
-
-fuzzers: $(FUZZERS)
-
-bench: all ## measure five nodes of their own; ARGS=--help lists what else, as '--rounds 3 --million'
-	@scripts/bench.sh $(OUT) $(ARGS)
-
-bench-peers: all ## the same load on Redis, Redis Cluster and etcd, where installed; ARGS as well
-	@scripts/bench-peers.sh $(OUT) $(ARGS)
-
-# One file a run: clang-tidy 14 carries state from file to file and then sees va_lists uninitialised.
-tidy: $(GEN_HDR) ## clang-tidy over all sources
-	@printf '%s\n' $(filter %.c,$(ALL_SRC)) | xargs -I{} -P 2 clang-tidy --quiet --warnings-as-errors='*' \
-	    --checks='-*,$(TIDY_CHECKS)' {} -- -std=gnu11 $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS)
-
-fmt: ## format all sources (clang-format 14)
-	@$(CLANG_FORMAT) -i $(C_FILES)
-
-fmt-check: ## fail when a source is not formatted
-	@$(CLANG_FORMAT) --dry-run --Werror $(C_FILES)
-
 deps: ## install the packages that building needs
 	@scripts/deps.sh
-
-VERSION := $(shell sed -n 's/^\#define GUREUM_VERSION  *"\(.*\)"/\1/p' src/cmd/shared/version.h)
-
-# Paths as seen from where it is: the tree may be moved, or installed below a DESTDIR.
-from-pc = $${pcfiledir}/$(shell realpath -ms --relative-to='$(libdir)/pkgconfig' '$(1)')
-define LIBKV_PC
-prefix=$(call from-pc,$(prefix))
-libdir=$(call from-pc,$(libdir))
-includedir=$(call from-pc,$(includedir))
-Name: $(1)
-Description: client of the Gureum key-value store
-Version: $(VERSION)
-Requires: libuv libprotobuf-c liblz4 $(2)
-Libs: -L$${libdir} -l$(1:lib%=%) -lm
-Cflags: -I$${includedir}
-endef
-
-# For languages that load it. There is no link of the name libkv.so: -lkv goes on to mean libkv.a, and a program that
-# is made with it starts wherever the library was installed, or is not. The number changes when an old program could
-# not use a new library any more.
-LIBKV_SO := $(OUT)/libkv.so.0 $(OUT)/libkvkeys.so.0
-$(LIBKV_SO): $(OUT)/%.so.0: $(OUT)/%.a
-	$(call say,LD,$@)
-	$(Q)$(CC) $(LDFLAGS) -shared -Wl,-soname,$(@F) -o $@ $(OBJ)/$*.o $(UV_LIBS) $(WIRE_LIBS) $(if $(filter libkvkeys,$*),$(TLS_LIBS)) -lm
-
-# `gureum` is cluster.sh, which finds the rest of itself by its link.
-$(OUT)/gureum: scripts/cluster.sh
-	@ln -sfn $(abspath $<) $@
-
-MAN := $(patsubst $(OUT)/%,$(OUT)/man/%.1,$(PROGRAMS) $(OUT)/gureum)
-$(MAN): $(OUT)/man/%.1: $(OUT)/% scripts/man.awk
-	@mkdir -p $(@D)
-	@export PATH="$(abspath $(OUT)):$$PATH"; { $* --help $(if $(filter kvcli,$*),&& printf '\nEach command:\n' && kvcli help | sed 's/^/  /'); } | \
-	    awk -v name=$* -v version=$(VERSION) -f scripts/man.awk > $@
-
-# All is put below STAGE first, as it will lie below DESTDIR. scripts/install.sh copies it, and keeps a list of what it
-# wrote, for `make uninstall`.
-STAGE := $(OUT)/stage
-INSTALLED = $(datadir)/gureum/installed
-INSTALL_DIRS = prefix bindir libdir includedir datadir mandir docdir unitdir sysconfdir
-place = install -D -m $(1) -t '$(STAGE)$(2)' $(3)
-link-to = ln -srfn '$(STAGE)$(1)' '$(STAGE)$(2)'
-stage: all $(LIBKV_SO) $(MAN)
-	$(foreach d,$(INSTALL_DIRS),$(if $(filter /%,$($(d))),,$(error $(d)='$($(d))' is no full path)))
-	@rm -rf $(STAGE)
-	@$(call place,755,$(bindir),$(PROGRAMS))
-	@$(call place,755,$(datadir)/gureum/scripts,scripts/cluster.sh scripts/keys.sh)
-	@$(call place,644,$(datadir)/gureum/scripts,scripts/cluster-*.sh scripts/ports.sh)
-	@$(call link-to,$(datadir)/gureum/scripts/cluster.sh,$(bindir)/gureum)
-	@$(call link-to,$(bindir),$(datadir)/gureum/bin)
-	@$(call place,644,$(libdir),$(LIBKV) $(LIBKVKEYS))
-	@for l in libkv libkvkeys; do \
-	    install -m 644 $(OUT)/$$l.so.0 '$(STAGE)$(libdir)'/$$l.so.$(VERSION) && ln -s $$l.so.$(VERSION) '$(STAGE)$(libdir)'/$$l.so.0 || exit; done
-	$(file >$(OUT)/libkv.pc,$(call LIBKV_PC,libkv))$(file >$(OUT)/libkvkeys.pc,$(call LIBKV_PC,libkvkeys,openssl))@$(call place,644,$(libdir)/pkgconfig,$(OUT)/libkv.pc $(OUT)/libkvkeys.pc)
-	@$(call place,644,$(includedir),$(wildcard include/*.h))
-	@$(call place,644,$(mandir)/man1,$(MAN))
-	@install -D -m 644 scripts/completion.bash '$(STAGE)$(datadir)/bash-completion/completions/kvcli'
-	@ln -s kvcli '$(STAGE)$(datadir)/bash-completion/completions/gureum'
-	@for f in LICENSE README.md $(sort $(wildcard */README.md src/gate/README.md src/dns/README.md scripts/*.md)); do \
-	    install -D -m 644 $$f '$(STAGE)$(docdir)'/$$f || exit; done
-	@$(call place,644,$(unitdir),scripts/*.service)
-	@sed -i 's|@BINDIR@|$(bindir)|$(if $(filter /etc,$(sysconfdir)),,; s|/etc/gureum|$(sysconfdir)/gureum|; s|$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/gureum|; /^ConfigurationDirectory=/d)' '$(STAGE)$(unitdir)'/gureum*.service
-
-install: stage ## copy programs, libkv, headers, manual pages, completion, systemd units and documents to prefix (/usr/local), below DESTDIR
-	@scripts/install.sh add $(STAGE) '$(DESTDIR)' '$(INSTALLED)'
-	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
-
-uninstall: ## remove what make install wrote, and nothing else; with the same prefix
-	@scripts/install.sh remove '$(DESTDIR)' '$(INSTALLED)'
-	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
-
-deb: ## Debian packages of programs (gureum) and library (libkv0, libkv-dev), in build/
-	@scripts/deps.sh --deb
-	@mkdir -p $(OUT)
-	@flock $(OUT)/deb.lock $(MAKE) deb-files
-
-# Two at once, as tests may be, would take each other's files away.
-deb-files:
-	@rm -rf $(OUT)/deb
-	@$(MAKE) install STAGE=$(OUT)/deb.stage DESTDIR=$(OUT)/deb prefix=/usr >/dev/null
-	@scripts/debian/build.sh $(OUT)/deb $(VERSION) $(BUILD)
-
-# The same bytes from the same sources: order, owner and time say nothing of where it was made.
-DIST := $(BUILD)/gureum-$(VERSION).tar.gz
-dist: ## a tarball of the sources, which builds without network where the packages are
-	@mkdir -p $(BUILD)
-	@{ git ls-files 2>/dev/null || find $(TOP_FILES) -type f; } | LC_ALL=C sort | \
-	    tar -cf - -T - --transform 's|^|gureum-$(VERSION)/|' --owner=0 --group=0 --numeric-owner --mtime=@0 | gzip -9n > $(DIST)
-	@echo $(DIST)
-TOP_FILES := src include proto tests scripts Makefile README.md LICENSE .ci .clang-format .dockerignore .gitignore
 
 clean: ## remove everything built
 	rm -rf $(BUILD)
 
 help: ## this list
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(firstword $(MAKEFILE_LIST)) | expand -t 16
+	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(filter-out %.d,$(MAKEFILE_LIST)) | expand -t 16
+
+include scripts/check/develop.mk
+include scripts/packaging/install.mk
 
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)

@@ -19,10 +19,10 @@ many requests they carry. "by the gate": the same program and connections as Red
 Against, each where it is installed, all on this machine:
   redis    one primary, two replicas, appendfsync always; a put is SET, then WAIT 1: on the primary's disk, and received
            by a replica. "each": a WAIT for every SET; "batch": one for a client's 16. "hset", "queue", "lock": each
-           change of a hash, list or lock, by the gate and with WAIT 1; scripts/steps-load.py. "told 9900": as "follow"
+           change of a hash, list or lock, by the gate and with WAIT 1; scripts/bench/steps-load.py. "told 9900": as "follow"
            below, by keyspace notifications
   cluster  Redis Cluster, three primaries and three replicas; a get asks the primary, as ours with R=1 asks one home
-  etcd     three members; a put is on two disks. Its load comes from scripts/etcd-load.go (needs golang-go and
+  etcd     three members; a put is on two disks. Its load comes from scripts/bench/etcd-load.go (needs golang-go and
            golang-etcd-server-dev); the others' from kvbench. "follow 100, 1000 a second": so many follow all keys while 1,000
            a second are put. An op is a change that one of them is told of, and latencies count from its acknowledgement.
            "follow 9900": ten for each of 990 prefixes; ours at a gate, by keyspace notifications
@@ -35,8 +35,8 @@ TEXT
 
 ROUNDS=5 SECONDS_EACH=5 RECORDS=10000 PUTS=0 RESTART='' ONLY='' DIR=build/bench-peers BIN=''
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--puts]=PUTS [--only]=ONLY [--dir]=DIR) FLAGS=([--restart]=RESTART)
-. scripts/bench-lib.sh
-. scripts/ports.sh
+. scripts/bench/bench-lib.sh
+. scripts/cluster/ports.sh
 take_options "$@"
 [ ! -e "$DIR" ] || die "$DIR exists already"
 make_ready kvd kvcli kvbench
@@ -116,8 +116,8 @@ etcd_can() {
     command -v etcd >/dev/null || { echo "etcd: not installed" >&2; return 1; }
     command -v go >/dev/null && [ -d "$ETCD_GO/src/go.etcd.io/etcd/clientv3" ] ||
         { echo "etcd: no load generator without golang-go and golang-etcd-server-dev" >&2; return 1; }
-    GO111MODULE=off GOPATH=$ETCD_GO GOCACHE=$DIR/go go build -o "$DIR/etcd-load" scripts/etcd-load.go ||
-        { echo "etcd: scripts/etcd-load.go does not build" >&2; return 1; }
+    GO111MODULE=off GOPATH=$ETCD_GO GOCACHE=$DIR/go go build -o "$DIR/etcd-load" scripts/bench/etcd-load.go ||
+        { echo "etcd: scripts/bench/etcd-load.go does not build" >&2; return 1; }
 }
 
 etcd_is() { ETCDCTL_API=3 etcdctl --endpoints "$ETCD_AT" endpoint health; }
@@ -150,11 +150,11 @@ cluster() { kvbench --redis "$CLUSTER_AT" "$@"; }
 
 # fill KVBENCH-OPTION...: every record once.
 fill() { kvbench --load --workload put --ops 1 "$@" >/dev/null; }
-# steps redis|gate WHAT KEYS: by scripts/steps-load.py
+# steps redis|gate WHAT KEYS: by scripts/bench/steps-load.py
 steps() {
     local port=$((BASE + 1)) waits=wait
     [ "$1" = redis ] || port=$((NODE_BASE + 101)) waits=''
-    scripts/steps-load.py "$port" "$2" "$3" "$SECONDS_EACH" $waits
+    scripts/bench/steps-load.py "$port" "$2" "$3" "$SECONDS_EACH" $waits
 }
 etcd_load() { "$DIR/etcd-load" "$ETCD_AT" "$1" "$2" "$SECONDS_EACH" "$RECORDS" "${@:3}" 2> >(grep -v '"level":"warn"' >&2); }
 

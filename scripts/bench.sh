@@ -37,18 +37,18 @@ TEXT
 ROUNDS=5 SECONDS_EACH='' RECORDS='' SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' VALUE_SIZE='' JSON='' DIR=build/bench BIN='' RATE=1000
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--sync]=SYNC [--only]=ONLY [--value-size]=VALUE_SIZE [--dir]=DIR)
 declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--cold]=COLD [--json]=JSON)
-# shellcheck source-path=SCRIPTDIR source=bench-lib.sh
-. scripts/bench-lib.sh
-# shellcheck source-path=SCRIPTDIR source=bench-gossip.sh
-. scripts/bench-gossip.sh
-# shellcheck source-path=SCRIPTDIR source=bench-entropy.sh
-. scripts/bench-entropy.sh
-# shellcheck source-path=SCRIPTDIR source=bench-keys.sh
-. scripts/bench-keys.sh
-# shellcheck source-path=SCRIPTDIR source=bench-copies.sh
-. scripts/bench-copies.sh
-# shellcheck source-path=SCRIPTDIR source=bench-cold.sh
-. scripts/bench-cold.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-lib.sh
+. scripts/bench/bench-lib.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-gossip.sh
+. scripts/bench/bench-gossip.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-entropy.sh
+. scripts/bench/bench-entropy.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-keys.sh
+. scripts/bench/bench-keys.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-copies.sh
+. scripts/bench/bench-copies.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-cold.sh
+. scripts/bench/bench-cold.sh
 take_options "$@"
 [ -z "$COLD" ] || RECORDS=${RECORDS:-1500000} VALUE_SIZE=${VALUE_SIZE:-1000}
 RECORDS=${RECORDS:-10000} VALUE_SIZE=${VALUE_SIZE:-100}

@@ -259,16 +259,16 @@ observers() {
     done
 }
 
-# shellcheck source-path=SCRIPTDIR source=ports.sh
-. "$TOP/scripts/ports.sh"
-# shellcheck source-path=SCRIPTDIR source=cluster-start.sh
-. "$TOP/scripts/cluster-start.sh"
-# shellcheck source-path=SCRIPTDIR source=cluster-gate.sh
-. "$TOP/scripts/cluster-gate.sh"
-# shellcheck source-path=SCRIPTDIR source=cluster-centre.sh
-. "$TOP/scripts/cluster-centre.sh"
-# shellcheck source-path=SCRIPTDIR source=cluster-ring.sh
-. "$TOP/scripts/cluster-ring.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/ports.sh
+. "$TOP/scripts/cluster/ports.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-start.sh
+. "$TOP/scripts/cluster/cluster-start.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-gate.sh
+. "$TOP/scripts/cluster/cluster-gate.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-centre.sh
+. "$TOP/scripts/cluster/cluster-centre.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-ring.sh
+. "$TOP/scripts/cluster/cluster-ring.sh"
 
 # ---- the rest ----
 

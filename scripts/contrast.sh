@@ -59,14 +59,14 @@ T=''
 # progress TEXT: a line on the terminal, with the time since the start.
 progress() { printf '%3d:%02d  %-10s %s\n' $(((SECONDS - BEGAN) / 60)) $(((SECONDS - BEGAN) % 60)) "$T" "$1"; }
 
-# shellcheck source-path=SCRIPTDIR source=ports.sh
-. "$TOP/scripts/ports.sh"
-# shellcheck source-path=SCRIPTDIR source=contrast/run.sh
-. "$TOP/scripts/contrast/run.sh"
-# shellcheck source-path=SCRIPTDIR source=contrast/beside.sh
-. "$TOP/scripts/contrast/beside.sh"
-# shellcheck source-path=SCRIPTDIR source=contrast/report.sh
-. "$TOP/scripts/contrast/report.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/ports.sh
+. "$TOP/scripts/cluster/ports.sh"
+# shellcheck source-path=SCRIPTDIR source=bench/contrast/run.sh
+. "$TOP/scripts/bench/contrast/run.sh"
+# shellcheck source-path=SCRIPTDIR source=bench/contrast/beside.sh
+. "$TOP/scripts/bench/contrast/beside.sh"
+# shellcheck source-path=SCRIPTDIR source=bench/contrast/report.sh
+. "$TOP/scripts/bench/contrast/report.sh"
 
 case $LENGTH in
 quick) SECONDS_QUIET=4 ;;

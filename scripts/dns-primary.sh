@@ -22,8 +22,8 @@ TEXT
 }
 
 DIR=$(cd "$(dirname "$0")/.." && pwd)/.cluster-primary
-# shellcheck source-path=SCRIPTDIR source=ports.sh
-. "$(dirname "$0")/ports.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/ports.sh
+. "$(dirname "$0")/cluster/ports.sh"
 BASE=${KV_BASE_PORT:-7600}
 [ "$BASE" != auto ] || BASE=$(own_base)
 BASE=$((${KV_DNS:-$((BASE + 200))} + 50))

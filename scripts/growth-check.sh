@@ -29,7 +29,7 @@ TOPOLOGY=ring SIZES=3,5 SECONDS_EACH=5 CLIENTS=50 RECORDS=10000 LIMIT=30 JSON=''
 declare -A VALUES=([--topology]=TOPOLOGY [--nodes]=SIZES [--seconds]=SECONDS_EACH [--clients]=CLIENTS [--records]=RECORDS
     [--limit]=LIMIT [--dir]=DIR)
 declare -A FLAGS=([--json]=JSON)
-. scripts/bench-lib.sh
+. scripts/bench/bench-lib.sh
 take_options "$@"
 need_nodes kvd kvcli kvbench kvsim
 

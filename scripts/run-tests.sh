@@ -64,7 +64,7 @@ trap 'rm -rf "$RESULTS"' EXIT
 PASSED=$BUILD/passed
 BEFORE= # where `all` finds it
 sources() {
-    find src include proto tests scripts Makefile .clang-format -type f -print0 | LC_ALL=C sort -z | xargs -0 sha1sum | sha1sum
+    find src include proto tests scripts docs README.md Makefile .clang-format -type f -print0 | LC_ALL=C sort -z | xargs -0 sha1sum | sha1sum
 }
 
 # A failed test must end in a report, not in a silent half.
@@ -192,15 +192,15 @@ run_checks() {
             skip_one shellcheck "shellcheck is not installed"
         fi
     fi
-    ! wanted includes || in_slots $SMALL_JOBS run_one includes "$TIMEOUT_S" scripts/check-includes.sh
-    ! wanted references || in_slots $SMALL_JOBS run_one references "$TIMEOUT_S" scripts/check-references.sh
+    ! wanted includes || in_slots $SMALL_JOBS run_one includes "$TIMEOUT_S" scripts/check/check-includes.sh
+    ! wanted references || in_slots $SMALL_JOBS run_one references "$TIMEOUT_S" scripts/check/check-references.sh
     ! wanted checks_test || in_slots $SMALL_JOBS run_one checks_test "$TIMEOUT_S" tests/unit/checks_test.sh
     if wanted eslint && [ -e "$BUILD/node/node_modules/eslint" ]; then
-        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/page tests/gate
+        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page tests/gate
     elif wanted eslint; then
         skip_one eslint "scripts/deps.sh --web installs it"
     fi
-    [ ! -e "$core" ] || ! wanted purity || in_slots $SMALL_JOBS run_one purity "$TIMEOUT_S" scripts/check-purity.sh "$core"
+    [ ! -e "$core" ] || ! wanted purity || in_slots $SMALL_JOBS run_one purity "$TIMEOUT_S" scripts/check/check-purity.sh "$core"
     if wanted format; then
         if "$(command -v clang-format-14 || echo clang-format)" --version 2>/dev/null | grep -q 'version 14\.'; then
             in_slots $SMALL_JOBS run_one format "$TIMEOUT_S" make fmt-check
@@ -345,7 +345,7 @@ test)
     hash=$(sources)
     if run_build release all tests; then
         echo "== simulations, unit tests"
-        MODE=checks run_one references "$TIMEOUT_S" scripts/check-references.sh
+        MODE=checks run_one references "$TIMEOUT_S" scripts/check/check-references.sh
         run_sim release
         run_unit release
         wait

@@ -6,7 +6,7 @@
  *
  * R below a majority promises nothing of the kind: stale members are repaired, but not waited for.
  *
- * A member that was away, and has not got yet what others took in its place, says so (node/catchup.c). What it
+ * A member that was away, and has not got yet what others took in its place, says so (node/recovery/catchup.c). What it
  * has counts, but not that it has nothing newer: a sloppy get asks on until R others have answered too, and
  * takes its word only when there are no others. Strict gets look for what was acknowledged by homes, and that
  * it has.

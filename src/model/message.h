@@ -27,7 +27,7 @@ enum message_type {
     /* The ring. */
     MSG_RING_GET = 4, /* asks for the ring */
     MSG_RING = 5,     /* answer to RING_GET, or pushed to a node that is behind */
-    MSG_FOUND = 6,    /* between founders while there is no ring (node/form.c) */
+    MSG_FOUND = 6,    /* between founders while there is no ring (node/ring_change/form.c) */
     /* A client's requests. */
     MSG_REQUEST = 10,
     MSG_RESPONSE = 11,
@@ -98,8 +98,9 @@ struct msg_hello {
     uint32_t member_id;  /* 0: not (yet) a member */
     uint64_t store_id;
     uint64_t generation;
-    struct addr addr;   /* where the sender listens; port 0 for a client */
-    uint64_t sequence;  /* of its store when the process started: tells a restored backup (node/stores.c) */
+    struct addr addr; /* where the sender listens; port 0 for a client */
+    uint64_t
+        sequence; /* of its store when the process started: tells a restored backup (node/recovery/stores.c) */
     uint8_t topology;   /* enum topology, of a member */
     const char *hub;    /* its name, where there is one; "": none */
     uint8_t sets_aside; /* it understands rings with members that are set aside; the first releases do not */
@@ -119,7 +120,7 @@ struct msg_welcome {
     uint8_t takes_rows; /* WRITE and READ from clients, too: they may coordinate their own requests */
     uint64_t
         done_for; /* a hash of the members that are away, when the sender has all copies that it makes for
-                           them (node/standin.h); 0: not yet, or there are none */
+                           them (node/recovery/standin.h); 0: not yet, or there are none */
     uint8_t gives_rows; /* to members that take partitions over: the release before did it in another way */
     uint8_t recalls;    /* an update that comes again is made once (coord/update.h) */
     uint8_t follows;    /* it takes FOLLOW */
@@ -340,7 +341,7 @@ enum write_flag {
 
 struct msg_write_ack {
     int32_t status;
-    uint64_t sequence; /* the store's durable sequence: tells a restored backup (node/stores.c) */
+    uint64_t sequence; /* the store's durable sequence: tells a restored backup (node/recovery/stores.c) */
 };
 
 struct msg_read {

@@ -15,7 +15,7 @@
  * time that grows; there is no leader to agree on, a pause is enough for one of several to finish.
  *
  * The caller sets the ring in force; the instance is the next epoch's, and the state of the one before is
- * dropped. Two things are up to the caller (node/change.c): to answer a question about a decided epoch with
+ * dropped. Two things are up to the caller (node/ring_change/change.c): to answer a question about a decided epoch with
  * its ring, and to bring a decided value to all members. */
 #ifndef PAXOS_PAXOS_H
 #define PAXOS_PAXOS_H

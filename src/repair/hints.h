@@ -11,7 +11,7 @@
  * What the store cannot read is not handed over from here: this disk has lost it, as if it were one of the W
  * disks that may be lost. Other homes that took the put give it to the member by anti-entropy, other
  * fallbacks by their own hints. The hint stays, and hints_waiting goes on counting it, until the store is
- * mended (node/damaged.c): then the row is there again, or known to be gone. The others are handed over
+ * mended (node/recovery/damaged.c): then the row is there again, or known to be gone. The others are handed over
  * meanwhile.
  *
  * Bounded: HINTS_WINDOW rows in flight per member and HINTS_RATE_BYTES a second, so that a node that just

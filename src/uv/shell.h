@@ -17,8 +17,8 @@
 #include "uv/sealers.h"
 #include "uv/fault.h"
 #include "uv/names.h"
-#include "uv/rowcount.h"
-#include "uv/storage.h"
+#include "storage/rowcount.h"
+#include "storage/storage.h"
 
 #define TURN_EVENTS_MAX       1024u
 #define TURN_OUTPUT_MAX_BYTES (UINT64_C(4) << 20) /* then what there is to write is written first */

@@ -121,7 +121,7 @@ exits "cluster.sh: programs that are not there" 1 'no kvd and kvcli in /no/such'
 exits "cluster.sh: up with a word too many" 2 "up takes no 'now'" cluster up now
 exits "cluster.sh: clean of one node, which there is not" 2 "clean takes no '2'" cluster clean 2
 two_ranges() ( # the second is looked for while the first is somebody's, who has another place for such files
-    . "$TOP/scripts/ports.sh"
+    . "$TOP/scripts/cluster/ports.sh"
     free_range 64000 true && first=$BASE && (TMPDIR=$TMP free_range 64000 true && [ "$BASE" -gt "$first" ])
 )
 check "two that look for free ports at the same time find different ones" two_ranges
@@ -142,7 +142,7 @@ matches "and commands to try" 'Try:.*kvcli put' "$(cat "$TMP/first.up")"
 matches "and how fast the disk syncs" '[0-9]+ us for a synced write' "$(cat "$TMP/first.up")"
 pids=$(cat "$DIR"/n?/pid)
 ports_free() (
-    . "$TOP/scripts/ports.sh"
+    . "$TOP/scripts/cluster/ports.sh"
     BASE=$base
     all_free "$@"
 )

@@ -23,11 +23,11 @@ check "they are still there" test -e "$TMP/mine/precious"
 # counted NAME TOPOLOGY: a figure of the tree.
 counted() { awk -F'\t' -v name="$1" -v t="$2" '$1 == name && $2 == t { print $3 }' "$TMP/planted/figures.tsv"; }
 # of_states COLUMN: of the claim about states.
-of_states() { awk -f "$TOP/scripts/contrast/claims.awk" "$TMP/planted/figures.tsv" | awk -F'\t' -v c="$1" '$2 ~ /^States of/ { print $c }'; }
+of_states() { awk -f "$TOP/scripts/bench/contrast/claims.awk" "$TMP/planted/figures.tsv" | awk -F'\t' -v c="$1" '$2 ~ /^States of/ { print $c }'; }
 plant() (
     TOP=$TMP/tree OUT=$TMP/planted TOPOLOGIES=(ring central directory)
-    # shellcheck source-path=SCRIPTDIR source=../../scripts/contrast/figures.sh
-    . "$TOP/scripts/contrast/figures.sh"
+    # shellcheck source-path=SCRIPTDIR source=../../scripts/bench/contrast/figures.sh
+    . "$TOP/scripts/bench/contrast/figures.sh"
     figures
 )
 
@@ -64,7 +64,7 @@ equals "as many are not fewer" 'does not hold' "$(of_states 6)"
 if command -v gnuplot >/dev/null; then
     printf '3\t80000\t160\t170\n100\t1200000\t170\t200\n' >"$TMP/planted/growth-ring.tsv"
     printf '3\t70000\t100\t150\n100\t150000\t140\t7600\n' >"$TMP/planted/growth-central.tsv"
-    check "growth is drawn" bash -c "cd '$TMP/planted' && gnuplot -e \"lines='ring central'\" '$TOP/scripts/contrast/growth.gp'"
+    check "growth is drawn" bash -c "cd '$TMP/planted' && gnuplot -e \"lines='ring central'\" '$TOP/scripts/bench/contrast/growth.gp'"
     for plot in operations:1:1 control:2:2; do # curves that are solid, and dashed
         IFS=: read -r name solid dashed <<<"$plot"
         svg=$TMP/planted/growth-$name.svg

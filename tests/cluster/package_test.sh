@@ -6,8 +6,8 @@
 # shellcheck disable=SC2154 # lib.sh sets out
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=../../scripts/ports.sh
-. "$TOP/scripts/ports.sh"
+# shellcheck source-path=SCRIPTDIR source=../../scripts/cluster/ports.sh
+. "$TOP/scripts/cluster/ports.sh"
 
 BUILD=${KV_BIN%/*}
 make_() { env -u MAKEFLAGS -u MAKELEVEL make -s "$@"; }

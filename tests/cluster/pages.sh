@@ -29,12 +29,12 @@ kvcli() { "$TMP/path/kvcli" "$@"; } # with the time that requests have here
 
 open_home() {
     mkdir -p "$HOME_DIR/scripts"
-    ln -s "$TOP"/{src,include,proto,tests,Makefile,build} "$HOME_DIR/"
+    ln -s "$TOP"/{src,include,proto,tests,docs,Makefile,build} "$HOME_DIR/"
     ln -s "$TOP"/scripts/* "$HOME_DIR/scripts/"
     DIR=$HOME_DIR/.cluster
     CLUSTERS+=("$DIR")
-    # shellcheck source=../../scripts/ports.sh
-    . "$TOP/scripts/ports.sh"
+    # shellcheck source=../../scripts/cluster/ports.sh
+    . "$TOP/scripts/cluster/ports.sh"
     free_range 60000 all_free 1 2 3 4 5 6 7 8 9 || die "there are free ports"
     export KV_BASE_PORT=$BASE KV_BIN
     cd "$HOME_DIR" || die "there is a folder"

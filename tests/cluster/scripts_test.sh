@@ -32,7 +32,7 @@ begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
 ports_stay_held() (
-    . scripts/ports.sh
+    . scripts/cluster/ports.sh
     starts() { grep -cs event=starting "$TMP/cold/n1/log"; }
     while kill -0 "$cold" 2>/dev/null && [ "$(starts)" != 2 ]; do
         BASE=$(sed -n 's/^BASE=//p' "$TMP/cold/cluster.conf" 2>/dev/null)
@@ -70,7 +70,7 @@ equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
 # ---- those that take no cluster ----
 
 exits "deps.sh names packages" 0 'librocksdb-dev' scripts/deps.sh --list
-exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/contrast/table.sh "$TMP"
+exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/bench/contrast/table.sh "$TMP"
 for script in scripts/{bench,bench-peers,growth-check,contrast,keys,cluster,install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help
 done

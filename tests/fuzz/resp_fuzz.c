@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "gate/glob.h"
-#include "gate/resp.h"
+#include "gate/redis/glob.h"
+#include "gate/redis/resp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

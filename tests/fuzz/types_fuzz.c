@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "gate/resp.h"
-#include "gate/types/type.h"
+#include "gate/redis/resp.h"
+#include "gate/redis/types/type.h"
 #include "gate/word.h"
 #include "kv_error.h"
 

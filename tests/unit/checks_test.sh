@@ -34,7 +34,7 @@ breach() {
     fresh_tree
     mkdir -p "$tree/${file%/*}"
     echo "$line" >>"$tree/$file"
-    if ! said=$(scripts/check-includes.sh "$tree") &&
+    if ! said=$(scripts/check/check-includes.sh "$tree") &&
         grep -qF -- "$file:$(wc -l <"$tree/$file"): " <<<"$said" && grep -qF -- "$expected" <<<"$said"; then
         found=0
     fi
@@ -42,7 +42,7 @@ breach() {
 }
 
 fresh_tree
-scripts/check-includes.sh "$tree" && clean=0 || clean=1
+scripts/check/check-includes.sh "$tree" && clean=0 || clean=1
 report "$clean" "a clean tree passes"
 
 breach src/coord/coord.c '#include "swim/swim.h"' 'coord/ may not include swim/'
@@ -72,7 +72,7 @@ breach src/extra/new.c '#include <stdint.h>' 'extra/ is not in the table'
 
 fresh_tree
 seq -f '/* line %g */' 601 >"$tree/tests/unit/long_test.c"
-said=$(scripts/check-includes.sh "$tree") && long=1 || long=0
+said=$(scripts/check/check-includes.sh "$tree") && long=1 || long=0
 report "$long" "a file of 601 lines: ${said%%$'\n'*}"
 
 # check-references.sh: FILE with TEXT in it has this to say, or nothing.
@@ -81,7 +81,7 @@ reference() {
     fresh_tree
     printf '# The design\n\n## Changing the ring\n' >"$tree/src/README.md"
     echo "$text" >"$tree/$file"
-    if said=$(scripts/check-references.sh "$tree"); then
+    if said=$(scripts/check/check-references.sh "$tree"); then
         [ -n "$expected" ] || found=0
     elif [ -n "$expected" ] && grep -qF -- "$expected" <<<"$said"; then
         found=0
@@ -107,8 +107,8 @@ purity() {
     rm -f "$tree/part.a"
     "${CC:-gcc}" -O2 -c -o "$tree/part.o" "$tree/part.c" && ar qcs "$tree/part.a" "$tree/part.o"
     if [ -z "$expected" ]; then
-        scripts/check-purity.sh "$tree/part.a" && found=0
-    elif ! said=$(scripts/check-purity.sh "$tree/part.a") && grep -qF -- "$expected" <<<"$said"; then
+        scripts/check/check-purity.sh "$tree/part.a" && found=0
+    elif ! said=$(scripts/check/check-purity.sh "$tree/part.a") && grep -qF -- "$expected" <<<"$said"; then
         found=0
     fi
     report $found "purity: $code"

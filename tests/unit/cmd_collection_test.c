@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-#include "cmd/shared/collection.h"
+#include "collection/collection.h"
 #include "cmd/shared/json.h"
 #include "kv_error.h"
 

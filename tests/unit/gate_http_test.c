@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "gate/gate.h"
-#include "gate/http_tag.h"
+#include "gate/http/http_tag.h"
 
 static void sums_have_all_their_digits(void **state)
 {

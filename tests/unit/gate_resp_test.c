@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "gate/reply.h"
-#include "gate/resp.h"
+#include "gate/redis/reply.h"
+#include "gate/redis/resp.h"
 #include "kv_error.h"
 
 #define LIMIT 1000u

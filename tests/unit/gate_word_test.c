@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "gate/glob.h"
+#include "gate/redis/glob.h"
 #include "gate/word.h"
 
 static void numbers_are_those_that_would_be_printed(void **state)

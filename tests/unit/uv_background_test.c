@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "uv_support.h"
-#include "uv/rowcount.h"
-#include "uv/storage_state.h"
+#include "storage/rowcount.h"
+#include "storage/storage_state.h"
 
 static void test_pages_of_whole_rows_count_in_memory(void **state)
 {

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "store/store.h"
-#include "uv/memory.h"
+#include "storage/memory.h"
 
 #define GIB ((size_t)1 << 30)
 #define MIB ((uint64_t)1 << 20)

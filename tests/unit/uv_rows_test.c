@@ -13,7 +13,7 @@
 #include "base/prng.h"
 #include "model/pack.h"
 #include "store/engine.h"
-#include "uv/storage_state.h"
+#include "storage/storage_state.h"
 
 static struct row row_of(uint64_t hlc, size_t bytes)
 {

@@ -6,7 +6,7 @@
 
 #include "uv_support.h"
 #include "model/pack.h"
-#include "uv/storage_state.h"
+#include "storage/storage_state.h"
 
 /* ---- writing ---- */
 

@@ -15,7 +15,7 @@
 #include "model/pack.h"
 #include "sim/store.h"
 #include "store/engine.h"
-#include "uv/storage_state.h"
+#include "storage/storage_state.h"
 
 enum { KEYS = 300, HOT_KEYS = 8, MEMBERS = 2, PARTITIONS = 8, BURST_MAX = 24, STEPS = 600, MEMORY = 8 << 20 };
 

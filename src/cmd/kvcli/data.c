@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/shared/collection.h"
+#include "collection/collection.h"
 #include "cmd/shared/file.h"
 #include "cmd/kvcli/kvcli.h"
 #include "kv_update.h"

@@ -3,7 +3,7 @@
 
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/kvcli.h"
-#include "cmd/shared/collection.h"
+#include "collection/collection.h"
 #include "kv_many.h"
 
 struct many {

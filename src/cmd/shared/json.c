@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/collection.h"
+#include "collection/collection.h"
 #include "cmd/shared/health.h"
 #include "cmd/shared/utf8.h"
 #include "cmd/shared/words.h"

@@ -1,0 +1,199 @@
+#include "cmd/kvgate/options.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/shared/config.h"
+#include "cmd/shared/flag.h"
+#include "cmd/shared/version.h"
+#include "kv_error.h"
+
+enum {
+    KEY_REDIS = 0x100,
+    KEY_HTTP,
+    KEY_CLUSTER,
+    KEY_STRICT,
+    KEY_HOST,
+    KEY_TRUST,
+    KEY_CONNECTIONS,
+    KEY_REQUEST,
+    KEY_MEMORY,
+    KEY_IDLE,
+    KEY_LOG,
+    KEY_LAB,
+    KEY_TIMEOUT,
+    KEY_KEYS,
+    KEY_USERS,
+    KEY_NEW_USER,
+    KEY_LAB_DIR,
+    KEY_LAB_CENTRE,
+};
+
+static const struct argp_option OPTIONS[] = {
+    {"redis", KEY_REDIS, "[HOST:]PORT", 0, "Where Redis clients reach it", 0},
+    {"http", KEY_HTTP, "[HOST:]PORT", 0, "Where browsers, curl and Prometheus reach it", 0},
+    {"nodes", 'n', "HOST:PORT,...", 0,
+     "Some nodes of the cluster; /metrics has the counters of the first ($KV_NODES, or the first five of "
+     "gureum up)",
+     0},
+    {"cluster", KEY_CLUSTER, "NAME", 0, "Its name: nodes of others are refused", 0},
+    {"replicas-read", 'r', "N", 0, "Copies that must answer a read; 0: a majority (0)", 0},
+    {"replicas-write", 'w', "N", 0, "Copies that must have a write on disk; 0: a majority (0)", 0},
+    {"strict", KEY_STRICT, NULL, 0,
+     "Only a key's homes count, and requests of a key happen one after the other", 0},
+    {"timeout", KEY_TIMEOUT, "MS", 0, "Of a request to the cluster (2000, and 1000 more per MiB of value)",
+     0},
+    {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost by which browsers may call it", 0},
+    {"keys", KEY_KEYS, "DIR", 0, "Speak TLS, to the nodes as well; 'gureum keys' makes them", 0},
+    {"users", KEY_USERS, "FILE", 0, "Who may use it by a password; 'gureum keys user' writes it", 0},
+    {"new-user", KEY_NEW_USER, "NAME:ROLE:PREFIX", 0,
+     "Print a line for the file of --users; the password comes from standard input", 0},
+    {"trust-network", KEY_TRUST, NULL, 0,
+     "Without --keys: listen on an address that is not loopback, though nothing is authenticated or "
+     "encrypted",
+     0},
+    {"connections", KEY_CONNECTIONS, "N", 0, "Clients at a time, of each kind (10000)", 0},
+    {"request-max", KEY_REQUEST, "MIB", 0, "Largest command or body (64)", 0},
+    {"memory", KEY_MEMORY, "MIB", 0,
+     "Most that unfinished requests and unread answers may take together; then a client that wants more is "
+     "closed (256)",
+     0},
+    {"idle", KEY_IDLE, "SECONDS", 0,
+     "Close connections that are silent for so long; 0: never (Redis clients 0, HTTP 120)", 0},
+    {"lab", KEY_LAB, "FILE", 0,
+     "The page may kill nodes and cut the network, by this cluster.sh; it says so itself", 0},
+    {"lab-dir", KEY_LAB_DIR, "DIR", 0, "Where the cluster.sh of --lab has its cluster", 0},
+    {"lab-centre", KEY_LAB_CENTRE, "HOST:PORT,...", 0,
+     "Nodes of the second cluster, with a hub, that the page may start and show beside it", 0},
+    {"log", KEY_LOG, "debug|info|warn|error", 0, "Least level of the lines on standard error (info)", 0},
+    {"config", CONFIG_KEY, "FILE", 0,
+     "Read settings from FILE: the long names above with _ for -, as name = value", 0},
+    {0},
+};
+
+static const char *address(struct argp_state *state, const char *what, const char *arg)
+{
+    struct sockaddr_storage at;
+    if (address_parse(arg, &at) != KV_OK)
+        argp_error(state, "%s '%s' is neither PORT nor HOST:PORT", what, arg);
+    return flag_keep(arg);
+}
+
+static void add_hosts(struct argp_state *state, const char *arg, struct gate_options *o)
+{
+    char *rest = flag_keep(arg);
+    for (char *one; (one = strsep(&rest, ",")) != NULL;) {
+        if (o->host_count == GATE_HOSTS_MAX)
+            argp_error(state, "--host: %u names at most", GATE_HOSTS_MAX);
+        else
+            o->hosts[o->host_count++] = one;
+    }
+}
+
+static _Noreturn void print_user(struct argp_state *state, const char *arg)
+{
+    char *name = flag_keep(arg), *role = strchr(name, ':'), *prefix = role ? strchr(role + 1, ':') : NULL;
+    if (!prefix)
+        argp_error(state, "--new-user NAME:ROLE:PREFIX");
+    else
+        *role = *prefix = 0;
+    exit(users_print_line(name, role + 1, prefix + 1));
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+    struct gate_options *o = state->input;
+    switch (key) {
+    case KEY_REDIS: o->redis = address(state, "--redis", arg); break;
+    case KEY_HTTP: o->http = address(state, "--http", arg); break;
+    case 'n': o->nodes = flag_keep(arg); break;
+    case KEY_CLUSTER: o->cluster = flag_keep(arg); break;
+    case 'r': o->r = (uint8_t)flag_number(state, "-r", arg, 0, 7); break;
+    case 'w': o->w = (uint8_t)flag_number(state, "-w", arg, 0, 7); break;
+    case KEY_STRICT: o->strict = true; break;
+    case KEY_HOST: add_hosts(state, arg, o); break;
+    case KEY_TRUST: o->trust_network = true; break;
+    case KEY_CONNECTIONS:
+        o->connections_max = (uint32_t)flag_number(state, "--connections", arg, 1, 1000000);
+        break;
+    case KEY_REQUEST: o->request_max_mib = (uint32_t)flag_number(state, "--request-max", arg, 1, 1024); break;
+    case KEY_MEMORY: o->memory_mib = (uint32_t)flag_number(state, "--memory", arg, 1, 1 << 20); break;
+    case KEY_IDLE:
+        o->idle_s = (uint32_t)flag_number(state, "--idle", arg, 0, 86400 * 365);
+        o->idle_said = true;
+        break;
+    case KEY_TIMEOUT: o->timeout_ms = (uint32_t)flag_number(state, "--timeout", arg, 1, 600000); break;
+    case KEY_KEYS: o->keys = flag_keep(arg); break;
+    case KEY_USERS: o->users = flag_keep(arg); break;
+    case KEY_NEW_USER: print_user(state, arg); break;
+    case KEY_LAB: o->lab = flag_keep(arg); break;
+    case KEY_LAB_DIR: o->lab_dir = flag_keep(arg); break;
+    case KEY_LAB_CENTRE: o->lab_centre = flag_keep(arg); break;
+    case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
+    case CONFIG_KEY: break;
+    case ARGP_KEY_ARG: argp_error(state, "'%s' is not understood", arg); break;
+    default: return ARGP_ERR_UNKNOWN;
+    }
+    return 0;
+}
+
+static const char DOC[] = "Lets Redis clients, browsers, curl and Prometheus use a Gureum cluster.\v"
+                          "Examples:\n"
+                          "  kvgate --redis 7701 --http 7901               # the cluster of 'gureum up'\n"
+                          "  kvgate --redis 6379 --nodes 127.0.0.1:7601,127.0.0.1:7602 --strict\n"
+                          "  redis-cli -p 7701 set greeting 'hello, cloud'\n"
+                          "  curl localhost:7901/kv/greeting\n\n"
+                          "Any number may run, beside nodes or beside the programs that use them.\n"
+                          "SIGTERM: answers what is in flight, leaves: 0.\n"
+                          "Exit 1: could not start; 2: wrong usage.";
+
+static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
+
+static _Noreturn void usage(const char *text)
+{
+    fprintf(stderr, "kvgate: %s\nTry 'kvgate --help'.\n", text);
+    exit(2);
+}
+
+static const char *below(const char *dir, const char *name)
+{
+    size_t size = strlen(dir) + strlen(name) + 2;
+    char *path = malloc(size);
+    if (!path)
+        exit(1);
+    (void)snprintf(path, size, "%s/%s", dir, name);
+    return path;
+}
+
+static bool is_loopback(const char *text)
+{
+    struct sockaddr_storage at;
+    return address_parse(text, &at) == KV_OK && address_is_loopback((struct sockaddr *)&at);
+}
+
+void gate_options_parse(int argc, char **argv, struct gate_options *out)
+{
+    *out = (struct gate_options){
+        .connections_max = 10000, .request_max_mib = 64, .memory_mib = 256, .log_level = LOG_INFO};
+    argp_program_version = GUREUM_VERSION_TEXT("kvgate");
+    argp_err_exit_status = 2;
+    config_parse("kvgate", argc, argv, &PARSER, out);
+    if (!out->redis && !out->http)
+        usage("--redis PORT or --http PORT is needed, or both");
+    if (!out->trust_network && !out->keys &&
+        ((out->redis && !is_loopback(out->redis)) || (out->http && !is_loopback(out->http))))
+        usage("that address is not loopback: without --keys, connections are neither authenticated nor "
+              "encrypted; "
+              "--trust-network says that you trust every machine that can reach it");
+    if (!out->lab != !out->lab_dir)
+        usage("--lab and --lab-dir go together");
+    if (out->lab_centre && !out->lab_dir)
+        usage("--lab-centre is for a gate with --lab");
+    if (out->lab_centre)
+        out->lab_centre_dir = below(out->lab_dir, "centre");
+    if (!out->nodes)
+        out->nodes = getenv("KV_NODES");
+    if (!out->nodes || !*out->nodes)
+        out->nodes = KV_NODES_DEFAULT;
+}

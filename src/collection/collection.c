@@ -1,0 +1,162 @@
+#include "collection/collection.h"
+
+#include <math.h>
+
+#include "kv_error.h"
+
+#define LONG 255u /* the length follows in four bytes */
+
+static const struct bytes MAGIC = {(const uint8_t *)"\0gureum", 7};
+
+enum collection_kind collection_kind_of(struct bytes value)
+{
+    if (value.len < COLLECTION_HEADER_BYTES || !bytes_starts_with(value, MAGIC))
+        return COLLECTION_NONE;
+    switch (value.data[MAGIC.len]) {
+    case 'h': return COLLECTION_HASH;
+    case 'l': return COLLECTION_LIST;
+    case 's': return COLLECTION_SET;
+    case 'z': return COLLECTION_SORTED;
+    default: return COLLECTION_UNKNOWN;
+    }
+}
+
+const char *collection_name(enum collection_kind kind)
+{
+    switch (kind) {
+    case COLLECTION_NONE: return "string";
+    case COLLECTION_HASH: return "hash";
+    case COLLECTION_LIST: return "list";
+    case COLLECTION_SET: return "set";
+    case COLLECTION_SORTED: return "zset";
+    case COLLECTION_UNKNOWN: break;
+    }
+    return "unknown";
+}
+
+/* ---- reading ---- */
+
+enum collection_kind collection_open(struct bytes value, struct collection *out)
+{
+    *out = (struct collection){.kind = collection_kind_of(value)};
+    if (out->kind == COLLECTION_NONE || out->kind == COLLECTION_UNKNOWN)
+        return out->kind;
+    uint32_t count = be32_get(value.data + 8), size = be32_get(value.data + 12);
+    if (count == 0 || count > size || size > value.len - COLLECTION_HEADER_BYTES)
+        return out->kind = COLLECTION_UNKNOWN;
+    out->left = count;
+    out->in = bytes_of(value.data + COLLECTION_HEADER_BYTES, size);
+    return out->kind;
+}
+
+size_t collection_bytes(struct bytes value)
+{
+    struct collection c;
+    enum collection_kind kind = collection_open(value, &c);
+    return kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN ? 0 : COLLECTION_HEADER_BYTES + c.in.len;
+}
+
+static bool take_string(struct bytes *in, struct bytes *out)
+{
+    uint8_t first;
+    uint32_t len;
+    if (bytes_take_byte(in, &first) != KV_OK)
+        return false;
+    len = first;
+    if (first == LONG && (bytes_take_be32(in, &len) != KV_OK || len < LONG))
+        return false;
+    return bytes_take(in, len, out) == KV_OK;
+}
+
+static bool take_score(struct bytes *in, double *out)
+{
+    uint64_t bits;
+    if (bytes_take_be64(in, &bits) != KV_OK)
+        return false;
+    memcpy(out, &bits, sizeof bits);
+    return !isnan(*out);
+}
+
+int collection_compare(enum collection_kind kind, const struct collection_item *a,
+                       const struct collection_item *b)
+{
+    if (kind == COLLECTION_LIST)
+        return 0;
+    if (kind == COLLECTION_SORTED && (a->score < b->score || a->score > b->score))
+        return a->score < b->score ? -1 : 1;
+    return bytes_cmp(a->name, b->name);
+}
+
+bool collection_next(struct collection *c, struct collection_item *out)
+{
+    if (c->left == 0 || c->broken) {
+        c->broken |= c->in.len > 0;
+        return false;
+    }
+    c->left--;
+    *out = (struct collection_item){0};
+    bool ok = (c->kind != COLLECTION_SORTED || take_score(&c->in, &out->score)) &&
+              take_string(&c->in, &out->name) &&
+              (c->kind != COLLECTION_HASH || take_string(&c->in, &out->value));
+    if (ok && c->begun && c->kind != COLLECTION_LIST)
+        ok = collection_compare(c->kind, &c->last, out) < 0;
+    c->last = *out;
+    c->begun = true;
+    c->broken = !ok;
+    return ok;
+}
+
+/* ---- writing ---- */
+
+static size_t string_bytes(struct bytes s)
+{
+    return s.len + (s.len < LONG ? 1 : 5);
+}
+
+static uint8_t *put_string(uint8_t *to, struct bytes s)
+{
+    *to++ = (uint8_t)(s.len < LONG ? s.len : LONG);
+    if (s.len >= LONG) {
+        be32_put(to, (uint32_t)s.len);
+        to += 4;
+    }
+    if (s.len)
+        memcpy(to, s.data, s.len);
+    return to + s.len;
+}
+
+static uint8_t *put_score(uint8_t *to, double score)
+{
+    uint64_t bits;
+    memcpy(&bits, &score, sizeof bits);
+    be64_put(to, bits);
+    return to + sizeof bits;
+}
+
+int collection_write(struct buf *to, enum collection_kind kind, const struct collection_item *items,
+                     uint32_t count)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size += string_bytes(items[i].name) + (kind == COLLECTION_HASH ? string_bytes(items[i].value) : 0) +
+                (kind == COLLECTION_SORTED ? sizeof(uint64_t) : 0);
+    if (size > COLLECTION_MAX_BYTES - COLLECTION_HEADER_BYTES)
+        return KV_E_TOO_LARGE;
+    if (buf_reserve(to, COLLECTION_HEADER_BYTES + size) != KV_OK)
+        return KV_E_NO_MEMORY;
+    uint8_t *at = to->data + to->len;
+    memcpy(at, MAGIC.data, MAGIC.len);
+    at[MAGIC.len] = (uint8_t)kind;
+    be32_put(at + 8, count);
+    be32_put(at + 12, (uint32_t)size);
+    at += COLLECTION_HEADER_BYTES;
+    for (uint32_t i = 0; i < count; i++) {
+        if (kind == COLLECTION_SORTED)
+            at = put_score(at, items[i].score);
+        at = put_string(at, items[i].name);
+        if (kind == COLLECTION_HASH)
+            at = put_string(at, items[i].value);
+    }
+    to->len += COLLECTION_HEADER_BYTES + size;
+    return KV_OK;
+}

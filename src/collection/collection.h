@@ -1,0 +1,76 @@
+/* Hashes, lists, sets and sorted sets as values of the store: the gate writes them, kvcli prints them. Numbers are
+ * big-endian:
+ *
+ *     0           7      8       12     16
+ *     | 00 gureum | kind | count | size | item | item ...
+ *
+ *     h  hash          name, value     by name
+ *     l  list          element         as they stand in the list
+ *     s  set           member          by name
+ *     z  sorted set    score, member   by score, then by name; a score is an IEEE 754
+ *                                    double, never -0
+ *
+ * A string is one byte that says its length, and then itself; from 255 bytes on that byte is 255, and the length follows
+ * in four. So the same content is always the same bytes. There is no empty collection. `size` is that of all items.
+ * Bytes behind them are none of it: nodes append to any value (KV_APPEND), and must not do harm.
+ *
+ * Values that begin with these seven bytes are never strings. One whose kind is unknown is of a later release. */
+#ifndef COLLECTION_COLLECTION_H
+#define COLLECTION_COLLECTION_H
+
+#include "base/buf.h"
+
+#define COLLECTION_MAX_BYTES    (1u << 20) /* each change writes all of it */
+#define COLLECTION_HEADER_BYTES 16u
+
+enum collection_kind {
+    COLLECTION_NONE = 0, /* a string */
+    COLLECTION_HASH = 'h',
+    COLLECTION_LIST = 'l',
+    COLLECTION_SET = 's',
+    COLLECTION_SORTED = 'z',
+    COLLECTION_UNKNOWN = '?',
+};
+
+struct collection_item {
+    struct bytes name; /* in a list: the element */
+    union {
+        struct bytes value; /* of a hash */
+        double score;       /* of a sorted set */
+    };
+};
+
+/* One that is being read. */
+struct collection {
+    enum collection_kind kind;
+    uint32_t left; /* items */
+    struct bytes in;
+    struct collection_item last;
+    bool begun, broken;
+};
+
+/* Looks at the first COLLECTION_HEADER_BYTES only. */
+enum collection_kind collection_kind_of(struct bytes value);
+
+/* As Redis calls it. */
+const char *collection_name(enum collection_kind kind);
+
+/* COLLECTION_UNKNOWN: it cannot be read. */
+enum collection_kind collection_open(struct bytes value, struct collection *out);
+
+/* Of the collection alone, without what may be behind it. 0: it cannot be read. */
+size_t collection_bytes(struct bytes value);
+
+/* The next item, which lies in the value. False: there is none, or c->broken. */
+bool collection_next(struct collection *c, struct collection_item *out);
+
+/* The order in which items are written; 0: the same. Lists have none. */
+int collection_compare(enum collection_kind kind, const struct collection_item *a,
+                       const struct collection_item *b);
+
+/* Appends the value that has these items, which are in order. KV_E_TOO_LARGE: it would have more than
+ * COLLECTION_MAX_BYTES. */
+int collection_write(struct buf *to, enum collection_kind kind, const struct collection_item *items,
+                     uint32_t count);
+
+#endif

@@ -1,0 +1,538 @@
+#include "gate/http/http.h"
+
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/shared/file.h"
+#include "cmd/shared/json.h"
+#include "gate/lab/load.h"
+#include "gate/word.h"
+
+#define HTTP_IDLE_S        120u /* clients open another connection when they need one */
+#define KEEPALIVE_S        60
+#define STREAM_BLOCK_BYTES (16u << 10) /* written at once */
+
+/* TLS 1.2 and newer, as at the other ports. */
+static const char TLS_PRIORITIES[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
+
+/* What the queries of requests for a key may say. */
+#define REQUEST " key r w strict explain via "
+
+static const struct http_route ROUTES[] = {
+    {"GET", "/kv/", http_get, "GET /kv/KEY", REQUEST},
+    {"PUT", "/kv/", http_put, "PUT /kv/KEY", REQUEST "ttl "},
+    {"DELETE", "/kv/", http_delete, "DELETE /kv/KEY", REQUEST},
+    {"GET", "/kv", http_list, "GET /kv", " prefix limit cursor values "},
+    {"POST", "/kv", http_get_many, "POST /kv", NULL},
+    {"PUT", "/renew", http_renew, "PUT /renew", " prefix ttl "},
+    {"GET", "/follow", http_follow, "GET /follow", " prefix "},
+    {"GET", "/status", http_status, "GET /status", NULL},
+    {"GET", "/ring", http_ring, "GET /ring", NULL},
+    {"GET", "/where/", http_where, "GET /where/KEY", " key "},
+    {"GET", "/stats/", http_stats, "GET /stats/NODE", NULL},
+    {"GET", "/stats", http_stats, "GET /stats/NODE", NULL},
+    {"GET", "/healthz", http_health, "GET /healthz", NULL},
+    {"GET", "/metrics", http_metrics, "GET /metrics", NULL},
+    {"GET", "/", http_page, "GET /", NULL},
+    {"GET", "/page/", http_page, "GET /", NULL},
+    {"GET", "/view", http_view, "GET /view", NULL},
+    {"GET", "/copies/", http_copies, "GET /copies/KEY", " key "},
+    {"GET", "/load", http_load, "GET /load", " after "},
+    {"POST", "/load", http_set_load, "POST /load", " rate "},
+    {"GET", "/lab", http_lab, "GET /lab", NULL},
+    {"POST", "/beside", http_beside, "POST /beside", " after "},
+    {"POST", "/lab", http_order, "POST /lab", " order nodes of "},
+    {"POST", "/lab/line", http_line, "POST /lab/line", " a b delay loss "},
+};
+
+#define ROUTE_COUNT (sizeof ROUTES / sizeof *ROUTES)
+
+struct http {
+    struct gate *gate;
+    struct MHD_Daemon *daemon;
+    uv_poll_t poll;
+    uv_timer_t timer;
+    uv_prepare_t prepare;
+    uint32_t requests;
+    char token[33];
+    struct viewer *viewer;
+    struct load *load, *beside[2];
+    struct lab *lab, *lab_centre;
+    struct followers *followers;
+    bool resumed; /* libmicrohttpd has to be run before the loop sleeps */
+    bool stopping;
+};
+
+/* ---- answering ---- */
+
+static const char *const SAFE_HEADERS[][2] = {
+    {"X-Content-Type-Options", "nosniff"},
+    {"Cache-Control", "no-store"},
+};
+
+/* Values are what users put there: no browser takes one for a page or a script. */
+static const char VALUE_POLICY[] = "default-src 'none'; sandbox";
+static const char PAGE_POLICY[] = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; "
+                                  "connect-src 'self' http://localhost:* http://127.0.0.1:* "
+                                  "https://localhost:* https://127.0.0.1:*; base-uri "
+                                  "'none'; form-action 'none'; frame-ancestors 'none'";
+
+static void answer(struct http_request *q, unsigned status, const char *type, struct MHD_Response *response)
+{
+    q->response = response;
+    q->status = status;
+    if (type)
+        http_header(q, MHD_HTTP_HEADER_CONTENT_TYPE, type);
+    for (size_t i = 0; i < sizeof SAFE_HEADERS / sizeof *SAFE_HEADERS; i++)
+        http_header(q, SAFE_HEADERS[i][0], SAFE_HEADERS[i][1]);
+    http_header(q, "Content-Security-Policy",
+                q->route && q->route->run == http_page ? PAGE_POLICY : VALUE_POLICY);
+    if (q->suspended) {
+        q->suspended = false;
+        q->http->resumed = true;
+        MHD_resume_connection(q->connection);
+    }
+}
+
+void http_answer(struct http_request *q, unsigned status, const char *type, struct bytes body)
+{
+    answer(q, status, type,
+           MHD_create_response_from_buffer(body.len, (void *)(uintptr_t)body.data, MHD_RESPMEM_MUST_COPY));
+}
+
+void http_answer_stream(struct http_request *q, const char *type, MHD_ContentReaderCallback read,
+                        MHD_ContentReaderFreeCallback gone, void *arg)
+{
+    answer(q, MHD_HTTP_OK, type,
+           MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, read, arg, gone));
+}
+
+void http_resume(struct http *h, struct MHD_Connection *connection)
+{
+    h->resumed = true;
+    MHD_resume_connection(connection);
+}
+
+static ssize_t no_body(void *arg, uint64_t at, char *out, size_t most)
+{
+    (void)arg, (void)at, (void)out, (void)most;
+    return MHD_CONTENT_READER_END_WITH_ERROR;
+}
+
+void http_answer_unchanged(struct http_request *q, uint64_t len)
+{
+    answer(q, MHD_HTTP_NOT_MODIFIED, NULL, MHD_create_response_from_callback(len, 1, no_body, NULL, NULL));
+}
+
+void http_header(struct http_request *q, const char *name, const char *value)
+{
+    if (q->response)
+        (void)MHD_add_response_header(q->response, name, value);
+}
+
+void http_answer_json(struct http_request *q, unsigned status, json_t *body)
+{
+    char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    json_decref(body);
+    if (text) {
+        struct buf line = {0};
+        (void)buf_append(&line, bytes_str(text));
+        (void)buf_append_byte(&line, '\n');
+        http_answer(q, status, "application/json", buf_bytes(&line));
+        buf_deinit(&line);
+    } else {
+        http_answer(q, MHD_HTTP_INTERNAL_SERVER_ERROR, "text/plain", bytes_str("out of memory\n"));
+    }
+    free(text);
+}
+
+static unsigned status_of(const struct http_request *q, int status)
+{
+    bool writes = q->route && q->route->method[0] != 'G';
+    switch (status) {
+    case KV_E_NOT_FOUND: return MHD_HTTP_NOT_FOUND;
+    case KV_E_CONDITION: return MHD_HTTP_PRECONDITION_FAILED;
+    case KV_E_TOO_LARGE: return MHD_HTTP_CONTENT_TOO_LARGE;
+    case KV_E_INVALID: return MHD_HTTP_BAD_REQUEST;
+    case KV_E_NOT_PERMITTED: return MHD_HTTP_FORBIDDEN;
+    case KV_E_TIMEOUT: return MHD_HTTP_GATEWAY_TIMEOUT;
+    case KV_E_OVERLOADED: return writes ? MHD_HTTP_INSUFFICIENT_STORAGE : MHD_HTTP_SERVICE_UNAVAILABLE;
+    default: return MHD_HTTP_SERVICE_UNAVAILABLE;
+    }
+}
+
+void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *r)
+{
+    bool unproven = r && status == KV_E_NOT_FOUND && !r->proven;
+    json_t *o = json_pack("{s:s, s:s}", "status", kv_error_word(status), "message",
+                          unproven ? HTTP_UNPROVEN : message);
+    if (r)
+        json_object_update_new(o, json_pack("{s:i, s:i, s:i, s:i, s:b}", "asked", r->asked, "acked", r->acked,
+                                            "needed", r->needed, "reachable", r->reachable, "unknown",
+                                            r->unknown));
+    http_answer_json(q, status_of(q, status), o);
+}
+
+void http_sent(struct http_request *q, int rc)
+{
+    if (rc != KV_OK)
+        http_fail(q, rc, kv_reason(), NULL);
+}
+
+void http_refuse(struct http_request *q, unsigned status, const char *message)
+{
+    http_answer_json(q, status, json_pack("{s:s, s:s}", "status", "refused", "message", message));
+}
+
+/* ---- what its files share ---- */
+
+bool http_is_ordered(struct http_request *q)
+{
+    const char *token = http_request_header(q, "Gureum-Token");
+    if (token && strcmp(token, q->http->token) == 0)
+        return true;
+    http_refuse(q, MHD_HTTP_FORBIDDEN, "orders come from this gate's own page, which knows its token");
+    return false;
+}
+
+const char *http_token(const struct http *h)
+{
+    return h->token;
+}
+
+struct viewer *http_viewer(struct http *h)
+{
+    return h->viewer;
+}
+
+struct load *http_loader(struct http *h)
+{
+    return h->load;
+}
+
+struct load **http_besides(struct http *h)
+{
+    return h->beside;
+}
+
+struct lab *http_laboratory(struct http *h, bool centre)
+{
+    return centre ? h->lab_centre : h->lab;
+}
+
+struct followers *http_followers(struct http *h)
+{
+    return h->followers;
+}
+
+/* ---- routes ---- */
+
+/* Browsers change a path that ends in `..`, even if it is escaped; so a key may stand in the query instead. */
+static bool takes_key(const struct http_route *r)
+{
+    return r->takes && strstr(r->takes, " key ");
+}
+
+static bool fits(const struct http_route *r, const char *path)
+{
+    size_t len = strlen(r->path);
+    return len > 1 && r->path[len - 1] == '/'
+               ? strncmp(path, r->path, len) == 0 && (path[len] || takes_key(r))
+               : strcmp(path, r->path) == 0;
+}
+
+static bool take_rest(struct http_request *q, const char *rest)
+{
+    struct buf key = {0};
+    if (!word_unescape(bytes_str(rest), &q->rest)) {
+        http_refuse(q, MHD_HTTP_BAD_REQUEST, "the path has a % that no two hex digits follow");
+    } else if (http_query_ok(q) && takes_key(q->route) && http_argument(q, "key", &key)) {
+        if (q->rest.len)
+            http_fail(q, KV_E_INVALID, "the key is in the path or in the query, not in both", NULL);
+        else
+            (void)buf_set(&q->rest, buf_bytes(&key));
+    }
+    buf_deinit(&key);
+    return !q->response;
+}
+
+/* False after an answer. */
+static bool find_route(struct http_request *q, const char *method, const char *path)
+{
+    char allowed[64] = "";
+    for (size_t i = 0; i < ROUTE_COUNT; i++) {
+        const struct http_route *r = &ROUTES[i];
+        if (!fits(r, path))
+            continue;
+        if (strcmp(method, r->method) == 0 ||
+            (strcmp(method, "HEAD") == 0 && strcmp(r->method, "GET") == 0)) {
+            q->route = r;
+            return take_rest(q, path + strlen(r->path));
+        }
+        size_t len = strlen(allowed);
+        (void)snprintf(allowed + len, sizeof allowed - len, "%s%s", len ? ", " : "", r->method);
+    }
+    if (!allowed[0]) {
+        http_refuse(q, MHD_HTTP_NOT_FOUND,
+                    "there is no such page; /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, "
+                    "/healthz and /metrics are");
+        return false;
+    }
+    http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED, "this method is not for that page");
+    http_header(q, MHD_HTTP_HEADER_ALLOW, allowed);
+    return false;
+}
+
+/* ---- libmicrohttpd calls ---- */
+
+/* Escapes are left to http_argument and find_route: a key may have any bytes, also NUL. */
+static size_t keep_escapes(void *arg, struct MHD_Connection *connection, char *text)
+{
+    (void)arg;
+    (void)connection;
+    return strlen(text);
+}
+
+/* Without this a body that is too large would be sent in full before it is refused. */
+static bool announces_too_much(const struct http_request *q)
+{
+    const char *length = http_request_header(q, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    return length && strtoull(length, NULL, 10) > (uint64_t)q->gate->o->request_max_mib << 20;
+}
+
+static void refuse_large(struct http_request *q)
+{
+    char text[64];
+    (void)snprintf(text, sizeof text, "a body has %u MiB at most", q->gate->o->request_max_mib);
+    http_fail(q, KV_E_TOO_LARGE, text, NULL);
+}
+
+static enum MHD_Result take_body(struct http_request *q, const char *data, size_t *size)
+{
+    size_t before = q->body.cap;
+    if (q->response) { /* refused: what still comes is dropped */
+    } else if (q->body.len + *size > (size_t)q->gate->o->request_max_mib << 20) {
+        refuse_large(q);
+    } else if (buf_append(&q->body, bytes_of(data, *size)) != KV_OK ||
+               !gate_waits(q->gate, before, q->body.cap)) {
+        http_fail(q, KV_E_OVERLOADED, "this gate has too many unfinished requests", NULL);
+    }
+    *size = 0;
+    return MHD_YES;
+}
+
+static enum MHD_Result queue(struct http_request *q)
+{
+    q->queued = true;
+    return MHD_queue_response(q->connection, q->status, q->response);
+}
+
+static struct http_request *begin(struct http *h, struct MHD_Connection *connection)
+{
+    struct http_request *q = calloc(1, sizeof *q);
+    if (!q)
+        return NULL;
+    *q = (struct http_request){
+        .http = h, .gate = h->gate, .connection = connection, .begun_us = uv_hrtime() / 1000};
+    h->requests++;
+    return q;
+}
+
+static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, const char *path,
+                                  const char *method, const char *version, const char *data, size_t *size,
+                                  void **state)
+{
+    struct http_request *q = *state;
+    (void)version;
+    if (!q) {
+        q = *state = begin(arg, connection);
+        if (!q)
+            return MHD_NO;
+        path = http_may_ask(q, method, path);
+        if (path && find_route(q, method, path) && announces_too_much(q))
+            refuse_large(q);
+        return q->response ? queue(q) : MHD_YES;
+    }
+    if (*size)
+        return take_body(q, data, size);
+    if (!q->response && !q->asked) {
+        q->asked = true;
+        http_let_in(q);
+        if (!q->response) {
+            q->suspended = true;
+            MHD_suspend_connection(connection);
+            return MHD_YES;
+        }
+    }
+    return queue(q);
+}
+
+static void on_over(void *arg, struct MHD_Connection *connection, void **state,
+                    enum MHD_RequestTerminationCode how)
+{
+    struct http_request *q = *state;
+    (void)arg;
+    (void)connection;
+    (void)how;
+    if (!q)
+        return;
+    metrics_add(&q->gate->metrics,
+                metrics_call(&q->gate->metrics, "http", q->route ? q->route->name : "other"),
+                uv_hrtime() / 1000 - q->begun_us, q->status >= 500 || !q->queued);
+    if (q->response)
+        MHD_destroy_response(q->response);
+    (void)gate_waits(q->gate, q->body.cap, 0);
+    buf_deinit(&q->rest);
+    buf_deinit(&q->body);
+    buf_deinit(&q->match);
+    buf_deinit(&q->none_match);
+    q->http->requests--;
+    free(q);
+    *state = NULL;
+}
+
+/* ---- on the loop ---- */
+
+static void on_timer(uv_timer_t *timer);
+
+static void run(struct http *h)
+{
+    MHD_UNSIGNED_LONG_LONG ms;
+    h->resumed = false;
+    MHD_run(h->daemon);
+    if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
+        uv_timer_start(&h->timer, on_timer, ms, 0);
+    else
+        uv_timer_stop(&h->timer);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    run(timer->data);
+}
+
+static void on_news(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    run(poll->data);
+}
+
+static void on_prepare(uv_prepare_t *prepare)
+{
+    struct http *h = prepare->data;
+    if (h->resumed)
+        gate_stay_awake(h->gate);
+    while (h->resumed)
+        run(h);
+}
+
+/* Connections have what their listener has. */
+static void notice_vanished(int listener)
+{
+    static const int on = 1, silent_s = KEEPALIVE_S, every_s = KEEPALIVE_S / 3, times = 3;
+    (void)setsockopt(listener, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+    (void)setsockopt(listener, IPPROTO_TCP, TCP_KEEPIDLE, &silent_s, sizeof silent_s);
+    (void)setsockopt(listener, IPPROTO_TCP, TCP_KEEPINTVL, &every_s, sizeof every_s);
+    (void)setsockopt(listener, IPPROTO_TCP, TCP_KEEPCNT, &times, sizeof times);
+}
+
+int http_start(struct gate *g, struct http **out, const char **why)
+{
+    struct sockaddr_storage at;
+    struct http *h = calloc(1, sizeof *h);
+    if (!h)
+        return UV_ENOMEM;
+    *out = h;
+    h->gate = g;
+    uint64_t random[2];
+    h->viewer = viewer_make(g);
+    h->load = load_make(g, g->o->nodes, g->o->lab_dir);
+    h->lab = lab_make(g, g->o->lab_dir);
+    if (g->o->lab_centre) {
+        h->lab_centre = lab_make(g, g->o->lab_centre_dir);
+        h->beside[0] = load_make(g, g->o->lab_centre, g->o->lab_centre_dir);
+        h->beside[1] = load_make(g, g->o->nodes, g->o->lab_dir);
+    }
+    h->followers = followers_make(g, h);
+    if (!h->viewer || !h->load || !h->lab || !h->followers ||
+        (g->o->lab_centre && (!h->lab_centre || !h->beside[0] || !h->beside[1])) ||
+        uv_random(NULL, NULL, random, sizeof random, 0, NULL) != 0)
+        return UV_ENOMEM;
+    (void)snprintf(h->token, sizeof h->token, "%016llx%016llx", (unsigned long long)random[0],
+                   (unsigned long long)random[1]);
+    uv_timer_init(g->loop, &h->timer);
+    uv_prepare_init(g->loop, &h->prepare);
+    h->timer.data = h->prepare.data = h->poll.data = h;
+    uv_prepare_start(&h->prepare, on_prepare);
+    uv_unref((uv_handle_t *)&h->prepare);
+    (void)address_parse(g->o->http, &at);
+    if (g->o->keys && !http_keys_read(g->o->keys)) {
+        *why = "its key cannot be read";
+        return UV_EACCES;
+    }
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (g->o->keys ? MHD_USE_TLS : 0u) |
+                     (at.ss_family == AF_INET6 ? MHD_USE_DUAL_STACK : 0u);
+    struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)http_certificate},
+                                   {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)http_expect_tls, NULL},
+                                   {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)(uintptr_t)TLS_PRIORITIES},
+                                   {MHD_OPTION_END, 0, NULL}};
+    errno = 0;
+    h->daemon = MHD_start_daemon(
+        flags, 0, NULL, NULL, on_request, h, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&at,
+        MHD_OPTION_NOTIFY_COMPLETED, on_over, h, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)g->o->connections_max, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,
+        g->o->keys ? tls : &tls[3], MHD_OPTION_END);
+    if (!h->daemon) {
+        *why = errno ? strerror(errno) : "the address cannot be used";
+        return UV_EADDRINUSE;
+    }
+    notice_vanished(MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_LISTEN_FD)->listen_fd);
+    int rc =
+        uv_poll_init(g->loop, &h->poll, MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
+    h->poll.data = h;
+    return rc ? rc : uv_poll_start(&h->poll, UV_READABLE, on_news);
+}
+
+void http_stop(struct http *h)
+{
+    if (h->stopping)
+        return;
+    h->stopping = true;
+    followers_stop(h->followers);
+    MHD_socket listener = MHD_quiesce_daemon(h->daemon);
+    if (listener != MHD_INVALID_SOCKET)
+        close(listener);
+}
+
+bool http_stopped(const struct http *h)
+{
+    return h->requests == 0;
+}
+
+void http_let_go(struct http *h)
+{
+    struct load *all[] = {h->load, h->beside[0], h->beside[1]};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        if (all[i])
+            load_close(all[i]);
+}
+
+void http_destroy(struct http *h)
+{
+    if (h->daemon)
+        MHD_stop_daemon(h->daemon);
+    http_keys_forget();
+    free(h->viewer);
+    load_free(h->load);
+    load_free(h->beside[0]);
+    load_free(h->beside[1]);
+    free(h->lab);
+    free(h->lab_centre);
+    followers_free(h->followers);
+    free(h);
+}

@@ -1,0 +1,247 @@
+/* /kv: values by their keys. A value's stamp is its ETag, so If-Match and If-None-Match are conditional
+ * writes. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/shared/cursor.h"
+#include "cmd/shared/json.h"
+#include "cmd/shared/trace.h"
+#include "cmd/shared/utf8.h"
+#include "gate/http/http.h"
+#include "gate/http/http_tag.h"
+
+#define TTL_MAX_S    (UINT64_C(3600) * 24 * 365 * 100)
+#define LIST_DEFAULT 100u
+#define LIST_MAX     1000u
+#define VALUES_MAX   10000u
+#define FOR_EVER     UINT64_MAX
+#define TRIES_MAX    20u /* on a condition: each that fails means that another write came between */
+
+static const struct kv_stamp NO_VALUES = {.hlc = 1}; /* no value has this stamp */
+
+/* ?r=, ?w=, ?strict=1, over what the gate was told; ?via=n2 asks that node only; ?explain=1: the answer is the request's
+ * story. False after an answer. */
+static bool take_request(struct http_request *q, struct kv_request *out)
+{
+    const struct gate_options *o = q->gate->o;
+    uint64_t r, w, strict, explain;
+    if (!http_number(q, "r", 7, o->r, &r) || !http_number(q, "w", 7, o->w, &w) ||
+        !http_number(q, "strict", 1, o->strict, &strict) || !http_number(q, "explain", 1, 0, &explain))
+        return false;
+    q->explain = explain;
+    *out =
+        (struct kv_request){.r = (uint8_t)r,
+                            .w = (uint8_t)w,
+                            .flags = (strict ? KV_STRICT : KV_SLOPPY) | (explain ? KV_EXPLAIN : 0),
+                            .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
+    return true;
+}
+
+/* As kvcli --json explain prints it. */
+static void tell(struct http_request *q, const struct kv_result *r)
+{
+    json_t *o = json_result(buf_bytes(&q->rest), r, r->status == KV_OK && q->route->run == http_get);
+    json_object_set_new(o, "message",
+                        json_string(r->status == KV_E_NOT_FOUND && !r->proven ? HTTP_UNPROVEN : r->message));
+    json_object_set_new(o, "trace", json_trace(r));
+    http_answer_json(q, MHD_HTTP_OK, o);
+}
+
+static void add_etag(struct http_request *q, struct kv_stamp stamp)
+{
+    char tag[TAG_MAX_BYTES];
+    if (stamp.hlc)
+        http_header(q, MHD_HTTP_HEADER_ETAG, tag_write(stamp, tag));
+}
+
+/* If-Match and If-None-Match. False after an answer. */
+static bool take_condition(struct http_request *q)
+{
+    bool match = http_field(q, MHD_HTTP_HEADER_IF_MATCH, &q->match),
+         none = http_field(q, MHD_HTTP_HEADER_IF_NONE_MATCH, &q->none_match);
+    if ((!match || tag_is_list(buf_bytes(&q->match))) && (!none || tag_is_list(buf_bytes(&q->none_match))))
+        return true;
+    http_fail(q, KV_E_INVALID, "If-Match and If-None-Match take * or ETags as they came, with their quotes",
+              NULL);
+    return false;
+}
+
+/* Whether the request is meant for the value that is there. */
+static bool holds(const struct http_request *q, struct kv_stamp there)
+{
+    return tag_match(buf_bytes(&q->match), there) && tag_none_match(buf_bytes(&q->none_match), there);
+}
+
+/* ---- GET ---- */
+
+static void on_value(const struct kv_result *r, void *arg)
+{
+    struct http_request *q = arg;
+    struct bytes value = bytes_of(r->value, r->value_len);
+    char ttl[32];
+    if (q->explain) {
+        tell(q, r);
+        return;
+    }
+    if (r->status != KV_OK) {
+        http_fail(q, r->status, r->message, r);
+        return;
+    }
+    if (!tag_match(buf_bytes(&q->match), r->stamp))
+        http_fail(q, KV_E_CONDITION, "another value is there", r);
+    else if (!tag_none_match(buf_bytes(&q->none_match), r->stamp))
+        http_answer_unchanged(q, value.len);
+    else
+        http_answer(q, MHD_HTTP_OK, utf8_ok(value) ? "text/plain; charset=utf-8" : "application/octet-stream",
+                    value);
+    add_etag(q, r->stamp);
+    if (r->ttl_ms) {
+        (void)snprintf(ttl, sizeof ttl, "%llu", (unsigned long long)r->ttl_ms);
+        http_header(q, "Gureum-TTL-Ms", ttl);
+    }
+}
+
+void http_get(struct http_request *q)
+{
+    struct kv_request request;
+    if (take_request(q, &request) && take_condition(q))
+        http_sent(q, kv_get(q->gate->kv, q->rest.data, q->rest.len, &request, on_value, q));
+}
+
+/* ---- PUT and DELETE ---- */
+
+static void on_written(const struct kv_result *r, void *arg)
+{
+    struct http_request *q = arg;
+    bool deletes = q->route->run == http_delete;
+    if (q->explain) {
+        tell(q, r);
+        return;
+    }
+    if (r->status != KV_OK && !(deletes && r->status == KV_E_NOT_FOUND)) {
+        http_fail(q, r->status, r->message, r);
+        add_etag(q, r->status == KV_E_CONDITION ? r->stamp : (struct kv_stamp){0});
+        return;
+    }
+    http_answer(q, MHD_HTTP_NO_CONTENT, NULL, (struct bytes){NULL, 0});
+    if (!deletes)
+        add_etag(q, r->stamp);
+}
+
+static void on_updated(const struct kv_result *r, void *arg);
+
+static void update(struct http_request *q, enum kv_condition condition, struct kv_stamp stamp)
+{
+    q->update.condition = condition;
+    q->update.stamp = stamp;
+    http_sent(q, kv_update(q->gate->kv, q->rest.data, q->rest.len, &q->update, &q->request, on_updated, q));
+}
+
+/* A step is on one condition, and a list has many. One that failed tells what is there: if the request is meant for that
+ * too, the next step is for exactly that. */
+static void on_updated(const struct kv_result *r, void *arg)
+{
+    struct http_request *q = arg;
+    if (r->status == KV_E_CONDITION && q->tries++ < TRIES_MAX && holds(q, r->stamp))
+        update(q, r->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT, r->stamp);
+    else
+        on_written(r, q);
+}
+
+static void update_if(struct http_request *q)
+{
+    struct bytes match = buf_bytes(&q->match), none = buf_bytes(&q->none_match);
+    struct kv_stamp stamp;
+    if (tag_is_any(match) && !none.len)
+        update(q, KV_IF_PRESENT, (struct kv_stamp){0});
+    else if (tag_is_any(none) && !match.len)
+        update(q, KV_IF_ABSENT, (struct kv_stamp){0});
+    else if (tag_first(match, &stamp) && holds(q, stamp))
+        update(q, KV_IF_STAMP, stamp);
+    else
+        update(q, KV_IF_STAMP, NO_VALUES); /* which tells what is there */
+}
+
+static void write_key(struct http_request *q, struct kv_update u)
+{
+    struct kv_request request;
+    struct kv *kv = q->gate->kv;
+    struct bytes key = buf_bytes(&q->rest);
+    if (!take_request(q, &request) || !take_condition(q))
+        return;
+    if (q->match.len || q->none_match.len) {
+        q->update = u;
+        q->request = request;
+        update_if(q);
+    } else if ((request.flags & KV_STRICT) && !q->explain) {
+        http_sent(q, kv_update(kv, key.data, key.len, &u, &request, on_written, q));
+    } else if (u.what == KV_SET) {
+        request.ttl_ms = u.ttl_ms;
+        http_sent(q, kv_put(kv, key.data, key.len, u.value, u.value_len, &request, on_written, q));
+    } else {
+        http_sent(q, kv_del(kv, key.data, key.len, &request, on_written, q));
+    }
+}
+
+void http_put(struct http_request *q)
+{
+    uint64_t ttl_s;
+    if (http_request_header(q, MHD_HTTP_HEADER_CONTENT_RANGE))
+        http_fail(q, KV_E_INVALID, "Content-Range: a value is replaced as a whole", NULL);
+    else if (!http_number(q, "ttl", TTL_MAX_S, FOR_EVER, &ttl_s)) {
+    } else if (ttl_s == 0)
+        http_fail(q, KV_E_INVALID, "ttl: 1 second at least; without it the value stays", NULL);
+    else
+        write_key(q, (struct kv_update){.what = KV_SET,
+                                        .value = q->body.data,
+                                        .value_len = q->body.len,
+                                        .ttl_ms = ttl_s == FOR_EVER ? 0 : ttl_s * 1000});
+}
+
+void http_delete(struct http_request *q)
+{
+    write_key(q, (struct kv_update){.what = KV_REMOVE});
+}
+
+/* ---- GET /kv?prefix=&limit=&cursor= ---- */
+
+static void on_page(const struct kv_scan_page *page, void *arg)
+{
+    struct http_request *q = arg;
+    struct buf cursor = {0};
+    if (page->status != KV_OK) {
+        http_fail(q, page->status, page->message, NULL);
+        return;
+    }
+    if (!page->done && cursor_write(&page->next, &cursor) != KV_OK) {
+        buf_deinit(&cursor);
+        http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
+        return;
+    }
+    json_t *keys = json_array(), *o = json_pack("{s:o, s:b}", "keys", keys, "complete", page->complete);
+    for (uint32_t i = 0; i < page->count; i++)
+        json_array_append_new(keys, json_entry(&page->entries[i]));
+    if (!page->done)
+        json_object_set_new(o, "cursor", json_stringn((const char *)cursor.data, cursor.len));
+    buf_deinit(&cursor);
+    http_answer_json(q, MHD_HTTP_OK, o);
+}
+
+void http_list(struct http_request *q)
+{
+    struct buf prefix = {0}, text = {0}, key = {0};
+    struct kv_cursor after = {0};
+    uint64_t limit, values;
+    (void)http_argument(q, "prefix", &prefix);
+    if (http_argument(q, "cursor", &text) && cursor_read(buf_bytes(&text), &key, &after) != KV_OK)
+        http_fail(q, KV_E_INVALID, "cursor: none that this page has told", NULL);
+    else if (!http_number(q, "values", 1, 0, &values) ||
+             !http_number(q, "limit", values ? VALUES_MAX : LIST_MAX, LIST_DEFAULT, &limit)) {
+    } else if (values)
+        http_list_values(q, after, limit);
+    else
+        http_sent(q, kv_scan(q->gate->kv, prefix.data, prefix.len, after, (uint32_t)limit, NULL, on_page, q));
+    buf_deinit(&prefix);
+    buf_deinit(&text);
+    buf_deinit(&key);
+}

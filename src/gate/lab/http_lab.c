@@ -1,0 +1,281 @@
+/* /lab: orders to the cluster that this gate is part of, from the page to cluster.sh: what a process cannot do to itself,
+ * as killing its own machine.
+ *
+ * Only where cluster.sh has started the gate (--lab), only from this machine, only with the token that this gate tells its
+ * own page (no other site can read it). Arguments are numbers of nodes alone, and no shell sees them. */
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/shared/json.h"
+#include "gate/http/http.h"
+
+#define TEXT_MAX 4096u
+#define ARGS_MAX 128u
+
+/* What may be ordered. `nodes`: numbers of nodes follow, as 2 or 1,3; of a partition, as 1,2/3,4,5. `centre` starts the
+ * second cluster, all other orders may be for that as well. */
+static const struct order {
+    const char *name, *command;
+    bool nodes;
+    const char *option;
+} ORDERS[] = {{"kill", "kill", true, NULL},      {"stop", "stop", true, NULL},
+              {"start", "start", true, NULL},    {"pause", "pause", true, NULL},
+              {"resume", "resume", true, NULL},  {"partition", "partition", true, NULL},
+              {"heal", "heal", false, NULL},     {"add", "add", false, "--no-wait"},
+              {"leave", "remove", true, NULL},   {"remove", "remove", true, "--dead"},
+              {"centre", "centre", false, NULL}, {"centre-anyway", "centre", false, "--force"}};
+
+/* Of one cluster: an order at a time. */
+struct lab {
+    struct gate *gate;
+    const char *dir;
+    uv_process_t process;
+    uv_pipe_t out[2];       /* what it says, and its errors */
+    struct http_request *q; /* that waits for the order's end */
+    char text[TEXT_MAX];
+    size_t len;
+    int status;
+    uint32_t open; /* of those */
+    bool busy, ended;
+    char chunk[512];
+};
+
+static void end(struct lab *l)
+{
+    if (l->open || !l->ended)
+        return;
+    l->busy = false;
+    http_answer_json(l->q, l->status == 0 ? MHD_HTTP_OK : MHD_HTTP_CONFLICT,
+                     json_pack("{s:i, s:o}", "exit", l->status, "text", json_bytes(l->text, l->len)));
+}
+
+static void on_exit_(uv_process_t *process, int64_t status, int signal)
+{
+    struct lab *l = process->data;
+    l->status = signal ? 128 + signal : (int)status;
+    l->ended = true;
+    uv_close((uv_handle_t *)process, NULL);
+    end(l);
+}
+
+static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+{
+    struct lab *l = handle->data;
+    (void)suggested;
+    *out = uv_buf_init(l->chunk, sizeof l->chunk);
+}
+
+static void on_out_closed(uv_handle_t *handle)
+{
+    struct lab *l = handle->data;
+    l->open--;
+    end(l);
+}
+
+static void on_text(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    struct lab *l = stream->data;
+    if (n < 0) {
+        uv_close((uv_handle_t *)stream, on_out_closed);
+        return;
+    }
+    size_t room = TEXT_MAX - l->len, part = (size_t)n < room ? (size_t)n : room;
+    memcpy(l->text + l->len, buf->base, part);
+    l->len += part;
+}
+
+/* The script goes on when it has killed this gate. */
+static int run(struct lab *l, char **args)
+{
+    uv_stdio_container_t io[] = {
+        {.flags = UV_IGNORE},
+        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&l->out[0]},
+        {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&l->out[1]}};
+    uv_process_options_t options = {.exit_cb = on_exit_,
+                                    .file = args[0],
+                                    .args = args,
+                                    .flags = UV_PROCESS_DETACHED,
+                                    .stdio_count = 3,
+                                    .stdio = io};
+    l->len = 0;
+    l->ended = false;
+    l->open = 2;
+    l->process.data = l;
+    for (int i = 0; i < 2; i++) {
+        uv_pipe_init(l->gate->loop, &l->out[i], 0);
+        l->out[i].data = l;
+    }
+    int rc = uv_spawn(l->gate->loop, &l->process, &options);
+    for (int i = 0; i < 2; i++)
+        if (rc == 0)
+            rc = uv_read_start((uv_stream_t *)&l->out[i], on_alloc, on_text);
+        else
+            uv_close((uv_handle_t *)&l->out[i], NULL);
+    return rc;
+}
+
+/* Digits, and between them commas and slashes. */
+static bool names_nodes(const struct buf *text)
+{
+    for (size_t i = 0; i < text->len; i++)
+        if (!isdigit(text->data[i]) && (i == 0 || (text->data[i] != ',' && text->data[i] != '/')))
+            return false;
+    return text->len > 0 && text->len < 200;
+}
+
+static const struct order *find(const char *name)
+{
+    for (size_t i = 0; i < sizeof ORDERS / sizeof *ORDERS; i++)
+        if (strcmp(ORDERS[i].name, name) == 0)
+            return &ORDERS[i];
+    return NULL;
+}
+
+/* `nodes` ends in NUL. Each number is a word of its own, but for a partition. */
+static void order(struct http_request *q, struct lab *l, const struct order *o, char *nodes)
+{
+    char *args[ARGS_MAX] = {(char *)(uintptr_t)q->gate->o->lab, (char *)(uintptr_t)o->command};
+    size_t n = 2;
+    if (strcmp(o->name, "partition") == 0)
+        args[n++] = nodes;
+    else
+        for (char *one; o->nodes && n < ARGS_MAX - 4 && (one = strsep(&nodes, ",/")) != NULL;)
+            args[n++] = one;
+    if (o->option)
+        args[n++] = (char *)(uintptr_t)o->option;
+    args[n++] = (char *)(uintptr_t) "--dir";
+    args[n++] = (char *)(uintptr_t)(strcmp(o->command, "centre") == 0 ? q->gate->o->lab_dir : l->dir);
+    l->q = q;
+    int rc = run(l, args);
+    if (rc)
+        http_fail(q, KV_E_UNAVAILABLE, uv_strerror(rc), NULL);
+    else
+        l->busy = true;
+}
+
+static bool is_there(struct http_request *q)
+{
+    if (q->gate->o->lab && http_is_from_here(q))
+        return true;
+    http_fail(q, KV_E_NOT_PERMITTED,
+              "this gate takes orders only in a cluster of cluster.sh, and from its own machine", NULL);
+    return false;
+}
+
+void http_order(struct http_request *q)
+{
+    struct buf name = {0}, nodes = {0}, of = {0};
+    if (!is_there(q) || !http_is_ordered(q))
+        return;
+    (void)http_argument(q, "order", &name);
+    (void)http_argument(q, "nodes", &nodes);
+    bool centre = http_argument(q, "of", &of) && bytes_eq(buf_bytes(&of), bytes_str("centre"));
+    struct lab *l = http_laboratory(q->http, centre);
+    const struct order *o = buf_append_byte(&name, 0) == KV_OK ? find((const char *)name.data) : NULL;
+    if (!o || o->nodes != names_nodes(&nodes) || (of.len && !(centre && l)) || buf_append_byte(&nodes, 0))
+        http_fail(q, KV_E_INVALID,
+                  "order=kill|stop|start|pause|resume|partition|heal|add|remove|leave, nodes=2", NULL);
+    else if (l->busy)
+        http_fail(q, KV_E_OVERLOADED, "another order is under way", NULL);
+    else
+        order(q, l, o, (char *)nodes.data);
+    buf_deinit(&name);
+    buf_deinit(&nodes);
+    buf_deinit(&of);
+}
+
+/* ---- delay and loss on the line between two nodes ---- */
+
+struct line {
+    struct http_request *q;
+    uint32_t outstanding;
+    int status;
+};
+
+static void on_fault(const struct kv_faults *f, void *arg)
+{
+    struct line *line = arg;
+    line->status = f->status ? f->status : line->status;
+    if (--line->outstanding)
+        return;
+    if (line->status)
+        http_fail(line->q, line->status, kv_error_text(line->status), NULL);
+    else
+        http_answer_json(line->q, MHD_HTTP_OK, json_pack("{s:i}", "exit", 0));
+    free(line);
+}
+
+static void set_rule(struct line *line, uint8_t kind, uint32_t from, uint32_t to, uint32_t node,
+                     uint32_t percent, int32_t amount)
+{
+    char via[32];
+    struct kv_fault fault = {.kind = kind, .from = from, .to = to, .percent = percent, .amount = amount};
+    struct kv_request request = {.via = via};
+    (void)snprintf(via, sizeof via, "n%u", node);
+    line->outstanding++;
+    if (kv_fault(line->q->gate->kv, &fault, &request, on_fault, line) != KV_OK)
+        on_fault(&(struct kv_faults){.status = KV_E_UNAVAILABLE}, line);
+}
+
+/* Where messages arrive, so at both ends. */
+void http_line(struct http_request *q)
+{
+    uint64_t number[2], delay, loss;
+    uint32_t ids[2];
+    if (!is_there(q) || !http_is_ordered(q) || !http_number(q, "a", 99, 0, &number[0]) ||
+        !http_number(q, "b", 99, 0, &number[1]) || !http_number(q, "delay", 10000, 0, &delay) ||
+        !http_number(q, "loss", 100, 0, &loss))
+        return;
+    for (int i = 0; i < 2; i++)
+        ids[i] = viewer_member(http_viewer(q->http), (uint32_t)number[i]);
+    struct line *line = ids[0] && ids[1] && ids[0] != ids[1] ? calloc(1, sizeof *line) : NULL;
+    if (!line) {
+        http_fail(q, KV_E_INVALID, "a and b are the numbers of two nodes", NULL);
+        return;
+    }
+    *line = (struct line){.q = q, .outstanding = 1};
+    for (int way = 0; way < 2; way++) {
+        set_rule(line, KV_FAULT_DROP, ids[way], ids[1 - way], (uint32_t)number[1 - way], (uint32_t)loss, 0);
+        set_rule(line, KV_FAULT_DELAY, ids[way], ids[1 - way], (uint32_t)number[1 - way], delay ? 100 : 0,
+                 (int32_t)delay);
+    }
+    on_fault(&(struct kv_faults){.status = KV_OK}, line);
+}
+
+/* A word as a shell takes it. */
+static int quote(const char *word, struct buf *out)
+{
+    int rc = buf_append(out, bytes_str(" '"));
+    for (; *word && rc == KV_OK; word++)
+        rc = *word == '\'' ? buf_append(out, bytes_str("'\\''")) : buf_append_byte(out, (uint8_t)*word);
+    return rc ? rc : buf_append_byte(out, '\'');
+}
+
+/* What the page needs to know of the gate it came from. `up` starts the cluster again when all of it is gone. */
+void http_lab(struct http_request *q)
+{
+    const struct gate_options *o = q->gate->o;
+    struct sockaddr_storage at;
+    struct buf up = {0};
+    bool lab = o->lab && http_is_from_here(q);
+    (void)address_parse(o->http, &at); /* the port is at the same place for both families */
+    json_t *about =
+        json_pack("{s:s, s:b, s:s, s:i, s:b, s:b}", "token", http_token(q->http), "lab", lab, "node",
+                  q->gate->own_node, "port", ntohs(((struct sockaddr_in *)&at)->sin_port), "busy",
+                  http_laboratory(q->http, false)->busy, "beside", lab && o->lab_centre != NULL);
+    if (lab && quote(o->lab, &up) == KV_OK && buf_append(&up, bytes_str(" up --dir")) == KV_OK &&
+        quote(o->lab_dir, &up) == KV_OK)
+        json_object_set_new(about, "up", json_bytes(up.data + 1, up.len - 1));
+    buf_deinit(&up);
+    http_answer_json(q, MHD_HTTP_OK, about);
+}
+
+struct lab *lab_make(struct gate *g, const char *dir)
+{
+    struct lab *l = calloc(1, sizeof *l);
+    if (l)
+        *l = (struct lab){.gate = g, .dir = dir};
+    return l;
+}

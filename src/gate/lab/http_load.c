@@ -1,0 +1,62 @@
+/* /load: how many requests a second the gate itself makes, so that there is something to watch. /beside: the same for two
+ * clusters at once, one with a centre and one without, which the page shows side by side.
+ *
+ * Those two are under load while a page looks, however many do; what pages are told is in this process, so that nodes are
+ * not asked for it. */
+#include "gate/http/http.h"
+#include "gate/lab/load.h"
+
+#define BESIDE_RATE \
+    32u /* of each: as many dots as an eye can follow, and next to no work for a small machine */
+#define BESIDE_PATIENCE 10000u /* ms without a page that looks */
+
+static void answer_load(struct http_request *q, uint64_t after)
+{
+    json_t *o = load_json(http_loader(q->http));
+    json_object_set_new(o, "ways", load_ways(http_loader(q->http), after));
+    json_object_set_new(o, "clock", json_integer((json_int_t)(uv_hrtime() / 1000)));
+    http_answer_json(q, MHD_HTTP_OK, o);
+}
+
+void http_load(struct http_request *q)
+{
+    uint64_t after;
+    if (http_number(q, "after", INT64_MAX, INT64_MAX, &after))
+        answer_load(q, after);
+}
+
+void http_set_load(struct http_request *q)
+{
+    uint64_t rate;
+    if (!http_is_ordered(q) || !http_number(q, "rate", LOAD_RATE_MAX, 0, &rate))
+        return;
+    load_run(http_loader(q->http), (uint32_t)rate, 0);
+    answer_load(q, INT64_MAX);
+}
+
+static json_t *network(struct load *l, uint64_t after)
+{
+    const struct lab_state *lab = load_lab(l);
+    if (lab->founded)
+        load_run(l, BESIDE_RATE, BESIDE_PATIENCE);
+    json_t *o = load_json(l);
+    json_object_set_new(o, "ways", load_ways(l, after));
+    json_object_set_new(o, "lab", lab_state_json(lab));
+    return o;
+}
+
+void http_beside(struct http_request *q)
+{
+    uint64_t after;
+    if (!http_is_ordered(q) || !http_number(q, "after", INT64_MAX, INT64_MAX, &after))
+        return;
+    struct load **beside = http_besides(q->http);
+    if (!beside[0] || !http_is_from_here(q)) {
+        http_fail(q, KV_E_NOT_PERMITTED,
+                  "only the page of a cluster of cluster.sh, on its own machine, shows two networks", NULL);
+        return;
+    }
+    http_answer_json(q, MHD_HTTP_OK,
+                     json_pack("{s:I, s:o, s:o}", "clock", (json_int_t)(uv_hrtime() / 1000), "centre",
+                               network(beside[0], after), "ring", network(beside[1], after)));
+}

@@ -1,0 +1,51 @@
+/* The page at /, built into the program: it needs no file beside it. */
+#include <string.h>
+
+#include "gate/http/http.h"
+
+#define BUILT_IN(name, file)                                                               \
+    __asm__(".section .rodata\n" #name ":\n.incbin \"src/gate/lab/page/" file "\"\n" #name \
+            "_end:\n.byte 0\n.previous\n");                                                \
+    extern const char name[], name##_end[]
+
+BUILT_IN(page_html, "index.html");
+BUILT_IN(page_css, "style.css");
+BUILT_IN(page_main, "main.js");
+BUILT_IN(page_api, "api.js");
+BUILT_IN(page_ring, "ring.js");
+BUILT_IN(page_load, "load.js");
+BUILT_IN(page_keys, "keys.js");
+BUILT_IN(page_lab, "lab.js");
+BUILT_IN(page_tour, "tour.js");
+BUILT_IN(page_beside, "beside.js");
+BUILT_IN(page_network, "network.js");
+BUILT_IN(page_ways, "ways.js");
+
+static const struct {
+    const char *path, *type, *data, *end;
+} FILES[] = {
+    {"", "text/html; charset=utf-8", page_html, page_html_end},
+    {"style.css", "text/css; charset=utf-8", page_css, page_css_end},
+    {"main.js", "text/javascript; charset=utf-8", page_main, page_main_end},
+    {"api.js", "text/javascript; charset=utf-8", page_api, page_api_end},
+    {"ring.js", "text/javascript; charset=utf-8", page_ring, page_ring_end},
+    {"load.js", "text/javascript; charset=utf-8", page_load, page_load_end},
+    {"keys.js", "text/javascript; charset=utf-8", page_keys, page_keys_end},
+    {"lab.js", "text/javascript; charset=utf-8", page_lab, page_lab_end},
+    {"tour.js", "text/javascript; charset=utf-8", page_tour, page_tour_end},
+    {"beside.js", "text/javascript; charset=utf-8", page_beside, page_beside_end},
+    {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},
+    {"ways.js", "text/javascript; charset=utf-8", page_ways, page_ways_end},
+};
+
+void http_page(struct http_request *q)
+{
+    for (size_t i = 0; i < sizeof FILES / sizeof *FILES; i++) {
+        if (!bytes_eq(buf_bytes(&q->rest), bytes_str(FILES[i].path)))
+            continue;
+        http_answer(q, MHD_HTTP_OK, FILES[i].type,
+                    bytes_of(FILES[i].data, (size_t)(FILES[i].end - FILES[i].data)));
+        return;
+    }
+    http_fail(q, KV_E_NOT_FOUND, "there is no such file", NULL);
+}

@@ -1,0 +1,39 @@
+/* Clients that put and get, so that there is something to watch: half puts, half gets, at a steady rate. What became of
+ * their requests is kept by the second, and of some of them the way that they took.
+ *
+ * Where the network of a cluster of cluster.sh is cut, clients are on both sides: half of the requests come from each, and
+ * reach nothing beyond. */
+#ifndef GATE_LOAD_H
+#define GATE_LOAD_H
+
+#include <jansson.h>
+
+#include "gate/gate.h"
+#include "gate/lab/lab_state.h"
+
+#define LOAD_RATE_MAX 20000u
+
+struct load;
+
+/* `nodes`: some of its cluster. `dir`: where cluster.sh has that; NULL: it is not one of cluster.sh. All are borrowed. */
+struct load *load_make(struct gate *g, const char *nodes, const char *dir);
+
+/* So many requests a second, for `ms` from now on; 0: until another rate is set. */
+void load_run(struct load *l, uint32_t rate, uint64_t ms);
+
+/* {"rate", "now", "in_flight", "seconds"}: those that are over, the oldest first, each as [since 1970, answered, failed,
+ * slowest us, missed, old]. Missed: a get that did not find what had been put; old: one of the answered, with another value
+ * than that of the last put before. */
+json_t *load_json(const struct load *l);
+
+/* Ways of requests that ended after `after` (gate's clock, us), the oldest first. */
+json_t *load_ways(const struct load *l, uint64_t after);
+
+/* As of the last quarter of a second, while it runs. */
+const struct lab_state *load_lab(struct load *l);
+
+/* Ends all requests; gate.clients counts the handles that are still open. */
+void load_close(struct load *l);
+void load_free(struct load *l);
+
+#endif

@@ -1,0 +1,32 @@
+#include "gate/redis/database.h"
+
+#define FIRST_BYTE '@'
+
+static const char *const PREFIXES[DATABASES + 1] = {
+    "",      "@db1/",  "@db2/",  "@db3/",  "@db4/",  "@db5/",  "@db6/",  "@db7/", "@db8/",
+    "@db9/", "@db10/", "@db11/", "@db12/", "@db13/", "@db14/", "@db15/", "",
+};
+
+struct bytes database_prefix(uint32_t number)
+{
+    return bytes_str(PREFIXES[number]);
+}
+
+uint32_t database_of(struct bytes key)
+{
+    if (key.len == 0 || key.data[0] != FIRST_BYTE)
+        return 0;
+    uint32_t number = DATABASES - 1;
+    while (number && !bytes_starts_with(key, database_prefix(number)))
+        number--;
+    return number;
+}
+
+bool database_is_inside(uint32_t number, struct bytes start, struct bytes prefix)
+{
+    struct bytes own = database_prefix(number);
+    if (prefix.len <= own.len)
+        return bytes_starts_with(own, prefix);
+    return bytes_starts_with(prefix, own) &&
+           bytes_starts_with(start, bytes_of(prefix.data + own.len, prefix.len - own.len));
+}

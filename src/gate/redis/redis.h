@@ -1,0 +1,498 @@
+/* The door for Redis clients: what its files share.
+ *
+ * A connection is a list of commands, in the order in which they came. Several are on their way to the cluster
+ * at once, as long as none could see or undo what another one does; answers go out in order.
+ *
+ *     redis_conn.c     sockets: bytes in, bytes out, limits
+ *     redis_queue.c     commands: which may begin, which answers may go
+ *     redis_table.c    which commands there are
+ *     redis_string.c   values
+ *     redis_key.c      keys: are they there, how long do they live
+ *     redis_parts.c    commands on several keys
+ *     redis_types.c    hashes, lists, sets and sorted sets: types/
+ *     redis_wait.c     BLPOP and its kin, which wait for an element
+ *     redis_modify.c   read, work out, and write if nothing changed meanwhile
+ *     redis_share.c    changes of one key by many clients go together
+ *     redis_known.c    values that were written last: a key's next change need not ask first
+ *     redis_bits.c     single bits
+ *     redis_step.c     what commands ask of the cluster; several on one key as one step
+ *     redis_multi.c    MULTI, EXEC, WATCH
+ *     redis_script.c   EVAL
+ *     redis_walk.c     commands on all keys
+ *     redis_db.c       the numbered databases
+ *     redis_server.c   commands about the connection and the gate
+ *     redis_notify.c   SUBSCRIBE: what happens to keys
+ *     redis_track.c    CLIENT TRACKING: what clients keep is old
+ *     redis_own.c      NOLOOP: but not by their own changes
+ *     redis_who.c      AUTH, and what each may do
+ *     redis_about.c    INFO, CLIENT, COMMAND: long answers about it all
+ */
+#ifndef GATE_REDIS_H
+#define GATE_REDIS_H
+
+#include "base/arena.h"
+#include "base/heap.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "gate/redis/cell.h"
+#include "gate/gate.h"
+#include "gate/redis/reply.h"
+#include "gate/redis/resp.h"
+#include "gate/redis/types/type.h"
+#include "gate/redis/walk.h"
+#include "kv_follow.h"
+#include "kv_update.h"
+#include "stream/stream.h"
+
+#define REDIS_WINDOW_MAX    512u       /* commands of a connection that are not answered yet */
+#define REDIS_WINDOW_FIRST  4u         /* until it is known how large its answers are */
+#define REDIS_OUTPUT_BYTES  (1u << 20) /* while a client has not read so much, its next commands wait */
+#define REDIS_NAME_MAX      64u
+#define COMMAND_ARENA_BYTES (64u << 20) /* at most, of one command */
+#define KEYS_COUNTED        (-100) /* command_info.last: the word before the first key says how many there are */
+#define REDIS_VERSION       "7.4.0" /* whose commands these are. Below 7.4 redis-py keeps no values */
+
+/* What a command does to its key, and so which others have to be over before it begins. */
+enum access {
+    ACCESS_NONE,   /* no key */
+    ACCESS_READ,   /* beside other reads */
+    ACCESS_PUT,    /* beside other puts: libkv keeps them in order */
+    ACCESS_CHANGE, /* alone */
+    ACCESS_ALL,    /* several keys: all others have to be over */
+    ACCESS_WALL,   /* the same, and nothing passes it: what follows depends on who it is */
+};
+
+struct command;
+
+struct command_info {
+    const char *name;
+    int arity;             /* words, its name included; negative: so many or more */
+    int first, last, step; /* which of them are keys, as COMMAND tells; 0: none */
+    enum access access;
+    void (*run)(struct command *c);
+    const char *flags, *group, *summary;
+};
+
+/* Commands that wait for EXEC: redis_multi.c. */
+struct multi {
+    bool on;
+    bool broken;  /* one was refused */
+    bool several; /* they are about more than one key */
+    bool depends; /* one of them done twice is not the same as once */
+    bool goes;    /* they are the next that the connection has to do */
+    uint32_t count;
+    struct buf commands;   /* as they came */
+    struct buf key;        /* the first */
+    struct buf watched;    /* a key; empty: none */
+    struct kv_stamp stamp; /* that it had */
+};
+
+/* CLIENT TRACKING of a connection: redis_track.c. */
+struct track {
+    bool on;
+    bool all;                                    /* BCAST: of keys that it has not read, too */
+    enum { TRACK_ALL, TRACK_IN, TRACK_OUT } opt; /* which reads: all; OPTIN, OPTOUT */
+    uint32_t span;         /* so many commands follow that CLIENT CACHING was said for */
+    uint32_t session;      /* it was turned on so often */
+    bool target;           /* others have redirected to this one */
+    uint64_t redirect;     /* id of the connection that is told instead; 0: none */
+    struct redis_conn *to; /* NULL: it is gone */
+    struct buf *prefixes;
+    uint32_t prefix_count;
+    struct own_changes *own; /* NOLOOP; NULL: it is told of those, too */
+    struct list link;        /* redis->track.conns */
+    struct list keys;        /* struct noted */
+};
+
+/* Of all connections. */
+struct tracks {
+    struct list conns, keys;
+    struct map tokens;
+    uint32_t count; /* keys */
+    struct heap ending;
+    struct kv_follower *follower; /* NULL: no connection tracks keys */
+    bool ready;                   /* all nodes tell */
+};
+
+struct redis_conn {
+    struct redis *redis;
+    struct gate *gate;
+    struct stream stream;
+    struct list link;     /* redis->conns, in the order of their last bytes */
+    struct list dirty;    /* has output */
+    struct list commands; /* struct command, oldest first */
+    uint32_t command_count;
+    uint32_t window; /* how many there may be: fewer when answers are large */
+    struct resp resp;
+    struct buf in; /* from in_at on, what no command has taken yet */
+    size_t in_at;
+    struct bytes rest; /* the same, or bytes that have just come and are not copied */
+    struct bytes *argv;
+    uint32_t argv_cap;
+    struct buf pushed;    /* not between the members of an answer: */
+    uint32_t members;     /* so many are to come */
+    bool begun;           /* the first byte has told whether it speaks TLS */
+    struct identity who;  /* where that matters */
+    size_t held_bytes;    /* of answers whose turn has not come */
+    size_t counted_bytes; /* in gate->waiting_bytes */
+    size_t taken;         /* bytes of the whole command that waits for others; 0: there is none */
+    bool turning;
+    bool waits;   /* what has come, for a command that has to end first */
+    bool ended;   /* the client says no more; what it has said is done */
+    bool deaf;    /* and reads no more: the answers are not heard */
+    bool closing; /* after the answers that are due */
+    bool closed;
+    /* What the client said. */
+    uint64_t id;
+    char name[REDIS_NAME_MAX + 1], library[REDIS_NAME_MAX + 1], library_version[REDIS_NAME_MAX + 1];
+    bool resp3, strict;
+    uint32_t database;
+    struct multi multi;
+    struct subscription *subscribed; /* redis_notify.c */
+    uint32_t subscribed_count;
+    struct command *subscribing; /* waits until what it asks for is told */
+    struct track track;
+    uint8_t r, w;
+    uint32_t copies; /* fewest of its writes, until WAIT has told them */
+    bool waited;
+    struct waiter *waiter; /* its command that waits */
+    const struct command_info *last;
+    uint64_t begun_ms, heard_ms;
+};
+
+struct command {
+    struct list link;
+    struct redis_conn *conn;
+    struct gate *gate;
+    const struct command_info *info;
+    enum access access;
+    uint64_t key_hash;
+    uint32_t database;  /* the connection's when it began: a SELECT may pass it */
+    struct bytes *argv; /* until `run` returns, or as long as the command: command_keep */
+    uint32_t argc;
+    struct bytes *words; /* of a script, whose argv are a step's */
+    uint32_t word_count;
+    struct reply reply;
+    size_t reply_from; /* in reply.to */
+    struct buf own;    /* the answer, while earlier ones are due */
+    struct buf scratch;
+    struct arena arena;
+    void *state;              /* in the arena */
+    struct cell *cell;        /* of a step, which it is a part of; NULL: it is one by itself */
+    struct waiter *waiter;    /* it waits until a key has something */
+    struct track_read *reads; /* the keys that its client may keep */
+    uint32_t members;         /* so many commands that follow answer for it */
+    bool done, failed;
+    bool until; /* its times to live are times, not spans: KV_UNTIL */
+    uint64_t begun_us;
+};
+
+struct redis {
+    struct gate *gate;
+    struct streams streams;
+    uv_tcp_t listener;
+    uv_prepare_t prepare;
+    uv_timer_t timer;
+    struct list conns, dirty, spare;
+    uint32_t conn_count, spare_count;
+    uint64_t next_id;
+    bool stopping;
+    uint64_t warned_ms;
+    struct map lines;   /* by their keys' hashes: redis_share.c */
+    struct map scripts; /* by their digest: redis_script.c */
+    size_t script_bytes;
+    struct last_value *known; /* redis_known.c; NULL: nothing yet */
+    size_t known_bytes;
+    struct source *sources; /* redis_notify.c */
+    struct tracks track;
+    struct prng random;
+    struct walk_size sizes[DATABASES]; /* when they were last counted */
+    uint64_t counted_ms;               /* 0: never */
+    struct list waited;                /* keys that commands wait for */
+    struct heap waits;                 /* when they stop to */
+    uv_timer_t wait_timer;
+    uint8_t received[65536];
+};
+
+int redis_start(struct gate *g, struct redis **out); /* before kv_open, so that its turn is after libkv's */
+void redis_stop(struct redis *r);                    /* no new commands; what is in flight is answered */
+void redis_cut(struct redis *r);                     /* the clients that are left go */
+bool redis_stopped(const struct redis *r);
+void redis_destroy(struct redis *r);
+
+/* ---- commands: redis_queue.c ---- */
+
+/* Lets a connection's commands begin and its answers go, as far as they may. */
+void redis_advance(struct redis_conn *conn);
+
+/* It has been given its turn: writes, reads on or not, or closes, before the loop sleeps (redis_conn.c). */
+void redis_touch(struct redis_conn *conn);
+
+/* Ends the connection without a word, and says why in the log, though not each time. */
+void redis_disconnect(struct redis_conn *conn, const char *why);
+
+/* Where to say something that is no answer. */
+struct buf *redis_push(struct redis_conn *conn);
+
+/* Counts what the connection makes this process keep. False: it is closed for that. */
+bool redis_count_bytes(struct redis_conn *conn);
+
+/* Ends a command; its answer is complete. */
+void command_done(struct command *c);
+
+/* Where to answer. All of an answer is written at once. */
+struct reply *command_reply(struct command *c);
+
+/* The words stay valid until the command ends. False after an answer: out of memory. */
+bool command_keep(struct command *c);
+
+void *command_state(struct command *c, size_t size); /* zeroed; NULL after an answer */
+
+/* How the connection wants its requests. */
+struct kv_request command_request(const struct command *c);
+
+/* What it asks of the cluster, of a key as it is stored: as kv_get, kv_put and kv_update. In a step `done` is called at
+ * once (redis_step.c). */
+int command_get(struct command *c, struct bytes key, kv_result_fn done, void *arg);
+int command_put(struct command *c, struct bytes key, struct bytes value, uint64_t ttl_ms, kv_result_fn done,
+                void *arg);
+int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
+                   void *arg);
+
+/* After a call of these: a refusal is answered there and then. */
+void command_sent(struct command *c, int rc);
+
+/* Answers with what went wrong, or with a sentence of one's own, and ends the command. */
+void command_fail(struct command *c, const struct kv_result *r);
+void command_fail_status(struct command *c, int status, bool unknown, const char *message);
+void command_error(struct command *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void command_syntax(struct command *c);
+void command_ok(struct command *c);
+void command_integer(struct command *c, int64_t number);
+
+/* Word `i` as a number; false after an answer. */
+bool command_number(struct command *c, uint32_t i, int64_t *out);
+
+/* Remembers how many copies a write has. */
+void command_wrote(struct command *c, const struct kv_result *r);
+
+/* ---- redis_table.c ---- */
+const struct command_info *command_find(struct bytes name); /* NULL: there is none */
+const struct command_info *command_table(uint32_t *count);
+void run_command(struct command *c);
+
+/* ---- redis_db.c ---- */
+bool command_place(struct command *c, struct bytes *key);
+bool command_place_keys(struct command *c); /* from names in the connection's database to those in the store;
+                                               false after an answer */
+uint32_t command_key_end(const struct command *c); /* behind the last word that is a key; 0: none is */
+
+/* ---- redis_about.c ---- */
+void command_tell(struct command *c); /* INFO's answer */
+
+/* ---- redis_who.c ---- */
+bool command_may_count(const struct command *c); /* all keys */
+bool command_allowed(struct command *c);         /* false after an answer */
+void command_login(struct command *c, struct bytes name, struct bytes password,
+                   void (*then)(struct command *c));
+
+/* ---- redis_modify.c ---- */
+struct modified {
+    struct bytes value; /* what is there now */
+    bool there;
+    bool known; /* no node was asked (redis_known.c): a step that would change nothing says KV_READ in `to` */
+    struct kv_stamp stamp;
+    uint64_t ttl_ms;
+};
+/* Says in `to` what to do, or answers itself and returns false. What to answer afterwards is in the state. */
+typedef bool (*modify_fn)(struct command *c, const struct modified *now, struct kv_update *to);
+void modify_run(struct command *c, modify_fn work_out, void (*end)(struct command *c));
+
+/* The same, of a string: if something else is there, the answer says so, and nothing changes. */
+void modify_string(struct command *c, modify_fn work_out, void (*end)(struct command *c));
+
+/* Whether a string was read, or that there is none. False after an answer. */
+bool command_string(struct command *c, const struct kv_result *r);
+void command_wrong_type(struct command *c);
+
+/* c->scratch becomes the new value; rc: how filling it went. False after an answer. */
+bool command_scratch(struct command *c, int rc, struct kv_update *to);
+
+/* ---- redis_step.c ---- */
+
+/* Makes the commands of a step, by step_call. May be called again, with what is there then. False after an answer. */
+typedef bool (*step_fn)(struct command *c, struct cell *cell, const struct modified *now);
+void step_run(struct command *c, struct bytes key, step_fn work, void (*end)(struct command *c));
+
+/* One command, and its answer behind the others. It is about this key only, or about none. */
+void step_call(struct command *c, struct cell *cell, struct bytes *argv, uint32_t argc, struct buf *answers);
+
+/* Does a command of another client in this cell, once more from its words. */
+void step_again(struct command *c, struct cell *cell, struct buf *answers);
+
+/* Whether a command can be in a step on this key. */
+bool step_has(const struct command *c, struct bytes key);
+
+/* ---- redis_known.c ---- */
+struct writing {
+    struct last_value *known; /* NULL: of no use */
+    uint32_t serial;
+};
+
+/* An update is sent, and has its answer. `until`: as KV_UNTIL. */
+struct writing known_writing(struct redis *redis, struct bytes key, const struct kv_update *u);
+void known_written(struct writing w, const struct kv_result *r, bool until);
+
+/* As if it had been read. False: it is not known. */
+bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,
+                 struct kv_result *out);
+void known_forget(struct redis *redis);
+
+/* ---- redis_share.c ---- */
+struct in_line {
+    struct list link;
+    struct command *command;
+    struct line *line; /* while it is its turn */
+    bool alone;
+};
+
+/* Whether a change of c->argv[1] may go now; if not, modify_go is called when it is its turn, or it is done together with
+ * others. */
+bool line_enter(struct command *c, struct in_line *place);
+bool command_repeats(const struct command *c); /* it can be done once more from its words, in a cell */
+void line_leave(struct line *line);            /* its turn is over; NULL: it had none */
+bool modify_go(struct command *c);             /* false: the command has ended at once */
+
+/* ---- redis_parts.c ---- */
+
+/* Reads so many keys, which stay where they are until the end, and at most so many bytes of each value. */
+void command_get_all(struct command *c, const struct bytes *keys, uint32_t count, size_t most,
+                     void (*then)(struct command *c, const struct type_value *values));
+
+/* ---- redis_wait.c ---- */
+void wait_for_more(struct command *c); /* its key has nothing */
+void wait_over(struct command *c);     /* it is answered */
+void wait_leave(struct redis_conn *conn);
+void waits_start(struct redis *redis);
+void waits_tick(struct redis *redis); /* once a second */
+void waits_stop(struct redis *redis); /* before kv_close */
+void waits_destroy(struct redis *redis);
+
+/* ---- redis_script.c ---- */
+void scripts_forget(struct redis *redis);
+
+/* ---- redis_notify.c ---- */
+void notify_forget(struct redis_conn *conn); /* its subscriptions */
+bool notify_refuses(struct command *c);      /* it has subscribed, and this is not for then */
+bool notify_pong(struct command *c);         /* … and PING has another answer */
+bool notify_config(struct command *c);       /* CONFIG about notifications */
+void run_subscribe(struct command *c);
+void run_unsubscribe(struct command *c);
+
+/* ---- redis_track.c ---- */
+bool track_reads(
+    struct command *c); /* notes the keys that it will read, before it asks for them; false after an answer */
+bool track_reads_key(struct command *c, struct bytes key);
+void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms); /* what it has read; 0: never */
+void track_got(const struct command *c, struct bytes key, const struct kv_result *r);
+void track_answered(struct command *c);     /* its answer is on its way */
+void track_passed(const struct command *c); /* it has begun */
+void track_forget(struct redis_conn *conn);
+void track_tick(struct redis *redis); /* once a second */
+bool track_client(
+    struct command *c); /* CLIENT TRACKING, TRACKINGINFO, GETREDIR, CACHING; false: another one */
+int64_t track_redirect(const struct redis_conn *conn);      /* as CLIENT GETREDIR tells it */
+void track_tell(struct redis_conn *conn, struct bytes key); /* of a change of another one */
+void tracks_init(struct redis *redis);
+void tracks_deinit(struct redis *redis);
+
+/* ---- redis_own.c ---- */
+struct own;
+struct own_changes *own_make(void); /* NULL: no memory */
+void own_free(struct own_changes *all);
+/* Before a command changes a key, and with what came of the call: the answer passes through here. */
+struct own *own_begins(struct command *c, struct bytes key, bool removes, kv_result_fn *done, void **arg);
+int own_sent(struct own *o, int rc);
+/* Whether the client need not be told of this change, or not yet: track_tell. */
+bool own_is(const struct redis_conn *conn, struct bytes key, struct kv_stamp stamp);
+/* Whether it has read what was there before its own change. */
+bool own_is_later(const struct redis_conn *conn, struct bytes key, const struct kv_result *read);
+
+/* ---- redis_multi.c ---- */
+bool multi_waits(struct command *c); /* the command waits for EXEC, or has been refused */
+bool multi_goes(
+    struct redis_conn *conn); /* after EXEC, lets those that have waited go first; false: no memory */
+void multi_reset(struct redis_conn *conn);
+void multi_deinit(struct multi *m);
+
+/* ---- times to live: redis_key.c ---- */
+/* The number at word `i`, as libkv takes it from command_request: so that comes after this. 0: it is over. False after
+ * an answer. */
+enum ttl_unit { TTL_S, TTL_MS, TTL_AT_S, TTL_AT_MS, TTL_UNITS };
+bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms);
+/* EX, PX, EXAT, PXAT; TTL_UNITS: none of them. */
+enum ttl_unit ttl_unit_of(struct bytes word);
+
+/* The commands, by the names in redis_table.c. */
+void run_get(struct command *c);
+void run_set(struct command *c);
+void run_setex(struct command *c);
+void run_setnx(struct command *c);
+void run_getset(struct command *c);
+void run_getdel(struct command *c);
+void run_getex(struct command *c);
+void run_getrange(struct command *c);
+void run_strlen(struct command *c);
+void run_append(struct command *c);
+void run_incr(struct command *c);
+void run_incrbyfloat(struct command *c);
+void run_setrange(struct command *c);
+void run_mget(struct command *c);
+void run_mset(struct command *c);
+void run_del(struct command *c);
+void run_delex(struct command *c);
+void run_exists(struct command *c);
+void run_ttl(struct command *c);
+void run_expire(struct command *c);
+void run_persist(struct command *c);
+void run_type(struct command *c);
+void run_object(struct command *c);
+void run_type_read(struct command *c);
+void run_type_change(struct command *c);
+void run_type_several(struct command *c);
+void run_blocking(struct command *c);
+void run_scan(struct command *c);
+void run_keys(struct command *c);
+void run_dbsize(struct command *c);
+void run_randomkey(struct command *c);
+void run_ping(struct command *c);
+void run_echo(struct command *c);
+void run_hello(struct command *c);
+void run_select(struct command *c);
+void run_flush(struct command *c);
+void run_getbit(struct command *c);
+void run_setbit(struct command *c);
+void run_bitcount(struct command *c);
+void run_bitpos(struct command *c);
+void run_bitop(struct command *c);
+void run_bitfield(struct command *c);
+void run_multi(struct command *c);
+void run_exec(struct command *c);
+void run_discard(struct command *c);
+void run_watch(struct command *c);
+void run_unwatch(struct command *c);
+void run_eval(struct command *c);
+void run_script(struct command *c);
+void run_quit(struct command *c);
+void run_reset(struct command *c);
+void run_client(struct command *c);
+void run_info(struct command *c);
+void run_config(struct command *c);
+void run_time(struct command *c);
+void run_commands(struct command *c);
+void run_wait(struct command *c);
+void run_where(struct command *c);
+void run_consistency(struct command *c);
+void run_auth(struct command *c);
+
+#endif

@@ -1,0 +1,242 @@
+/* Long answers: INFO, CONFIG GET, COMMAND. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/shared/human.h"
+#include "gate/redis/glob.h"
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+/* ---- INFO ---- */
+
+static void say_server(const struct redis *redis, struct buf *out)
+{
+    uint64_t up_s = (uv_hrtime() / 1000 - redis->gate->begun_us) / 1000000;
+    (void)buf_printf(
+        out,
+        "# Server\r\nredis_version:%s\r\ngureum_version:%s\r\nredis_mode:standalone\r\nos:Linux\r\n"
+        "arch_bits:64\r\nprocess_id:%d\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
+        REDIS_VERSION, KV_VERSION, (int)getpid(), (unsigned long long)up_s, (unsigned long long)up_s / 86400);
+}
+
+static void say_clients(const struct redis *redis, struct buf *out)
+{
+    (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:0\r\n",
+                     redis->conn_count, redis->gate->o->connections_max);
+}
+
+static void say_memory(const struct redis *redis, struct buf *out)
+{
+    size_t resident = 0;
+    char human[HUMAN_MAX];
+    uv_resident_set_memory(&resident);
+    (void)buf_printf(out,
+                     "# Memory\r\nused_memory:%zu\r\nused_memory_human:%s\r\nused_memory_rss:%zu\r\n"
+                     "waiting_bytes:%zu\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n",
+                     resident, human_bytes((double)resident, human), resident, redis->gate->waiting_bytes);
+}
+
+static void say_stats(const struct redis *redis, struct buf *out)
+{
+    const struct metrics *m = &redis->gate->metrics;
+    (void)buf_printf(out,
+                     "# Stats\r\ntotal_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
+                     "rejected_connections:%llu\r\ntotal_error_replies:%llu\r\n",
+                     (unsigned long long)m->connections, (unsigned long long)m->requests,
+                     (unsigned long long)m->connections_refused, (unsigned long long)m->errors);
+}
+
+static void say_replication(const struct redis *redis, struct buf *out)
+{
+    (void)redis;
+    (void)buf_printf(out, "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
+}
+
+static void say_cluster(const struct redis *redis, struct buf *out)
+{
+    (void)redis;
+    (void)buf_printf(out, "# Cluster\r\ncluster_enabled:0\r\n");
+}
+
+static void say_keyspace(const struct redis *redis, struct buf *out)
+{
+    (void)buf_printf(out, "# Keyspace\r\n");
+    for (uint32_t i = 0; redis->counted_ms && i < DATABASES; i++) {
+        const struct walk_size *s = &redis->sizes[i];
+        if (s->keys)
+            (void)buf_printf(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%.0f\r\n", i,
+                             (unsigned long long)s->keys, (unsigned long long)s->expiring,
+                             s->expiring ? s->ttl_ms / (double)s->expiring : 0);
+    }
+    if (redis->counted_ms)
+        (void)buf_printf(out, "keys_counted_ago_in_seconds:%llu\r\n",
+                         (unsigned long long)(uv_now(redis->gate->loop) - redis->counted_ms) / 1000);
+}
+
+static const struct {
+    const char *name;
+    void (*say)(const struct redis *redis, struct buf *out);
+} SECTIONS[] = {{"server", say_server},    {"clients", say_clients},         {"memory", say_memory},
+                {"stats", say_stats},      {"replication", say_replication}, {"cluster", say_cluster},
+                {"keyspace", say_keyspace}};
+
+static bool is_asked_for(const struct command *c, const char *section)
+{
+    bool found = c->argc == 1;
+    for (uint32_t i = 1; i < c->argc && !found; i++)
+        found = word_is(c->argv[i], section) || word_is(c->argv[i], "all") ||
+                word_is(c->argv[i], "default") || word_is(c->argv[i], "everything");
+    return found;
+}
+
+/* Who asks for the keyspace alone wants to know how it is now, and waits for that. */
+void run_info(struct command *c)
+{
+    if (c->argc == 2 && word_is(c->argv[1], "keyspace") && command_may_count(c))
+        run_dbsize(c);
+    else
+        command_tell(c);
+}
+
+void command_tell(struct command *c)
+{
+    buf_clear(&c->scratch);
+    for (size_t i = 0; i < sizeof SECTIONS / sizeof *SECTIONS; i++) {
+        if (!is_asked_for(c, SECTIONS[i].name))
+            continue;
+        if (c->scratch.len)
+            (void)buf_append(&c->scratch, bytes_of("\r\n", 2));
+        SECTIONS[i].say(c->conn->redis, &c->scratch);
+    }
+    reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
+    command_done(c);
+}
+
+/* ---- CONFIG GET: the gate's limits, by Redis's names where it has them ---- */
+
+void run_config(struct command *c)
+{
+    const struct gate_options *o = c->gate->o;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } settings[] = {{"maxclients", o->connections_max},
+                    {"timeout", o->idle_s},
+                    {"proto-max-bulk-len", (uint64_t)o->request_max_mib << 20},
+                    {"databases", DATABASES},
+                    {"gureum-memory", (uint64_t)o->memory_mib << 20}};
+    enum { COUNT = sizeof settings / sizeof *settings };
+    bool wanted[COUNT] = {0};
+    uint32_t count = 0;
+    if (notify_config(c))
+        return;
+    if (!word_is(c->argv[1], "get") || c->argc < 3) {
+        command_error(c,
+                      "ERR CONFIG GET only: the gate is set up by its flags and its file; see kvgate --help");
+        return;
+    }
+    for (uint32_t s = 0; s < COUNT; s++) {
+        for (uint32_t i = 2; i < c->argc; i++)
+            wanted[s] |= glob_matches(c->argv[i], bytes_str(settings[s].name));
+        count += wanted[s];
+    }
+    struct reply *reply = command_reply(c);
+    reply_map(reply, count);
+    for (uint32_t s = 0; s < COUNT; s++) {
+        char text[24];
+        if (!wanted[s])
+            continue;
+        (void)snprintf(text, sizeof text, "%llu", (unsigned long long)settings[s].value);
+        reply_text(reply, settings[s].name);
+        reply_text(reply, text);
+    }
+    command_done(c);
+}
+
+/* ---- COMMAND ---- */
+
+static void reply_words(struct reply *reply, const char *words)
+{
+    uint32_t count = *words != 0;
+    for (const char *p = words; *p; p++)
+        count += *p == ' ';
+    reply_set(reply, count);
+    for (size_t len; *words; words += len + (words[len] == ' ')) {
+        char word[32];
+        len = strcspn(words, " ");
+        (void)snprintf(word, sizeof word, "%.*s", (int)len, words);
+        reply_simple(reply, word);
+    }
+}
+
+/* As Redis 7 has it; what it says beyond the keys is empty here. */
+static void reply_info(struct reply *reply, const struct command_info *info)
+{
+    if (!info) {
+        reply_null(reply);
+        return;
+    }
+    reply_array(reply, 10);
+    reply_text(reply, info->name);
+    reply_integer(reply, info->arity);
+    reply_words(reply, info->flags);
+    bool counted = info->last == KEYS_COUNTED; /* which these three cannot say */
+    reply_integer(reply, counted ? 0 : info->first);
+    reply_integer(reply, counted ? 0 : info->last);
+    reply_integer(reply, counted ? 0 : info->step);
+    reply_set(reply, 0); /* categories */
+    for (int i = 0; i < 3; i++)
+        reply_array(reply, 0); /* tips, key specifications, subcommands */
+}
+
+static void reply_docs(struct reply *reply, const struct command_info *info)
+{
+    reply_text(reply, info->name);
+    reply_map(reply, 2);
+    reply_text(reply, "summary");
+    reply_text(reply, info->summary);
+    reply_text(reply, "group");
+    reply_text(reply, info->group);
+}
+
+static void commands_docs(struct command *c)
+{
+    uint32_t count, known = 0;
+    const struct command_info *table = command_table(&count);
+    struct reply *reply = command_reply(c);
+    for (uint32_t i = 2; i < c->argc; i++)
+        known += command_find(c->argv[i]) != NULL;
+    reply_map(reply, c->argc == 2 ? count : known);
+    for (uint32_t i = 0; c->argc == 2 && i < count; i++)
+        reply_docs(reply, &table[i]);
+    for (uint32_t i = 2; i < c->argc; i++)
+        if (command_find(c->argv[i]))
+            reply_docs(reply, command_find(c->argv[i]));
+    command_done(c);
+}
+
+void run_commands(struct command *c)
+{
+    uint32_t count;
+    const struct command_info *table = command_table(&count);
+    bool info = c->argc > 2 && word_is(c->argv[1], "info");
+    if (c->argc == 2 && word_is(c->argv[1], "count")) {
+        command_integer(c, count);
+        return;
+    }
+    if (c->argc > 1 && word_is(c->argv[1], "docs")) {
+        commands_docs(c);
+        return;
+    }
+    if (c->argc > 1 && !word_is(c->argv[1], "info")) {
+        command_error(c, "ERR unknown subcommand '%.*s'. Here: COUNT, DOCS, INFO.",
+                      (int)(c->argv[1].len < 64 ? c->argv[1].len : 64), (const char *)c->argv[1].data);
+        return;
+    }
+    struct reply *reply = command_reply(c);
+    reply_array(reply, info ? c->argc - 2 : count);
+    for (uint32_t i = 0; i < (info ? c->argc - 2 : count); i++)
+        reply_info(reply, info ? command_find(c->argv[2 + i]) : &table[i]);
+    command_done(c);
+}

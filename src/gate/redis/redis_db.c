@@ -1,0 +1,155 @@
+/* The sixteen databases: which keys a command means, SELECT, and what is done to a whole one. */
+#include "cmd/shared/human.h"
+#include "gate/redis/database.h"
+#include "gate/redis/redis.h"
+#include "gate/redis/walk.h"
+#include "gate/word.h"
+
+#define PAGE_KEYS 4096u
+#define AT_ONCE   128u
+
+/* ---- one of them ---- */
+
+uint32_t command_key_end(const struct command *c)
+{
+    const struct command_info *info = c->info;
+    int64_t last = info->last < 0 ? (int64_t)c->argc + info->last : info->last, count;
+    if (info->last == KEYS_COUNTED) {
+        bool fits = word_integer(c->argv[info->first - 1], &count) && count > 0 &&
+                    count <= (int64_t)c->argc - info->first;
+        return fits ? (uint32_t)info->first + (uint32_t)count : 0;
+    }
+    return info->first && last >= info->first ? (uint32_t)last + 1 : 0;
+}
+
+bool command_place(struct command *c, struct bytes *key)
+{
+    struct bytes own = database_prefix(c->database);
+    uint32_t other = c->database ? 0 : database_of(*key);
+    if (other) {
+        command_error(c, "ERR keys that begin with '%s' are those of database %u: SELECT %u",
+                      (const char *)database_prefix(other).data, other, other);
+        return false;
+    }
+    if (own.len == 0)
+        return true;
+    uint8_t *placed = arena_alloc(&c->arena, own.len + key->len);
+    if (!placed) {
+        command_error(c, "ERR out of memory");
+        return false;
+    }
+    memcpy(placed, own.data, own.len);
+    if (key->len)
+        memcpy(placed + own.len, key->data, key->len);
+    *key = bytes_of(placed, own.len + key->len);
+    return true;
+}
+
+bool command_place_keys(struct command *c)
+{
+    uint32_t end = command_key_end(c);
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
+        if (!command_place(c, &c->argv[i]))
+            return false;
+    return true;
+}
+
+void run_select(struct command *c)
+{
+    int64_t number;
+    if (!command_number(c, 1, &number))
+        return;
+    if (number < 0 || number >= DATABASES) {
+        command_error(c, "ERR DB index is out of range");
+        return;
+    }
+    c->conn->database = (uint32_t)number;
+    command_ok(c);
+}
+
+/* ---- FLUSHDB and FLUSHALL: what a scan finds is deleted, page by page ---- */
+
+struct flush {
+    struct command *command;
+    struct walk walk;
+    struct bytes left; /* of the page's keys */
+    uint32_t in_flight;
+    uint64_t deleted;
+    int status; /* of the first that failed */
+};
+
+static void end_flush(struct flush *f, int status, const char *message)
+{
+    struct command *c = f->command;
+    walk_deinit(&f->walk);
+    log_line(&c->gate->log, LOG_INFO, "event=flushed id=%llu command=%s database=%u keys=%llu status=%s",
+             (unsigned long long)c->conn->id, c->info->name, c->database, (unsigned long long)f->deleted,
+             kv_error_word(status));
+    if (status == KV_OK)
+        command_ok(c);
+    else
+        command_fail_status(c, status, false,
+                            arena_printf(&c->arena, "%s; %llu %s deleted", message,
+                                         (unsigned long long)f->deleted,
+                                         human_word(f->deleted, "key was", "keys were")));
+}
+
+static void delete_page(struct flush *f);
+
+static void on_deleted(const struct kv_result *r, void *arg)
+{
+    struct flush *f = arg;
+    f->in_flight--;
+    f->deleted += r->status == KV_OK;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND && f->status == KV_OK)
+        f->status = r->status;
+    delete_page(f);
+}
+
+static void delete_page(struct flush *f)
+{
+    struct gate *g = f->command->gate;
+    struct kv_request request = command_request(f->command);
+    struct bytes key;
+    while (f->status == KV_OK && f->in_flight < AT_ONCE && walk_key(&f->left, &key)) {
+        f->status = kv_del(g->kv, key.data, key.len, &request, on_deleted, f);
+        f->in_flight += f->status == KV_OK;
+    }
+    if (f->in_flight)
+        return;
+    if (f->status != KV_OK || f->walk.next == 0) {
+        end_flush(f, f->status, kv_error_text(f->status));
+        return;
+    }
+    walk_go_on(&f->walk);
+}
+
+static void on_page(struct walk *w, int status, const char *message)
+{
+    struct flush *f = w->arg;
+    f->left = buf_bytes(&w->keys);
+    if (status == KV_OK)
+        delete_page(f);
+    else
+        end_flush(f, status, message);
+}
+
+void run_flush(struct command *c)
+{
+    bool every = word_is(c->argv[0], "flushall");
+    if (c->argc > 2 || (c->argc == 2 && !word_is(c->argv[1], "async") && !word_is(c->argv[1], "sync"))) {
+        command_syntax(c);
+        return;
+    }
+    struct flush *f = command_state(c, sizeof *f);
+    if (!f)
+        return;
+    f->command = c;
+    f->walk = (struct walk){.gate = c->gate,
+                            .database = every ? DATABASE_EVERY : c->database,
+                            .most = PAGE_KEYS,
+                            .wanted_most = UINT64_MAX,
+                            .end = on_page,
+                            .arg = f};
+    walk_begin(&f->walk);
+}

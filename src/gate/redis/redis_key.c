@@ -1,0 +1,186 @@
+/* Keys: whether they are there, and how long they live. */
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+#define TTL_MAX_MS   (INT64_C(1) << 47)       /* libkv's: 4,459 years, */
+#define UNTIL_MAX_MS ((INT64_C(1) << 48) - 1) /* and until the year 10889 */
+
+/* ---- times: as spans, or where the client says or asks for a time, as that (command.until) ---- */
+
+enum ttl_unit ttl_unit_of(struct bytes word)
+{
+    static const char *const WORDS[TTL_UNITS] = {"ex", "px", "exat", "pxat"};
+    enum ttl_unit unit = 0;
+    while (unit < TTL_UNITS && !word_is(word, WORDS[unit]))
+        unit++;
+    return unit;
+}
+
+bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
+{
+    int64_t number;
+    int64_t factor = unit == TTL_S || unit == TTL_AT_S ? 1000 : 1, now = (int64_t)gate_now_ms();
+    bool from_now = unit == TTL_S || unit == TTL_MS, past_too = c->info->run == run_expire;
+    if (!command_number(c, i, &number))
+        return false;
+    int64_t most = (from_now ? TTL_MAX_MS : UNTIL_MAX_MS) / factor;
+    if ((number <= 0 && !past_too) || number > most || number < INT64_MIN / factor) {
+        command_error(c, "ERR invalid expire time in '%s' command", c->info->name);
+        return false;
+    }
+    number *= factor;
+    c->until = !from_now;
+    *ttl_ms = number <= (from_now ? 0 : now) ? 0 : (uint64_t)number;
+    return true;
+}
+
+static void on_ttl(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    bool in_ms = c->info->name[0] == 'p';
+    if (r->status == KV_E_NOT_FOUND) {
+        command_integer(c, -2);
+    } else if (r->status != KV_OK) {
+        command_fail(c, r);
+    } else if (r->ttl_ms == 0) {
+        command_integer(c, -1);
+    } else {
+        command_integer(c, (int64_t)(in_ms ? r->ttl_ms : (r->ttl_ms + 500) / 1000));
+    }
+}
+
+void run_ttl(struct command *c)
+{
+    c->until = strstr(c->info->name, "time") != NULL;
+    command_sent(c, command_get(c, c->argv[1], on_ttl, c));
+}
+
+/* ---- EXPIRE and its kin ---- */
+
+struct expire {
+    uint64_t ttl_ms;
+    bool nx, xx, gt, lt;
+};
+
+static void set_ttl(const struct expire *e, struct kv_update *to)
+{
+    *to = (struct kv_update){.what = e->ttl_ms ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
+}
+
+static void on_expired(const struct kv_result *r, void *arg)
+{
+    command_wrote(arg, r);
+    if (r->status == KV_OK || r->status == KV_E_NOT_FOUND)
+        command_integer(arg, r->status == KV_OK);
+    else
+        command_fail(arg, r);
+}
+
+/* A key without a time to live has more of it than any other. */
+static bool expire_if(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    const struct expire *e = c->state;
+    bool wanted = now->there && !(e->nx && now->ttl_ms) && !(e->xx && !now->ttl_ms) &&
+                  !(e->gt && (!now->ttl_ms || e->ttl_ms <= now->ttl_ms)) &&
+                  !(e->lt && now->ttl_ms && e->ttl_ms >= now->ttl_ms);
+    if (!wanted)
+        command_integer(c, 0);
+    else
+        set_ttl(e, to);
+    return wanted;
+}
+
+static void end_expire_if(struct command *c)
+{
+    command_integer(c, 1);
+}
+
+static bool parse_expire(struct command *c, struct expire *e)
+{
+    for (uint32_t i = 3; i < c->argc; i++) {
+        bool *flags[] = {&e->nx, &e->xx, &e->gt, &e->lt};
+        static const char *const WORDS[] = {"nx", "xx", "gt", "lt"};
+        uint32_t f = 0;
+        while (f < 4 && !word_is(c->argv[i], WORDS[f]))
+            f++;
+        if (f == 4) {
+            command_error(c, "ERR Unsupported option %.*s", (int)(c->argv[i].len < 64 ? c->argv[i].len : 64),
+                          (const char *)c->argv[i].data);
+            return false;
+        }
+        *flags[f] = true;
+    }
+    if (e->nx && (e->xx || e->gt || e->lt))
+        command_error(c, "ERR NX and XX, GT or LT options at the same time are not compatible");
+    else if (e->gt && e->lt)
+        command_error(c, "ERR GT and LT options at the same time are not compatible");
+    else
+        return true;
+    return false;
+}
+
+void run_expire(struct command *c)
+{
+    struct expire e = {0}, *state;
+    struct kv_update u;
+    bool in_ms = c->info->name[0] == 'p', at = strstr(c->info->name, "at") != NULL;
+    enum ttl_unit unit = at ? (in_ms ? TTL_AT_MS : TTL_AT_S) : (in_ms ? TTL_MS : TTL_S);
+    if (!parse_expire(c, &e) || !command_ttl(c, 2, unit, &e.ttl_ms))
+        return;
+    if (e.nx || e.xx || e.gt || e.lt) {
+        if ((state = command_state(c, sizeof e)) != NULL) {
+            *state = e;
+            modify_run(c, expire_if, end_expire_if);
+        }
+        return;
+    }
+    set_ttl(&e, &u);
+    command_sent(c, command_update(c, c->argv[1], &u, on_expired, c));
+}
+
+static void on_persisted(const struct kv_result *r, void *arg)
+{
+    command_wrote(arg, r);
+    if (r->status == KV_OK || r->status == KV_E_NOT_FOUND)
+        command_integer(arg, r->status == KV_OK && r->ttl_ms > 0);
+    else
+        command_fail(arg, r);
+}
+
+void run_persist(struct command *c)
+{
+    struct kv_update u = {.what = KV_EXPIRE, .before = true};
+    command_sent(c, command_update(c, c->argv[1], &u, on_persisted, c));
+}
+
+/* ---- the rest ---- */
+
+static void reply_names(struct reply *reply, const char *const *names, uint32_t count)
+{
+    reply_array(reply, count);
+    for (uint32_t i = 0; i < count; i++)
+        reply_text(reply, names[i]);
+}
+
+static void on_where(const struct kv_where *w, void *arg)
+{
+    struct command *c = arg;
+    if (w->status != KV_OK) {
+        command_fail_status(c, w->status, false, w->message);
+        return;
+    }
+    struct reply *reply = command_reply(c);
+    reply_map(reply, 3);
+    reply_text(reply, "partition");
+    reply_integer(reply, w->partition);
+    reply_text(reply, "homes");
+    reply_names(reply, w->homes, w->home_count);
+    reply_text(reply, "fallbacks");
+    reply_names(reply, w->fallbacks, w->fallback_count);
+    command_done(c);
+}
+
+void run_where(struct command *c)
+{
+    command_sent(c, kv_where(c->gate->kv, c->argv[1].data, c->argv[1].len, NULL, on_where, c));
+}

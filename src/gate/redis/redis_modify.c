@@ -1,0 +1,275 @@
+/* Changes that kv_update has no word for: the value is read, the new one worked out and written if nothing
+ * came in between; if something did, once more with what is there now. */
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+#define TRIES_MAX 64u
+
+struct modify {
+    modify_fn work_out;
+    void (*end)(struct command *c);
+    void *state; /* of the command */
+    uint32_t tries;
+    bool string; /* it has to be one */
+    struct in_line place;
+};
+
+static void on_answer(const struct kv_result *r, void *arg);
+
+/* Ends the command if that is refused: false. */
+static bool ask(struct command *c, const struct kv_update *u)
+{
+    int rc = command_update(c, c->argv[1], u, on_answer, c);
+    command_sent(c, rc);
+    return rc == KV_OK;
+}
+
+static const struct kv_update read_it = {.what = KV_READ};
+
+/* `r` has what is there, or was when this gate wrote it. False: the command has ended, or waits for something else. */
+static bool try_again(struct command *c, struct modify *m, const struct kv_result *r, bool known)
+{
+    struct modified now = {.value = bytes_of(r->value, r->value_len),
+                           .there = r->stamp.hlc && r->status != KV_E_NOT_FOUND,
+                           .known = known,
+                           .ttl_ms = r->ttl_ms};
+    if (now.there)
+        now.stamp = r->stamp;
+    struct kv_update to = {.what = KV_SET};
+    if (m->tries++ == TRIES_MAX) {
+        command_error(c, "OVERLOADED others change this key all the time; nothing was changed");
+        return false;
+    }
+    if (m->string && now.there && collection_kind_of(now.value) != COLLECTION_NONE) {
+        command_wrong_type(c);
+        return false;
+    }
+    c->state = m->state;
+    bool go = m->work_out(c, &now, &to);
+    if (!go)
+        return false;
+    c->state = m;
+    if (to.what == KV_READ) {
+        m->tries = 0;
+        return ask(c, &read_it);
+    }
+    to.condition = now.there ? KV_IF_STAMP : KV_IF_ABSENT;
+    to.stamp = r->stamp;
+    return ask(c, &to);
+}
+
+static void on_answer(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    struct modify *m = c->state;
+    struct line *line = m->place.line; /* the command may be gone in the end */
+    if (m->tries == 0 ? r->status == KV_OK || r->status == KV_E_NOT_FOUND : r->status == KV_E_CONDITION) {
+        if (!try_again(c, m, r, false))
+            line_leave(line);
+        return;
+    }
+    command_wrote(c, r);
+    if (r->status == KV_OK) {
+        c->state = m->state;
+        m->end(c);
+    } else {
+        command_fail(c, r);
+    }
+    line_leave(line);
+}
+
+bool modify_go(struct command *c)
+{
+    struct kv_result known;
+    if (!c->cell && command_repeats(c) &&
+        known_value(c->conn->redis, c->argv[1], c->until, &c->arena, &known))
+        return try_again(c, c->state, &known, true);
+    return ask(c, &read_it);
+}
+
+static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)
+{
+    void *state = c->state;
+    if (!command_keep(c))
+        return;
+    struct modify *m = command_state(c, sizeof *m);
+    if (!m)
+        return;
+    *m = (struct modify){.work_out = work_out, .end = end, .state = state, .string = string};
+    if (!c->cell && !line_enter(c, &m->place))
+        return;
+    struct line *line = m->place.line;
+    if (!modify_go(c))
+        line_leave(line);
+}
+
+void modify_run(struct command *c, modify_fn work_out, void (*end)(struct command *c))
+{
+    begin(c, work_out, end, false);
+}
+
+void modify_string(struct command *c, modify_fn work_out, void (*end)(struct command *c))
+{
+    begin(c, work_out, end, true);
+}
+
+/* ---- values in c->scratch ---- */
+
+bool command_scratch(struct command *c, int rc, struct kv_update *to)
+{
+    if (rc != KV_OK) {
+        command_fail_status(c, rc, false, kv_error_text(rc));
+        return false;
+    }
+    to->value = c->scratch.data;
+    to->value_len = c->scratch.len;
+    to->ttl_ms = KV_TTL_KEEP;
+    return true;
+}
+
+static void end_with_length(struct command *c)
+{
+    command_integer(c, (int64_t)c->scratch.len);
+}
+
+static void end_with_value(struct command *c)
+{
+    reply_bytes(command_reply(c), buf_bytes(&c->scratch));
+    command_done(c);
+}
+
+/* ---- APPEND ---- */
+
+static bool append(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    buf_clear(&c->scratch);
+    int rc = buf_append(&c->scratch, now->value);
+    return command_scratch(c, rc ? rc : buf_append(&c->scratch, c->argv[2]), to);
+}
+
+/* Nodes append without looking. Behind a collection that does no harm (collection.h), and is taken away again. */
+static bool take_back(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    size_t len = collection_bytes(now->value);
+    *to =
+        (struct kv_update){.what = KV_SET, .value = now->value.data, .value_len = len, .ttl_ms = KV_TTL_KEEP};
+    if (len && len < now->value.len)
+        return true;
+    command_wrong_type(c);
+    return false;
+}
+
+/* Nodes append by themselves, unless the value is packed. */
+static void on_appended(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    command_wrote(c, r);
+    if (r->status == KV_OK && collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE)
+        modify_run(c, take_back, command_wrong_type);
+    else if (r->status == KV_OK)
+        command_integer(c, (int64_t)r->value_len);
+    else if (r->status == KV_E_INVALID)
+        modify_string(c, append, end_with_length);
+    else
+        command_fail(c, r);
+}
+
+void run_append(struct command *c)
+{
+    struct kv_update u = {.what = KV_APPEND, .value = c->argv[2].data, .value_len = c->argv[2].len};
+    if (command_keep(c))
+        command_sent(c, command_update(c, c->argv[1], &u, on_appended, c));
+}
+
+/* ---- SETRANGE ---- */
+
+static bool set_range(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    const int64_t *offset = c->state;
+    struct bytes part = c->argv[3];
+    size_t from = (size_t)*offset, end = from + part.len, len = now->value.len;
+    if (part.len == 0) {
+        command_integer(c, (int64_t)len);
+        return false;
+    }
+    size_t whole = end > len ? end : len;
+    buf_clear(&c->scratch);
+    int rc = buf_reserve(&c->scratch, whole);
+    if (rc == KV_OK) {
+        memset(c->scratch.data, 0, whole);
+        if (len)
+            memcpy(c->scratch.data, now->value.data, len);
+        memcpy(c->scratch.data + from, part.data, part.len);
+        c->scratch.len = whole;
+    }
+    return command_scratch(c, rc, to);
+}
+
+void run_setrange(struct command *c)
+{
+    int64_t offset, *state;
+    if (!command_number(c, 2, &offset))
+        return;
+    if (offset < 0) {
+        command_error(c, "ERR offset is out of range");
+    } else if (c->argv[3].len && offset > (int64_t)KV_VALUE_MAX_BYTES - (int64_t)c->argv[3].len) {
+        command_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    } else if ((state = command_state(c, sizeof *state)) != NULL) {
+        *state = offset;
+        modify_string(c, set_range, end_with_length);
+    }
+}
+
+/* ---- INCRBYFLOAT ---- */
+
+static bool add_fraction(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    char text[WORD_FRACTION_BYTES];
+    long double sum = 0, more;
+    if ((now->there && !word_fraction(now->value, &sum)) || !word_fraction(c->argv[2], &more)) {
+        command_error(c, "ERR value is not a valid float");
+        return false;
+    }
+    sum += more;
+    if (isnan(sum) || isinf(sum)) {
+        command_error(c, "ERR increment would produce NaN or Infinity");
+        return false;
+    }
+    return command_scratch(c, buf_set(&c->scratch, word_print_fraction(sum, text)), to);
+}
+
+void run_incrbyfloat(struct command *c)
+{
+    modify_string(c, add_fraction, end_with_value);
+}
+
+/* ---- DELEX ---- */
+
+static bool remove_if_equal(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    bool not = word_is(c->argv[2], "ifne");
+    *to = (struct kv_update){.what = KV_REMOVE};
+    if (now->there && bytes_eq(now->value, c->argv[3]) != not )
+        return true;
+    command_integer(c, 0);
+    return false;
+}
+
+static void end_with_one(struct command *c)
+{
+    command_integer(c, 1);
+}
+
+void run_delex(struct command *c)
+{
+    if (c->argc == 2)
+        run_del(c);
+    else if (c->argc == 4 && (word_is(c->argv[2], "ifeq") || word_is(c->argv[2], "ifne")))
+        modify_string(c, remove_if_equal, end_with_one);
+    else
+        command_syntax(c);
+}

@@ -1,0 +1,405 @@
+/* The order of a connection's commands. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+#define SPARE_MAX 1024u
+
+/* ---- commands ---- */
+
+static struct command *make_command(struct redis_conn *conn)
+{
+    struct redis *redis = conn->redis;
+    struct list *link = list_pop_front(&redis->spare);
+    struct command *c = link ? container_of(link, struct command, link) : malloc(sizeof *c);
+    if (!c)
+        return NULL;
+    redis->spare_count -= link != NULL;
+    *c = (struct command){
+        .conn = conn, .gate = conn->gate, .database = conn->database, .begun_us = uv_hrtime() / 1000};
+    arena_init(&c->arena, COMMAND_ARENA_BYTES);
+    list_push_back(&conn->commands, &c->link);
+    conn->command_count++;
+    return c;
+}
+
+static void release(struct command *c)
+{
+    struct redis *redis = c->conn->redis;
+    list_remove(&c->link);
+    c->conn->command_count--;
+    arena_deinit(&c->arena);
+    buf_deinit(&c->own);
+    buf_deinit(&c->scratch);
+    if (redis->spare_count >= SPARE_MAX) {
+        free(c);
+        return;
+    }
+    list_push_back(&redis->spare, &c->link);
+    redis->spare_count++;
+}
+
+struct reply *command_reply(struct command *c)
+{
+    bool first = c->conn->commands.next == &c->link && !c->conn->closed;
+    c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
+                              .resp3 = c->conn->resp3 && !(c->cell && c->cell->resp2)};
+    c->reply_from = c->reply.to->len;
+    return &c->reply;
+}
+
+bool command_keep(struct command *c)
+{
+    struct bytes *argv = arena_alloc(&c->arena, c->argc * sizeof *argv);
+    for (uint32_t i = 0; argv && i < c->argc; i++) {
+        argv[i] = c->argv[i].len ? arena_copy(&c->arena, c->argv[i]) : bytes_of("", 0);
+        if (!argv[i].data)
+            argv = NULL;
+    }
+    if (!argv) {
+        command_error(c, "ERR out of memory");
+        return false;
+    }
+    c->argv = argv;
+    return true;
+}
+
+void *command_state(struct command *c, size_t size)
+{
+    c->state = arena_alloc(&c->arena, size);
+    if (c->state)
+        memset(c->state, 0, size);
+    else
+        command_error(c, "ERR out of memory");
+    return c->state;
+}
+
+/* A client that asks for many large values at once gets them a few at a time. */
+static void adjust_window(struct redis_conn *conn, size_t answer_bytes)
+{
+    if (answer_bytes > REDIS_OUTPUT_BYTES / REDIS_WINDOW_MAX) {
+        uint32_t fit = (uint32_t)(REDIS_OUTPUT_BYTES / answer_bytes);
+        conn->window = fit ? fit : 1;
+    } else if (conn->window < REDIS_WINDOW_MAX) {
+        conn->window++;
+    }
+}
+
+void command_done(struct command *c)
+{
+    struct redis_conn *conn = c->conn;
+    KV_ASSERT(!c->done);
+    c->done = true;
+    if (c->cell) {
+        conn->closed |= c->reply.failed;
+        return;
+    }
+    if (c->waiter)
+        wait_over(c);
+    adjust_window(conn, c->reply.to->len - c->reply_from);
+    conn->held_bytes += c->own.cap;
+    conn->closed |= c->reply.failed; /* an answer is cut short: no other can follow it */
+    if (conn->closed || !redis_count_bytes(conn)) {
+        conn->held_bytes -= c->own.cap;
+        buf_deinit(&c->own);
+    }
+    metrics_add(&c->gate->metrics, c->info ? metrics_call(&c->gate->metrics, "redis", c->info->name) : NULL,
+                uv_hrtime() / 1000 - c->begun_us, c->failed);
+    redis_advance(conn);
+}
+
+/* ---- what commands have in common ---- */
+
+struct kv_request command_request(const struct command *c)
+{
+    const struct redis_conn *conn = c->conn;
+    uint32_t flags = (conn->strict ? KV_STRICT : KV_SLOPPY) | (c->until ? KV_UNTIL : 0);
+    return (struct kv_request){.r = conn->r, .w = conn->w, .flags = flags};
+}
+
+void command_sent(struct command *c, int rc)
+{
+    if (rc != KV_OK)
+        command_fail_status(c, rc, false, kv_reason());
+}
+
+void command_fail_status(struct command *c, int status, bool unknown, const char *message)
+{
+    const char *name = "ERR";
+    if (status == KV_E_UNAVAILABLE || status == KV_E_NO_NODE)
+        name = "UNAVAILABLE";
+    else if (status == KV_E_TIMEOUT)
+        name = "TIMEOUT";
+    else if (status == KV_E_OVERLOADED)
+        name = "OVERLOADED";
+    else if (status == KV_E_CLOSED)
+        name = "CLOSING";
+    command_error(c, "%s %s%s", name, message, unknown ? "; it may have been applied" : "");
+}
+
+void command_fail(struct command *c, const struct kv_result *r)
+{
+    command_fail_status(c, r->status, r->unknown, r->message);
+}
+
+void command_error(struct command *c, const char *format, ...)
+{
+    char text[512];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    c->failed = true;
+    reply_error(command_reply(c), "%s", text);
+    command_done(c);
+}
+
+void command_syntax(struct command *c)
+{
+    command_error(c, "ERR syntax error");
+}
+
+void command_ok(struct command *c)
+{
+    reply_simple(command_reply(c), "OK");
+    command_done(c);
+}
+
+void command_integer(struct command *c, int64_t number)
+{
+    reply_integer(command_reply(c), number);
+    command_done(c);
+}
+
+bool command_number(struct command *c, uint32_t i, int64_t *out)
+{
+    if (word_integer(c->argv[i], out))
+        return true;
+    command_error(c, "ERR value is not an integer or out of range");
+    return false;
+}
+
+void command_wrote(struct command *c, const struct kv_result *r)
+{
+    struct redis_conn *conn = c->conn;
+    if (r->status != KV_OK || c->cell)
+        return;
+    if (conn->waited || conn->copies == 0 || r->acked < conn->copies)
+        conn->copies = r->acked;
+    conn->waited = false;
+}
+
+/* ---- advancing the queue ---- */
+
+struct buf *redis_push(struct redis_conn *conn)
+{
+    return conn->members ? &conn->pushed : &conn->stream.out.bytes;
+}
+
+/* A transaction on several keys has its answers one after the other (redis_multi.c). */
+static void count_members(struct redis_conn *conn, const struct command *c)
+{
+    if (conn->members && --conn->members == 0 && conn->pushed.len) {
+        conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&conn->pushed)) != KV_OK;
+        buf_deinit(&conn->pushed);
+    }
+    conn->members += c->members;
+}
+
+static void send_answers(struct redis_conn *conn)
+{
+    while (!list_empty(&conn->commands)) {
+        struct command *c = container_of(conn->commands.next, struct command, link);
+        if (!c->done)
+            break;
+        conn->held_bytes -= c->own.cap;
+        if (c->own.len && !conn->closed)
+            conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&c->own)) != KV_OK;
+        count_members(conn, c);
+        track_answered(c);
+        release(c);
+    }
+}
+
+/* Whether `c` may be on its way beside an earlier command. */
+static bool may_pass(const struct command *earlier, enum access access, uint64_t key_hash)
+{
+    if (earlier->done)
+        return true;
+    if (earlier->access == ACCESS_WALL)
+        return false;
+    if (access == ACCESS_NONE || earlier->access == ACCESS_NONE)
+        return true;
+    if (access >= ACCESS_ALL || earlier->access == ACCESS_ALL)
+        return false;
+    return key_hash != earlier->key_hash ||
+           (access == earlier->access && (access == ACCESS_READ || access == ACCESS_PUT));
+}
+
+static bool may_begin(const struct redis_conn *conn, enum access access, uint64_t key_hash)
+{
+    if (conn->command_count >= conn->window ||
+        stream_queued(&conn->stream) + conn->held_bytes >= REDIS_OUTPUT_BYTES)
+        return false;
+    list_each (it, &conn->commands)
+        if (!may_pass(container_of(it, struct command, link), access, key_hash))
+            return false;
+    return true;
+}
+
+static void drop(struct redis_conn *conn, size_t used)
+{
+    conn->rest = bytes_of(conn->rest.data + used, conn->rest.len - used);
+    conn->taken = 0;
+}
+
+static bool point_at_words(struct redis_conn *conn)
+{
+    if (conn->resp.count > conn->argv_cap) {
+        struct bytes *argv = realloc(conn->argv, conn->resp.count * sizeof *argv);
+        if (!argv)
+            return false;
+        conn->argv = argv;
+        conn->argv_cap = conn->resp.count;
+    }
+    for (uint32_t i = 0; i < conn->resp.count; i++)
+        conn->argv[i] = resp_word(&conn->resp, conn->rest, i);
+    return true;
+}
+
+/* What a strict connection puts goes the way of updates, so that all its requests of a key mix; and so does a SET that
+ * depends on what is there, or may. */
+static enum access access_of(const struct redis_conn *conn, const struct command_info *info)
+{
+    enum access access = info ? info->access : ACCESS_NONE;
+    bool depends = info && info->run == run_set && conn->resp.count > 3 &&
+                   !(conn->resp.count == 5 && (word_is(conn->argv[3], "ex") || word_is(conn->argv[3], "px")));
+    return access == ACCESS_PUT && (conn->strict || depends) ? ACCESS_CHANGE : access;
+}
+
+/* A browser that a page of another site has made speak to this port: each of its requests has one of the two.
+ * Nothing behind it is a command. */
+static bool speaks_http(struct bytes first)
+{
+    return word_is(first, "post") || (first.len >= 5 && word_is(bytes_of(first.data, 5), "host:"));
+}
+
+/* Begins the whole command at the front, if it may. */
+static bool begin(struct redis_conn *conn)
+{
+    if (!point_at_words(conn)) {
+        conn->closed = true;
+        return false;
+    }
+    const struct command_info *info = command_find(conn->argv[0]);
+    if (!info && speaks_http(conn->argv[0])) {
+        redis_disconnect(conn, "it speaks HTTP, as a web page would; nothing was done");
+        return false;
+    }
+    enum access access = access_of(conn, info);
+    bool has_key = info && info->first && conn->resp.count > (uint32_t)info->first;
+    uint64_t hash = has_key ? hash64(conn->argv[info->first]) : 0;
+    if (!may_begin(conn, access, hash))
+        return false;
+    struct command *c = make_command(conn);
+    if (!c) {
+        conn->closed = true;
+        return false;
+    }
+    c->info = info;
+    c->access = access;
+    c->key_hash = hash;
+    c->argv = conn->argv;
+    c->argc = conn->resp.count;
+    conn->last = info;
+    run_command(c);
+    drop(conn, conn->taken);
+    resp_reset(&conn->resp);
+    return true;
+}
+
+/* An answer to what is no command. */
+static void complain(struct redis_conn *conn, const char *format, const char *detail)
+{
+    char text[160];
+    struct command *c = make_command(conn);
+    if (!c) {
+        conn->closed = true;
+        return;
+    }
+    conn->multi.broken = true;
+    (void)snprintf(text, sizeof text, format, detail);
+    command_error(c, "%s", text);
+}
+
+/* It is being asked who it is: what may follow, and how much of it, depends on that. */
+static bool is_asked_who(const struct redis_conn *conn)
+{
+    const struct command *last = container_of(conn->commands.prev, struct command, link);
+    return !list_empty(&conn->commands) && last->access == ACCESS_WALL && !last->done;
+}
+
+/* Reads on and begins what may begin. False: nothing more can be done now. */
+static bool go_on(struct redis_conn *conn)
+{
+    size_t used, limit = (size_t)conn->gate->o->request_max_mib << 20;
+    char detail[80];
+    if (conn->closing || conn->closed || conn->redis->stopping)
+        return false;
+    if (conn->taken)
+        return begin(conn);
+    if (is_asked_who(conn))
+        return false;
+    if (!multi_goes(conn)) {
+        conn->closed = true;
+        return false;
+    }
+    if (conn->rest.len == 0) {
+        conn->closing = conn->ended;
+        return false;
+    }
+    conn->resp.stranger = gate_asks_who(conn->gate) && conn->who.role == IDENTITY_NONE;
+    switch (resp_next(&conn->resp, conn->rest, limit, &used)) {
+    case RESP_MORE: conn->closing = conn->ended; return false;
+    case RESP_SKIP:
+        drop(conn, used);
+        conn->closing = conn->ended;
+        return false;
+    case RESP_COMMAND:
+        if (conn->resp.count) {
+            conn->taken = used;
+            return begin(conn);
+        }
+        break; /* an empty line, which redis-cli --pipe sends */
+    case RESP_REFUSED:
+        (void)snprintf(detail, sizeof detail, "%u MiB", conn->gate->o->request_max_mib);
+        complain(conn, "ERR string exceeds maximum allowed size: a command has %s at most", detail);
+        break;
+    case RESP_BROKEN:
+        complain(conn, "ERR Protocol error: %s", conn->resp.why);
+        conn->closing = true;
+        return false;
+    }
+    drop(conn, used);
+    resp_reset(&conn->resp);
+    return true;
+}
+
+void redis_advance(struct redis_conn *conn)
+{
+    if (conn->turning)
+        return;
+    conn->turning = true;
+    do
+        send_answers(conn);
+    while (go_on(conn));
+    send_answers(conn);
+    conn->waits = conn->taken || is_asked_who(conn);
+    conn->turning = false;
+    redis_touch(conn);
+}

@@ -1,0 +1,189 @@
+/* Hashes, lists, sets and sorted sets: each command is a function of types/, which is given what its key has. What it makes
+ * of that is written if nothing came in between; if something did, it is called again with what is there then. */
+#include "gate/redis/database.h"
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+#define WORK_BYTES (64u << 20) /* of one command, on one value */
+
+static struct type_call make_call(struct command *c, struct reply *reply, struct arena *arena)
+{
+    size_t own = c->info->first == 1 ? database_prefix(c->database).len : 0;
+    arena_init(arena, WORK_BYTES);
+    return (struct type_call){.name = c->info->name,
+                              .words = c->argv,
+                              .count = c->argc,
+                              .key = c->argc > 1 ? bytes_of(c->argv[1].data + own, c->argv[1].len - own)
+                                                 : (struct bytes){NULL, 0},
+                              .reply = reply,
+                              .random = &c->conn->redis->random,
+                              .items = {.arena = arena}};
+}
+
+/* The command is answered; `from`: where in the reply. */
+static void end_read(struct command *c, struct type_call *t, size_t from)
+{
+    if (t->items.failed) {
+        t->reply->to->len = from;
+        reply_error(t->reply, "ERR out of memory");
+    }
+    c->failed = t->reply->to->len > from && t->reply->to->data[from] == '-';
+    arena_deinit(t->items.arena);
+    command_done(c);
+}
+
+/* ---- reading ---- */
+
+static void on_read(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    struct arena arena;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
+        command_fail(c, r);
+        return;
+    }
+    struct type_call t = make_call(c, command_reply(c), &arena);
+    size_t from = t.reply->to->len;
+    t.value = (struct type_value){r->status == KV_OK, bytes_of(r->value, r->value_len)};
+    type_find(c->info->name)(&t);
+    end_read(c, &t, from);
+}
+
+void run_type_read(struct command *c)
+{
+    if (command_keep(c))
+        command_sent(c, command_get(c, c->argv[1], on_read, c));
+}
+
+static void on_all(struct command *c, const struct type_value *values)
+{
+    struct arena arena;
+    struct type_call t = make_call(c, command_reply(c), &arena);
+    size_t from = t.reply->to->len;
+    t.others = values;
+    type_find(c->info->name)(&t);
+    end_read(c, &t, from);
+}
+
+void run_type_several(struct command *c)
+{
+    uint32_t first = (uint32_t)c->info->first, end = command_key_end(c);
+    if (end == 0)
+        on_all(c, NULL); /* which says what is wrong with their number */
+    else if (command_keep(c))
+        command_get_all(c, c->argv + first, end - first, SIZE_MAX, on_all);
+}
+
+/* ---- changing ---- */
+
+/* c->scratch has the answer, and behind it the new value. */
+struct changing {
+    size_t answer_len;
+};
+
+static void answer(struct command *c)
+{
+    const struct changing *s = c->state;
+    struct reply *reply = command_reply(c);
+    reply->failed |= buf_append(reply->to, bytes_of(c->scratch.data, s->answer_len)) != KV_OK;
+    c->failed = s->answer_len && c->scratch.data[0] == '-';
+    command_done(c);
+}
+
+/* Says in `to` what the items are to become. */
+static int take_items(struct command *c, struct type_call *t, struct kv_update *to)
+{
+    size_t from = c->scratch.len;
+    if (t->items.live == 0 && !t->items.failed) {
+        *to = (struct kv_update){.what = KV_REMOVE};
+        return KV_OK;
+    }
+    int rc = items_write(&t->items, &c->scratch);
+    *to = (struct kv_update){.what = KV_SET,
+                             .value = c->scratch.data + from,
+                             .value_len = c->scratch.len - from,
+                             .ttl_ms = KV_TTL_KEEP};
+    return rc;
+}
+
+static bool work_out(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    if (c->waiter && !now->there) {
+        wait_for_more(c);
+        return false;
+    }
+    struct changing *s = c->state;
+    struct reply reply = {.to = &c->scratch, .resp3 = c->conn->resp3 && !(c->cell && c->cell->resp2)};
+    struct arena arena;
+    struct type_call t = make_call(c, &reply, &arena);
+    t.value = (struct type_value){now->there, now->value};
+    buf_clear(&c->scratch);
+    type_find(c->info->name)(&t);
+    s->answer_len = c->scratch.len;
+    int rc = t.changed ? take_items(c, &t, to) : KV_OK;
+    bool failed = rc != KV_OK || reply.failed || t.items.failed;
+    arena_deinit(&arena);
+    if (now->known && (failed || !t.changed)) {
+        *to = (struct kv_update){.what = KV_READ};
+        return true;
+    }
+    if (rc == KV_E_TOO_LARGE)
+        command_error(c, "ERR a %s has %u MiB at most here; nothing was changed",
+                      collection_name(t.items.kind), COLLECTION_MAX_BYTES >> 20);
+    else if (failed)
+        command_error(c, "ERR out of memory; nothing was changed");
+    else if (t.changed)
+        return true;
+    else
+        answer(c);
+    return false;
+}
+
+void run_type_change(struct command *c)
+{
+    if (command_state(c, sizeof(struct changing)))
+        modify_run(c, work_out, answer);
+}
+
+/* ---- TYPE, OBJECT ---- */
+
+static void on_type(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
+        command_fail(c, r);
+        return;
+    }
+    reply_simple(command_reply(c), r->status == KV_OK
+                                       ? collection_name(collection_kind_of(bytes_of(r->value, r->value_len)))
+                                       : "none");
+    command_done(c);
+}
+
+void run_type(struct command *c)
+{
+    command_sent(c, command_get(c, c->argv[1], on_type, c));
+}
+
+static void on_object(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    if (r->status == KV_OK)
+        reply_text(command_reply(c), type_encoding(bytes_of(r->value, r->value_len)));
+    else if (r->status == KV_E_NOT_FOUND)
+        reply_null(command_reply(c));
+    else {
+        command_fail(c, r);
+        return;
+    }
+    command_done(c);
+}
+
+void run_object(struct command *c)
+{
+    if (c->argc == 3 && word_is(c->argv[1], "encoding"))
+        command_sent(c, command_get(c, c->argv[2], on_object, c));
+    else
+        command_error(c,
+                      "ERR unknown subcommand or wrong number of arguments for OBJECT. Here: ENCODING key.");
+}

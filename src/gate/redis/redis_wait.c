@@ -1,0 +1,331 @@
+/* BLPOP and its kin: commands that wait until one of their keys has something.
+ *
+ * Each key that is waited for is followed (kv_follow.h), once for all who wait for it. A change wakes who came first: it
+ * takes an element, if there still is one, which is a change again and wakes the next. Nobody relies on having seen all
+ * changes: who begins to wait looks once more after that, and again when the key is followed by then. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+#define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
+
+/* A key that is waited for. */
+struct waited {
+    struct list link; /* redis->waited */
+    struct redis *redis;
+    struct kv_follower *follower;
+    struct list places; /* of those who wait, in the order in which they came */
+    bool followed;      /* else who waits looks once a second */
+    bool changed;       /* the first of them is to be woken */
+    uint64_t idle_ms;   /* since when nobody waits */
+    size_t len;
+    uint8_t key[];
+};
+
+struct place {
+    struct list link;
+    struct waiter *waiter;
+    struct waited *key;
+};
+
+struct waiter {
+    struct command *command;
+    struct heap_node ends;
+    struct arena arena;
+    struct bytes *keys, words[2]; /* the name, the key that is looked at */
+    struct place *places;         /* NULL: it has not begun to wait */
+    uint32_t count, at;
+    bool begun;       /* it has looked once more since it waits */
+    bool looks;       /* an answer of the cluster is due */
+    bool looks_again; /* something changed meanwhile */
+    bool late;        /* it does not wait any more */
+};
+
+/* ---- time: all that wakes somebody goes by the timer, so that nothing is woken from within something else ---- */
+
+static void on_due(uv_timer_t *timer);
+
+static void arm(struct redis *redis, uint64_t at_ms)
+{
+    uint64_t now = uv_now(redis->gate->loop), first = heap_deadline(&redis->waits);
+    at_ms = at_ms < first ? at_ms : first;
+    if (at_ms != UINT64_MAX)
+        uv_timer_start(&redis->wait_timer, on_due, at_ms > now ? at_ms - now : 0, 0);
+}
+
+static void mark(struct waited *key)
+{
+    key->changed = true;
+    arm(key->redis, 0);
+}
+
+/* ---- one who waits ---- */
+
+static void look(struct waiter *w)
+{
+    struct command *c = w->command;
+    w->looks = true;
+    w->words[1] = w->keys[w->at];
+    arena_reset(&c->arena);
+    c->argv = w->words;
+    c->argc = 2;
+    run_type_change(c);
+}
+
+static void look_at_all(struct waiter *w)
+{
+    w->at = 0;
+    w->looks_again = false;
+    look(w);
+}
+
+static void give_up(struct waiter *w)
+{
+    struct command *c = w->command;
+    reply_null_array(command_reply(c));
+    command_done(c);
+}
+
+static void told(const struct kv_event *e, void *arg)
+{
+    struct waited *key = arg;
+    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF)
+        key->followed = e->kind == KV_EVENT_READY;
+    if (e->kind == KV_EVENT_PUT || e->kind == KV_EVENT_READY)
+        mark(key);
+}
+
+static struct waited *find(struct redis *redis, struct bytes name)
+{
+    list_each (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        if (bytes_eq(bytes_of(key->key, key->len), name))
+            return key;
+    }
+    struct waited *key = malloc(sizeof *key + name.len);
+    if (!key)
+        return NULL;
+    *key = (struct waited){.redis = redis, .len = name.len};
+    if (name.len)
+        memcpy(key->key, name.data, name.len);
+    if (kv_follow(redis->gate->kv, key->key, key->len, KV_FROM_NOW | KV_ONE_KEY, told, key, &key->follower) !=
+        KV_OK) {
+        free(key);
+        return NULL;
+    }
+    list_init(&key->places);
+    list_push_back(&redis->waited, &key->link);
+    return key;
+}
+
+static bool begin_to_wait(struct waiter *w)
+{
+    struct place *places = arena_alloc(&w->arena, w->count * sizeof *places);
+    for (uint32_t i = 0; places && i < w->count; i++) {
+        places[i] = (struct place){.waiter = w, .key = find(w->command->conn->redis, w->keys[i])};
+        if (!places[i].key) {
+            w->count = i;
+            w->places = places;
+            return false;
+        }
+        list_push_back(&places[i].key->places, &places[i].link);
+    }
+    w->places = places;
+    return places != NULL;
+}
+
+void wait_for_more(struct command *c)
+{
+    struct waiter *w = c->waiter;
+    w->looks = false;
+    if (w->at + 1 < w->count) {
+        w->at++;
+        look(w);
+    } else if (w->late) {
+        give_up(w);
+    } else if (!w->places && !begin_to_wait(w)) {
+        command_error(c, "OVERLOADED no memory to wait for so many keys; nothing was done");
+    } else if (!w->begun || w->looks_again) {
+        w->begun = true;
+        look_at_all(w);
+    }
+}
+
+void wait_over(struct command *c)
+{
+    struct waiter *w = c->waiter;
+    struct redis *redis = c->conn->redis;
+    c->waiter = c->conn->waiter = NULL;
+    heap_remove(&redis->waits, &w->ends);
+    for (uint32_t i = 0; w->places && i < w->count; i++) {
+        struct waited *key = w->places[i].key;
+        if (!key)
+            break;
+        list_remove(&w->places[i].link);
+        key->idle_ms = uv_now(redis->gate->loop);
+        if (!list_empty(&key->places))
+            mark(key); /* it may have been woken for an element that it did not take */
+    }
+    arena_deinit(&w->arena);
+    free(w);
+}
+
+void wait_leave(struct redis_conn *conn)
+{
+    struct waiter *w = conn->waiter;
+    if (!w)
+        return;
+    w->late = true;
+    if (!w->looks)
+        give_up(w);
+}
+
+/* ---- the commands ---- */
+
+/* Redis rounds up. False after an answer. */
+static bool parse_timeout(struct command *c, uint64_t *ends_ms)
+{
+    long double seconds;
+    if (!word_fraction(c->argv[c->argc - 1], &seconds))
+        command_error(c, "ERR timeout is not a float or out of range");
+    else if (seconds * 1000 > (long double)INT64_MAX)
+        command_error(c, "ERR timeout is out of range");
+    else if (seconds < 0)
+        command_error(c, "ERR timeout is negative");
+    else {
+        *ends_ms = seconds == 0 ? 0 : uv_now(c->gate->loop) + (uint64_t)ceill(seconds * 1000);
+        return true;
+    }
+    return false;
+}
+
+static struct waiter *make_waiter(struct command *c)
+{
+    struct waiter *w = calloc(1, sizeof *w);
+    if (!w)
+        return NULL;
+    arena_init(&w->arena, COMMAND_ARENA_BYTES);
+    w->command = c;
+    w->count = c->argc - 2;
+    w->words[0] = bytes_str(c->info->name);
+    w->keys = arena_alloc(&w->arena, w->count * sizeof *w->keys);
+    for (uint32_t i = 0; w->keys && i < w->count; i++) {
+        w->keys[i] = arena_copy(&w->arena, c->argv[1 + i]);
+        if (!w->keys[i].data && c->argv[1 + i].len)
+            w->keys = NULL;
+    }
+    if (w->keys)
+        return w;
+    arena_deinit(&w->arena);
+    free(w);
+    return NULL;
+}
+
+/* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX: the last word says how many seconds; 0: for ever. In a transaction nobody waits. */
+void run_blocking(struct command *c)
+{
+    struct redis *redis = c->conn->redis;
+    uint64_t ends_ms;
+    if (!parse_timeout(c, &ends_ms))
+        return;
+    if (c->cell) {
+        run_type_change(c);
+        return;
+    }
+    struct waiter *w = make_waiter(c);
+    if (!w || (ends_ms && heap_set(&redis->waits, &w->ends, ends_ms) != KV_OK)) {
+        if (w)
+            arena_deinit(&w->arena);
+        free(w);
+        command_error(c, "ERR out of memory");
+        return;
+    }
+    w->late = c->conn->ended;
+    c->waiter = c->conn->waiter = w;
+    arm(redis, UINT64_MAX);
+    look_at_all(w);
+}
+
+/* ---- the timer ---- */
+
+static void wake(struct waited *key)
+{
+    list_each (it, &key->places) {
+        struct waiter *w = container_of(it, struct place, link)->waiter;
+        if (w->looks && w->looks_again)
+            continue; /* it does already */
+        if (w->looks)
+            w->looks_again = true;
+        else
+            look_at_all(w);
+        return;
+    }
+}
+
+static void on_due(uv_timer_t *timer)
+{
+    struct redis *redis = timer->data;
+    uint64_t now = uv_now(redis->gate->loop);
+    list_each (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        bool changed = key->changed;
+        key->changed = false;
+        if (changed)
+            wake(key);
+    }
+    while (heap_deadline(&redis->waits) <= now) {
+        struct waiter *w = container_of(heap_first(&redis->waits), struct waiter, ends);
+        heap_remove(&redis->waits, &w->ends);
+        wait_leave(w->command->conn);
+    }
+    arm(redis, UINT64_MAX);
+}
+
+static void forget(struct waited *key)
+{
+    if (key->follower)
+        kv_unfollow(key->redis->gate->kv, key->follower);
+    list_remove(&key->link);
+    free(key);
+}
+
+void waits_tick(struct redis *redis)
+{
+    uint64_t now = uv_now(redis->gate->loop);
+    list_each_safe (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        if (!list_empty(&key->places) && !key->followed)
+            mark(key);
+        else if (list_empty(&key->places) && now - key->idle_ms > LINGER_MS)
+            forget(key);
+    }
+}
+
+void waits_start(struct redis *redis)
+{
+    list_init(&redis->waited);
+    heap_init(&redis->waits);
+    uv_timer_init(redis->gate->loop, &redis->wait_timer);
+    redis->wait_timer.data = redis;
+    uv_unref((uv_handle_t *)&redis->wait_timer);
+}
+
+/* All who wait have been told so: their connections are closing. */
+void waits_stop(struct redis *redis)
+{
+    list_each (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        if (key->follower)
+            kv_unfollow(redis->gate->kv, key->follower);
+        key->follower = NULL;
+    }
+}
+
+void waits_destroy(struct redis *redis)
+{
+    while (!list_empty(&redis->waited))
+        forget(container_of(redis->waited.next, struct waited, link));
+    heap_deinit(&redis->waits);
+}

@@ -1,0 +1,94 @@
+/* HRANDFIELD, SRANDMEMBER, ZRANDMEMBER: one member, so many different ones, or with a negative count so many of which some
+ * may be the same. */
+#include <inttypes.h>
+
+#include "gate/redis/types/type.h"
+#include "gate/word.h"
+
+struct draw {
+    int64_t count;
+    bool several, values;
+};
+
+static bool parse(struct type_call *t, struct draw *d)
+{
+    const char *option = t->name[0] == 'h' ? "withvalues" : t->name[0] == 'z' ? "withscores" : NULL;
+    d->several = t->count > 2;
+    d->values = t->count == 4 && option && word_is(t->words[3], option);
+    if (d->several && !type_number(t, 2, &d->count))
+        return false;
+    if (d->count == INT64_MIN) {
+        reply_error(t->reply, "ERR value is out of range, value must between %" PRId64 " and %" PRId64,
+                    -INT64_MAX, INT64_MAX);
+        return false;
+    }
+    if (t->count > 4 || (t->count == 4 && !d->values)) {
+        type_syntax(t);
+        return false;
+    }
+    if (d->values && (d->count < -INT64_MAX / 2 || d->count > INT64_MAX / 2)) {
+        reply_error(t->reply, "ERR value is out of range");
+        return false;
+    }
+    return true;
+}
+
+static void say(struct type_call *t, const struct draw *d, const struct collection_item *item)
+{
+    if (d->values && t->reply->resp3)
+        reply_array(t->reply, 2);
+    reply_bytes(t->reply, item->name);
+    if (d->values && t->items.kind == COLLECTION_HASH)
+        reply_bytes(t->reply, item->value);
+    else if (d->values)
+        reply_double(t->reply, item->score);
+}
+
+static void begin(struct type_call *t, const struct draw *d, uint64_t count)
+{
+    reply_array(t->reply, d->values && !t->reply->resp3 ? 2 * count : count);
+}
+
+/* Each may come again. */
+static void draw_any(struct type_call *t, const struct draw *d)
+{
+    uint64_t count = t->items.count ? -(uint64_t)d->count : 0;
+    size_t from = t->reply->to->len;
+    if (count > TYPE_ANSWER_MAX_BYTES) {
+        reply_error(t->reply, "ERR the answer would be too large");
+        return;
+    }
+    begin(t, d, count);
+    for (uint64_t i = 0; i < count && t->reply->to->len < TYPE_ANSWER_MAX_BYTES; i++)
+        say(t, d, &t->items.at[prng_below(t->random, t->items.count)]);
+    if (t->reply->to->len >= TYPE_ANSWER_MAX_BYTES) {
+        t->reply->to->len = from;
+        reply_error(t->reply, "ERR the answer would be too large");
+    }
+}
+
+void type_draw(struct type_call *t)
+{
+    struct draw d = {0};
+    if (!parse(t, &d) || !type_open(t, type_kind(t)))
+        return;
+    struct collection_item *at = t->items.at;
+    uint32_t all = t->items.count;
+    if (!d.several && all == 0) {
+        reply_null(t->reply);
+    } else if (!d.several) {
+        say(t, &d, &at[prng_below(t->random, all)]);
+    } else if (d.count < 0) {
+        draw_any(t, &d);
+    } else {
+        uint32_t count = d.count < all ? (uint32_t)d.count : all;
+        begin(t, &d, count);
+        for (uint32_t i = 0; i < count; i++) {
+            uint64_t place = i + prng_below(t->random, all - i);
+            struct collection_item drawn = at[place];
+            at[place] = at[i];
+            at[i] = drawn;
+            say(t, &d, &drawn);
+        }
+    }
+}

@@ -1,0 +1,140 @@
+/* Hashes. */
+#include <math.h>
+
+#include "gate/redis/types/type.h"
+#include "gate/word.h"
+
+static void put(struct type_call *t, struct bytes name, struct bytes value)
+{
+    struct collection_item *there = items_find(&t->items, name);
+    if (there)
+        there->value = value;
+    else
+        items_add(&t->items, (struct collection_item){.name = name, .value = value});
+    t->changed = true;
+}
+
+void type_hset(struct type_call *t)
+{
+    if (t->count % 2) {
+        type_arity(t);
+        return;
+    }
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    uint32_t before = t->items.live;
+    for (uint32_t i = 2; i < t->count; i += 2)
+        put(t, t->words[i], t->words[i + 1]);
+    if (t->name[1] == 'm')
+        reply_simple(t->reply, "OK");
+    else
+        reply_integer(t->reply, t->items.live - before);
+}
+
+void type_hsetnx(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    if (!items_find(&t->items, t->words[2]))
+        put(t, t->words[2], t->words[3]);
+    reply_integer(t->reply, t->changed);
+}
+
+/* HGET, HEXISTS, HSTRLEN */
+void type_hget(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    const struct collection_item *there = items_find(&t->items, t->words[2]);
+    if (t->name[1] == 'e')
+        reply_integer(t->reply, there != NULL);
+    else if (t->name[1] == 's')
+        reply_integer(t->reply, there ? (int64_t)there->value.len : 0);
+    else if (there)
+        reply_bytes(t->reply, there->value);
+    else
+        reply_null(t->reply);
+}
+
+void type_hmget(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    reply_array(t->reply, t->count - 2);
+    for (uint32_t i = 2; i < t->count; i++) {
+        const struct collection_item *there = items_find(&t->items, t->words[i]);
+        if (there)
+            reply_bytes(t->reply, there->value);
+        else
+            reply_null(t->reply);
+    }
+}
+
+/* HGETALL, HKEYS, HVALS */
+void type_hgetall(struct type_call *t)
+{
+    bool names = t->name[1] != 'v', values = t->name[1] != 'k';
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    if (names && values)
+        reply_map(t->reply, t->items.count);
+    else
+        reply_array(t->reply, t->items.count);
+    for (uint32_t i = 0; i < t->items.count; i++) {
+        if (names)
+            reply_bytes(t->reply, t->items.at[i].name);
+        if (values)
+            reply_bytes(t->reply, t->items.at[i].value);
+    }
+}
+
+/* A text that lives as long as the items. */
+static bool keep(struct type_call *t, struct bytes text, struct bytes *out)
+{
+    *out = arena_copy(t->items.arena, text);
+    t->items.failed |= !out->data;
+    return out->data != NULL;
+}
+
+void type_hincrby(struct type_call *t)
+{
+    int64_t more, sum = 0;
+    struct bytes text;
+    if (!type_number(t, 3, &more) || !type_open(t, COLLECTION_HASH))
+        return;
+    const struct collection_item *there = items_find(&t->items, t->words[2]);
+    if (there && !word_integer(there->value, &sum)) {
+        reply_error(t->reply, "ERR hash value is not an integer");
+    } else if (__builtin_add_overflow(sum, more, &sum)) {
+        reply_error(t->reply, "ERR increment or decrement would overflow");
+    } else if (keep(t, bytes_str(arena_printf(t->items.arena, "%lld", (long long)sum)), &text)) {
+        put(t, t->words[2], text);
+        reply_integer(t->reply, sum);
+    }
+}
+
+void type_hincrbyfloat(struct type_call *t)
+{
+    long double more, sum = 0;
+    char digits[WORD_FRACTION_BYTES];
+    struct bytes text;
+    if (!word_fraction(t->words[3], &more)) {
+        reply_error(t->reply, "ERR value is not a valid float");
+        return;
+    }
+    if (isinf(more)) {
+        reply_error(t->reply, "ERR value is NaN or Infinity");
+        return;
+    }
+    if (!type_open(t, COLLECTION_HASH))
+        return;
+    const struct collection_item *there = items_find(&t->items, t->words[2]);
+    if (there && !word_fraction(there->value, &sum)) {
+        reply_error(t->reply, "ERR hash value is not a float");
+    } else if (isnan(sum += more) || isinf(sum)) {
+        reply_error(t->reply, "ERR increment would produce NaN or Infinity");
+    } else if (keep(t, word_print_fraction(sum, digits), &text)) {
+        put(t, t->words[2], text);
+        reply_bytes(t->reply, text);
+    }
+}

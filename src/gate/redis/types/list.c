@@ -1,0 +1,259 @@
+/* Lists. */
+#include "gate/redis/types/type.h"
+#include "gate/word.h"
+
+/* LPUSH, RPUSH, LPUSHX, RPUSHX */
+void type_push(struct type_call *t)
+{
+    bool left = t->name[0] == 'l', only_there = t->name[5] == 'x';
+    uint32_t more = t->count - 2;
+    if (!type_open(t, COLLECTION_LIST))
+        return;
+    if (only_there && !t->value.there) {
+        reply_integer(t->reply, 0);
+        return;
+    }
+    struct collection_item *at = items_open(&t->items, left ? 0 : t->items.count, more);
+    for (uint32_t i = 0; at && i < more; i++)
+        at[left ? more - 1 - i : i] = (struct collection_item){.name = t->words[2 + i]};
+    t->changed = true;
+    reply_integer(t->reply, t->items.count);
+}
+
+/* LPOP, RPOP */
+void type_pop(struct type_call *t)
+{
+    bool left = t->name[0] == 'l', several = t->count == 3;
+    int64_t wanted = 1;
+    if (t->count > 3) {
+        type_arity(t);
+        return;
+    }
+    if ((several && !type_count(t, 2, &wanted)) || !type_open(t, COLLECTION_LIST))
+        return;
+    uint32_t all = t->items.count, count = wanted < all ? (uint32_t)wanted : all;
+    if (all == 0 && several) {
+        reply_null_array(t->reply);
+        return;
+    }
+    if (all == 0) {
+        reply_null(t->reply);
+        return;
+    }
+    if (several)
+        reply_array(t->reply, count);
+    for (uint32_t i = 0; i < count; i++)
+        reply_bytes(t->reply, t->items.at[left ? i : all - 1 - i].name);
+    items_close(&t->items, left ? 0 : all - count, count);
+    t->changed = count > 0;
+}
+
+/* BLPOP, BRPOP: with the key's name. Who waits while there is nothing is not said here. */
+void type_blocking_pop(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_LIST))
+        return;
+    uint32_t all = t->items.count, place = t->name[1] == 'l' || !all ? 0 : all - 1;
+    if (all == 0) {
+        reply_null_array(t->reply);
+        return;
+    }
+    reply_array(t->reply, 2);
+    reply_bytes(t->reply, t->key);
+    reply_bytes(t->reply, t->items.at[place].name);
+    items_close(&t->items, place, 1);
+    t->changed = true;
+}
+
+/* The place that a number means; false: there is none. */
+static bool place_of(const struct type_call *t, int64_t number, uint32_t *out)
+{
+    number = number < 0 ? number + t->items.count : number;
+    *out = (uint32_t)number;
+    return number >= 0 && number < t->items.count;
+}
+
+void type_lindex(struct type_call *t)
+{
+    int64_t number;
+    uint32_t place;
+    if (!type_open(t, COLLECTION_LIST))
+        return;
+    if (!t->value.there)
+        reply_null(t->reply);
+    else if (!type_number(t, 2, &number))
+        return;
+    else if (place_of(t, number, &place))
+        reply_bytes(t->reply, t->items.at[place].name);
+    else
+        reply_null(t->reply);
+}
+
+void type_lrange(struct type_call *t)
+{
+    int64_t from, to;
+    uint32_t first, last;
+    if (!type_number(t, 2, &from) || !type_number(t, 3, &to) || !type_open(t, COLLECTION_LIST))
+        return;
+    if (!type_range(from, to, t->items.count, &first, &last)) {
+        reply_array(t->reply, 0);
+        return;
+    }
+    reply_array(t->reply, last - first + 1);
+    for (uint32_t i = first; i <= last; i++)
+        reply_bytes(t->reply, t->items.at[i].name);
+}
+
+void type_ltrim(struct type_call *t)
+{
+    int64_t from, to;
+    uint32_t first, last;
+    if (!type_number(t, 2, &from) || !type_number(t, 3, &to) || !type_open(t, COLLECTION_LIST))
+        return;
+    if (!type_range(from, to, t->items.count, &first, &last)) {
+        items_close(&t->items, 0, t->items.count);
+    } else {
+        items_close(&t->items, last + 1, t->items.count - last - 1);
+        items_close(&t->items, 0, first);
+    }
+    t->changed = t->value.there;
+    reply_simple(t->reply, "OK");
+}
+
+void type_lset(struct type_call *t)
+{
+    int64_t number;
+    uint32_t place;
+    if (!t->value.there) {
+        reply_error(t->reply, "ERR no such key");
+        return;
+    }
+    if (!type_open(t, COLLECTION_LIST) || !type_number(t, 2, &number))
+        return;
+    if (!place_of(t, number, &place)) {
+        reply_error(t->reply, "ERR index out of range");
+        return;
+    }
+    t->items.at[place].name = t->words[3];
+    t->changed = true;
+    reply_simple(t->reply, "OK");
+}
+
+void type_linsert(struct type_call *t)
+{
+    bool after = word_is(t->words[2], "after");
+    uint32_t place = 0;
+    if (!after && !word_is(t->words[2], "before")) {
+        type_syntax(t);
+        return;
+    }
+    if (!type_open(t, COLLECTION_LIST))
+        return;
+    while (place < t->items.count && !bytes_eq(t->items.at[place].name, t->words[3]))
+        place++;
+    if (place == t->items.count) {
+        reply_integer(t->reply, t->value.there ? -1 : 0);
+        return;
+    }
+    struct collection_item *at = items_open(&t->items, place + after, 1);
+    if (at)
+        *at = (struct collection_item){.name = t->words[4]};
+    t->changed = true;
+    reply_integer(t->reply, t->items.count);
+}
+
+/* From the end if the count is negative; all if it is 0. */
+void type_lrem(struct type_call *t)
+{
+    int64_t wanted;
+    uint32_t removed = 0, to = 0;
+    if (!type_number(t, 2, &wanted) || !type_open(t, COLLECTION_LIST))
+        return;
+    uint32_t all = t->items.count, matches = 0, skip = 0;
+    struct collection_item *at = t->items.at;
+    for (uint32_t i = 0; i < all; i++)
+        matches += bytes_eq(at[i].name, t->words[3]);
+    uint64_t most = wanted < 0 ? -(uint64_t)wanted : (uint64_t)wanted;
+    if (most == 0 || most > matches)
+        most = matches;
+    skip = wanted < 0 ? matches - (uint32_t)most : 0;
+    for (uint32_t i = 0; i < all; i++) {
+        bool match = removed < most && bytes_eq(at[i].name, t->words[3]);
+        if (match && skip)
+            skip--;
+        else if (match) {
+            removed++;
+            continue;
+        }
+        at[to++] = at[i];
+    }
+    t->items.count = t->items.live = to;
+    t->changed = removed > 0;
+    reply_integer(t->reply, removed);
+}
+
+struct search {
+    int64_t rank, count, most;
+    bool several;
+};
+
+static bool parse_search(struct type_call *t, struct search *s)
+{
+    for (uint32_t i = 3; i < t->count; i += 2) {
+        struct bytes word = t->words[i];
+        if (i + 1 < t->count && word_is(word, "rank")) {
+            if (!type_number(t, i + 1, &s->rank))
+                return false;
+            if (s->rank == 0) {
+                reply_error(t->reply,
+                            "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
+                            "... or use negative to start from the end of the list");
+                return false;
+            }
+        } else if (i + 1 < t->count && (word_is(word, "count") || word_is(word, "maxlen"))) {
+            bool count = word_is(word, "count");
+            int64_t number;
+            if (!word_integer(t->words[i + 1], &number) || number < 0) {
+                reply_error(t->reply, "ERR %s can't be negative", count ? "COUNT" : "MAXLEN");
+                return false;
+            }
+            *(count ? &s->count : &s->most) = number;
+            s->several |= count;
+        } else {
+            type_syntax(t);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* LPOS key element [RANK n] [COUNT n] [MAXLEN n] */
+void type_lpos(struct type_call *t)
+{
+    struct search s = {.rank = 1, .count = 1};
+    if (!parse_search(t, &s) || !type_open(t, COLLECTION_LIST))
+        return;
+    uint32_t all = t->items.count, found = 0, most = s.most && s.most < all ? (uint32_t)s.most : all;
+    bool back = s.rank < 0;
+    uint64_t skip = (back ? -(uint64_t)s.rank : (uint64_t)s.rank) - 1;
+    uint32_t *places = arena_alloc(t->items.arena, (all + 1) * sizeof *places);
+    if (!places) {
+        t->items.failed = true;
+        return;
+    }
+    for (uint32_t i = 0; i < most && (s.count == 0 || found < s.count); i++) {
+        uint32_t place = back ? all - 1 - i : i;
+        if (!bytes_eq(t->items.at[place].name, t->words[2]))
+            continue;
+        if (skip)
+            skip--;
+        else
+            places[found++] = place;
+    }
+    if (s.several)
+        reply_array(t->reply, found);
+    else if (found == 0)
+        reply_null(t->reply);
+    for (uint32_t i = 0; i < found; i++)
+        reply_integer(t->reply, places[i]);
+}

@@ -1,0 +1,59 @@
+/* Sets. */
+#include "gate/redis/types/type.h"
+
+void type_sadd(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_SET))
+        return;
+    uint32_t before = t->items.live;
+    for (uint32_t i = 2; i < t->count; i++)
+        if (!items_find(&t->items, t->words[i]))
+            items_add(&t->items, (struct collection_item){.name = t->words[i]});
+    t->changed = t->items.live > before;
+    reply_integer(t->reply, t->items.live - before);
+}
+
+/* SISMEMBER, SMISMEMBER */
+void type_sismember(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_SET))
+        return;
+    if (t->name[1] == 'm')
+        reply_array(t->reply, t->count - 2);
+    for (uint32_t i = 2; i < t->count; i++)
+        reply_integer(t->reply, items_find(&t->items, t->words[i]) != NULL);
+}
+
+void type_smembers(struct type_call *t)
+{
+    if (!type_open(t, COLLECTION_SET))
+        return;
+    reply_set(t->reply, t->items.count);
+    for (uint32_t i = 0; i < t->items.count; i++)
+        reply_bytes(t->reply, t->items.at[i].name);
+}
+
+void type_spop(struct type_call *t)
+{
+    int64_t wanted = 1;
+    if (t->count > 3) {
+        type_syntax(t);
+        return;
+    }
+    if ((t->count == 3 && !type_count(t, 2, &wanted)) || !type_open(t, COLLECTION_SET))
+        return;
+    uint32_t all = t->items.count, count = wanted < all ? (uint32_t)wanted : all;
+    if (t->count == 3)
+        reply_set(t->reply, count);
+    else if (all == 0)
+        reply_null(t->reply);
+    for (uint32_t i = 0; i < count; i++) {
+        struct collection_item *item;
+        do
+            item = &t->items.at[prng_below(t->random, all)];
+        while (!item->name.data);
+        reply_bytes(t->reply, item->name);
+        items_remove(&t->items, item);
+    }
+    t->changed = count > 0;
+}

@@ -1,0 +1,313 @@
+#include "gate/redis/types/type.h"
+
+#include <errno.h>
+#include <math.h>
+#include <stdlib.h>
+
+#include "gate/redis/glob.h"
+#include "gate/word.h"
+#include "kv_error.h"
+
+/* By name. */
+static const struct {
+    const char *name;
+    type_fn run;
+} TABLE[] = {
+    {"blpop", type_blocking_pop},
+    {"brpop", type_blocking_pop},
+    {"bzpopmax", type_blocking_zpop},
+    {"bzpopmin", type_blocking_zpop},
+    {"hdel", type_remove},
+    {"hexists", type_hget},
+    {"hget", type_hget},
+    {"hgetall", type_hgetall},
+    {"hincrby", type_hincrby},
+    {"hincrbyfloat", type_hincrbyfloat},
+    {"hkeys", type_hgetall},
+    {"hlen", type_size_of},
+    {"hmget", type_hmget},
+    {"hmset", type_hset},
+    {"hrandfield", type_draw},
+    {"hscan", type_scan},
+    {"hset", type_hset},
+    {"hsetnx", type_hsetnx},
+    {"hstrlen", type_hget},
+    {"hvals", type_hgetall},
+    {"lindex", type_lindex},
+    {"linsert", type_linsert},
+    {"llen", type_size_of},
+    {"lpop", type_pop},
+    {"lpos", type_lpos},
+    {"lpush", type_push},
+    {"lpushx", type_push},
+    {"lrange", type_lrange},
+    {"lrem", type_lrem},
+    {"lset", type_lset},
+    {"ltrim", type_ltrim},
+    {"rpop", type_pop},
+    {"rpush", type_push},
+    {"rpushx", type_push},
+    {"sadd", type_sadd},
+    {"scard", type_size_of},
+    {"sdiff", type_combine},
+    {"sinter", type_combine},
+    {"sintercard", type_count_common},
+    {"sismember", type_sismember},
+    {"smembers", type_smembers},
+    {"smismember", type_sismember},
+    {"spop", type_spop},
+    {"srandmember", type_draw},
+    {"srem", type_remove},
+    {"sscan", type_scan},
+    {"sunion", type_combine},
+    {"zadd", type_zadd},
+    {"zcard", type_size_of},
+    {"zcount", type_zcount},
+    {"zdiff", type_combine},
+    {"zincrby", type_zadd},
+    {"zinter", type_combine},
+    {"zintercard", type_count_common},
+    {"zlexcount", type_zcount},
+    {"zmscore", type_zscore},
+    {"zpopmax", type_zpop},
+    {"zpopmin", type_zpop},
+    {"zrandmember", type_draw},
+    {"zrange", type_zrange},
+    {"zrangebylex", type_zrange},
+    {"zrangebyscore", type_zrange},
+    {"zrank", type_zrank},
+    {"zrem", type_remove},
+    {"zremrangebylex", type_zrange},
+    {"zremrangebyrank", type_zrange},
+    {"zremrangebyscore", type_zrange},
+    {"zrevrange", type_zrange},
+    {"zrevrangebylex", type_zrange},
+    {"zrevrangebyscore", type_zrange},
+    {"zrevrank", type_zrank},
+    {"zscan", type_scan},
+    {"zscore", type_zscore},
+    {"zunion", type_combine},
+};
+
+static int compare(const void *name, const void *entry)
+{
+    return strcmp(name, *(const char *const *)entry);
+}
+
+type_fn type_find(const char *name)
+{
+    size_t count = sizeof TABLE / sizeof *TABLE;
+    const void *found = bsearch(name, TABLE, count, sizeof *TABLE, compare);
+    return found ? TABLE[((const char *)found - (const char *)TABLE) / (ptrdiff_t)sizeof *TABLE].run : NULL;
+}
+
+/* ---- the key ---- */
+
+bool type_is(struct type_call *t, enum collection_kind kind)
+{
+    if (t->value.there && collection_kind_of(t->value.bytes) != kind) {
+        reply_error(t->reply, "WRONGTYPE Operation against a key holding the wrong kind of value");
+        return false;
+    }
+    t->items.kind = kind;
+    return true;
+}
+
+bool type_open(struct type_call *t, enum collection_kind kind)
+{
+    if (!type_is(t, kind))
+        return false;
+    t->items.seed = prng_u64(t->random);
+    int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
+    if (rc == KV_E_CORRUPT)
+        reply_error(t->reply, "ERR the bytes of this %s make no sense", collection_name(kind));
+    else if (rc != KV_OK)
+        reply_error(t->reply, "ERR out of memory");
+    return rc == KV_OK;
+}
+
+uint32_t type_size(const struct type_call *t)
+{
+    struct collection c;
+    return t->value.there && collection_open(t->value.bytes, &c) ? c.left : 0;
+}
+
+void type_size_of(struct type_call *t)
+{
+    static const struct {
+        const char *name;
+        enum collection_kind kind;
+    } KINDS[] = {{"hlen", COLLECTION_HASH},
+                 {"llen", COLLECTION_LIST},
+                 {"scard", COLLECTION_SET},
+                 {"zcard", COLLECTION_SORTED}};
+    size_t i = 0;
+    while (strcmp(t->name, KINDS[i].name) != 0)
+        i++;
+    if (type_is(t, KINDS[i].kind))
+        reply_integer(t->reply, type_size(t));
+}
+
+/* ---- words ---- */
+
+void type_syntax(struct type_call *t)
+{
+    reply_error(t->reply, "ERR syntax error");
+}
+
+void type_arity(struct type_call *t)
+{
+    reply_error(t->reply, "ERR wrong number of arguments for '%s' command", t->name);
+}
+
+bool type_number(struct type_call *t, uint32_t i, int64_t *out)
+{
+    if (word_integer(t->words[i], out))
+        return true;
+    reply_error(t->reply, "ERR value is not an integer or out of range");
+    return false;
+}
+
+bool type_count(struct type_call *t, uint32_t i, int64_t *out)
+{
+    if (word_integer(t->words[i], out) && *out >= 0)
+        return true;
+    reply_error(t->reply, "ERR value is out of range, must be positive");
+    return false;
+}
+
+bool type_double(struct type_call *t, uint32_t i, double *out)
+{
+    if (word_double(t->words[i], out))
+        return true;
+    reply_error(t->reply, "ERR value is not a valid float");
+    return false;
+}
+
+bool type_range(int64_t from, int64_t to, uint32_t count, uint32_t *first, uint32_t *last)
+{
+    from = from < 0 ? from + count : from;
+    to = to < 0 ? to + count : to;
+    from = from < 0 ? 0 : from;
+    to = to < count ? to : (int64_t)count - 1;
+    *first = (uint32_t)from;
+    *last = (uint32_t)to;
+    return from <= to && from < count;
+}
+
+/* ---- commands that several types have ---- */
+
+enum collection_kind type_kind(const struct type_call *t)
+{
+    return t->name[0] == 'h' ? COLLECTION_HASH : t->name[0] == 's' ? COLLECTION_SET : COLLECTION_SORTED;
+}
+
+/* HDEL, SREM, ZREM */
+void type_remove(struct type_call *t)
+{
+    int64_t removed = 0;
+    if (!type_open(t, type_kind(t)))
+        return;
+    for (uint32_t i = 2; i < t->count; i++) {
+        struct collection_item *item = items_find(&t->items, t->words[i]);
+        if (item)
+            items_remove(&t->items, item);
+        removed += item != NULL;
+    }
+    t->changed = removed > 0;
+    reply_integer(t->reply, removed);
+}
+
+static bool parse_scan(struct type_call *t, struct bytes *pattern)
+{
+    for (uint32_t i = 3; i < t->count; i += 2) {
+        int64_t count;
+        if (i + 1 < t->count && word_is(t->words[i], "count")) {
+            if (!type_number(t, i + 1, &count))
+                return false;
+            if (count >= 1)
+                continue;
+        } else if (i + 1 < t->count && word_is(t->words[i], "match")) {
+            *pattern = t->words[i + 1];
+            continue;
+        }
+        type_syntax(t);
+        return false;
+    }
+    return true;
+}
+
+/* HSCAN, SSCAN, ZSCAN: all of it at once, as Redis does with small ones. */
+void type_scan(struct type_call *t)
+{
+    enum collection_kind kind = type_kind(t);
+    struct bytes pattern = bytes_str("*");
+    uint32_t found = 0;
+    char *end, cursor[24] = "";
+    if (t->words[2].len < sizeof cursor)
+        memcpy(cursor, t->words[2].data, t->words[2].len);
+    errno = 0;
+    (void)strtoul(cursor, &end, 10);
+    if (!cursor[0] || word_is_space((uint8_t)cursor[0]) || *end || errno == ERANGE) {
+        reply_error(t->reply, "ERR invalid cursor");
+        return;
+    }
+    if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern)))
+        return;
+    for (uint32_t i = 0; i < t->items.count; i++)
+        if (glob_matches(pattern, t->items.at[i].name))
+            t->items.at[found++] = t->items.at[i];
+    reply_array(t->reply, 2);
+    reply_text(t->reply, "0");
+    reply_array(t->reply, kind == COLLECTION_SET ? found : 2 * (size_t)found);
+    for (uint32_t i = 0; i < found; i++) {
+        reply_bytes(t->reply, t->items.at[i].name);
+        if (kind == COLLECTION_HASH)
+            reply_bytes(t->reply, t->items.at[i].value);
+        else if (kind == COLLECTION_SORTED)
+            reply_score(t->reply, t->items.at[i].score);
+    }
+}
+
+/* ---- OBJECT ENCODING ---- */
+
+#define SMALL_ITEMS        128u
+#define SMALL_ITEM_BYTES   64u
+#define SMALL_NUMBERS      512u
+#define SMALL_STRING_BYTES 44u
+
+static bool all_small(struct collection c)
+{
+    struct collection_item item;
+    while (collection_next(&c, &item))
+        if (item.name.len > SMALL_ITEM_BYTES ||
+            (c.kind == COLLECTION_HASH && item.value.len > SMALL_ITEM_BYTES))
+            return false;
+    return true;
+}
+
+static bool all_numbers(struct collection c)
+{
+    struct collection_item item;
+    int64_t number;
+    while (collection_next(&c, &item))
+        if (!word_integer(item.name, &number))
+            return false;
+    return true;
+}
+
+const char *type_encoding(struct bytes value)
+{
+    struct collection c;
+    int64_t number;
+    switch (collection_open(value, &c)) {
+    case COLLECTION_NONE:
+        return word_integer(value, &number) ? "int" : value.len <= SMALL_STRING_BYTES ? "embstr" : "raw";
+    case COLLECTION_LIST: return "quicklist";
+    case COLLECTION_SET: return c.left <= SMALL_NUMBERS && all_numbers(c) ? "intset" : "hashtable";
+    case COLLECTION_HASH: return c.left <= SMALL_ITEMS && all_small(c) ? "listpack" : "hashtable";
+    case COLLECTION_SORTED: return c.left <= SMALL_ITEMS && all_small(c) ? "listpack" : "skiplist";
+    case COLLECTION_UNKNOWN: break;
+    }
+    return "unknown";
+}

@@ -1,0 +1,106 @@
+/* Commands on hashes, lists, sets and sorted sets. Each is a function from what its key has to what it has then, and to an
+ * answer: it knows no cluster, and may be called again with a newer value.
+ *
+ *     type.c           the table; what commands have in common
+ *     hash.c list.c set.c sorted.c    the commands of each type
+ *     range.c          parts of sorted sets
+ *     draw.c           random members
+ *     several.c        SINTER, ZUNION and their kin: they only read
+ *     items.c          a collection in memory
+ */
+#ifndef GATE_TYPES_TYPE_H
+#define GATE_TYPES_TYPE_H
+
+#include "base/prng.h"
+#include "gate/redis/reply.h"
+#include "gate/redis/types/items.h"
+
+/* A key's value, as it was read. */
+struct type_value {
+    bool there;
+    struct bytes bytes;
+};
+
+struct type_call {
+    const char *name;          /* of the command, in small letters */
+    const struct bytes *words; /* the name, the key, and so on */
+    uint32_t count;
+    struct bytes key; /* as the client calls it */
+    struct type_value value;
+    const struct type_value *others; /* of commands on several keys: all of them, in order */
+    struct reply *reply;
+    struct prng *random;
+    /* What it leaves behind: */
+    bool changed;       /* the items are the new value; without any, the key goes */
+    struct items items; /* the caller sets the arena */
+};
+
+typedef void (*type_fn)(struct type_call *t);
+
+type_fn type_find(const char *name); /* NULL: there is none */
+
+/* How Redis would keep such a value, with its own settings. */
+const char *type_encoding(struct bytes value);
+
+/* ---- for the commands ---- */
+
+#define TYPE_ANSWER_MAX_BYTES (64u << 20) /* of members that may be drawn again and again */
+
+/* These answer with an error where they return false. The key may be missing: then there are no items. */
+bool type_is(struct type_call *t, enum collection_kind kind);   /* or there is no such key */
+bool type_open(struct type_call *t, enum collection_kind kind); /* the same, and reads the items */
+bool type_number(struct type_call *t, uint32_t i, int64_t *out);
+bool type_count(struct type_call *t, uint32_t i, int64_t *out); /* not negative */
+bool type_double(struct type_call *t, uint32_t i, double *out);
+
+void type_syntax(struct type_call *t);
+void type_arity(struct type_call *t);
+uint32_t type_size(const struct type_call *t); /* how many items the key has; they need not be read */
+
+/* Of a command that hashes, sets and sorted sets have: its first letter says for which it is. */
+enum collection_kind type_kind(const struct type_call *t);
+
+/* Places of a range as Redis counts them: from the end if negative. False: it is empty. */
+bool type_range(int64_t from, int64_t to, uint32_t count, uint32_t *first, uint32_t *last);
+
+/* ---- the commands ---- */
+
+void type_hset(struct type_call *t);
+void type_hsetnx(struct type_call *t);
+void type_hget(struct type_call *t);
+void type_hmget(struct type_call *t);
+void type_hgetall(struct type_call *t);
+void type_hincrby(struct type_call *t);
+void type_hincrbyfloat(struct type_call *t);
+void type_size_of(struct type_call *t);
+void type_remove(struct type_call *t);
+void type_scan(struct type_call *t);
+void type_draw(struct type_call *t);
+
+void type_sadd(struct type_call *t);
+void type_sismember(struct type_call *t);
+void type_smembers(struct type_call *t);
+void type_spop(struct type_call *t);
+void type_combine(struct type_call *t);
+void type_count_common(struct type_call *t);
+
+void type_push(struct type_call *t);
+void type_pop(struct type_call *t);
+void type_blocking_pop(struct type_call *t);
+void type_lindex(struct type_call *t);
+void type_lrange(struct type_call *t);
+void type_lset(struct type_call *t);
+void type_linsert(struct type_call *t);
+void type_lrem(struct type_call *t);
+void type_ltrim(struct type_call *t);
+void type_lpos(struct type_call *t);
+
+void type_zadd(struct type_call *t);
+void type_zscore(struct type_call *t);
+void type_zrank(struct type_call *t);
+void type_zpop(struct type_call *t);
+void type_blocking_zpop(struct type_call *t);
+void type_zrange(struct type_call *t);
+void type_zcount(struct type_call *t);
+
+#endif
