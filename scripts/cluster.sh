@@ -42,8 +42,8 @@ Starts, stops, kills and shows the nodes of a Gureum cluster on this machine.
   secure     give a running cluster its keys, node by node, without a stop;
              from then on only holders of a key get in; --open: those without
              do, too, until it is run again without --open
-  keys       make keys for nodes, clients and users
-             (keys --help)
+  certs      create TLS certificates and gateway users (certs --help);
+             also available as keys
   env        print lines for a shell: PATH, KV_NODES, KV_CLUSTER, and KV_DNS:
              the DNS server of node I answers on port KV_DNS + I
              (eval "\$($ME env)")
@@ -244,7 +244,7 @@ running() {
 
 kvcli() {
     set -- "$BIN/kvcli" ${REQUEST_MS:+--timeout="$REQUEST_MS"} "$@"
-    if [ "$SECURE" = yes ]; then KV_KEYS=$DIR/keys/admin "$@"; else "$@"; fi
+    if [ "$SECURE" = yes ]; then KV_TLS_DIR=$DIR/keys/admin KV_KEYS=$DIR/keys/admin "$@"; else "$@"; fi
 }
 
 # ask I WORDS...: kvcli, of this node alone. What waits for a condition asks again.
@@ -472,8 +472,8 @@ if [ "${1:-}" = contrast ]; then
     [ -z "$INSTALLED" ] || die "contrast measures the sources as well: run scripts/cluster.sh contrast where they are"
     exec "$TOP/scripts/contrast.sh" "${@:2}"
 fi
-if [ "${1:-}" = keys ]; then
-    KEYS_NAME="$ME keys" exec "$TOP/scripts/keys.sh" "${@:2}"
+if [[ ${1:-} = certs || ${1:-} = keys ]]; then
+    KEYS_NAME="$ME $1" exec "$TOP/scripts/keys.sh" "${@:2}"
 fi
 TYPED="$*"
 [ -z "${KV_BASE_PORT:-}" ] || { set_option --base-port "$KV_BASE_PORT" && unset 'GIVEN[base-port]'; }

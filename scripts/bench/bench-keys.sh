@@ -19,6 +19,7 @@ keys_up() {
 
 keys_use() {
     { read -r KV_NODES; read -r NODE_PIDS; } <"$RESULTS/.$1"
+    unset KV_TLS_DIR
     export KV_KEYS=
     [ "$1" = open ] || KV_KEYS=$DIR/keys/keys/admin
 }

@@ -348,5 +348,5 @@ cmd_env() {
     # shellcheck disable=SC2016
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\nexport KV_DNS=%q\n' "$(all_addrs)" "$CLUSTER" "$(dns_port 0)"
-    [ "$SECURE" != yes ] || printf 'export KV_KEYS=%q\n' "$DIR/keys/admin"
+    [ "$SECURE" != yes ] || printf 'export KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
 }

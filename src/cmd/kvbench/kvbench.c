@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/shared/exit.h"
+#include "cmd/shared/keys.h"
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
 #include "cmd/shared/version.h"
@@ -41,7 +42,8 @@ enum {
     KEY_EVENTS,
     KEY_PHASES,
     KEY_ANY_NODE,
-    KEY_THROUGH_NODES
+    KEY_THROUGH_NODES,
+    KEY_TLS_DIR
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -75,8 +77,11 @@ static const struct argp_option OPTIONS[] = {
     {"through-nodes", KEY_THROUGH_NODES, 0, 0,
      "Nodes coordinate all requests; else the clients do it where they can, as in every program with libkv",
      0},
-    {"read", 'r', "R", 0, "Replicas that must answer a get (a majority)", 0},
-    {"write", 'w', "W", 0, "Replicas that must have stored a put (a majority)", 0},
+    {"tls-dir", KEY_TLS_DIR, "DIR", 0, "Connect with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
+    {"read-quorum", 'r', "N", 0, "Replicas that must answer a get, R (default: a majority)", 0},
+    {"read", 0, 0, OPTION_ALIAS, 0, 0},
+    {"write-quorum", 'w', "N", 0, "Replicas that must store a put, W (default: a majority)", 0},
+    {"write", 0, 0, OPTION_ALIAS, 0, 0},
     {"strict", KEY_STRICT, 0, 0, "Only homes count", 0},
     {"timeout", KEY_TIMEOUT, "MS", 0, "Of an operation (2000, and 1000 more for each MiB of value)", 0},
     {"json", KEY_JSON, 0, 0, "Print a JSON object for the load, and one for the run", 0},
@@ -122,6 +127,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct bench_options *o = state->input;
     switch (key) {
     case 'n': o->nodes = arg; break;
+    case KEY_TLS_DIR: keys_set(arg); break;
     case KEY_VIA: o->via = arg; break;
     case KEY_WORKLOAD: o->workload = arg; break;
     case KEY_LOAD: o->load = true; break;
@@ -138,8 +144,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
             argp_error(state, "--distribution '%s': zipfian or uniform", arg);
         o->distribution = arg[0] == 'z' ? DIST_ZIPFIAN : DIST_UNIFORM;
         break;
-    case 'r': o->r = (uint8_t)number(state, "-r", arg, 1, 7); break;
-    case 'w': o->w = (uint8_t)number(state, "-w", arg, 1, 7); break;
+    case 'r': o->r = (uint8_t)number(state, "--read-quorum", arg, 1, 7); break;
+    case 'w': o->w = (uint8_t)number(state, "--write-quorum", arg, 1, 7); break;
     case KEY_STRICT: o->strict = true; break;
     case KEY_THROUGH_NODES: o->through_nodes = true; break;
     case KEY_UNIQUE: o->unique = true; break;

@@ -17,7 +17,9 @@ static const struct argp_option OPTIONS[] = {
     {"nodes", 'n', "HOST:PORT,...", 0,
      "Some nodes of the cluster ($KV_NODES, or the first five of gureum up)", 0},
     {"cluster", KEY_CLUSTER, "NAME", 0, "Its name: nodes of others are refused", 0},
-    {"keys", KEY_KEYS, "DIR", 0, "To speak to nodes that ask for a key ($KV_KEYS)", 0},
+    {"tls-dir", KEY_KEYS, "DIR", 0,
+     "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
+    {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"secondary", KEY_SECONDARY, "HOST:PORT,...", 0,
      "Other servers that are told of changes and may read whole zones (AXFR), as all on this machine may "
      "unless the cluster asks for keys",
@@ -118,8 +120,8 @@ void dns_options_parse(int argc, char **argv, struct dns_options *out)
         fputs("kvdns: --listen [HOST:]PORT is needed; that of DNS is 53\nTry 'kvdns --help'.\n", stderr);
         exit(2);
     }
-    const char *keys = getenv("KV_KEYS");
-    out->secure |= keys && *keys;
+    const char *tls_dir = getenv("KV_TLS_DIR"), *keys = getenv("KV_KEYS");
+    out->secure |= (tls_dir && *tls_dir) || (keys && *keys);
     if (!out->nodes)
         out->nodes = getenv("KV_NODES");
     if (!out->nodes || !*out->nodes)

@@ -38,14 +38,18 @@ static const struct argp_option OPTIONS[] = {
      "gureum up)",
      0},
     {"cluster", KEY_CLUSTER, "NAME", 0, "Its name: nodes of others are refused", 0},
-    {"replicas-read", 'r', "N", 0, "Copies that must answer a read; 0: a majority (0)", 0},
-    {"replicas-write", 'w', "N", 0, "Copies that must have a write on disk; 0: a majority (0)", 0},
+    {"read-quorum", 'r', "N", 0, "Replicas that must answer a read, R (default: 0, a majority)", 0},
+    {"replicas-read", 0, NULL, OPTION_ALIAS, NULL, 0},
+    {"write-quorum", 'w', "N", 0, "Replicas that must store a write, W (default: 0, a majority)", 0},
+    {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
      "Only a key's homes count, and requests of a key happen one after the other", 0},
     {"timeout", KEY_TIMEOUT, "MS", 0, "Of a request to the cluster (2000, and 1000 more per MiB of value)",
      0},
     {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost by which browsers may call it", 0},
-    {"keys", KEY_KEYS, "DIR", 0, "Speak TLS, to the nodes as well; 'gureum keys' makes them", 0},
+    {"tls-dir", KEY_KEYS, "DIR", 0,
+     "Use TLS for clients and nodes, with the certificate in DIR (see 'gureum certs')", 0},
+    {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"users", KEY_USERS, "FILE", 0, "Who may use it by a password; 'gureum keys user' writes it", 0},
     {"new-user", KEY_NEW_USER, "NAME:ROLE:PREFIX", 0,
      "Print a line for the file of --users; the password comes from standard input", 0},
@@ -109,8 +113,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_HTTP: o->http = address(state, "--http", arg); break;
     case 'n': o->nodes = flag_keep(arg); break;
     case KEY_CLUSTER: o->cluster = flag_keep(arg); break;
-    case 'r': o->r = (uint8_t)flag_number(state, "-r", arg, 0, 7); break;
-    case 'w': o->w = (uint8_t)flag_number(state, "-w", arg, 0, 7); break;
+    case 'r': o->r = (uint8_t)flag_number(state, "--read-quorum", arg, 0, 7); break;
+    case 'w': o->w = (uint8_t)flag_number(state, "--write-quorum", arg, 0, 7); break;
     case KEY_STRICT: o->strict = true; break;
     case KEY_HOST: add_hosts(state, arg, o); break;
     case KEY_TRUST: o->trust_network = true; break;
