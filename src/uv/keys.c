@@ -21,7 +21,10 @@ static void on_new_keys(uv_signal_t *signal, int number)
     struct shell *s = container_of(signal, struct shell, sighup);
     char error[TLS_ERROR_MAX];
     (void)number;
-    if (tls_keys_reload(s->options.keys, error) == KV_OK)
+    if (!s->options.keys)
+        shell_log(s, LOG_INFO,
+                  "event=hangup text=\"SIGHUP ignored: there are no TLS certificates to reload\"");
+    else if (tls_keys_reload(s->options.keys, error) == KV_OK)
         shell_log(s, LOG_INFO, "event=keys_read text=\"%s\"", tls_keys_news(tls_keys_dir(s->options.keys)));
     else
         shell_log(s, LOG_ERROR, "event=keys_kept text=\"those before go on: %s\"", error);
@@ -31,6 +34,5 @@ static void on_new_keys(uv_signal_t *signal, int number)
 void keys_watch(struct shell *s)
 {
     uv_signal_init(s->loop, &s->sighup);
-    if (s->options.keys)
-        uv_signal_start(&s->sighup, on_new_keys, SIGHUP);
+    uv_signal_start(&s->sighup, on_new_keys, SIGHUP);
 }

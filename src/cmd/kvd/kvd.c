@@ -357,6 +357,7 @@ int main(int argc, char **argv)
     output_guard("kvd", 1);
     kvd_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGHUP, SIG_IGN); /* until the shell handles it: opening a large store takes time */
     setenv("UV_THREADPOOL_SIZE", READING_THREADS, 0);
     if (options.batch_scheduling)
         schedule_as_batch();

@@ -37,82 +37,109 @@ enum {
 };
 
 static const struct argp_option OPTIONS[] = {
-    {"name", 'n', "NAME", 0, "This node's name", 0},
-    {"data", 'd', "DIR", 0, "Its data directory; made when there is none", 0},
+    {NULL, 0, NULL, 0, "Node:", 1},
+    {"name", 'n', "NAME", 0, "Name of this node, unique in the cluster (required)", 0},
+    {"data", 'd', "DIR", 0, "Data directory, created if it is missing (required)", 0},
     {"listen", 'l', "HOST:PORT", 0,
-     "Where clients and members reach it (TCP and UDP); 0.0.0.0: on all addresses of the machine", 0},
+     "TCP and UDP address for clients and other nodes; 0.0.0.0 means all interfaces (required)", 0},
     {"advertise", KEY_ADVERTISE, "HOST:PORT", 0,
-     "Where others reach it, if that is not --listen: behind a mapping of ports, or on all addresses (then "
-     "without this: as --initial names it, or the address on the way to the others)",
+     "Address at which others reach this node, for example behind NAT (default: --listen; for 0.0.0.0, this "
+     "node's entry in --initial, or the interface that leads to the other nodes)",
      0},
+    {"config", CONFIG_KEY, "FILE", 0,
+     "Read settings from FILE, one 'name = value' per line. A name is a long option with _ for -. The "
+     "command "
+     "line overrides the file",
+     0},
+    {"log", KEY_LOG, "debug|info|warn|error", 0, "Lowest level logged to standard error (default: info)", 0},
+
+    {NULL, 0, NULL, 0, "Creating or joining a cluster:", 2},
     {"initial", 'i', "NAME=HOST:PORT,...", 0,
-     "All founders of a new cluster, itself included: the same list on each. Later: where members may be "
-     "found",
+     "Create a cluster of these nodes, including this one. Give every node the same list. After the first "
+     "start the list only helps to find the other nodes",
      0},
     {"join", 'j', "HOST:PORT,...", 0,
-     "Join a cluster that is there: some of its nodes. A member looks for the others there, too, and "
-     "--initial may stay",
+     "Join the cluster that has nodes at these addresses. With an empty data directory, this node replaces a "
+     "dead member of the same name",
      0},
-    {"cluster", KEY_CLUSTER, "NAME", 0, "The cluster's name (gureum)", 0},
-    {"replicas", KEY_REPLICAS, "N", 0, "Copies of each key; fixed by the founders (3)", 0},
+    {"cluster", KEY_CLUSTER, "NAME", 0, "Name of the cluster (default: gureum)", 0},
+    {"replicas", KEY_REPLICAS, "N", 0, "Replication factor, fixed when the cluster is created (default: 3)",
+     0},
     {"topology", KEY_TOPOLOGY, "ring|central|directory", 0,
-     "The same on all nodes. All are equal (ring, the default); or one, the hub, keeps the list of members "
-     "and coordinates all requests (central), or keeps the list only (directory)",
+     "ring: decentralised, all nodes are equal (default). central: one node, the hub, tracks membership and "
+     "coordinates all requests. directory: the hub only tracks membership. Must be the same on all nodes",
      0},
-    {"hub", KEY_HUB, "NAME", 0, "The hub, where the topology has one (the first founder by name)", 0},
-    {"zone", 'z', "ZONE", 0, "Copies of a key go to different zones while there are enough", 0},
-    {"weight", 'w', "1..16", 0, "Its share of the keys, relative to the others (1)", 0},
-    {"sync", 's', "always|interval|none", 0,
-     "When an acknowledged write is on disk: before the answer, within 0.1 s, some time (always)", 0},
-    {"transfer-rate", KEY_RATE, "MIB", 0,
-     "While the ring changes: take over and give at most so many MiB a second (32)", 0},
-    {"repair-interval", KEY_REPAIR, "SECONDS", 0,
-     "Compare all rows with the other homes once in this time; 0: only when asked (600)", 0},
-    {"scrub-interval", KEY_SCRUB, "SECONDS", 0,
-     "Read all rows from the disk once in this time, to find damage; it is part of comparing, and so never "
-     "more frequent (86400)",
+    {"hub", KEY_HUB, "NAME", 0,
+     "The hub of a central or directory cluster (default: the alphabetically first name in --initial)", 0},
+    {"zone", 'z', "ZONE", 0,
+     "Failure domain of this node; the replicas of a key go to different zones where possible. Change it "
+     "later with 'kvcli node zone'",
      0},
+    {"weight", 'w', "1..16", 0,
+     "Relative share of the keys that this node stores (default: 1). Change it later with 'kvcli node "
+     "weight'",
+     0},
+
+    {NULL, 0, NULL, 0, "Security:", 3},
+    {"tls-dir", KEY_KEYS, "DIR", 0,
+     "Require mutual TLS, with authority.pem, cert.pem and key.pem from DIR. 'gureum certs' creates them", 0},
+    {"keys", KEY_KEYS, NULL, OPTION_ALIAS, NULL, 0},
+    {"accept-open", KEY_OPEN, NULL, 0,
+     "With --tls-dir, also accept connections without TLS, while a running cluster is switched to TLS", 0},
+    {"trust-network", KEY_TRUST, NULL, 0,
+     "Allow a non-loopback --listen address although connections are not authenticated or encrypted", 0},
+
+    {NULL, 0, NULL, 0, "Failures and repair:", 4},
     {"copies-after", KEY_COPIES, "SECONDS", 0,
-     "Others make copies of what a member has when it is away for so long; 0: never (30; with --lab 5)", 0},
-    {"replace-after", KEY_REPLACE, "SECONDS", 0,
-     "Others take the place of a member that is away for so long, where that loses nothing; it is one again "
-     "when it is back; 0: never (600; with --lab 0)",
+     "Re-replicate the keys of a node that has been down this long; 0 disables it (default: 30, with --lab "
+     "5)",
      0},
+    {"evict-after", KEY_REPLACE, "SECONDS", 0,
+     "Evict a node that has been down this long, if no data is lost by that. The node rejoins by itself when "
+     "it returns; 0 disables eviction (default: 600, with --lab 0)",
+     0},
+    {"replace-after", KEY_REPLACE, NULL, OPTION_ALIAS, NULL, 0},
     {"return-within", KEY_RETURN, "SECONDS", 0,
-     "... with what it has, if so soon, else empty; no deleted key is purged before (259200: 3 days)", 0},
+     "An evicted node keeps its data if it returns within this time, and starts empty otherwise. Tombstones "
+     "are kept until then (default: 259200, 3 days)",
+     0},
+    {"repair-interval", KEY_REPAIR, "SECONDS", 0,
+     "Period of anti-entropy, which compares all keys with the other replicas; with 0 it runs only for "
+     "'kvcli "
+     "repair' (default: 600)",
+     0},
+    {"scrub-interval", KEY_SCRUB, "SECONDS", 0,
+     "Period in which anti-entropy reads all data from disk to detect damage; never shorter than "
+     "--repair-interval (default: 86400)",
+     0},
     {"purge-interval", KEY_PURGE, "SECONDS", 0,
-     "Look for deleted and expired rows that may be forgotten once in this time (60)", 0},
-    {"value-max", KEY_VALUE_MAX, "MIB", 0, "Largest value, 1 to 64 MiB (8)", 0},
+     "Period of the garbage collection of tombstones and expired keys (default: 60)", 0},
+    {"transfer-rate", KEY_RATE, "MIB", 0, "Limit for streaming data between nodes, in MiB/s (default: 32)",
+     0},
+
+    {NULL, 0, NULL, 0, "Storage and performance:", 5},
+    {"sync", 's', "always|interval|none", 0,
+     "When a write is synced to disk. always: before it is acknowledged (default). interval: within 0.1 s. "
+     "none: when the kernel decides",
+     0},
+    {"value-max", KEY_VALUE_MAX, "MIB", 0, "Largest value accepted, 1 to 64 MiB (default: 8)", 0},
     {"memory", KEY_CACHE, "MIB", 0,
-     "To keep rows from the disk in (what the machine has to spare, half of it is left to others)", 0},
+     "Memory for caching data (default: adapts to half of the memory that the machine has to spare)", 0},
     {"block-cache", KEY_CACHE, NULL, OPTION_ALIAS, NULL, 0},
     {"table-size", KEY_TABLE, "KIB", 0,
-     "Size of the files that rows are kept in (65536); with small ones a few rows fill as many as a large "
-     "store has",
-     0},
+     "Size of RocksDB's table files; small files let a test imitate a large store (default: 65536)", 0},
     {"scheduling", KEY_SCHEDULING, "batch|normal", 0,
-     "batch: do not preempt other processes, and find more messages at a turn; normal: answer at once, also "
-     "on a "
-     "machine that is busy with other things (batch)",
+     "CPU scheduling policy. batch: higher throughput (default). normal: lower latency on a machine that is "
+     "busy with other work",
      0},
-    {"keys", KEY_KEYS, "DIR", 0,
-     "Talk only to those who have a key, and so that no other can listen: authority.pem, cert.pem, key.pem "
-     "('gureum keys' "
-     "makes them)",
-     0},
-    {"accept-open", KEY_OPEN, NULL, 0,
-     "With --keys, while a cluster gets them node by node: those without are still let in", 0},
-    {"trust-network", KEY_TRUST, NULL, 0,
-     "Without --keys: listen on an address that is not loopback, though nothing is authenticated or "
-     "encrypted",
-     0},
-    {"lab", KEY_LAB, NULL, 0, "Take fault orders (kvcli fault); for lessons and tests", 0},
+
+    {NULL, 0, NULL, 0, "Teaching and testing:", 6},
+    {"lab", KEY_LAB, NULL, 0, "Allow fault injection with 'kvcli fault'", 0},
     {"slow-motion", KEY_SLOW_MOTION, "TIMES", 0,
-     "With --lab: failures are noticed, and denied, so many times as slowly; the same on all nodes (1)", 0},
-    {"clock-skew", KEY_SKEW, "MS", 0, "With --lab: run with a wall clock that is off", 0},
-    {"log", KEY_LOG, "debug|info|warn|error", 0, "Least level of the lines on standard error (info)", 0},
-    {"config", CONFIG_KEY, "FILE", 0,
-     "Read settings from FILE: the long names above with _ for -, as name = value", 0},
+     "Slow down failure detection by this factor, the same on all nodes; needs --lab (default: 1)", 0},
+    {"clock-skew", KEY_SKEW, "MS", 0, "Shift this node's wall clock by MS milliseconds; needs --lab", 0},
+
+    {NULL, 0, NULL, 0, "Help:", -1},
     {0},
 };
 
@@ -235,7 +262,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->scrub_us = (uint64_t)flag_number(state, "--scrub-interval", arg, 1, 86400L * 365) * 1000000;
         break;
     case KEY_COPIES: o->standin_after_us = seconds_or_never(state, "--copies-after", arg); break;
-    case KEY_REPLACE: o->aside_after_us = seconds_or_never(state, "--replace-after", arg); break;
+    case KEY_REPLACE: o->aside_after_us = seconds_or_never(state, "--evict-after", arg); break;
     case KEY_RETURN:
         o->return_within_us = (uint64_t)flag_number(state, "--return-within", arg, 1, 86400L * 365) * 1000000;
         break;
@@ -266,7 +293,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static const char DOC[] =
     /* In front of \v: what stands above the options. */
-    "A node of a Gureum cluster: a key-value store of equal peers.\v"
+    "Run one node of Gureum, a distributed key-value store.\v"
     "Examples:\n"
     "  kvd --name n1 --data n1.data --listen 127.0.0.1:7601 \\\n"
     "      --initial n1=127.0.0.1:7601,n2=127.0.0.1:7602,n3=127.0.0.1:7603\n"
@@ -274,14 +301,19 @@ static const char DOC[] =
     "      --join 127.0.0.1:7601,127.0.0.1:7602\n"
     "  kvd --name n1 ... --topology central --hub n1        # on every node\n"
     "  kvd --config /etc/gureum/n1.conf\n\n"
-    "A restarted node needs --name, --data and --listen only: the rest is in its\n"
-    "data. It may listen elsewhere than before. Where all nodes do so at once, tell\n"
-    "each where one of them is now, with --join. One whose data is lost joins anew\n"
-    "under its name, with --join, and takes its place over from the others; a hub\n"
-    "cannot.\n"
-    "SIGTERM: stops taking requests, finishes those in flight, syncs, leaves: 0.\n"
-    "Exit 1: could not start or go on, with the reason in the log; 2: wrong usage;\n"
-    "70: the disk failed.";
+    "A restart needs only --name, --data and --listen; the data directory holds the\n"
+    "membership. The address may change between starts. If all nodes move at once,\n"
+    "give each node the new address of one other node with --join.\n\n"
+    "To replace a lost disk, start the node under its old name with an empty data\n"
+    "directory and --join. A hub cannot be replaced in this way.\n\n"
+    "Signals:\n"
+    "  SIGTERM  finish the requests in flight, sync the data and exit\n"
+    "  SIGHUP   reload the TLS certificates, if there are any\n\n"
+    "Exit status:\n"
+    "  0   stopped, or left the cluster\n"
+    "  1   could not start or continue; the log has the reason\n"
+    "  2   invalid options\n"
+    "  70  the disk failed";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 

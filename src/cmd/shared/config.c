@@ -6,11 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "cmd/shared/config_text.h"
 #include "cmd/shared/file.h"
 #include "kv_error.h"
 
-#define SETTINGS_MAX 32u
+#define SETTINGS_MAX 64u
 
 /* One setting of the file, and the flag that it stands for. */
 struct setting {
@@ -34,7 +35,10 @@ static _Noreturn void usage(const char *program, const char *text)
 static void list_settings(const struct argp_option *options, struct settings *s)
 {
     bool takes_value = false;
-    for (const struct argp_option *o = options; o->name && s->count + 1 < SETTINGS_MAX; o++) {
+    for (const struct argp_option *o = options; o->name || o->doc; o++) {
+        if (!o->name) /* the heading of a group of options */
+            continue;
+        KV_ASSERT(s->count + 1 < SETTINGS_MAX);
         if (!(o->flags & OPTION_ALIAS)) /* which takes what the one before it does */
             takes_value = o->arg != NULL;
         if (o->key == CONFIG_KEY)
