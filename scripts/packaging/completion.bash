@@ -7,7 +7,10 @@ _gureum_command() {
     command=
     for ((i = 1; i < COMP_CWORD; i++)); do
         case ${COMP_WORDS[i]} in
-        -n | -r | -w | --nodes | --read | --write | --timeout | --via | --dir) i=$((i + 1)) ;;
+        -n | -r | -w | --nodes | --read | --write | --read-quorum | --write-quorum | --timeout | --via | --dir | --tls-dir | --keys)
+            [ "${COMP_WORDS[i + 1]-}" != = ] || i=$((i + 1)) # bash splits --via=n1 into three words
+            i=$((i + 1))
+            ;;
         -* | =) ;;
         *) command=${COMP_WORDS[i]}; return ;;
         esac
@@ -16,6 +19,12 @@ _gureum_command() {
 
 _gureum_offer() { mapfile -t COMPREPLY < <(compgen -W "$1" -- "${COMP_WORDS[COMP_CWORD]}"); }
 _gureum_options() { "$1" --help 2>/dev/null | grep -oE -- '--[a-z][a-z-]+' | sort -u; }
+
+# The global options, and the options of command $1 if it is given.
+_kvcli_options() {
+    { kvcli --help | sed -n '/^Options of all/,/^$/p'; [ -z "$1" ] || kvcli help "$1"; } 2>/dev/null |
+        sed -nE 's/^ {2,4}(-., )?(--[a-z][a-z-]+)(=.*|  .*|$)/\2/p'
+}
 
 # The nodes that the cluster at hand names, if it answers at once.
 _kvcli_nodes() { kvcli --timeout 300 status --tsv 2>/dev/null | awk -F'\t' '$1 != "" && $1 !~ /[^A-Za-z0-9._-]/ { print $1 }'; }
@@ -31,14 +40,15 @@ _kvcli() {
     _gureum_command
     case $before/$word in
     --via/* | --from/* | --to/* | stats/* | leave/* | remove/* | replace/* | weight/* | zone/*) _gureum_offer "$(_kvcli_nodes)" ;;
-    */-*) _gureum_offer "$(_gureum_options kvcli)" ;;
+    */-*) _gureum_offer "$(_kvcli_options "$command")" ;;
     node/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
+    --format/*) _gureum_offer "dump tsv csv json" ;;
     explain/*) _gureum_offer "get put" ;;
     */@*) mapfile -t COMPREPLY < <(compgen -f -P @ -- "${word#@}") ;;
     *)
         if [ -z "$command" ] || [ "$before" = help ]; then
             _gureum_offer "$(kvcli help 2>/dev/null | sed -n 's/^\([a-z]\{1,\}\).*/\1/p')"
-        elif [ "$command" = repair ]; then
+        elif [ "$command" = repair ] || [[ " ${COMP_WORDS[*]} " == *" --ok-to-stop "* ]]; then
             _gureum_offer "$(_kvcli_nodes)"
         fi
         ;;
@@ -53,7 +63,7 @@ _gureum() {
     */--topology/*) _gureum_offer "ring central directory" ;;
     */--sync/*) _gureum_offer "always interval none" ;;
     */*/-*) _gureum_offer "$(_gureum_options gureum)" ;;
-    /*) _gureum_offer "up down clean status kill stop start pause resume partition heal add remove wait logs contrast secure keys env" ;;
+    /*) _gureum_offer "up down clean status kill stop start pause resume partition heal add remove wait logs contrast secure certs env" ;;
     wait/wait/*) _gureum_offer "alive dead" ;;
     kill/* | stop/* | start/* | pause/* | resume/* | remove/* | wait/* | logs/*)
         _gureum_offer "$(gureum status 2>/dev/null | awk '$1 ~ /^n[0-9]+$/ { print $1 }')"

@@ -39,9 +39,9 @@ wrong() { # TEXT PATTERN WORDS: a mistake: exit 2, what was wrong, and usage
     shift 2
     exits "kvcli: $text" 2 "$pattern" kvcli "$@"
 }
-wrong "an unknown command" "no command 'gt'.*Usage" gt key
-wrong "a word missing" 'get: something is missing.*Usage: kvcli \[OPTIONS\] get KEY' get
-wrong "a word too many" "'b' is one word too many.*Usage: .* del KEY" del a b
+wrong "an unknown command" "unknown command 'gt'.*Usage" gt key
+wrong "a word missing" 'get: an argument is missing.*Usage: kvcli \[OPTIONS\] get KEY' get
+wrong "a word too many" "unexpected argument 'b'.*Usage: .* del KEY" del a b
 wrong "an option of another command" 'does not take' get a --ttl 3
 wrong "a quorum where none is" 'does not take -r' --strict status
 wrong "R that is none" "-r '9': a number from 1 to 7" -r 9 get a
@@ -61,7 +61,7 @@ exits "explain where no node is" 7 '^get k: no_node, no coordinator had a say, [
     kvcli -n 127.0.0.1:1 explain get k
 wrong "a fault that is none" "no fault 'crash'" fault crash
 wrong "a delay of nothing" 'how many ms' fault delay
-wrong "node without a word" 'node: something is missing.*Usage' node
+wrong "node without a word" 'node: an argument is missing.*Usage' node
 wrong "node with a word that is none" "no 'node fly'.*Usage" node fly n1
 wrong "node leave of nobody" 'node leave takes: NAME' node leave
 wrong "node list with a name" 'node list takes: no more words' node list n1
@@ -73,9 +73,24 @@ wrong "a name that is none" "'no name' is no name" -n 127.0.0.1:1 node leave 'no
 wrong "--plan of another command" 'get does not take --plan' get a --plan
 exits "node leave where no node is" 7 'no_node' kvcli -n 127.0.0.1:1 node leave n1
 exits "help of a command" 0 '^put KEY VALUE' kvcli help put
-exits "with the options it takes" 0 '^put KEY .*    --ttl=SECONDS    gone after this time.    --literal .*    -r R, -w W, --strict$' kvcli help put
+exits "with the options it takes" 0 '^put KEY .*    --ttl=SECONDS +Expire .*    --literal .*    -r, --read-quorum=N .*--strict ' kvcli help put
+equals "put --help is help put" "$(kvcli help put)" "$(kvcli put --help)"
+equals "watch is top" "$(kvcli help top)" "$(kvcli help watch)"
+exits "--help leads with the commands, each with its options" 0 '  scan \[PREFIX\] [^[]*\[--limit N\].*Options of all commands' kvcli --help
+for words in '--read 2 get k' '--rea 2 get k' 'get k --read-quorum 2' '--wr=2 del k' '--write-quorum 2 del k' '--ttl 5 put k v' \
+    'watch --o' 'top --once' '--ex 5 dns add a.lab A 10.0.0.1' '--k= get k' '--tls-dir= get k'; do
+    # shellcheck disable=SC2086 # words
+    exits "kvcli $words is understood" 7 '' kvcli -n 127.0.0.1:1 --timeout 100 $words
+done
+wrong "--tls-dir without credentials" '/no/certs' --tls-dir /no/certs get k
+exits "KV_TLS_DIR comes before KV_KEYS" 2 /no/certs env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
+wrong "health takes nodes only with --ok-to-stop" "unexpected argument 'n1'" health n1
+wrong "--ok-to-stop without a node" 'at least one node' health --ok-to-stop
+wrong "an empty prefix to renew" '--prefix must not be empty' renew --prefix '' --ttl 2
+wrong "an empty list of nodes" '--nodes must not be empty' -n '' del k
+exits "a bad option at the prompt stops the command" 2 "--ttl 'soon'" kvcli -n 127.0.0.1:1 <<<'put k v --ttl soon'
 equals "help fits a terminal" '' "$(kvcli help | awk 'length > 80')"
-exits "help of none" 2 "no command 'frob'" kvcli help frob
+exits "help of none" 2 "unknown command 'frob'" kvcli help frob
 
 exits "kvd without what it needs" 2 '--name, --data and --listen are needed' kvd --name n1
 exits "kvd with a wrong address" 2 "--listen 'here' is no HOST:PORT" kvd --listen here
@@ -329,7 +344,7 @@ exits "check says what is missing" 1 'line 1: absent: missing' kvcli check <(pri
 printf '%s\n' "put 'a key' \"a value\"" "get 'a key'" '' 'get no-such' 'frob' quit 'put never reached' >"$TMP/lines"
 run kvcli <"$TMP/lines"
 equals "lines from a pipe are commands; the worst exit counts" '2 a value' "$status $out"
-matches "with their errors" "not found: no-such.*no command 'frob'" "$err"
+matches "with their errors" "not found: no-such.*unknown command 'frob'" "$err"
 exits "quit quits" 1 '' kvcli get never
 exits "an open quote" 2 'open quote' kvcli <<<"get 'a"
 printf 'get "a key"\nstatus\nquit\n' >"$TMP/typed"

@@ -33,7 +33,7 @@ soon_exits "by one node alone" 0 'seen by n3.*n3 +alive +\?\?-\?\? ' kvcli --via
 equals "as JSON without --once: a line a second" 2 "$(kvcli --json watch | head -n 2 | grep -c '^{.*}$')"
 exits "where no terminal is" 2 'there is none: --once, or --json' kvcli watch
 exits "where no node is" 7 'no_node: no node could be reached' kvcli -n 127.0.0.1:1 watch --once
-exits "with a word too many" 2 "'on' is one word too many" kvcli watch on
+exits "with a word too many" 2 "unexpected argument 'on'" kvcli watch on
 exits "--once of another command" 2 'does not take --once' kvcli status --once
 
 # ---- live ----

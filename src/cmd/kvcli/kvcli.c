@@ -1,4 +1,4 @@
-/* kvcli: the command line of a Gureum cluster. Options, the table of commands, and how things end. */
+/* kvcli: the command line of a Gureum cluster. Runs a command and reports how it ended. */
 #include "cmd/shared/keys.h"
 #include "cmd/kvcli/kvcli.h"
 
@@ -16,94 +16,6 @@
 #include "cmd/shared/version.h"
 #include "model/limits.h"
 
-const struct cli_command CLI_COMMANDS[] = {
-    {"put", "KEY VALUE|-|@FILE", "store a value; - reads standard input, @FILE a file", 2, 2,
-     OPT_TTL | OPT_LITERAL | OPT_IF_ABSENT | OPT_IF_STAMP | OPT_QUORUM, cmd_put},
-    {"get", "KEY...",
-     "print a value, byte for byte; hashes, lists and sets as JSON\n"
-     "    Of several keys a line each: KEY<TAB>VALUE.",
-     1, CLI_ARGS_MAX - 2, OPT_LOCAL | OPT_QUORUM, cmd_get},
-    {"del", "KEY", "delete a key", 1, 1, OPT_IF_STAMP | OPT_QUORUM, cmd_del},
-    {"add", "KEY N", "add to a number, which is 0 if it is not there, and print the sum", 2, 2, 0, cmd_add},
-    {"expire", "KEY SECONDS", "let a key live for so long from now on; 0: for ever", 2, 2, 0, cmd_expire},
-    {"renew", "[KEY...]",
-     "let keys live for --ttl from now on: the heartbeat of who has put them\n"
-     "    --prefix: all that begin so, which the nodes have to look for",
-     0, CLI_ARGS_MAX - 2, OPT_TTL | OPT_PREFIX, cmd_renew},
-    {"scan", "[PREFIX]", "list keys, in token order", 0, 1, OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
-     cmd_scan},
-    {"follow", "[PREFIX]",
-     "print what happens to keys: put, deleted or expired, and the key\n"
-     "    First come the keys that are there. Values are in the lines of --json.",
-     0, 1, OPT_FROM_NOW, cmd_follow},
-    {"load", "FILE",
-     "store every key and value of a file (- : standard input)\n"
-     "    Its format is found out, or named:\n"
-     "      tsv   KEY<TAB>VALUE; everything means itself\n"
-     "      dump  what kvcli dump wrote, with escapes and times to live\n"
-     "      csv   a spreadsheet's: quotes; comma, semicolon or tab\n"
-     "      json  lines {\"key\": \"...\", \"value\": \"...\"}, as --json prints them\n"
-     "    UTF-8, UTF-16 and every line end are read; other encodings must be named.",
-     1, 1, OPT_TTL | OPT_FAILED | OPT_FORMAT | OPT_ENCODING | OPT_QUORUM, cmd_load},
-    {"dump", "[PREFIX]", "print every key, value and time to live for load; --json: as JSON lines", 0, 1,
-     OPT_QUORUM, cmd_dump},
-    {"check", "FILE", "read every key of such a file and compare", 1, 1,
-     OPT_FORMAT | OPT_ENCODING | OPT_QUORUM, cmd_check},
-    {"backup", "DIR",
-     "copy every key, value and time to live into a directory, with checksums\n"
-     "    Nodes may die and clients write meanwhile. What was interrupted goes on\n"
-     "    when it is called again.",
-     1, 1, 0, cmd_backup},
-    {"restore", "DIR",
-     "store what is in such a directory, in a cluster of any size\n"
-     "    Keys that exist there are kept.",
-     1, 1, OPT_REPLACE | OPT_PARTIAL | OPT_QUORUM, cmd_restore},
-    {"status", "", "members, and how they look to the node asked", 0, 0, OPT_TSV, cmd_status},
-    {"health", "",
-     "how many copies the keys have, and how many nodes may still die\n"
-     "    Exit status 5 while any copy is missing: wait for 0 before you stop a node.",
-     0, 0, 0, cmd_health},
-    {"ring", "", "the members and their shares", 0, 0, OPT_TSV, cmd_ring},
-    {"where", "KEY", "token, partition, homes and fallbacks of a key", 1, 1, 0, cmd_where},
-    {"stats", "[NODE]", "counters of a node", 0, 1, OPT_TSV, cmd_stats},
-    {"explain", "get KEY | put KEY VALUE", "do it, and tell the request's own story", 2, 3,
-     OPT_TTL | OPT_LITERAL | OPT_QUORUM, cmd_explain},
-    {"watch", "", "a live view: members as they see each other, operations, failures", 0, 0, OPT_ONCE,
-     cmd_watch},
-    {"node",
-     "list | leave NAME | remove NAME | replace NAME |\n"
-     "    weight NAME W | zone NAME ZONE | add NAME --plan",
-     "change the ring: its members, their weights and zones", 1, 3,
-     OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE, cmd_node},
-    {"repair", "[NODE]", "a node (all, in turn) compares every row with its other homes, now", 0, 1,
-     OPT_NO_WAIT, cmd_repair},
-    {"fault", "list | clear | drop | delay MS | duplicate |\n    slow-disk MS | skew MS",
-     "inject faults into nodes started with --lab, until they are cleared", 1, 2,
-     OPT_FROM | OPT_TO | OPT_PERCENT, cmd_fault},
-    {"dns",
-     "zone add ZONE [SERVER...] | zone del ZONE |\n"
-     "    add NAME [TTL] TYPE DATA... | set NAME [TTL] TYPE DATA... |\n"
-     "    del NAME [TYPE [DATA...]] | show [NAME] |\n"
-     "    import FILE [ZONE] | export ZONE",
-     "names that kvdns answers for; they can be changed at any node, also while\n"
-     "    the network is cut, and both sides' changes are kept\n"
-     "    set replaces what the name has of this type. import makes a zone what its\n"
-     "    file says (RFC 1035; - : standard input), in one step or not at all. What is\n"
-     "    added with --expires 30 has to be added again and again, by the service that\n"
-     "    it names.",
-     1, CLI_ARGS_MAX, OPT_QUORUM | OPT_EXPIRES | OPT_CHECK, cmd_dns},
-    {"help", "[COMMAND]", "this, or one command's usage", 0, 1, 0, cmd_help},
-    {0},
-};
-
-const struct cli_command *cli_find(const char *name)
-{
-    for (const struct cli_command *c = CLI_COMMANDS; c->name; c++)
-        if (strcmp(c->name, name) == 0)
-            return c;
-    return NULL;
-}
-
 int cli_usage(const struct cli *cli, const char *format, ...)
 {
     const struct cli_command *c = cli->argc ? cli_find(cli->argv[0]) : NULL;
@@ -115,7 +27,7 @@ int cli_usage(const struct cli *cli, const char *format, ...)
     if (c)
         fprintf(stderr, "\nUsage: kvcli [OPTIONS] %s%s%s\n", c->name, *c->arguments ? " " : "", c->arguments);
     else
-        fputs("\nUsage: kvcli [OPTIONS] COMMAND ...; 'kvcli --help' lists them\n", stderr);
+        fputs("\nUsage: kvcli [OPTIONS] COMMAND ...; 'kvcli --help' lists the commands\n", stderr);
     return EXIT_USAGE;
 }
 
@@ -127,8 +39,8 @@ struct kv_options cli_options(const struct cli *cli)
 
 int cli_usage_nodes(const struct cli *cli)
 {
-    const char *keys = getenv("KV_KEYS");
-    if (keys && *keys && strstr(kv_reason(), keys))
+    const char *keys = keys_dir();
+    if (keys && strstr(kv_reason(), keys))
         return cli_usage(cli, "%s", kv_reason());
     const char *nodes = cli_options(cli).nodes;
     return cli_usage(cli, "the nodes '%s'%s%s make no sense: HOST:PORT,...", nodes ? nodes : "",
@@ -198,22 +110,6 @@ int cli_fail(const struct cli *cli, const struct kv_result *r)
     return cli_exit_of(r->status);
 }
 
-int cmd_help(struct cli *cli)
-{
-    for (const struct cli_command *c = CLI_COMMANDS; c->name; c++) {
-        if (cli->argc == 2 && strcmp(cli->argv[1], c->name) != 0)
-            continue;
-        printf("%s%s%s\n    %s\n", c->name, *c->arguments ? " " : "", c->arguments, c->help);
-        if (cli->argc == 2)
-            cli_help_options(c->options);
-        if (cli->argc == 2 && c->run == cmd_watch)
-            watch_explain();
-    }
-    if (cli->argc == 2 && !cli_find(cli->argv[1]))
-        return cli_usage(cli, "no command '%s'", cli->argv[1]);
-    return EXIT_OK;
-}
-
 bool cli_key(struct cli *cli, const char *word, int *exit)
 {
     buf_clear(&cli->key);
@@ -246,16 +142,19 @@ static int run_command(struct cli *cli)
 {
     const struct cli_command *c = cli_find(cli->argv[0]);
     if (!c)
-        return cli_usage(cli, "no command '%s'", cli->argv[0]);
+        return cli_usage(cli, "unknown command '%s'", cli->argv[0]);
     int n = cli->argc - 1;
     if (n < c->least)
-        return cli_usage(cli, "%s: something is missing", c->name);
-    if (n > c->most)
-        return cli_usage(cli, "%s: '%s' is one word too many", c->name, cli->argv[1 + c->most]);
+        return cli_usage(cli, "%s: an argument is missing", c->name);
+    int most = c->options & ~cli->given & OPT_OK_TO_STOP ? 0 : c->most;
+    if (n > most)
+        return cli_usage(cli, "%s: unexpected argument '%s'", c->name, cli->argv[1 + most]);
     if (cli->given & ~c->options)
         return cli_usage(cli, "%s does not take --%s", c->name, cli_option_word(cli->given & ~c->options));
     if (!(c->options & OPT_QUORUM) && (cli->r || cli->w || cli->strict))
         return cli_usage(cli, "%s does not take -r, -w or --strict", c->name);
+    if (cli->given & OPT_OK_TO_STOP && n == 0)
+        return cli_usage(cli, "%s: --ok-to-stop needs the name of at least one node", c->name);
     int exit;
     if (strncmp(c->arguments, "KEY", 3) == 0 && !cli_key(cli, cli->argv[1], &exit))
         return exit;
@@ -267,6 +166,14 @@ int cli_run_line(struct cli *cli, int argc, char **argv)
     int rc = cli_parse(cli, argc, argv);
     if (rc != EXIT_OK)
         return rc;
+    if (cli->line == LINE_HELP) {
+        const struct cli_command *c = cli->argc ? cli_find(cli->argv[0]) : NULL;
+        if (c)
+            cli_help_command(c);
+        else
+            cli_help_overview();
+        return EXIT_OK;
+    }
     if (cli->argc == 0)
         return cli->interactive ? EXIT_OK : cli_prompt(cli);
     return run_command(cli);

@@ -3,6 +3,7 @@
 #ifndef CMD_KVCLI_H
 #define CMD_KVCLI_H
 
+#include <argp.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -42,10 +43,15 @@ enum cli_option {
     OPT_FROM_NOW = 1 << 22,
     OPT_VALUES = 1 << 23,
     OPT_PREFIX = 1 << 24,
+    OPT_EXEC = 1 << 25,
+    OPT_OK_TO_STOP = 1 << 26, /* the nodes are the arguments */
     OPT_EXPIRES = 1 << 28,
     OPT_CHECK = 1 << 29,
     OPT_QUORUM = 1 << 30, /* -r, -w, --strict */
 };
+
+/* What the options of a line ask for. */
+enum cli_line { LINE_RUN, LINE_HELP, LINE_INVALID };
 
 struct cli {
     struct kv *kv;
@@ -59,6 +65,7 @@ struct cli {
     bool verbose;
     bool interactive;
     /* One command's. */
+    enum cli_line line;
     unsigned given; /* enum cli_option */
     uint64_t ttl_ms;
     uint32_t limit;
@@ -66,6 +73,7 @@ struct cli {
     const char *failed;
     const char *if_stamp;
     const char *prefix;
+    const char *exec;
     const char *format, *encoding;
     const char *from, *to;
     uint32_t percent;
@@ -79,10 +87,13 @@ struct cli {
 };
 
 struct cli_command {
+    const char *section; /* the heading in --help that begins with this command */
     const char *name;
+    const char *alias;
     const char *arguments;
-    const char *help;
-    int least, most; /* arguments */
+    const char *summary; /* one line of --help */
+    const char *help;    /* what `kvcli help` adds to the summary */
+    int least, most;     /* arguments */
     unsigned options;
     int (*run)(struct cli *cli);
 };
@@ -119,8 +130,14 @@ int cli_fail_status(const struct cli *cli, int status, const char *message);
 
 /* options.c: a line's words into `cli`. EXIT_OK, or EXIT_USAGE after a message. */
 int cli_parse(struct cli *cli, int argc, char **argv);
-void cli_help_options(unsigned taken);     /* prints those that a command takes */
 const char *cli_option_word(unsigned set); /* the first of a set of enum cli_option, as it is typed */
+
+extern const struct argp_option CLI_OPTIONS[];       /* ends with a NULL name */
+unsigned cli_option_of(const struct argp_option *o); /* its bit of enum cli_option; 0 for a global option */
+
+/* help.c */
+void cli_help_overview(void);
+void cli_help_command(const struct cli_command *c);
 
 /* The commands, by file: data.c, scan.c, many.c, follow.c, bulk.c, dump.c, backup.c, restore.c, update.c,
  * cluster.c, fault.c, explain.c, watch.c, node.c, dns.c */

@@ -3,13 +3,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max)
+bool flag_is_number(const char *arg, long min, long max)
 {
     char *end;
     long v = strtol(arg, &end, 10);
-    if (*arg == 0 || *end || v < min || v > max)
+    return *arg != 0 && *end == 0 && v >= min && v <= max;
+}
+
+long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max)
+{
+    if (!flag_is_number(arg, min, max))
         argp_error(state, "%s '%s': a number from %ld to %ld", flag, arg, min, max);
-    return v;
+    return strtol(arg, NULL, 10);
 }
 
 enum log_level flag_log_level(struct argp_state *state, const char *arg)

@@ -3,9 +3,11 @@
 #define CMD_SHARED_FLAG_H
 
 #include <argp.h>
+#include <stdbool.h>
 
 #include "base/log.h"
 
+bool flag_is_number(const char *arg, long min, long max);
 long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max);
 enum log_level flag_log_level(struct argp_state *state, const char *arg);
 

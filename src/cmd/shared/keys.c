@@ -5,10 +5,18 @@
 
 #include "kv_keys.h"
 
+const char *keys_dir(void)
+{
+    const char *dir = getenv("KV_TLS_DIR");
+    if (!dir || !*dir)
+        dir = getenv("KV_KEYS");
+    return dir && *dir ? dir : NULL;
+}
+
 static int use(struct kv *kv)
 {
-    const char *dir = getenv("KV_KEYS");
-    return dir && *dir ? kv_use_keys(kv, dir) : KV_OK;
+    const char *dir = keys_dir();
+    return dir ? kv_use_keys(kv, dir) : KV_OK;
 }
 
 /* The ports of $KV_NODES may have passed to somebody else's cluster since a terminal was told of them. */
@@ -43,5 +51,6 @@ int keys_connect(const struct kv_options *options, struct kv **out)
 
 void keys_set(const char *dir)
 {
+    (void)setenv("KV_TLS_DIR", dir, 1);
     (void)setenv("KV_KEYS", dir, 1);
 }

@@ -1,4 +1,4 @@
-/* Handles as the programs open them: with the keys that $KV_KEYS names, if it does, and at the nodes of $KV_NODES only to
+/* Handles as the programs open them: with the TLS credentials of keys_dir(), if any, and at the nodes of $KV_NODES only to
  * the cluster that $KV_CLUSTER names. */
 #ifndef CMD_SHARED_KEYS_H
 #define CMD_SHARED_KEYS_H
@@ -9,7 +9,10 @@
 int keys_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv **out);
 int keys_connect(const struct kv_options *options, struct kv **out);
 
-/* From now on these, as if $KV_KEYS named them. */
+/* The directory of the TLS credentials: $KV_TLS_DIR, or else $KV_KEYS. NULL if both are unset or empty. */
+const char *keys_dir(void);
+
+/* Sets both variables, for --tls-dir. */
 void keys_set(const char *dir);
 
 #endif

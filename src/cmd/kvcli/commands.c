@@ -1,0 +1,231 @@
+/* The commands of kvcli: their arguments, their options and their help texts. help.c wraps the texts; a line
+ * that begins with a space is printed as it is. */
+#include <string.h>
+
+#include "cmd/kvcli/kvcli.h"
+
+#define MANY (CLI_ARGS_MAX - 2)
+
+const struct cli_command CLI_COMMANDS[] = {
+    {.section = "Keys and values",
+     .name = "put",
+     .arguments = "KEY VALUE|-|@FILE",
+     .summary = "Store a value.",
+     .help = "The value - reads standard input, and @FILE reads a file. With --if-absent or --if-stamp, the "
+             "write is a linearizable compare-and-set, and exits with 5 if the condition does not hold.",
+     .least = 2,
+     .most = 2,
+     .options = OPT_TTL | OPT_LITERAL | OPT_IF_ABSENT | OPT_IF_STAMP | OPT_QUORUM,
+     .run = cmd_put},
+    {.name = "get",
+     .arguments = "KEY...",
+     .summary = "Print the value of a key.",
+     .help =
+         "A value is printed byte for byte; Redis hashes, lists and sets are printed as JSON. With several "
+         "keys, each line is KEY<TAB>VALUE.",
+     .least = 1,
+     .most = MANY,
+     .options = OPT_LOCAL | OPT_QUORUM,
+     .run = cmd_get},
+    {.name = "del",
+     .arguments = "KEY",
+     .summary = "Delete a key.",
+     .least = 1,
+     .most = 1,
+     .options = OPT_IF_STAMP | OPT_QUORUM,
+     .run = cmd_del},
+    {.name = "add",
+     .arguments = "KEY N",
+     .summary = "Add N to a counter and print the sum.",
+     .help = "The addition is linearizable. A missing key counts as 0, and N may be negative.",
+     .least = 2,
+     .most = 2,
+     .run = cmd_add},
+    {.name = "expire",
+     .arguments = "KEY SECONDS",
+     .summary = "Set the time to live (TTL) of a key.",
+     .help = "The TTL counts from now. A TTL of 0 makes the key permanent.",
+     .least = 2,
+     .most = 2,
+     .run = cmd_expire},
+    {.name = "renew",
+     .arguments = "[KEY...]",
+     .summary = "Restart the TTL of keys, as a heartbeat.",
+     .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan.",
+     .most = MANY,
+     .options = OPT_TTL | OPT_PREFIX,
+     .run = cmd_renew},
+    {.name = "scan",
+     .arguments = "[PREFIX]",
+     .summary = "List keys.",
+     .help = "Keys come in token (hash) order. If too many nodes are down to list every key, scan prints the "
+             "keys that it can read and exits with 3.",
+     .most = 1,
+     .options = OPT_LIMIT | OPT_CURSOR | OPT_NULL | OPT_VALUES,
+     .run = cmd_scan},
+    {.name = "follow",
+     .arguments = "[PREFIX]",
+     .summary = "Watch keys and print each change.",
+     .help = "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
+             "--json, the lines also have the values.",
+     .most = 1,
+     .options = OPT_FROM_NOW | OPT_EXEC,
+     .run = cmd_follow},
+
+    {.section = "Import, export and backup",
+     .name = "load",
+     .arguments = "FILE",
+     .summary = "Store the keys and values of a file.",
+     .help = "The file - is standard input. load detects the format unless --format names it:\n"
+             "  tsv     KEY<TAB>VALUE lines, without escapes or quotes\n"
+             "  dump    the output of kvcli dump, with escapes and TTLs\n"
+             "  csv     quoted fields, separated by commas, semicolons or tabs\n"
+             "  json    {\"key\": \"...\", \"value\": \"...\"} objects, as --json prints them\n"
+             "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.",
+     .least = 1,
+     .most = 1,
+     .options = OPT_TTL | OPT_FAILED | OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
+     .run = cmd_load},
+    {.name = "dump",
+     .arguments = "[PREFIX]",
+     .summary = "Print keys, values and TTLs for load.",
+     .help = "With --json, each key is one line of JSON.",
+     .most = 1,
+     .options = OPT_QUORUM,
+     .run = cmd_dump},
+    {.name = "check",
+     .arguments = "FILE",
+     .summary = "Compare a file with the stored values.",
+     .help = "check reads the same formats as load. It exits with 1 if a key is missing or differs.",
+     .least = 1,
+     .most = 1,
+     .options = OPT_FORMAT | OPT_ENCODING | OPT_QUORUM,
+     .run = cmd_check},
+    {.name = "backup",
+     .arguments = "DIR",
+     .summary = "Save all keys in a directory.",
+     .help =
+         "The backup holds values, TTLs and checksums. Clients may write and nodes may fail while it runs. "
+         "To resume an interrupted backup, run the same command again.",
+     .least = 1,
+     .most = 1,
+     .run = cmd_backup},
+    {.name = "restore",
+     .arguments = "DIR",
+     .summary = "Store the keys of a backup.",
+     .help = "The cluster may have any size. Existing keys keep their values unless --replace is given.",
+     .least = 1,
+     .most = 1,
+     .options = OPT_REPLACE | OPT_PARTIAL | OPT_QUORUM,
+     .run = cmd_restore},
+
+    {.section = "Monitoring",
+     .name = "status",
+     .arguments = "",
+     .summary = "List the nodes and their states.",
+     .help = "The list is the view of the node that answers; --via selects that node.",
+     .options = OPT_TSV,
+     .run = cmd_status},
+    {.name = "health",
+     .arguments = "[--ok-to-stop NODE...]",
+     .summary = "Report whether all data is fully replicated.",
+     .help =
+         "The report says how many more nodes may fail. The exit status is 5 while any replica is missing.",
+     .most = MANY,
+     .options = OPT_OK_TO_STOP,
+     .run = cmd_health},
+    {.name = "top",
+     .alias = "watch",
+     .arguments = "",
+     .summary = "Show a live dashboard of the cluster.",
+     .help = "The dashboard shows each node's view of the others, the request rates and the failures.",
+     .options = OPT_ONCE,
+     .run = cmd_watch},
+    {.name = "ring",
+     .arguments = "",
+     .summary = "Show each node's share of the hash ring.",
+     .options = OPT_TSV,
+     .run = cmd_ring},
+    {.name = "where",
+     .arguments = "KEY",
+     .summary = "Show which nodes store a key.",
+     .help =
+         "The output has the key's token, its partition, its replicas (homes) and the fallback nodes that "
+         "take its writes while a replica is down.",
+     .least = 1,
+     .most = 1,
+     .run = cmd_where},
+    {.name = "stats",
+     .arguments = "[NODE]",
+     .summary = "Print the metrics of a node.",
+     .most = 1,
+     .options = OPT_TSV,
+     .run = cmd_stats},
+    {.name = "explain",
+     .arguments = "get KEY | put KEY VALUE",
+     .summary = "Run a request and print its trace.",
+     .least = 2,
+     .most = 3,
+     .options = OPT_TTL | OPT_LITERAL | OPT_QUORUM,
+     .run = cmd_explain},
+
+    {.section = "Administration",
+     .name = "node",
+     .arguments = "list | leave NAME | remove NAME | replace NAME |\n"
+                  "    weight NAME W | zone NAME ZONE | add NAME --plan",
+     .summary = "Change the members of the ring.",
+     .help = "  list     lists the nodes, as status does\n"
+             "  leave    streams a live node's data to the others, then removes it\n"
+             "  remove   removes a dead node and re-replicates its data\n"
+             "  replace  shows how to start a new node in place of a dead one\n"
+             "  weight   changes a node's share of the data (1 to 16)\n"
+             "  zone     moves a node to another failure zone\n"
+             "  add      previews a join; kvd --join performs it",
+     .least = 1,
+     .most = 3,
+     .options = OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE,
+     .run = cmd_node},
+    {.name = "repair",
+     .arguments = "[NODE]",
+     .summary = "Run anti-entropy repair now.",
+     .help =
+         "The node compares all its data with the other replicas. Without NODE, every node does so in turn.",
+     .most = 1,
+     .options = OPT_NO_WAIT,
+     .run = cmd_repair},
+    {.name = "fault",
+     .arguments = "list | clear | drop | delay MS | duplicate |\n    slow-disk MS | skew MS",
+     .summary = "Inject network, disk and clock faults.",
+     .help = "The nodes must have been started with --lab. A fault lasts until kvcli fault clear.",
+     .least = 1,
+     .most = 2,
+     .options = OPT_FROM | OPT_TO | OPT_PERCENT,
+     .run = cmd_fault},
+    {.name = "dns",
+     .arguments = "zone add ZONE [SERVER...] | zone del ZONE |\n"
+                  "    add NAME [TTL] TYPE DATA... | set NAME [TTL] TYPE DATA... |\n"
+                  "    del NAME [TYPE [DATA...]] | show [NAME] |\n"
+                  "    import FILE [ZONE] | export ZONE",
+     .summary = "Edit the DNS zones that kvdns serves.",
+     .help = "Any node accepts changes, even during a network partition, and the changes of both sides are "
+             "merged. set replaces the name's records of one type. import replaces a whole zone atomically "
+             "with a zone file (RFC 1035); the file - is standard input.",
+     .least = 1,
+     .most = CLI_ARGS_MAX,
+     .options = OPT_QUORUM | OPT_EXPIRES | OPT_CHECK,
+     .run = cmd_dns},
+    {.name = "help",
+     .arguments = "[COMMAND]",
+     .summary = "Describe one command, or all of them.",
+     .most = 1,
+     .run = cmd_help},
+    {0},
+};
+
+const struct cli_command *cli_find(const char *name)
+{
+    for (const struct cli_command *c = CLI_COMMANDS; c->name; c++)
+        if (strcmp(c->name, name) == 0 || (c->alias && strcmp(c->alias, name) == 0))
+            return c;
+    return NULL;
+}
