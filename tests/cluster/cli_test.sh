@@ -83,7 +83,7 @@ for words in '--read 2 get k' '--rea 2 get k' 'get k --read-quorum 2' '--wr=2 de
     exits "kvcli $words is understood" 7 '' kvcli -n 127.0.0.1:1 --timeout 100 $words
 done
 wrong "--tls-dir without credentials" '/no/certs' --tls-dir /no/certs get k
-exits "KV_TLS_DIR comes before KV_KEYS" 2 /no/certs env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
+exits "KV_TLS_DIR comes before KV_KEYS, with a warning" 2 'differ.*/no/certs/authority' env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
 wrong "health takes nodes only with --ok-to-stop" "unexpected argument 'n1'" health n1
 wrong "--ok-to-stop without a node" 'at least one node' health --ok-to-stop
 wrong "an empty prefix to renew" '--prefix must not be empty' renew --prefix '' --ttl 2

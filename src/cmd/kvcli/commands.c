@@ -69,7 +69,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .help = "Each line has an event (put, deleted or expired) and a key. The existing keys come first. With "
              "--json, the lines also have the values.",
      .most = 1,
-     .options = OPT_FROM_NOW | OPT_EXEC,
+     .options = OPT_FROM_NOW | OPT_EXEC | OPT_INTERVAL,
      .run = cmd_follow},
 
     {.section = "Import, export and backup",

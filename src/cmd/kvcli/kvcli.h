@@ -45,6 +45,7 @@ enum cli_option {
     OPT_PREFIX = 1 << 24,
     OPT_EXEC = 1 << 25,
     OPT_OK_TO_STOP = 1 << 26, /* the nodes are the arguments */
+    OPT_INTERVAL = 1 << 27,
     OPT_EXPIRES = 1 << 28,
     OPT_CHECK = 1 << 29,
     OPT_QUORUM = 1 << 30, /* -r, -w, --strict */
@@ -74,6 +75,7 @@ struct cli {
     const char *if_stamp;
     const char *prefix;
     const char *exec;
+    uint32_t interval_ms;
     const char *format, *encoding;
     const char *from, *to;
     uint32_t percent;

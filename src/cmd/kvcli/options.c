@@ -59,6 +59,8 @@ const struct argp_option CLI_OPTIONS[] = {
      "Run the shell command CMD at the start and whenever keys or values have changed, with the complete "
      "listing on its standard input.",
      0},
+    {"interval", KEY(OPT_INTERVAL), "MS", 0,
+     "With --exec: wait at least MS milliseconds between runs. The default is 1000.", 0},
     {"ok-to-stop", KEY(OPT_OK_TO_STOP), 0, 0,
      "Exit with 0 only if quorum operations would still succeed with the named nodes stopped.", 0},
     {"to", KEY(OPT_TO), "NODE", 0, "Inject the fault into this node only.", 0},
@@ -151,6 +153,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY(OPT_PREFIX): c->prefix = nonempty(state, "--prefix", arg); break;
     case KEY(OPT_EXEC): c->exec = nonempty(state, "--exec", arg); break;
+    case KEY(OPT_INTERVAL): c->interval_ms = (uint32_t)number(state, "--interval", arg, 0, 3600000); break;
     case KEY(OPT_PERCENT): c->percent = (uint32_t)number(state, "--percent", arg, 0, 100); break;
     case KEY(OPT_WEIGHT): c->weight = (uint32_t)number(state, "--weight", arg, 1, 16); break;
     case KEY(OPT_ZONE): c->zone = arg; break;

@@ -1,5 +1,7 @@
 #include "cmd/shared/keys.h"
 
+#include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +17,13 @@ const char *keys_dir(void)
 
 static int use(struct kv *kv)
 {
-    const char *dir = keys_dir();
+    static bool warned;
+    const char *dir = keys_dir(), *alias = getenv("KV_KEYS");
+    if (dir && alias && *alias && strcmp(dir, alias) != 0 && !warned) {
+        warned = true;
+        fprintf(stderr, "%s: warning: KV_TLS_DIR and KV_KEYS differ; using KV_TLS_DIR (%s)\n",
+                program_invocation_short_name, dir);
+    }
     return dir ? kv_use_keys(kv, dir) : KV_OK;
 }
 
