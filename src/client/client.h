@@ -1,4 +1,4 @@
-/* The core of libkv: a state machine like the node (src/README.md, "The step"). Events go in through the
+/* The core of libkv: a state machine like the node (docs/internals/architecture.md). Events go in through the
  * calls below, each with the monotonic time; effects come out. No sockets, no clock, no threads: the files
  * uv... are its shell, tests and the simulator are others.
  *

@@ -1,5 +1,5 @@
-/* The client's idea of the cluster's clock, from which its writes get their stamps (src/README.md, "Clock and
- * stamps"). It is made of the clocks that nodes advertise and of this machine's monotonic clock; this
+/* The client's idea of the cluster's clock, from which its writes get their stamps (docs/internals/clocks.md).
+ * It is made of the clocks that nodes advertise and of this machine's monotonic clock; this
  * machine's wall clock never enters.
  *
  *     mint = max(largest hlc seen or minted + 1, the cluster's wall clock carried forward << 16)

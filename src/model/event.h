@@ -1,4 +1,4 @@
-/* What the shell tells the core, one event a step (src/README.md, "The step"). Everything an event points to
+/* What the shell tells the core, one event a step (docs/internals/architecture.md). Everything an event points to
  * is borrowed for the call, except that rows and blobs inside a message are released by the shell after the
  * step: the core takes its own reference of what it keeps. */
 #ifndef MODEL_EVENT_H

@@ -1,4 +1,4 @@
-/* A node: every pure part composed behind one function (src/README.md, "The step"). The same code runs in
+/* A node: every pure part composed behind one function (docs/internals/architecture.md). The same code runs in
  * kvd, under libuv and RocksDB, and in the simulator.
  *
  * One event a call; the outbox is empty on entry; what the effects cause comes back as later events. Messages

@@ -1,5 +1,5 @@
-/* Placement: a pure function from a ring value to the preference list of every partition (src/README.md,
- * "Ring").
+/* Placement: a pure function from a ring value to the preference list of every partition
+ * (docs/concepts/partitioning.md).
  *
  * Consistent hashing with virtual points (Karger et al. 1997; Dynamo 4.2): every member has RING_POINTS x
  * weight points. A partition's preference list is the clockwise walk from its first token over distinct

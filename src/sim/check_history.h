@@ -1,4 +1,4 @@
-/* Checkers of histories: what the store promises its clients (src/README.md, "Promises"), tried on what the
+/* Checkers of histories: what the store promises its clients (docs/guarantees.md), tried on what the
  * clients saw. Pure: they look at a sorted history and at nothing else. What they find is wrong, whatever the
  * clocks did within the stated bounds; not all that is wrong can be seen from outside.
  *

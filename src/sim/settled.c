@@ -43,7 +43,7 @@ static bool side_broken(struct sim *s, bool after, struct bytes key, struct stam
 }
 
 /* Its store was put back to before it left that ring. Until a member tells it so nothing is promised of what it answers
- * (src/README.md, "Promises"). */
+ * (docs/guarantees.md). */
 static bool has_gone_back(const struct process *p, const struct ring *ring)
 {
     return p->put_back && p->epoch_most > ring->value.epoch;

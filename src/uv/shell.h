@@ -1,5 +1,5 @@
 /* The libuv shell: turns sockets, timers, signals and storage into events for one node, and its effects into
- * system calls (src/README.md, "The step"). Everything runs on one loop; only storage has a thread.
+ * system calls (docs/internals/architecture.md). Everything runs on one loop; only storage has a thread.
  *
  * A turn: events are stepped as they come; every effect is consumed before the next step; what completes
  * meanwhile waits in the storage's list of finished jobs. Just before the loop sleeps (uv_prepare) the turn

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The table of the README: what five nodes with N = 3 and R = W = 2 still do with one, two, three and four of them
+# The table of docs/guarantees.md: what five nodes with N = 3 and R = W = 2 still do with one, two, three and four of them
 # dead.
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=lib.sh

@@ -1,4 +1,4 @@
-/* The table that the README promises, for five nodes, N=3, R=W=2: every set of dead nodes is tried, and each
+/* The table that docs/guarantees.md promises, for five nodes, N=3, R=W=2: every set of dead nodes is tried, and each
  * number is a share of all of them. */
 #include <setjmp.h>
 #include <stdarg.h>

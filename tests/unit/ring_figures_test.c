@@ -1,5 +1,5 @@
 /* How even the ring is, how little a change moves, and what it costs to make one. The bounds are the figures
- * of src/README.md, "Ring".
+ * of docs/benchmarks.md, "Balance of the ring".
  *
  * A member that is lighter than the mean moves less than the mean when it comes or goes; averaged over all
  * leaving members no placement can be below 1.00. So the table has both: the newest member leaving, and the

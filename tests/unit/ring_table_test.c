@@ -231,7 +231,7 @@ static struct survival survive(const struct ring *r, int count, uint32_t needed)
     return s;
 }
 
-/* The README's table for 5 nodes, N=3, R=W=2: strict needs two live homes, a sloppy get of an old key one. On
+/* The table of docs/guarantees.md for 5 nodes, N=3, R=W=2: strict needs two live homes, a sloppy get of an old key one. On
  * average it follows from three distinct homes; that no choice of victims is much worse follows from
  * spreading them. */
 static void five_members_survive_as_the_readme_says(void **state)

@@ -117,7 +117,7 @@ static void limits_have_names(void **state)
     sim_destroy(s);
 }
 
-/* The table of the README: 5 nodes, N=3, R=W=2. Old keys are read, new ones written, with one to four dead.
+/* The table of docs/guarantees.md: 5 nodes, N=3, R=W=2. Old keys are read, new ones written, with one to four dead.
  */
 static void dead_nodes(void **state)
 {

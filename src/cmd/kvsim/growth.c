@@ -19,7 +19,7 @@ static const char doc[] =
     "clients, so "
     "many for each node, do one operation after the other, and show how much the cluster does. The nodes and "
     "clients "
-    "are the real ones; what work costs them are service times, measured on real nodes (src/sim/README.md "
+    "are the real ones; what work costs them are service times, measured on real nodes (docs/benchmarks.md "
     "says where "
     "each comes from; scripts/growth-check.sh measures them where you are)."
     "\vcore and disk are shares of the time that they are busy: of the busiest node, and the mean of all.\n\n"
