@@ -79,6 +79,12 @@ die() { printf '%s: %s\n' "$NAME" "$*" >&2; exit 1; }
 wrong() { printf '%s: %s\nTry: %s --help\n' "$NAME" "$*" "$ME" >&2; exit 2; }
 say() { printf '%s\n' "$*"; }
 
+# include/kv.h defines the version. An installation may lack the headers, so there kvd reports it.
+version() {
+    if [ -n "$INSTALLED" ]; then "$INSTALLED/kvd" --version | sed 's/.* //'
+    else sed -n 's/^#define KV_VERSION "\(.*\)"/\1/p' "$TOP/include/kv.h"; fi
+}
+
 # ---- options ----
 
 COMMAND=
@@ -107,7 +113,7 @@ parse() {
     while [ $# -gt 0 ]; do
         case $1 in
         -h | --help | help) usage; exit 0 ;;
-        --version) say "$NAME (Gureum) 0.1.0"; exit 0 ;;
+        --version) say "$NAME (Gureum) $(version)"; exit 0 ;;
         --nodes | --replicas | --topology | --sync | --base-port | --bin | --dir | --timeout)
             [ $# -ge 2 ] || wrong "$1 needs a value"
             set_option "$1" "$2"

@@ -17,7 +17,7 @@ DESTDIR     ?=
 
 .PHONY: stage install uninstall deb deb-files dist
 
-VERSION := $(shell sed -n 's/^\#define GUREUM_VERSION  *"\(.*\)"/\1/p' src/cmd/shared/version.h)
+VERSION := $(shell sed -n 's/^\#define KV_VERSION  *"\(.*\)"/\1/p' include/kv.h)
 
 # Paths as seen from where it is: the tree may be moved, or installed below a DESTDIR.
 from-pc = $${pcfiledir}/$(shell realpath -ms --relative-to='$(libdir)/pkgconfig' '$(1)')

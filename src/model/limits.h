@@ -1,5 +1,5 @@
-/* Every limit of the system, with its unit and the reason for its size. A request beyond a limit is refused
- * at once with an error that names it; no queue is unbounded. */
+/* The limits that several parts share; a limit of a single part is defined in that part. docs/limits.md lists
+ * the limits that users meet. A request beyond a limit is refused at once with an error that names it. */
 #ifndef MODEL_LIMITS_H
 #define MODEL_LIMITS_H
 

@@ -150,7 +150,7 @@ static void a_ring_that_changes_meanwhile_spoils_the_page(void **state)
     bench_destroy(&b);
 }
 
-/* A node of the release before asks so, and goes on asking until it is of this one too. */
+/* A node of 0.2.0 asks so, and goes on asking until it is of this one too. */
 static void a_question_of_the_release_before_does_no_harm(void **state)
 {
     struct bench b;

@@ -201,7 +201,7 @@ static void a_damaged_home_waits_for_those_that_are_away(void **state)
     lab_connect(lab);
     lab_reach(lab, 3, false);
     lab->stores[1].gaps = lab->stores[2].gaps = true;
-    takeover_source_set(lab->nodes[1], lab->now, 4, false); /* it runs the release before */
+    takeover_source_set(lab->nodes[1], lab->now, 4, false); /* it runs 0.2.0 */
     uint32_t total = mend_all(lab);
     lab_run(lab, 60 * SECOND);
     for (; takeover_mended(lab->nodes[1], &partition); mended++)

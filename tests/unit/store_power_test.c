@@ -151,7 +151,7 @@ INTERPOSE int fsync(int fd)
 struct writer {
     struct store *store;
     const char *dir;
-    bool unmarked; /* as the first release wrote */
+    bool unmarked; /* as 0.1.0 wrote */
     struct ledger ledger;
 };
 

@@ -1,4 +1,4 @@
-/* What the first release stored opens whole: a node's directory as it left it, with values, deletes, rows that expire,
+/* What 0.1.0 stored opens whole: a node's directory as it left it, with values, deletes, rows that expire,
  * hints for a node that was down, and hash trees, partly in tables and partly in the log.
  *
  * With KV_RECORD=DIR this prints what the store in DIR says, instead: so the text that is compared was made, by

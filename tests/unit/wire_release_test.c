@@ -1,4 +1,4 @@
-/* What nodes and clients of the first release send is understood: a frame of each type as the release encoded it, and
+/* What nodes and clients of 0.1.0 send is understood: a frame of each type as the release encoded it, and
  * what it says. Fields may have come since; those that it has mean the same.
  *
  * With KV_RECORD=1 this prints such frames: so tests/release/frames.txt was made, by the release itself. */
