@@ -48,6 +48,9 @@ endif
 pkg-cflags = $(shell pkg-config --cflags $(1) 2>/dev/null)
 pkg-libs   = $(shell pkg-config --libs $(1) 2>/dev/null || echo '$(2)')
 
+# Fedora calls the module lua-5.1.
+LUA := $(shell pkg-config --exists lua-5.1 2>/dev/null && echo lua-5.1 || echo lua5.1)
+
 UV_LIBS      := $(call pkg-libs,libuv,-luv -lpthread -ldl -lrt)
 ROCKSDB_LIBS := $(call pkg-libs,rocksdb,-lrocksdb)
 LZ4_LIBS     := $(call pkg-libs,liblz4,-llz4)
@@ -57,7 +60,7 @@ CLI_LIBS     := $(call pkg-libs,jansson libedit,-ljansson -ledit)
 HTTP_LIBS    := $(call pkg-libs,libmicrohttpd gnutls,-lmicrohttpd -lgnutls)
 TLS_LIBS     := $(call pkg-libs,openssl,-lssl -lcrypto)
 CONFUSE_LIBS := $(call pkg-libs,libconfuse,-lconfuse)
-LUA_LIBS     := $(call pkg-libs,lua5.1,-llua5.1)
+LUA_LIBS     := $(call pkg-libs,$(LUA),-llua5.1)
 LDNS_LIBS    := $(call pkg-libs,ldns,-lldns)
 CMOCKA_LIBS  := $(call pkg-libs,cmocka,-lcmocka)
 JEMALLOC_LIBS := $(call pkg-libs,jemalloc,-ljemalloc)
@@ -67,7 +70,7 @@ JEMALLOC_LIBS := $(call pkg-libs,jemalloc,-ljemalloc)
 WARNINGS := -Wall -Wextra -Wshadow -Wconversion $(if $(filter 1,$(WERROR)),-Werror)
 CPPFLAGS += -D_GNU_SOURCE -Isrc -Iinclude -Itests $(DEPS_CPPFLAGS) $(sort $(call pkg-cflags,libuv libprotobuf-c liblz4))
 EDIT_CPPFLAGS := $(call pkg-cflags,libedit)
-LUA_CPPFLAGS  := $(call pkg-cflags,lua5.1)
+LUA_CPPFLAGS  := $(call pkg-cflags,$(LUA))
 # -fPIC: libkv.a goes into plugins and shared libraries, too.
 BASE_CFLAGS := -std=gnu11 -fPIC -fvisibility=hidden -fno-omit-frame-pointer -fno-optimize-sibling-calls
 
@@ -239,7 +242,7 @@ $(call obj-of,$(GATE_SRC)): CPPFLAGS += $(LUA_CPPFLAGS)
 $(call obj-of,src/store/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
 
 # The page's files are built into the gate.
-$(OBJ)/src/gate/http_page.o: $(wildcard src/gate/lab/page/*)
+$(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
 
 $(OBJ)/%.o: %.c Makefile
 	@mkdir -p $(@D)
@@ -301,29 +304,30 @@ $(OUT)/gureum: scripts/cluster.sh
 
 .PHONY: all libs tests test test-all deps clean help FORCE
 
-all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a into build/MODE/ (MODE=release, debug, asan or tsan)
+all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a in build/MODE/ (MODE=release, debug, asan or tsan)
 
 libs: $(ALL_LIBS) $(LIBKV) $(LIBKVKEYS)
 
 tests: $(TESTS) $(TOOLS)
 
-test: ## install what is missing, build, run the unit tests, simulated clusters, and some tests of real ones
+test: ## install missing packages, build, and run the unit tests, the simulations and the basic cluster tests
 	@scripts/deps.sh --test
 	@scripts/run-tests.sh --build $(BUILD) test
 
-test-all: ## every test that make test has not just passed: all clusters, unit tests with sanitizers, fuzzers, checks of the sources
-	@scripts/deps.sh --test --deb
+test-all: ## run the remaining tests: all cluster tests, unit tests with sanitizers, fuzzers and source checks
+	@scripts/deps.sh --test-all
+	@scripts/deps.sh --deb || echo "the test of the Debian packages is skipped"
 	@scripts/deps.sh --web || echo "tests that need a browser are skipped"
 	@scripts/deps.sh --container || echo "the test of the container is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all
 
-deps: ## install the packages that building needs
+deps: ## install the packages that the build needs
 	@scripts/deps.sh
 
-clean: ## remove everything built
+clean: ## remove all build output
 	rm -rf $(BUILD)
 
-help: ## this list
+help: ## print this list
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' $(filter-out %.d,$(MAKEFILE_LIST)) | expand -t 16
 
 include scripts/check/develop.mk

@@ -6,24 +6,29 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/deps.sh [--test] [--deb] [--web] [--contrast] [--container] [--user] [--list]
+usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container] [--user] [--list]
 
-Installs the packages that building and running Gureum needs and that are not there, with apt. Says first what is
-missing and what it runs; asks for sudo only when it is not root.
+Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
+each command before it runs the command. It uses sudo unless you are root.
 
-  --test       also those that `make test` and `make fuzz` need
-  --deb        also those that `make deb` needs
-  --web        a browser, and below build/node what tests of the gate use from npm, if that is there; no others
-  --contrast   those that draw the plots of `scripts/cluster.sh contrast`, and no others
-  --container  those that build and run containers, for a test of scripts/Containerfile, and no others
-  --user       for people without root: downloads the missing packages and what they depend on, and unpacks them
-               below .deps/ in the project, where the Makefile finds them; nothing outside the project is changed
-  --list       print the packages and stop
-  --help       this text
+On a system without apt, the script installs nothing. It looks for each program and library, lists the missing ones, and
+exits with status 0 if nothing is missing.
+
+  --test       also install the packages that `make test` needs
+  --test-all   also install the packages that `make test-all` and `make fuzz` need
+  --deb        also install the packages that `make deb` needs
+  --lint       also install the tools that `make lint` needs
+  --web        install only a browser and, if npm is available, the npm modules of the gateway tests (in build/node)
+  --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
+  --container  install only the container tools for the test of scripts/Containerfile
+  --user       work without root: download the missing packages and their dependencies, and unpack them in the
+               project's .deps/ directory, where the Makefile finds them. Nothing outside the project changes
+  --list       print the package names and exit
+  --help       print this help
 
 examples:
-  scripts/deps.sh                  what `scripts/cluster.sh up` needs
-  scripts/deps.sh --test --user    everything, without root
+  scripts/deps.sh                  install what `scripts/cluster.sh up` needs
+  scripts/deps.sh --test --user    install what `make test` needs, without root
 TEXT
 }
 
@@ -38,12 +43,18 @@ BUILD_PACKAGES=(
 )
 TEST_PACKAGES=(
     wamerican netbase # a word list and /etc/services: the tests' real input
-    g++ # applications in C++
-    curl redis-tools python3-redis python3-django-redis python3-flask-limiter php-cli php-redis # clients of the gate, and Redis to compare with
-    haproxy # a load balancer that follows a registry of services
-    tmux # a terminal for kvcli watch
+    curl redis-tools python3-redis # clients of the gateway, and Redis to compare with
     bind9-dnsutils # dig and nsupdate
+)
+TEST_ALL_PACKAGES=(
+    g++ # applications in C++
+    python3-django-redis python3-flask-limiter php-cli php-redis # more clients of the gateway
+    haproxy # a load balancer that follows a registry of services
+    tmux # a terminal for the dashboard
     shellcheck clang-format-14 clang libclang-rt-14-dev
+)
+LINT_PACKAGES=(
+    clang-tidy-14 flake8 mypy
 )
 DEB_PACKAGES=(
     dpkg-dev
@@ -63,6 +74,8 @@ user=no list=no web=no
 for word; do
     case $word in
     --test) packages+=("${TEST_PACKAGES[@]}") ;;
+    --test-all) packages+=("${TEST_PACKAGES[@]}" "${TEST_ALL_PACKAGES[@]}") ;;
+    --lint) packages+=("${LINT_PACKAGES[@]}") ;;
     --deb) packages+=("${DEB_PACKAGES[@]}") ;;
     --web) packages=("${WEB_PACKAGES[@]}"); web=yes ;;
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
@@ -70,7 +83,7 @@ for word; do
     --user) user=yes ;;
     --list) list=yes ;;
     --help | -h) usage; exit 0 ;;
-    *) usage >&2; echo "deps.sh: what is '$word'?" >&2; exit 2 ;;
+    *) usage >&2; echo "deps.sh: unknown option '$word'" >&2; exit 2 ;;
     esac
 done
 if [ "$list" = yes ]; then
@@ -88,11 +101,60 @@ fi
 DEPS=.deps
 UNPACKED=$DEPS/packages # one name a line: what --user has put there
 
-if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
+has() { command -v "$1" >/dev/null; }
+has_header() { echo "#include <$1>" | "${CC:-gcc}" -E -x c - >/dev/null 2>&1; }
+has_library() { pkg-config --exists "$1" 2>/dev/null || has_header "$2"; }
+has_module() { python3 -c "import $1" 2>/dev/null; }
+
+# Other systems have other package names, so this looks for the files that the Debian package would provide.
+is_provided() {
+    case $1 in
+    gcc) has "${CC:-gcc}" ;;
+    libc6-dev) has_header argp.h ;;
+    librocksdb-dev) has_library rocksdb rocksdb/c.h ;;
+    libuv1-dev) has_library libuv uv.h ;;
+    libprotobuf-c-dev) has_library libprotobuf-c protobuf-c/protobuf-c.h ;;
+    liblz4-dev) has_library liblz4 lz4.h ;;
+    libxxhash-dev) has_header xxhash.h ;;
+    uthash-dev) has_header uthash.h ;;
+    libcmocka-dev) has_library cmocka cmocka.h ;;
+    libedit-dev) has_library libedit histedit.h ;;
+    libjansson-dev) has_library jansson jansson.h ;;
+    libconfuse-dev) has_library libconfuse confuse.h ;;
+    libjemalloc-dev) has_library jemalloc jemalloc/jemalloc.h ;;
+    libmicrohttpd-dev) has_library libmicrohttpd microhttpd.h ;;
+    liblua5.1-0-dev) pkg-config --exists lua5.1 2>/dev/null || pkg-config --exists lua-5.1 2>/dev/null ;;
+    libssl-dev) has_library openssl openssl/ssl.h ;;
+    libldns-dev) has_library ldns ldns/ldns.h ;;
+    protobuf-c-compiler) has protoc-c ;;
+    util-linux) has setsid && has flock ;;
+    procps) has ps ;;
+    iproute2) has ss ;;
+    wamerican) [ -r /usr/share/dict/american-english ] || [ -r /usr/share/dict/words ] ;;
+    netbase) [ -r /etc/services ] ;;
+    redis-tools) has redis-cli ;;
+    bind9-dnsutils) has dig && has nsupdate ;;
+    python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
+    php-cli) has php ;;
+    php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;
+    clang-format-14 | clang-tidy-14) has "$1" || has "${1%-14}" ;;
+    libclang-rt-14-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
+    dpkg-dev) has dpkg-shlibdeps ;;
+    gnuplot-nox) has gnuplot ;;
+    *) has "$1" ;;
+    esac
+}
+
+if ! has dpkg-query || ! has apt-get; then
+    missing=()
+    for package in "${packages[@]}"; do
+        is_provided "$package" || missing+=("$package")
+    done
+    [ ${#missing[@]} -gt 0 ] || exit 0
     {
-        echo "deps.sh: this system has no apt. Gureum is built and tested on Debian 12 with these packages;"
-        echo "install what your system calls them (the names end in -dev where headers are needed):"
-        printf '    %s\n' "${packages[@]}"
+        echo "deps.sh: this system has no apt, so nothing was installed. These Debian 12 packages are missing:"
+        printf '    %s\n' "${missing[@]}"
+        echo "Install their equivalents with your package manager (-dev means headers), then run the command again."
     } >&2
     exit 1
 fi
@@ -123,13 +185,13 @@ install_with_root() {
     if [ "$(id -u)" != 0 ]; then
         if ! command -v sudo >/dev/null; then
             {
-                echo "deps.sh: not root, and there is no sudo. Either let root run"
+                echo "deps.sh: you are not root, and sudo is not installed. Either run this command as root:"
                 echo "    apt-get update && apt-get install --no-install-recommends ${missing[*]}"
                 echo "or run scripts/deps.sh --user, which needs no root."
             } >&2
             exit 1
         fi
-        echo "deps.sh: not root, so sudo may ask for your password (scripts/deps.sh --user needs none)"
+        echo "deps.sh: sudo may ask for your password (scripts/deps.sh --user works without root)"
         as_root=(sudo)
     fi
     as_root+=(env DEBIAN_FRONTEND=noninteractive)
@@ -218,9 +280,9 @@ install_for_user() {
         >"$UNPACKED.new"
     mv "$UNPACKED.new" "$UNPACKED"
     rm -rf "$DEPS/archives"
-    echo "deps.sh: unpacked below $DEPS/; the Makefile finds it there"
+    echo "deps.sh: the packages are unpacked in $DEPS/, where the Makefile finds them"
     command -v make >/dev/null ||
-        echo "deps.sh: make is there too: PATH=\"$PWD/$DEPS/run:\$PATH\" make"
+        echo "deps.sh: make was unpacked too; run it with: PATH=\"$PWD/$DEPS/run:\$PATH\" make"
 }
 
 if [ "$user" = yes ]; then

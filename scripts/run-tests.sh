@@ -9,31 +9,36 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/run-tests.sh [--build DIR] [--mode MODE] [--match PATTERN] test|all|checks|unit|fuzz|sim|cluster
+usage: scripts/run-tests.sh [--build DIR] [--mode MODE] [--match PATTERN] test|all|checks|lint|unit|fuzz|sim|cluster
 
-  test      what `make test` runs: builds release; whether comments and pages name what exists, all unit tests, and those
-            of tests/sim and tests/cluster that have a line `# make test`
-  all       what `make test-all` runs: builds asan and the fuzzers too, then everything, the unit tests in both builds.
-            What `test` has just passed on the same sources is not run again
-  checks    shellcheck, include directions, references in comments and pages, purity of what was built, formatting
-  unit      MODE/tests/unit/*_test
-  fuzz      every harness of tests/fuzz for $FUZZ_SECONDS (20), four at a time
+Runs a group of tests and prints one line per test program. The last line gives the totals.
+
+  test      the group of `make test`: the release build, the reference check, all unit tests, and the simulator and
+            cluster tests that have the line `# make test`
+  all       the group of `make test-all`: every test, with the unit tests in both the release and the asan build.
+            Tests that `test` has just passed on the same sources are not repeated
+  checks    shellcheck, include directions, references in comments and docs, purity of the core library, formatting
+  lint      the test that `make lint` finds planted defects
+  unit      the programs DIR/MODE/tests/unit/*_test
+  fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 20), four in parallel
   sim       tests/sim/*_test.sh
-  cluster   tests/cluster/*_test.sh, four at a time, with their data in memory if /dev/shm has room ($KV_TMP
-            says otherwise); none measures time, so they may wait for each other
+  cluster   tests/cluster/*_test.sh, four in parallel. Their data is in /dev/shm if 2 GiB are free there; set $KV_TMP
+            to use another directory
 
-A test in tests/sim or tests/cluster says how it is run in comments at the begin of a line:
+Options:
 
-  # make test               `make test` runs it; without this line only `make test-all` does
-  # modes: release asan     under `all` it runs in these builds (release)
-  # long                    it begins before the others
+  --build DIR       the Makefile's build directory (default build)
+  --mode MODE       the build to test (default release)
+  --match PATTERN   run only the tests whose name contains this glob pattern
 
-  --build DIR       where the Makefile builds (default build)
-  --mode MODE       which of its builds to test (default release)
-  --match PATTERN   only tests whose name contains this glob
+A script in tests/sim or tests/cluster can have these comment lines:
 
-Tests find the programs in $KV_BIN, the word list in $KV_WORDS, the services in $KV_SERVICES. Logs stay in
-DIR/MODE/log/. The last line is the sum.
+  # make test               `make test` runs the script; without this line only `make test-all` does
+  # modes: release asan     `all` runs the script in these builds (default release)
+  # long                    the script starts before the others
+
+Tests find the programs in $KV_BIN, the word list in $KV_WORDS and the services file in $KV_SERVICES. The logs are kept
+in DIR/MODE/log/.
 TEXT
 }
 
@@ -44,8 +49,8 @@ while [ $# -gt 0 ]; do
     --mode) MODE=$2; shift 2 ;;
     --match) MATCH=$2; shift 2 ;;
     --help) usage; exit 0 ;;
-    test | all | checks | unit | fuzz | sim | cluster) WHAT=$1; shift ;;
-    *) usage >&2; echo "run-tests.sh: what is '$1'?" >&2; exit 2 ;;
+    test | all | checks | lint | unit | fuzz | sim | cluster) WHAT=$1; shift ;;
+    *) usage >&2; echo "run-tests.sh: unknown argument '$1'" >&2; exit 2 ;;
     esac
 done
 [ -n "$WHAT" ] || { usage >&2; exit 2; }
@@ -80,7 +85,7 @@ first_of() {
 }
 
 # The tests' real input, where apt or `deps.sh --user` puts it.
-KV_WORDS=$(first_of /usr/share/dict/american-english "$PWD/.deps/usr/share/dict/american-english")
+KV_WORDS=$(first_of /usr/share/dict/american-english "$PWD/.deps/usr/share/dict/american-english" /usr/share/dict/words)
 KV_SERVICES=$(first_of /etc/services "$PWD/.deps/etc/services")
 export KV_WORDS KV_SERVICES
 
@@ -330,6 +335,7 @@ checks)
     run_checks
     wait
     ;;
+lint) MODE=checks run_one lint_test "$TIMEOUT_S" tests/unit/lint_test.sh ;;
 unit)
     run_unit "$MODE"
     wait

@@ -6,9 +6,9 @@ TIDY_CHECKS  ?= clang-analyzer-*,bugprone-*,performance-*,-bugprone-easily-swapp
 C_FILES = $(sort $(shell find src include tests -name '*.[ch]'))
 CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
-.PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers tidy fmt fmt-check
+.PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers lint lint-files tidy fmt fmt-check
 
-test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousand, purging, an upgrade from the first release, the ring that grows under load, ten minutes of following, four of five nodes killed with a million keys, fuzzers for ten minutes each, long simulations, all rounds under a sanitizer
+test-long: all $(TOOLS) ## run the tests that take hours: malformed input, upgrade from 0.1.0, scaling under load, long simulations and fuzzing
 	@for t in hostile purge grow follow return cable last_node; do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
 	@KV_RELEASE=3e7f7cb scripts/run-tests.sh --build $(BUILD) --match upgrade cluster
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
@@ -18,46 +18,55 @@ test-long: all $(TOOLS) ## what takes hours: hostile input by the hundred thousa
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan unit
 	@FUZZ_SECONDS=600 scripts/run-tests.sh --build $(BUILD) fuzz
 
-unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD picks some
+unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' unit
 
-cluster-test: all $(TOOLS) ## run the tests that start real nodes; T=WORD picks some
+cluster-test: all $(TOOLS) ## run the tests that start real nodes; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' cluster
 
-sim: $(OUT)/kvsim ## a thousand simulated clusters, each from its seed; SIM="--seeds 50 --nodes 9" says otherwise
+sim: $(OUT)/kvsim ## simulate 1,000 clusters, one per seed; SIM="--seeds 50 --nodes 9" passes other options to kvsim
 	@$(OUT)/kvsim $(or $(SIM),--seeds 1000 --nodes 0 --quiet)
 
-soak: $(OUT)/kvsim ## simulated clusters until one fails or you stop it
+soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
 
-mutants: ## plant bugs, one after the other, and count the seeds until the simulator finds each
+mutants: ## enable each planted bug in turn, and count the seeds that the simulator needs to find it
 	@$(MAKE) MODE=mutants $(BUILD)/mutants/kvsim
 	@$(BUILD)/mutants/kvsim mutants
 
-tsan-test: ## unit tests of uv/ and store/, and a small cluster under load, with ThreadSanitizer
+tsan-test: ## run the threaded unit tests and a small cluster under load with ThreadSanitizer
 	@$(MAKE) MODE=tsan all $(patsubst $(OUT)/%,$(BUILD)/tsan/%,$(filter $(TEST_DIR)/uv_% $(TEST_DIR)/store_%,$(TESTS)))
 	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match uv_ unit
 	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match store_ unit
 	@scripts/run-tests.sh --build $(BUILD) --mode tsan --match tsan cluster
 
-fuzz: ## build the fuzzers with clang and run each for FUZZ_SECONDS (60), four at a time; T=WORD picks some
+fuzz: ## build the fuzzers with clang and run each for FUZZ_SECONDS (60); T=WORD selects fuzzers by name
 	@FUZZ_SECONDS=$(FUZZ_SECONDS) scripts/run-tests.sh --build $(BUILD) --match '$(T)' fuzz
 
 fuzzers: $(FUZZERS)
 
-bench: all ## measure five nodes of their own; ARGS=--help lists what else, as '--rounds 3 --million'
+bench: all ## benchmark a temporary five-node cluster; ARGS=--help lists the options
 	@scripts/bench.sh $(OUT) $(ARGS)
 
-bench-peers: all ## the same load on Redis, Redis Cluster and etcd, where installed; ARGS as well
+bench-peers: all ## run the same benchmark on Redis, Redis Cluster and etcd, if they are installed; takes ARGS
 	@scripts/bench-peers.sh $(OUT) $(ARGS)
 
+# The second make sees the packages that the first one has installed.
+lint: ## run clang-tidy, flake8 and mypy on the files added after 0.3.0; T=WORD selects files by path
+	@scripts/deps.sh --lint
+	@$(MAKE) lint-files
+	@$(if $(T),,scripts/run-tests.sh --build $(BUILD) lint)
+
+lint-files: $(GEN_HDR)
+	@scripts/check/lint.sh --match '$(T)' -- $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS)
+
 # One file a run: clang-tidy 14 carries state from file to file and then sees va_lists uninitialised.
-tidy: $(GEN_HDR) ## clang-tidy over all sources
+tidy: $(GEN_HDR) ## run clang-tidy on all sources, including the files that lint skips
 	@printf '%s\n' $(filter %.c,$(ALL_SRC)) | xargs -I{} -P 2 clang-tidy --quiet --warnings-as-errors='*' \
 	    --checks='-*,$(TIDY_CHECKS)' {} -- -std=gnu11 $(CPPFLAGS) -I$(GEN) $(EDIT_CPPFLAGS) $(LUA_CPPFLAGS)
 
-fmt: ## format all sources (clang-format 14)
+fmt: ## format all C sources with clang-format 14
 	@$(CLANG_FORMAT) -i $(C_FILES)
 
-fmt-check: ## fail when a source is not formatted
+fmt-check: ## fail if a C source is not formatted
 	@$(CLANG_FORMAT) --dry-run --Werror $(C_FILES)

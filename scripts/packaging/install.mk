@@ -75,15 +75,15 @@ stage: all $(LIBKV_SO) $(MAN)
 	@$(call place,644,$(unitdir),scripts/packaging/*.service)
 	@sed -i 's|@BINDIR@|$(bindir)|$(if $(filter /etc,$(sysconfdir)),,; s|/etc/gureum|$(sysconfdir)/gureum|; s|$${CONFIGURATION_DIRECTORY}|$(sysconfdir)/gureum|; /^ConfigurationDirectory=/d)' '$(STAGE)$(unitdir)'/gureum*.service
 
-install: stage ## copy programs, libkv, headers, manual pages, completion, systemd units and documents to prefix (/usr/local), below DESTDIR
+install: stage ## install the programs, libkv, headers, man pages, completion, systemd units and docs in prefix (/usr/local) under DESTDIR
 	@scripts/packaging/install.sh add $(STAGE) '$(DESTDIR)' '$(INSTALLED)'
 	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
 
-uninstall: ## remove what make install wrote, and nothing else; with the same prefix
+uninstall: ## remove the files that make install wrote; use the same prefix
 	@scripts/packaging/install.sh remove '$(DESTDIR)' '$(INSTALLED)'
 	$(if $(DESTDIR),,@ldconfig 2>/dev/null || true)
 
-deb: ## Debian packages of programs (gureum) and library (libkv0, libkv-dev), in build/
+deb: ## build the Debian packages gureum, libkv0 and libkv-dev in build/
 	@scripts/deps.sh --deb
 	@mkdir -p $(OUT)
 	@flock $(OUT)/deb.lock $(MAKE) deb-files
@@ -96,7 +96,7 @@ deb-files:
 
 # The same bytes from the same sources: order, owner and time say nothing of where it was made.
 DIST := $(BUILD)/gureum-$(VERSION).tar.gz
-dist: ## a tarball of the sources, which builds without network where the packages are
+dist: ## build a source tarball in build/
 	@mkdir -p $(BUILD)
 	@{ git ls-files 2>/dev/null || find $(TOP_FILES) -type f; } | LC_ALL=C sort | \
 	    tar -cf - -T - --transform 's|^|gureum-$(VERSION)/|' --owner=0 --group=0 --numeric-owner --mtime=@0 | gzip -9n > $(DIST)

@@ -70,6 +70,20 @@ equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
 # ---- those that take no cluster ----
 
 exits "deps.sh names packages" 0 'librocksdb-dev' scripts/deps.sh --list
+equals "make test does not install the tools of make test-all and make lint" '' \
+    "$(scripts/deps.sh --test --list | grep -E 'clang|php|haproxy|mypy' || true)"
+# A system without apt: the PATH has every program except apt-get.
+mkdir "$TMP/no-apt"
+ln -s /usr/bin/* "$TMP/no-apt"
+rm -f "$TMP/no-apt/apt-get"
+if [ -e .deps ]; then
+    skip "deps.sh without apt" "the packages are unpacked in .deps/"
+else
+    exits "without apt, deps.sh goes on if everything is installed" 0 '' env PATH="$TMP/no-apt" scripts/deps.sh --test
+    rm -f "$TMP/no-apt"/{protoc-c,dig}
+    exits "without apt, deps.sh names only the missing packages" 1 \
+        $'missing:\n +protobuf-c-compiler\n +bind9-dnsutils\nInstall' env PATH="$TMP/no-apt" scripts/deps.sh --test
+fi
 exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/bench/contrast/table.sh "$TMP"
 for script in scripts/{bench,bench-peers,growth-check,contrast,keys,cluster,install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help

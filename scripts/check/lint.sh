@@ -1,0 +1,115 @@
+#!/usr/bin/env bash
+# Static analysis of the C and Python files that were added after release 0.3.0. `make lint` runs this script.
+set -euo pipefail
+
+usage() {
+    cat <<'TEXT'
+usage: scripts/check/lint.sh [--dir DIR] [--match WORD] [-- COMPILER_FLAG...]
+
+Checks every C and Python file that is not listed in scripts/check/lint-exempt.txt:
+
+  clang-tidy   C sources and headers; each header must compile by itself
+  flake8       Python
+  mypy         Python outside tests/, in strict mode
+
+Prints the findings and exits with status 1 if there are any. `make lint` installs the tools and supplies the compiler
+flags; `make lint T=WORD` passes --match.
+
+  --dir DIR      check the source tree in DIR instead of this repository
+  --match WORD   check only the files whose path contains WORD
+TEXT
+}
+
+# The disabled checks report idioms that are correct here: adjacent parameters of one type, assignments in conditions,
+# products of small constants, switch cases with equal bodies, sizeof of a pointer in an array of pointers, and the C11
+# Annex K functions, which glibc does not have.
+TIDY_CHECKS=(
+    '-*' 'clang-analyzer-*' 'bugprone-*' 'performance-*'
+    misc-redundant-expression readability-misleading-indentation readability-duplicate-include
+    readability-inconsistent-declaration-parameter-name
+    -bugprone-easily-swappable-parameters -bugprone-assignment-in-if-condition -bugprone-reserved-identifier
+    -bugprone-implicit-widening-of-multiplication-result -bugprone-branch-clone -bugprone-sizeof-expression
+    -clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling -clang-analyzer-optin.performance.Padding
+)
+# A failed cmocka assertion ends the test, but it is not declared noreturn. The analyzer would follow the path beyond it.
+TEST_CHECKS=(-clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullParamChecker)
+PYTHON_COLUMNS=120
+EXEMPT=scripts/check/lint-exempt.txt
+
+dir=$(dirname "$0")/../.. match=''
+while [ $# -gt 0 ]; do
+    case $1 in
+    --dir) dir=${2:?--dir needs a directory}; shift 2 ;;
+    --match) match=${2?--match needs a word}; shift 2 ;;
+    --help) usage; exit 0 ;;
+    --) shift; break ;;
+    *) usage >&2; echo "lint.sh: unknown argument '$1'" >&2; exit 2 ;;
+    esac
+done
+compiler_flags=("$@")
+cd "$dir"
+export LC_ALL=C
+
+# Other versions of clang-tidy have other checks, so the version of Debian 12 is preferred.
+tidy=$(command -v clang-tidy-14 || echo clang-tidy)
+for tool in "$tidy" flake8 mypy; do
+    command -v "$tool" >/dev/null || { echo "lint.sh: $tool is not installed; run scripts/deps.sh --lint" >&2; exit 1; }
+done
+[ -r $EXEMPT ] || { echo "lint.sh: cannot read $EXEMPT in $PWD" >&2; exit 1; }
+
+# Python scripts need not have an extension, so they are also recognised by their first line.
+source_files() {
+    local top file
+    for top in src include tests scripts docs .ci; do
+        [ ! -d $top ] || find $top -type f ! -path '*/corpus/*' \( -name '*.[ch]' -o -name '*.py' -o ! -name '*.*' \)
+    done | while IFS= read -r file; do
+        if [[ ${file##*/} == *.* ]] || head -n 1 "$file" | grep -q '^#!.*python'; then echo "$file"; fi
+    done | sort
+}
+
+c_files=() python_files=() typed_files=()
+while IFS= read -r file; do
+    case $file in
+    *.[ch]) c_files+=("$file") ;;
+    tests/*) python_files+=("$file") ;;
+    *) python_files+=("$file"); typed_files+=("$file") ;;
+    esac
+done < <(source_files | comm -23 - <(sort $EXEMPT) | grep -F -- "$match")
+if [ -n "$match" ] && [ $((${#c_files[@]} + ${#python_files[@]})) = 0 ]; then
+    echo "lint.sh: no file that is checked has '$match' in its path" >&2
+    exit 2
+fi
+
+while IFS= read -r file; do
+    [ -e "$file" ] || echo "lint.sh: note: $file was moved or deleted; update its line in $EXEMPT"
+done < <(grep -v '^#' $EXEMPT)
+
+failures=$(mktemp)
+trap 'rm -f "$failures"' EXIT
+
+# check NAME COMMAND...: prints the output in one piece, and only if the command fails.
+check() {
+    local name=$1 output
+    shift
+    output=$("$@" 2>&1) || { printf '%s\n' "$output"; echo "$name" >>"$failures"; }
+}
+
+# One file per process: clang-tidy 14 carries state from file to file, and then reports va_lists as uninitialised.
+for file in "${c_files[@]}"; do
+    checks=("${TIDY_CHECKS[@]}")
+    [[ $file != tests/* ]] || checks+=("${TEST_CHECKS[@]}")
+    while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n || true; done
+    check "clang-tidy $file" "$tidy" --quiet --warnings-as-errors='*' --checks="$(IFS=,; echo "${checks[*]}")" \
+        "$file" -- -x c -std=gnu11 "${compiler_flags[@]}" &
+done
+wait
+[ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
+for file in "${typed_files[@]}"; do
+    check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null "$file"
+done
+
+if [ -s "$failures" ]; then
+    sort "$failures" | sed 's/^/lint: FAIL /'
+    exit 1
+fi
+echo "lint: no findings in ${#c_files[@]} C and ${#python_files[@]} Python files"
