@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "coord/modify.h"
+#include "coord/stragglers.h"
 #include "coord/streak.h"
 #include "coord/update.h"
 
@@ -67,7 +68,7 @@ struct contest {
 };
 
 struct updates {
-    const struct coord *coord;
+    struct coord *coord;
     const struct ring *ring;
     struct prng prng;
     uint64_t origin, last_hlc;
@@ -77,6 +78,7 @@ struct updates {
     bool (*is_last)(void *node, uint64_t token, struct stamp row);
     void *node;
     struct streaks streaks;
+    struct stragglers stragglers;
     struct heap timers;
     struct contest *contests[CONTESTS_MAX];
     uint32_t slot_count, active;

@@ -94,6 +94,8 @@ static struct request *slot_take(struct coord *c)
 void request_end(struct coord *c, struct request *r)
 {
     KV_ASSERT(r->phase != PHASE_FREE);
+    if (r->phase == PHASE_SETTLE)
+        put_note_missed(r);
     heap_remove(&c->timers, &r->timer);
     row_release(&r->row);
     KV_ASSERT(c->bytes >= r->weight_bytes && c->in_flight > 0);
@@ -282,6 +284,26 @@ static void request_begin(struct coord *c, const struct step *t, struct request 
     request_place(c, r);
 }
 
+static struct request *slot_for(struct coord *c, struct bytes key)
+{
+    struct request *r = slot_take(c);
+    if (!r || buf_set(&r->key, key) == KV_OK)
+        return r;
+    list_push_front(&c->free, &r->free);
+    return NULL;
+}
+
+struct request *request_without_client(struct coord *c, const struct step *t, const struct message *m)
+{
+    struct request *r = c->ring ? slot_for(c, m->request.key) : NULL;
+    if (r) {
+        request_begin(c, t, r, (struct endpoint){0}, m);
+        r->phase = PHASE_SETTLE;
+        c->unanswered--;
+    }
+    return r;
+}
+
 /* One get in so many measures a home that it would not have asked. */
 #define EXPLORE_EVERY 64
 
@@ -289,11 +311,7 @@ void coord_request(struct coord *c, const struct step *at, struct endpoint from,
 {
     struct step t = step_of(c, at);
     int status = admit(c, m);
-    struct request *r = status == KV_OK ? slot_take(c) : NULL;
-    if (r && buf_set(&r->key, m->request.key) != KV_OK) {
-        list_push_front(&c->free, &r->free);
-        r = NULL;
-    }
+    struct request *r = status == KV_OK ? slot_for(c, m->request.key) : NULL;
     if (!r) {
         reply_refusal(c, t.out, from, m, status == KV_OK ? KV_E_OVERLOADED : status);
         return;

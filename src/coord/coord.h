@@ -91,6 +91,21 @@ bool coord_peer_reachable(const struct coord *c, uint32_t member);
  * are in use. That bytes in flight are bounded is the caller's business, too (coord_bytes_in_flight). */
 void coord_request(struct coord *c, const struct step *at, struct endpoint from, const struct message *m);
 
+/* A row that a conditional write has decided, and the replicas that are known to have stored it under `epoch`. */
+struct backfill {
+    struct bytes key;
+    const struct row *row;
+    uint64_t began_hlc, epoch;
+    uint32_t stored[HOLDERS_MAX];
+    uint32_t stored_count;
+};
+
+/* Brings the row to the other replicas, or to fallbacks with hints, as a put would. No client is answered. */
+void coord_backfill(struct coord *c, const struct step *at, const struct backfill *b);
+
+/* Whether a member that is `alive` has missed a write since the last call, and no hint makes up for it. */
+bool coord_take_missed(struct coord *c, bool (*alive)(void *arg, uint32_t member), void *arg);
+
 /* WRITE_ACK and READ_REPLY from `member` whose id is ID_COORD's; late and duplicate ones are ignored. */
 void coord_answer(struct coord *c, const struct step *at, uint32_t member, const struct message *m);
 

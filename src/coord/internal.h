@@ -45,6 +45,7 @@ struct coord_member {
     uint32_t member;
     bool connected;      /* as the node says */
     bool given_up;       /* by the ring in force: it is sent nothing, whatever the node says */
+    bool missed_write;   /* See coord_take_missed. */
     struct latency read; /* of its answers to reads: writes wait for the disk and would blur it */
     /* The latest read sent only to measure it, 0: none: its answer counts even when the request is over. */
     uint64_t probe_id, probe_us;
@@ -147,6 +148,9 @@ void request_run(struct coord *c, const struct step *t, struct request *r);
 /* Sets the timer; a time that is past already is due in the next step. */
 void request_wake(struct coord *c, struct request *r, uint64_t at_us);
 
+/* Begins a put that counts as answered. Returns NULL if no slot is free. */
+struct request *request_without_client(struct coord *c, const struct step *t, const struct message *m);
+
 /* Frees the slot. */
 void request_end(struct coord *c, struct request *r);
 
@@ -235,6 +239,7 @@ bool target_back(struct target *g);
 void put_run(struct coord *c, const struct step *t, struct request *r);
 void put_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m);
+void put_note_missed(struct request *r); /* backfill.c: the put is about to end. */
 void get_run(struct coord *c, const struct step *t, struct request *r);
 void get_answered(struct coord *c, const struct step *t, struct request *r, uint32_t position,
                   uint32_t attempt, const struct message *m);

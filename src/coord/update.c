@@ -20,7 +20,7 @@
 #define PAUSE_MAX    7u
 #define LAG_US       UINT64_C(20000) /* the last homes to promise are waited for, if a row may be settled by them */
 
-int updates_create(const struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out)
+int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out)
 {
     struct updates *u = calloc(1, sizeof *u);
     if (!u)
@@ -30,6 +30,7 @@ int updates_create(const struct coord *coord, uint64_t seed, uint32_t value_max_
     prng_init(&u->prng, seed);
     u->origin = prng_u64(&u->prng) >> 1 | 1; /* streaks grow upwards */
     heap_init(&u->timers);
+    stragglers_init(&u->stragglers);
     *out = u;
     return KV_OK;
 }
@@ -44,6 +45,7 @@ void updates_destroy(struct updates *u)
     if (u) {
         heap_deinit(&u->timers);
         streaks_deinit(&u->streaks);
+        stragglers_deinit(&u->stragglers);
     }
     free(u);
 }
@@ -277,6 +279,7 @@ static void over(struct updates *u, const struct step *at, struct contest *c, st
 static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
 {
     struct stamp stamp = row->stamp;
+    stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
     if (u->recalls)
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
     over(u, at, c, stamp);
@@ -458,6 +461,7 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
 {
     struct contest *c = contest_of(u, m->id);
     bool reading = m->type == MSG_READ_REPLY;
+    stragglers_answer(&u->stragglers, u->coord, at, member, m);
     if (!c || c->phase != (reading ? PHASE_PREPARE : PHASE_DECIDE))
         return;
     uint32_t ok = 0, hopeless = 0;
@@ -499,6 +503,7 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
 
 void updates_tick(struct updates *u, const struct step *at)
 {
+    stragglers_tick(&u->stragglers, u->coord, at);
     while (heap_deadline(&u->timers) <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
         struct contest *c = container_of(heap_first(&u->timers), struct contest, timer);
         update_expire(u, at, c);
@@ -536,7 +541,8 @@ void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token,
 
 uint64_t updates_deadline_us(const struct updates *u)
 {
-    return heap_deadline(&u->timers);
+    uint64_t rounds_us = heap_deadline(&u->timers), stragglers_us = stragglers_deadline_us(&u->stragglers);
+    return rounds_us < stragglers_us ? rounds_us : stragglers_us;
 }
 
 uint64_t updates_bytes_in_flight(const struct updates *u)
@@ -546,7 +552,7 @@ uint64_t updates_bytes_in_flight(const struct updates *u)
 
 uint32_t updates_active(const struct updates *u)
 {
-    return u->active;
+    return u->active + u->stragglers.count;
 }
 
 struct update_counters updates_counters(const struct updates *u)

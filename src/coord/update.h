@@ -32,7 +32,7 @@ struct coord;
 struct updates;
 
 /* `coord` knows which members can be reached. `seed`: of pauses, and of the stamps' origin. */
-int updates_create(const struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out);
+int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out);
 void updates_destroy(struct updates *u);
 
 /* Borrowed until the next call. */
