@@ -196,7 +196,7 @@ int bench_follow(const struct bench_options *o)
     if (rc == KV_OK && stop_watch(&f.stop, &f.loop, on_stop, &f) != 0)
         rc = KV_E_IO;
     if (rc != KV_OK) {
-        fprintf(stderr, "kvbench: %s: %s\n", o->nodes ? o->nodes : "", kv_error_text(rc));
+        fprintf(stderr, "kvbench: cannot start: %s\n", *kv_reason() ? kv_reason() : kv_error_text(rc));
         return 2;
     }
     uv_timer_init(&f.loop, &f.clock);

@@ -215,7 +215,7 @@ int bench_names(const struct bench_options *o)
     if (rc == KV_OK && stop_watch(&n.stop, &n.loop, on_stop, &n) != 0)
         rc = KV_E_IO;
     if (rc != KV_OK) {
-        fprintf(stderr, "kvbench: %s: %s\n", o->nodes ? o->nodes : "", kv_error_text(rc));
+        fprintf(stderr, "kvbench: cannot start: %s\n", *kv_reason() ? kv_reason() : kv_error_text(rc));
         return 2;
     }
     uv_timer_init(&n.loop, &n.clock);

@@ -366,7 +366,7 @@ int bench_run(const struct bench_options *o, bool load_phase, struct bench_resul
     if (rc == KV_OK && stop_watch(&r.stop, &r.loop, on_stop, &r) != 0)
         rc = KV_E_IO;
     if (rc != KV_OK) {
-        fprintf(stderr, "kvbench: %s: %s\n", o->nodes ? o->nodes : "", kv_error_text(rc));
+        fprintf(stderr, "kvbench: cannot start: %s\n", *kv_reason() ? kv_reason() : kv_error_text(rc));
         return 2;
     }
     run_begin(&r);

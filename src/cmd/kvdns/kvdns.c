@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "cmd/shared/address.h"
+#include "cmd/shared/descriptors.h"
 #include "cmd/shared/events.h"
 #include "cmd/shared/keys.h"
 #include "cmd/shared/output.h"
@@ -88,6 +89,14 @@ static void on_stop(int times, void *arg)
     uv_stop(((struct server *)arg)->loop);
 }
 
+static void on_hangup(uv_signal_t *signal, int number)
+{
+    (void)number;
+    log_line(
+        &((struct server *)signal->data)->log, LOG_INFO,
+        "event=sighup text=\"nothing was reloaded; restart kvdns to apply new settings or certificates\"");
+}
+
 static void on_kv_closed(void *arg)
 {
     ((struct server *)arg)->kv = NULL;
@@ -126,11 +135,14 @@ static int run(const struct dns_options *o)
     struct source *source;
     struct lab *lab;
     struct stop stop;
+    uv_signal_t hangup = {.data = s};
     *s = (struct server){.o = o, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
     if (getrandom(s->guard.secret, sizeof s->guard.secret, 0) != sizeof s->guard.secret ||
         notify_open(s, &s->notify) != KV_OK || probes_open(s, &s->probes) != KV_OK)
         return 1;
     s->guard.per_second = o->rate;
+    uv_signal_init(s->loop, &hangup);
+    uv_signal_start(&hangup, on_hangup, SIGHUP);
     struct kv_options options = {.nodes = o->nodes, .cluster = o->cluster, .log = log_node, .log_arg = s};
     if (open_doors(s, &doors) != 0)
         return 1;
@@ -154,6 +166,8 @@ int main(int argc, char **argv)
     output_guard("kvdns", 1);
     dns_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);
+    signal(SIGHUP, SIG_IGN); /* until its handler is installed */
+    descriptors_raise_limit();
     stop_hold();
     return run(&options);
 }

@@ -120,8 +120,7 @@ void dns_options_parse(int argc, char **argv, struct dns_options *out)
         fputs("kvdns: --listen [HOST:]PORT is needed; that of DNS is 53\nTry 'kvdns --help'.\n", stderr);
         exit(2);
     }
-    const char *tls_dir = getenv("KV_TLS_DIR"), *keys = getenv("KV_KEYS");
-    out->secure |= (tls_dir && *tls_dir) || (keys && *keys);
+    out->secure |= keys_dir() != NULL;
     if (!out->nodes)
         out->nodes = getenv("KV_NODES");
     if (!out->nodes || !*out->nodes)

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "cmd/kvdns/kvdns.h"
+#include "cmd/shared/descriptors.h"
 #include "kv_error.h"
 
 #define LENGTH_BYTES 2u
@@ -265,7 +266,8 @@ static void on_client(uv_stream_t *listener, int status)
     list_push_back(&door->conns, &c->link);
     door->users++;
     /* Of too many the one that came first goes: it has been answered, or is slow. */
-    if (++door->count > door->server->o->connections_max)
+    if (++door->count > door->server->o->connections_max ||
+        (door->count > 1 && descriptors_are_low(&door->server->log)))
         conn_close(container_of(door->conns.next, struct conn, link));
     if (uv_accept(listener, (uv_stream_t *)&c->tcp) != 0) {
         conn_close(c);

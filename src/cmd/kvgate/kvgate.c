@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <time.h>
 
+#include "cmd/shared/descriptors.h"
 #include "cmd/shared/events.h"
 #include "cmd/shared/keys.h"
 #include "cmd/shared/output.h"
@@ -26,15 +26,6 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:
 static void log_node(const char *line, void *arg)
 {
     log_line(&((struct gate *)arg)->log, LOG_WARN, "event=node text=\"%s\"", line);
-}
-
-static void raise_file_limit(void)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &limit);
-    }
 }
 
 /* ---- stopping: new clients are refused, what is in flight is answered ---- */
@@ -150,6 +141,10 @@ static void on_new_secrets(uv_signal_t *signal, int number)
     struct gate *g = signal->data;
     char error[TLS_ERROR_MAX];
     (void)number;
+    if (!gate_asks_who(g)) {
+        log_line(&g->log, LOG_INFO, "event=sighup text=\"there are no certificates or users to reload\"");
+        return;
+    }
     int rc = g->keys ? tls_keys_reload(g->keys, error) : KV_OK;
     if (rc == KV_OK && g->users)
         rc = users_reload(g->users, error);
@@ -186,8 +181,7 @@ static int run(const struct gate_options *o)
         return 1;
     uv_signal_init(g->loop, &hangup);
     hangup.data = g;
-    if (gate_asks_who(g))
-        uv_signal_start(&hangup, on_new_secrets, SIGHUP);
+    uv_signal_start(&hangup, on_new_secrets, SIGHUP);
     uv_unref((uv_handle_t *)&hangup);
     uv_timer_init(g->loop, &day);
     day.data = g;
@@ -222,7 +216,8 @@ int main(int argc, char **argv)
     output_guard("kvgate", 1);
     gate_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);
-    raise_file_limit();
+    signal(SIGHUP, SIG_IGN); /* until its handler is installed */
+    descriptors_raise_limit();
     stop_hold();
     return run(&options);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/shared/descriptors.h"
 #include "cmd/shared/file.h"
 #include "cmd/shared/json.h"
 #include "gate/lab/load.h"
@@ -13,6 +14,7 @@
 
 #define HTTP_IDLE_S        120u /* clients open another connection when they need one */
 #define KEEPALIVE_S        60
+#define ACCEPT_RETRY_MS    50u
 #define STREAM_BLOCK_BYTES (16u << 10) /* written at once */
 
 /* TLS 1.2 and newer, as at the other ports. */
@@ -397,12 +399,22 @@ static void on_over(void *arg, struct MHD_Connection *connection, void **state,
 /* ---- on the loop ---- */
 
 static void on_timer(uv_timer_t *timer);
+static void on_news(uv_poll_t *poll, int status, int events);
 
 static void run(struct http *h)
 {
     MHD_UNSIGNED_LONG_LONG ms;
     h->resumed = false;
+    errno = 0;
     MHD_run(h->daemon);
+    /* After a failed accept, libmicrohttpd may keep its listener readable, and polling it would spin. */
+    if (errno == EMFILE || errno == ENFILE) {
+        uv_poll_stop(&h->poll);
+        uv_timer_start(&h->timer, on_timer, ACCEPT_RETRY_MS, 0);
+        return;
+    }
+    if (!uv_is_active((uv_handle_t *)&h->poll))
+        uv_poll_start(&h->poll, UV_READABLE, on_news);
     if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
         uv_timer_start(&h->timer, on_timer, ms, 0);
     else
@@ -428,6 +440,12 @@ static void on_prepare(uv_prepare_t *prepare)
         gate_stay_awake(h->gate);
     while (h->resumed)
         run(h);
+}
+
+static enum MHD_Result may_connect(void *arg, const struct sockaddr *from, socklen_t len)
+{
+    (void)from, (void)len;
+    return descriptors_are_low(&((struct gate *)arg)->log) ? MHD_NO : MHD_YES;
 }
 
 /* Connections have what their listener has. */
@@ -482,7 +500,7 @@ int http_start(struct gate *g, struct http **out, const char **why)
                                    {MHD_OPTION_END, 0, NULL}};
     errno = 0;
     h->daemon = MHD_start_daemon(
-        flags, 0, NULL, NULL, on_request, h, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&at,
+        flags, 0, may_connect, g, on_request, h, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&at,
         MHD_OPTION_NOTIFY_COMPLETED, on_over, h, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
         MHD_OPTION_CONNECTION_LIMIT, (unsigned)g->o->connections_max, MHD_OPTION_CONNECTION_TIMEOUT,
         (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,

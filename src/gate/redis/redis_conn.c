@@ -1,6 +1,7 @@
 /* The sockets of Redis clients. */
 #include <stdlib.h>
 
+#include "cmd/shared/descriptors.h"
 #include "gate/redis/redis.h"
 
 #define BACKLOG     511
@@ -309,7 +310,8 @@ static void on_connection(uv_stream_t *listener, int status)
     const struct gate_options *o = redis->gate->o;
     if (status < 0)
         return;
-    struct redis_conn *conn = redis->conn_count < o->connections_max ? calloc(1, sizeof *conn) : NULL;
+    bool room = redis->conn_count < o->connections_max && !descriptors_are_low(&redis->gate->log);
+    struct redis_conn *conn = room ? calloc(1, sizeof *conn) : NULL;
     if (!conn) {
         turn_away(redis, listener);
         return;
