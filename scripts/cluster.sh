@@ -13,65 +13,80 @@ INSTALLED=
 usage() {
     cat <<EOF
 Usage: $ME COMMAND [OPTIONS]
-Starts, stops, kills and shows the nodes of a Gureum cluster on this machine.
+Runs a local Gureum cluster for development, demonstrations and teaching.
+Each node gets its own gateway (Redis and HTTP) and DNS server.
 
-  up         start the nodes that do not run, wait until each sees all others;
-             where the sources are, build first if needed
-  down       stop all nodes gracefully; data is kept
-  clean      stop all and delete the data
-  status     the table: node, pid, address, state, partitions, keys
-  kill I...  SIGKILL            stop I...   graceful (SIGTERM)
-  start I... start again on its own data, and wait until it serves; without
-             data it joins anew
-  pause I... SIGSTOP: it hangs  resume I... SIGCONT: it goes on
-  partition 1,2/3,4,5    cut the network between groups; nodes that are not
-             named are one more group
-  heal       undo it
-  add [--no-wait]    one more node joins the ring
-  remove I [--dead] [--force]    a node leaves the ring and stops; --dead: it
-             is not there any more; --force: also when fewer nodes are left
-             than each key has copies
-  wait alive|dead I...   return when every living node sees it so; in a network
-             that is cut, dead: those beyond the cut
-  logs I     follow a node's log
-  centre [--force]   start a second, small cluster beside this one, with a hub:
-             the page shows them side by side, and does this when it is first
-             opened. It ends with this one; --force: also with little memory
-  contrast   a centre against no centre, measured, where the sources are
-             (contrast --help)
-  secure     give a running cluster its keys, node by node, without a stop;
-             from then on only holders of a key get in; --open: those without
-             do, too, until it is run again without --open
-  certs      create TLS certificates and gateway users (certs --help);
-             also available as keys
-  env        print lines for a shell: PATH, KV_NODES, KV_CLUSTER, and KV_DNS:
-             the DNS server of node I answers on port KV_DNS + I
-             (eval "\$($ME env)")
+Cluster:
+  up            start every process that is not running and wait until the
+                cluster is ready; in a source tree, build first
+  down          stop the cluster gracefully and keep its data
+  clean         stop the cluster and delete its data
+  status        show each node's pid, address, state, partitions and keys
+  logs I        follow the log of node I
+  env           print the cluster's shell variables: PATH, KV_NODES, KV_CLUSTER,
+                KV_DNS (node I serves DNS on port KV_DNS + I) and, with TLS,
+                KV_TLS_DIR and KV_KEYS. Use it as:
+                eval "\$($ME env)"
+
+Failures:
+  kill I...     crash nodes (SIGKILL)
+  stop I...     stop nodes gracefully (SIGTERM)
+  start I...    restart nodes and wait until they serve requests; a node whose
+                data is gone rejoins the ring empty
+  pause I...    freeze nodes (SIGSTOP)
+  resume I...   unfreeze nodes (SIGCONT)
+  partition 1,2/3,4,5
+                partition the network; unlisted nodes form one more group
+  heal          end the network partition
+  wait alive|dead I...
+                wait until every running node sees these nodes in that state;
+                in a network partition, only the other sides must see them dead
+
+Scaling:
+  add [--no-wait]
+                add a node; --no-wait returns before rebalancing has finished
+  remove I [--dead] [--force]
+                remove a node from the ring and stop it. Use --dead if the node
+                is down, and --force to go below the replication factor
+
+TLS:
+  certs         create certificates and gateway users (see certs --help);
+                also available as keys
+  secure [--open]
+                enable TLS by a rolling restart. With --open, clients without a
+                certificate are accepted until you run secure without --open
+
+Comparison with a centralised design:
+  centre [--force]
+                start a small second cluster with a hub, as the web page does.
+                It stops with this cluster; --force skips the memory check
+  contrast      measure both designs; needs the source tree (contrast --help)
 
 Options of up:
-  --nodes N              how many nodes, 1 to 99 (5)
-  --replicas N           copies of each key (3)
-  --topology T           ring; or, for comparison, central or directory, in
-                         which n1 is the hub (ring)
-  --sync MODE            always, interval or none: when a write is on disk
-                         (always)
-  --secure               only holders of a key can read, write or listen in
-  --slow                 failures are noticed, and denied, $SLOW_MOTION times as slowly:
-                         an eye can follow
-  --base-port P|auto     node I listens on P + I (7600, or \$KV_BASE_PORT); auto
-                         tries steps of 400
-  --bin DIR              use the programs in DIR and do not build (\$KV_BIN)
-Options of every command:
-  --dir DIR              where data, logs and pids are (.cluster)
-  --timeout S            of up, start, wait, kill, stop and down; of add and
-                         remove without any progress (30, or \$KV_TIMEOUT)
+  --nodes N            number of nodes, 1 to 99 (default: 5)
+  --replicas N         replication factor, 1 to 7 (default: 3)
+  --topology T         ring (default), or central or directory with n1 as hub
+  --sync MODE          when to fsync writes: always (default), interval or none
+  --secure             require TLS and client certificates
+  --slow               detect failures $SLOW_MOTION times more slowly, for demonstrations
+  --base-port P|auto   node I listens on port P + I (default: \$KV_BASE_PORT or
+                       7600); auto searches for free ports in steps of 400
+  --bin DIR            use the programs in DIR, do not build (default: \$KV_BIN)
 
-A node is named by its number, 2, or its name, n2. Examples:
+Options of every command:
+  --dir DIR            directory for data, logs and pids (default: .cluster)
+  --timeout S          seconds to wait; for add and remove, seconds without
+                       progress (default: \$KV_TIMEOUT or 30)
+
+Name a node by its number (2) or its name (n2).
+
+Examples:
   $ME up --nodes 7 --replicas 5
   $ME kill 2 n3 && $ME wait dead 2 3
-  $ME up --dir /tmp/second --base-port 8600   # beside the first
-  $ME add && $ME remove 2     # n6 comes, n2 goes
-Exit status: 0 ok, 1 failed, 2 wrong usage.
+  $ME up --dir /tmp/second --base-port 8600   # a second cluster
+  $ME add && $ME remove 2     # replace n2 with n6
+
+Exit status: 0 success, 1 failure, 2 usage error.
 EOF
 }
 
@@ -136,14 +151,14 @@ parse() {
 set_option() {
     GIVEN[${1#--}]=$2
     case $1 in
-    --nodes) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 99 ]; } || wrong "--nodes '$2': 1 to 99"; NODES=$((10#$2)) ;;
-    --replicas) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': 1 to 7"; REPLICAS=$((10#$2)) ;;
-    --topology) case $2 in ring | central | directory) TOPOLOGY=$2 ;; *) wrong "--topology '$2': ring, central or directory" ;; esac ;;
-    --sync) case $2 in always | interval | none) SYNC=$2 ;; *) wrong "--sync '$2': always, interval or none" ;; esac ;;
-    --base-port) { [ "$2" = auto ] || { is_number "$2" && [ "$2" -ge 1024 ] && [ "$2" -le 65100 ]; }; } || wrong "--base-port '$2': 1024 to 65100, or auto"; BASE=$2 ;;
+    --nodes) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 99 ]; } || wrong "--nodes '$2': expected a number from 1 to 99"; NODES=$((10#$2)) ;;
+    --replicas) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': expected a number from 1 to 7"; REPLICAS=$((10#$2)) ;;
+    --topology) case $2 in ring | central | directory) TOPOLOGY=$2 ;; *) wrong "--topology '$2': expected ring, central or directory" ;; esac ;;
+    --sync) case $2 in always | interval | none) SYNC=$2 ;; *) wrong "--sync '$2': expected always, interval or none" ;; esac ;;
+    --base-port) { [ "$2" = auto ] || { is_number "$2" && [ "$2" -ge 1024 ] && [ "$2" -le 65100 ]; }; } || wrong "--base-port '$2': expected a port from 1024 to 65100, or auto"; BASE=$2 ;;
     --bin) BIN=$2 ;;
     --dir) DIR=$2 ;;
-    --timeout) { is_number "$2" && [ "$2" -ge 1 ]; } || wrong "--timeout '$2': seconds"; TIMEOUT=$((10#$2)) REQUEST_MS=$((TIMEOUT < 600 ? TIMEOUT * 1000 : 600000)) ;;
+    --timeout) { is_number "$2" && [ "$2" -ge 1 ]; } || wrong "--timeout '$2': expected a positive number of seconds"; TIMEOUT=$((10#$2)) REQUEST_MS=$((TIMEOUT < 600 ? TIMEOUT * 1000 : 600000)) ;;
     *) wrong "unknown option $1" ;;
     esac
 }
@@ -155,7 +170,7 @@ dir_option() { [ "$(readlink -f "$DIR")" = "$(readlink -f .cluster)" ] || printf
 # "2" or "n2" to 2; the node must be one of this cluster's.
 index() {
     local i=${1#n}
-    { is_number "$i" && [ "$i" -ge 1 ] && [ "$i" -le "$NODES" ]; } || wrong "'$1' is no node of this cluster (1 to $NODES)"
+    { is_number "$i" && [ "$i" -ge 1 ] && [ "$i" -le "$NODES" ]; } || wrong "'$1' is not a node of this cluster (1 to $NODES)"
     i=$((10#$i))
     [[ " $GONE " != *" $i "* ]] || wrong "n$i has left the cluster; '$(line add)' starts a new node"
     echo "$i"
@@ -314,11 +329,11 @@ cmd_status() {
             "$(cut -f7 <<<"$row")" "${keys:--}"
     done
     [ -z "$health" ] || say "$health"
-    [ -z "$about" ] || say "~ keys are being counted: the number is of some seconds ago"
+    [ -z "$about" ] || say "~ marks a key count that is a few seconds old"
     [ -z "$change" ] || say "$change"
-    [ "$SECURE" != open ] || say "keys are being given to the nodes: those without are let in, too, until '$(line secure)' is through"
-    [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$([ -n "$(observers)" ] || echo ", which does not answer: no failure is noticed")"
-    [ -z "$CUT" ] || say "the network is cut: ${CUT//\// | }${by:+; the states are as n$by sees them}"
+    [ "$SECURE" != open ] || say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
+    [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$([ -n "$(observers)" ] || echo ", which is down, so failures are not detected")"
+    [ -z "$CUT" ] || say "the network is partitioned: ${CUT//\// | }${by:+; states are shown as n$by sees them}"
     [ -n "$(running)" ] || say "no node is running; start them with: $(line up)"
 }
 
@@ -348,33 +363,35 @@ gone() {
 
 cmd_kill() {
     signal KILL "$@"
-    wait_until "the end of the processes" gone "$@"
+    wait_until "the processes to exit" gone "$@"
     told killed
 }
 
 cmd_stop() {
     signal CONT "$@" >/dev/null # a paused node could not end
     signal TERM "$@"
-    wait_until "a graceful stop" gone "$@"
+    wait_until "the nodes to stop" gone "$@"
     told stopped
 }
 
 cmd_start() {
-    local i started=()
-    keys_for "$@" || die "no node was started: they have no keys"
+    local i started=() present=()
+    keys_for "$@" || die "no node was started, because the certificates could not be created"
     for i in "$@"; do
         if paused "$i"; then
-            say "n$i is paused; '$(line resume "$i")' lets it go on"
+            say "n$i is paused; resume it with: $(line resume "$i")"
         elif find_pid "$i"; then
             say "n$i is running already"
+            present+=("$i")
         else
             launch "$i"
             started+=("$i")
         fi
     done
+    restart_servers "${present[@]}"
     [ ${#started[@]} -gt 0 ] || return 0
     sleep 0.05
-    wait_until "the start" serving "${started[@]}"
+    wait_until "the nodes to start" serving "${started[@]}"
     [ -e "$DIR/founded" ] || [ "$(running | wc -l)" -lt "$(node_count)" ] || found
     [ -z "$CUT" ] || cut_network "$CUT" 100
     say "started$(printf ' n%s' "${started[@]}")"
@@ -385,19 +402,19 @@ cmd_wait() {
     case $state in
     alive) pattern=alive ;;
     dead) pattern='dead|left' ;;
-    *) wrong "wait alive|dead I..." ;;
+    *) wrong "wait needs a state and nodes, for example: wait dead 2 3" ;;
     esac
-    [ ${#ARGS[@]} -ge 2 ] || wrong "wait $state: which node?"
+    [ ${#ARGS[@]} -ge 2 ] || wrong "wait $state needs at least one node, such as 2 or n2"
     for i in "${ARGS[@]:1}"; do
         i=$(index "$i")
-        wait_until "n$i seen as $state by all" seen_as "$i" "$pattern"
+        wait_until "all nodes to see n$i as $state" seen_as "$i" "$pattern"
     done
 }
 
 # Runs a function on the numbers of the nodes named on the line.
 with_nodes() {
     local f=$1 i list=()
-    [ ${#ARGS[@]} -gt 0 ] || wrong "$COMMAND: which node?"
+    [ ${#ARGS[@]} -gt 0 ] || wrong "$COMMAND needs at least one node, such as 2 or n2"
     for i in "${ARGS[@]}"; do
         i=$(index "$i") || exit 2
         list+=("$i")
@@ -422,22 +439,22 @@ cmd_resume() {
 # Twice around: while some nodes have keys and others have none, those that have take both.
 cmd_secure() {
     local i list
-    [ "$SECURE" != yes ] || die "this cluster has keys already"
+    [ "$SECURE" != yes ] || die "this cluster already requires TLS"
     mapfile -t list < <(running)
-    [ ${#list[@]} = "$(node_count)" ] || die "every node has to run; '$(line up)' starts the others"
-    SECURE=open keys_for "${list[@]}" || die "nothing was changed: the nodes have no keys"
+    [ ${#list[@]} = "$(node_count)" ] || die "all nodes must be running; start them with: $(line up)"
+    SECURE=open keys_for "${list[@]}" || die "nothing was changed, because the certificates could not be created"
     for SECURE in open yes; do
         [ "$SECURE" = open ] || end_gates TERM
         conf_save
         for i in "${list[@]}"; do
             cmd_stop "$i" >/dev/null
             cmd_start "$i" >/dev/null
-            wait_until "n$i seen as alive by all" seen_as "$i" alive
-            say "n$i has its key$([ "$SECURE" = open ] || echo ", and lets in only who has one")"
+            wait_until "all nodes to see n$i as alive" seen_as "$i" alive
+            say "n$i $([ "$SECURE" = open ] && echo accepts || echo requires) TLS"
         done
-        [ -z "$OPEN" ] || { say "clients may come with keys now: export KV_KEYS=$(printf %q "$DIR/keys/admin"); '$(line secure)' then shuts out those without"; return; }
+        [ -z "$OPEN" ] || { say "clients can now use TLS: export KV_TLS_DIR=$(printf %q "$DIR/keys/admin")"$'\n'"when all of them do, require it with: $(line secure)"; return; }
     done
-    say "clients need keys now: eval \"\$($(line env))\""
+    say "clients now need a certificate: eval \"\$($(line env))\""
 }
 
 cmd_down() {
@@ -463,19 +480,19 @@ cmd_clean() {
     for ((i = 1; i <= NODES; i++)); do rm -rf "$(node_dir "$i")"; done
     rm -rf "$DIR/keys" "$DIR/n0"
     rm -f "$DIR/cluster.conf" "$DIR/founded" "$DIR/centre.lock"
-    rmdir "$DIR" 2>/dev/null || say "$DIR holds other files too; they were left"
+    rmdir "$DIR" 2>/dev/null || say "$DIR was not removed, because it contains other files"
     say "deleted"
 }
 
 # Ctrl-C would else end just the program that is asked at that moment.
 interrupted() {
-    printf '\n%s: interrupted; nodes that run go on\n' "$NAME" >&2
-    [ "$COMMAND" != up ] || [ ! -f "$DIR/cluster.conf" ] || printf "'%s' again starts the others\n" "$(line up)" >&2
+    printf '\n%s: interrupted; running nodes were not stopped\n' "$NAME" >&2
+    [ "$COMMAND" != up ] || [ ! -f "$DIR/cluster.conf" ] || printf "run '%s' again to start the rest\n" "$(line up)" >&2
     exit 130
 }
 
 if [ "${1:-}" = contrast ]; then
-    [ -z "$INSTALLED" ] || die "contrast measures the sources as well: run scripts/cluster.sh contrast where they are"
+    [ -z "$INSTALLED" ] || die "contrast needs the source tree; run scripts/cluster.sh contrast there"
     exec "$TOP/scripts/contrast.sh" "${@:2}"
 fi
 if [[ ${1:-} = certs || ${1:-} = keys ]]; then
@@ -486,14 +503,14 @@ TYPED="$*"
 [ -z "${KV_TIMEOUT:-}" ] || set_option --timeout "$KV_TIMEOUT"
 parse "$@"
 trap interrupted INT
-[ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead is for remove"
-[ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force is for remove and centre"
-[ -z "$SLOW" ] || [ "$COMMAND" = up ] || wrong "--slow is for up"
-[ -z "$SECURE" ] || [ "$COMMAND" = up ] || wrong "--secure is for up"
-[ -z "$OPEN" ] || [ "$COMMAND" = secure ] || wrong "--open is for secure"
-[ -z "$NO_WAIT" ] || [ "$COMMAND" = add ] || wrong "--no-wait is for add"
+[ -z "$DEAD" ] || [ "$COMMAND" = remove ] || wrong "--dead applies only to remove"
+[ -z "$FORCE" ] || [[ $COMMAND = remove || $COMMAND = centre ]] || wrong "--force applies only to remove and centre"
+[ -z "$SLOW" ] || [ "$COMMAND" = up ] || wrong "--slow applies only to up"
+[ -z "$SECURE" ] || [ "$COMMAND" = up ] || wrong "--secure applies only to up"
+[ -z "$OPEN" ] || [ "$COMMAND" = secure ] || wrong "--open applies only to secure"
+[ -z "$NO_WAIT" ] || [ "$COMMAND" = add ] || wrong "--no-wait applies only to add"
 case $COMMAND in
-up | down | clean | status | env | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no '${ARGS[0]}'" ;;
+up | down | clean | status | env | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no arguments, but got '${ARGS[0]}'" ;;
 esac
 case $COMMAND in
 up) cmd_up ;;
@@ -502,7 +519,7 @@ kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); with
 wait | partition | heal | add | remove) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
 logs)
     conf_load
-    [ ${#ARGS[@]} -eq 1 ] || wrong "logs: which node?"
+    [ ${#ARGS[@]} -eq 1 ] || wrong "logs needs one node, such as 2 or n2"
     i=$(index "${ARGS[0]}")
     exec tail -n 50 -f "$(node_dir "$i")/log"
     ;;

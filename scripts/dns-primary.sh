@@ -7,14 +7,18 @@ usage() {
     cat <<'TEXT'
 usage: scripts/dns-primary.sh up | stop | start | clean
 
-  up      starts a primary for example.lab on port 7851, and secondaries on 7852 and 7853
-  stop    kills the primary
-  start   starts it again
-  clean   ends all three and deletes their data
+Runs classic primary/secondary DNS on loopback, to compare with kvdns in a lab.
 
-They need knotd (Debian: apt install knot, which also starts a service of its own on port 53: systemctl disable --now knot).
-The data is in .cluster-primary. The ports are those behind $KV_DNS, which scripts/cluster.sh env sets, by 51 to 53; without
-it KV_BASE_PORT moves them, as it does for scripts/cluster.sh.
+  up      start a primary for example.lab on port 7851, and secondaries on
+          ports 7852 and 7853
+  stop    kill the primary
+  start   restart the primary
+  clean   stop all three servers and delete their data (.cluster-primary)
+
+The servers are Knot DNS. On Debian, 'apt install knot' also starts a service on
+port 53, which 'systemctl disable --now knot' turns off.
+The ports are $KV_DNS + 51 to 53; 'scripts/cluster.sh env' sets KV_DNS. If it is
+not set, they are $KV_BASE_PORT + 251 to 253.
 
 example:
   scripts/dns-primary.sh up && dig @127.0.0.1 -p 7852 www.example.lab +short
@@ -78,7 +82,7 @@ await() {
             sleep 0.1
         done
         tail -n 3 "$DIR/$i/log" >&2
-        die "no answer on port $((BASE + i)); its log: $DIR/$i/log"
+        die "no answer on port $((BASE + i)); see $DIR/$i/log"
     done
 }
 
@@ -92,17 +96,17 @@ end() {
 
 case ${1:-} in
 up)
-    for program in knotd dig; do command -v $program >/dev/null || die "this needs $program; see --help"; done
+    for program in knotd dig; do command -v $program >/dev/null || die "$program is not installed; see --help"; done
     for i in 1 2 3; do pid_of "$i" >/dev/null || launch "$i"; done
     await 1 2 3
     echo "the primary answers on port $((BASE + 1)), its secondaries on $((BASE + 2)) and $((BASE + 3))"
     ;;
-stop) end 1 && echo "the primary is dead" ;;
+stop) end 1 && echo "killed the primary" ;;
 start)
-    [ -d "$DIR/1" ] || die "there is none; begin with: scripts/dns-primary.sh up"
+    [ -d "$DIR/1" ] || die "no servers have been set up; run: scripts/dns-primary.sh up"
     pid_of 1 >/dev/null || launch 1
     await 1
-    echo "the primary is back"
+    echo "restarted the primary"
     ;;
 clean)
     end 1 2 3

@@ -6,37 +6,47 @@ ME=${KEYS_NAME:-$0}
 usage() {
     cat <<EOT
 Usage: $ME init|node|client|user|list [OPTIONS]
-Makes the keys that kvd --keys, kvcli --keys and \$KV_KEYS want.
+Creates the TLS certificates that --tls-dir and \$KV_TLS_DIR refer to.
 
-  init                 an authority, which makes all others: keep its key away
-                       from the nodes
-  node NAME [HOST...]  of the node of that name; HOST: names and addresses by which
-                       browsers and Redis clients call the gate beside it
-  client NAME --role read|write|admin [--prefix PREFIX] [HOST...]
-                       of a program or person: reads, reads and writes, or also
-                       changes the cluster; only keys that begin with PREFIX.
-                       HOST: for a gate that uses it, as above
-  user NAME --role read|write|admin [--prefix PREFIX]
-                       who uses a gate by a password, which is read from standard
-                       input: a line in DIR/users, for kvgate --users
-  list                 what was made, and until when it is good
+Commands:
+  init          create a certificate authority (CA). Keep its private key,
+                DIR/authority.key, off the nodes
+  node NAME [HOST...]
+                issue a certificate for node NAME
+  client NAME --role ROLE [--prefix PREFIX] [HOST...]
+                issue a certificate for a program or a person
+  user NAME --role ROLE [--prefix PREFIX]
+                add a gateway user to DIR/users (see kvgate --users), or change
+                the user's password. Reads the password from standard input
+  list          list the certificates and their expiry dates
 
-  --dir DIR            where they are (keys)
-  --days N             how long they are good (365; an authority ten times that)
+If a gateway will use the certificate, give as HOST each name or IP address by
+which browsers and Redis clients reach that gateway.
 
-Each NAME has a folder DIR/NAME with authority.pem, cert.pem and key.pem: copy it
-to where it is used. Another authority's certificates do as well, if their common
-name is NAME and they have a URI: gureum:member, or gureum:client:ROLE:PREFIX.
+Options:
+  --role ROLE       read; write (read and write); or admin (also manage the
+                    cluster)
+  --prefix PREFIX   allow access only to keys that begin with PREFIX
+  --dir DIR         directory for the certificates (default: keys)
+  --days N          days of validity (default: 365); ten times N for the CA
+
+Each certificate gets a directory DIR/NAME with authority.pem, cert.pem and
+key.pem. Copy that directory to the machine that uses it. Certificates from
+another CA also work if their common name is NAME and they have the URI
+gureum:member or gureum:client:ROLE:PREFIX as a subject alternative name.
 
 Examples:
-  $ME init && $ME node n1 && $ME node n2 && $ME node n3
+  $ME init
+  $ME node n1
   $ME client billing --role write --prefix billing/
-  kvcli --keys keys/billing put billing/42 paid
-  $ME client web --role write kv.example.org      # for kvgate --keys keys/web
+  kvcli --tls-dir keys/billing put billing/42 paid
+  $ME client web --role write kv.example.org
+  kvgate --tls-dir keys/web --http 0.0.0.0:8443
 
-A new authority takes over without a stop: append the new authority.pem to that of
-every node and client, and let nodes read it (SIGHUP; a systemd service is restarted,
-one node after the other); give them certificates of the new one; take the old one out.
+To rotate the CA without downtime, append the new authority.pem to the old one
+on every node and client. Then issue new certificates, and finally remove the
+old CA. After each step, send the nodes SIGHUP, or restart their systemd
+services one at a time.
 EOT
 }
 
@@ -57,8 +67,8 @@ while [ $# -gt 0 ]; do
     esac
     shift
 done
-[[ $DAYS =~ ^[1-9][0-9]{0,4}$ ]] || wrong "--days '$DAYS': 1 to 99999"
-[ "${WORDS[0]:-user}" = user ] || command -v openssl >/dev/null || die "openssl is not installed, which makes keys"
+[[ $DAYS =~ ^[1-9][0-9]{0,4}$ ]] || wrong "--days '$DAYS': expected a number from 1 to 99999"
+[ "${WORDS[0]:-user}" = user ] || command -v openssl >/dev/null || die "openssl is not installed, and is needed to create certificates"
 umask 077
 
 # quietly COMMAND...: what openssl says matters only when it fails.
@@ -82,7 +92,7 @@ hosts() {
         elif [[ $host =~ ^(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$ && ! $host =~ ^[0-9.]+$ ]]; then
             echo "DNS.$i=$host"
         else
-            wrong "'$host' is no name or address of a host (without a port)"
+            wrong "'$host' is not a host name or an IP address (do not include a port)"
         fi
     done
 }
@@ -125,10 +135,10 @@ EOT
 # make NAME URI [HOST...]
 make() {
     local to=$DIR/$1 names
-    [ -e "$DIR/authority.key" ] || die "there is no authority in $DIR; '$ME init' makes one"
-    [[ $1 =~ ^[A-Za-z0-9._-]{1,31}$ && $1 != . && $1 != .. ]] || wrong "'$1': 1 to 31 letters, digits, '.', '_' or '-'"
-    [[ $1 != authority* ]] || wrong "'$1' is the authority's own"
-    [ ! -e "$to" ] || [ -d "$to" ] || wrong "'$1': $to is a file already"
+    [ -e "$DIR/authority.key" ] || die "there is no certificate authority in $DIR; create one with: $ME init"
+    [[ $1 =~ ^[A-Za-z0-9._-]{1,31}$ && $1 != . && $1 != .. ]] || wrong "invalid name '$1': use 1 to 31 letters, digits, '.', '_' or '-'"
+    [[ $1 != authority* ]] || wrong "invalid name '$1': names that begin with 'authority' are reserved"
+    [ ! -e "$to" ] || [ -d "$to" ] || wrong "cannot use the name '$1': $to exists and is not a directory"
     names=$(hosts "${@:3}") || exit
     begin
     issue "$1" "$DAYS" -cert "$DIR/authority.pem" -keyfile "$DIR/authority.key" <<EOT
@@ -143,43 +153,43 @@ EOT
     cp "$DIR/authority.pem" "$NEW/"
     mkdir -p "$to"
     mv "$NEW"/{authority,cert,key}.pem "$to/"
-    echo "$to: $2, for $DAYS days"
+    echo "$to: $2, valid for $DAYS days"
 }
 
 # A new password replaces the one before it.
 new_user() {
     local kvgate line
     kvgate=$(command -v kvgate || echo "$(dirname "$(readlink -f "$0")")/../build/release/kvgate")
-    [[ $1 =~ ^[A-Za-z0-9._@-]{1,63}$ ]] || wrong "'$1': 1 to 63 letters, digits, '.', '_', '@' or '-'"
-    [ ! -t 0 ] || { printf 'Password of %s: ' "$1" >&2; trap 'stty echo' EXIT; stty -echo; }
+    [[ $1 =~ ^[A-Za-z0-9._@-]{1,63}$ ]] || wrong "invalid name '$1': use 1 to 63 letters, digits, '.', '_', '@' or '-'"
+    [ ! -t 0 ] || { printf 'Password for %s: ' "$1" >&2; trap 'stty echo' EXIT; stty -echo; }
     line=$("$kvgate" --new-user "$1:$ROLE:$PREFIX") || exit
     mkdir -p "$DIR"
     { ! [ -e "$DIR/users" ] || awk -F: -v name="$1" '$1 != name' "$DIR/users"; printf '%s\n' "$line"; } >"$DIR/users.new"
     mv "$DIR/users.new" "$DIR/users"
-    echo "$DIR/users: $1 may $ROLE${PREFIX:+ $PREFIX...}"
+    echo "$DIR/users: user $1 has the role $ROLE${PREFIX:+ for keys that begin with $PREFIX}"
 }
 
 case ${WORDS[0]:-} in
 init)
-    [ ${#WORDS[@]} -eq 1 ] || wrong "init takes no '${WORDS[1]}'"
-    [ ! -e "$DIR/authority.key" ] || die "there is an authority in $DIR already"
+    [ ${#WORDS[@]} -eq 1 ] || wrong "init takes no arguments, but got '${WORDS[1]}'"
+    [ ! -e "$DIR/authority.key" ] || die "a certificate authority already exists in $DIR"
     begin
     issue "Gureum authority $(date +%Y-%m-%d)" $((DAYS * 10)) -selfsign -keyfile "$NEW/key.pem" <<<$'basicConstraints=critical,CA:TRUE\nkeyUsage=critical,keyCertSign'
     mv "$NEW/cert.pem" "$DIR/authority.pem"
     mv "$NEW/key.pem" "$DIR/authority.key"
-    echo "$DIR/authority.pem, and its key beside it: keep that one away from the nodes"
+    echo "created the certificate authority $DIR/authority.pem; keep $DIR/authority.key off the nodes"
     ;;
 node)
-    [ ${#WORDS[@]} -ge 2 ] || wrong "node NAME"
+    [ ${#WORDS[@]} -ge 2 ] || wrong "node needs a name: node NAME [HOST...]"
     make "${WORDS[1]}" gureum:member localhost 127.0.0.1 "${WORDS[@]:2}"
     ;;
 client | user)
-    [ ${#WORDS[@]} -ge 2 ] || wrong "${WORDS[0]} NAME --role read|write|admin"
-    case $ROLE in read | write | admin) ;; *) wrong "--role '$ROLE': read, write or admin" ;; esac
-    [[ $PREFIX != *[$'\r\n']* ]] || wrong "--prefix: no ends of line"
-    [ "$(printf %s "$PREFIX" | wc -c)" -le 255 ] || wrong "--prefix: at most 255 bytes"
+    [ ${#WORDS[@]} -ge 2 ] || wrong "${WORDS[0]} needs a name: ${WORDS[0]} NAME --role read|write|admin"
+    case $ROLE in read | write | admin) ;; *) wrong "--role '$ROLE': expected read, write or admin" ;; esac
+    [[ $PREFIX != *[$'\r\n']* ]] || wrong "--prefix must not contain line breaks"
+    [ "$(printf %s "$PREFIX" | wc -c)" -le 255 ] || wrong "--prefix must be at most 255 bytes long"
     if [ "${WORDS[0]}" = user ]; then
-        [ ${#WORDS[@]} -eq 2 ] || wrong "user takes no '${WORDS[2]}'"
+        [ ${#WORDS[@]} -eq 2 ] || wrong "user takes one name, but also got '${WORDS[2]}'"
         new_user "${WORDS[1]}"
         exit
     fi
@@ -187,11 +197,11 @@ client | user)
     ;;
 list)
     for cert in "$DIR"/*/cert.pem; do
-        [ -e "$cert" ] || die "there are none in $DIR"
+        [ -e "$cert" ] || die "there are no certificates in $DIR"
         printf '%-20s %-40s until %s%s\n' "$(basename "$(dirname "$cert")")" \
             "$(openssl x509 -in "$cert" -noout -ext subjectAltName | sed -n 's/URI:/\n/; s/^.*\n//p')" \
             "$(openssl x509 -in "$cert" -noout -enddate | cut -d= -f2)" \
-            "$(openssl x509 -in "$cert" -noout -checkend $((30 * 86400)) >/dev/null || echo ', which is soon or over')"
+            "$(openssl x509 -in "$cert" -noout -checkend $((30 * 86400)) >/dev/null || echo ' (expired, or expires within 30 days)')"
     done
     ;;
 '') usage >&2; exit 2 ;;

@@ -30,12 +30,12 @@ free_mib() {
 
 cmd_centre() {
     local i free problem
-    [ "$TOPOLOGY/$SECURE/$GATES" = ring//yes ] || die "only a cluster without a hub and without keys has one beside it"
+    [ "$TOPOLOGY/$SECURE/$GATES" = ring//yes ] || die "centre needs a cluster with the ring topology and without TLS"
     exec 8>"$DIR/centre.lock"
     flock 8
     if [ ! -f "$DIR/cluster.conf" ] || [ -z "$(running)" ]; then
         rm -f "$DIR/centre.lock"
-        die "this cluster does not run; start it with: $(line up)"
+        die "this cluster is not running; start it with: $(line up)"
     fi
     free=$(free_mib)
     DIR=$DIR/centre BASE=$((BASE + CENTRE_BASE))
@@ -43,7 +43,7 @@ cmd_centre() {
         conf_load
     else
         [ -n "$FORCE" ] || [ "$free" -ge "$CENTRE_NEEDS_MIB" ] ||
-            die "little memory is left on this machine ($free MiB). A second cluster takes about 150; --force starts it"
+            die "little memory is free on this machine ($free MiB), and a second cluster needs about 150 MiB; use --force to start it anyway"
         # shellcheck disable=SC2034 # conf_save writes them
         NODES=$CENTRE_NODES FOUNDERS='' GONE='' REPLICAS=3 TOPOLOGY=central CUT='' GATES=no
         problem=$(check_ports) || die "$problem"
@@ -53,7 +53,7 @@ cmd_centre() {
     for i in $(nodes); do find_pid "$i" || launch "$i"; done
     flock --unlock 8
     [ -e "$DIR/founded" ] || found
-    say "a second cluster runs beside this one, with n$HUB as its hub"
+    say "a second cluster is running, with n$HUB as its hub"
 }
 
 # The lock stays ours until this command ends, and the first cluster with it.

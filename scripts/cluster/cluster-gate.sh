@@ -70,30 +70,91 @@ launch_gate() {
     echo $! >"$dir/gate.pid"
 }
 
-# Dies when one that was launched has ended already.
-gate_or_die() {
+# server_ports I NAME: the ports of node I's gateway or DNS server. Gateway 0 serves only the web page.
+server_ports() {
+    case $1/$2 in
+    0/gate) http_port 0 ;;
+    */gate) redis_port "$1" && http_port "$1" ;;
+    */dns) dns_port "$1" ;;
+    esac
+}
+
+# servers_of I: the names of the servers that should run beside node I.
+servers_of() {
     local name
-    for name in "${BESIDE[@]}"; do
-        ! has_gates "$name" || { read -r PID <"$DIR/n$1/$name.pid" && find_state && [ "$STATE" != Z ]; } 2>/dev/null && continue
-        sed 's/^/    /' <(tail -n 2 "$DIR/n$1/$name.log") >&2
-        die "kv$name of n$1 did not start; its log: $DIR/n$1/$name.log"
-    done
+    if [ "$1" = 0 ]; then
+        ! has_gates || [ -n "$SECURE" ] || echo gate
+    else
+        for name in "${BESIDE[@]}"; do ! has_gates "$name" || echo "$name"; done
+    fi
 }
 
-# listens PORT: some process does. No connection is made, which that would have to report.
+server_title() {
+    case $1/$2 in
+    0/gate) echo "the web page's gateway" ;;
+    */gate) echo "the gateway of n$1" ;;
+    */dns) echo "the DNS server of n$1" ;;
+    esac
+}
+
+# start_failed TITLE LOG PORT...: exits, and names the port if the log says that one was in use.
+start_failed() {
+    local port who last cause=''
+    last=$(tail -n 5 "$2")
+    sed 's/^/    /' <<<"$last" >&2
+    if [[ ${last##*$'\n'} == *[Aa]"ddress already in use"* ]]; then
+        for port in "${@:3}"; do
+            who=$(holder "$port") || { who="another socket" && [[ ${last##*$'\n'} == *[:\ ]"$port:"* ]]; } || continue
+            cause=": port $port is held by $who. Free the port, or run '$(line down)' and '$(line up) --base-port auto'"
+            break
+        done
+    fi
+    die "$1 did not start$cause; see $2"
+}
+
+# listens PORT: process $PID listens there. A listener of another process does not count, since ours is then about to fail.
+# No connection is made, because the server would log it.
 listens() {
-    local port
+    local port inode
+    [ -r /proc/net/tcp ] || return 0
     printf -v port %04X "$1"
-    [ ! -r /proc/net/tcp ] || grep -qs ":$port 0*:0000 0A " /proc/net/tcp /proc/net/tcp6
+    for inode in $(grep -hs ":$port 0*:0000 0A " /proc/net/tcp /proc/net/tcp6 | awk '{ print $10 }'); do
+        [ -r "/proc/$PID/fd" ] || return 0
+        [ -z "$(find "/proc/$PID/fd" -lname "socket:\[$inode\]" -print -quit 2>/dev/null)" ] || return 0
+    done
+    return 1
 }
 
-# A node counts as started when its gate can be called, too.
+# gates_listen I...: every server beside these nodes listens on its ports. Exits if a server has ended.
+# shellcheck disable=SC2034 # wait_until reads WHY
 gates_listen() {
-    local i
+    local i name port ports
     for i; do
-        ! has_gates || { listens "$(redis_port "$i")" && listens "$(http_port "$i")"; } || return 1
-        ! has_gates dns || listens "$(dns_port "$i")" || return 1
+        for name in $(servers_of "$i"); do
+            mapfile -t ports < <(server_ports "$i" "$name")
+            { read -r PID <"$DIR/n$i/$name.pid" && find_state && [ "$STATE" != Z ]; } 2>/dev/null ||
+                start_failed "$(server_title "$i" "$name")" "$DIR/n$i/$name.log" "${ports[@]}"
+            for port in "${ports[@]}"; do
+                listens "$port" || { WHY="$(server_title "$i" "$name") does not listen on port $port"; return 1; }
+            done
+        done
     done
+}
+
+# restart_servers I...: launches the missing servers of these running nodes, and waits for all their servers. Sets
+# RESTARTED if a server was missing.
+# shellcheck disable=SC2034 # up_running reads RESTARTED
+restart_servers() {
+    local i name missing
+    for i; do
+        missing=()
+        for name in $(servers_of "$i"); do find_gate "$i" "$name" || missing+=("$name"); done
+        [ ${#missing[@]} -gt 0 ] || continue
+        for name in "${missing[@]}"; do say "starting $(server_title "$i" "$name")"; done
+        if [ "$i" = 0 ]; then launch_page; else launch_gate "$i"; fi
+        RESTARTED=yes
+    done
+    wait_until "the gateways and DNS servers" gates_listen "$@"
 }
 
 # signal_gates NAME I...
@@ -112,10 +173,10 @@ gates_gone() {
     done
 }
 
-# Gates whose nodes have ended by themselves are left.
+# end_gates SIGNAL [FIRST]: gates whose nodes have ended by themselves are left.
 end_gates() {
     local all
-    mapfile -t all < <(seq 0 "$NODES")
+    mapfile -t all < <(seq "${2:-0}" "$NODES")
     signal_gates "$1" "${all[@]}"
-    wait_until "the end of the gates" gates_gone "${all[@]}"
+    wait_until "the gateways to stop" gates_gone "${all[@]}"
 }

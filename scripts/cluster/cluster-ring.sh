@@ -17,12 +17,12 @@ cut_network() {
             [ "${group[a]:-0}" = "${group[b]:-0}" ] || orders+="fault drop --percent $2 --from n$a --to n$b"$'\n'
         done
     done
-    kvcli -n "$(all_addrs)" <<<"$orders" || die "not every node took its orders (all of them must run, with --lab)"
+    kvcli -n "$(all_addrs)" <<<"$orders" || die "some nodes did not apply the network faults; all nodes must be running, with --lab"
 }
 
 cmd_partition() {
     local part a i seen=' ' groups=() group
-    [ ${#ARGS[@]} -eq 1 ] || wrong "partition: which groups? Like 1,2/3,4,5"
+    [ ${#ARGS[@]} -eq 1 ] || wrong "partition needs groups of nodes, such as 1,2/3,4,5"
     for part in ${ARGS[0]//\// }; do
         group=
         for a in ${part//,/ }; do
@@ -36,20 +36,20 @@ cmd_partition() {
     group=
     for i in $(nodes); do [[ $seen == *" $i "* ]] || group+="${group:+,}$i"; done
     [ -z "$group" ] || groups+=("$group")
-    [ ${#groups[@]} -ge 2 ] || wrong "partition '${ARGS[0]}': at least two groups, like 1,2/3,4,5"
+    [ ${#groups[@]} -ge 2 ] || wrong "partition '${ARGS[0]}': expected at least two groups, such as 1,2/3,4,5"
     [ -z "$CUT" ] || cut_network "$CUT" 0
     CUT=$(IFS=/; echo "${groups[*]}")
     cut_network "$CUT" 100
     conf_save
-    say "the network is cut: ${CUT//\// | }"
+    say "the network is partitioned: ${CUT//\// | }"
 }
 
 cmd_heal() {
-    [ -n "$CUT" ] || { say "the network is not cut"; return; }
+    [ -n "$CUT" ] || { say "the network is not partitioned"; return; }
     cut_network "$CUT" 0
     CUT=
     conf_save
-    say "the network is whole"
+    say "the network partition is healed"
 }
 
 # ---- the ring ----
@@ -67,7 +67,7 @@ follow_until() {
             if [ -t 1 ]; then printf '\r%s\033[K' "$line"; elif [ -n "$line" ]; then say "$line"; fi
         fi
         last=$line
-        [ $SECONDS -lt $deadline ] || die "$what: no progress within $TIMEOUT s"
+        [ $SECONDS -lt $deadline ] || die "$what made no progress for $TIMEOUT s; see '$(line status)'"
         sleep 0.3
     done
     [ ! -t 1 ] || printf '\r\033[K'
@@ -75,7 +75,7 @@ follow_until() {
 
 # Node I is a member like any other, in every running node's eyes.
 joined() {
-    launched "$1" || { show_log_end "$1"; die "n$1 ended; its log: $(node_dir "$1")/log"; }
+    node_listens "$1" || return 1
     local j
     [ -n "$(observers)" ] || return 1
     for j in $(observers); do
@@ -86,29 +86,31 @@ joined() {
 
 cmd_add() {
     local i problem
-    [ ${#ARGS[@]} -eq 0 ] || wrong "add takes no '${ARGS[0]}': the next free number is taken"
+    [ ${#ARGS[@]} -eq 0 ] || wrong "add takes no arguments, but got '${ARGS[0]}'; the new node gets the next free number"
     [ -n "$(running)" ] || die "no node is running; start them with: $(line up)"
-    [ -n "$(observers)" ] || [ "$TOPOLOGY" = ring ] || die "n$HUB, the hub, does not answer: no node can join without it"
+    [ -n "$(observers)" ] || [ "$TOPOLOGY" = ring ] || die "the hub, n$HUB, is down; no node can join without it"
     i=$((NODES + 1))
-    [ "$i" -le 99 ] || die "no number is left: at most 99 nodes"
+    [ "$i" -le 99 ] || die "all 99 node numbers of this cluster have been used"
     problem=$(check_ports "$i") || die "$problem"
-    keys_for "$i" || die "no node was added: it has no keys"
+    keys_for "$i" || die "no node was added, because its certificate could not be created"
     NODES=$i
     mkdir -p "$(node_dir "$i")"
     conf_save
     launch "$i"
     say "n$i joins at $(addr "$i")"
     sleep 0.05
-    [ -z "$CUT" ] || say "note: the network is cut (${CUT//\// | }); n$i hears all"
+    [ -z "$CUT" ] || say "note: the network is partitioned (${CUT//\// | }), but n$i can reach every node"
+    wait_until "n$i to start" node_listens "$i"
+    wait_until "n$i to start" gates_listen "$i"
     [ -z "$NO_WAIT" ] || return 0
-    follow_until "n$i joining" joined "$i"
+    follow_until "the join of n$i" joined "$i"
     cmd_status
 }
 
 # few_nodes COUNT: whether so many hold fewer copies of each key than were asked for; what that means is in $FEW.
 few_nodes() {
     [ "$1" -lt "$REPLICAS" ] || return 1
-    FEW="$1 node$([ "$1" -eq 1 ] || echo s) can hold $1 cop$([ "$1" -eq 1 ] && echo y || echo ies) of each key, not $REPLICAS"
+    FEW="$1 node$([ "$1" -eq 1 ] || echo s) can hold only $1 replica$([ "$1" -eq 1 ] || echo s) of each key, not $REPLICAS"
 }
 
 # It leaves by itself while it runs, and is given up when it is dead.
@@ -116,12 +118,12 @@ leave_ring() {
     local i=$1 word=leave
     if [ -n "$DEAD" ]; then
         word=remove
-        ! find_pid "$i" || die "n$i is running; without --dead it leaves in peace"
-        wait_until "n$i seen as dead by all" seen_as "$i" 'dead|left'
+        ! find_pid "$i" || die "n$i is running; omit --dead to remove it gracefully"
+        wait_until "all nodes to see n$i as dead" seen_as "$i" 'dead|left'
     else
-        find_pid "$i" || die "n$i is not running; with --dead the others take its share over"
+        find_pid "$i" || die "n$i is not running; use --dead to remove it and re-replicate its data"
     fi
-    [ -n "$FORCE" ] || ! few_nodes $(($(node_count) - 1)) || die "without n$i, $FEW; --force removes it all the same"
+    [ -n "$FORCE" ] || ! few_nodes $(($(node_count) - 1)) || die "without n$i, $FEW; use --force to remove it anyway"
     kvcli -n "$(other_addrs "$i")" node "$word" "n$i" || die "n$i is still a member"
 }
 
@@ -133,15 +135,15 @@ left() {
 
 cmd_remove() {
     local i ring
-    [ ${#ARGS[@]} -eq 1 ] || wrong "remove: which node?"
+    [ ${#ARGS[@]} -eq 1 ] || wrong "remove needs one node, such as 2 or n2"
     i=$(index "${ARGS[0]}") || exit 2
     ring=$(kvcli -n "$(other_addrs "$i")" ring --tsv) || die "no other node answers"
     if cut -f1 <<<"$ring" | grep -qx "n$i"; then
         leave_ring "$i"
     else
-        say "n$i has left the ring before"
+        say "n$i has already left the ring"
     fi
-    wait_until "the end of n$i" left "$i"
+    wait_until "n$i to exit" left "$i"
     GONE="${GONE:+$GONE }$i"
     conf_save
     cmd_status

@@ -26,7 +26,7 @@ no_cluster() {
     local found=
     [ -n "${GIVEN[dir]:-}" ] || found=$(running_clusters | head -n 3)
     [ -n "$found" ] || die "no cluster in $DIR; start one with: $(line up)"
-    die "no cluster in $DIR, but one runs in another folder. For that one:"$'\n'"$(
+    die "no cluster in $DIR, but one is running in another directory. To use it, run:"$'\n'"$(
         while read -r DIR; do echo "  $(line "$TYPED")"; done <<<"$found"
     )"
 }
@@ -53,12 +53,9 @@ build() {
 
 # Gate 0 may have outlived the nodes.
 ports_of() {
-    if [ "$1" = 0 ]; then
-        [ "$GATES" != yes ] || find_gate 0 || http_port 0
-        return
-    fi
-    echo $((BASE + $1))
-    [ "$GATES" != yes ] || { redis_port "$1"; dns_port "$1"; http_port "$1"; }
+    local name
+    if [ "$1" = 0 ]; then ! find_gate 0 || return 0; else echo $((BASE + $1)); fi
+    for name in $(servers_of "$1"); do server_ports "$1" "$name"; done
 }
 
 # check_ports [I...]: these nodes' and their gates', else all.
@@ -85,10 +82,10 @@ choose_base() {
     fi
     problem=$(check_ports) && return
     rmdir "$DIR" 2>/dev/null || true
-    [ ! -f "$DIR/cluster.conf" ] || die "$problem; '$(line up) --base-port auto' takes other ports, with the same data"
+    [ ! -f "$DIR/cluster.conf" ] || die "$problem; run '$(line up) --base-port auto' to use other ports with the same data"
     other=$(cluster_of "$(sed -n 's/.*(pid \([0-9]*\)).*/\1/p' <<<"$problem")") ||
-        die "$problem; try --base-port auto"
-    die "$problem; try --base-port auto for a second cluster. The first one runs in another folder:"$'\n'"  $(DIR=$other && line status)"
+        die "$problem; use --base-port auto to find free ports"
+    die "$problem; use --base-port auto to start a second cluster. The first one is running in another directory:"$'\n'"  $(DIR=$other && line status)"
 }
 
 check_disk() {
@@ -96,8 +93,8 @@ check_disk() {
     kind=$(stat -f -c %T "$DIR" 2>/dev/null || echo unknown)
     case $kind in
     nfs* | cifs | smb* | fuse* | v9fs | 9p | ceph | afs | ntfs* | msdos | exfat)
-        say "warning: $DIR lies on a $kind file system: syncs may be slow there, or mean nothing" ;;
-    tmpfs | ramfs) say "note: $DIR lies in memory ($kind): data is gone after a reboot" ;;
+        say "warning: $DIR is on a $kind file system, where fsync may be slow or not durable" ;;
+    tmpfs | ramfs) say "note: $DIR is in memory ($kind); its data will not survive a reboot" ;;
     esac
     local begin end
     begin=$(date +%s%N)
@@ -148,15 +145,13 @@ launch() {
     launch_gate "$i"
 }
 
-show_log_end() { sed 's/^/    /' <(tail -n 5 "$(node_dir "$1")/log") >&2; }
-
 # Waits until CONDITION (a function with arguments) holds. It may leave the reason why it does not in $WHY.
 wait_until() {
     local what=$1 deadline WHY=''
     shift
     deadline=$((SECONDS + TIMEOUT))
     until "$@"; do
-        [ $SECONDS -lt $deadline ] || die "$what: not within $TIMEOUT s${WHY:+; $WHY}"
+        [ $SECONDS -lt $deadline ] || die "timed out after $TIMEOUT s waiting for $what${WHY:+: $WHY}"
         sleep 0.1
     done
 }
@@ -177,30 +172,34 @@ seen_as() {
         [ "$j" = "$i" ] && [ "$pattern" != alive ] && continue
         [ -n "$CUT" ] && [ "$pattern" != alive ] && find_pid "$i" && together "$i" "$j" && continue
         state=$(ask "$j" status --tsv | awk -F'\t' -v n="n$i" '$1==n{print $5}')
-        WHY="n$j $([ -n "$state" ] && echo "says $state" || echo "gives no answer")"
+        WHY="n$j $([ -n "$state" ] && echo "reports $state" || echo "does not answer")"
         [[ $state =~ ^($pattern)$ ]] || return 1
     done
 }
 
 all_see_all() {
-    local i list count
+    local i seen count
     count=$(node_count)
-    mapfile -t list < <(running)
-    [ "${#list[@]}" = "$count" ] || return 1
+    WHY="not all nodes are running"
+    [ "$(running | wc -l)" = "$count" ] || return 1
     for i in $(observers); do
-        [ "$(ask "$i" status --tsv | awk -F'\t' '$5=="alive" && $6=="normal"' | wc -l)" = "$count" ] || return 1
+        seen=$(ask "$i" status --tsv | awk -F'\t' '$5=="alive" && $6=="normal"' | wc -l) || true
+        WHY="n$i sees $seen of $count nodes alive"
+        [ "$seen" = "$count" ] || return 1
     done
+}
+
+# node_listens I: exits if the node's process has ended.
+node_listens() {
+    launched "$1" || start_failed "n$1" "$(node_dir "$1")/log" $((BASE + $1))
+    WHY="n$1 does not listen on port $((BASE + $1))"
+    listens $((BASE + $1))
 }
 
 all_up_or_die() {
     local i
-    for i in $(nodes); do
-        launched "$i" && gate_or_die "$i" && continue
-        show_log_end "$i"
-        die "n$i did not start; its log: $(node_dir "$i")/log"
-    done
-    # shellcheck disable=SC2046 # numbers
-    all_see_all && gates_listen $(nodes) && { ! has_gates || [ -n "$SECURE" ] || listens "$(http_port 0)"; }
+    for i in $(nodes); do node_listens "$i" && gates_listen "$i" || return 1; done
+    all_see_all
 }
 
 # They take requests, or are on their way into the ring; and a hub, which is of no use before, has heard of all
@@ -208,12 +207,11 @@ all_up_or_die() {
 serving() {
     local i
     for i in "$@"; do
-        launched "$i" || { show_log_end "$i"; die "n$i did not start; its log: $(node_dir "$i")/log"; }
-        gate_or_die "$i"
+        node_listens "$i" && gates_listen "$i" || return 1
+        WHY="n$i does not serve requests yet"
         ask "$i" stats --tsv >/dev/null || return 1
         takes_requests "$i" || joining "$i" || return 1
         [ "$TOPOLOGY" = ring ] || [ "$i" != "$HUB" ] || hub_sees_all || return 1
-        gates_listen "$i" || return 1
     done
 }
 
@@ -257,31 +255,32 @@ enough_data() {
     local i lost=()
     for i in $(nodes); do ! blank "$i" || lost+=("n$i"); done
     [ $((2 * ${#lost[@]})) -lt "$(node_count)" ] ||
-        die "the data of ${lost[*]} is gone, and too few nodes are left to take them in again; '$(line clean)' deletes the rest"
+        die "the data of ${lost[*]} is missing, and rejoining needs a majority of nodes with their data; '$(line clean)' deletes the cluster"
 }
 
 # up_running COUNT: some nodes run, for `up` was interrupted or others were killed. It starts those that do not.
 up_running() {
-    local i missing=() kept_sync=${GIVEN[sync]:-$SYNC} kept_slow=$SLOW of
+    local i missing=() present=() RESTARTED='' kept_sync=${GIVEN[sync]:-$SYNC} kept_slow=$SLOW of
     of=$(node_count)
     [ "${GIVEN[base-port]:-auto}" = auto ] || [ "${GIVEN[base-port]}" = "$BASE" ] ||
-        die "the cluster runs, on ports from $((BASE + 1)) on; '$(line down)' first, then 'up' with these"
+        die "the cluster is running with base port $BASE; run '$(line down)' before you change the port"
     [ "$kept_sync" = "$SYNC" ] && { [ -z "$ASKED_SLOW" ] || [ -n "$kept_slow" ]; } ||
-        die "the cluster runs, with other options; '$(line down)' first, then 'up' with these"
-    if [ "$1" -eq "$of" ]; then
-        say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); nothing was changed"
-    else
-        for i in $(nodes); do find_pid "$i" || missing+=("$i"); done
-        say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); the others are started"
+        die "the cluster is running with other options; run '$(line down)' before you change --sync or --slow"
+    for i in $(nodes); do if find_pid "$i"; then present+=("$i"); else missing+=("$i"); fi; done
+    if [ ${#missing[@]} -gt 0 ]; then
+        say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); starting the others"
         cmd_start "${missing[@]}"
     fi
-    launch_page
-    for i in $(nodes); do ! paused "$i" || say "n$i is paused; '$(line resume "$i")' lets it go on"; done
+    restart_servers "${present[@]}" 0
+    [ -e "$DIR/founded" ] || found
+    [ ${#missing[@]} -gt 0 ] || [ -n "$RESTARTED" ] ||
+        say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); nothing was changed"
+    for i in $(nodes); do ! paused "$i" || say "n$i is paused; resume it with: $(line resume "$i")"; done
     cmd_status
 }
 
 found() {
-    wait_until "all nodes seeing each other" all_up_or_die
+    wait_until "the cluster to form" all_up_or_die
     touch "$DIR/founded"
 }
 
@@ -296,11 +295,13 @@ cmd_up() {
         must_fit
         had=$(running | wc -l)
         if [ "$had" -gt 0 ]; then
-            [ -z "$asked_secure" ] || [ "$SECURE" = yes ] || die "this cluster runs without keys; '$(line secure)' gives it some, without a stop"
+            [ -z "$asked_secure" ] || [ "$SECURE" = yes ] || die "this cluster is running without TLS; '$(line secure)' enables TLS without downtime"
             up_running "$had"
             return
         fi
         BIN=$kept_bin SYNC=$kept_sync SLOW=$ASKED_SLOW SECURE=${asked_secure:-$SECURE}
+        # Servers that outlived their nodes hold our ports, and may have been started without TLS.
+        if [ -n "$SECURE" ]; then end_gates KILL; else end_gates KILL 1; fi
         choose_other_base
         [ ! -e "$DIR/founded" ] || enough_data
     elif [ -n "${KV_BASE_PORT:-}" ]; then # people who share a machine: their ports may pass from one to another
@@ -312,7 +313,7 @@ cmd_up() {
     DIR=$(readlink -f "$DIR")
     choose_base
     # shellcheck disable=SC2046 # numbers
-    keys_for $(nodes) || { rmdir "$DIR" 2>/dev/null || true; die "no node was started: they have no keys"; }
+    keys_for $(nodes) || { rmdir "$DIR" 2>/dev/null || true; die "no node was started, because the certificates could not be created"; }
     CUT=
     conf_save
     check_disk
@@ -321,7 +322,9 @@ cmd_up() {
     launch_page
     sleep 0.05
     found
+    wait_until "the web page" gates_listen 0
     cmd_status
+    for i in kvgate kvdns; do [ -x "$BIN/$i" ] || say "note: $i was not started, because it is not in $BIN"; done
     ! few_nodes "$(node_count)" || say "note: $FEW"
     cat <<EOT
 
@@ -336,7 +339,7 @@ EOT
     [ "$(node_count)" -lt 3 ] || [ "$REPLICAS" -lt 2 ] || say "  $(line kill $victim) && kvcli get greeting"
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" = yes ] || say "In a browser: http://localhost:$(http_port 0)/"
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" != yes ] ||
-        say "In a browser: https://localhost:$(http_port 1)/ (admin, with the password in $DIR/keys/password)"
+        say "In a browser: https://localhost:$(http_port 1)/ (user admin; the password is in $DIR/keys/password)"
 }
 
 redis_secrets() {
@@ -348,5 +351,6 @@ cmd_env() {
     # shellcheck disable=SC2016
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\nexport KV_DNS=%q\n' "$(all_addrs)" "$CLUSTER" "$(dns_port 0)"
-    [ "$SECURE" != yes ] || printf 'export KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
+    # KV_TLS_DIR takes precedence. If it were exported, `KV_KEYS=reader kvcli ...` would run as admin.
+    [ "$SECURE" != yes ] || printf 'unset KV_TLS_DIR; KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
 }

@@ -10,7 +10,7 @@ holder() {
         if [[ $line =~ \(\(\"([^\"]+)\",pid=([0-9]+) ]]; then echo "${BASH_REMATCH[1]} (pid ${BASH_REMATCH[2]})"; else echo "another user's process"; fi
     else
         (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null || return 1
-        echo "some process"
+        echo "another process"
     fi
 }
 

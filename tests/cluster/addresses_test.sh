@@ -120,7 +120,7 @@ must cluster down
 kvd --name other --data "$TMP/other" --listen "$taken" --initial "other=$taken" 2>"$TMP/other.log" &
 JOBS+=($!)
 soon "another process takes the port of n2" 10 grep -q event=listening "$TMP/other.log"
-exits "up says so, and how to take other ports" 1 "port ${taken#*:} is held by kvd .*--base-port auto' takes other ports" \
+exits "up says so, and how to take other ports" 1 "port ${taken#*:} is held by kvd .*--base-port auto' to use other ports" \
     cluster up --bin "$KV_BIN"
 check "which works" cluster up --bin "$KV_BIN" --base-port auto
 use ports

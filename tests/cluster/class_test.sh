@@ -24,14 +24,14 @@ use class
 CLUSTERS+=("$DIR")
 up_class() { env --default-signal=INT "$TOP/scripts/cluster.sh" up --bin "$TMP/bin" --dir "$DIR" --timeout $((30 * PATIENCE)) "$@"; }
 echo n2 >"$TMP/cut"
-exits "Ctrl-C in up says what goes on, and how" 130 "interrupted; nodes that run go on.*up.* again starts the others" \
+exits "Ctrl-C in up says what goes on, and how" 130 "interrupted; running nodes were not stopped.*up.* again to start the rest" \
     up_class --nodes 3 --base-port auto --slow
-exits "up finishes the job" 0 'already \([12] of 3 nodes\); the others are started.*n1 .* alive .*n2 .* alive .*n3 .* alive ' up_class
+exits "up finishes the job" 0 'already \([12] of 3 nodes\); starting the others.*n1 .* alive .*n2 .* alive .*n3 .* alive ' up_class
 use class
 check "and the cluster works" kvcli put key value
 exits "up on all of it changes nothing" 0 '3 of 3 nodes\); nothing was changed' up_class
 must cluster kill 2
-exits "up starts what was killed" 0 '2 of 3 nodes\); the others are started.started n2' up_class
+exits "up starts what was killed" 0 '2 of 3 nodes\); starting the others.started n2' up_class
 matches "--slow: whom to suspect is asked as slowly in all lives" 'probe_interval_ms=2800.*probe_interval_ms=2800' "$(grep event=detection "$(log_of 2)")"
 
 # ---- it is another cluster that was asked for ----
@@ -47,7 +47,7 @@ use class
 
 mkdir "$TMP/elsewhere"
 elsewhere() (cd "$TMP/elsewhere" && "$TOP/scripts/cluster.sh" "$@")
-exits "the cluster that runs is named from elsewhere" 1 'no cluster in .cluster, but one runs in another folder.*  .*/cluster.sh kill 2 --dir /' elsewhere kill 2
+exits "the cluster that runs is named from elsewhere" 1 'no cluster in .cluster, but one is running in another directory.*  .*/cluster.sh kill 2 --dir /' elsewhere kill 2
 if [ "$(id -u)" = 0 ]; then
     chown 65534 "$DIR/cluster.conf"
     run elsewhere status
@@ -57,14 +57,14 @@ else
     skip "but not one of another user" "only root can make one"
 fi
 port=$(addr_of 1)
-exits "up there too, where its port is taken" 1 "held by kvd .*The first one runs in another folder:.*status --dir $DIR\$" \
+exits "up there too, where its port is taken" 1 "held by kvd .*The first one is running in another directory:.*status --dir $DIR\$" \
     elsewhere up --bin "$KV_BIN" --base-port $((${port#*:} - 1))
 check "and leaves nothing there" test ! -e "$TMP/elsewhere/.cluster"
 
 # ---- what was done is said ----
 
 exits "pause" 0 '^paused n2.?$' cluster pause 2
-exits "start of a paused node" 0 "^n2 is paused; '.* resume 2.*' lets it go on.?\$" cluster start 2
+exits "start of a paused node" 0 "^n2 is paused; resume it with: .* resume 2" cluster start 2
 must cluster wait dead 2
 exits "resume" 0 '^resumed n2.?$' cluster resume 2
 soon "a node that is said to be dead denies it, and logs that" 10 grep -qE 'event=denied said=(suspect|dead) by=n[13] incarnation=1 ' "$(log_of 2)"
@@ -110,7 +110,7 @@ gone() { tail -n 1 "$TMP/watch" | grep -q '"name":"n3".*}$' && ! tail -n 1 "$TMP
 soon "a node that leaves soon after it came is gone from it" 5 gone
 equals "and did not seem to join again meanwhile" '' \
     "$(grep -o '"name":"n4"[^}]*}[^}]*' "$TMP/watch" | tail -n 6 | grep '"ring":"joining"' | grep '"answers":false')"
-exits "fewer nodes than copies: refused" 1 'without n3, 2 nodes can hold 2 copies of each key, not 3; --force' cluster remove 3
+exits "fewer nodes than copies: refused" 1 'without n3, 2 nodes can hold only 2 replicas of each key, not 3; use --force' cluster remove 3
 exits "kvcli says so" 0 'note: without n3 each key has 2 copies, not 3' kvcli node leave n3 --plan
 exits "unless it is meant" 0 'leave n3: done' cluster remove 3 --force
 

@@ -127,14 +127,14 @@ exits "cluster.sh: no cluster there" 1 'no cluster in .*; start one with: .* up'
 exits "cluster.sh: an unknown command" 2 "unknown command 'fly'" cluster fly
 exits "cluster.sh: an unknown option" 2 'unknown option --fast' cluster up --fast
 exits "cluster.sh: a value missing" 2 '--nodes needs a value' "$TOP/scripts/cluster.sh" up --nodes
-exits "cluster.sh: no nodes" 2 "--nodes '0': 1 to 99" cluster up --nodes 0
-exits "cluster.sh: too many" 2 "--nodes '100': 1 to 99" cluster up --nodes=100
-exits "cluster.sh: a count that is none" 2 "--nodes 'five': 1 to 99" cluster up --nodes five
+exits "cluster.sh: no nodes" 2 "--nodes '0': expected a number from 1 to 99" cluster up --nodes 0
+exits "cluster.sh: too many" 2 "--nodes '100': expected a number from 1 to 99" cluster up --nodes=100
+exits "cluster.sh: a count that is none" 2 "--nodes 'five': expected a number from 1 to 99" cluster up --nodes five
 exits "cluster.sh: a wrong sync" 2 "--sync 'often'" cluster up --sync often
-exits "cluster.sh: a wrong port" 2 "--base-port '99999': 1024 to 65100, or auto" cluster up --base-port 99999
+exits "cluster.sh: a wrong port" 2 "--base-port '99999': expected a port from 1024 to 65100, or auto" cluster up --base-port 99999
 exits "cluster.sh: programs that are not there" 1 'no kvd and kvcli in /no/such' cluster up --bin /no/such
-exits "cluster.sh: up with a word too many" 2 "up takes no 'now'" cluster up now
-exits "cluster.sh: clean of one node, which there is not" 2 "clean takes no '2'" cluster clean 2
+exits "cluster.sh: up with a word too many" 2 "up takes no arguments, but got 'now'" cluster up now
+exits "cluster.sh: clean of one node, which there is not" 2 "clean takes no arguments, but got '2'" cluster clean 2
 two_ranges() ( # the second is looked for while the first is somebody's, who has another place for such files
     . "$TOP/scripts/cluster/ports.sh"
     free_range 64000 true && first=$BASE && (TMPDIR=$TMP free_range 64000 true && [ "$BASE" -gt "$first" ])
@@ -143,7 +143,7 @@ check "two that look for free ports at the same time find different ones" two_ra
 touch "$TMP/file"
 exits "cluster.sh: up in what is no directory" 1 'cluster.sh: cannot create directory .*/file' \
     "$TOP/scripts/cluster.sh" up --bin "$KV_BIN" --dir "$TMP/file"
-exits "cluster.sh: --dead of what is none" 2 '\-\-dead is for remove' cluster stop 1 --dead
+exits "cluster.sh: --dead of what is none" 2 '\-\-dead applies only to remove' cluster stop 1 --dead
 check "and nothing was made" test ! -e "$DIR/n1"
 
 # ---- a cluster ----
@@ -165,18 +165,18 @@ equals "ports that somebody holds are not free" "no no yes" \
     "$(for i in 1 "399 3" 399; do ports_free $i && echo yes || echo no; done | paste -sd' ')"
 exits "a second up says so" 0 'is running in .* already \(3 of 3 nodes\); nothing was changed' cluster up --bin "$KV_BIN"
 equals "and changes nothing" "$pids" "$(cat "$DIR"/n?/pid)"
-exits "cluster.sh: Ctrl-C ends it, and not just what it asks" 124 'cluster.sh: interrupted; nodes that run go on' \
+exits "cluster.sh: Ctrl-C ends it, and not just what it asks" 124 'cluster.sh: interrupted; running nodes were not stopped' \
     env --default-signal=INT timeout -s INT "$PATIENCE" "$TOP/scripts/cluster.sh" wait dead 1 --dir "$DIR"
-exits "cluster.sh: a node that is none" 2 "'4' is no node of this cluster \(1 to 3\)" cluster kill 4
-exits "cluster.sh: no node named" 2 'kill: which node' cluster kill
-exits "cluster.sh: remove of nobody" 2 'remove: which node' cluster remove
-exits "cluster.sh: remove --dead of a living node" 1 'n2 is running; without --dead it leaves in peace' cluster remove 2 --dead
-exits "cluster.sh: add takes no number" 2 "add takes no '7': the next free number is taken" cluster add 7
-exits "cluster.sh: partition of nothing" 2 'partition: which groups' cluster partition
+exits "cluster.sh: a node that is none" 2 "'4' is not a node of this cluster \(1 to 3\)" cluster kill 4
+exits "cluster.sh: no node named" 2 'kill needs at least one node' cluster kill
+exits "cluster.sh: remove of nobody" 2 'remove needs one node' cluster remove
+exits "cluster.sh: remove --dead of a living node" 1 'n2 is running; omit --dead to remove it gracefully' cluster remove 2 --dead
+exits "cluster.sh: add takes no number" 2 "add takes no arguments, but got '7'" cluster add 7
+exits "cluster.sh: partition of nothing" 2 'partition needs groups' cluster partition
 exits "cluster.sh: partition of one group" 2 'at least two groups' cluster partition 1,2,3
 exits "cluster.sh: partition with a node twice" 2 'n1 is named twice' cluster partition 1/2,1
-exits "cluster.sh: partition with a node that is none" 2 "'7' is no node of this cluster" cluster partition 1/7
-exits "cluster.sh: heal of what is whole" 0 'the network is not cut' cluster heal
+exits "cluster.sh: partition with a node that is none" 2 "'7' is not a node of this cluster" cluster partition 1/7
+exits "cluster.sh: heal of what is whole" 0 'the network is not partitioned' cluster heal
 exits "cluster.sh: start of what runs" 0 'n2 is running already' cluster start n2
 exits "env is for eval" 0 '^export PATH=.*export KV_NODES=127' cluster env
 start_job "$TOP/scripts/cluster.sh" logs 2 --dir "$DIR" >"$TMP/logs"
@@ -355,7 +355,7 @@ matches "with a history" 'get "a key"|get.*a.*key' "$(cat "$TMP"/.kvcli_history 
 # ---- more than one cluster ----
 
 use second
-exits "ports that are held: up names who holds them" 1 "port $((base + 300)) is held by kvgate \(pid $(cat "$TMP/first/n0/gate.pid")\); try --base-port auto" \
+exits "ports that are held: up names who holds them" 1 "port $((base + 300)) is held by kvgate \(pid $(cat "$TMP/first/n0/gate.pid")\); use --base-port auto" \
     cluster up --bin "$KV_BIN" --base-port "$base" --nodes 1
 check "and leaves no directory" test ! -e "$DIR"
 up second --nodes 1 --replicas 1 --sync none
@@ -427,7 +427,7 @@ exits "kvbench: some that fail are a measurement" 0 'unavailable +[0-9]+ ' kvben
 exits "one is enough for R = 1" 0 '^v2$' kvcli -r 1 get k
 exits "load writes what failed to a file" 6 '^0 loaded, 40 failed' kvcli load --format dump "$TMP/scan.tsv" --failed "$TMP/failed.tsv"
 check "just as it was" cmp <(sort "$TMP/failed.tsv") <(sort "$TMP/scan.tsv")
-exits "wait that is in vain" 1 'n2 seen as alive by all: not within 1 s' cluster wait alive 2 --timeout 1
+exits "wait that is in vain" 1 'timed out after 1 s waiting for all nodes to see n2 as alive' cluster wait alive 2 --timeout 1
 exits "start" 0 '' cluster start 2 3
 exits "wait alive" 0 '' cluster wait alive 2 3
 exits "what failed can be loaded then" 0 '^40 loaded, 0 failed' kvcli load --format dump "$TMP/failed.tsv"

@@ -193,18 +193,18 @@ must cluster clean
 # ---- from open to secure, under load ----
 
 up growing
-exits "up --secure does not call a cluster secure that runs without keys" 1 'secure .*gives it some' cluster up --secure
+exits "up --secure does not call a cluster secure that runs without keys" 1 'secure .*enables TLS' cluster up --secure
 start_job kvbench --timeout "$DEADLINE_MS" --workload a --records 500 --clients 8 --rate 200 --duration 600 --json --history "$TMP/open.jsonl" >"$TMP/open.json"
 load=$job
 more 200 "$TMP/open.jsonl"
-exits "all nodes get keys" 0 "n5 has its key"$'\n'".*KV_KEYS=$DIR/keys/admin" cluster secure --open --timeout $((60 * PATIENCE))
+exits "all nodes get keys" 0 "n5 accepts TLS"$'\n'".*KV_TLS_DIR=$DIR/keys/admin" cluster secure --open --timeout $((60 * PATIENCE))
 kill -TERM "$load" # those without keys are asked to come with theirs
 wait "$load"
 export KV_KEYS=$DIR/keys/admin
 start_job kvbench --timeout "$DEADLINE_MS" --workload a --records 500 --clients 8 --rate 200 --duration 600 --json --history "$TMP/keys.jsonl" >"$TMP/keys.json"
 load=$job
 more 200 "$TMP/keys.jsonl"
-exits "and then want them from all" 0 'n5 has its key, and lets in only who has one' cluster secure --timeout $((60 * PATIENCE))
+exits "and then want them from all" 0 'n5 requires TLS' cluster secure --timeout $((60 * PATIENCE))
 exits "so that those without get in no more" 6 'only those who have a key' env -u KV_KEYS kvcli get x
 
 # ---- a new authority, under load ----

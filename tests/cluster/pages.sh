@@ -66,7 +66,7 @@ lines_of() {
 
 # What is the same in every run. Whether names of nodes are too says $1.
 same() {
-    sed -E -e 's/^disk: .*, [0-9]+ us/disk: # us/' -e '/^(note|warning): .* lies |^~ keys are /d' -e 's/(━|┄|│|▁|▂|▃|▄|▅|▆|▇|█)+/=/g' \
+    sed -E -e 's/^disk: .*, [0-9]+ us/disk: # us/' -e '/^(note|warning): .* is (on a|in memory) |^~ marks a key count /d' -e 's/(━|┄|│|▁|▂|▃|▄|▅|▆|▇|█)+/=/g' \
         -e 's/[0-9a-f]{16}(-[0-9a-f]{16})?/#/g' -e 's/no answer yet/# us, ok/' -e 's/\b[KMG]iB\b/B/g' \
         -e 's/\bn([0-9])\b/n\1@/g' -e "$1" -e 's/~?[0-9]+([.:,][0-9]+)*([^@0-9]|$)/#\2/g' -e 's/[0-9a-f]*#[0-9a-f#]*/#/g' \
         -e 's/ +/ /g' -e 's/(= )+/= /g' -e 's/^ //' -e 's/ $//' | sort -u

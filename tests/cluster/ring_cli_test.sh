@@ -96,7 +96,7 @@ must cluster kill 4
 must cluster wait dead 4
 exits "leave of a dead member is refused" 6 'n4 cannot be reached' kvcli node leave n4
 exits "replace says how" 0 'kvd --name n4 --data DIR --listen HOST:PORT --weight 2 --join 127' kvcli node replace n4
-exits "remove without --dead too" 1 'n4 is not running; with --dead the others take its share over' cluster remove 4
+exits "remove without --dead too" 1 'n4 is not running; use --dead to remove it' cluster remove 4
 exits "remove --dead" 0 'remove n4: done' cluster remove 4 --dead
 soon "it is no member" 10 are_members 'n1 n3 n5'
 all_there "all keys are there"
@@ -106,7 +106,7 @@ must cluster add
 use grown
 exits "a node that leaves by kvcli's word" 0 'leave n6: done' kvcli node leave n6
 soon "ends" 10 eval '! kill -0 "$(pid_of 6)"'
-exits "cluster.sh is told with remove" 0 'n6 has left the ring before' cluster remove 6
+exits "cluster.sh is told with remove" 0 'n6 has already left the ring' cluster remove 6
 use grown
 
 # ---- an empty disk ----
@@ -122,13 +122,13 @@ all_there "all keys are there"
 
 # ---- a cut ----
 
-exits "partition" 0 'the network is cut: 1 \| 3,5' cluster partition 1
-soon_exits "status says so, and from where it looks" 0 'the network is cut: 1 \| 3,5; the states are as n[135] sees them' cluster status
+exits "partition" 0 'the network is partitioned: 1 \| 3,5' cluster partition 1
+soon_exits "status says so, and from where it looks" 0 'the network is partitioned: 1 \| 3,5; states are shown as n[135] sees them' cluster status
 soon "the other side is seen dead, all of it" 30 eval 'kvcli --via n1 status --tsv | awk -F"\t" '\''$5 == "dead" { n++ } END { exit n < 2 }'\'
 run kvcli --timeout 3000 --via n1 node weight n1 2
 matches "the smaller side cannot change the ring: exit 3, or 4 while it hopes, or 7 when it was not reached in time" '^[347]$' "$status"
 exits "the larger can" 0 'weight n5 1: queued' kvcli --via n3 node weight n5 1 --no-wait
-exits "heal" 0 'the network is whole' cluster heal
+exits "heal" 0 'the network partition is healed' cluster heal
 check "all see all" cluster wait alive 1 3 5
 soon "and the change is made" 60 stable
 soon "by all" 10 same_ring 3 1

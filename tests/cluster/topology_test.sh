@@ -38,7 +38,7 @@ hub_dies() {
 works() { kvcli --timeout "$DEADLINE_MS" put "after-$1" yes && [ "$(kvcli get "after-$1")" = yes ]; }
 
 nobody_joins() {
-    exits "$1: without the hub nobody joins, and add says so" 1 'n1, the hub, does not answer: no node can join without it' cluster add --timeout 2
+    exits "$1: without the hub nobody joins, and add says so" 1 'the hub, n1, is down; no node can join without it' cluster add --timeout 2
     check "$1: and leaves nothing behind" test ! -e "$DIR/n4"
 }
 
