@@ -1,27 +1,34 @@
 #!/usr/bin/env bash
-# src/gate/README.md, followed as typed, and its table of commands.
+# The pages of docs/reference/, followed as typed; the table of Redis commands; and the options of each program.
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source-path=SCRIPTDIR source=pages.sh
 . "$(dirname "$0")/pages.sh"
 
-NOT_TYPED=(
-    'kvgate --redis 6379 *|it needs several machines'
-    'scrape_configs:*|these are settings'
-    '- job_name:*|these are settings'
-    'static_configs:*|these are settings'
-)
+NOT_TYPED=()
 python=$(for p in python3 /usr/bin/python3; do "$p" -c 'import redis' 2>/dev/null && echo "$p" && break; done)
 [ -n "$python" ] || NOT_TYPED+=('python3 *|python3-redis is not installed')
 python3() { "$python" "$@"; }
 
-page=$TOP/src/gate/README.md
+# Prints the long options of the program's --help that the page does not name.
+options_missing() { # PROGRAM PAGE
+    local option
+    for option in $("$KV_BIN/$1" --help | sed -nE 's/^ +(-., )?(--[a-z-]+).*/\2/p' | sort -u | grep -vxE -- '--(help|usage|version)'); do
+        grep -qE -- "$option([^a-z-]|\$)" "$TOP/docs/reference/$2" || echo "$option"
+    done
+}
+for entry in kvcli:kvcli.md kvd:kvd.md kvgate:kvgate.md kvdns:dns.md; do
+    equals "${entry#*:} names every option of ${entry%:*}" '' "$(options_missing "${entry%:*}" "${entry#*:}")"
+done
+
+# The Redis page comes last, because the checks below use its cluster.
+page=$TOP/docs/reference/redis.md
 open_home
-follow "$page"
+mapfile -t others < <(find "$TOP/docs/reference" -name '*.md' ! -name redis.md | sort)
+follow_each "${others[@]}" "$page"
 exceptions_are_needed
 
-# The page has given the cluster keys.
-ask() { redis-cli -p $((KV_BASE_PORT + 101)) --no-auth-warning --user admin --pass "$(cat "$DIR/keys/password")" "$@"; }
+ask() { redis-cli -p $((KV_BASE_PORT + 101)) "$@"; }
 mapfile -t named < <(grep '^| `[A-Z]' "$page" | cut -d'|' -f2,3 | grep -oE '^ (`[A-Z._]+` )+' | grep -oE '[A-Z._]+')
 unknown=() count=0
 for name in "${named[@]}"; do

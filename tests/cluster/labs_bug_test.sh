@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Exercise 9 of scripts/labs.md: see labs_test.sh.
+# Exercise 9 of docs/course/labs.md: see labs_test.sh.
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -8,5 +8,5 @@
 . "$(dirname "$0")/pages.sh"
 
 open_home
-follow "$TOP/scripts/labs-answers.md" 9 9
+follow "$TOP/docs/course/answers.md" 9 9
 done_testing

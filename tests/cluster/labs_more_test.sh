@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Exercises 5 to 8, 10 and 11 of scripts/labs.md: see labs_test.sh.
+# Exercises 5 to 8, 10 and 11 of docs/course/labs.md: see labs_test.sh.
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -15,6 +15,6 @@ NOT_TYPED=(
     'dig *KV_DNS + 52*|and this'
 )
 open_home
-follow "$TOP/scripts/labs-answers.md" 5 8
-follow "$TOP/scripts/labs-answers.md" 10 11
+follow "$TOP/docs/course/answers.md" 5 8
+follow "$TOP/docs/course/answers.md" 10 11
 done_testing

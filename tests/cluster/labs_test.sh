@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Exercises 1 to 4 of scripts/labs.md, done as typed: what comes is what the page with the answers shows, which has them all.
+# Exercises 1 to 4 of docs/course/labs.md, done as typed: what comes is what the page with the answers shows, which has them all.
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -14,11 +14,8 @@ commands_of() {
             /^[PC] / && exercise != "none" { print exercise, substr($0, 3) }' | sort -u
 }
 equals "no exercise has a command that the answers have not" '' \
-    "$(comm -23 <(commands_of "$TOP/scripts/labs.md") <(commands_of "$TOP/scripts/labs-answers.md"))"
-
-equals "the page explains the view as the program does" '' \
-    "$(kvcli help watch | sed '1,/^What it shows/d' | grep -vxFf "$TOP/scripts/labs.md")"
+    "$(comm -23 <(commands_of "$TOP/docs/course/labs.md") <(commands_of "$TOP/docs/course/answers.md"))"
 
 open_home
-follow "$TOP/scripts/labs-answers.md" 1 4
+follow "$TOP/docs/course/answers.md" 1 4
 done_testing

@@ -2,7 +2,7 @@
 # Follows a page of the manual: types its commands just as they stand there, and compares what comes with what the page
 # shows. Sourced, after lib.sh.
 #
-# Commands stand in indented blocks, and in fenced ones other than ```text. Where lines begin with "$ ", those are the
+# Commands stand in indented blocks, and in fenced ones other than ```text and ```c. Where lines begin with "$ ", those are the
 # commands, and what is below each is its output; `...` stands for any lines. Elsewhere every line is a command, which
 # must succeed. One with the comment "leave it running" does so until the cluster is deleted, or the page ends, and is told
 # to end by Ctrl-C then.
@@ -21,7 +21,6 @@ declare -A SKIPPED=()
 # Commands that are not typed here: a pattern, and why.
 NOT_TYPED=(
     'make test|it would run this test'
-    'kvd --name *|it needs several machines'
 )
 
 curl() { command curl -sS "$@"; } # as on a terminal, where it shows no progress of a small answer
@@ -54,7 +53,7 @@ lines_of() {
             }
             n = 0
         }
-        /^```/ { flush(); fenced = !fenced; text = fenced && /text/; next }
+        /^ *```/ { flush(); fenced = !fenced; text = fenced && /```(text|c|mermaid)$/; next }
         fenced { if (!text) block[++n] = $0; next }
         /^    / && (n || blank) { block[++n] = substr($0, 5); next }
         /^$/ && n { next_blank = 1 }
@@ -120,7 +119,7 @@ end_busy() {
 # In a group of its own, as in a terminal of its own. What loads first is ready when it says so.
 leave_running() {
     local out=$TMP/busy${#BUSY[@]} end=INT # as Ctrl-C does
-    if [[ $1 == 'kvcli watch'* ]]; then end=TERM; set -- "timeout --foreground 300 script -qfec 'stty rows 24 columns 80; $1' /dev/null"; fi
+    if [[ $1 == 'kvcli top'* ]]; then end=TERM; set -- "timeout --foreground 300 script -qfec 'stty rows 24 columns 80; $1' /dev/null"; fi
     : >"$out" # the one before it left something there
     set -m
     eval "TERM=xterm $1" >"$out" 2>&1 </dev/null &
@@ -205,6 +204,29 @@ follow() {
     done < <(lines_of "$1"; echo H end)
     end_busy
     [ "$CASES" -gt "$count" ] || not_ok "$1 shows commands"
+}
+
+# follow_each PAGE...: follows every page that has commands. A reader can open any page first, so each page starts without a
+# cluster and without the variables that the previous page exported.
+follow_each() {
+    local page
+    for page; do
+        [ -n "$(lines_of "$page" | grep '^[PC] ')" ] || continue
+        note "${page#"$TOP"/}"
+        if [ -e "$DIR/cluster.conf" ]; then
+            equals "the previous page left no error in a log" '' "$(bad_log_lines)"
+            must cluster clean
+        fi
+        unset KV_NODES KV_CLUSTER KV_DNS KV_TLS_DIR KV_KEYS
+        follow "$page"
+    done
+}
+
+# block_with PAGE TEXT: prints the first fenced block of the page that contains the text.
+block_with() {
+    awk -v wanted="$2" '
+        /^ *```/ { if (inside && index(block, wanted)) { printf "%s", block; exit } inside = !inside; block = ""; next }
+        inside { block = block $0 "\n" }' "$1"
 }
 
 # Exceptions that no page needs any more would hide a command that comes back.

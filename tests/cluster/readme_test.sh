@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# README.md and scripts/README.md, followed as typed: every command works and prints what the page says.
+# README.md and the pages under docs/, followed as typed: every command works and prints what the page says. Other tests follow
+# the reference (gate_page_test.sh), the exercises (labs_test.sh) and the deployment (deploy_test.sh).
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -8,8 +9,8 @@
 . "$(dirname "$0")/pages.sh"
 
 open_home
-follow "$TOP/README.md"
-follow "$TOP/scripts/README.md"
+mapfile -t pages < <(find "$TOP/docs" -name '*.md' ! -path "$TOP/docs/reference/*" ! -name labs.md ! -name answers.md ! -name deploy.md | sort)
+follow_each "$TOP/README.md" "${pages[@]}"
 exceptions_are_needed
-written_in_full "$TOP"/README.md "$TOP"/scripts/*.md
+written_in_full "$TOP"/README.md "$TOP"/docs/{operating,course}/*.md
 done_testing
