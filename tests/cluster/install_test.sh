@@ -95,6 +95,11 @@ example stream | sed "s/kv_connect(NULL/kv_connect(\&(struct kv_options){.nodes 
 compiles "so does the steady stream" stream "$CC" -std=gnu11 "$TMP/stream.c" "${FLAGS[@]}"
 exits "which puts all it says" 0 '^10000 puts, 0 failed$' timeout $((60 * PATIENCE)) "$TMP/stream"
 
+sed -n '/^```c$/,/^```$/{/^```/!p}' "$ROOT/share/doc/gureum/docs/reference/c-api.md" |
+    sed "s/{.nodes = /{.timeout_ms = $DEADLINE_MS, .nodes = /" >"$TMP/page.c"
+compiles "the example of the installed reference page compiles" page "$CC" -std=gnu11 "$TMP/page.c" "${FLAGS[@]}"
+exits "and reads and counts" 0 '^greeting = hello.visits = 1$' timeout $((60 * PATIENCE)) "$TMP/page"
+
 apps=$TOP/tests/cluster/apps
 compiles "an application with functions named as libkv's inner ones links" own_names "$CC" -std=gnu11 "$apps/own_names.c" "${FLAGS[@]}"
 exits "and they are not called" 0 '^2 found$' timeout $((60 * PATIENCE)) "$TMP/own_names" "$KV_NODES"
