@@ -231,9 +231,7 @@ enum kv_flag {
     KV_EXPLAIN = 1 << 2,      /* tell the story: `trace` */
     KV_LOCAL = 1 << 3,        /* get: the addressed node's own copy, no other node is asked */
     KV_THROUGH_NODE = 1 << 4, /* a node coordinates, also where this library could */
-    KV_UNTIL =
-        1 << 5, /* ttl_ms is no span but a time, here, in an update and in the result: milliseconds since
-                                 1970 by the cluster's clock */
+    KV_UNTIL = 1 << 5,        /* every ttl_ms, also the result's, is a time on the clock of kv_time_ms */
 };
 
 /* How one request differs from the handle's options; NULL or zero: it does not. */
@@ -297,8 +295,7 @@ struct kv_result {
     uint32_t attempts;       /* how often it was sent: more than once are retries and hedges */
     uint32_t trace_count;    /* KV_EXPLAIN */
     const struct kv_trace *trace;
-    bool
-        from_homes; /* get: this library has asked homes of the key itself, so a cache may keep it (kv_follow.h) */
+    bool from_homes; /* get: libkv asked the key's replicas itself, so a cache may keep it (kv_follow.h) */
 };
 
 typedef void (*kv_result_fn)(const struct kv_result *result, void *arg);
@@ -333,6 +330,7 @@ struct kv_scan_page {
     const char *message;
     bool done;             /* nothing is behind `next` */
     bool complete;         /* enough homes of every partition took part: no acknowledged key is missing */
+    bool all_answered;     /* every node that is up took part. Always false from nodes older than 0.4.0 */
     struct kv_cursor next; /* where to go on */
     uint32_t count;        /* may be 0 although more follows */
     const struct kv_scan_entry *entries;
@@ -351,8 +349,9 @@ int kv_scan(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_curs
 
 enum kv_member_state { KV_ALIVE = 0, KV_SUSPECT = 1, KV_DEAD = 2, KV_LEFT = 3 };
 
-/* What a node is to the ring. Being dead and being out of the ring are different things: only a change that
- * somebody asked for moves data. */
+/* What a node is to the ring. A dead node remains a member at first. Data moves when an operator changes
+ * the ring, and also after a failure: other nodes re-replicate the data of a node that stays down (kvd
+ * --copies-after), and later evict that node (kvd --evict-after). */
 enum kv_ring_state {
     KV_RING_NONE = 0, /* no member (yet) */
     KV_RING_NORMAL = 1,
@@ -410,8 +409,8 @@ struct kv_status {
     uint32_t copies_due;       /* partitions that this node makes copies of for members that are away, */
     uint32_t copies_made;      /* those that are there, */
     uint64_t copies_ms;        /* and how long it has been at it */
-    uint32_t older_count;      /* members of an older release: until they are upgraded, */
-    const char *const *older;  /* none that stays away is set aside */
+    uint32_t older_count;      /* members older than 0.3.0: until they are upgraded, */
+    const char *const *older;  /* no node that stays down is evicted */
 };
 
 struct kv_ring {
@@ -578,6 +577,8 @@ void kv_disconnect(struct kv *kv);
 
 uint64_t kv_origin(const struct kv *kv);  /* of its stamps: random, its own */
 uint32_t kv_pending(const struct kv *kv); /* requests whose callbacks have not returned */
+uint64_t
+kv_time_ms(const struct kv *kv); /* the cluster's clock, in ms since 1970; 0 until a node is reached */
 
 #ifdef __GNUC__
 #pragma GCC visibility pop

@@ -59,7 +59,7 @@ int kv_scan_values(struct kv *kv, const void *prefix, size_t prefix_len, struct 
                    uint32_t limit, const struct kv_request *request, kv_many_fn done, void *arg);
 
 /* The same for kv_renew: of a page of keys. A node whose rows do not fit its memory reads all of them
- * for it, so there who renews often should name the keys. */
+ * for it, so there who renews often should name the keys. An empty prefix is refused (KV_E_INVALID). */
 int kv_scan_renew(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after,
                   uint32_t limit, uint64_t ttl_ms, const struct kv_request *request, kv_many_fn done,
                   void *arg);

@@ -242,6 +242,7 @@ bool client_next_effect(struct client *c, struct client_effect *out);
 /* ---- For the shell and for tests ---- */
 
 uint64_t client_origin(const struct client *c);
+uint64_t client_time_ms(const struct client *c, uint64_t now_us); /* see kv_time_ms */
 
 /* Largest frame that may come from a node: small until it is welcomed. */
 uint32_t client_frame_max_bytes(const struct client *c, uint32_t node);

@@ -179,6 +179,7 @@ int client_result_scan(struct client *c, struct client_request *r, const struct 
         return KV_E_NO_MEMORY;
     out->done = m->done;
     out->complete = m->complete;
+    out->all_answered = m->all_answered;
     out->next = (struct kv_cursor){m->next.token, next.data, next.len};
     out->count = m->count;
     out->entries = entries;

@@ -522,6 +522,11 @@ uint64_t kv_origin(const struct kv *kv)
     return kv ? client_origin(kv->core) : 0;
 }
 
+uint64_t kv_time_ms(const struct kv *kv)
+{
+    return kv ? client_time_ms(kv->core, kv_now_us()) : 0;
+}
+
 uint32_t kv_pending(const struct kv *kv)
 {
     return kv && !kv_inherited(kv) ? kv->outstanding : 0;

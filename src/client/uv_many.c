@@ -91,8 +91,11 @@ static void finish(struct many *m)
         const struct kv_result *r = one->answer ? &one->answer->result : &one->refused;
         if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
             say_failure(out, r->status, r->message);
-        if (m->page && r->status == KV_E_NOT_FOUND)
+        if (m->page && r->status == KV_E_NOT_FOUND) {
+            /* The scan saw the key, so without a proof of absence its value may be on a node that is down. */
+            out->complete &= r->proven || m->update.what != KV_READ;
             continue;
+        }
         m->keys[out->count] = m->keys[i];
         m->results[out->count++] = r;
     }
@@ -264,6 +267,8 @@ int kv_scan_renew(struct kv *kv, const void *prefix, size_t prefix_len, struct k
                   void *arg)
 {
     struct many *m;
+    if (prefix_len == 0)
+        return kv_refuse(KV_E_INVALID, "the prefix is empty, which would change the TTL of every key");
     int rc = many_make(kv, request, done, arg, &m);
     if (rc != KV_OK)
         return rc;

@@ -310,14 +310,19 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
     return KV_OK;
 }
 
-static int judge(const struct scans *all, const struct scan *s, bool is_complete)
+static uint32_t count_answered(const struct scan *s)
 {
     uint32_t answered = 0;
     for (uint32_t i = 0; i < s->asked_count; i++)
         answered += s->asked[i].state == ASKED_ANSWERED;
+    return answered;
+}
+
+static int judge(const struct scans *all, const struct scan *s, bool is_complete)
+{
     if (s->asked_count == 0 || !all->ring)
         return KV_E_UNAVAILABLE;
-    if (answered == 0)
+    if (count_answered(s) == 0)
         return KV_E_TIMEOUT;
     return s->strict_complete && !is_complete ? KV_E_UNAVAILABLE : KV_OK;
 }
@@ -334,6 +339,7 @@ static void finish(struct scans *all, struct scan *s, const struct step *at)
         page->complete = is_complete;
     else
         page->count = 0;
+    page->all_answered = page->status == KV_OK && count_answered(s) == s->asked_count;
     heap_remove(&all->timers, &s->timer);
     scan_clear(s);
 }

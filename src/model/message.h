@@ -233,8 +233,9 @@ struct scan_entry {
 
 struct msg_scan_page {
     int32_t status;
-    uint8_t done;     /* nothing behind `next` */
-    uint8_t complete; /* enough homes of every partition answered */
+    uint8_t done;         /* nothing behind `next` */
+    uint8_t complete;     /* enough homes of every partition answered */
+    uint8_t all_answered; /* every member that the coordinator could reach answered */
     struct cursor next;
     uint32_t count;
     const struct scan_entry *entries;

@@ -60,6 +60,7 @@ static void scan_page_encode(struct encoder *e, const struct message *m)
     body.status = page->status;
     body.done = page->done;
     body.complete = page->complete;
+    body.all_answered = page->all_answered;
     body.next = &next;
     wire_put_body(e, &body);
     entries_encode(e, page->entries, page->count);
@@ -73,6 +74,7 @@ static void scan_page_decode(struct decoder *d, const void *body, struct message
         .status = wire_take_status(d, b->status),
         .done = b->done != 0,
         .complete = b->complete != 0,
+        .all_answered = b->all_answered != 0,
         .next = wire_take_cursor(d, b->next),
         .count = entries ? (uint32_t)b->n_entries : 0,
         .entries = entries,

@@ -37,9 +37,9 @@ within 30 catches || die "kvcli backup catches SIGINT"
 kill -INT "$job"
 wait "$job"
 equals "Ctrl-C ends a backup" 130 "$?"
-matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; the same command goes on' "$(cat "$TMP/backup.err")"
+matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; run the same command' "$(cat "$TMP/backup.err")"
 if [ -e "$backup/part-000001" ]; then
-    exits "what is there is no whole backup" 2 'is not finished: kvcli backup goes on' kvcli restore "$backup"
+    exits "what is there is no whole backup" 2 'is not finished; kvcli backup resumes' kvcli restore "$backup"
 fi
 must kvcli fault clear
 must cluster kill 2 4 # two are the homes of some keys: it has to wait for those
@@ -53,8 +53,8 @@ equals "a backup while nodes die" 0 "$?"
 matches "tells what it has" '^[0-9]+ keys in .*/backup, ' "$(cat "$TMP/backup.out" "$TMP/backup.err")"
 kill "$writer"
 wait "$writer" 2>/dev/null
-exits "a whole backup is not written over" 2 'is a whole backup of .*name another directory' kvcli backup "$backup"
-exits "nor is another directory" 2 'has other files in it' kvcli backup "$TMP"
+exits "a whole backup is not written over" 2 'already holds a finished backup from .*name another directory' kvcli backup "$backup"
+exits "nor is another directory" 2 'contains other files' kvcli backup "$TMP"
 must cluster down
 
 up three --nodes 3 --sync none
@@ -80,6 +80,6 @@ rm "$backup/part-000001"
 if [ "$parts" -gt 1 ]; then
     exits "and a part that is missing" 6 'part-000001 is missing' kvcli restore "$backup"
 fi
-exits "no backup" 2 'no backup is there|cannot read' kvcli restore "$TMP/none"
+exits "no backup" 2 'holds no backup|cannot read' kvcli restore "$TMP/none"
 
 done_testing

@@ -307,7 +307,7 @@ done
 check "page by page it finds the same" cmp <(grep . "$TMP/scanned" | sort) <(cut -f1 "$TMP/scan.tsv" | sed "s/.*/\$'&'/" | sort)
 exits "JSON of scan" 0 '^\{"key":"scan/[0-9]+\\t","size":[0-9]+,"stamp":"' kvcli --json scan scan/ --limit 1
 printf 'good\t1\nno tab here\nbad escape\t\\q\n\tno key\nalso good\t2\n' >"$TMP/bad.tsv"
-exits "load says which lines are none" 6 'line 2: no KEY<TAB>VALUE.*line 3: .*line 4: ' kvcli load --format dump "$TMP/bad.tsv"
+exits "load says which lines are none" 6 'line 2: expected KEY<TAB>VALUE.*line 3: .*line 4: ' kvcli load --format dump "$TMP/bad.tsv"
 matches "and counts both" '^2 loaded, 3 failed, ' "$out"
 equals "and loads the others" '1 2' "$(kvcli get good) $(kvcli get 'also good')"
 seq 1000 >"$TMP/bad.tsv"
@@ -325,7 +325,7 @@ kill -INT "$job"
 wait "$job"
 equals "Ctrl-C ends it" 130 "$?"
 matches "with the number of lines that it loaded" '^[1-9][0-9]* loaded, 0 failed, ' "$(cat "$TMP/load")"
-matches "and up to which it came" '^kvcli: interrupted after line [1-9][0-9]*; no line behind it was begun' "$(cat "$TMP/load.err")"
+matches "and up to which it came" '^kvcli: interrupted after line [1-9][0-9]*; later lines were not read' "$(cat "$TMP/load.err")"
 equals "which are as many" "$(cut -d' ' -f1 "$TMP/load")" "$(sed 's/.*after line \([0-9]*\);.*/\1/' "$TMP/load.err")"
 rm "$TMP/long.tsv"
 seq -f $'dumped/%g\tvalue' 3000 >"$TMP/many.tsv"
@@ -336,7 +336,7 @@ within 30 catches || die "kvcli dump catches SIGINT"
 kill -INT "$job"
 wait "$job"
 equals "Ctrl-C ends a dump" 130 "$?"
-matches "which says that it is not whole" 'kvcli: interrupted: not all keys are in what was written' "$(cat "$TMP/dump.err")"
+matches "which says that it is not whole" 'kvcli: interrupted: the dump is incomplete' "$(cat "$TMP/dump.err")"
 must kvcli fault clear
 exits "check says what is missing" 1 'line 1: absent: missing' kvcli check <(printf 'absent\tx\n')
 

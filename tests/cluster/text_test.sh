@@ -109,12 +109,29 @@ equals "... keeps the spaces in its fields" ' a b ' "$(kvcli get name)"
 equals "... and an empty one is an empty value" '' "$(kvcli get none)"
 exits "... check agrees" 0 '^2 equal' kvcli check "$TMP/file.csv"
 must kvcli put name 'a b'
-exits "... and sees a space that is missing" 1 'line 4: name: another value' kvcli check "$TMP/file.csv"
+exits "... and sees a space that is missing" 1 'line 4: name: the stored value differs' kvcli check "$TMP/file.csv"
 kvcli --json dump name | sed '1s/^/[/; $!s/$/,/; $s/$/]/' >"$TMP/file.json"
 exits "an array of JSON" 0 '^1 loaded' kvcli load "$TMP/file.json"
 printf 'good\t1\nno tab\nalso good\t2\n' >"$TMP/file"
 exits "lines that are none go to --failed" 6 '2 loaded, 1 failed.*line 2: ' kvcli load "$TMP/file" --failed "$TMP/failed"
 equals "... as they were" 'no tab' "$(cat "$TMP/failed")"
+
+printf 'value\tkey\nAnn\tname\nno key\t\n' >"$TMP/file"
+exits "a header row is reported" 6 '1 loaded, 1 failed.*line 1 is a header row' kvcli load "$TMP/file" --failed "$TMP/failed"
+equals "... and selects the columns" Ann "$(kvcli get name)"
+equals "... also in the file of failed rows" $'value\tkey\nno key\t' "$(cat "$TMP/failed")"
+exits "--failed does not overwrite the input" 2 'would overwrite the input' kvcli load "$TMP/failed" --failed "$TMP/failed"
+must kvcli put key value
+kvcli dump key >"$TMP/file"
+must kvcli del key
+loads "a dumped row that looks like a header is data" key value
+echo '[{"key":"name","flags":7,"value":"aGVsbG8="}]' >"$TMP/file"
+loads "an export of Consul" name hello
+matches "... with a warning about its flags" 'export of Consul.*flags of 1 key' "$err"
+echo '{"header":{"revision":2},"kvs":[{"key":"bmFtZQ==","value":"aGk=","lease":7}],"more":true}' >"$TMP/file"
+loads "an export of etcd" name hi
+matches "... with warnings about --limit and leases" 'incomplete export.*1 key had an etcd lease' "$err"
+exits "renew refuses a quoted empty prefix" 2 'is empty' kvcli renew --prefix "\$''" --ttl 1
 
 # ---- what dump writes load restores ----
 

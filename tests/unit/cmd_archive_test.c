@@ -32,6 +32,7 @@ static int setup(void **state)
             fine &= archive_add(&p, &ROWS[i]) == KV_OK;
         p.to.token = (uint64_t)part * 1000;
         p.last = part == 2;
+        p.coverage = part == 2 ? COVERAGE_GAPS : COVERAGE_ALL;
         fine &= buf_set(&p.to.key, bytes_str("key")) == KV_OK && archive_write(dir, &p) == KV_OK;
     }
     archive_part_deinit(&p);
@@ -61,6 +62,7 @@ static void test_comes_back(void **state)
     assert_true(archive_follows(&one, &two));
     assert_false(archive_follows(&two, &one));
     assert_true(!one.last && two.last);
+    assert_true(one.coverage == COVERAGE_ALL && two.coverage == COVERAGE_GAPS);
     assert_int_equal(one.keys, COUNT);
     assert_int_equal(two.keys, 2 * COUNT);
     for (size_t i = 0; i < COUNT; i++) {

@@ -99,6 +99,36 @@ static void test_found_out(void **state)
         {BYTES("sep=;\na;1,5\n"), "a=1,5|", NULL},
         {BYTES("{\"key\":\"a\",\"value\":\"x\\ny\"}\n\n{\"key\":{\"base64\":\"Yg==\"},\"value\":\"\"}\n{}\n"),
          "a=x\ny|b=|!4|", NULL},
+        /* Header rows. */
+        {BYTES("key\tvalue\na\t1\t2\nkey\tvalue\n"), "a=1\t2|key=value|", NULL},
+        {BYTES("Value \tKEY\t\r\n1\ta\t\r\n\tb\r\n2\tc\td\r\n3\t\r\n"), "a=1|b=|!4|!5|", NULL},
+        {BYTES("id\tkey\tvalue\tnote\n7\ta\t1\tx\n8\tb\t2\n9\tc\n"), "a=1|b=2|!4|", NULL},
+        {BYTES("Ports\nkey\tvalue\na\t1\n"), "a=1|", "!1|a=1|"},
+        {BYTES("By\tKim\n\nvalue\tkey\n1\ta\n"), "a=1|", "By=Kim|value=key|1=a|"},
+        {BYTES("a\t1\nkey\tvalue\n"), "a=1|key=value|", NULL},
+        {BYTES(LINES_MARK "\nkey\tvalue\n"), "key=value|", NULL},
+        /* Consul. */
+        {BYTES("[\n\t{\n\t\t\"key\": \"a\",\n\t\t\"flags\": 18446744073709551615,\n\t\t\"value\": "
+               "\"aGVsbG8=\"\n\t},\n"
+               "\t{\n\t\t\"key\": \"dir/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n"),
+         "a=hello|dir/=|", NULL},
+        {BYTES("[{\"key\":\"a\",\"flags\":0,\"value\":\"hello\"},{\"key\":\"b\",\"flags\":0,\"value\":\"a=b="
+               "\"}]"),
+         "!1|!1|", NULL},
+        {BYTES("[{\"key\":\"a\",\"flags\":0,\"value\":\"MQ==\",\"namespace\":\"x\"},\n"
+               " {\"key\":\"a\",\"flags\":0,\"value\":\"Mg==\",\"namespace\":\"y\"}]"),
+         "a=1|!2|", NULL},
+        /* etcd. */
+        {BYTES("{\"header\":{\"cluster_id\":14096901853929329314,\"revision\":6},\"kvs\":[{\"key\":\"YQ==\","
+               "\"version\":1,\"value\":\"aGk=\"},{\"key\":\"Yg==\"},{\"key\":\"?\"}],\"count\":3}\n"
+               "{\"header\":{\"revision\":6}}\n{\"kvs\":[{\"key\":\"Yw==\",\"value\":\"MQ==\"}]}\n"),
+         "a=hi|b=|!1|c=1|", NULL},
+        {BYTES("{\n  \"kvs\": [\n    {\"key\": \"YQ==\", \"value\": \"MQ==\"},\n    {\"key\": \"Yg==\"}\n  "
+               "]\n}\n"),
+         "a=1|b=|", NULL},
+        {BYTES("{\"kvs\":[{\"key\":\"YQ==\"}]}\n"), "refused: no key of this etcd export has a value", NULL},
+        {BYTES("{\"key\":\"a\",\"value\":\"1\"}\n{\"status\":\"unavailable\",\"complete\":false}\n"), "a=1|",
+         NULL},
         /* Encodings. */
         {BYTES("a\tcaf\xe9\n"), "refused: line 1 is not UTF-8", NULL},
         {BYTES("\xff\xfe"
@@ -128,7 +158,7 @@ static void test_named(void **state)
         {FORMAT_TEXT, "f", "windows-1252", BYTES("a\tcaf\xe9\n"), "a=café|"},
         {FORMAT_TEXT, "f", "shift_jis", BYTES("a\t\x95\x5c\n"), "a=表|"}, /* a backslash in it */
         {FORMAT_TEXT, "f", "none", BYTES("a\tcaf\xe9\n"), "a=caf\xe9|"},
-        {FORMAT_TEXT, "f", "klingon", BYTES("a\t1\n"), "refused: no encoding is named 'klingon'"},
+        {FORMAT_TEXT, "f", "klingon", BYTES("a\t1\n"), "refused: unknown encoding 'klingon'"},
         {FORMAT_TEXT, "f.CSV", NULL, BYTES("a,1\n"), "a=1|"},
         {FORMAT_TEXT, "f.csv", NULL, BYTES("a\t1,2\n"), "a=1,2|"}, /* has tabs, whatever it is called */
         {FORMAT_CSV, "f", NULL, BYTES("Key,Value\r\nport,5432\r\n\"a, b\",\"say \"\"hi\"\"\"\r\n,\r\n"),
@@ -163,7 +193,12 @@ static void test_named(void **state)
         {FORMAT_TEXT, "f", NULL, BYTES("{a\tb\n"), "{a=b|"},
         /* Saved with tabs under the old name. */
         {FORMAT_TEXT, "f.csv", NULL, BYTES("key\tvalue\na\t\"1,2\"\n"), "a=1,2|"},
-        {FORMAT_TEXT, "f", NULL, BYTES("key\tvalue\na\t1\n"), "key=value|a=1|"},
+        {FORMAT_TSV, "f", NULL, BYTES("key\tvalue\na\t1\n"), "key=value|a=1|"},
+        /* A named format turns the detection of exports off, or on. */
+        {FORMAT_JSON, "f", NULL, BYTES("{\"key\":\"a\",\"flags\":0,\"value\":\"aGk=\"}"), "a=aGk=|"},
+        {FORMAT_CONSUL, "f", NULL, BYTES("[{\"key\":\"a\",\"value\":\"aGk=\"},{\"value\":\"\"}]"),
+         "a=hi|!1|"},
+        {FORMAT_ETCD, "f", NULL, BYTES("{\"kvs\":[{\"key\":\"YQ==\"}]}\n{\"key\":\"b\"}\n"), "a=|!2|"},
     };
     for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++)
         is(read_all(file_of(CASES[i].content), CASES[i].name, CASES[i].format, CASES[i].encoding),

@@ -24,6 +24,8 @@ static struct stored {
 static uint32_t old_copies; /* every so many-th key has an old copy, which a get with r = 1 finds; 0: none */
 static uint32_t hidden_for, scans_fail, scans_incomplete, gets, scans;
 static uint64_t now_ms;
+static bool all_answered, rereplicated;
+static enum coverage coverage; /* of the last sweep */
 
 static int by_token(const void *a, const void *b)
 {
@@ -60,6 +62,12 @@ const char *kv_reason(void)
     return "";
 }
 
+struct outage outage_ask(const struct cli *cli, struct kv *kv, const char *via)
+{
+    assert_string_equal(via, "n1");
+    return (struct outage){.rereplicated = rereplicated};
+}
+
 void kv_wait(struct kv *kv)
 {
     (void)kv;
@@ -89,8 +97,12 @@ int kv_scan(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_curs
             const struct kv_request *request, kv_scan_fn done, void *arg)
 {
     static struct kv_scan_entry entries[SWEEP_ROWS_MAX];
-    struct kv_scan_page page = {
-        .message = "", .entries = entries, .done = true, .complete = !scans_incomplete};
+    struct kv_scan_page page = {.message = "",
+                                .entries = entries,
+                                .done = true,
+                                .complete = !scans_incomplete,
+                                .all_answered = all_answered,
+                                .coordinator = "n1"};
     (void)kv, (void)prefix, (void)prefix_len, (void)request;
     scans++;
     scans_incomplete -= scans_incomplete > 0;
@@ -124,17 +136,18 @@ static int setup(void **state)
     }
     qsort(keys, KEYS, sizeof keys[0], by_token);
     old_copies = hidden_for = scans_fail = scans_incomplete = gets = scans = 0;
+    all_answered = rereplicated = false;
     return 0;
 }
 
 /* Goes through all pages; returns how many rows there were, each with its newest value. */
-static uint32_t sweep(bool whole, uint32_t *without, int *status)
+static uint32_t sweep(bool waits, uint32_t *without, int *status)
 {
     static struct sweep s;
     struct cli cli = {0};
     uint32_t rows = 0;
     uint64_t last = 0;
-    s = (struct sweep){.cli = &cli, .whole = whole, .patience_ms = 5000};
+    s = (struct sweep){.cli = &cli, .waits = waits, .patience_ms = 60000};
     *without = 0;
     do {
         *status = sweep_next(&s, NULL);
@@ -149,6 +162,7 @@ static uint32_t sweep(bool whole, uint32_t *without, int *status)
                 ++*without;
         }
     } while (*status == KV_OK && !s.done);
+    coverage = s.coverage;
     sweep_deinit(&s);
     return rows;
 }
@@ -193,8 +207,9 @@ static void test_values_that_are_away(void **state)
     assert_int_equal(sweep(true, &without, &status), KEYS);
     assert_int_equal(without, 0);
     hidden_for = UINT32_MAX;
-    assert_int_equal(sweep(true, &without, &status), 0);
-    assert_int_equal(status, KV_E_UNAVAILABLE);
+    assert_int_equal(sweep(true, &without, &status), KEYS);
+    assert_int_equal(without, 1);
+    assert_int_equal(coverage, COVERAGE_GAPS);
     assert_int_equal(sweep(false, &without, &status), KEYS);
     assert_int_equal(without, 1);
 }
@@ -210,6 +225,28 @@ static void test_scans_that_fail(void **state)
     scans_fail = UINT32_MAX;
     assert_int_equal(sweep(true, &without, &status), 0);
     assert_int_equal(status, KV_E_TIMEOUT);
+}
+
+/* An incomplete scan suffices only if all live nodes answered and hold every partition. Otherwise the sweep
+ * waits once, and then takes what there is. */
+static void test_nodes_that_are_down(void **state)
+{
+    uint32_t without;
+    int status;
+    for (int i = 0; i < 4; i++) {
+        uint64_t begun_ms = now_ms;
+        all_answered = i & 1;
+        rereplicated = i & 2;
+        scans_incomplete = UINT32_MAX;
+        assert_int_equal(sweep(true, &without, &status), KEYS);
+        assert_int_equal(without, 0);
+        assert_int_equal(coverage, i == 3 ? COVERAGE_LIVE_NODES : COVERAGE_GAPS);
+        assert_in_range(now_ms - begun_ms, i == 3 ? 0 : 60000, i == 3 ? 2000 : 62000);
+    }
+    all_answered = false;
+    scans_incomplete = 5;
+    assert_int_equal(sweep(true, &without, &status), KEYS);
+    assert_int_equal(coverage, COVERAGE_ALL);
 }
 
 /* Large values make small pages. */
@@ -231,6 +268,7 @@ int main(void)
         cmocka_unit_test_setup(test_keys_that_go, setup),
         cmocka_unit_test_setup(test_values_that_are_away, setup),
         cmocka_unit_test_setup(test_scans_that_fail, setup),
+        cmocka_unit_test_setup(test_nodes_that_are_down, setup),
         cmocka_unit_test_setup(test_memory_is_bounded, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

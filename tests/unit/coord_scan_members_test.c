@@ -16,6 +16,7 @@ static void without_enough_homes_a_page_is_not_complete(void **state)
     serve_all(w, "");
     assert_int_equal(w->page.status, KV_OK);
     assert_int_equal(w->page.complete, 0);
+    assert_true(w->page.all_answered);
     assert_int_equal(w->page.count, 500); /* still, one home of everything is there */
     struct msg_scan q = {.strict_complete = 1, .timeout_us = 1000000};
     ask_raw(w, &q);
@@ -86,6 +87,7 @@ static void the_silent_are_waited_for_with_patience(void **state)
         assert_int_equal(w->now.mono_us - began_us, wait_us);
         assert_int_equal(w->page.status, silent < 5 ? KV_OK : KV_E_TIMEOUT);
         assert_int_equal(w->page.complete, silent == 1);
+        assert_false(w->page.all_answered);
         w->letter_count = 0;
     }
     world_destroy(w);

@@ -15,6 +15,7 @@
 #define NAME_BYTES    32
 #define FILE_MAX      (1u << 30) /* a page of values above a part that is nearly full, and one large value */
 #define CHECKSUM_SIZE 8u
+#define TRAILER_SIZE  2u
 
 void archive_part_deinit(struct archive_part *p)
 {
@@ -56,13 +57,17 @@ static int put_part(struct buf *out, const struct archive_part *p)
         return rc;
     buf_append(out, bytes_str(MAGIC));
     buf_append_be32(out, p->number);
-    buf_append_be32(out, p->last);
+    buf_append_be32(out, p->last && p->coverage != COVERAGE_GAPS);
     buf_append_be64(out, p->begun_ms);
     buf_append_be64(out, p->keys);
     put_place(out, &p->from);
     put_place(out, &p->to);
     buf_append_be32(out, p->count);
     buf_append(out, buf_bytes(&p->rows));
+    if (p->coverage != COVERAGE_ALL) {
+        buf_append_byte(out, (uint8_t)p->coverage);
+        buf_append_byte(out, p->last);
+    }
     return buf_append_be64(out, hash64(buf_bytes(out)));
 }
 
@@ -127,6 +132,20 @@ static int take_place(struct bytes *in, struct archive_place *out)
     return rc ? rc : buf_set(&out->key, key);
 }
 
+static void take_trailer(struct archive_part *p)
+{
+    struct archive_part end = {.left = p->left};
+    struct archive_row row;
+    for (uint32_t i = 0; i < p->count && archive_next(&end, &row);)
+        i++;
+    p->coverage = COVERAGE_ALL;
+    if (end.left.len != TRAILER_SIZE)
+        return;
+    p->coverage = end.left.data[0] == COVERAGE_LIVE_NODES ? COVERAGE_LIVE_NODES : COVERAGE_GAPS;
+    p->last = end.left.data[1];
+    p->left.len -= TRAILER_SIZE;
+}
+
 static int take_part(struct bytes in, struct archive_part *p)
 {
     struct bytes magic;
@@ -143,6 +162,8 @@ static int take_part(struct bytes in, struct archive_part *p)
     rc = rc ? rc : bytes_take_be32(&in, &p->count);
     p->last = last;
     p->left = in;
+    if (rc == KV_OK)
+        take_trailer(p);
     return rc == KV_E_MALFORMED ? KV_E_CORRUPT : rc;
 }
 

@@ -8,6 +8,9 @@
  *     from: token u64, length u32, key | to: the same
  *     rows u32, each: length of key u32 | length of value u32 | expires u64 | key | value
  *       expires: in ms since 1970; 0: never
+ *     only if the backup so far may lack keys: coverage u8 (enum coverage) | last u8
+ *       Release 0.3.0 ignores these two bytes. With COVERAGE_GAPS, `last` in the first line is always 0, so that
+ *       0.3.0 also asks for --partial.
  *     checksum u64: XXH3 of everything before
  *
  * Numbers are big-endian. */
@@ -25,6 +28,13 @@ struct archive_place {
     struct buf key;
 };
 
+/* How much of the cluster's data was read, from best to worst. The numbers are stored. */
+enum coverage {
+    COVERAGE_ALL = 0,
+    COVERAGE_LIVE_NODES = 1, /* all but the writes that reached only nodes that are down (outage.h) */
+    COVERAGE_GAPS = 2,       /* any key may be missing or out of date */
+};
+
 struct archive_row {
     struct bytes key, value;
     uint64_t expires_ms;
@@ -33,6 +43,7 @@ struct archive_row {
 struct archive_part {
     uint32_t number; /* from 1 */
     bool last;
+    enum coverage coverage; /* up to and with this part */
     uint64_t begun_ms, keys;
     struct archive_place from, to;
     uint32_t count;

@@ -26,19 +26,20 @@ struct backup {
     struct archive_part part;
     struct cli_progress progress;
     uint64_t bytes, keys_before;
+    uint64_t unreadable; /* keys whose values could not be read */
 };
 
 int backup_open(const char *path, bool write)
 {
     if (write && mkdir(path, 0700) != 0 && errno != EEXIST) {
-        fprintf(stderr, "kvcli: cannot make %s: %m\n", path);
+        fprintf(stderr, "kvcli: cannot create %s: %m\n", path);
         return -1;
     }
     int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir < 0)
         fprintf(stderr, "kvcli: cannot read %s: %m\n", path);
     if (dir >= 0 && flock(dir, (write ? LOCK_EX : LOCK_SH) | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        fprintf(stderr, "kvcli: %s: another backup or restore is at work there\n", path);
+        fprintf(stderr, "kvcli: %s: another backup or restore is using this directory\n", path);
         close(dir);
         return -1;
     }
@@ -62,26 +63,29 @@ static int resume(struct backup *b)
     int rc = archive_last(b->dir, &last, &other);
     if (rc == KV_OK && last == 0 && !other) {
         b->part.number = 1;
-        b->part.begun_ms = cli_now_ms();
+        b->part.begun_ms = cli_cluster_ms(b->cli);
+        if (b->part.begun_ms == 0) /* the date only labels the backup */
+            b->part.begun_ms = (uint64_t)time(NULL) * 1000;
         return EXIT_OK;
     }
     if (rc == KV_OK && last == 0) {
-        fprintf(stderr, "kvcli: %s has other files in it; name a directory that is empty, or none yet\n",
-                b->path);
+        fprintf(stderr, "kvcli: %s contains other files; name a new or empty directory\n", b->path);
         return EXIT_USAGE;
     }
     rc = rc ? rc : archive_read(b->dir, last, &b->part);
     if (rc != KV_OK) {
-        fprintf(stderr, "kvcli: %s/part-%06u: %s; without it the backup goes on from the part before\n",
+        fprintf(stderr,
+                "kvcli: %s/part-%06u: %s; delete this file to resume the backup from the previous part\n",
                 b->path, last, rc == KV_E_IO ? strerror(errno) : kv_error_text(rc));
         return EXIT_REFUSED;
     }
     if (b->part.last) {
-        fprintf(stderr, "kvcli: %s is a whole backup of %s; name another directory for a new one\n", b->path,
+        fprintf(stderr, "kvcli: %s already holds %s backup from %s; name another directory\n", b->path,
+                b->part.coverage == COVERAGE_GAPS ? "an incomplete" : "a finished",
                 date(b->part.begun_ms, text));
         return EXIT_USAGE;
     }
-    fprintf(stderr, "kvcli: goes on with the backup of %s, which has %llu %s\n", date(b->part.begun_ms, text),
+    fprintf(stderr, "kvcli: resuming the backup from %s, which has %llu %s\n", date(b->part.begun_ms, text),
             (unsigned long long)b->part.keys, human_word(b->part.keys, "key", "keys"));
     b->keys_before = b->part.keys;
     b->part.number++;
@@ -94,6 +98,10 @@ static int add_page(struct backup *b, const struct sweep *s)
 {
     for (uint32_t i = 0; i < s->count; i++) {
         const struct sweep_row *row = &s->rows[i];
+        if (row->status != KV_OK) {
+            b->unreadable++;
+            continue;
+        }
         int rc = archive_add(&b->part, &(struct archive_row){row->key, row->value, row->expires_ms});
         if (rc != KV_OK)
             return rc;
@@ -101,6 +109,7 @@ static int add_page(struct backup *b, const struct sweep *s)
     }
     b->part.to.token = s->token;
     b->part.last = s->done;
+    b->part.coverage = s->coverage;
     return buf_set(&b->part.to.key, buf_bytes(&s->after));
 }
 
@@ -112,6 +121,26 @@ static int write_part(struct backup *b)
         fprintf(stderr, "kvcli: %s: %s\n", b->path, rc == KV_E_IO ? strerror(errno) : kv_error_text(rc));
     }
     return rc;
+}
+
+static int report_coverage(const struct backup *b, const struct sweep *s)
+{
+    if (s->coverage == COVERAGE_LIVE_NODES)
+        fprintf(stderr,
+                "kvcli: warning: %s %s down; the backup lacks any writes that reached no other node\n",
+                s->outage.down_count ? s->outage.down : "some nodes",
+                human_word(s->outage.down_count, "is", "are"));
+    if (s->coverage != COVERAGE_GAPS)
+        return EXIT_OK;
+    if (b->unreadable)
+        fprintf(stderr, "kvcli: %llu %s could not be read: %s\n", (unsigned long long)b->unreadable,
+                human_word(b->unreadable, "key", "keys"), s->message);
+    fprintf(stderr,
+            "kvcli: incomplete: the backup has the %llu %s that could be read, but others may be missing or "
+            "out of "
+            "date. Restoring it needs --partial. Take another backup when kvcli health succeeds\n",
+            (unsigned long long)b->part.keys, human_word(b->part.keys, "key", "keys"));
+    return EXIT_UNAVAILABLE;
 }
 
 /* Page by page. Whatever ends it, what was read is written first. */
@@ -136,11 +165,11 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
         return EXIT_REFUSED;
     if (rc != KV_OK) {
         const char *why = rc == KV_E_CLOSED ? "interrupted" : *s->message ? s->message : kv_error_text(rc);
-        fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; the same command goes on from there\n", why,
+        fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; run the same command to resume\n", why,
                 (unsigned long long)b->part.keys, human_word(b->part.keys, "key is", "keys are"));
         return cli_exit_of(rc);
     }
-    return EXIT_OK;
+    return report_coverage(b, s);
 }
 
 static void summary(const struct backup *b, int status, double seconds)
@@ -148,9 +177,10 @@ static void summary(const struct backup *b, int status, double seconds)
     char bytes[HUMAN_MAX];
     uint64_t keys = b->part.keys;
     if (b->cli->json)
-        json_print(json_pack("{s:s, s:I, s:i, s:I, s:f}", "status", status == EXIT_OK ? "ok" : "failed",
+        json_print(json_pack("{s:s, s:I, s:i, s:I, s:f, s:b}", "status", status == EXIT_OK ? "ok" : "failed",
                              "keys", (json_int_t)keys, "parts", (int)b->part.number - 1, "bytes",
-                             (json_int_t)b->bytes, "seconds", seconds));
+                             (json_int_t)b->bytes, "seconds", seconds, "complete",
+                             status == EXIT_OK && b->part.coverage == COVERAGE_ALL));
     else if (status == EXIT_OK)
         printf("%llu %s in %s, %s, %.1f s, %.0f/s\n", (unsigned long long)keys,
                human_word(keys, "key", "keys"), b->path, human_bytes((double)b->bytes, bytes), seconds,
@@ -166,7 +196,11 @@ int cmd_backup(struct cli *cli)
         return EXIT_USAGE;
     int status = resume(&b);
     if (status == EXIT_OK) {
-        s = (struct sweep){.cli = cli, .patience_ms = PATIENCE_MS, .whole = true, .token = b.part.from.token};
+        s = (struct sweep){.cli = cli,
+                           .patience_ms = PATIENCE_MS,
+                           .waits = !(cli->given & OPT_NO_WAIT),
+                           .token = b.part.from.token,
+                           .coverage = b.part.coverage};
         b.progress.shown = isatty(STDERR_FILENO) && !cli->json;
         uint64_t begun = cli_now_ms();
         buf_clear(&cli->key); /* no prefix */

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -135,13 +136,14 @@ static void on_get(const struct kv_result *r, void *arg)
     struct item *it = arg;
     struct bulk *b = it->bulk;
     if (r->status == KV_E_NOT_FOUND) {
-        complain(b, it->number, item_key(it), r->proven ? "missing" : "missing (not proven)");
+        complain(b, it->number, item_key(it),
+                 r->proven ? "missing" : "missing (not proven, because too few replicas answered)");
         b->done++;
         b->missing++;
     } else if (r->status != KV_OK) {
         record_failed(b, it->number, item_key(it), item_raw(it), r->message);
     } else if (!bytes_eq(bytes_of(r->value, r->value_len), item_value(it))) {
-        record_failed(b, it->number, item_key(it), item_raw(it), "another value");
+        record_failed(b, it->number, item_key(it), item_raw(it), "the stored value differs");
     } else {
         b->done++;
     }
@@ -153,16 +155,15 @@ static bool bulk_is_load(const struct bulk *b)
     return strcmp(b->verb, "loaded") == 0;
 }
 
-/* A record's time to live, as it is left now. False: it is over. */
-static bool time_left(const struct bulk *b, uint64_t *ttl_ms)
+/* Gives the request the record's TTL, unless --ttl overrides it. False: the record has expired. */
+static bool apply_ttl(const struct bulk *b, struct kv_request *request)
 {
-    uint64_t at = b->records.lines.expires_ms;
-    *ttl_ms = b->request.ttl_ms;
-    if (at == 0 || b->cli->given & OPT_TTL)
+    uint64_t expires_ms = b->records.lines.expires_ms;
+    if (b->cli->given & OPT_TTL)
         return true;
-    uint64_t now = cli_now_ms();
-    *ttl_ms = at > now ? at - now : 0;
-    return at > now;
+    request->ttl_ms = expires_ms ? expires_ms : b->records.ttl_ms;
+    request->flags |= expires_ms ? (unsigned)KV_UNTIL : 0u;
+    return expires_ms == 0 || expires_ms > kv_time_ms(b->kv);
 }
 
 static void bulk_send(struct bulk *b)
@@ -171,7 +172,7 @@ static void bulk_send(struct bulk *b)
     struct bytes key = buf_bytes(&from->lines.key), value = buf_bytes(&from->lines.value);
     struct bytes raw = b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0);
     struct kv_request request = b->request;
-    if (!time_left(b, &request.ttl_ms)) {
+    if (!apply_ttl(b, &request)) {
         b->done++;
         b->expired++;
         return;
@@ -214,30 +215,57 @@ static void bulk_pump(struct bulk *b)
             b->reading = false;
             b->refused = rc;
             if (rc == KV_E_IO)
-                snprintf(b->records.problem, sizeof b->records.problem, "behind line %llu: %s",
+                snprintf(b->records.problem, sizeof b->records.problem, "after line %llu: %s",
                          (unsigned long long)b->records.lines.text.number, strerror(errno));
         }
     }
     draw_progress(b);
 }
 
+/* Reports what was guessed about the file, and what the file holds that Gureum does not store. */
+static void report_format(const struct bulk *b)
+{
+    const struct records *r = &b->records;
+    const char *path = b->cli->argv[1];
+    if (r->csv.passed)
+        fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", path,
+                (unsigned long long)r->csv.passed);
+    if (r->tsv.header_line)
+        fprintf(stderr,
+                "kvcli: %s: line %llu is a header row, and only the rows below it were read; --format tsv "
+                "reads every row as data\n",
+                path, (unsigned long long)r->tsv.header_line);
+    if (r->assumed)
+        fprintf(stderr,
+                "kvcli: %s was read as a dump of version 0.1.0; if it is plain text, use --format tsv\n",
+                path);
+    if (r->exports.seen != FORMAT_TEXT && !b->cli->format)
+        fprintf(stderr, "kvcli: %s was read as an export of %s, and decoded from base64\n", path,
+                r->exports.seen == FORMAT_CONSUL ? "Consul" : "etcd");
+    if (r->exports.truncated)
+        fprintf(stderr, "kvcli: warning: %s is an incomplete export; its source has more keys\n", path);
+    if (r->exports.flagged && bulk_is_load(b))
+        fprintf(stderr, "kvcli: warning: the Consul flags of %llu %s were not stored\n",
+                (unsigned long long)r->exports.flagged, human_word(r->exports.flagged, "key", "keys"));
+    if (r->exports.leased && bulk_is_load(b) && !(b->cli->given & OPT_TTL))
+        fprintf(stderr,
+                "kvcli: warning: %llu %s had an etcd lease and will not expire here, because the export has "
+                "no TTLs\n",
+                (unsigned long long)r->exports.leased, human_word(r->exports.leased, "key", "keys"));
+}
+
 static void summary(struct bulk *b)
 {
     if (stop_signal())
-        fprintf(stderr, "kvcli: interrupted after line %llu; no line behind it was begun\n",
+        fprintf(stderr, "kvcli: interrupted after line %llu; later lines were not read\n",
                 (unsigned long long)b->records.lines.text.number);
     if (b->refused)
-        fprintf(stderr, "kvcli: %s: %s. Nothing behind it was read\n", b->cli->argv[1],
+        fprintf(stderr, "kvcli: %s: %s. The rest of the file was not read\n", b->cli->argv[1],
                 b->refused == KV_E_NO_MEMORY ? kv_error_text(b->refused) : b->records.problem);
-    if (b->records.csv.passed)
-        fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", b->cli->argv[1],
-                (unsigned long long)b->records.csv.passed);
-    if (b->records.assumed)
-        fprintf(stderr, "kvcli: %s was read as a dump of version 0.1; if it is none, say --format tsv\n",
-                b->cli->argv[1]);
+    report_format(b);
     if (b->expired && !b->cli->json)
-        fprintf(stderr, "kvcli: %llu whose time to live is over %s left out\n",
-                (unsigned long long)b->expired, human_word(b->expired, "was", "were"));
+        fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
+                human_word(b->expired, "key was", "keys were"));
     double took = seconds() - b->begun;
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
@@ -270,6 +298,13 @@ static FILE *open_input(const char *path, uint64_t *size)
     return f;
 }
 
+static bool is_same_file(FILE *f, const char *path)
+{
+    struct stat a, b;
+    return fstat(fileno(f), &a) == 0 && S_ISREG(a.st_mode) && stat(path, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
 /* Opens what is read and, in its format, what failed is written to. EXIT_OK, or after a message another
  * status. */
 static int begin(struct bulk *b, FILE *f)
@@ -277,7 +312,7 @@ static int begin(struct bulk *b, FILE *f)
     struct cli *cli = b->cli;
     enum record_format format = FORMAT_TEXT;
     if (cli->format && !records_format(cli->format, &format))
-        return cli_usage(cli, "--format '%s': dump, tsv, csv or json", cli->format);
+        return cli_usage(cli, "--format '%s': expected " RECORD_FORMATS, cli->format);
     int rc = records_init(&b->records, f, cli->argv[1], format, cli->encoding);
     if (rc != KV_OK) {
         fprintf(stderr, "kvcli: %s: %s. Nothing was read\n", cli->argv[1],
@@ -286,12 +321,17 @@ static int begin(struct bulk *b, FILE *f)
                                    : kv_error_text(rc));
         return EXIT_USAGE;
     }
+    if (cli->failed && is_same_file(f, cli->failed))
+        return cli_usage(cli, "--failed %s would overwrite the input; name another file", cli->failed);
     if (cli->failed && !(b->failed = fopen(cli->failed, "wb"))) {
         fprintf(stderr, "kvcli: cannot write %s: %m\n", cli->failed);
         return EXIT_USAGE;
     }
     b->kv = cli_kv(cli);
-    return b->kv ? EXIT_OK : EXIT_USAGE;
+    if (!b->kv)
+        return EXIT_USAGE;
+    (void)cli_cluster_ms(cli); /* apply_ttl needs the cluster's clock, and cannot wait for it in a callback */
+    return EXIT_OK;
 }
 
 static int bulk_status(const struct bulk *b)
@@ -324,7 +364,7 @@ static int bulk_run(struct cli *cli, const char *verb)
     }
     bool lost = b.failed && ferror(b.failed);
     if (b.failed && (fclose(b.failed) != 0 || lost)) {
-        fprintf(stderr, "kvcli: %s: not all that failed could be written: %m\n", cli->failed);
+        fprintf(stderr, "kvcli: %s: not all failed records could be written: %m\n", cli->failed);
         status = EXIT_REFUSED;
     }
     records_deinit(&b.records);

@@ -81,6 +81,9 @@ const struct cli_command CLI_COMMANDS[] = {
              "  dump    the output of kvcli dump, with escapes and TTLs\n"
              "  csv     quoted fields, separated by commas, semicolons or tabs\n"
              "  json    {\"key\": \"...\", \"value\": \"...\"} objects, as --json prints them\n"
+             "  consul  the output of consul kv export\n"
+             "  etcd    the output of etcdctl get --prefix -w json\n"
+             "A header row with the words key and value selects the columns, except with --format tsv. "
              "UTF-8, UTF-16 and all line endings are detected. Other encodings need --encoding.",
      .least = 1,
      .most = 1,
@@ -106,9 +109,12 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Save all keys in a directory.",
      .help =
          "The backup holds values, TTLs and checksums. Clients may write and nodes may fail while it runs. "
-         "To resume an interrupted backup, run the same command again.",
+         "To resume an interrupted backup, run the same command again. If too many nodes are down, backup "
+         "waits up to 60 s for them or for re-replication. Then it saves the keys that it can read and exits "
+         "with 3.",
      .least = 1,
      .most = 1,
+     .options = OPT_NO_WAIT,
      .run = cmd_backup},
     {.name = "restore",
      .arguments = "DIR",
@@ -116,7 +122,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .help = "The cluster may have any size. Existing keys keep their values unless --replace is given.",
      .least = 1,
      .most = 1,
-     .options = OPT_REPLACE | OPT_PARTIAL | OPT_QUORUM,
+     .options = OPT_REPLACE | OPT_PARTIAL | OPT_NO_WAIT | OPT_QUORUM,
      .run = cmd_restore},
 
     {.section = "Monitoring",

@@ -81,7 +81,7 @@ static int field(struct records *r, size_t *at, struct buf *out, bool *quoted)
         rc = quoted_field(r, at, out);
         *at = behind_spaces(r, *at);
         if (rc == KV_OK && !at_end(r, *at))
-            rc = problem(r, "there is text behind a closing quote");
+            rc = problem(r, "unexpected text after a closing quote");
     } else {
         from += r->csv.spaced && from > 0 && text > from;
         for (*at = text; !at_end(r, *at);)
@@ -151,15 +151,15 @@ static int data_row(struct records *r)
     bool both = false;
     struct row row;
     if (!r->csv.separator && !(r->csv.separator = separator_of(buf_bytes(&r->raw), &both)))
-        return problem(r, both ? "separated by , or by ; ? A first line sep=, or sep=; says it"
-                               : "there is no separator: no comma, semicolon or tab");
+        return problem(r, both ? "the separator may be , or ; so add a first line sep=, or sep=;"
+                               : "no comma, semicolon or tab separates the columns");
     int rc = read_row(r, &row);
     if (rc != KV_OK || row.filled == 0) /* an empty row of the sheet */
         return rc;
     if (row.others > 0 && !r->csv.titled)
-        return problem(r,
-                       "more than two columns; a first row with the words key and value says which they are");
-    return row.key && row.value ? 1 : problem(r, row.key ? "it ends before its value" : "no key");
+        return problem(r, "more than two columns; add a header row that names the columns key and value");
+    return row.key && row.value ? 1
+                                : problem(r, row.key ? "the row has no value column" : "the key is empty");
 }
 
 /* ---- until it is known: rows are held back ---- */

@@ -296,6 +296,10 @@ int cmd_dns(struct cli *cli)
     int exit = dns_work_begin(&w, cli);
     if (exit == EXIT_OK)
         exit = v->run(&w);
+    bool listing = v->run == show || v->run == dns_export;
+    if (listing && w.incomplete && (exit == EXIT_OK || exit == EXIT_NOT_FOUND))
+        exit =
+            cli_incomplete(cli, "some records may be missing, because too many of their replicas are down");
     dns_work_end(&w);
     return exit;
 }

@@ -54,8 +54,9 @@ static int list_keys(struct dns_work *w)
     }
     w->incomplete = !complete;
     if (!complete)
-        fprintf(stderr,
-                "kvcli: too many nodes are away to know all changes; those that only they have are kept\n");
+        fprintf(
+            stderr,
+            "kvcli: warning: too many nodes are down; recent changes to the zones may not be visible yet\n");
     return EXIT_OK;
 }
 
@@ -192,5 +193,5 @@ int dns_work_store(struct dns_work *w)
         return EXIT_OK;
     if (getrandom(&origin, sizeof origin, 0) != sizeof origin)
         return cli_fail_status(w->cli, KV_E_IO, "the system has no random numbers");
-    return put(w, dns_zone_next_tag(w->zone, cli_now_ms(), origin));
+    return put(w, dns_zone_next_tag(w->zone, cli_cluster_ms(w->cli), origin));
 }

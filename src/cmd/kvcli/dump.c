@@ -7,8 +7,6 @@
 #include "cmd/kvcli/sweep.h"
 #include "cmd/shared/human.h"
 
-#define PATIENCE_MS 5000u /* with a page that some node does not give */
-
 static void print_json(const struct sweep_row *row)
 {
     json_t *o = json_pack("{s:o, s:o}", "key", json_bytes(row->key.data, row->key.len), "value",
@@ -40,11 +38,11 @@ static uint64_t print_page(const struct sweep *s, bool *marked, struct buf *text
 int cmd_dump(struct cli *cli)
 {
     static struct sweep s; /* its rows are many */
-    s = (struct sweep){.cli = cli, .patience_ms = PATIENCE_MS};
+    s = (struct sweep){.cli = cli};
     struct kv *kv = cli_kv(cli);
     if (!kv || cli_prefix(cli) != KV_OK)
         return EXIT_USAGE;
-    bool marked = false, incomplete = false;
+    bool marked = false;
     uint64_t failed = 0;
     struct buf text = {0};
     int status = KV_OK;
@@ -59,19 +57,20 @@ int cmd_dump(struct cli *cli)
         }
         uint64_t without = print_page(&s, &marked, &text);
         failed += without;
-        incomplete |= s.incomplete;
         status = without ? s.status : status;
     }
     if (failed)
         fprintf(stderr, "kvcli: %llu %s could not be read: %s\n", (unsigned long long)failed,
                 human_word(failed, "key", "keys"), s.message);
-    if (incomplete) {
-        fprintf(stderr,
-                "kvcli: incomplete: some keys may be missing, because too many of their homes are away\n");
+    if (s.coverage != COVERAGE_ALL) {
+        cli_incomplete(cli, failed ? "some values could not be read"
+                            : s.coverage == COVERAGE_LIVE_NODES
+                                ? "writes that reached only the nodes that are down are missing"
+                                : CLI_REPLICAS_DOWN);
         status = status ? status : KV_E_UNAVAILABLE;
     }
     if (stop_signal() && !s.done)
-        fprintf(stderr, "kvcli: interrupted: not all keys are in what was written\n");
+        fprintf(stderr, "kvcli: interrupted: the dump is incomplete\n");
     buf_deinit(&text);
     sweep_deinit(&s);
     cli_end_stopped();

@@ -1,18 +1,12 @@
 /* JSON: {"key": ..., "value": ...}, one a line as kvcli --json prints them, or spread over lines and in an array
  * as programs save them. */
 #include <jansson.h>
-#include <time.h>
 
 #include "cmd/kvcli/records.h"
 #include "kv_error.h"
 
-/* A string, or {"base64": "..."}. KV_E_MALFORMED: neither. */
-static int json_to_bytes(const json_t *from, struct buf *out)
+int json_base64(const char *text, struct buf *out)
 {
-    buf_clear(out);
-    if (json_is_string(from))
-        return buf_append(out, bytes_of(json_string_value(from), json_string_length(from)));
-    const char *text = json_string_value(json_object_get(from, "base64"));
     static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     uint32_t bits = 0, count = 0;
     int rc = text ? KV_OK : KV_E_MALFORMED;
@@ -28,6 +22,15 @@ static int json_to_bytes(const json_t *from, struct buf *out)
     return rc;
 }
 
+/* A string, or {"base64": "..."}. KV_E_MALFORMED: neither. */
+static int json_to_bytes(const json_t *from, struct buf *out)
+{
+    buf_clear(out);
+    if (json_is_string(from))
+        return buf_append(out, bytes_of(json_string_value(from), json_string_length(from)));
+    return json_base64(json_string_value(json_object_get(from, "base64")), out);
+}
+
 static int malformed(struct records *r, const char *what)
 {
     snprintf(r->problem, sizeof r->problem, "%s", what);
@@ -35,48 +38,57 @@ static int malformed(struct records *r, const char *what)
 }
 
 /* "expires_ms" is a time, "ttl_ms" how long from now. */
-static int read_time(const json_t *o, uint64_t *out)
+static int read_time(const json_t *o, struct records *r)
 {
-    const json_t *at = json_object_get(o, "expires_ms"), *left = json_object_get(o, "ttl_ms");
-    const json_t *given = at ? at : left;
-    *out = 0;
+    const json_t *at = json_object_get(o, "expires_ms"), *given = at ? at : json_object_get(o, "ttl_ms");
     if (!given)
         return KV_OK;
     if (!json_is_integer(given) || json_integer_value(given) < 0)
         return KV_E_MALFORMED;
-    *out = (uint64_t)json_integer_value(given);
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    if (!at && *out)
-        *out += (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    *(at ? &r->lines.expires_ms : &r->ttl_ms) = (uint64_t)json_integer_value(given);
     return KV_OK;
 }
 
 bool json_whole(struct bytes line)
 {
-    json_t *o = json_loadb((const char *)line.data, line.len, JSON_ALLOW_NUL, NULL);
+    json_t *o = json_loadb((const char *)line.data, line.len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
     bool whole = o != NULL;
     json_decref(o);
     return whole;
 }
 
+static int key_and_value(struct records *r, const json_t *o)
+{
+    if (!json_object_get(o, "key") && json_is_false(json_object_get(o, "complete"))) {
+        r->exports.truncated = true; /* the last line of an incomplete dump */
+        return 0;
+    }
+    if (json_to_bytes(json_object_get(o, "key"), &r->lines.key) != KV_OK || r->lines.key.len == 0)
+        return malformed(r, "\"key\" must be a non-empty string or {\"base64\": ...}");
+    if (json_to_bytes(json_object_get(o, "value"), &r->lines.value) != KV_OK)
+        return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
+    if (read_time(o, r) != KV_OK)
+        return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
+    return 1;
+}
+
 /* The object that r->raw is. */
 static int object(struct records *r)
 {
+    const size_t flags = JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
     json_error_t error;
-    json_t *o =
-        json_loadb((const char *)r->raw.data, r->raw.len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
+    json_t *o = json_loadb((const char *)r->raw.data, r->raw.len, flags, &error);
+    /* etcd's IDs and Consul's flags are unsigned 64-bit numbers, which overflow jansson's integers. */
+    if (!o && json_error_code(&error) == json_error_numeric_overflow)
+        o = json_loadb((const char *)r->raw.data, r->raw.len, flags | JSON_DECODE_INT_AS_REAL, &error);
     if (!o)
         return malformed(r, error.text);
-    int rc = 1;
-    if (!json_is_object(o))
-        rc = malformed(r, "no JSON object");
-    else if (json_to_bytes(json_object_get(o, "key"), &r->lines.key) != KV_OK || r->lines.key.len == 0)
-        rc = malformed(r, "\"key\" is no string, and no {\"base64\": ...}");
-    else if (json_to_bytes(json_object_get(o, "value"), &r->lines.value) != KV_OK)
-        rc = malformed(r, "\"value\" is no string, and no {\"base64\": ...}");
-    else if (read_time(o, &r->lines.expires_ms) != KV_OK)
-        rc = malformed(r, "\"expires_ms\" or \"ttl_ms\" is no number of milliseconds");
+    enum record_format format = r->guessing ? exports_format(o) : r->format;
+    r->lines.expires_ms = r->ttl_ms = 0;
+    int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
+             : format == FORMAT_CONSUL ? exports_consul(r, o)
+             : format == FORMAT_ETCD   ? exports_etcd(r, o)
+                                       : key_and_value(r, o);
     json_decref(o);
     return rc;
 }
@@ -107,7 +119,7 @@ static int find_object(struct records *r)
             r->number = r->lines.text.number;
         } else if (!strchr(" \t\r\n,[]", c)) {
             j->begin = j->at;
-            return malformed(r, "no JSON object");
+            return malformed(r, "expected a JSON object");
         }
     }
     return 0;
@@ -116,15 +128,16 @@ static int find_object(struct records *r)
 int json_waiting(struct records *r)
 {
     struct json_spread *j = &r->json;
-    int rc = j->on ? find_object(r) : 0;
-    if (rc == 0)
-        return 0;
-    if (rc == KV_E_MALFORMED) /* goes on with the next line */
-        j->at = j->text.len;
-    int kept = buf_set(&r->raw, bytes_of(j->text.data + j->begin, j->at - j->begin));
-    j->depth = 0;
-    j->quoted = false;
-    return kept ? kept : rc == 1 ? object(r) : rc;
+    int rc = exports_waiting(r);
+    while (rc == 0 && j->on && (rc = find_object(r)) != 0) {
+        if (rc == KV_E_MALFORMED) /* goes on with the next line */
+            j->at = j->text.len;
+        int kept = buf_set(&r->raw, bytes_of(j->text.data + j->begin, j->at - j->begin));
+        j->depth = 0;
+        j->quoted = false;
+        rc = kept ? kept : rc == 1 ? object(r) : rc;
+    }
+    return rc;
 }
 
 /* Ends an object that is not whole. */

@@ -134,8 +134,25 @@ void cli_end_stopped(void)
 uint64_t cli_now_ms(void)
 {
     struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
+    clock_gettime(CLOCK_MONOTONIC, &now);
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+uint64_t cli_cluster_ms(const struct cli *cli)
+{
+    struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = cli->via};
+    if (kv_time_ms(cli->kv) == 0 && kv_status(cli->kv, &request, NULL, NULL) == KV_OK)
+        kv_wait(cli->kv);
+    return kv_time_ms(cli->kv);
+}
+
+int cli_incomplete(const struct cli *cli, const char *why)
+{
+    if (cli->json)
+        json_print(json_pack("{s:s, s:b, s:s}", "status", kv_error_word(KV_E_UNAVAILABLE), "complete", false,
+                             "message", why));
+    fprintf(stderr, "kvcli: incomplete: %s\n", why);
+    return EXIT_UNAVAILABLE;
 }
 
 static int run_command(struct cli *cli)

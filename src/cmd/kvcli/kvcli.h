@@ -173,7 +173,15 @@ int cmd_help(struct cli *cli);
 /* After all is said: what was told to stop (cmd/shared/stop.h) ends by the signal that said so. */
 void cli_end_stopped(void);
 
-uint64_t cli_now_ms(void); /* since 1970 */
+/* A monotonic clock, for durations. kvcli never uses this machine's date for data, since it may be wrong. */
+uint64_t cli_now_ms(void);
+
+/* The cluster's clock in ms since 1970, or 0 if no node answers. The first call may wait for a node. */
+uint64_t cli_cluster_ms(const struct cli *cli);
+
+/* Reports that a listing may lack keys, on stderr and, with --json, in a line of output. Returns EXIT_UNAVAILABLE. */
+int cli_incomplete(const struct cli *cli, const char *why);
+#define CLI_REPLICAS_DOWN "some keys may be missing, because too many of their replicas are down"
 
 /* data.c: the value that a word stands for: itself, @FILE, or - for standard input. KV_OK or a status
  * after a message. */

@@ -104,8 +104,9 @@ static void on_page(const struct kv_many *page, void *arg)
     if (page->status != KV_OK && page->count == 0)
         fail(m, cli_fail_status(m->cli, page->status, page->message));
     else if (!page->complete)
-        fail(m, cli_fail_status(m->cli, KV_E_UNAVAILABLE,
-                                "some keys may have been missed, because too many of their homes are away"));
+        fail(m, cli_fail_status(
+                    m->cli, KV_E_UNAVAILABLE,
+                    "some keys may not have been renewed, because too many of their replicas are down"));
     m->done = page->done || m->exit;
     (void)buf_set(&m->after_key, bytes_of(page->next.key, page->next.key_len));
     m->after = (struct kv_cursor){page->next.token, m->after_key.data, m->after_key.len};
@@ -116,8 +117,8 @@ static int renew_prefix(struct many *m, struct kv *kv)
     struct cli *cli = m->cli;
     struct kv_request request = cli_request(cli);
     buf_clear(&cli->key);
-    if (key_parse(cli->prefix, &cli->key) != KV_OK)
-        return cli_usage(cli, "'%s' is no prefix", cli->prefix);
+    if (key_parse(cli->prefix, &cli->key) != KV_OK || cli->key.len == 0)
+        return cli_usage(cli, "--prefix %s is empty or invalid", cli->prefix);
     while (!m->done) {
         int rc =
             kv_scan_renew(kv, cli->key.data, cli->key.len, m->after, 0, cli->ttl_ms, &request, on_page, m);
@@ -126,7 +127,7 @@ static int renew_prefix(struct many *m, struct kv *kv)
         kv_wait(kv);
     }
     if (!m->found && !m->exit)
-        m->exit = cli_fail_status(cli, KV_E_NOT_FOUND, "no key begins so");
+        m->exit = cli_fail_status(cli, KV_E_NOT_FOUND, "no key has this prefix");
     return m->exit;
 }
 
@@ -134,7 +135,7 @@ int cmd_renew(struct cli *cli)
 {
     struct many m = {.cli = cli};
     if (!cli->ttl_ms || (cli->argc > 1) == (cli->prefix != NULL))
-        return cli_usage(cli, "renew takes --ttl, and keys or --prefix");
+        return cli_usage(cli, "renew needs --ttl, and either keys or --prefix");
     struct kv *kv = cli_kv(cli);
     int exit = !kv ? EXIT_USAGE : cli->prefix ? renew_prefix(&m, kv) : ask_keys(&m, kv);
     buf_deinit(&m.after_key);

@@ -9,8 +9,8 @@
 
 bool records_format(const char *word, enum record_format *out)
 {
-    static const char *const WORDS[] = {"", "dump", "tsv", "csv", "json"};
-    for (*out = FORMAT_DUMP; *out <= FORMAT_JSON; (*out)++)
+    static const char *const WORDS[] = {"", "dump", "tsv", "csv", "json", "consul", "etcd"};
+    for (*out = FORMAT_DUMP; *out <= FORMAT_ETCD; (*out)++)
         if (strcmp(word, WORDS[*out]) == 0)
             return true;
     return false;
@@ -31,21 +31,21 @@ static int apply_verdict(struct records *r)
         return KV_OK;
     case VERDICT_FOREIGN:
         PROBLEM(r,
-                "line %llu is not UTF-8. Name its encoding (--encoding windows-1252, euc-kr, shift_jis, ...; "
-                "%s: store the bytes as they are), or say --format dump if kvcli dump wrote it",
+                "line %llu is not UTF-8. Name the encoding (--encoding windows-1252, euc-kr, shift_jis, ...; "
+                "%s stores the raw bytes), or use --format dump if kvcli dump wrote the file",
                 (unsigned long long)j->foreign_line, TEXT_BYTES);
         return KV_E_INVALID;
     case VERDICT_ESCAPES:
-        PROBLEM(
-            r,
-            "line %llu has a backslash that may be its own, or an escape by kvcli dump of version 0.1. Say "
-            "--format tsv (\\n is a backslash and an n) or --format dump (\\n is a new line)",
-            (unsigned long long)j->escape_line);
+        PROBLEM(r,
+                "line %llu has a backslash that may be data, or an escape written by kvcli dump 0.1.0. Use "
+                "--format tsv (\\n is a backslash and an n) or --format dump (\\n is a newline)",
+                (unsigned long long)j->escape_line);
         return KV_E_INVALID;
     case VERDICT_QUOTES:
         PROBLEM(r,
-                "line %llu has quotes that may be its own, or a spreadsheet's. Say --format tsv (they are "
-                "stored) or --format csv (they are not)",
+                "line %llu has quotes that may be data, or a spreadsheet's quoting. Use --format tsv (every "
+                "row is "
+                "stored as it is) or --format csv (quotes are removed)",
                 (unsigned long long)j->quoted_line);
         return KV_E_INVALID;
     }
@@ -73,27 +73,15 @@ static int text_problem(struct records *r, int rc)
     return KV_E_INVALID;
 }
 
-/* A line of text: key, tab, and the value with everything that follows but empty columns. */
-static int tsv_record(struct records *r, struct bytes line, const uint8_t *tab)
+static void judge_record(struct records *r, struct bytes key, struct bytes value)
 {
-    struct bytes key = bytes_of(line.data, (size_t)(tab - line.data));
-    while (line.data[line.len - 1] == '\t' && line.len > key.len + 1)
-        line.len--;
-    int rc = buf_set(&r->lines.key, key);
-    rc = rc ? rc : buf_set(&r->lines.value, bytes_of(tab + 1, line.len - key.len - 1));
-    return rc ? rc : 1;
-}
-
-static void judge_record(struct records *r, struct bytes line, const uint8_t *tab)
-{
-    struct bytes key = bytes_of(line.data, (size_t)(tab - line.data)), meant = key;
+    struct bytes meant = key;
     if (memchr(key.data, '\\', key.len)) {
         buf_clear(&r->lines.key);
         if (lines_unescape(key, &r->lines.key) == KV_OK)
             meant = buf_bytes(&r->lines.key);
     }
-    judge_line(&r->judge, r->number, key, bytes_of(tab + 1, line.len - key.len - 1), meant,
-               r->lines.text.windows);
+    judge_line(&r->judge, r->number, key, value, meant, r->lines.text.windows);
     if (r->lines.text.encoding) /* the user has said what it is */
         r->judge.foreign_line = 0;
 }
@@ -102,8 +90,29 @@ static int dump_record(struct records *r, struct bytes line)
 {
     int rc = lines_parse(&r->lines, line);
     if (rc == KV_E_MALFORMED)
-        PROBLEM(r, "no KEY<TAB>VALUE as dump writes it, or a wrong escape");
+        PROBLEM(r, "expected KEY<TAB>VALUE as dump writes it; a field is missing, or an escape is invalid");
     return rc;
+}
+
+/* As in CSV, titles may stand above the header: rows without a value, or any rows if an empty line follows
+ * them. The rows of a pipe are stored as they come, so there the header must be the first row with a tab. */
+static int find_header(struct records *r, struct bytes line, const uint8_t *tab)
+{
+    struct tsv *t = &r->tsv;
+    if (!r->guessing || t->rows >= (r->whole ? CSV_HELD_MAX : 1) || (!tab && !r->whole))
+        return KV_OK;
+    bool after_gap = r->number > t->last_line + 1;
+    t->rows++;
+    t->last_line = r->number;
+    if ((t->data && !after_gap) || !tsv_read_header(line, &t->columns)) {
+        struct bytes key, value;
+        t->data |= !tsv_split(&t->columns, line, &key, &value) && value.len > 0;
+        return KV_OK;
+    }
+    t->header_line = r->number;
+    t->rows = CSV_HELD_MAX;
+    r->judge = (struct judge){0}; /* the titles do not count */
+    return buf_set(&t->header, line);
 }
 
 /* Tab-separated, and a dump from its mark on. */
@@ -112,18 +121,26 @@ static int text_record(struct records *r, struct bytes line)
     const uint8_t *tab = memchr(line.data, '\t', line.len);
     if (r->lines.marked || (!tab && bytes_starts_with(line, bytes_str(LINES_MARK))))
         return dump_record(r, line);
-    if (!tab || tab == line.data) {
-        PROBLEM(r, tab ? "no key in front of the tab"
-                       : "no KEY<TAB>VALUE: there is no tab (--format csv reads commas and semicolons)");
+    int rc = find_header(r, line, tab);
+    if (rc != KV_OK || r->number <= r->tsv.header_line)
+        return rc;
+    struct bytes key, value;
+    const char *problem = tsv_split(&r->tsv.columns, line, &key, &value);
+    if (problem) {
+        PROBLEM(r, "%s",
+                tab ? problem
+                    : "expected KEY<TAB>VALUE, but found no tab (--format csv reads commas and semicolons)");
         return KV_E_MALFORMED;
     }
     if (!r->sure) {
-        judge_record(r, line, tab);
-        int rc = r->looking ? KV_OK : apply_verdict(r);
+        judge_record(r, key, value);
+        rc = r->looking ? KV_OK : apply_verdict(r);
         if (rc != KV_OK || r->format == FORMAT_DUMP)
             return rc ? rc : dump_record(r, line);
     }
-    return tsv_record(r, line, tab);
+    rc = buf_set(&r->lines.key, key);
+    rc = rc ? rc : buf_set(&r->lines.value, value);
+    return rc ? rc : 1;
 }
 
 /* Of spaces and tabs only: what a person sees as an empty line, a spreadsheet's empty row among them. */
@@ -146,13 +163,15 @@ static int record(struct records *r, struct bytes line)
     }
     r->begun = true;
     if (r->sure && !dump && !r->lines.text.encoding && !utf8_ok(line)) {
-        PROBLEM(r, "not UTF-8; --encoding says what it is (%s: store the bytes as they are)", TEXT_BYTES);
+        PROBLEM(r, "not UTF-8; name the encoding with --encoding (%s stores the raw bytes)", TEXT_BYTES);
         return KV_E_MALFORMED;
     }
     switch (r->format) {
     case FORMAT_DUMP: return dump_record(r, line);
     case FORMAT_CSV: return csv_record(r, line);
-    case FORMAT_JSON: return json_record(r, line);
+    case FORMAT_JSON:
+    case FORMAT_CONSUL:
+    case FORMAT_ETCD: return json_record(r, line);
     default: return text_record(r, line);
     }
 }
@@ -164,7 +183,7 @@ static int waiting(struct records *r, bool end)
 {
     if (r->format == FORMAT_CSV)
         return !end || csv_end(r) ? csv_waiting(r) : 0;
-    return r->format != FORMAT_JSON ? 0 : end ? json_end(r) : json_waiting(r);
+    return r->format < FORMAT_JSON ? 0 : end ? json_end(r) : json_waiting(r);
 }
 
 int records_next(struct records *r)
@@ -183,7 +202,7 @@ int records_next(struct records *r)
             bytes_starts_with(line, bytes_of(BYTE_ORDER_MARK, sizeof BYTE_ORDER_MARK)))
             line = bytes_of(line.data + sizeof BYTE_ORDER_MARK, line.len - sizeof BYTE_ORDER_MARK);
         r->number = r->json.depth > 0 ? r->number : r->lines.text.number;
-        r->lines.expires_ms = 0;
+        r->lines.expires_ms = r->ttl_ms = 0;
         rc = buf_set(&r->raw, line);
         if (rc == KV_OK && line.len > 0)
             rc = record(r, line);
@@ -207,6 +226,10 @@ static int look(struct records *r)
     r->begun = r->lines.marked = false;
     csv_deinit(&r->csv);
     json_deinit(&r->json);
+    exports_deinit(&r->exports);
+    if (r->format == FORMAT_DUMP)
+        r->tsv.header_line = 0;
+    r->tsv.rows = CSV_HELD_MAX; /* the search for a header is over */
     return rc ? rc : text_rewind(&r->lines.text);
 }
 
@@ -230,10 +253,14 @@ int records_init(struct records *r, FILE *file, const char *name, enum record_fo
                  const char *encoding)
 {
     struct stat s;
-    *r = (struct records){.format = format, .sure = format != FORMAT_TEXT, .named = format_of(name)};
+    *r = (struct records){.format = format,
+                          .guessing = format == FORMAT_TEXT,
+                          .sure = format != FORMAT_TEXT,
+                          .named = format_of(name)};
+    r->tsv.columns = (struct tsv_columns){.key = 0, .value = 1, .count = 2};
     csv_deinit(&r->csv);
     if (text_init(&r->lines.text, file, encoding) != KV_OK) {
-        PROBLEM(r, "no encoding is named '%s'; iconv --list shows them", encoding);
+        PROBLEM(r, "unknown encoding '%s'; iconv --list shows the names", encoding);
         return KV_E_INVALID;
     }
     r->whole = fstat(fileno(file), &s) == 0 && S_ISREG(s.st_mode) && ftello(file) == 0;
@@ -246,12 +273,16 @@ void records_deinit(struct records *r)
     buf_deinit(&r->raw);
     csv_deinit(&r->csv);
     json_deinit(&r->json);
+    exports_deinit(&r->exports);
+    buf_deinit(&r->tsv.header);
 }
 
 int records_head(const struct records *r, struct buf *out)
 {
     if (r->lines.marked)
         return lines_write_mark(out);
+    if (r->tsv.header_line)
+        return buf_printf(out, "%.*s\n", (int)r->tsv.header.len, (const char *)r->tsv.header.data);
     if (r->format != FORMAT_CSV || !r->csv.separator)
         return KV_OK;
     int rc = buf_printf(out, "sep=%c\n", r->csv.separator);

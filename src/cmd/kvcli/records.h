@@ -1,14 +1,24 @@
 /* Keys and values out of a file, in the formats that load and check read: what kvcli dump wrote,
- * tab-separated text, CSV as spreadsheets save it, JSON lines. Which one it is and how it is encoded is found
+ * tab-separated text, CSV as spreadsheets save it, JSON lines, exports of Consul and etcd. Which one it is and how it is encoded is found
  * out where the file leaves no doubt; else it is refused, with the line and what to say. */
 #ifndef CMD_KVCLI_RECORDS_H
 #define CMD_KVCLI_RECORDS_H
+
+#include <jansson.h>
 
 #include "cmd/shared/lines.h"
 #include "cmd/kvcli/judge.h"
 
 /* FORMAT_TEXT: tab-separated, by default. */
-enum record_format { FORMAT_TEXT, FORMAT_DUMP, FORMAT_TSV, FORMAT_CSV, FORMAT_JSON };
+enum record_format {
+    FORMAT_TEXT,
+    FORMAT_DUMP,
+    FORMAT_TSV,
+    FORMAT_CSV,
+    FORMAT_JSON,
+    FORMAT_CONSUL,
+    FORMAT_ETCD
+};
 
 /* How many rows may stand above a heading. */
 #define CSV_HELD_MAX 20u
@@ -40,21 +50,53 @@ struct json_spread {
     bool quoted;
 };
 
-/* "dump", "tsv", "csv" or "json"; false: none of them. */
+/* Positions from 0, and the number of columns. */
+struct tsv_columns {
+    size_t key, value, count;
+};
+
+struct tsv {
+    uint64_t header_line; /* 0: there is no header row */
+    /* Private. */
+    struct tsv_columns columns;
+    struct buf header;
+    uint64_t rows, last_line; /* rows seen while a header may still come, and the line of the latest */
+    bool data;                /* one of those rows has a value */
+};
+
+/* What the exports of Consul and etcd in the file contained. */
+struct exports {
+    enum record_format seen; /* FORMAT_TEXT: neither */
+    uint64_t flagged;        /* Consul entries with flags */
+    uint64_t leased;         /* etcd keys with a lease */
+    bool truncated;          /* the export, or a JSON dump, says that it lacks keys */
+    /* Private. */
+    json_t *entries; /* etcd's "kvs" */
+    size_t next;
+    char scope[160]; /* Consul's partition and namespace */
+};
+
+#define RECORD_FORMATS "dump, tsv, csv, json, consul or etcd"
+
+/* One of RECORD_FORMATS; false: none of them. */
 bool records_format(const char *word, enum record_format *out);
 
 struct records {
     struct lines lines; /* its key, value and expires_ms are the record's */
     enum record_format format;
+    uint64_t ttl_ms;   /* of a record that gives a duration instead of expires_ms; 0: none */
     uint64_t number;   /* of the record's first line */
     struct buf raw;    /* the record as it stands in the file, in UTF-8 */
     char problem[300]; /* why a record, or the rest of the file, cannot be read */
     bool assumed;      /* to be a dump of version 0.1, which nothing says for certain */
     struct csv csv;
+    struct tsv tsv;
+    struct exports exports;
     /* Private. */
     enum record_format named; /* by the end of the file's name; FORMAT_TEXT: nothing */
     bool whole;               /* the file is there to its end, and can be read twice */
     bool begun;               /* the first line was there */
+    bool guessing;            /* the format was not named */
     bool sure;                /* the format was named, or found out */
     bool looking;             /* through the whole file, to find out */
     struct judge judge;
@@ -88,6 +130,22 @@ int json_waiting(struct records *r);
  * was not whole. */
 bool csv_end(struct records *r);
 int json_end(struct records *r);
+
+/* tsv.c. tsv_read_header: whether `line` is a header row. tsv_split: NULL, or why the row is not a record. */
+bool tsv_read_header(struct bytes line, struct tsv_columns *out);
+const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
+                      struct bytes *value);
+
+/* exports.c. exports_format: FORMAT_CONSUL, FORMAT_ETCD or FORMAT_JSON, judged by the object's fields. The others
+ * return as json_record and json_waiting do. */
+enum record_format exports_format(const json_t *o);
+int exports_consul(struct records *r, const json_t *o);
+int exports_etcd(struct records *r, const json_t *o);
+int exports_waiting(struct records *r);
+void exports_deinit(struct exports *e);
+
+/* Appends the decoded bytes of `text`. KV_E_MALFORMED. */
+int json_base64(const char *text, struct buf *out);
 
 /* As before the first line. */
 void csv_deinit(struct csv *c);

@@ -9,6 +9,7 @@
 #include "cmd/kvcli/archive.h"
 #include "cmd/kvcli/backup.h"
 #include "cmd/kvcli/key.h"
+#include "cmd/kvcli/outage.h"
 #include "cmd/kvcli/progress.h"
 #include "cmd/shared/human.h"
 
@@ -35,6 +36,10 @@ struct restore {
     uint64_t count[FATES]; /* FATE_OPEN: given up */
     int why;               /* the last request that failed did */
     char message[200];
+    bool waits;           /* for nodes that are down; cleared when patience has run out once */
+    uint64_t unproven;    /* gets that found no key, but could not prove its absence */
+    struct outage outage; /* as of the current round */
+    struct outage blamed; /* the last one that made a key count as absent */
     struct cli_progress progress;
     struct item items[BATCH_ROWS];
 };
@@ -71,16 +76,30 @@ static void put(struct item *it)
 {
     const struct archive_row *row = &it->row;
     struct kv_request request = cli_request(it->restore->cli);
-    uint64_t now = cli_now_ms();
-    if (row->expires_ms && row->expires_ms <= now) {
+    if (row->expires_ms && row->expires_ms <= kv_time_ms(it->restore->kv)) {
         it->fate = FATE_EXPIRED;
         return;
     }
-    request.ttl_ms = row->expires_ms ? row->expires_ms - now : 0;
+    request.flags |= KV_UNTIL;
+    request.ttl_ms = row->expires_ms;
     int rc = kv_put(it->restore->kv, row->key.data, row->key.len, row->value.data, row->value.len, &request,
                     on_put, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));
+}
+
+/* After re-replication the live nodes hold every key that will not be lost with the others, so their answer
+ * counts. Before that, the key may exist, and a put would overwrite it. */
+static void on_unproven(struct item *it)
+{
+    struct restore *r = it->restore;
+    r->unproven++;
+    if (!r->outage.rereplicated) {
+        failed(it, KV_E_UNAVAILABLE, "too many replicas are down to find out whether the keys exist");
+        return;
+    }
+    r->blamed = r->outage;
+    put(it);
 }
 
 static void on_get(const struct kv_result *result, void *arg)
@@ -93,7 +112,7 @@ static void on_get(const struct kv_result *result, void *arg)
     else if (result->proven)
         put(it);
     else
-        failed(it, KV_E_UNAVAILABLE, "too few homes of a key say whether it exists");
+        on_unproven(it);
 }
 
 static void begin(struct item *it)
@@ -128,15 +147,26 @@ static int settle(struct restore *r, uint32_t count)
     uint64_t moved_ms = cli_now_ms();
     for (uint32_t open = count, before = count;; before = open) {
         open = 0;
-        for (uint32_t i = 0; i < count; i++)
-            if (r->items[i].fate == FATE_OPEN)
+        bool informed = r->unproven > 0;
+        if (informed)
+            r->outage = outage_ask(r->cli, r->kv, r->cli->via);
+        bool connected = cli_cluster_ms(r->cli) > 0; /* only the cluster's clock shows which rows expired */
+        for (uint32_t i = 0; i < count; i++) {
+            if (r->items[i].fate == FATE_OPEN && connected)
                 begin(&r->items[i]);
+            else if (r->items[i].fate == FATE_OPEN)
+                failed(&r->items[i], KV_E_NO_NODE, kv_error_text(KV_E_NO_NODE));
+        }
         kv_wait(r->kv);
         for (uint32_t i = 0; i < count; i++)
             open += r->items[i].fate == FATE_OPEN;
         if (open < before)
             moved_ms = cli_now_ms();
         bool tired = cli_now_ms() - moved_ms >= PATIENCE_MS;
+        r->waits &= !tired;
+        /* Keys whose replicas are down are skipped, so that all the others are restored. */
+        if (!r->waits && r->why == KV_E_UNAVAILABLE && informed == (r->unproven > 0) && !stop_signal())
+            return KV_OK;
         if (open == 0 || stop_signal() || tired)
             return open == 0 ? KV_OK : stop_signal() ? KV_E_CLOSED : r->why;
         usleep(RETRY_WAIT_US);
@@ -176,7 +206,7 @@ static bool open_part(struct restore *r, uint32_t number, uint32_t before, struc
     fprintf(stderr, "kvcli: %s/part-%06u %s; its keys are not restored\n", r->path, number,
             rc == KV_E_NOT_FOUND ? "is missing"
             : rc == KV_E_CORRUPT ? "is damaged: its checksum is wrong"
-            : rc == KV_E_INVALID ? "is of another backup"
+            : rc == KV_E_INVALID ? "belongs to another backup"
             : rc == KV_E_IO      ? strerror(errno)
                                  : kv_error_text(rc));
     return false;
@@ -209,33 +239,50 @@ static uint32_t look(struct restore *r)
     bool other;
     int rc = archive_last(r->dir, &last, &other);
     if (rc != KV_OK || last == 0) {
-        fprintf(stderr, "kvcli: %s: %s\n", r->path, rc ? strerror(errno) : "no backup is there");
+        fprintf(stderr, "kvcli: %s: %s\n", r->path, rc ? strerror(errno) : "the directory holds no backup");
         return 0;
     }
-    bool whole =
-        archive_read(r->dir, last, &r->part) != KV_OK || r->part.last; /* what is damaged is told later */
-    if (whole || (r->cli->given & OPT_PARTIAL))
+    if (archive_read(r->dir, last, &r->part) != KV_OK) /* open_part reports the damage */
         return last;
-    fprintf(
-        stderr,
-        "kvcli: %s is not finished: kvcli backup goes on with it; --partial restores the %llu %s it has\n",
-        r->path, (unsigned long long)r->part.keys, human_word(r->part.keys, "key", "keys"));
+    if (r->part.coverage == COVERAGE_LIVE_NODES)
+        fprintf(stderr,
+                "kvcli: warning: %s was taken while nodes were down, and lacks any writes that reached no "
+                "other node\n",
+                r->path);
+    if ((r->part.last && r->part.coverage != COVERAGE_GAPS) || (r->cli->given & OPT_PARTIAL))
+        return last;
+    fprintf(stderr, "kvcli: %s %s. --partial restores the %llu %s that it has\n", r->path,
+            r->part.last ? "is incomplete, because too many nodes were down"
+                         : "is not finished; kvcli backup resumes it",
+            (unsigned long long)r->part.keys, human_word(r->part.keys, "key", "keys"));
     return 0;
 }
 
 static int report(const struct restore *r, int rc, uint32_t lost, double seconds)
 {
     const uint64_t *n = r->count;
-    if (rc != KV_OK)
-        fprintf(stderr, "kvcli: not finished: %s. The same command goes on: what exists is kept\n",
+    if (r->blamed.rereplicated)
+        fprintf(stderr,
+                "kvcli: warning: %s %s down; keys that exist on no other node count as absent, and get the "
+                "backup's values\n",
+                r->blamed.down, human_word(r->blamed.down_count, "is", "are"));
+    if (rc != KV_OK) {
+        fprintf(stderr, "kvcli: not finished: %s. Run the same command to resume\n",
                 rc == KV_E_CLOSED ? "interrupted" : r->message);
+    } else if (n[FATE_OPEN]) {
+        rc = KV_E_UNAVAILABLE;
+        fprintf(stderr,
+                "kvcli: incomplete: %llu %s skipped: %s. Run the same command when kvcli health succeeds\n",
+                (unsigned long long)n[FATE_OPEN], human_word(n[FATE_OPEN], "key was", "keys were"),
+                r->message);
+    }
     int status = rc != KV_OK ? cli_exit_of(rc) : lost || n[FATE_FAILED] ? EXIT_REFUSED : EXIT_OK;
     if (r->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f}", "status",
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I}", "status",
                              status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
                              "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
                              "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
-                             seconds));
+                             seconds, "skipped", (json_int_t)n[FATE_OPEN]));
     else
         printf("%llu restored, %llu kept as they are there, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],
@@ -250,6 +297,7 @@ int cmd_restore(struct cli *cli)
     memset(&r, 0, sizeof r);
     r.cli = cli;
     r.path = cli->argv[1];
+    r.waits = !(cli->given & OPT_NO_WAIT);
     r.kv = cli_kv(cli);
     if (!r.kv || (r.dir = backup_open(r.path, false)) < 0)
         return EXIT_USAGE;

@@ -71,9 +71,10 @@ static void on_page(const struct kv_scan_page *page, void *arg)
 
 static void report_end(struct scan *s)
 {
-    if (s->incomplete)
-        fprintf(stderr,
-                "kvcli: incomplete: some keys may be missing, because too many of their homes are away\n");
+    if (s->incomplete) {
+        s->status = KV_E_UNAVAILABLE;
+        cli_incomplete(s->cli, CLI_REPLICAS_DOWN);
+    }
     if (s->done)
         return;
     buf_clear(&s->text);
@@ -95,7 +96,8 @@ int cmd_scan(struct cli *cli)
 {
     struct scan s = {.cli = cli, .left = cli->given & OPT_LIMIT ? cli->limit : UINT32_MAX};
     if (cli->cursor && cursor_read(bytes_str(cli->cursor), &s.key, &s.after) != KV_OK)
-        return cli_usage(cli, "--cursor '%s' is none that a scan has printed", cli->cursor);
+        return cli_usage(cli, "--cursor '%s' is invalid; use the cursor that the previous scan printed",
+                         cli->cursor);
     struct kv *kv = cli_kv(cli);
     if (!kv || cli_prefix(cli) != KV_OK)
         return EXIT_USAGE;

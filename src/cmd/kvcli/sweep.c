@@ -9,7 +9,8 @@
 
 #define PAGE_BYTES    (32u << 20) /* of values; one more fits always */
 #define RETRY_WAIT_US 200000u
-#define LOOKS_MAX     16u /* scans at once */
+#define BRIEF_MS      5000u /* for values that cannot be read, when nodes are not waited for */
+#define LOOKS_MAX     16u   /* scans at once */
 
 static int fail(struct sweep *s, int status, const char *message)
 {
@@ -26,7 +27,10 @@ static void on_page(const struct kv_scan_page *page, void *arg)
         fail(s, page->status, page->message);
         return;
     }
-    s->incomplete = !page->complete;
+    s->page_coverage = page->complete       ? COVERAGE_ALL
+                       : page->all_answered ? COVERAGE_LIVE_NODES
+                                            : COVERAGE_GAPS;
+    snprintf(s->coordinator, sizeof s->coordinator, "%s", page->coordinator);
     s->next_done = page->done;
     s->next_token = page->next.token;
     s->status = buf_set(&s->next, bytes_of(page->next.key, page->next.key_len));
@@ -61,12 +65,12 @@ static void on_row(const struct kv_result *r, void *arg)
     bool newest = r->stamp.hlc > row->seen.hlc ||
                   (r->stamp.hlc == row->seen.hlc && r->stamp.origin >= row->seen.origin);
     if (!newest) {
-        row->status = fail(s, KV_E_UNAVAILABLE, "the nodes that have the newest value do not answer");
+        row->status = fail(s, KV_E_UNAVAILABLE, "the replicas with the newest version do not answer");
         return;
     }
     row->value_at = s->bytes.len;
     row->value_len = r->value_len;
-    row->expires_ms = r->ttl_ms ? cli_now_ms() + r->ttl_ms : 0;
+    row->expires_ms = r->ttl_ms; /* KV_UNTIL */
     row->status = buf_append(&s->bytes, bytes_of(r->value, r->value_len));
 }
 
@@ -89,6 +93,17 @@ static uint32_t get_rows(struct sweep *s, struct kv *kv, const struct kv_request
     return left;
 }
 
+/* All live nodes have answered, which suffices only if they hold every partition. The scan's coordinator is
+ * asked, because it chose the nodes. */
+static void check_outage(struct sweep *s, struct kv *kv)
+{
+    struct outage outage = outage_ask(s->cli, kv, s->coordinator);
+    if (outage.rereplicated)
+        s->outage = outage;
+    else
+        s->page_coverage = COVERAGE_GAPS;
+}
+
 /* One attempt: the keys, then their values. One replica's answer will do where it is the newest; a key that
  * is not found there or at a majority was deleted, or will be seen by the next attempt again. */
 static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
@@ -96,6 +111,7 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
     struct kv_request scan = {.timeout_ms = s->cli->timeout_ms, .via = s->cli->via};
     struct kv_request get = cli_request(s->cli);
     struct kv_cursor after = {s->token, s->after.data, s->after.len};
+    get.flags |= KV_UNTIL;
     s->count = 0;
     s->bytes.len = 0;
     *left = 0;
@@ -105,8 +121,10 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
     kv_wait(kv);
     if (s->status != KV_OK)
         return s->status;
-    if (s->whole && s->incomplete)
-        return fail(s, KV_E_UNAVAILABLE, "too many homes of some keys are away");
+    if (s->page_coverage == COVERAGE_LIVE_NODES)
+        check_outage(s, kv);
+    if (s->waits && s->page_coverage == COVERAGE_GAPS)
+        return KV_OK; /* sweep_next reads the page again */
     if (!get.r && !s->cli->strict) {
         get.r = 1;
         *left = get_rows(s, kv, &get);
@@ -159,34 +177,55 @@ static uint32_t settle(struct sweep *s)
     return left;
 }
 
+static int attempt(struct sweep *s, struct kv *kv, uint32_t *left)
+{
+    s->status = KV_OK;
+    int rc = read_page(s, kv, left);
+    if (rc != KV_OK)
+        return rc;
+    if (*left > 0)
+        look_for_missing(s, kv);
+    *left = settle(s);
+    if (*left > 0 && s->status == KV_E_NOT_FOUND)
+        fail(s, KV_E_UNAVAILABLE, "the replicas with the newest version of some keys do not answer");
+    return KV_OK;
+}
+
+static void accept_page(struct sweep *s, enum coverage coverage)
+{
+    struct buf behind = s->after;
+    s->after = s->next;
+    s->next = behind;
+    s->token = s->next_token;
+    s->done = s->next_done;
+    s->coverage = coverage > s->coverage ? coverage : s->coverage;
+}
+
 int sweep_next(struct sweep *s, struct kv *kv)
 {
     uint64_t begun = cli_now_ms();
     for (;;) {
         uint32_t left = 0;
-        s->status = KV_OK;
-        int rc = read_page(s, kv, &left);
-        if (rc == KV_OK && left > 0) {
-            look_for_missing(s, kv);
-            left = settle(s);
-            if (left > 0 && s->status == KV_E_NOT_FOUND)
-                fail(s, KV_E_UNAVAILABLE, "the nodes that have the newest value of some keys do not answer");
-        } else if (rc == KV_OK) {
-            settle(s);
-        }
-        bool tired = cli_now_ms() - begun >= s->patience_ms;
-        if (rc == KV_OK && (left == 0 || (tired && !s->whole))) {
-            struct buf behind = s->after;
-            s->after = s->next;
-            s->next = behind;
-            s->token = s->next_token;
-            s->done = s->next_done;
+        int rc = attempt(s, kv, &left);
+        uint64_t waited_ms = cli_now_ms() - begun;
+        enum coverage coverage = left > 0 ? COVERAGE_GAPS : s->page_coverage;
+        if (rc == KV_OK && (s->waits ? coverage != COVERAGE_GAPS : left == 0 || waited_ms >= BRIEF_MS)) {
+            accept_page(s, coverage);
             return KV_OK;
         }
         if (stop_signal())
             return KV_E_CLOSED;
-        if (tired)
-            return rc ? rc : s->status;
+        if (rc != KV_OK && waited_ms >= (s->waits ? s->patience_ms : BRIEF_MS))
+            return rc;
+        if (waited_ms >= s->patience_ms)
+            s->waits = false;
+        if (s->waits && !s->announced && waited_ms >= BRIEF_MS) {
+            s->announced = true;
+            fprintf(stderr,
+                    "kvcli: some keys cannot be read; waiting up to %u s for nodes to return or for "
+                    "re-replication\n",
+                    s->patience_ms / 1000);
+        }
         usleep(RETRY_WAIT_US);
     }
 }

@@ -5,13 +5,14 @@
 #ifndef CMD_KVCLI_SWEEP_H
 #define CMD_KVCLI_SWEEP_H
 
-#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/archive.h"
+#include "cmd/kvcli/outage.h"
 
 #define SWEEP_ROWS_MAX 1000u
 
 struct sweep_row {
     struct bytes key, value;
-    uint64_t expires_ms; /* since 1970; 0: never */
+    uint64_t expires_ms; /* since 1970, by the cluster's clock; 0: never */
     int status;          /* KV_OK, or why there is no value */
     /* Private. */
     struct sweep *sweep;
@@ -22,19 +23,23 @@ struct sweep_row {
 
 struct sweep {
     struct cli *cli;
-    uint32_t patience_ms; /* for one page */
-    bool whole;           /* fail when a key could be missing, or has no value */
+    uint32_t patience_ms; /* for one page, while `waits` */
+    bool waits;           /* for nodes that are down; cleared when patience has run out once */
     /* Behind the rows: where the next page begins. Set it to go on with an earlier sweep. */
     uint64_t token;
     struct buf after;
     bool done;
+    enum coverage coverage; /* the worst of all pages so far */
+    struct outage outage;   /* what caused COVERAGE_LIVE_NODES */
     /* Of the page: the rows are valid until the next one. */
     uint32_t count;
     struct sweep_row rows[SWEEP_ROWS_MAX];
-    bool incomplete;   /* too many homes of some keys were away */
     char message[200]; /* why it failed */
     /* Private. */
     int status;
+    enum coverage page_coverage;
+    char coordinator[80];
+    bool announced; /* that it waits */
     uint64_t next_token;
     struct buf next, bytes;
     bool next_done;

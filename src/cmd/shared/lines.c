@@ -1,5 +1,7 @@
 #include "cmd/shared/lines.h"
 
+#include <strings.h>
+
 #include "cmd/shared/utf8.h"
 #include "kv_error.h"
 
@@ -132,6 +134,22 @@ static bool is_plain(struct bytes field)
     return utf8_ok(field);
 }
 
+bool lines_is_word(struct bytes field, const char *word)
+{
+    while (field.len > 0 && field.data[0] == ' ')
+        field = bytes_of(field.data + 1, field.len - 1);
+    while (field.len > 0 && field.data[field.len - 1] == ' ')
+        field.len--;
+    return field.len == strlen(word) && strncasecmp((const char *)field.data, word, field.len) == 0;
+}
+
+/* Without the mark, load would skip such a line as a header row. */
+static bool is_header(struct bytes key, struct bytes value)
+{
+    return (lines_is_word(key, "key") && lines_is_word(value, "value")) ||
+           (lines_is_word(key, "value") && lines_is_word(value, "key"));
+}
+
 int lines_write_mark(struct buf *out)
 {
     return buf_append(
@@ -142,7 +160,8 @@ int lines_write_mark(struct buf *out)
 int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out)
 {
     int rc = KV_OK;
-    if (!*marked && (expires_ms || !is_plain(key) || !is_plain(value) || key.data[0] == '{')) {
+    if (!*marked &&
+        (expires_ms || !is_plain(key) || !is_plain(value) || key.data[0] == '{' || is_header(key, value))) {
         rc = lines_write_mark(out);
         *marked = true;
     }

@@ -30,6 +30,9 @@ int lines_parse(struct lines *l, struct bytes line);
 /* Writes a line, and the mark where it is needed (`*marked`). */
 int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out);
 
+/* Whether a field is `word`, ignoring case and surrounding spaces, as in a header row. */
+bool lines_is_word(struct bytes field, const char *word);
+
 /* Appends the mark. */
 int lines_write_mark(struct buf *out);
 
