@@ -43,6 +43,7 @@
     X(last_copy_dropped, "copies made for a member that is away are dropped at once")                       \
     X(aside_loses, "a member is set aside though some of its partitions lack a majority")                   \
     X(aside_on_edge, "members are set aside until two are left")                                            \
+    X(aside_loops, "an eviction begins though a member that would receive the data is down")                \
     X(aside_unheard, "a member that was set aside comes back before it has handed over")                    \
     X(aside_drops, "a member that is set aside drops what it has")                                          \
     X(late_returns, "rows are purged that a member which is set aside may bring back")                      \

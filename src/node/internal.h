@@ -41,6 +41,7 @@
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"
 #include "node/conditional/held.h"
+#include "node/recovery/snapshot.h"
 #include "node/recovery/standin.h"
 #include "node/conditional/promises.h"
 #include "node/roster.h"
@@ -79,6 +80,7 @@ enum node_op {
     OP_WHOLE,
     OP_PROMISES,
     OP_GAINS,
+    OP_SNAPSHOT,
     OP_RETURNS
 };
 #define OP_BITS 8u /* above them: which partitions are whole (damaged.c), which note (gains.c) */
@@ -228,6 +230,7 @@ struct adopt {
     uint64_t retry_us;  /* the disk was full; UINT64_MAX: no */
     uint32_t member;    /* as which this store was taken into a ring, as the disk has it; 0: never */
     uint64_t mark_us;   /* that is written again then; UINT64_MAX: no */
+    unsigned unchecked; /* node_setting bits that have not been compared with the ring yet */
 };
 
 uint64_t adopt_epoch(const struct node *n);
@@ -554,6 +557,7 @@ struct node {
     uint64_t entropy_scrub_us;
     struct damaged damaged;
     struct catchup catchup;
+    struct snapshot snapshot;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
     uint32_t row_age_max_ms;

@@ -50,6 +50,7 @@ static void take_config(struct node *n, const struct node_config *c)
     n->generation = c->generation;
     n->sequence = c->sequence;
     n->adopt.member = (uint32_t)c->member;
+    n->adopt.unchecked = c->explicit_settings;
     n->swim_config = c->swim;
     prng_init(&n->prng, c->seed);
     clock_init(&n->clock, c->hlc_floor);
@@ -77,6 +78,8 @@ static int restore_words(struct node *n, const struct node_config *config, char 
         rc = promises_restore(n, config->promises);
     if (rc == KV_OK)
         rc = aside_restore(n, config->returns);
+    if (rc == KV_OK)
+        rc = snapshot_restore(n, config->snapshot);
     if (rc == KV_OK && n->paxos && config->paxos.len)
         rc = paxos_restore(n->paxos, config->paxos);
     if (rc == KV_E_CORRUPT)
@@ -190,7 +193,7 @@ bool node_too_late(const struct node *n)
 
 bool node_serving(const struct node *n)
 {
-    return n->ring && n->self;
+    return n->ring && n->self && !snapshot_waiting(n);
 }
 
 /* ---- events ---- */
@@ -203,6 +206,9 @@ static void start(struct node *n)
     outbox_log(n->out, LOG_INFO, "event=start name=%s cluster=%s addr=%s store=%016llx generation=%llu",
                n->name, n->cluster, addr_format(&n->addr, text), (unsigned long long)n->store_id,
                (unsigned long long)n->generation);
+    snapshot_start(n);
+    if (n->exited)
+        return;
     adopt_start(n);
     form_start(n);
     join_start(n);
@@ -216,6 +222,7 @@ void node_written(struct node *n, const struct event *in)
     case OP_RING: adopt_written(n, in->written.status); break;
     case OP_ACCEPTED: form_written(n, in->written.status); break;
     case OP_MEMBER: adopt_marked(n, in->written.status); break;
+    case OP_SNAPSHOT:
     case OP_STORES:
     case OP_RETURNS: break; /* on a full disk it is written with the next change */
     case OP_ADDRESSES: addresses_written(n, in->written.status); break;

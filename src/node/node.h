@@ -27,6 +27,17 @@
 #define META_PROMISES   "promises"   /* up to when updates were promised anything (promises.c) */
 #define META_ADDRESSES  "addresses"  /* where members live that have moved (addresses.c) */
 #define META_RETURNS    "returns"    /* which members came back after a long absence (aside.c) */
+#define META_SNAPSHOT   "snapshot"   /* 1 byte: enum snapshot_stage (recovery/snapshot.h) */
+#define META_LABEL      "label"      /* the last label of --from-snapshots that was applied (shell) */
+
+enum snapshot_stage {
+    SNAPSHOT_NONE = 0,
+    SNAPSHOT_WAITING = 1, /* restored together with all other stores, of which some have not been heard yet */
+    SNAPSHOT_STALE = 2,   /* refused by a peer that remembers a newer state of this store */
+};
+
+/* Settings that apply only when a cluster is created or a node joins. */
+enum node_setting { SETTING_REPLICAS = 1, SETTING_ZONE = 2, SETTING_WEIGHT = 4, SETTING_HUB = 8 };
 
 struct node_founder {
     char name[NAME_MAX_BYTES + 1];
@@ -56,6 +67,8 @@ struct node_config {
     uint64_t aside_after_us, return_within_us;
     uint64_t hints_max_bytes; /* of rows kept for others; 0: HINTS_MAX_BYTES */
     uint64_t seed;
+    unsigned
+        explicit_settings; /* node_setting bits; a warning is logged for those that differ from the ring */
     const enum topology *topology; /* NULL: as the store's ring says; without one, a ring */
     const char *hub;         /* its name, if there is one; NULL or "": the ring's, or the first founder */
     struct swim_config swim; /* self, generation, addr, seed are filled in by the node */
@@ -80,6 +93,7 @@ struct node_config {
     struct bytes addresses; /* META_ADDRESSES; empty: none */
     struct bytes promises;  /* META_PROMISES; empty: none */
     struct bytes returns;   /* META_RETURNS; empty: none */
+    struct bytes snapshot;  /* META_SNAPSHOT; empty: none */
 };
 
 struct node;
@@ -102,10 +116,13 @@ uint64_t node_deadline_us(const struct node *n);
 uint32_t node_self(const struct node *n); /* member id; 0 while it is none */
 uint64_t node_cluster_hash(const struct node *n);
 const struct ring *node_ring(const struct node *n); /* NULL: none yet */
-bool node_serving(const struct node *n);            /* a member of a formed ring */
+bool node_serving(const struct node *n);            /* a member of a formed ring that may take requests */
 
 /* It has ended since it was away for too long: it may begin anew, with an empty store that knows no other. */
 bool node_too_late(const struct node *n);
+
+/* It has ended because its store is older than a peer remembers. The shell records that in META_SNAPSHOT. */
+bool node_stale(const struct node *n);
 
 /* Where the other members were last, as far as this one knows. Returns how many. */
 uint32_t node_others(const struct node *n, struct addr out[MEMBERS_MAX]);

@@ -155,6 +155,7 @@ static const struct part parts[] = {
     /* Purging releases what it holds before anti-entropy forgets it. */
     {purging_create, purging_ring_set, purging_peer_set, purging_tick, purging_deadline_us, purging_check,
      purging_deinit},
+    {NULL, NULL, NULL, snapshot_tick, snapshot_deadline_us, NULL, NULL},
     {NULL, damaged_ring_set, NULL, damaged_tick, damaged_deadline_us, NULL, NULL},
     {comparing_create, comparing_ring_set, comparing_peer_set, comparing_tick, comparing_deadline_us,
      comparing_check, comparing_deinit},

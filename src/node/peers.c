@@ -443,12 +443,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
         return;
     }
     if (r->status == KV_E_STALE_STORE && m->cluster == n->cluster_hash) {
-        node_exit(
-            n, KV_E_STALE_STORE,
-            arena_printf(&n->out->arena,
-                         "this store is older than it was, %s says: it was restored from a backup, or lost "
-                         "writes. To join as new, start with another data directory",
-                         peers_name(n, p->id)));
+        snapshot_refused(n, p);
         return;
     }
     if (r->status == KV_E_AGAIN)

@@ -84,9 +84,30 @@ enum ring_step {
  *   leaves no fewer members than a partition has homes, nor fewer than RING_LEAST. Such a change is not undone after
  *   a SWITCH: the member would have missed what it is then taken to have.
  * - TAKE_BACK: it is alive, and has said WHOLE under this epoch: the homes have all that only it had.
+ *   Neither SET_ASIDE nor TAKE_BACK begins while ring_change_obstacle finds that it could not finish.
  * - TOO_LATE: it is overdue again. */
 int ring_change_next(const struct ring *ring, const struct ring_word *words, uint32_t count,
                      enum ring_step *step, struct ring_value *out);
+
+/* Why the nodes do not evict a member, or do not take an evicted member back. */
+enum ring_obstacle_kind {
+    RING_NO_OBSTACLE,
+    RING_TOO_FEW,       /* fewer members than the replication factor, or than RING_LEAST, would remain */
+    RING_NO_QUORUM,     /* a partition of the member has no majority of live replicas */
+    RING_NEW_HOME_DOWN, /* a member that would receive partitions is down */
+    RING_OLD_HOME_DOWN, /* a member that would hand over partitions is down, and others cannot do that for it */
+};
+
+struct ring_obstacle {
+    enum ring_obstacle_kind kind;
+    uint32_t member; /* the other member that is down; 0: none */
+};
+
+/* Checks the eviction of `member` from a STABLE ring with an empty queue, or its return if it is evicted. Of the words
+ * only `alive` counts. While other members are down this computes a placement, which takes milliseconds.
+ * KV_E_NO_MEMORY. */
+int ring_change_obstacle(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                         uint32_t member, struct ring_obstacle *out);
 
 /* What a change would do, for --plan, once what is under way is done: how many replicas would move and how
  * many at least for members as busy as they would then be. */

@@ -238,22 +238,24 @@ static const struct member *next_given_up(const struct view *w)
 
 /* ---- members that are away for long ---------------------------------------------------------- */
 
-/* Without it every partition has a majority of its homes, which the new ones read. */
-static bool is_dispensable(const struct view *w, uint32_t member)
+/* Without the member every partition must have a majority of its homes, which the new ones read. */
+static struct ring_obstacle quorum_obstacle(const struct view *w, uint32_t member)
 {
-    MUTANT(aside_loses, return true);
+    MUTANT(aside_loses, return (struct ring_obstacle){0});
     for (uint32_t p = 0; p < w->v->partitions; p++) {
         const uint16_t *list = w->ring->table + (size_t)p * w->ring->width;
-        uint32_t living = 0;
+        uint32_t living = 0, down = 0;
         bool home = false;
         for (uint32_t i = 0; i < w->ring->homes; i++) {
             home = home || list[i] == member;
             living += list[i] != member && w->words[list[i]]->alive;
+            if (list[i] != member && !w->words[list[i]]->alive)
+                down = w->v->members[list[i]].id;
         }
         if (home && no_majority(living, w->ring->homes))
-            return false;
+            return (struct ring_obstacle){RING_NO_QUORUM, down};
     }
-    return true;
+    return (struct ring_obstacle){0};
 }
 
 static bool leaves_enough(const struct ring_value *v)
@@ -263,6 +265,72 @@ static bool leaves_enough(const struct ring_value *v)
         count += v->members[i].weight > 0;
     MUTANT(aside_on_edge, return true);
     return count > v->replicas && count > RING_LEAST;
+}
+
+static bool others_are_down(const struct view *w, uint32_t member)
+{
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        if (i != member && w->v->members[i].weight && !w->words[i]->alive)
+            return true;
+    return false;
+}
+
+/* `w` shows the first PENDING of a change. With a new home down the change would be undone and begun again without
+ * end. With a displaced home down that cannot be given up, it would block all other changes. */
+static struct ring_obstacle mover_obstacle(const struct view *w)
+{
+    MUTANT(aside_loops, return (struct ring_obstacle){0});
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        if (w->words[i]->alive)
+            continue;
+        if (moves(w, i, RING_GAINS))
+            return (struct ring_obstacle){RING_NEW_HOME_DOWN, w->v->members[i].id};
+        if (moves(w, i, RING_LOSES) && !can_do_without(w, i))
+            return (struct ring_obstacle){RING_OLD_HOME_DOWN, w->v->members[i].id};
+    }
+    return (struct ring_obstacle){0};
+}
+
+/* Looks at the ring that the change would begin with. That ring has the same members, so the words stay valid. */
+static int look_ahead(const struct view *w, const struct member *m, struct ring_obstacle *out)
+{
+    struct ring_value value;
+    struct ring *next = NULL;
+    int status = ring_value_aside(m) ? ring_step_take_back(w->v, m->id, &value)
+                                     : ring_step_set_aside(w->v, m->id, 1, &value);
+    if (status != KV_OK)
+        return status;
+    status = ring_create_after(&value, w->ring, &next);
+    ring_value_deinit(&value);
+    if (status != KV_OK)
+        return status;
+    struct view then = *w;
+    then.ring = next;
+    then.v = &next->value;
+    ring_movers(next, then.movers);
+    *out = mover_obstacle(&then);
+    ring_destroy(next);
+    return KV_OK;
+}
+
+static int find_obstacle(const struct view *w, uint32_t member, struct ring_obstacle *out)
+{
+    const struct member *m = &w->v->members[member];
+    *out = (struct ring_obstacle){0};
+    if (!ring_value_aside(m))
+        *out = leaves_enough(w->v) ? quorum_obstacle(w, member) : (struct ring_obstacle){RING_TOO_FEW, 0};
+    MUTANT(aside_loses, return KV_OK);
+    if (out->kind != RING_NO_OBSTACLE || !others_are_down(w, member))
+        return KV_OK;
+    return look_ahead(w, m, out);
+}
+
+int ring_change_obstacle(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                         uint32_t member, struct ring_obstacle *out)
+{
+    struct view w;
+    view_init(&w, ring, words, count);
+    return find_obstacle(&w, (uint32_t)(ring_value_find(w.v, member) - w.v->members), out);
 }
 
 static enum ring_step step_for(const struct view *w, uint32_t member)
@@ -275,25 +343,28 @@ static enum ring_step step_for(const struct view *w, uint32_t member)
         return word->whole_epoch == w->v->epoch ? RING_TAKE_BACK : RING_WAIT;
     if (word->alive || !word->overdue_ms)
         return RING_WAIT;
-    if (ring_value_aside(m))
-        return RING_TOO_LATE;
-    return leaves_enough(w->v) && is_dispensable(w, member) ? RING_SET_ASIDE : RING_WAIT;
+    return ring_value_aside(m) ? RING_TOO_LATE : RING_SET_ASIDE;
 }
 
 static int next_unasked(const struct view *w, enum ring_step *step, struct ring_value *out)
 {
-    uint32_t i = 0;
-    while (i < w->v->member_count && step_for(w, i) == RING_WAIT)
-        i++;
-    if (i == w->v->member_count)
-        return KV_OK;
-    const struct member *m = &w->v->members[i];
-    *step = step_for(w, i);
-    if (*step == RING_TAKE_BACK)
-        return ring_step_take_back(w->v, m->id, out);
-    if (*step == RING_TOO_LATE)
-        return ring_step_too_late(w->v, m->id, out);
-    return ring_step_set_aside(w->v, m->id, w->words[i]->overdue_ms, out);
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        struct ring_obstacle obstacle;
+        *step = step_for(w, i);
+        if (*step == RING_WAIT)
+            continue;
+        if (*step == RING_TOO_LATE)
+            return ring_step_too_late(w->v, m->id, out);
+        int status = find_obstacle(w, i, &obstacle);
+        if (status != KV_OK)
+            return status;
+        if (obstacle.kind == RING_NO_OBSTACLE)
+            return *step == RING_TAKE_BACK ? ring_step_take_back(w->v, m->id, out)
+                                           : ring_step_set_aside(w->v, m->id, w->words[i]->overdue_ms, out);
+    }
+    *step = RING_WAIT;
+    return KV_OK;
 }
 
 /* ---- the step -------------------------------------------------------------------------------- */

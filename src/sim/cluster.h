@@ -151,6 +151,8 @@ bool sim_torn(struct sim *s, uint32_t node, struct bytes key);
 uint32_t sim_unmended(const struct sim *s);
 /* A crash, after which the disk holds an older copy of itself, which the simulation takes over. */
 void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup);
+void sim_from_snapshot(struct sim *s,
+                       uint32_t node); /* what kvd --from-snapshots does before the node starts */
 /* It left, since its store is older than it was, has missed too much, or came by a change that was undone: it
  * is to start with a blank one. */
 bool sim_store_refused(const struct sim *s, uint32_t node);

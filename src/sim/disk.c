@@ -35,6 +35,7 @@ void sim_wipe(struct sim *s, uint32_t node)
     s->tally.counts[TALLY_STORE_WIPED]++;
     sim_store_destroy(p->store);
     p->said_hlc = 0;
+    p->wiped = true;
     process_new_store(s, p);
 }
 
@@ -78,6 +79,16 @@ void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
     p->store = backup;
     p->put_back = true;
     p->said_hlc = 0;
+}
+
+void sim_from_snapshot(struct sim *s, uint32_t node)
+{
+    static const uint8_t waiting = SNAPSHOT_WAITING;
+    struct sim_store *store = s->processes[node].store;
+    KV_ASSERT(!s->processes[node].node);
+    sim_store_meta_put(store, META_SNAPSHOT, bytes_of(&waiting, 1));
+    sim_store_meta_put(store, META_STORES, bytes_str(""));
+    sim_store_doubt(store);
 }
 
 /* Whether the newest ring has a store, if only as one that is given up for a change. */

@@ -1,5 +1,6 @@
 #include "sim/fault.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -44,30 +45,6 @@ struct faults {
     struct fault active[ACTIVE_MAX];
     int64_t jumped_ms[SIM_NODES_MAX + 1]; /* jumps stay */
 };
-
-static const struct {
-    const char *word, *text;
-    enum tally_item shows;
-} classes[FAULT_CLASSES] = {
-#define FAULT_ROW(name, word, text, shows) {word, text, TALLY_##shows},
-    FAULT_TABLE(FAULT_ROW)
-#undef FAULT_ROW
-};
-
-const char *fault_word(enum fault_class c)
-{
-    return classes[c].word;
-}
-
-const char *fault_text(enum fault_class c)
-{
-    return classes[c].text;
-}
-
-enum tally_item fault_shows(enum fault_class c)
-{
-    return classes[c].shows;
-}
 
 /* ---- what is in force ---- */
 
@@ -166,7 +143,7 @@ static void shape(struct faults *f)
 static bool is_process_fault(enum fault_class c)
 {
     return c == FAULT_CRASH || c == FAULT_POWER || c == FAULT_STOP || c == FAULT_PAUSE || c == FAULT_WIPE ||
-           c == FAULT_REFUSED_DISK || c == FAULT_RESTORE || c == FAULT_MOVE;
+           c == FAULT_REFUSED_DISK || c == FAULT_RESTORE || c == FAULT_MOVE || c == FAULT_ZONE;
 }
 
 /* Whether something has been done to the node's process that is not over. */
@@ -302,6 +279,10 @@ static void strike(struct faults *f, const struct fault *one)
         sim_kill(s, one->a);
         sim_move(s, one->a);
         break;
+    case FAULT_ZONE:
+        t->counts[TALLY_ZONE_OUTAGE]++;
+        sim_kill(s, one->a);
+        break;
     case FAULT_DAMAGE: tear(f, one->a); break;
     case FAULT_STOP:
         t->counts[TALLY_STOP]++;
@@ -419,6 +400,17 @@ static void begin(struct faults *f, struct fault one)
     sim_schedule(f->sim, &f->end, end_us);
 }
 
+/* The failure of a zone is one fault for each of its processes. */
+static void begin_everywhere(struct faults *f, struct fault one)
+{
+    const char *zone = one.class == FAULT_ZONE ? sim_setup(f->sim, one.a)->zone : "";
+    if (!zone[0])
+        begin(f, one);
+    for (one.a = 1; zone[0] && one.a <= f->nodes; one.a++)
+        if (strcmp(sim_setup(f->sim, one.a)->zone, zone) == 0)
+            begin(f, one);
+}
+
 /* How far a wall clock may be off, in proportion to how old a row may be: else its node refuses all rows of
  * the others for as long as it takes them to come up to it. */
 static int64_t draw_off_ms(struct sim *s, uint64_t most_ms)
@@ -489,7 +481,7 @@ static void begin_any(struct faults *f, uint32_t enabled)
     one.groups = (uint32_t)prng_below(&s->prng, UINT64_C(2) << f->nodes);
     one.amount = draw_amount(s, c);
     one.until_us = s->now_us + draw_duration_us(s, c);
-    begin(f, one);
+    begin_everywhere(f, one);
 }
 
 static void fire_next(struct sim *s, struct sim_timer *t)
@@ -516,7 +508,7 @@ void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, 
 {
     struct fault one = {.class = c, .a = a, .b = b, .until_us = sim_now_us(f->sim) + us};
     one.amount = draw_amount(f->sim, c);
-    begin(f, one);
+    begin_everywhere(f, one);
 }
 
 struct faults *faults_create(struct sim *s, uint32_t enabled, uint64_t gap_us)
@@ -530,6 +522,9 @@ struct faults *faults_create(struct sim *s, uint32_t enabled, uint64_t gap_us)
         if (enabled & FAULT_BIT(MOVE)) /* all may have moved when they meet again */
             sim_setup(s, i)->told = SIM_ANYBODY;
     }
+    uint32_t zones = enabled & FAULT_BIT(ZONE) ? (uint32_t)sim_between(s, 2, 4) : 0;
+    for (uint32_t i = 1; zones && i <= f->nodes; i++)
+        snprintf(sim_setup(s, i)->zone, sizeof sim_setup(s, i)->zone, "z%u", i % zones);
     f->classes = enabled;
     f->gap_us = gap_us;
     f->next = (struct sim_timer){.fire = fire_next, .embedded = true};

@@ -35,7 +35,8 @@
     X(WEIGHT, "weight", "a member is given another weight", WEIGHT)                                        \
     X(RESTORE, "restore", "a crash, and the disk holds an older copy of itself; one disk a run", RESTORED) \
     X(MOVE, "move", "a process is killed, and comes back at another address", MOVED)                       \
-    X(DAMAGE, "damage", "blocks of a disk cannot be read; one disk at a time", ROWS_TORN)
+    X(DAMAGE, "damage", "blocks of a disk cannot be read; one disk at a time", ROWS_TORN)                  \
+    X(ZONE, "zone", "all processes of one zone are killed at once", ZONE_OUTAGE)
 
 enum fault_class {
 #define FAULT_ENUM(name, word, text, shows) FAULT_##name,

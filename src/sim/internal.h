@@ -121,6 +121,7 @@ struct process {
     struct addr
         others[SIM_OTHERS_MAX]; /* it began anew, and knew them there: as kvd it founds nothing then */
     uint32_t others_count;
+    bool wiped; /* it lost a disk, so the operator has added --join to its settings */
     struct buf log;
 };
 
@@ -194,6 +195,9 @@ struct sim {
         struct sim_timer *alarm;         /* goes off soon after there is a new one; NULL: none */
         uint64_t hashes[SIM_EPOCHS_MAX]; /* by epoch; 0: not seen */
         uint64_t twice;                  /* an epoch of which two values were seen; 0: none */
+        uint32_t undone;                 /* evictions that were undone in a row, */
+        uint64_t undone_serial;          /* all while this was next_serial */
+        uint32_t looping;                /* sim_eviction_loop */
     } rings;
     struct node_founder founders[SIM_NODES_MAX];
     struct addr join[SIM_NODES_MAX]; /* where they live */

@@ -423,6 +423,7 @@ int sim_start(struct sim *s, uint32_t node)
         s->tally.counts[TALLY_RESTART]++;
     bool is_founder = node <= s->config.founders;
     bool anew = is_founder && p->others_count;
+    bool only_told = is_founder && (!p->wiped || p->setup.told.port);
     struct node_config config = {
         .name = p->setup.name,
         .cluster = p->setup.cluster,
@@ -445,12 +446,12 @@ int sim_start(struct sim *s, uint32_t node)
         .hints_max_bytes = s->config.hints_max_bytes,
         .founders = s->founders,
         .founder_count = is_founder && !anew ? s->config.founders : 0,
-        .join = anew         ? p->others
-                : is_founder ? &p->setup.told
-                             : s->join,
-        .join_count = anew         ? p->others_count
-                      : is_founder ? p->setup.told.port != 0
-                                   : s->config.founders,
+        .join = anew        ? p->others
+                : only_told ? &p->setup.told
+                            : s->join,
+        .join_count = anew        ? p->others_count
+                      : only_told ? p->setup.told.port != 0
+                                  : s->config.founders,
         .store_id = sim_store_id(p->store),
         .generation = next_generation(p),
         .hlc_floor = meta_u64(p, META_FLOOR),
@@ -464,6 +465,7 @@ int sim_start(struct sim *s, uint32_t node)
         .addresses = sim_store_meta(p->store, META_ADDRESSES),
         .promises = sim_store_meta(p->store, META_PROMISES),
         .returns = sim_store_meta(p->store, META_RETURNS),
+        .snapshot = sim_store_meta(p->store, META_SNAPSHOT),
     };
     char error[256];
     int rc = node_create(&config, &p->node, error);

@@ -3,6 +3,7 @@
 #include "sim/internal.h"
 
 #define ALARM_MAX_US UINT64_C(200000)
+#define UNDONE_MAX   3u
 
 void sim_rings_deinit(struct sim *s)
 {
@@ -32,6 +33,26 @@ static void count_aside(struct sim *s, const struct ring_value *before, const st
     }
 }
 
+/* An eviction of a member that does not run can only be undone because another member is down. When that happens again
+ * and again although no process starts, the nodes begin a change that they know they cannot finish. */
+static void count_undone(struct sim *s, const struct ring_value *before, const struct ring_value *now)
+{
+    if (before->phase == RING_STABLE || before->queue[0].kind != RING_ASIDE || now->phase != RING_STABLE)
+        return;
+    const struct member *m = ring_value_find(now, before->queue[0].member);
+    uint32_t node = m && m->weight ? sim_ring_process(s, s->rings.newest, m->id) : 0;
+    if (!node || sim_node(s, node) || s->rings.undone_serial != s->next_serial)
+        s->rings.undone = 0;
+    s->rings.undone_serial = s->next_serial;
+    if (node && !sim_node(s, node) && ++s->rings.undone == UNDONE_MAX)
+        s->rings.looping = node;
+}
+
+uint32_t sim_eviction_loop(const struct sim *s)
+{
+    return s->rings.looping;
+}
+
 bool sim_rings_complete(const struct ring_value *v)
 {
     for (uint32_t i = 0; i < v->member_count; i++)
@@ -55,8 +76,10 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     if (s->config.ring_changes)
         s->config.ring_changes(s->config.ring_changes_arg);
     struct ring *last = s->rings.newest;
-    if (last)
+    if (last) {
         count_aside(s, &last->value, &r->value);
+        count_undone(s, &last->value, &r->value);
+    }
     KV_ASSERT(ring_create_after(&r->value, last, &s->rings.newest) == KV_OK);
     ring_destroy(last);
     if (s->config.ring_changes)

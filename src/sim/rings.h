@@ -32,6 +32,9 @@ bool sim_ring_gives_up(const struct ring_value *v);
 /* The first epoch of which two values were seen; 0: none. */
 uint64_t sim_two_rings(const struct sim *s);
 
+/* A process whose eviction was begun and undone repeatedly while nothing changed; 0: none. */
+uint32_t sim_eviction_loop(const struct sim *s);
+
 /* Whether no member is set aside that may come back. */
 bool sim_rings_complete(const struct ring_value *v);
 

@@ -34,6 +34,8 @@
     X(three_joins_at_once)           \
     X(remove_dead)                   \
     X(replace_wiped)                 \
+    X(snapshots_of_all_disks)        \
+    X(snapshots_across_a_change)     \
     X(store_restored)                \
     X(one_to_five_and_back)          \
     X(partition_during_join)         \
@@ -75,6 +77,7 @@
     X(set_aside_and_back, 10, 600) \
     X(aside_hands_over, 10, 600)   \
     X(two_homes_stay, 10, 600)     \
+    X(zone_fails, 5, 600)          \
     X(three_stay, 10, 600)         \
     X(away_for_too_long, 10, 40)   \
     X(away_for_days, 600, 259200)

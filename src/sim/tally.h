@@ -26,6 +26,7 @@
     X(CLOCK_JUMP, "clock_jumps", "wall clocks that jumped, also backwards")             \
     X(CRASH, "crashes", "processes killed")                                             \
     X(POWER_CUT, "power_cuts", "machines that lost power")                              \
+    X(ZONE_OUTAGE, "zone_outages", "processes killed together with their zone")         \
     X(STOP, "stops", "processes stopped gracefully")                                    \
     X(PAUSE, "pauses", "processes paused")                                              \
     X(RESTART, "restarts", "processes started again")                                   \

@@ -568,6 +568,9 @@ void run_verify(struct run *r)
     verify_witness(r);
     if (sim_two_rings(r->sim))
         run_violated(r, "ring", "epoch %llu has two values", (unsigned long long)sim_two_rings(r->sim));
+    if (sim_eviction_loop(r->sim))
+        run_violated(r, "ring", "the eviction of n%u is begun and undone without end",
+                     sim_eviction_loop(r->sim));
     if (sim_crossed(r->sim))
         run_violated(r, "crossed", "n%u has answered under another ring than it was asked under",
                      sim_crossed(r->sim));

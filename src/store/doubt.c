@@ -25,6 +25,11 @@ int doubt_begin(int dir)
     return failed;
 }
 
+int store_doubt_all(struct store *s)
+{
+    return gaps_open(s, (struct token_run){0, UINT64_MAX});
+}
+
 int doubt_settle(struct store *s)
 {
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = KV_OK;

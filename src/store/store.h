@@ -200,6 +200,9 @@ int store_mend(struct store *s, struct store_mended *out);
  * store_gap_close. */
 uint32_t store_gaps(struct store *s, struct gaps *out);
 
+/* Opens a gap over all tokens. Synced. To be called before any other thread uses the store. */
+int store_doubt_all(struct store *s);
+
 bool store_has_gap(struct store *s, struct token_run run);
 
 /* The rows of this run are there again. Synced. KV_E_AGAIN: rows were lost since the gaps were asked for. */

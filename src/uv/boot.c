@@ -87,14 +87,59 @@ int boot_load(struct store *store, const char *cluster, struct boot *out, char e
         rc = get_optional(store, META_PROMISES, &out->promises);
     if (rc == KV_OK)
         rc = get_optional(store, META_RETURNS, &out->returns);
+    if (rc == KV_OK)
+        rc = get_optional(store, META_SNAPSHOT, &out->snapshot);
     out->sequence = store_sequence(store); /* the generation was synced, and all before it with it */
     if (rc == KV_E_FULL)
         snprintf(error, 256, "the disk is full: a node must write a few bytes to start");
     return rc;
 }
 
+static int put_stage(struct store *store, enum snapshot_stage stage)
+{
+    uint8_t byte = (uint8_t)stage;
+    return store_meta_put(store, META_SNAPSHOT, bytes_of(&byte, 1));
+}
+
+int boot_mark_stale(struct store *store)
+{
+    return put_stage(store, SNAPSHOT_STALE);
+}
+
+static int prepare_snapshot(struct store *store, struct bytes encoded_ring)
+{
+    struct ring_value ring;
+    if (ring_value_decode(encoded_ring, &ring) != KV_OK)
+        return KV_E_CORRUPT;
+    bool replicated = ring.replicas > 1 && ring.member_count > 1;
+    ring_value_deinit(&ring);
+    int rc = put_stage(store, SNAPSHOT_WAITING);
+    if (rc == KV_OK && replicated)
+        rc = store_doubt_all(store);
+    return rc == KV_OK ? store_meta_put(store, META_STORES, bytes_str("")) : rc;
+}
+
+/* The label is written last, so a start that is interrupted is repeated in full. */
+int boot_from_snapshot(struct store *store, const char *label, bool *applied)
+{
+    struct buf last = {0}, ring = {0};
+    int rc = get_optional(store, META_LABEL, &last);
+    bool is_new = rc == KV_OK && !bytes_eq(buf_bytes(&last), bytes_str(label));
+    if (is_new)
+        rc = get_optional(store, META_RING, &ring);
+    *applied = is_new && rc == KV_OK && ring.len > 0;
+    if (*applied)
+        rc = prepare_snapshot(store, buf_bytes(&ring));
+    if (is_new && rc == KV_OK)
+        rc = store_meta_put(store, META_LABEL, bytes_str(label));
+    buf_deinit(&last);
+    buf_deinit(&ring);
+    return rc;
+}
+
 void boot_deinit(struct boot *b)
 {
+    buf_deinit(&b->snapshot);
     buf_deinit(&b->ring);
     buf_deinit(&b->accepted);
     buf_deinit(&b->transfer);

@@ -19,6 +19,7 @@ struct boot {
     struct buf addresses; /* META_ADDRESSES, or empty */
     struct buf promises;  /* META_PROMISES, or empty */
     struct buf returns;   /* META_RETURNS, or empty */
+    struct buf snapshot;  /* META_SNAPSHOT, or empty */
     uint64_t sequence;    /* the store's, all of it durable */
     bool fresh;           /* the store was made just now */
 };
@@ -26,6 +27,14 @@ struct boot {
 /* Reads it all, and raises the generation, synced. KV_E_WRONG_CLUSTER when the store belongs to another
  * cluster (`error` says which), KV_E_CORRUPT, KV_E_IO. */
 int boot_load(struct store *store, const char *cluster, struct boot *out, char error[256]);
+
+/* kvd --from-snapshots, before boot_load: prepares the store as node/recovery/snapshot.h describes. `*applied` is false
+ * if the store has seen this label already, or holds no ring; then nothing happens to its data. */
+int boot_from_snapshot(struct store *store, const char *label, bool *applied);
+
+/* Records that the peers have refused this store as stale. */
+int boot_mark_stale(struct store *store);
+
 void boot_deinit(struct boot *b);
 
 #endif

@@ -112,6 +112,76 @@ static void no_majority_is_lost(void **state)
     bench_end(&b);
 }
 
+/* Members 4 and 5 share a zone, so no partition has both, and each would receive partitions of the other. */
+static struct bench with_a_shared_zone(void)
+{
+    struct bench b = bench_of(5);
+    struct ring_value v;
+    assert_int_equal(ring_value_copy(value(&b), &v), KV_OK);
+    strcpy(v.members[3].zone, "box");
+    strcpy(v.members[4].zone, "box");
+    v.epoch++;
+    become(&b, &v);
+    return b;
+}
+
+static void assert_obstacle(const struct bench *b, uint32_t id, enum ring_obstacle_kind kind, uint32_t other)
+{
+    struct ring_word words[IDS];
+    struct ring_obstacle found;
+    uint32_t count = words_of(b, words);
+    assert_int_equal(ring_change_obstacle(b->ring, words, count, id, &found), KV_OK);
+    assert_int_equal(found.kind, kind);
+    assert_int_equal(found.member, other);
+}
+
+static void no_eviction_begins_that_cannot_finish(void **state)
+{
+    (void)state;
+    struct bench b = with_a_shared_zone();
+    away(&b, 4, 700);
+    away(&b, 5, 700);
+    assert_step(&b, RING_WAIT);
+    assert_obstacle(&b, 4, RING_NEW_HOME_DOWN, 5);
+    assert_obstacle(&b, 5, RING_NEW_HOME_DOWN, 4);
+    back(&b, 5);
+    away(&b, 1, 700);
+    assert_obstacle(&b, 4, RING_NO_QUORUM, 1);
+    back(&b, 1);
+    assert_obstacle(&b, 4, RING_NO_OBSTACLE, 0);
+    assert_step(&b, RING_SET_ASIDE);
+    bench_end(&b);
+
+    b = bench_of(3);
+    away(&b, 1, 700);
+    assert_obstacle(&b, 1, RING_TOO_FEW, 0);
+    bench_end(&b);
+}
+
+/* Members that die in the meantime are all handled alike: whatever the nodes begin, they do not undo. */
+static void no_return_begins_that_cannot_finish(void **state)
+{
+    (void)state;
+    for (uint32_t down = 2; down <= 9; down++) {
+        struct bench b = bench_of(9);
+        struct ring_word words[IDS];
+        struct ring_obstacle found;
+        away(&b, 1, 700);
+        assert_step(&b, RING_SET_ASIDE);
+        settle(&b);
+        back(&b, 1);
+        b.dead_us[down] = RING_UNDO_US;
+        uint32_t count = words_of(&b, words);
+        assert_int_equal(ring_change_obstacle(b.ring, words, count, 1, &found), KV_OK);
+        assert_step(&b, found.kind == RING_NO_OBSTACLE ? RING_TAKE_BACK : RING_WAIT);
+        if (found.kind == RING_NO_OBSTACLE) {
+            settle(&b);
+            assert_int_equal(member(&b, 1)->weight, 1);
+        }
+        bench_end(&b);
+    }
+}
+
 static void a_hub_does_it_alike(void **state)
 {
     (void)state;
@@ -189,6 +259,8 @@ int main(void)
         cmocka_unit_test(it_is_set_aside_and_taken_back),
         cmocka_unit_test(it_is_back_before_the_others_have_its_share),
         cmocka_unit_test(no_majority_is_lost),
+        cmocka_unit_test(no_eviction_begins_that_cannot_finish),
+        cmocka_unit_test(no_return_begins_that_cannot_finish),
         cmocka_unit_test(a_hub_does_it_alike),
         cmocka_unit_test(it_comes_too_late),
         cmocka_unit_test(an_operator_removes_it),

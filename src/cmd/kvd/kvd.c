@@ -13,6 +13,7 @@
 #include "cmd/kvd/options.h"
 #include "cmd/shared/version.h"
 #include "kv_error.h"
+#include "repair/entropy.h"
 #include "uv/boot.h"
 #include "uv/own_addr.h"
 
@@ -123,6 +124,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .partitions = RING_PARTITIONS,
         .value_max_bytes = o->value_max_bytes,
         .seed = seed,
+        .explicit_settings = o->explicit_settings,
         .swim = swim_config_slow(swim_config_default(), o->slow_motion),
         .founders = o->founders,
         .founder_count = may_found(o, boot) ? o->founder_count : 0,
@@ -152,6 +154,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .addresses = buf_bytes(&boot->addresses),
         .promises = buf_bytes(&boot->promises),
         .returns = buf_bytes(&boot->returns),
+        .snapshot = buf_bytes(&boot->snapshot),
     };
     return node_create(&config, out, error);
 }
@@ -166,6 +169,29 @@ static void log_detection(const struct kvd_options *o, const struct log *log)
              (unsigned long long)c.probe_interval_us / 1000, (unsigned long long)c.probe_timeout_us / 1000,
              (unsigned long long)c.probe_deadline_us / 1000, c.indirect_probes, c.suspicion_mult,
              c.suspicion_max_mult, c.suspicion_confirmations);
+}
+
+static void log_ignored_settings(const struct kvd_options *o, const struct log *log)
+{
+    uint64_t repair_us = o->repair_round_us ? o->repair_round_us : ENTROPY_ROUND_US;
+    if (o->scrub_us && o->scrub_us < repair_us)
+        log_line(log, LOG_WARN,
+                 "event=setting_ignored setting=scrub-interval text=\"scrubbing is part of anti-entropy, so "
+                 "it runs "
+                 "no more often than --repair-interval allows\"");
+}
+
+static int accept_snapshot(const struct kvd_options *o, const struct log *log, struct store *store)
+{
+    bool applied = false;
+    int rc = o->snapshots[0] ? boot_from_snapshot(store, o->snapshots, &applied) : KV_OK;
+    if (rc == KV_OK && applied)
+        log_line(
+            log, LOG_WARN,
+            "event=from_snapshots label=%s text=\"starting from a snapshot; writes acknowledged after the "
+            "cluster's first snapshot was taken may be missing\"",
+            o->snapshots);
+    return rc;
 }
 
 static int load_keys(const struct kvd_options *o, const struct log *log, struct tls_keys **out)
@@ -312,6 +338,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     bool anew = false;
     int status = 1;
     int rc = store_open(o->data, &so, &store, error);
+    if (rc == KV_OK)
+        rc = accept_snapshot(o, log, store);
     if (rc != KV_OK)
         goto fail;
     rc = boot_load(store, o->cluster, &boot, error);
@@ -330,7 +358,10 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
              (unsigned long long)boot.store_id, (unsigned long long)boot.generation, o->data,
              boot.fresh ? "yes" : "no");
     log_detection(o, log);
+    log_ignored_settings(o, log);
     status = serve(o, &addr, log, store, node);
+    if (node_stale(node))
+        (void)boot_mark_stale(store); /* if that fails, the peers refuse the next start again */
     anew = node_too_late(node);
     if (anew) {
         (void)store_count_rows(store, NULL, &rows);

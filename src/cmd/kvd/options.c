@@ -34,6 +34,7 @@ enum {
     KEY_SCHEDULING,
     KEY_SLOW_MOTION,
     KEY_ADVERTISE,
+    KEY_SNAPSHOTS,
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -102,6 +103,11 @@ static const struct argp_option OPTIONS[] = {
     {"return-within", KEY_RETURN, "SECONDS", 0,
      "An evicted node keeps its data if it returns within this time, and starts empty otherwise. Tombstones "
      "are kept until then (default: 259200, 3 days)",
+     0},
+    {"from-snapshots", KEY_SNAPSHOTS, "LABEL", 0,
+     "Start from a disk snapshot after the disks of all nodes were restored; give it to every node. LABEL is "
+     "any "
+     "new word, such as the date. A label takes effect only once, so the option may stay",
      0},
     {"repair-interval", KEY_REPAIR, "SECONDS", 0,
      "Period of anti-entropy, which compares all keys with the other replicas; with 0 it runs only for "
@@ -223,9 +229,21 @@ static void parse_scheduling(struct argp_state *state, const char *arg, bool *ou
         argp_error(state, "--scheduling '%s': batch or normal", arg);
 }
 
+static unsigned setting_of(int key)
+{
+    switch (key) {
+    case KEY_REPLICAS: return SETTING_REPLICAS;
+    case 'z': return SETTING_ZONE;
+    case 'w': return SETTING_WEIGHT;
+    case KEY_HUB: return SETTING_HUB;
+    default: return 0;
+    }
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct kvd_options *o = state->input;
+    o->explicit_settings |= setting_of(key);
     switch (key) {
     case 'n': copy_name(state, "--name", arg, o->name); break;
     case 'd': snprintf(o->data, sizeof o->data, "%s", arg); break;
@@ -239,6 +257,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case 'i': parse_founders(state, arg, o); break;
     case 'j': parse_join(state, arg, o); break;
+    case KEY_SNAPSHOTS: copy_name(state, "--from-snapshots", arg, o->snapshots); break;
     case KEY_CLUSTER: copy_name(state, "--cluster", arg, o->cluster); break;
     case KEY_REPLICAS: o->replicas = (uint32_t)flag_number(state, "--replicas", arg, 1, REPLICAS_MAX); break;
     case KEY_TOPOLOGY: parse_topology(state, arg, o); break;

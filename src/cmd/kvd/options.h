@@ -16,13 +16,15 @@ struct kvd_options {
     uint32_t founder_count;
     struct addr join[MEMBERS_MAX];
     uint32_t join_count;
-    uint64_t transfer_rate_bytes; /* 0: the default */
-    uint64_t standin_after_us;    /* 0: the default; UINT64_MAX: never */
-    uint64_t aside_after_us;      /* 0: the default; UINT64_MAX: never */
-    uint64_t return_within_us;    /* 0: the default */
-    uint64_t repair_round_us;     /* 0: the default; UINT64_MAX: only when asked */
-    uint64_t scrub_us;            /* 0: the default */
-    uint64_t purge_interval_us;   /* 0: the default */
+    uint64_t transfer_rate_bytes;       /* 0: the default */
+    uint64_t standin_after_us;          /* 0: the default; UINT64_MAX: never */
+    uint64_t aside_after_us;            /* 0: the default; UINT64_MAX: never */
+    uint64_t return_within_us;          /* 0: the default */
+    uint64_t repair_round_us;           /* 0: the default; UINT64_MAX: only when asked */
+    uint64_t scrub_us;                  /* 0: the default */
+    uint64_t purge_interval_us;         /* 0: the default */
+    char snapshots[NAME_MAX_BYTES + 1]; /* the label of --from-snapshots; "": none */
+    unsigned explicit_settings;         /* node_setting bits */
     uint32_t replicas;
     enum topology topology;
     bool topology_given; /* else the store's ring says */

@@ -158,7 +158,7 @@ void damaged_tick(struct node *n)
         close_mended(n); /* also while it stops, lest it be stepped for this again and again */
     if (damaged_deadline_us(n) > n->now.mono_us)
         return;
-    if (n->ring && hlc_now(n) >= d->lost_hlc + hlc_from_ms(ENTROPY_YOUNG_MS))
+    if (n->ring && !snapshot_waiting(n) && hlc_now(n) >= d->lost_hlc + hlc_from_ms(ENTROPY_YOUNG_MS))
         see_to_gaps(n);
     else
         d->look_us = n->now.mono_us + LOOK_US;

@@ -240,9 +240,43 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
                   (unsigned long long)next->value.epoch));
 }
 
+#define IGNORED "event=setting_ignored setting=%s text=\""
+
+/* Once per process, when the node is a member: the ring overrides these settings. */
+static void log_ignored_settings(struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    const struct member *m = ring_value_find(v, n->self);
+    unsigned given = n->adopt.unchecked;
+    uint32_t weight = m->weight ? m->weight : m->old_weight ? m->old_weight : m->aside_weight;
+    n->adopt.unchecked = 0;
+    if ((given & SETTING_REPLICAS) && n->replicas != v->replicas)
+        outbox_log(n->out, LOG_WARN,
+                   IGNORED
+                   "--replicas %u is ignored: the cluster was created with a replication factor of %u, "
+                   "which cannot be changed\"",
+                   "replicas", n->replicas, v->replicas);
+    if ((given & SETTING_WEIGHT) && n->weight != weight)
+        outbox_log(n->out, LOG_WARN,
+                   IGNORED
+                   "--weight %u is ignored: this member has weight %u. Change that with 'kvcli node weight "
+                   "%s %u'\"",
+                   "weight", n->weight, weight, n->name, n->weight);
+    if ((given & SETTING_ZONE) && strcmp(n->zone, m->zone) != 0)
+        outbox_log(n->out, LOG_WARN,
+                   IGNORED
+                   "--zone %s is ignored: this member is in %s%s. Change that with 'kvcli node zone %s %s'\"",
+                   "zone", n->zone, m->zone[0] ? "zone " : "no zone", m->zone, n->name, n->zone);
+    if ((given & SETTING_HUB) && !v->hub)
+        outbox_log(n->out, LOG_WARN,
+                   IGNORED "--hub is ignored: the cluster has the ring topology, without a hub\"", "hub");
+}
+
 static void log_place(struct node *n)
 {
     const struct ring *r = n->ring;
+    if (n->self && n->adopt.unchecked)
+        log_ignored_settings(n);
     if (n->self)
         outbox_log(n->out, LOG_INFO,
                    "event=ring epoch=%llu members=%u replicas=%u id=%u partitions=%u hash=%016llx",

@@ -9,6 +9,7 @@
  * When it is there again it finds itself set aside. What it took while it was cut off may be on no other disk, so it
  * gives each partition to one of the homes before it says that it may be taken back; it keeps all that it has, which is
  * then compared instead of copied. */
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -151,6 +152,77 @@ uint64_t aside_overdue_ms(const struct node *n, const struct peer *p)
     return away_us >= patience_us(n, p->id) && all_understand(n) ? now_ms : 0;
 }
 
+/* ---- changes that could not finish */
+
+static const struct aside_verdict *verdict_on(const struct node *n, uint32_t member)
+{
+    const struct aside_verdicts *all = &n->aside.verdicts;
+    for (uint32_t i = 0; i < all->count; i++)
+        if (all->items[i].member == member)
+            return &all->items[i];
+    return NULL;
+}
+
+bool aside_unhindered(const struct node *n, uint32_t member)
+{
+    const struct aside_verdict *v = verdict_on(n, member);
+    return ring_value_aside(ring_value_find(&n->ring->value, member)) ||
+           (v && v->obstacle.kind == RING_NO_OBSTACLE);
+}
+
+const char *aside_obstacle_text(struct node *n, uint32_t member)
+{
+    const struct aside_verdict *v = verdict_on(n, member);
+    if (!v || v->obstacle.kind == RING_NO_OBSTACLE)
+        return NULL;
+    struct arena *arena = &n->out->arena;
+    const char *name = peers_name(n, member), *other = peers_name(n, v->obstacle.member);
+    const char *what = ring_value_aside(ring_value_find(&n->ring->value, member)) ? "rejoin" : "be evicted";
+    if (v->obstacle.kind == RING_TOO_FEW)
+        return arena_printf(arena, "%s cannot be evicted: too few nodes would remain", name);
+    if (!v->obstacle.member)
+        return arena_printf(arena, "%s cannot be evicted: its other replicas are not a quorum", name);
+    const char *role = v->obstacle.kind == RING_NO_QUORUM ? "some partitions have no quorum without both"
+                       : v->obstacle.kind == RING_NEW_HOME_DOWN ? "it would have to receive partitions"
+                                                                : "it would have to hand over partitions";
+    return arena_printf(arena, "%s cannot %s while %s is down: %s", name, what, other, role);
+}
+
+static bool is_due(const struct node *n, const struct peer *p)
+{
+    const struct member *m = ring_value_find(&n->ring->value, p->id);
+    return m && (ring_value_aside(m) ? membership_alive(n, p->id) : aside_overdue_ms(n, p) != 0);
+}
+
+/* Judges one member per look, so that the failure of a large zone does not stall the node. */
+static void judge_next(struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    struct aside_verdicts *all = &n->aside.verdicts;
+    struct ring_word words[MEMBERS_MAX];
+    uint64_t situation = hash64_mix(v->epoch);
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        uint32_t id = v->members[i].id;
+        words[i] = (struct ring_word){.member = id, .alive = id == n->self || membership_alive(n, id)};
+        situation = words[i].alive ? situation : hash64_mix(situation + id);
+    }
+    if (situation != all->situation)
+        all->count = 0;
+    all->situation = situation;
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        struct aside_verdict verdict = {.member = n->peers.items[i].id};
+        if (verdict_on(n, verdict.member) || !is_due(n, &n->peers.items[i]))
+            continue;
+        if (ring_change_obstacle(n->ring, words, v->member_count, verdict.member, &verdict.obstacle) != KV_OK)
+            return;
+        all->items[all->count++] = verdict;
+        if (verdict.obstacle.kind != RING_NO_OBSTACLE)
+            outbox_log(n->out, LOG_WARN, "event=eviction_blocked name=%s text=\"%s\"",
+                       peers_name(n, verdict.member), aside_obstacle_text(n, verdict.member));
+        return;
+    }
+}
+
 /* ---- this node is */
 
 bool aside_given(const struct node *n)
@@ -164,7 +236,8 @@ void aside_gave(struct node *n)
     if (a->stage != ASIDE_GIVES || --a->left)
         return;
     a->stage = ASIDE_GIVEN;
-    outbox_log(n->out, LOG_INFO, "event=handed_over text=\"the others have all that this node had\"");
+    outbox_log(n->out, LOG_INFO,
+               "event=handed_over text=\"the other nodes now have every write that this node held\"");
     change_look(n);
 }
 
@@ -197,13 +270,14 @@ int aside_ring_set(struct node *n)
 {
     struct aside *a = &n->aside;
     remember_returns(n);
+    a->verdicts.count = 0;
     a->awake_us = n->now.mono_us;
     a->look_us = a->after_us != UINT64_MAX || n->adopt.plain ? n->now.mono_us : UINT64_MAX;
     if (aside_here(n) && a->stage == ASIDE_NOT)
-        outbox_log(
-            n->out, LOG_WARN,
-            "event=set_aside text=\"this node was away for long, and is home of nothing now; it hands over "
-            "what only it has, and is taken back then\"");
+        outbox_log(n->out, LOG_WARN,
+                   "event=set_aside text=\"this node was evicted while it was down; it hands over the writes "
+                   "that only it "
+                   "holds, and then rejoins\"");
     a->stage = aside_here(n) ? ASIDE_WAITS : ASIDE_NOT;
     return KV_OK;
 }
@@ -218,8 +292,11 @@ void aside_tick(struct node *n)
     a->look_us = n->now.mono_us + LOOK_US;
     if (a->stage == ASIDE_WAITS)
         give(n);
-    if (n->ring->value.phase == RING_STABLE)
-        change_look(n);
+    if (n->ring->value.phase != RING_STABLE)
+        return;
+    if (n->ring->value.queue_count == 0)
+        judge_next(n);
+    change_look(n);
 }
 
 uint64_t aside_deadline_us(const struct node *n)

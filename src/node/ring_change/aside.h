@@ -3,9 +3,9 @@
 #define NODE_ASIDE_H
 
 #include "node/node.h"
+#include "ring/change.h"
 
 struct peer;
-struct ring_word;
 
 #define ASIDE_WITHIN_US UINT64_C(259200000000) /* default of return_within_us */
 #define ASIDE_RETURNS   32u                    /* members whose returns are remembered */
@@ -26,6 +26,17 @@ struct aside_return {
     uint64_t at_ms; /* and when that was, by the cluster's clock */
 };
 
+/* The results of ring_change_obstacle, which is too slow to be called at every look. */
+struct aside_verdicts {
+    uint64_t
+        situation; /* hash of the epoch and of the members that are down; the verdicts hold while it is the same */
+    uint32_t count;
+    struct aside_verdict {
+        uint32_t member;
+        struct ring_obstacle obstacle;
+    } items[MEMBERS_MAX];
+};
+
 struct aside {
     uint64_t after_us;  /* UINT64_MAX: no member is set aside */
     uint64_t within_ms; /* how long it may come back with what it has */
@@ -36,6 +47,7 @@ struct aside {
     struct aside_return returns[ASIDE_RETURNS]; /* also on disk */
     uint32_t next_return;
     uint32_t going; /* the member that is being set aside; 0: none */
+    struct aside_verdicts verdicts;
 };
 
 void aside_config(struct node *n, const struct node_config *config);
@@ -50,6 +62,12 @@ void aside_gave(struct node *n); /* another partition */
 
 /* It runs a release that does not understand such rings: while it does no member is set aside. */
 bool aside_held_by(const struct node *n, const struct peer *p);
+
+/* Why a member that is due for eviction, or for its return, has to wait: a sentence in the outbox's arena, or NULL. */
+const char *aside_obstacle_text(struct node *n, uint32_t member);
+
+/* The member is evicted already, or a look has found no obstacle to its eviction. */
+bool aside_unhindered(const struct node *n, uint32_t member);
 
 /* ring_word.overdue_ms */
 uint64_t aside_overdue_ms(const struct node *n, const struct peer *p);

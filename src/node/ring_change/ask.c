@@ -119,6 +119,15 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
     return KV_E_UNAVAILABLE;
 }
 
+static int check_snapshots(const struct node *n, const struct ring_change *c, char error[TEXT_MAX])
+{
+    if (snapshot_allows(n, c))
+        return KV_OK;
+    snprintf(error, TEXT_MAX,
+             "the cluster is starting from snapshots: start or remove the missing members first");
+    return KV_E_UNAVAILABLE;
+}
+
 /* Only a node itself may ask for its place; an operator may ask what it would cost. */
 static int check_asker(const struct node *n, const struct inbound *c, const struct msg_change *q,
                        char error[TEXT_MAX])
@@ -203,6 +212,8 @@ void ask_message(struct node *n, const struct inbound *c, const struct message *
         rc = ring_change_check(&n->ring->value, &change, &known, error);
     if (rc == KV_OK && !known)
         rc = check_life(n, &change, error);
+    if (rc == KV_OK && !known)
+        rc = check_snapshots(n, &change, error);
     if (rc == KV_OK && !known)
         rc = check_voters(n, error);
     if (rc == KV_OK && !known)

@@ -41,7 +41,7 @@ static struct ring_word word_of(const struct node *n, uint32_t member)
     if (w.alive || !p->dead_since_us)
         return w;
     w.dead_us = n->now.mono_us - p->dead_since_us;
-    w.overdue_ms = aside_overdue_ms(n, p);
+    w.overdue_ms = aside_unhindered(n, member) ? aside_overdue_ms(n, p) : 0;
     return w;
 }
 
@@ -185,7 +185,7 @@ void change_look(struct node *n)
     take_decided(n);
     ask_look(n);
     if (votes(n) && !n->stopping && !paxos_proposing(n->paxos) && !paxos_decided(n->paxos) &&
-        !ask_propose(n)) {
+        !ask_propose(n) && snapshot_allows_steps(n)) {
         propose_step(n);
         if (!paxos_proposing(n->paxos))
             propose_orphan(n);

@@ -1,5 +1,5 @@
 /* How a node that is no member becomes one: a blank store with a name of its own (--join), or a wiped one
- * under the name that it had. It dials the addresses it was given, is refused, and sent the ring; dials that
+ * under the name that it had (--join, too). It dials the addresses it was given, is refused, and sent the ring; dials that
  * ring's members; and, as their guest, asks one of them for its JOIN, and all for news by saying HELLO again,
  * until a ring contains it. From then on it is a member like any other (adopt.c). */
 #include "node/internal.h"
@@ -48,8 +48,41 @@ void join_start(struct node *n)
 
 /* ---- asking */
 
+/* The member whose place this node would take without having been told to; NULL: none. An empty data directory may be
+ * the mount point of a volume that comes late, and a replacement would make that volume useless. */
+static const struct member *displaced_unasked(const struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    const struct member *m = ring_value_find_name(v, n->name);
+    if (n->join.count || !m || m->store_id == 0 || m->store_id == n->store_id || ring_value_too_late(m))
+        return NULL;
+    for (uint32_t i = 0; i < v->queue_count; i++) {
+        const struct ring_change *c = &v->queue[i];
+        if ((c->kind == RING_JOIN && c->store_id == n->store_id) ||
+            (c->kind == RING_REMOVE && c->member == m->id))
+            return NULL;
+    }
+    return m;
+}
+
+/* The node exits rather than waits, so that a service manager starts it again on the volume once that is mounted. */
+static void refuse_to_displace(struct node *n)
+{
+    node_exit(
+        n, KV_E_NOT_MEMBER,
+        arena_printf(&n->out->arena,
+                     "%s is a member, but this data directory does not hold its data. Is the volume mounted? "
+                     "If the data is lost, start with --join, or run 'kvcli node remove %s' first",
+                     n->name, n->name));
+}
+
 static void ask(struct node *n, const struct peer *p)
 {
+    if (displaced_unasked(n)) {
+        if (!n->adopt.next && p->epoch <= adopt_epoch(n)) /* in a newer ring the member may be removed */
+            refuse_to_displace(n);
+        return;
+    }
     struct message *m = outbox_send(n->out, to_peer(p->id), MSG_CHANGE, id_make(ID_CHANGE, p->id));
     struct ring_change *c = &m->change.change;
     *c = (struct ring_change){
