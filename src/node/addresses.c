@@ -260,11 +260,10 @@ static void say_if_alone(struct node *n)
     if (n->peers.count == 0 || n->stopping)
         return;
     n->addresses.alone_us = n->now.mono_us + ALONE_AGAIN_US;
-    outbox_log(
-        n->out, LOG_WARN,
-        "event=alone tried=%u first=%s text=\"no other node answers; if they have new addresses, --join says "
-        "where one of them is\"",
-        n->peers.count, addr_format(&n->peers.items[0].addr, text));
+    outbox_log(n->out, LOG_WARN,
+               "event=alone tried=%u first=%s text=\"no other node answers; if their addresses have changed, "
+               "give one of the new addresses with --join\"",
+               n->peers.count, addr_format(&n->peers.items[0].addr, text));
 }
 
 void addresses_start(struct node *n)

@@ -36,8 +36,9 @@ static int take_from_ring(struct node *n, const struct node_config *c, char erro
     bool moved = hub && c->hub && c->hub[0] && strcmp(c->hub, n->hub) != 0;
     if (!other && !moved)
         return KV_OK;
-    snprintf(error, 256, "this store's ring is %s%s%s: start it like that", topology_name(n->topology),
-             hub ? ", its hub " : "", n->hub);
+    snprintf(error, 256,
+             "the topology of this cluster is %s%s%s: correct --topology and --hub, or leave them out",
+             topology_name(n->topology), hub ? " with hub " : "", n->hub);
     return KV_E_INVALID;
 }
 
@@ -50,14 +51,13 @@ int centre_config(struct node *n, const struct node_config *c, char error[256])
         return KV_OK;
     const char *hub = c->hub && c->hub[0] ? c->hub : first_founder(c);
     if (!name_ok(hub)) {
-        snprintf(error, 256, "a node that joins a %s cluster must be told which node is the hub",
-                 topology_name(n->topology));
+        snprintf(error, 256, "to join a %s cluster, name its hub with --hub", topology_name(n->topology));
         return KV_E_INVALID;
     }
     memcpy(n->hub, hub, strlen(hub) + 1);
     if (n->form.count == 0 || form_find(n, hub))
         return KV_OK;
-    snprintf(error, 256, "the hub %s is not among the founders", hub);
+    snprintf(error, 256, "the hub %s is not listed in --initial", hub);
     return KV_E_INVALID;
 }
 
@@ -123,11 +123,11 @@ struct addr centre_addr(const struct node *n)
 
 const char *centre_text(const struct node *n)
 {
-    char text[ADDR_TEXT_MAX] = "an address not known here";
+    char text[ADDR_TEXT_MAX] = "an unknown address";
     struct addr addr = centre_addr(n);
     if (addr.port)
         addr_format(&addr, text);
-    return arena_printf(&n->out->arena, "the topology is %s: the hub, %s at %s, answers that",
+    return arena_printf(&n->out->arena, "the topology is %s: send this request to the hub, %s at %s",
                         topology_name(n->topology), n->hub, text);
 }
 

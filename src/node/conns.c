@@ -88,11 +88,12 @@ static struct verdict judge_twin(struct node *n, struct peer *p, const struct ms
     }
     membership_lost(n, p->id); /* whether it is alive is checked now */
     if (now_us - p->twin_since_us < TWIN_WATCH_US)
-        return (struct verdict){KV_E_AGAIN, "another process of this member is connected; come again"};
+        return (struct verdict){KV_E_AGAIN, "another process is connected as this member; try again"};
     char text[ADDR_TEXT_MAX];
     return (struct verdict){KV_E_DUPLICATE_ID,
-                            arena_printf(&n->out->arena, "%s lives at %s, in generation %llu", h->name,
-                                         addr_format(&p->addr, text), (unsigned long long)p->generation)};
+                            arena_printf(&n->out->arena, "%s is already running at %s, in generation %llu",
+                                         h->name, addr_format(&p->addr, text),
+                                         (unsigned long long)p->generation)};
 }
 
 static const struct verdict welcome = {KV_OK, ""};
@@ -103,7 +104,9 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
     const struct member *m = ring_value_find_name(&n->ring->value, h->name);
     if (m && ring_value_expelled(m) && m->store_id == h->store_id) {
         stores_adopted(n, m->store_id, hello->ring_epoch);
-        return (struct verdict){KV_E_NOT_MEMBER, "this member is given up for the change that is under way"};
+        return (struct verdict){
+            KV_E_NOT_MEMBER,
+            "this member was unreachable, and is excluded until the current ring change ends"};
     }
     bool its_store = m && m->store_id == h->store_id;
     MUTANT(wrong_store, its_store = m != NULL);
@@ -112,7 +115,7 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
             remember_newcomer(n, h);
         return (struct verdict){
             KV_E_NOT_MEMBER,
-            arena_printf(&n->out->arena, "%s with store %016llx is no member of ring %llu", h->name,
+            arena_printf(&n->out->arena, "%s with store %016llx is not a member at ring epoch %llu", h->name,
                          (unsigned long long)h->store_id, (unsigned long long)adopt_epoch(n))};
     }
     *member = m->id;
@@ -126,8 +129,8 @@ static struct verdict judge_store(struct node *n, const struct msg_hello *h)
         return welcome;
     return (struct verdict){KV_E_STALE_STORE,
                             arena_printf(&n->out->arena,
-                                         "the store of %s begins generation %llu at sequence %llu, and was "
-                                         "further already",
+                                         "the store of %s starts generation %llu at sequence %llu, which is "
+                                         "older than a state seen before",
                                          h->name, (unsigned long long)h->generation,
                                          (unsigned long long)h->sequence)};
 }
@@ -151,10 +154,10 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                                              n->cluster, n->partitions, h->name, h->cluster, what)};
     }
     if (!name_ok(h->name) || h->addr.port == 0)
-        return (struct verdict){KV_E_INVALID, "a member's HELLO has a name and an address"};
+        return (struct verdict){KV_E_INVALID, "a member's HELLO needs a name and an address"};
     if (strcmp(h->name, n->name) == 0 && h->store_id == n->store_id) {
         n->conns.own_calls += h->generation == n->generation;
-        return (struct verdict){KV_E_DUPLICATE_ID, "this process is that node"};
+        return (struct verdict){KV_E_DUPLICATE_ID, "the node has connected to itself"};
     }
     if (n->ring)
         return judge_by_ring(n, m, member);
@@ -163,8 +166,8 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
         form_called(n, m);
         return (struct verdict){KV_E_NOT_MEMBER,
                                 n->form.count
-                                    ? arena_printf(&n->out->arena, "%s is not among the founders", h->name)
-                                    : "this node waits to join"};
+                                    ? arena_printf(&n->out->arena, "%s is not listed in --initial", h->name)
+                                    : "this node has not joined a cluster yet"};
     }
     *member = form_id(n, f);
     return welcome;
@@ -340,7 +343,7 @@ static void close_if_no_member(uint64_t id, void *value, void *arg)
     const struct member *m = c->member ? ring_value_find(&n->ring->value, c->member) : NULL;
     if (!c->member || (m && m->store_id == c->store_id && !ring_value_expelled(m)) || outbox_room(n->out) < 2)
         return;
-    conns_refuse(n, to_conn(id), KV_E_NOT_MEMBER, "this store is no member of the new ring");
+    conns_refuse(n, to_conn(id), KV_E_NOT_MEMBER, "this store is not a member of the new ring");
 }
 
 /* It is known by the ring now; remembered, it would be taken for one that joins when it has left again. */

@@ -41,8 +41,10 @@ static void log_denial(struct node *n)
     if (!n->members.swim || !swim_next_denial(n->members.swim, &d))
         return;
     catchup_begin(n, d.said == MEMBER_DEAD);
-    outbox_log(n->out, LOG_WARN, "event=denied said=%s by=%s incarnation=%u text=\"this node is alive\"",
-               member_state_name(d.said), d.by == n->self ? n->name : peers_name(n, d.by), d.incarnation);
+    outbox_log(
+        n->out, LOG_WARN,
+        "event=denied said=%s by=%s incarnation=%u text=\"this node refuted the report of its failure\"",
+        member_state_name(d.said), d.by == n->self ? n->name : peers_name(n, d.by), d.incarnation);
 }
 
 /* Of the kind of membership that this cluster has. */

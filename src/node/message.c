@@ -32,7 +32,7 @@ static void client_message(struct node *n, struct inbound *c, struct message *m)
         break;
     default:
         n->misplaced++;
-        conns_refuse(n, from, KV_E_NOT_PERMITTED, "a client does not say that");
+        conns_refuse(n, from, KV_E_NOT_PERMITTED, "clients may not send this message type");
         break;
     }
 }
@@ -49,8 +49,7 @@ static void guest_message(struct node *n, struct inbound *c, const struct messag
         return;
     }
     n->misplaced++;
-    conns_refuse(n, to_conn(c->id), KV_E_NOT_PERMITTED,
-                 "a node that is no member may ask to join, and no more");
+    conns_refuse(n, to_conn(c->id), KV_E_NOT_PERMITTED, "a node that is not a member may only ask to join");
 }
 
 /* On a connection that the member made: its questions. */
@@ -165,12 +164,13 @@ void message_inbound(struct node *n, struct endpoint from, struct message *m)
     }
     if (!c || (m->type == MSG_HELLO && !c->member)) {
         n->misplaced++;
-        conns_refuse(n, from, KV_E_INVALID, "a connection begins with HELLO; a client says it once");
+        conns_refuse(n, from, KV_E_INVALID,
+                     "a connection must begin with HELLO, and a client may send it only once");
         return;
     }
     /* Only a client may not know yet which cluster it talks to. */
     if (m->cluster != n->cluster_hash && (c->member || m->cluster)) {
-        conns_refuse(n, from, KV_E_WRONG_CLUSTER, "a message of another cluster");
+        conns_refuse(n, from, KV_E_WRONG_CLUSTER, "the message belongs to another cluster");
         return;
     }
     m->from = c->member;

@@ -13,24 +13,26 @@
 static int check_config(const struct node_config *c, char error[256])
 {
     if (!name_ok(c->name) || !name_ok(c->cluster) || (c->zone[0] && !name_ok(c->zone)))
-        snprintf(error, 256, "names of node, cluster and zone are 1 to %u of A-Z a-z 0-9 . _ -",
+        snprintf(error, 256,
+                 "node, cluster and zone names must have 1 to %u characters from A-Z a-z 0-9 . _ -",
                  NAME_MAX_BYTES);
     else if (c->weight < 1 || c->weight > WEIGHT_MAX)
-        snprintf(error, 256, "a weight is 1 to %u", WEIGHT_MAX);
+        snprintf(error, 256, "the weight must be 1 to %u", WEIGHT_MAX);
     else if (!addr_ok(&c->addr))
-        snprintf(error, 256, "the address of this node is not known");
+        snprintf(error, 256, "the address of this node is not known; set it with --advertise");
     else if (c->replicas < 1 || c->replicas > REPLICAS_MAX)
-        snprintf(error, 256, "replicas are 1 to %u", REPLICAS_MAX);
+        snprintf(error, 256, "the replication factor must be 1 to %u", REPLICAS_MAX);
     else if (c->partitions == 0 || (c->partitions & (c->partitions - 1)) ||
              c->partitions > RING_PARTITIONS_MAX)
-        snprintf(error, 256, "the number of partitions is a power of two up to %u", RING_PARTITIONS_MAX);
+        snprintf(error, 256, "the number of partitions must be a power of two up to %u", RING_PARTITIONS_MAX);
     else if (c->value_max_bytes == 0 || c->value_max_bytes > VALUE_MAX_CEILING_BYTES)
-        snprintf(error, 256, "the largest value is 1 to %u bytes", VALUE_MAX_CEILING_BYTES);
+        snprintf(error, 256, "the value size limit must be 1 to %u bytes", VALUE_MAX_CEILING_BYTES);
     else if (c->store_id == 0 || c->generation == 0)
         snprintf(error, 256, "the store has no id or generation");
     else if (c->ring.len == 0 && c->founder_count == 0 && c->join_count == 0)
         snprintf(error, 256,
-                 "this store has no ring yet, and neither founders nor members to join were named");
+                 "the data directory belongs to no cluster. Is the volume mounted? Use --initial to create a "
+                 "cluster, or --join to join one");
     else
         return KV_OK;
     return KV_E_INVALID;
@@ -83,7 +85,8 @@ static int restore_words(struct node *n, const struct node_config *config, char 
     if (rc == KV_OK && n->paxos && config->paxos.len)
         rc = paxos_restore(n->paxos, config->paxos);
     if (rc == KV_E_CORRUPT)
-        snprintf(error, 256, "what this store has promised, or knows of its peers, cannot be read");
+        snprintf(error, 256,
+                 "the store's metadata (Paxos state and records of peers) is corrupt; replace this node");
     return rc;
 }
 

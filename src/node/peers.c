@@ -375,11 +375,12 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
         }
         if (log_may(n, &p->refused)) {
             char text[ADDR_TEXT_MAX];
-            outbox_log(n->out, LOG_WARN,
-                       "event=wrong_peer expected=%s addr=%s found=%s cluster=%s store=%016llx "
-                       "text=\"another node or another store answers at a member's address\"",
-                       peers_name(n, p->id), addr_format(&p->addr, text), w->name, w->cluster,
-                       (unsigned long long)w->store_id);
+            outbox_log(
+                n->out, LOG_WARN,
+                "event=wrong_peer expected=%s addr=%s found=%s cluster=%s store=%016llx text=\"a different "
+                "node, or the same node with a different data directory, answers at this member's address\"",
+                peers_name(n, p->id), addr_format(&p->addr, text), w->name, w->cluster,
+                (unsigned long long)w->store_id);
         }
         peers_not_there(n, p, REFUSED_RETRY_US);
         return;
@@ -387,8 +388,8 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     if (!stores_began(n, w->store_id, w->generation, w->sequence)) {
         if (log_may(n, &p->refused))
             outbox_log(n->out, LOG_ERROR,
-                       "event=stale_store peer=%s store=%016llx generation=%llu sequence=%llu "
-                       "text=\"its store is older than it was: it is not heard\"",
+                       "event=stale_store peer=%s store=%016llx generation=%llu sequence=%llu text=\"this "
+                       "peer is ignored, because its data directory was rolled back to an older state\"",
                        peers_name(n, p->id), (unsigned long long)w->store_id,
                        (unsigned long long)w->generation, (unsigned long long)w->sequence);
         peers_leave_alone(n, p, REFUSED_RETRY_US);
@@ -436,10 +437,11 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
                    peers_name(n, p->id), addr_format(&p->addr, text), kv_error_word(r->status), r->text);
     }
     if (r->status == KV_E_DUPLICATE_ID && m->cluster == n->cluster_hash) {
-        node_exit(n, KV_E_DUPLICATE_ID,
-                  arena_printf(&n->out->arena,
-                               "another live process is %s: %s says so; this one, which came later, leaves",
-                               n->name, peers_name(n, p->id)));
+        node_exit(
+            n, KV_E_DUPLICATE_ID,
+            arena_printf(&n->out->arena,
+                         "another process is already running as %s, according to %s; this process exits",
+                         n->name, peers_name(n, p->id)));
         return;
     }
     if (r->status == KV_E_STALE_STORE && m->cluster == n->cluster_hash) {

@@ -187,7 +187,8 @@ static void note_disk(struct node *n, int status)
     n->replica.full = full;
     if (full)
         outbox_log(n->out, LOG_ERROR,
-                   "event=disk_full text=\"writes are refused until there is space; reads go on\"");
+                   "event=disk_full text=\"the disk is full: writes are refused until there is space, and "
+                   "reads continue\"");
     else
         outbox_log(n->out, LOG_INFO, "event=disk_has_space");
 }

@@ -177,7 +177,8 @@ static void pass_end(struct drop *d, struct outbox *out)
 {
     if (d->rows > d->rows_before)
         outbox_log(out, LOG_INFO,
-                   "event=dropped rows=%llu text=\"rows of partitions that are not held here\"",
+                   "event=dropped rows=%llu text=\"deleted the rows of partitions that this node no longer "
+                   "replicates\"",
                    (unsigned long long)(d->rows - d->rows_before));
     stop(d);
 }

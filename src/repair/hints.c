@@ -134,11 +134,10 @@ static void pass_stop(struct hints *h, struct keeper *k)
 static void log_unreadable(struct keeper *k, struct outbox *out)
 {
     if (k->found > k->unreadable)
-        outbox_log(
-            out, LOG_ERROR,
-            "event=hints_unreadable member=%u rows=%u text=\"some of what is kept for it cannot be read from "
-            "the disk; the others are handed over\"",
-            k->member, k->found);
+        outbox_log(out, LOG_ERROR,
+                   "event=hints_unreadable member=%u rows=%u text=\"some hinted writes for this member "
+                   "cannot be read from disk; the rest are delivered\"",
+                   k->member, k->found);
     if (k->found > k->unreadable || k->last_page)
         k->unreadable = k->found;
 }

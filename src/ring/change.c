@@ -90,8 +90,8 @@ static int check_member(const struct ring_value *v, const struct ring_change *c,
     }
     struct outlook o = outlook_of(v, m);
     if (ring_value_aside(m) && c->kind != RING_REMOVE) {
-        snprintf(error, ERROR_BYTES, "%s is set aside until it is back: remove it if it will not be",
-                 m->name);
+        snprintf(error, ERROR_BYTES,
+                 "%s is evicted until it returns; if it will not return, use 'kvcli node remove'", m->name);
         return KV_E_INVALID;
     }
     switch (c->kind) {
@@ -116,10 +116,10 @@ static const char *what_is_wrong(const struct ring_change *c)
 {
     bool weighs = c->kind == RING_JOIN || c->kind == RING_WEIGHT;
     if (weighs && (c->weight < 1 || c->weight > WEIGHT_MAX))
-        return "a weight is a number from 1 to 16";
+        return "the weight must be a number from 1 to 16";
     if (c->kind == RING_JOIN || c->kind == RING_ZONE)
-        return "a name or zone is up to 31 letters, digits, dots, dashes and underscores";
-    return "there is no such change of the ring";
+        return "a name or zone must have 1 to 31 letters, digits, dots, dashes or underscores";
+    return "unknown kind of ring change";
 }
 _Static_assert(WEIGHT_MAX == 16 && NAME_MAX_BYTES == 31, "as the sentences say");
 
@@ -135,7 +135,7 @@ int ring_change_check(const struct ring_value *v, const struct ring_change *c, b
         return status;
     if (v->queue_count < RING_QUEUE_MAX)
         return KV_OK;
-    snprintf(error, ERROR_BYTES, "%u changes of the ring are waiting already", RING_QUEUE_MAX);
+    snprintf(error, ERROR_BYTES, "%u ring changes are already queued; try again later", RING_QUEUE_MAX);
     return KV_E_OVERLOADED;
 }
 
@@ -208,7 +208,7 @@ int ring_change_plan(const struct ring_value *v, const struct ring_change *c, st
     if (status == KV_OK)
         status = known ? plan_nothing(&from, out) : plan(&from, &planned, out);
     if (status == KV_E_INVALID && error[0] == '\0')
-        refuse(error, "the change makes no sense for this ring");
+        refuse(error, "the change cannot be applied to the current ring");
     ring_value_deinit(&from);
     return status;
 }

@@ -53,7 +53,7 @@ static int check_cluster(struct store *store, const char *cluster, char error[25
 int boot_load(struct store *store, const char *cluster, struct boot *out, char error[256])
 {
     *out = (struct boot){0};
-    snprintf(error, 256, "the store's own records cannot be read");
+    snprintf(error, 256, "the store's metadata cannot be read");
     int rc = check_cluster(store, cluster, error);
     if (rc == KV_OK)
         rc = get_u64(store, META_STORE_ID, &out->store_id);

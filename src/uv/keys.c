@@ -27,7 +27,7 @@ static void on_new_keys(uv_signal_t *signal, int number)
     else if (tls_keys_reload(s->options.keys, error) == KV_OK)
         shell_log(s, LOG_INFO, "event=keys_read text=\"%s\"", tls_keys_news(tls_keys_dir(s->options.keys)));
     else
-        shell_log(s, LOG_ERROR, "event=keys_kept text=\"those before go on: %s\"", error);
+        shell_log(s, LOG_ERROR, "event=keys_kept text=\"the previous certificates stay in use: %s\"", error);
     s->keys_said_us = 0;
 }
 

@@ -24,7 +24,7 @@ start_job ip netns exec "$NET" kvbench -n "$old,$(at 1)" --workload put --record
     --duration 300 --history "$TMP/history" --json >"$TMP/bench" 2>&1
 load=$job
 launch 1 --initial "${founders%,}"
-soon "one that finds no other says so" 10 grep -q 'event=alone .*--join says where' "$DIR/n1/log"
+soon "one that finds no other says so" 10 grep -q 'event=alone .*with --join' "$DIR/n1/log"
 for i in 2 3 4 5; do launch "$i" --initial "${founders%,}" --join "$(at 1)"; done
 soon "all come back at other addresses, and meet where one of them is" 20 all_meet
 soon "what they had is there" 10 has_all

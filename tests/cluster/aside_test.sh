@@ -31,7 +31,7 @@ exits "every key is there" 0 "^2950 equal, 0 different or failed, 0 missing" kvc
 equals "and no other" 2950 "$(kvcli scan | wc -l)"
 
 KVD_ARGS="$KVD_ARGS --return-within 1"
-EXPECTED_ERRORS='event=exit status=not_member reason="this node was away for longer than --return-within'
+EXPECTED_ERRORS='event=exit status=not_member reason="this node was down for longer than --return-within'
 up late
 must kvcli load "$TMP/keys.tsv"
 must cluster kill 3

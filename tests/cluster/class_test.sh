@@ -111,7 +111,7 @@ soon "a node that leaves soon after it came is gone from it" 5 gone
 equals "and did not seem to join again meanwhile" '' \
     "$(grep -o '"name":"n4"[^}]*}[^}]*' "$TMP/watch" | tail -n 6 | grep '"ring":"joining"' | grep '"answers":false')"
 exits "fewer nodes than copies: refused" 1 'without n3, 2 nodes can hold only 2 replicas of each key, not 3; use --force' cluster remove 3
-exits "kvcli says so" 0 'note: without n3 each key has 2 copies, not 3' kvcli node leave n3 --plan
+exits "kvcli says so" 0 'note: without n3 each key has 2 replicas instead of 3' kvcli node leave n3 --plan
 exits "unless it is meant" 0 'leave n3: done' cluster remove 3 --force
 
 # ---- a load before a run ----

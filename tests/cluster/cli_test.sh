@@ -26,7 +26,7 @@ exits "cluster.sh --help has examples" 0 'Usage: .*Examples:' "$TOP/scripts/clus
 exits "cluster.sh without a command" 2 'Usage:' "$TOP/scripts/cluster.sh"
 
 echo 'block_cache = 64' >"$TMP/old.conf"
-exits "kvd: a file with a setting's old name" 2 'name, --data and --listen are needed' kvd --config "$TMP/old.conf"
+exits "kvd: a file with a setting's old name" 2 'name, --data and --listen are required' kvd --config "$TMP/old.conf"
 
 begin=$(now_ms)
 exits "no node there: exit 7" 7 'no_node' kvcli -n 127.0.0.1:1,127.0.0.1:2 get key
@@ -64,12 +64,12 @@ wrong "a delay of nothing" 'how many ms' fault delay
 wrong "node without a word" 'node: an argument is missing.*Usage' node
 wrong "node with a word that is none" "no 'node fly'.*Usage" node fly n1
 wrong "node leave of nobody" 'node leave takes: NAME' node leave
-wrong "node list with a name" 'node list takes: no more words' node list n1
+wrong "node list with a name" 'node list takes: no arguments' node list n1
 wrong "node weight without one" 'node weight takes: NAME W' node weight n1
-wrong "node weight that is none" "'17' is no number from 1 to 16" node weight n1 17
+wrong "node weight that is none" "'17' is not a number from 1 to 16" node weight n1 17
 wrong "node leave does not take" 'node leave does not take --weight' node leave n1 --weight 2
 wrong "node add without --plan says how a node joins" 'kvd --name n9 --data DIR .*--join' node add n9
-wrong "a name that is none" "'no name' is no name" -n 127.0.0.1:1 node leave 'no name'
+wrong "a name that is none" "'no name' is not a valid name" -n 127.0.0.1:1 node leave 'no name'
 wrong "--plan of another command" 'get does not take --plan' get a --plan
 exits "node leave where no node is" 7 'no_node' kvcli -n 127.0.0.1:1 node leave n1
 exits "help of a command" 0 '^put KEY VALUE' kvcli help put
@@ -92,18 +92,18 @@ exits "a bad option at the prompt stops the command" 2 "--ttl 'soon'" kvcli -n 1
 equals "help fits a terminal" '' "$(kvcli help | awk 'length > 80')"
 exits "help of none" 2 "unknown command 'frob'" kvcli help frob
 
-exits "kvd without what it needs" 2 '--name, --data and --listen are needed' kvd --name n1
-exits "kvd with a wrong address" 2 "--listen 'here' is no HOST:PORT" kvd --listen here
-exits "kvd with wrong founders" 2 "'n1' is no NAME=HOST:PORT" kvd --initial n1
+exits "kvd without what it needs" 2 '--name, --data and --listen are required' kvd --name n1
+exits "kvd with a wrong address" 2 "--listen 'here' is not of the form HOST:PORT" kvd --listen here
+exits "kvd with wrong founders" 2 "'n1' is not of the form NAME=HOST:PORT" kvd --initial n1
 exits "kvd with nobody to join" 2 '--join: the list is empty' kvd --join ,
-exits "kvd with a wrong address to join" 2 "--join: 'there' is no HOST:PORT" kvd --join there
+exits "kvd with a wrong address to join" 2 "--join: 'there' is not of the form HOST:PORT" kvd --join there
 exits "kvd with a wrong rate" 2 "--transfer-rate '0': a number from 1 to" kvd --transfer-rate 0
 exits "kvd with a wrong name" 2 "--name 'a b'" kvd --name 'a b'
-exits "kvd with a wrong sync" 2 "--sync 'maybe': always, interval or none" kvd --sync maybe
-exits "kvd with a wrong scheduling" 2 "--scheduling 'fast': batch or normal" kvd --scheduling fast
+exits "kvd with a wrong sync" 2 "--sync 'maybe': expected always, interval or none" kvd --sync maybe
+exits "kvd with a wrong scheduling" 2 "--scheduling 'fast': expected batch or normal" kvd --scheduling fast
 exits "kvd with a number too large" 2 "--replicas '8': a number from 1 to 7" kvd --replicas 8
-exits "kvd with a word too many" 2 "'word' is not understood" kvd word
-exits "kvd: a skewed clock needs --lab" 2 'clock-skew is for --lab only' \
+exits "kvd with a word too many" 2 "unexpected argument 'word'" kvd word
+exits "kvd: a skewed clock needs --lab" 2 'clock-skew needs --lab' \
     kvd --name n1 --data "$TMP/none" --listen 127.0.0.1:1 --clock-skew 5
 exits "kvd with a settings file that is not there" 2 'config /no/such' kvd --config /no/such
 whole=(--name n1 --data "$TMP/none" --listen 127.0.0.1:1 --initial n1=127.0.0.1:1)
@@ -112,7 +112,7 @@ exits "also when nothing else is missing" 2 'config /no/such' kvd "${whole[@]}" 
 echo 'nonsense = 7' >"$TMP/kvd.conf"
 exits "kvd with a setting that is none" 2 "nonsense.*kvd.conf is not understood" kvd "${whole[@]}" --config "$TMP/kvd.conf"
 echo 'sync = "maybe"' >"$TMP/kvd.conf"
-exits "kvd with a setting of a wrong value" 2 "--sync 'maybe': always" kvd "${whole[@]}" --config "$TMP/kvd.conf"
+exits "kvd with a setting of a wrong value" 2 "--sync 'maybe': expected always" kvd "${whole[@]}" --config "$TMP/kvd.conf"
 check "and nothing was made" test ! -e "$TMP/none"
 exits "kvbench with a workload that is none" 2 "workload" kvbench --workload z
 exits "kvbench: check of nothing" 2 '' kvbench check

@@ -135,7 +135,7 @@ must cluster wait alive 3
 status=0
 timeout $((30 * PATIENCE)) "$KV_BIN/kvd" --name n3 --data "$TMP/twin" --listen "127.0.0.1:$spare" >"$TMP/twin.log" 2>&1 || status=$?
 equals "a second process with a live id leaves" 1 "$status"
-matches "and says why" 'event=exit status=duplicate_id reason="another live process is n3' "$(cat "$TMP/twin.log")"
+matches "and says why" 'event=exit status=duplicate_id reason="another process is already running as n3' "$(cat "$TMP/twin.log")"
 matches "so do those that it came to" 'event=refused name=n3 .* status=duplicate_id' "$(cat "$DIR"/n*/log)"
 check "the first one is alive for all" cluster wait alive 3
 exits "and serves" 0 'it' kvcli --via n3 get after

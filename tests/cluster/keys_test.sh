@@ -66,8 +66,8 @@ exits "one that has expired" 7 'certificate expired' as late get app/1
 soon "which the node says, too" 10 grep -q 'event=not_let_in .*text="this cluster lets in only' "$DIR"/n*/log
 chmod 644 "$KEYS/reader/key.pem"
 exits "a key that others can read" 2 'key.pem can be read by others .*chmod 600' as reader get app/1
-exits "a node with the key of another" 1 'is that of member n2, not of member n1' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --initial n1=127.0.0.1:1 --keys "$KEYS/n2"
-exits "a node with the key of a client" 1 'is that of admin admin, not of member admin' kvd --name admin --data "$TMP/x" --listen 127.0.0.1:1 --initial admin=127.0.0.1:1 --keys "$KEYS/admin"
+exits "a node with the key of another" 1 'was issued to member n2, not to member n1' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --initial n1=127.0.0.1:1 --keys "$KEYS/n2"
+exits "a node with the key of a client" 1 'was issued to admin admin, not to member admin' kvd --name admin --data "$TMP/x" --listen 127.0.0.1:1 --initial admin=127.0.0.1:1 --keys "$KEYS/admin"
 
 while IFS= read -r prefix; do
     make_keys client exact --role write --prefix "$prefix"
@@ -184,7 +184,7 @@ else
 fi
 must cluster kill 2
 must cluster wait dead 2
-exits "how a dead node is replaced is said with its keys" 0 "--listen HOST:PORT --keys $KEYS/n2 --join" as admin node replace n2
+exits "how a dead node is replaced is said with its keys" 0 "--listen HOST:PORT --tls-dir $KEYS/n2 --join" as admin node replace n2
 as admin put while away >/dev/null
 must cluster start 2
 soon "a node that was killed has its rows again" 20 eval '[ "$(as admin --via n2 get --local while)" = away ] || ! as admin where while | grep -q "homes.*n2"'

@@ -77,7 +77,7 @@ soon_exits "watch too" 0 'changes: weight n5 4, 1 more waits' kvcli watch --once
 kill -INT "$job"
 wait "$job"
 equals "interrupted, it ends so" 130 "$?"
-matches "and says that the change goes on" 'weight n4 2 goes on without us' "$(cat "$TMP/interrupted")"
+matches "and says that the change goes on" 'weight n4 2 continues in the cluster' "$(cat "$TMP/interrupted")"
 must kvcli fault clear
 soon "both are made" 60 stable
 exits "as the list says" 0 $'n5\t[^\n]*\tnormal' kvcli node list --tsv
@@ -94,7 +94,7 @@ must cluster start 5
 must cluster wait alive 1 3 4 5
 must cluster kill 4
 must cluster wait dead 4
-exits "leave of a dead member is refused" 6 'n4 cannot be reached' kvcli node leave n4
+exits "leave of a dead member is refused" 6 'n4 is down and cannot hand over' kvcli node leave n4
 exits "replace says how" 0 'kvd --name n4 --data DIR --listen HOST:PORT --weight 2 --join 127' kvcli node replace n4
 exits "remove without --dead too" 1 'n4 is not running; use --dead to remove it' cluster remove 4
 exits "remove --dead" 0 'remove n4: done' cluster remove 4 --dead

@@ -91,19 +91,19 @@ done
 
 # ---- nodes of another opinion ----
 
-exits "there are three topologies" 2 "'star': ring, central or directory" kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --topology star
-exits "a ring has no hub" 2 'a ring has none' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --topology ring --hub n1
+exits "there are three topologies" 2 "'star': expected ring, central or directory" kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --topology star
+exits "a ring has no hub" 2 'hub needs --topology central or directory' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --topology ring --hub n1
 
 must cluster stop 2
-exits "a store of one topology is not started as another" 1 "this store's ring is directory, its hub n1" \
+exits "a store of one topology is not started as another" 1 "topology of this cluster is directory with hub n1" \
     kvd --name n2 --data "$DIR/n2/data" --listen "$(addr_of 2)" --topology ring
-exits "nor with another hub" 1 "this store's ring is directory, its hub n1" \
+exits "nor with another hub" 1 "topology of this cluster is directory with hub n1" \
     kvd --name n2 --data "$DIR/n2/data" --listen "$(addr_of 2)" --topology directory --hub n2
 
 # Who else loses its disk joins as new; the hub would wait for itself.
 must cluster stop 1
 rm -r "${DIR:?}/n1/data"
-exits "a hub that lost its disk says that nobody can take it in" 1 'this node is the hub, and its store is not the one' cluster start 1
+exits "a hub that lost its disk says that nobody can take it in" 1 'this node is the hub, but this data directory does not hold its data' cluster start 1
 EXPECTED_ERRORS='event=start_failed|event=exit status=not_member'
 must cluster down
 

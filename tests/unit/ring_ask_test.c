@@ -33,7 +33,7 @@ static void asking_is_checked(void **state)
     strcpy(zone.zone, "a b");
     assert_int_equal(check(&b, zone, &known, "zone"), KV_E_INVALID);
     assert_int_equal(check(&b, of_member(RING_LEAVE, 3), &known, "id 3"), KV_E_INVALID);
-    assert_int_equal(check(&b, of_member(99, 1), &known, "no such change"), KV_E_INVALID);
+    assert_int_equal(check(&b, of_member(99, 1), &known, "unknown kind"), KV_E_INVALID);
 
     heavy.weight = 1;
     assert_int_equal(check(&b, heavy, &known, NULL), KV_OK);
@@ -74,7 +74,7 @@ static void a_full_queue_takes_no_more(void **state)
         snprintf(name, sizeof name, "new%u", i);
         ask(&b, join(name, 100 + i));
     }
-    assert_int_equal(check(&b, join("another", 99), &known, "waiting"), KV_E_OVERLOADED);
+    assert_int_equal(check(&b, join("another", 99), &known, "already queued"), KV_E_OVERLOADED);
     assert_int_equal(check(&b, join("new0", 100), &known, NULL), KV_OK);
     assert_true(known);
     settle(&b);

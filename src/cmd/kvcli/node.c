@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cmd/shared/human.h"
+#include "cmd/shared/keys.h"
 #include "cmd/shared/progress.h"
 #include "cmd/kvcli/kvcli.h"
 #include "model/addr.h"
@@ -175,7 +176,7 @@ static void on_interrupt(int signum)
 
 static int say_interrupted(const struct node_run *r)
 {
-    fprintf(stderr, "kvcli: %s goes on without us; kvcli status and kvcli watch show how far it is\n",
+    fprintf(stderr, "kvcli: %s continues in the cluster; 'kvcli status' and 'kvcli top' show its progress\n",
             r->words);
     if (!r->cli->interactive) {
         signal(SIGINT, SIG_DFL);
@@ -188,9 +189,10 @@ static int say_over(const struct node_run *r)
 {
     char bytes[HUMAN_MAX];
     if (!r->made) {
-        char text[256];
+        char text[384];
         (void)snprintf(text, sizeof text,
-                       "%s was given up by the nodes, and the ring is as before; their logs say why",
+                       "%s was cancelled by the nodes, and the ring is unchanged; see their logs. If another "
+                       "node is down, start it, or remove it too (queue the first removal with --no-wait)",
                        r->words);
         return cli_fail_status(r->cli, KV_E_UNAVAILABLE, text);
     }
@@ -231,7 +233,8 @@ static int follow(struct node_run *r)
         return say_over(r);
     if (interrupted)
         return say_interrupted(r);
-    return cli_fail_status(r->cli, KV_E_TIMEOUT, "no node answers any more; the change goes on when they do");
+    return cli_fail_status(r->cli, KV_E_TIMEOUT,
+                           "no node answers any more; the change continues when the nodes are back");
 }
 
 /* ---- asking for it ---- */
@@ -260,7 +263,7 @@ static void on_changed(const struct kv_changed *c, void *arg)
         json_print(json_pack("{s:s, s:s, s:I}", "status", "queued", "change", r->words, "epoch",
                              (json_int_t)c->epoch));
     else if (r->cli->given & OPT_NO_WAIT)
-        printf("%s: queued in epoch %" PRIu64 "; kvcli watch shows how far it is\n", r->words, c->epoch);
+        printf("%s: queued in epoch %" PRIu64 "; 'kvcli top' shows its progress\n", r->words, c->epoch);
 }
 
 static void on_first_look(const struct kv_status *s, void *arg)
@@ -284,8 +287,9 @@ static void on_replicas(const struct kv_ring *ring, void *arg)
 {
     const struct node_run *r = arg;
     if (ring->status == KV_OK && ring->count <= ring->replicas)
-        fprintf(stderr, "kvcli: note: without %s each key has %u %s, not %u: too few nodes are left\n",
-                r->change.name, ring->count - 1, human_word(ring->count - 1, "copy", "copies"),
+        fprintf(stderr,
+                "kvcli: note: without %s each key has %u %s instead of %u, because too few nodes remain\n",
+                r->change.name, ring->count - 1, human_word(ring->count - 1, "replica", "replicas"),
                 ring->replicas);
 }
 
@@ -316,11 +320,11 @@ static int change(struct cli *cli, struct kv_change what, const char *words)
 
 /* ---- how a node is started ---- */
 
-/* Its keys are beside those that kvcli uses, where 'gureum keys' puts them, or are to be made. */
+/* Its keys are beside those that kvcli uses, where 'gureum certs' puts them, or are to be made. */
 static void print_keys(const char *name)
 {
     char path[4200];
-    const char *own = getenv("KV_KEYS");
+    const char *own = keys_dir();
     if (!own || !*own)
         return;
     size_t len = strlen(own);
@@ -330,9 +334,9 @@ static void print_keys(const char *name)
         len--;
     (void)snprintf(path, sizeof path, "%.*s%s/key.pem", (int)len, own, name);
     if (!own[strcspn(own, " \t\n'\"\\$&;|<>()*?[]#~`!{}")] && access(path, F_OK) == 0)
-        printf(" --keys %.*s%s", (int)len, own, name);
+        printf(" --tls-dir %.*s%s", (int)len, own, name);
     else
-        printf(" --keys KEYS");
+        printf(" --tls-dir TLS_DIR");
 }
 
 /* All but where the others are; `address`: of a node that ran before. */
@@ -341,7 +345,7 @@ static void print_start(const char *name, const char *address, const char *clust
     struct addr at;
     printf("  kvd --name %s --data DIR --listen HOST:PORT", name);
     print_keys(name);
-    if (!getenv("KV_KEYS") && addr_parse(address, &at) == KV_OK && !addr_is_loopback(&at))
+    if (!keys_dir() && addr_parse(address, &at) == KV_OK && !addr_is_loopback(&at))
         printf(" --trust-network");
     if (cluster && strcmp(cluster, "gureum") != 0)
         printf(" --cluster %s", cluster);
@@ -370,7 +374,7 @@ static void on_replace(const struct kv_status *s, void *arg)
                        state_word(m->state));
         r->exit = cli_fail_status(r->cli, KV_E_INVALID, text);
     } else {
-        printf("Start the new node under the name of the old one, with an empty data directory:\n");
+        printf("Start the new node under the old node's name, with an empty data directory:\n");
         print_start(name, m->address, s->cluster);
         if (*m->zone)
             printf(" --zone %s", m->zone);
@@ -383,7 +387,9 @@ static void on_replace(const struct kv_status *s, void *arg)
             printf("%s%s", separator, s->members[i].address);
             separator = ",";
         }
-        printf("\nIt takes over what %s held from the other homes; kvcli watch shows how far it is.\n", name);
+        printf("\n"
+               "It streams the data of %s from the other replicas; 'kvcli top' shows its progress.\n",
+               name);
     }
 }
 
@@ -408,7 +414,7 @@ static int set_weight(struct cli *cli)
     char *end;
     long weight = strtol(cli->argv[3], &end, 10);
     if (!*cli->argv[3] || *end || weight < 1 || weight > (long)WEIGHT_CEILING)
-        return cli_usage(cli, "node weight: '%s' is no number from 1 to %u", cli->argv[3], WEIGHT_CEILING);
+        return cli_usage(cli, "node weight: '%s' is not a number from 1 to %u", cli->argv[3], WEIGHT_CEILING);
     char words[8];
     (void)snprintf(words, sizeof words, "%ld", weight);
     return change(
@@ -421,12 +427,13 @@ static int add(struct cli *cli)
     const char *name = cli->argv[2];
     if (!(cli->given & OPT_PLAN))
         return cli_usage(cli,
-                         "node add: a node joins by itself, when it is started so:\n"
+                         "node add: a node joins when you start it like this:\n"
                          "  kvd --name %s --data DIR --listen HOST:PORT%s --join HOST:PORT,...\n"
                          "'node add %s --plan' shows what would move",
-                         name, getenv("KV_KEYS") ? " --keys KEYS" : "", name);
+                         name, keys_dir() ? " --tls-dir TLS_DIR" : "", name);
     if (cli->zone && !name_ok(cli->zone))
-        return cli_usage(cli, "--zone '%s' is no name", cli->zone);
+        return cli_usage(cli, "--zone '%s' is not a valid name: use 1 to 31 letters, digits, '.', '_' or '-'",
+                         cli->zone);
     return change(
         cli,
         (struct kv_change){
@@ -438,7 +445,8 @@ static int set_zone(struct cli *cli)
 {
     const char *zone = strcmp(cli->argv[3], "-") == 0 ? "" : cli->argv[3];
     if (*zone && !name_ok(zone))
-        return cli_usage(cli, "node zone: '%s' is no name", zone);
+        return cli_usage(
+            cli, "node zone: '%s' is not a valid name: use 1 to 31 letters, digits, '.', '_' or '-'", zone);
     return change(cli, (struct kv_change){.kind = KV_CHANGE_ZONE, .name = cli->argv[2], .zone = zone}, zone);
 }
 
@@ -471,7 +479,7 @@ int cmd_node(struct cli *cli)
         {"remove", "NAME", 1, OPT_PLAN | OPT_NO_WAIT, remove_dead},
         {"replace", "NAME", 1, 0, replace},
         {"weight", "NAME W", 2, OPT_PLAN | OPT_NO_WAIT, set_weight},
-        {"zone", "NAME ZONE (- : one of its own)", 2, OPT_PLAN | OPT_NO_WAIT, set_zone},
+        {"zone", "NAME ZONE (- for no zone)", 2, OPT_PLAN | OPT_NO_WAIT, set_zone},
     };
     const char *word = cli->argv[1];
     for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++) {
@@ -479,13 +487,15 @@ int cmd_node(struct cli *cli)
             continue;
         if (cli->argc != 2 + WORDS[i].words)
             return cli_usage(cli, "node %s takes: %s", word,
-                             WORDS[i].words ? WORDS[i].arguments : "no more words");
+                             WORDS[i].words ? WORDS[i].arguments : "no arguments");
         if (cli->given & ~WORDS[i].options)
             return cli_usage(cli, "node %s does not take --%s", word,
                              cli_option_word(cli->given & ~WORDS[i].options));
         if (cli->argc > 2 && !name_ok(cli->argv[2]))
-            return cli_usage(cli, "node %s: '%s' is no name", word, cli->argv[2]);
+            return cli_usage(
+                cli, "node %s: '%s' is not a valid name: use 1 to 31 letters, digits, '.', '_' or '-'", word,
+                cli->argv[2]);
         return WORDS[i].run(cli);
     }
-    return cli_usage(cli, "no 'node %s'", word);
+    return cli_usage(cli, "unknown command 'node %s'", word);
 }

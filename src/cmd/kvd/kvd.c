@@ -203,7 +203,7 @@ static int load_keys(const struct kvd_options *o, const struct log *log, struct 
     int rc = tls_keys_load(o->keys, out, error);
     const struct identity *own = rc == KV_OK ? tls_keys_own(*out) : NULL;
     if (own && (own->role != IDENTITY_MEMBER || strcmp(own->name, o->name) != 0)) {
-        snprintf(error, sizeof error, "%.100s/cert.pem is that of %s %s, not of member %s", o->keys,
+        snprintf(error, sizeof error, "%.100s/cert.pem was issued to %s %s, not to member %s", o->keys,
                  identity_role_word(own->role), own->name, o->name);
         rc = KV_E_INVALID;
     }
@@ -248,8 +248,8 @@ static int serve(const struct kvd_options *o, const struct addr *addr, const str
              o->lab ? "yes" : "no", GUREUM_VERSION);
     if (o->accept_open || (!options.keys && !addr_is_loopback(&o->listen)))
         log_line(log, LOG_WARN,
-                 "event=open text=\"all that reach this address can read, write and join, with a key or "
-                 "without\"");
+                 "event=open text=\"anyone who can reach this address can read, write and join without a TLS "
+                 "certificate\"");
     uv_run(loop, UV_RUN_DEFAULT);
     int status = shell.exit_status;
     shell_deinit(&shell);
@@ -317,11 +317,10 @@ static void begin_anew(const struct kvd_options *o, const struct boot *boot, con
                  strerror(error));
         return;
     }
-    log_line(
-        log, LOG_WARN,
-        "event=anew rows=%llu kept=%s text=\"this node begins with an empty store; the rows that it had, and "
-        "could not hand over, are kept there\"",
-        (unsigned long long)rows, kept);
+    log_line(log, LOG_WARN,
+             "event=anew rows=%llu kept=%s text=\"this node rejoins with an empty store; its old data was "
+             "moved to that directory, which may be deleted\"",
+             (unsigned long long)rows, kept);
     start_again(others, argv);
 }
 

@@ -155,7 +155,8 @@ static void copy_name(struct argp_state *state, const char *what, const char *ar
                       char out[NAME_MAX_BYTES + 1])
 {
     if (!name_ok(arg))
-        argp_error(state, "%s '%s': 1 to %u letters, digits, '.', '_' or '-'", what, arg, NAME_MAX_BYTES);
+        argp_error(state, "%s '%s': expected 1 to %u letters, digits, '.', '_' or '-'", what, arg,
+                   NAME_MAX_BYTES);
     else
         snprintf(out, NAME_MAX_BYTES + 1, "%s", arg);
 }
@@ -175,12 +176,12 @@ static void parse_founders(struct argp_state *state, const char *arg, struct kvd
     for (char *part = copy ? strtok_r(copy, ", ", &save) : NULL; part; part = strtok_r(NULL, ", ", &save)) {
         char *equals = strchr(part, '=');
         if (o->founder_count == MEMBERS_MAX)
-            argp_error(state, "--initial: at most %u founders", MEMBERS_MAX);
+            argp_error(state, "--initial may list at most %u nodes", MEMBERS_MAX);
         struct node_founder *f = &o->founders[o->founder_count++];
         if (equals)
             *equals = 0;
         if (!equals || !name_ok(part) || addr_parse(equals + 1, &f->addr) != KV_OK)
-            argp_error(state, "--initial: '%s' is no NAME=HOST:PORT", part);
+            argp_error(state, "--initial: '%s' is not of the form NAME=HOST:PORT", part);
         snprintf(f->name, sizeof f->name, "%s", part);
     }
     free(copy);
@@ -196,7 +197,7 @@ static void parse_join(struct argp_state *state, const char *arg, struct kvd_opt
         if (o->join_count == MEMBERS_MAX)
             argp_error(state, "--join: at most %u addresses", MEMBERS_MAX);
         if (addr_parse(part, &o->join[o->join_count++]) != KV_OK)
-            argp_error(state, "--join: '%s' is no HOST:PORT", part);
+            argp_error(state, "--join: '%s' is not of the form HOST:PORT", part);
     }
     free(copy);
     if (o->join_count == 0)
@@ -206,7 +207,7 @@ static void parse_join(struct argp_state *state, const char *arg, struct kvd_opt
 static void parse_topology(struct argp_state *state, const char *arg, struct kvd_options *o)
 {
     if (topology_parse(arg, &o->topology) != KV_OK)
-        argp_error(state, "--topology '%s': ring, central or directory", arg);
+        argp_error(state, "--topology '%s': expected ring, central or directory", arg);
     o->topology_given = true;
 }
 
@@ -219,14 +220,14 @@ static void parse_sync(struct argp_state *state, const char *arg, enum sync_mode
             return;
         }
     }
-    argp_error(state, "--sync '%s': always, interval or none", arg);
+    argp_error(state, "--sync '%s': expected always, interval or none", arg);
 }
 
 static void parse_scheduling(struct argp_state *state, const char *arg, bool *out)
 {
     *out = strcmp(arg, "batch") == 0;
     if (!*out && strcmp(arg, "normal") != 0)
-        argp_error(state, "--scheduling '%s': batch or normal", arg);
+        argp_error(state, "--scheduling '%s': expected batch or normal", arg);
 }
 
 static unsigned setting_of(int key)
@@ -249,11 +250,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'd': snprintf(o->data, sizeof o->data, "%s", arg); break;
     case 'l':
         if (addr_parse(arg, &o->listen) != KV_OK)
-            argp_error(state, "--listen '%s' is no HOST:PORT", arg);
+            argp_error(state, "--listen '%s' is not of the form HOST:PORT", arg);
         break;
     case KEY_ADVERTISE:
         if (addr_parse(arg, &o->advertise) != KV_OK || addr_is_any(&o->advertise))
-            argp_error(state, "--advertise '%s' is no HOST:PORT that others can call", arg);
+            argp_error(state, "--advertise '%s' is not a HOST:PORT that other machines can connect to", arg);
         break;
     case 'i': parse_founders(state, arg, o); break;
     case 'j': parse_join(state, arg, o); break;
@@ -304,7 +305,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case CONFIG_KEY: break; /* read before */
-    case ARGP_KEY_ARG: argp_error(state, "'%s' is not understood", arg); break;
+    case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s': kvd takes only options", arg); break;
     default: return ARGP_ERR_UNKNOWN;
     }
     return 0;
@@ -346,23 +347,23 @@ static void check(const struct kvd_options *o)
 {
     char text[512];
     if (!o->name[0] || !o->data[0] || o->listen.port == 0)
-        usage("--name, --data and --listen are needed");
+        usage("--name, --data and --listen are required");
     if (o->hub[0] && o->topology_given && o->topology == TOPOLOGY_RING)
-        usage("--hub: a ring has none");
+        usage("--hub needs --topology central or directory");
     if (!addr_is_loopback(&o->listen) && !o->trust_network && (!o->keys[0] || o->accept_open)) {
         snprintf(text, sizeof text,
-                 "--listen %s is not loopback: without --keys, connections are neither authenticated nor "
-                 "encrypted; "
-                 "--trust-network says that you trust every machine that can reach it",
+                 "--listen %s is not loopback, and connections without TLS are neither authenticated nor "
+                 "encrypted. Require TLS with --tls-dir, or add --trust-network if you trust every machine "
+                 "that can reach this address",
                  o->listen.host);
         usage(text);
     }
     if (o->accept_open && !o->keys[0])
-        usage("--accept-open goes with --keys");
+        usage("--accept-open needs --tls-dir");
     if (o->clock_skew_ms && !o->lab)
-        usage("--clock-skew is for --lab only");
+        usage("--clock-skew needs --lab");
     if (o->slow_motion > 1 && !o->lab)
-        usage("--slow-motion is for --lab only");
+        usage("--slow-motion needs --lab");
 }
 
 void kvd_options_parse(int argc, char **argv, struct kvd_options *out)

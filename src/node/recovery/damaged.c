@@ -78,7 +78,9 @@ static void see_to_gaps(struct node *n)
 {
     struct damaged *d = &n->damaged;
     if (d->look_at == 0 && n->ring->homes == 1)
-        outbox_log(n->out, LOG_ERROR, "event=rows_gone text=\"they had no other home: replicas is 1\"");
+        outbox_log(
+            n->out, LOG_ERROR,
+            "event=rows_gone text=\"the lost data cannot be repaired, because the replication factor is 1\"");
     d->mending = d->loss;
     for (; d->look_at < n->partitions; d->look_at++) {
         bool damaged = gaps_in(&d->gaps, run_of(n, d->look_at, d->look_at));
@@ -120,11 +122,10 @@ void damaged_gaps(struct node *n, const struct event *in)
     d->lost_hlc = hlc_now(n);
     look_again(d, d->gaps.count ? n->now.mono_us : UINT64_MAX);
     if (d->gaps.count)
-        outbox_log(
-            n->out, LOG_WARN,
-            "event=rows_lost partitions=%u text=\"this store was damaged, and may lack rows that it has "
-            "acknowledged; it gets them from the other homes\"",
-            damaged_partitions(n));
+        outbox_log(n->out, LOG_WARN,
+                   "event=rows_lost partitions=%u text=\"this store may lack acknowledged writes, after disk "
+                   "damage or a restore; it is being repaired from the other replicas\"",
+                   damaged_partitions(n));
 }
 
 void damaged_whole_written(struct node *n, const struct event *in)
@@ -140,7 +141,8 @@ void damaged_whole_written(struct node *n, const struct event *in)
     gaps_remove(&d->gaps, run_of(n, (uint32_t)(partitions & 0xffffff), (uint32_t)(partitions >> 24)));
     hints_mended(n->hints, n->now);
     if (d->gaps.count == 0)
-        outbox_log(n->out, LOG_INFO, "event=rows_back text=\"this store is whole again\"");
+        outbox_log(n->out, LOG_INFO,
+                   "event=rows_back text=\"this store has been repaired from the other replicas\"");
 }
 
 uint32_t damaged_partitions(const struct node *n)

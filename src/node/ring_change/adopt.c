@@ -205,15 +205,13 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         n->too_late = true;
         node_exit(
             n, KV_E_NOT_MEMBER,
-            "this node was away for longer than --return-within: keys that were deleted meanwhile would come "
-            "back with it");
+            "this node was down for longer than --return-within, so its data could bring deleted keys back");
         return;
     }
     if (find_self(n, next)) {
         node_exit(n, KV_E_NOT_MEMBER,
-                  "this node was not heard of, and is given up for the change of the ring that is under way. "
-                  "Started "
-                  "again, it waits for the end of it");
+                  "this node was unreachable, and is excluded from the current ring change. Start it again; "
+                  "it will wait until the change ends");
         return;
     }
     const struct member *before = old ? ring_value_find(&old->value, n->self) : NULL;
@@ -225,19 +223,18 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         return;
     }
     if (centre_is_here(n)) {
-        node_exit(
-            n, KV_E_NOT_MEMBER,
-            "this node is the hub, and its store is not the one that the ring knows: no other node "
-            "can take it in. Start it with the store that it had; if that is lost, found a new cluster, "
-            "with what kvcli get --local still reads from the others");
+        node_exit(n, KV_E_NOT_MEMBER,
+                  "this node is the hub, but this data directory does not hold its data, and a hub cannot be "
+                  "replaced. Start it with its original data directory. If that is lost, create a new "
+                  "cluster; 'kvcli get --local' still reads from the other nodes");
         return;
     }
-    node_exit(n, KV_E_NOT_MEMBER,
-              arena_printf(
-                  &n->out->arena,
-                  "this store is out of the ring since epoch %llu: the others have taken its place. To join "
-                  "as new, start with another data directory",
-                  (unsigned long long)next->value.epoch));
+    node_exit(
+        n, KV_E_NOT_MEMBER,
+        arena_printf(&n->out->arena,
+                     "this data directory is out of the ring since epoch %llu: its member has left, or was "
+                     "removed or replaced. To join again, start with an empty data directory and --join",
+                     (unsigned long long)next->value.epoch));
 }
 
 #define IGNORED "event=setting_ignored setting=%s text=\""
@@ -284,8 +281,8 @@ static void log_place(struct node *n)
                    ring_owned(r, n->self), (unsigned long long)r->hash);
     else
         outbox_log(n->out, LOG_WARN,
-                   "event=newcomer epoch=%llu name=%s store=%016llx text=\"this store has no part in the "
-                   "cluster's ring\"",
+                   "event=newcomer epoch=%llu name=%s store=%016llx text=\"this data directory is not a "
+                   "member of the cluster yet\"",
                    (unsigned long long)r->value.epoch, n->name, (unsigned long long)n->store_id);
 }
 
@@ -343,7 +340,7 @@ static void put_in_force(struct node *n, struct ring *next, struct blob *value)
     if (old)
         ring_destroy(old);
     if (rc != KV_OK) {
-        node_exit(n, rc, "no memory for the newest ring");
+        node_exit(n, rc, "out of memory while adopting a new ring");
         return;
     }
     log_place(n);
@@ -431,7 +428,7 @@ int adopt_restore(struct node *n, struct bytes value, char error[256])
     if (rc == KV_E_NO_MEMORY)
         return rc;
     if (rc != KV_OK) {
-        snprintf(error, 256, "the ring that this store keeps cannot be read");
+        snprintf(error, 256, "the ring stored in the data directory is corrupt; replace this node");
         return KV_E_CORRUPT;
     }
     rc = adopt_check_name(n, &n->ring->value, error);
@@ -466,7 +463,7 @@ void adopt_start(struct node *n)
     }
     int rc = tell_all(n, NULL);
     if (rc != KV_OK) {
-        node_exit(n, rc, "no memory for the ring");
+        node_exit(n, rc, "out of memory while loading the ring");
         return;
     }
     catchup_begin(n, true);

@@ -47,7 +47,7 @@ static int resolve(const struct node *n, const struct ring_change *asked, struct
         return KV_OK;
     const struct member *m = ring_value_find_name(&n->ring->value, asked->name);
     if (asked->name[0] && !m) {
-        snprintf(error, TEXT_MAX, "no member is called '%s'", asked->name);
+        snprintf(error, TEXT_MAX, "no member is named '%s'", asked->name);
         return KV_E_INVALID;
     }
     *c = (struct ring_change){.kind = asked->kind, .member = m ? m->id : asked->member};
@@ -79,16 +79,16 @@ static int check_life(const struct node *n, const struct ring_change *c, char er
     }
     bool alive = is_alive(n, m);
     if (c->kind == RING_JOIN && alive && m->store_id != c->store_id) {
-        snprintf(error, TEXT_MAX, "%s is a member, and alive, with another store", m->name);
+        snprintf(error, TEXT_MAX, "%s is already a live member, with a different data directory", m->name);
         return KV_E_DUPLICATE_ID;
     }
     if (c->kind == RING_REMOVE && alive) {
-        snprintf(error, TEXT_MAX,
-                 "%s is alive, as far as is known: let it leave, or wait until it is seen dead", m->name);
+        snprintf(error, TEXT_MAX, "%s is alive: use 'kvcli node leave', or wait until it is reported dead",
+                 m->name);
         return KV_E_INVALID;
     }
     if (c->kind == RING_LEAVE && !alive) {
-        snprintf(error, TEXT_MAX, "%s cannot be reached, and so hands nothing over: remove it as dead",
+        snprintf(error, TEXT_MAX, "%s is down and cannot hand over its data: use 'kvcli node remove'",
                  m->name);
         return KV_E_INVALID;
     }
@@ -112,10 +112,10 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
     if (votes && reached >= majority_of(voters))
         return KV_OK;
     if (!votes)
-        snprintf(error, TEXT_MAX, "this node is still joining and has no vote: ask another");
+        snprintf(error, TEXT_MAX, "this node is still joining and has no vote: ask another node");
     else
-        snprintf(error, TEXT_MAX, "%u of %u members can be reached: too few to change the ring", reached,
-                 voters);
+        snprintf(error, TEXT_MAX, "%u of %u members can be reached, but a ring change needs a majority",
+                 reached, voters);
     return KV_E_UNAVAILABLE;
 }
 
@@ -135,14 +135,14 @@ static int check_asker(const struct node *n, const struct inbound *c, const stru
     const struct ring_change *change = &q->change;
     if (c->guest && !c->sets_aside && n->adopt.plain) {
         snprintf(error, TEXT_MAX,
-                 "a member is set aside: until it is back, nodes of older releases cannot join");
+                 "a member is evicted: until it returns, nodes older than 0.3.0 cannot join");
         return KV_E_NOT_PERMITTED;
     }
     bool own = c->guest && change->store_id == c->store_id && change->store_id &&
                strcmp(change->name, c->name) == 0 && change->addr.port;
     if (change->kind == RING_JOIN ? own || (q->plan && !c->guest) : !c->guest)
         return KV_OK;
-    snprintf(error, TEXT_MAX, "a node joins by itself, and asks for nothing else");
+    snprintf(error, TEXT_MAX, "a join must be requested by the joining node, which may request nothing else");
     return KV_E_NOT_PERMITTED;
 }
 

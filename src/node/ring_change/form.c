@@ -44,17 +44,17 @@ static int check_founders(struct node *n, char error[256])
     struct form *f = &n->form;
     for (uint32_t i = 0; i < f->count; i++) {
         if (!name_ok(f->founders[i].name) || !addr_ok(&f->founders[i].addr)) {
-            snprintf(error, 256, "a founder has no proper name or address: '%s'", f->founders[i].name);
+            snprintf(error, 256, "--initial has an invalid name or address for '%s'", f->founders[i].name);
             return KV_E_INVALID;
         }
         if (i > 0 && strcmp(f->founders[i - 1].name, f->founders[i].name) == 0) {
-            snprintf(error, 256, "%s is twice among the founders", f->founders[i].name);
+            snprintf(error, 256, "%s is listed twice in --initial", f->founders[i].name);
             return KV_E_INVALID;
         }
     }
     const struct founder *self = form_find(n, n->name);
     if (!self) {
-        snprintf(error, 256, "%s is not among the founders", n->name);
+        snprintf(error, 256, "%s is not listed in --initial", n->name);
         return KV_E_INVALID;
     }
     f->self = (uint32_t)(self - f->founders);
@@ -95,7 +95,8 @@ static int restore_accepted(struct node *n, struct bytes accepted, char error[25
     if (rc == KV_E_NO_MEMORY || rc == KV_E_INVALID)
         return rc;
     if (rc != KV_OK) {
-        snprintf(error, 256, "the first ring that this store accepted cannot be read, or is not of %s",
+        snprintf(error, 256,
+                 "the initial ring stored in the data directory is corrupt, or does not belong to %s",
                  n->name);
         return KV_E_CORRUPT;
     }
@@ -111,7 +112,7 @@ int form_init(struct node *n, const struct node_config *config, char error[256])
     if (config->founder_count == 0)
         return KV_OK;
     if (config->founder_count > MEMBERS_MAX) {
-        snprintf(error, 256, "at most %u founders", MEMBERS_MAX);
+        snprintf(error, 256, "--initial may list at most %u nodes", MEMBERS_MAX);
         return KV_E_INVALID;
     }
     f->founders = calloc(config->founder_count, sizeof *f->founders);
@@ -173,7 +174,7 @@ void form_called(struct node *n, const struct message *hello)
     n->form.caller = (struct founder){.addr = h->addr};
     memcpy(n->form.caller.name, h->name, strlen(h->name));
     if (peers_set(n) != KV_OK)
-        node_exit(n, KV_E_NO_MEMORY, "no memory for a node that calls");
+        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to a node");
 }
 
 void form_welcomed(struct node *n, const struct peer *p)
@@ -259,9 +260,9 @@ static bool all_agree(struct node *n)
             continue;
         if (f->accepted_hash && log_may(n, &n->form.stuck))
             outbox_log(n->out, LOG_ERROR,
-                       "event=founding_stuck founder=%s text=\"it accepted another first ring than this "
-                       "node: a store "
-                       "was wiped while the cluster was founded; wipe all and start again\"",
+                       "event=founding_stuck founder=%s text=\"that node accepted a different initial ring, "
+                       "because a data directory was emptied while the cluster was being created; empty all "
+                       "data directories and start again\"",
                        f->name);
         return false;
     }
@@ -287,7 +288,7 @@ void form_start(struct node *n)
     outbox_log(n->out, LOG_INFO, "event=founding founders=%u initial=%016llx", n->form.count,
                (unsigned long long)n->form.initial_hash);
     if (peers_set(n) != KV_OK) {
-        node_exit(n, KV_E_NO_MEMORY, "no memory for the founders");
+        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to the nodes of --initial");
         return;
     }
     n->form.retry_us = n->now.mono_us;
@@ -317,11 +318,10 @@ void form_message(struct node *n, struct endpoint from, uint32_t member, const s
                 found->weight <= WEIGHT_MAX && (!found->zone[0] || name_ok(found->zone));
     if (found->initial_hash != n->form.initial_hash || !sane) {
         if (log_may(n, &n->form.mismatch))
-            outbox_log(
-                n->out, LOG_ERROR,
-                "event=founding_mismatch founder=%s text=\"it was started with another list of founders, or "
-                "other replicas or partitions: all must be the same on every node\"",
-                f->name);
+            outbox_log(n->out, LOG_ERROR,
+                       "event=founding_mismatch founder=%s text=\"that node was started with different "
+                       "settings; --initial and --replicas must be the same on every node\"",
+                       f->name);
         /* It hears what it would hear from an equal, so that it can say the same in its own log. */
         if (found->wants_reply)
             say_found(n, from, m->id, false);

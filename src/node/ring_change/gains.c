@@ -72,11 +72,10 @@ static void say_begin(struct node *n, uint32_t lost)
     outbox_log(n->out, LOG_INFO, "event=takeover_begin source_epoch=%llu partitions=%u done=%u",
                (unsigned long long)g->source_epoch, g->total, g->done_count);
     if (lost)
-        outbox_log(
-            n->out, LOG_ERROR,
-            "event=takeover_loss partitions=%u text=\"fewer of the homes that these partitions had are "
-            "left than could prove them complete: what was acknowledged by the others alone is lost\"",
-            lost);
+        outbox_log(n->out, LOG_ERROR,
+                   "event=takeover_loss partitions=%u text=\"less than a quorum of these partitions' "
+                   "replicas remains; writes that only the removed replicas held are lost\"",
+                   lost);
 }
 
 /* Whether something was taken over under `epoch` already, in the change that is under way: epochs are never
@@ -200,8 +199,8 @@ static void say_if_stuck(struct node *n)
     g->log_us = n->now.mono_us + LOG_US;
     if (waiting)
         outbox_log(n->out, LOG_WARN,
-                   "event=takeover_waits partitions=%u first=%u text=\"too few of the homes that these "
-                   "partitions had can be reached and run this release\"",
+                   "event=takeover_waits partitions=%u first=%u text=\"streaming waits: too few replicas of "
+                   "these partitions are reachable and run 0.3.0 or later\"",
                    waiting, first);
 }
 

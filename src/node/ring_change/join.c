@@ -15,12 +15,12 @@ int join_init(struct node *n, const struct node_config *config, char error[256])
     if (config->join_count == 0)
         return KV_OK;
     if (config->join_count > MEMBERS_MAX) {
-        snprintf(error, 256, "at most %u addresses to join at", MEMBERS_MAX);
+        snprintf(error, 256, "--join may list at most %u addresses", MEMBERS_MAX);
         return KV_E_INVALID;
     }
     for (uint32_t i = 0; i < config->join_count; i++)
         if (!addr_ok(&config->join[i])) {
-            snprintf(error, 256, "an address to join at is none");
+            snprintf(error, 256, "--join has an invalid address");
             return KV_E_INVALID;
         }
     n->join.addrs = calloc(config->join_count, sizeof *n->join.addrs);
@@ -43,7 +43,7 @@ void join_start(struct node *n)
     outbox_log(n->out, LOG_INFO, "event=joining addresses=%u", n->join.count);
     n->join.due_us = n->now.mono_us + JOIN_RETRY_US;
     if (!n->ring && n->form.count == 0 && peers_set(n) != KV_OK)
-        node_exit(n, KV_E_NO_MEMORY, "no memory for the addresses to join at");
+        node_exit(n, KV_E_NO_MEMORY, "out of memory while connecting to the addresses of --join");
 }
 
 /* ---- asking */
