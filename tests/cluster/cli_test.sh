@@ -69,6 +69,7 @@ wrong "node weight without one" 'node weight takes: NAME W' node weight n1
 wrong "node weight that is none" "'17' is not a number from 1 to 16" node weight n1 17
 wrong "node leave does not take" 'node leave does not take --weight' node leave n1 --weight 2
 wrong "node add without --plan says how a node joins" 'kvd --name n9 --data DIR .*--join' node add n9
+wrong "node zone with an empty zone" 'the zone is empty; use -' node zone n1 ''
 wrong "a name that is none" "'no name' is not a valid name" -n 127.0.0.1:1 node leave 'no name'
 wrong "--plan of another command" 'get does not take --plan' get a --plan
 exits "node leave where no node is" 7 'no_node' kvcli -n 127.0.0.1:1 node leave n1

@@ -444,6 +444,8 @@ static int add(struct cli *cli)
 static int set_zone(struct cli *cli)
 {
     const char *zone = strcmp(cli->argv[3], "-") == 0 ? "" : cli->argv[3];
+    if (!*cli->argv[3])
+        return cli_usage(cli, "node zone: the zone is empty; use - to take the node out of its zone");
     if (*zone && !name_ok(zone))
         return cli_usage(
             cli, "node zone: '%s' is not a valid name: use 1 to 31 letters, digits, '.', '_' or '-'", zone);
