@@ -147,7 +147,7 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                          topology_name((enum topology)h->topology), hub[0] ? " with hub " : "", hub)};
     if (m->cluster != n->cluster_hash || strcmp(h->cluster, n->cluster) != 0) {
         const char *what =
-            strcmp(h->cluster, n->cluster) != 0 ? "another cluster" : "another number of partitions";
+            strcmp(h->cluster, n->cluster) != 0 ? "another cluster name" : "another number of partitions";
         return (struct verdict){KV_E_WRONG_CLUSTER,
                                 arena_printf(&n->out->arena,
                                              "this is cluster %s of %u partitions; %s of %s has %s",

@@ -62,7 +62,7 @@ exits "explain where no node is" 7 '^get k: no_node, no coordinator had a say, [
 wrong "a fault that is none" "no fault 'crash'" fault crash
 wrong "a delay of nothing" 'how many ms' fault delay
 wrong "node without a word" 'node: an argument is missing.*Usage' node
-wrong "node with a word that is none" "no 'node fly'.*Usage" node fly n1
+wrong "node with a word that is none" "unknown command 'node fly'.*Usage" node fly n1
 wrong "node leave of nobody" 'node leave takes: NAME' node leave
 wrong "node list with a name" 'node list takes: no arguments' node list n1
 wrong "node weight without one" 'node weight takes: NAME W' node weight n1

@@ -63,7 +63,8 @@ static const struct argp_option OPTIONS[] = {
      "Join the cluster that has nodes at these addresses. With an empty data directory, this node replaces a "
      "dead member of the same name",
      0},
-    {"cluster", KEY_CLUSTER, "NAME", 0, "Name of the cluster (default: gureum)", 0},
+    {"cluster", KEY_CLUSTER, "NAME", 0,
+     "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
     {"replicas", KEY_REPLICAS, "N", 0, "Replication factor, fixed when the cluster is created (default: 3)",
      0},
     {"topology", KEY_TOPOLOGY, "ring|central|directory", 0,
@@ -71,7 +72,8 @@ static const struct argp_option OPTIONS[] = {
      "coordinates all requests. directory: the hub only tracks membership. Must be the same on all nodes",
      0},
     {"hub", KEY_HUB, "NAME", 0,
-     "The hub of a central or directory cluster (default: the alphabetically first name in --initial)", 0},
+     "The hub of a central or directory cluster (default: the first node of --initial in alphabetical order)",
+     0},
     {"zone", 'z', "ZONE", 0,
      "Failure domain of this node; the replicas of a key go to different zones where possible. Change it "
      "later with 'kvcli node zone'",
