@@ -1,10 +1,15 @@
 #include "cmd/shared/stop.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <signal.h>
+#include <stdbool.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 
 #define TIMES_MAX 2
+#define BLOCKED_S 2u /* Between checks whether the output is blocked. */
 
 static const int NUMBERS[] = {SIGTERM, SIGINT};
 #define NUMBER_COUNT (sizeof NUMBERS / sizeof *NUMBERS)
@@ -12,6 +17,25 @@ static const int NUMBERS[] = {SIGTERM, SIGINT};
 /* A handler has no argument of its own. libuv's would be gone between two loops. */
 static volatile sig_atomic_t first, times;
 static struct stop *volatile watching;
+
+static bool is_blocked(int fd)
+{
+    struct pollfd out = {.fd = fd, .events = POLLOUT};
+    return poll(&out, 1, 0) == 0;
+}
+
+static void on_alarm(int number)
+{
+    int error = errno;
+    (void)number;
+    if (first && (is_blocked(STDOUT_FILENO) || is_blocked(STDERR_FILENO))) {
+        signal(first, SIG_DFL);
+        raise(first);
+    }
+    if (first)
+        alarm(BLOCKED_S);
+    errno = error;
+}
 
 static void on_signal(int number)
 {
@@ -21,8 +45,10 @@ static void on_signal(int number)
         return;
     }
     times++;
-    if (!first)
+    if (!first) {
         first = number;
+        alarm(BLOCKED_S);
+    }
     if (watching)
         uv_async_send(&watching->woken); /* libuv allows it in a handler */
 }
@@ -30,6 +56,7 @@ static void on_signal(int number)
 void stop_hold(void)
 {
     first = times = 0;
+    sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm, .sa_flags = SA_RESTART}, NULL);
     for (size_t i = 0; i < NUMBER_COUNT; i++) {
         struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART}, before;
         sigaction(NUMBERS[i], NULL, &before);
@@ -84,6 +111,7 @@ void stop_forget(void)
 {
     let_go();
     first = 0;
+    alarm(0);
 }
 
 void stop_release(void)

@@ -4,7 +4,10 @@
  * From stop_hold on they are noted. Once: nothing new is started, what is in flight ends. Twice (some
  * programs that run others pass one Ctrl-C on twice): a command that watches (stop_watch) does not wait for
  * what is in flight. A third time the process is killed as any other. One of them that was ignored when the
- * process began goes on being ignored: it is a job in the background of a script. */
+ * process began goes on being ignored: it is a job in the background of a script.
+ *
+ * A process that is blocked writing to a full pipe cannot end by itself. From two seconds after the first signal on, it is
+ * killed by that signal if its standard output or standard error accepts nothing. This uses SIGALRM. */
 #ifndef CMD_SHARED_STOP_H
 #define CMD_SHARED_STOP_H
 
