@@ -1,4 +1,4 @@
-/* Being told of changes, instead of asking for them.
+/* Watches: receive an event whenever a key under a prefix is written, deleted or expires.
  *
  *     static void on_event(const struct kv_event *e, void *arg)
  *     {
@@ -6,32 +6,48 @@
  *             printf("%.*s = %.*s\n", (int)e->key_len, (const char *)e->key, (int)e->value_len, (const char *)e->value);
  *     }
  *     ...
- *     kv_follow(kv, "service/", 8, 0, on_event, NULL, &follower);      // all that there is, then each change
+ *     kv_follow(kv, "service/", 8, 0, on_event, NULL, &follower);      // the existing keys, then every change
  *
- * With a handle of kv_connect, kv_wait then waits and tells, until kv_unfollow or kv_close in a callback; all calls that
- * wait tell what comes meanwhile.
+ * Callbacks run on the handle's event loop. With a handle from kv_connect, every blocking call delivers events while it
+ * waits, and kv_wait delivers them until a callback calls kv_unfollow or kv_close.
  *
- * What is promised. Who has made a map of what it was told, keys that were put and not deleted since, ends up with
- * exactly what a scan shows, whatever fails meanwhile. No key goes back to an older version. Versions in between may be
- * left out: of changes that come faster than they are taken, the last counts. A change that was acknowledged is told
- * as long as one of the key's homes can be reached, normally within milliseconds; there is no order among different
- * keys. One case sets the first two against each other: a write that failed was told by the only home that had it, and is
- * gone with that home. Then the key does not go back, and differs from a scan until it is written again.
+ * Guarantees
+ *   - Convergence. A program that applies the events to a map ends up with exactly what a scan shows, whatever fails in
+ *     the meantime. KV_EVENT_READY says that the map has caught up.
+ *   - Delivery. An acknowledged write is reported as long as one replica of its key is reachable, normally within
+ *     milliseconds.
+ *   - Order. The versions of one key arrive in increasing order, unless the cluster loses data (see below). Events of
+ *     different keys have no order.
+ *   - Coalescing. A watch is not a log: if a key changes faster than its events are delivered, only the latest version
+ *     is reported.
+ *   - Short-lived keys. A key that is created and then expires or is deleted before its event is delivered is reported as
+ *     a put followed by the expiry or the delete. If a delete has already replaced the value on the replica that the
+ *     watch fails over to, only the delete is reported. Such a key can go unreported if the watch is disconnected for
+ *     longer than the cluster keeps tombstones (one minute by default).
+ *   - Expiry. A TTL is reported by the cluster's clock, even while no node is reachable. If the key was renewed in the
+ *     meantime, a put follows when the watch reconnects.
  *
- * How. Each key is followed at one of its homes. When that dies, the next one lists what it has, and what differs is
- * told: memory for each key that begins with the prefix is needed here (some 200 bytes and the key), and none in the
- * nodes. All nodes have to be of a release that knows this; where the topology is `central` none does. A node takes 2,048
- * followers; one more is told KV_EVENT_CUT_OFF, and joins when there is room.
+ * When the cluster loses data
+ * A version that was already reported can disappear: the cluster is rebuilt, its disks are restored from snapshots, or the
+ * only replica that held a write fails. A key that no longer exists is reported as deleted. If a quorum of replicas keeps
+ * returning an older version for two seconds, the watch reports KV_EVENT_CUT_OFF, then the older version, then
+ * KV_EVENT_READY. A map needs no special handling. A program that derives state which it cannot undo should pass
+ * KV_REPORT_RESET, and start over on KV_EVENT_RESET.
  *
- * A time to live that passes is told by the cluster's clock, whether nodes can be reached or not.
+ * Costs and limits
+ * Each key is watched at one of its replicas. When that node fails, the next replica lists its keys, and the library
+ * reports the differences. The library therefore keeps about 200 bytes plus the key for every key under the prefix; the
+ * nodes keep nothing per key. All nodes must run 0.3.0 or later, and the `central` topology has no watches. A node
+ * accepts 2,048 watchers; a further one receives KV_EVENT_CUT_OFF and starts when there is room.
  *
- * For a cache of what gets have read, this does not suffice: a get may ask the homes that do not have a change yet after
- * another one has told it. With KV_EVERY_COPY each node tells of each row that it takes, so a change is told several times,
- * and nothing is remembered here. Deletes are told, a time to live that passes is not. The cache forgets
- *   - a key when it is told of it; a value that was being read then, too;
- *   - at once what has not come from the key's homes (`from_homes` of the result): others need not be told of changes;
- *   - all that was read before KV_EVENT_READY, which comes again when a node begins to tell, and with each new ring;
- *   - after KV_EVENT_CUT_OFF whatever it reads, until then. */
+ * Invalidating a cache
+ * An ordinary watch cannot keep a cache of reads coherent: after one replica has reported a write, a get may still read
+ * replicas that lack it. With KV_EVERY_COPY every node reports every version that it stores, so a write is reported
+ * several times, and the library keeps nothing per key. Deletes are reported; expiry is not. The cache must drop
+ *   - a key when an event names it, including a value that was being read at that moment;
+ *   - at once, any value that did not come from the key's replicas (see `from_homes` in the result);
+ *   - everything on KV_EVENT_READY, which is repeated whenever a node starts reporting and whenever the ring changes;
+ *   - everything that it reads between KV_EVENT_CUT_OFF and the next KV_EVENT_READY. */
 #ifndef KV_FOLLOW_H
 #define KV_FOLLOW_H
 
@@ -48,39 +64,55 @@ enum kv_event_kind {
     KV_EVENT_PUT = 1,
     KV_EVENT_DELETED,
     KV_EVENT_EXPIRED,
-    KV_EVENT_READY,   /* all that there is has been told; again after KV_EVENT_CUT_OFF */
-    KV_EVENT_CUT_OFF, /* changes may be missing for now, `message` says why; what is told is right */
+    /* The watch has caught up: after the initial listing, and again after KV_EVENT_CUT_OFF or KV_EVENT_RESET. */
+    KV_EVENT_READY,
+    /* Events may be delayed until the next KV_EVENT_READY; `message` says why. The watch recovers by itself. */
+    KV_EVENT_CUT_OFF,
+    /* Only with KV_REPORT_RESET: a version that was reported no longer exists, and no delete accounts for that. The cluster
+     * has lost data, or has collected a tombstone while the watch was disconnected. Either start a new watch, or go on:
+     * the events up to the next KV_EVENT_READY correct a map, and may carry older versions. */
+    KV_EVENT_RESET,
 };
 
+/* The event and everything that it points to are valid only during the callback. */
 struct kv_event {
     enum kv_event_kind kind;
     const void *key;
     size_t key_len;
-    const void *value; /* put; never NULL */
+    const void *value; /* The value of a put. Never NULL. */
     size_t value_len;
-    struct kv_stamp stamp; /* of the row that was put or deleted, or has expired */
-    uint64_t ttl_ms;       /* put: time left; 0: for ever */
-    const char *message;   /* a sentence; "" unless KV_EVENT_CUT_OFF */
+    struct kv_stamp stamp; /* The version of the put, of the delete, or of the value that expired. */
+    uint64_t ttl_ms;       /* The remaining TTL of a put; 0 if the key does not expire. */
+    const char *message;   /* The reason for KV_EVENT_CUT_OFF or KV_EVENT_RESET; otherwise "". */
 };
 
 typedef void (*kv_event_fn)(const struct kv_event *event, void *arg);
 
 enum kv_follow_flag {
-    KV_FROM_NOW = 1 << 0, /* do not tell what is there already */
-    KV_ONE_KEY =
-        1 << 1, /* the prefix is a whole key, and no other is followed: costs its homes next to nothing */
-    KV_EVERY_COPY = 1 << 2,
+    KV_FROM_NOW = 1 << 0, /* Do not report the keys that already exist. */
+    KV_ONE_KEY = 1 << 1,  /* Watch only the key that equals the prefix. This is much cheaper for the nodes. */
+    KV_EVERY_COPY = 1 << 2,   /* Report each write once per replica; see "Invalidating a cache" above. */
+    KV_REPORT_RESET = 1 << 3, /* Deliver KV_EVENT_RESET. Since 0.4.0. */
 };
 
 struct kv_follower;
 
-/* Begins; an empty prefix stands for all keys. Events come from the loop, until kv_unfollow or kv_close; a handle that
- * follows keeps its loop alive. KV_E_INVALID, KV_E_TOO_LARGE, KV_E_CLOSED, KV_E_NO_MEMORY. */
+/* Starts a watch on all keys that begin with `prefix`; an empty prefix matches every key. `told` receives the events until
+ * kv_unfollow or kv_close, and the watch keeps the handle's loop alive until then. Returns KV_OK, KV_E_INVALID,
+ * KV_E_TOO_LARGE, KV_E_CLOSED or KV_E_NO_MEMORY. */
 int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t flags, kv_event_fn told,
               void *arg, struct kv_follower **out);
 
-/* Nothing more is told, and `follower` is gone. Not after kv_close. In a callback, too. */
+/* Ends a watch and frees `follower`. It may be called from a callback, but not after kv_close. */
 void kv_unfollow(struct kv *kv, struct kv_follower *follower);
+
+#define KV_LAG_UNKNOWN UINT64_MAX
+
+/* Returns how many milliseconds ago the watch last heard from the quietest of its nodes; the events delivered so far
+ * include everything that those nodes had reported by then. On a healthy cluster the lag is at most about one second.
+ * Returns KV_LAG_UNKNOWN while the watch is listing keys, lacks a replica, or has undelivered events. KV_EVENT_CUT_OFF
+ * tolerates three seconds of that, so use this function before acting on the map as a whole. Since 0.4.0. */
+uint64_t kv_follow_lag_ms(struct kv *kv, const struct kv_follower *follower);
 
 #ifdef __GNUC__
 #pragma GCC visibility pop

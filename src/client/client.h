@@ -172,6 +172,7 @@ struct client_following {
 int client_follow(struct client *c, uint64_t now_us, const struct client_following *following,
                   struct kv_follower **out);
 void client_unfollow(struct client *c, struct kv_follower *f);
+uint64_t client_follow_lag_ms(const struct client *c, uint64_t now_us, const struct kv_follower *f);
 bool client_follows(const struct client *c);
 
 /* Where there is a hub only it sends the ring: whether it cannot be reached at the last place that is known of it. */

@@ -59,7 +59,7 @@ int client_follow(struct client *c, uint64_t now_us, const struct client_followi
     if (o->prefix.len > KEY_MAX_BYTES)
         return KV_E_TOO_LARGE;
     if (!o->told || (o->prefix.len && !o->prefix.data) ||
-        (o->flags & ~(uint32_t)(KV_FROM_NOW | KV_ONE_KEY | KV_EVERY_COPY)))
+        (o->flags & ~(uint32_t)(KV_FROM_NOW | KV_ONE_KEY | KV_EVERY_COPY | KV_REPORT_RESET)))
         return KV_E_INVALID;
     struct kv_follower *f = calloc(1, sizeof *f);
     if (!f || buf_set(&f->prefix, o->prefix) != KV_OK) {
@@ -76,6 +76,7 @@ int client_follow(struct client *c, uint64_t now_us, const struct client_followi
     f->known.forgets = o->flags & KV_EVERY_COPY;
     list_init(&f->doubts);
     list_init(&f->asked);
+    list_init(&f->suspects);
     map_init(&f->doubted);
     list_push_back(&c->follow.followers, &f->link);
     c->follow.now_us = now_us;
@@ -100,6 +101,7 @@ static void follower_free(struct client *c, struct kv_follower *f)
     free(f->feeds);
     free(f->tellers);
     free(f->listed);
+    free(f->rounds);
     free(f);
 }
 
@@ -151,7 +153,8 @@ static void dial_all(struct client *c)
 /* Whether all there is has been told, as far as anyone knows. */
 static bool is_whole(const struct client *c, const struct kv_follower *f)
 {
-    if (!f->partitions || !list_empty(&f->doubts) || f->asked_count)
+    if (!f->partitions || c->lineage.orphaned || !list_empty(&f->doubts) || !list_empty(&f->suspects) ||
+        f->asked_count)
         return false;
     if (f->flags & KV_EVERY_COPY)
         return client_follow_all_tell(c, f);
@@ -160,6 +163,17 @@ static bool is_whole(const struct client *c, const struct kv_follower *f)
             c->nodes[f->tellers[p] - 1]->misses)
             return false;
     return true;
+}
+
+uint64_t client_follow_lag_ms(const struct client *c, uint64_t now_us, const struct kv_follower *f)
+{
+    if (f->ended || !list_empty(&f->known.news) || !is_whole(c, f))
+        return KV_LAG_UNKNOWN;
+    uint64_t heard_us = now_us;
+    for (uint32_t i = 0; i < f->feed_count; i++)
+        if (f->feeds[i] && f->feeds[i]->state != FEED_NONE)
+            heard_us = min_u64(heard_us, f->feeds[i]->heard_us);
+    return (now_us - heard_us) / 1000;
 }
 
 static void judge(struct client *c, struct kv_follower *f)
@@ -213,7 +227,7 @@ void client_follow_tick(struct client *c, uint64_t now_us)
     if (look)
         dial_all(c);
     const struct ring *ring = client_ring(c);
-    if (!ring) {
+    if (!ring || c->lineage.orphaned) {
         client_ring_want(c, now_us, NULL);
         client_follow_due(c, now_us + CLIENT_RING_RETRY_US);
     }
@@ -251,18 +265,20 @@ static int fill_put(struct client *c, const struct known_key *e, struct kv_event
 static void fill_key(struct client *c, struct kv_follower *f, struct known_key *e)
 {
     struct kv_event *out = &c->follow.event.event;
+    bool put = known_is_put(e);
+    struct stamp stamp = put ? e->row.stamp : e->stamp;
     c->follow.told = e;
     *out = (struct kv_event){
-        .kind = e->live      ? KV_EVENT_PUT
+        .kind = put          ? KV_EVENT_PUT
                 : e->expired ? KV_EVENT_EXPIRED
                              : KV_EVENT_DELETED,
         .key = e->key,
         .key_len = e->key_len,
         .value = "",
-        .stamp = {e->stamp.hlc, e->stamp.origin},
+        .stamp = {stamp.hlc, stamp.origin},
         .message = "",
     };
-    if (e->live && fill_put(c, e, out) != KV_OK) {
+    if (put && fill_put(c, e, out) != KV_OK) {
         client_log(c, "event=damaged_value follower=%u", f->number);
         out->value = "";
         out->value_len = 0;
@@ -285,15 +301,18 @@ static const char *why(struct client *c, const struct kv_follower *f)
         return no_node(c);
     for (uint32_t i = 0; i < f->feed_count; i++)
         if (f->feeds[i] && f->feeds[i]->full)
-            return "a node has as many followers as it takes. To it a gate (kvgate) is one follower, however "
-                   "many clients follow there";
+            return "a node has reached its limit of 2,048 watchers; watch through a gateway (kvgate), whose "
+                   "clients share watches";
     if (client_lost_hub(c))
-        return "the hub cannot be reached, which alone knows where keys are now";
+        return "the hub is unreachable, and no other node hands out the current ring";
     for (uint32_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->state == NODE_READY && !c->nodes[i]->follows)
-            return "a node does not tell of changes: it is of an older release, or of a cluster with a "
-                   "centre";
-    return "of some keys no home can be reached, or only homes that are cut off from others or were away";
+            return "a node does not support watches: it is older than 0.3.0, or the topology is central";
+    if (!list_empty(&f->doubts) || !list_empty(&f->suspects) || f->asked_count)
+        return "some keys are missing or outdated on the watched replica, and a quorum has not confirmed "
+               "that yet";
+    return "some keys are still being listed, or all their replicas are unreachable, partitioned or catching "
+           "up";
 }
 
 /* Only when nothing else is to be told: what is said then is true of all that was told. */
@@ -303,10 +322,30 @@ static bool fill_word(struct client *c, struct kv_follower *f)
         return false;
     f->said = f->says;
     bool ready = f->said == SAID_READY;
+    if (ready)
+        f->reset = RESET_NONE;
     c->follow.event.event = (struct kv_event){.kind = ready ? KV_EVENT_READY : KV_EVENT_CUT_OFF,
                                               .key = "",
                                               .value = "",
                                               .message = ready ? "" : why(c, f)};
+    return true;
+}
+
+/* A program that did not ask for KV_EVENT_RESET may not know that kind, so it receives KV_EVENT_CUT_OFF. */
+static bool fill_reset(struct client *c, struct kv_follower *f)
+{
+    if (f->reset != RESET_DUE)
+        return false;
+    f->reset = RESET_REPORTED;
+    f->said = f->says = SAID_CUT_OFF;
+    f->unsettled = true;
+    client_follow_due(c, 0);
+    c->follow.event.event = (struct kv_event){
+        .kind = f->flags & KV_REPORT_RESET ? KV_EVENT_RESET : KV_EVENT_CUT_OFF,
+        .key = "",
+        .value = "",
+        .message =
+            "the cluster no longer has versions that this watch reported; keys may return to older versions"};
     return true;
 }
 
@@ -315,8 +354,11 @@ const struct client_event *client_next_event(struct client *c)
     KV_ASSERT(!c->follow.teller);
     list_each (it, &c->follow.followers) {
         struct kv_follower *f = container_of(it, struct kv_follower, link);
-        struct known_key *e = f->ended ? NULL : known_next(&f->known);
-        if (f->ended || (!e && !fill_word(c, f)))
+        if (f->ended)
+            continue;
+        bool reset = fill_reset(c, f);
+        struct known_key *e = reset ? NULL : known_next(&f->known);
+        if (!reset && !e && !fill_word(c, f))
             continue;
         c->follow.teller = f;
         c->follow.event.told = f->told;

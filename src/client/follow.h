@@ -6,7 +6,8 @@
  *     the node has, and what that lacks comes there sooner or later and is told then;
  *   - a node that is lost, falls silent, or found this side too slow is followed no more, and who follows it lists all
  *     anew;
- *   - a key that was known and is not listed is asked for, as by a get: only what its homes deny is gone.
+ *   - a key that was known and is not listed is asked for, as by a get: only what its homes deny is gone;
+ *   - a key that is listed in an older version is read too, and returns to that version if the newer one is lost.
  *
  * With KV_EVERY_COPY each node is followed, and tells of all that it takes; nothing is listed. A node that begins to tell,
  * for the first time or again, may have taken rows before that: so KV_EVENT_READY follows.
@@ -27,6 +28,7 @@
 #define FOLLOW_FULL_US    UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
 #define FOLLOW_SAY_US     UINT64_C(3000000)  /* so long something may be missing before that is said */
 #define FOLLOW_DOUBT_US   UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
+#define FOLLOW_LOST_US    UINT64_C(2000000) /* A version that quorum reads miss for this long is lost. */
 #define FOLLOW_DOUBTS_MAX 256u              /* keys asked for at the same time */
 #define FOLLOW_ACK_BYTES  (1u << 20)        /* taken, and not said yet */
 
@@ -55,6 +57,9 @@ enum { LISTED_NOW = 1, LISTED_EVER = 2, TOLD_BY_HOME = 4 };
 
 enum follow_word { SAID_NOTHING, SAID_READY, SAID_CUT_OFF, SAID_FULL };
 
+/* The program is notified once per recovery, before the first event that undoes a reported version. */
+enum follow_reset { RESET_NONE, RESET_DUE, RESET_REPORTED };
+
 struct kv_follower {
     struct list link;
     uint32_t number;
@@ -71,13 +76,16 @@ struct kv_follower {
     uint32_t first, end; /* those that are followed: all, or that of one key */
     uint32_t *tellers;   /* of each partition, a slot and one; 0: none */
     uint8_t *listed;     /* of each partition */
+    uint64_t *rounds;    /* For each partition from `first`: known.round when its last listing began. */
     struct list doubts, asked;
-    struct map doubted; /* both, by the tokens of their keys */
+    struct list suspects; /* Doubts whose version seems lost, in the order of their second read. */
+    struct map doubted;   /* all three, by the tokens of their keys */
     uint32_t asked_count;
     uint64_t doubt_us; /* not before */
     bool unsettled;    /* whether all is told has to be looked at again */
     uint64_t since_us; /* since when something may be missing; 0: nothing is */
     enum follow_word said, says;
+    enum follow_reset reset;
     uint64_t epoch; /* KV_EVERY_COPY: of the ring whose homes were asked */
 };
 
@@ -89,7 +97,7 @@ struct client_follow {
     uint64_t due_us;     /* UINT64_MAX: never */
     uint64_t last_id;    /* of a BEGIN */
     uint32_t last_follower;
-    char message[160];         /* of the last KV_EVENT_CUT_OFF */
+    char message[200];         /* of the last KV_EVENT_CUT_OFF */
     struct client_event event; /* the last that was taken, */
     struct kv_follower *teller;
     struct known_key *told; /* and the key it was of */

@@ -11,8 +11,10 @@ struct doubt {
     struct kv_follower *follower; /* NULL: it is gone */
     struct blob *key;
     struct stamp stamp; /* that was known of it when it was asked for */
-    bool again;         /* it was doubted since then, and the answer may be older than that */
-    bool told; /* since then the node that is followed has told of it, and it will tell if that changes */
+    uint64_t
+        lost_us; /* When `stamp` counts as lost if a quorum still lacks it; 0 while it is not suspected. */
+    bool again;  /* it was doubted since then, and the answer may be older than that */
+    bool told;   /* since then the node that is followed has told of it, and it will tell if that changes */
 };
 
 static struct doubt *find(const struct kv_follower *f, struct bytes key)
@@ -88,17 +90,38 @@ static void on_got(const struct kv_result *result, void *arg)
     (void)arg;
 }
 
+static void recall_suspects(struct client *c, struct kv_follower *f)
+{
+    while (!list_empty(&f->suspects)) {
+        struct doubt *d = container_of(f->suspects.next, struct doubt, link);
+        if (d->lost_us > c->follow.now_us) {
+            client_follow_due(c, d->lost_us);
+            return;
+        }
+        list_remove(&d->link);
+        list_push_back(&f->doubts, &d->link);
+    }
+}
+
 void client_follow_ask(struct client *c, struct kv_follower *f)
 {
     uint64_t now_us = c->follow.now_us;
+    const struct kv_request quorum = {.flags = KV_STRICT,
+                                      .r = (uint8_t)(c->ring ? c->ring->homes / 2 + 1 : 0)};
+    recall_suspects(c, f);
     while (!list_empty(&f->doubts) && f->asked_count < FOLLOW_DOUBTS_MAX && f->doubt_us <= now_us) {
         struct doubt *d = container_of(f->doubts.next, struct doubt, link);
         if (d->told) {
             forget(f, d);
             continue;
         }
-        struct client_order order = {
-            .op = CLIENT_GET, .key = blob_bytes(d->key), .callback.result = on_got, .arg = d};
+        if (stamp_cmp(known_stamp(f, blob_bytes(d->key)), d->stamp) != 0)
+            d->lost_us = 0;
+        struct client_order order = {.op = CLIENT_GET,
+                                     .request = d->lost_us ? &quorum : NULL,
+                                     .key = blob_bytes(d->key),
+                                     .callback.result = on_got,
+                                     .arg = d};
         if (client_submit(c, now_us, &order) != KV_OK) {
             f->doubt_us = now_us + FOLLOW_DOUBT_US;
             break;
@@ -114,7 +137,8 @@ void client_follow_ask(struct client *c, struct kv_follower *f)
 }
 
 /* KV_E_NO_MEMORY. */
-static int take_value(struct client *c, struct kv_follower *f, struct bytes key, const struct kv_result *r)
+static int take_value(struct client *c, struct kv_follower *f, struct bytes key, const struct kv_result *r,
+                      bool rewinds)
 {
     uint64_t hlc = client_follow_hlc(c);
     struct blob *value = blob_copy(bytes_of(r->value, r->value_len));
@@ -129,25 +153,62 @@ static int take_value(struct client *c, struct kv_follower *f, struct bytes key,
         .payload = blob_bytes(value),
         .holder = value,
         .got = true,
+        .rewinds = rewinds,
     };
     int rc = known_take(&f->known, &row, hlc);
     blob_unref(value);
     return rc;
 }
 
-/* Whether it says how things are. That there is none says nothing of a row that was told since the question. */
-static bool take_answer(struct client *c, struct kv_follower *f, const struct doubt *d,
-                        const struct kv_result *r)
+enum doubt_outcome { DOUBT_OPEN, DOUBT_SUSPECT, DOUBT_SETTLED };
+
+static void reset(struct kv_follower *f)
+{
+    if (f->reset == RESET_NONE)
+        f->reset = RESET_DUE;
+}
+
+/* Whether the read returned an older version than the known one, which the watched node has not confirmed either. */
+static bool is_regression(const struct kv_follower *f, const struct doubt *d, const struct kv_result *r)
+{
+    const struct known_key *e = known_find(&f->known, blob_bytes(d->key));
+    return e && !d->told && stamp_cmp((struct stamp){r->stamp.hlc, r->stamp.origin}, e->stamp) < 0 &&
+           e->round < f->rounds[token_partition(e->token, f->partitions) - f->first];
+}
+
+/* The newer version may still be on its way to the replicas, so only a second read, of a strict quorum, gives it up. */
+static enum doubt_outcome take_found(struct client *c, struct kv_follower *f, const struct doubt *d,
+                                     const struct kv_result *r)
+{
+    struct bytes key = blob_bytes(d->key);
+    if (take_value(c, f, key, r, false) != KV_OK)
+        return DOUBT_OPEN;
+    if (!is_regression(f, d, r))
+        return DOUBT_SETTLED;
+    if (!d->lost_us || stamp_cmp(known_stamp(f, key), d->stamp) != 0)
+        return DOUBT_SUSPECT;
+    if (take_value(c, f, key, r, true) != KV_OK)
+        return DOUBT_OPEN;
+    reset(f);
+    return DOUBT_SETTLED;
+}
+
+/* That there is none says nothing of a row that was told since the question. */
+static enum doubt_outcome take_answer(struct client *c, struct kv_follower *f, const struct doubt *d,
+                                      const struct kv_result *r)
 {
     struct bytes key = blob_bytes(d->key);
     if (r->status == KV_OK)
-        return take_value(c, f, key, r) == KV_OK;
+        return take_found(c, f, d, r);
     if (r->status != KV_E_NOT_FOUND || !r->proven || d->told || stamp_cmp(known_stamp(f, key), d->stamp) != 0)
-        return false;
+        return DOUBT_OPEN;
     struct known_key *e = known_find(&f->known, key);
-    if (e && e->live)
+    if (e && e->live) {
         known_gone(&f->known, e, client_follow_hlc(c));
-    return true;
+        if (f->flags & KV_REPORT_RESET)
+            reset(f);
+    }
+    return DOUBT_SETTLED;
 }
 
 bool client_follow_got(struct client *c, const struct client_done *done)
@@ -162,14 +223,17 @@ bool client_follow_got(struct client *c, const struct client_done *done)
     }
     f->asked_count--;
     f->unsettled = true;
-    bool settled = take_answer(c, f, d, &done->result) || d->told;
-    if (!settled)
+    enum doubt_outcome outcome = take_answer(c, f, d, &done->result);
+    outcome = d->told ? DOUBT_SETTLED : outcome;
+    if (outcome == DOUBT_OPEN)
         f->doubt_us = c->follow.now_us + FOLLOW_DOUBT_US;
-    if (settled && !d->again) {
+    if (outcome != DOUBT_OPEN)
+        d->lost_us = outcome == DOUBT_SUSPECT ? c->follow.now_us + FOLLOW_LOST_US : 0;
+    if (outcome == DOUBT_SETTLED && !d->again) {
         forget(f, d);
     } else {
         list_remove(&d->link);
-        list_push_back(&f->doubts, &d->link);
+        list_push_back(outcome == DOUBT_SUSPECT ? &f->suspects : &f->doubts, &d->link);
     }
     client_follow_due(c, 0);
     return true;
@@ -181,6 +245,7 @@ void client_follow_orphan(struct client *c, struct kv_follower *f)
     struct list *link;
     map_deinit(&f->doubted);
     free_all(&f->doubts);
+    free_all(&f->suspects);
     while ((link = list_pop_front(&f->asked))) {
         container_of(link, struct doubt, link)->follower = NULL;
         list_push_back(&c->follow.orphans, link);

@@ -103,7 +103,9 @@ static bool know_partitions(struct kv_follower *f, const struct ring *ring)
         return true;
     f->tellers = f->tellers ? f->tellers : calloc(ring->value.partitions, sizeof *f->tellers);
     f->listed = f->listed ? f->listed : calloc(ring->value.partitions, sizeof *f->listed);
-    if (!f->tellers || !f->listed)
+    if (!f->rounds)
+        f->rounds = calloc(f->flags & KV_ONE_KEY ? 1 : ring->value.partitions, sizeof *f->rounds);
+    if (!f->tellers || !f->listed || !f->rounds)
         return false;
     if (f->flags & KV_EVERY_COPY)
         memset(f->listed, LISTED_NOW, ring->value.partitions);
@@ -161,20 +163,24 @@ bool client_follow_all_tell(const struct client *c, const struct kv_follower *f)
 
 bool client_follow_all_full(const struct client *c, const struct kv_follower *f)
 {
+    bool any = false; /* Until the ring arrives, no node is in it and none has been asked. */
     for (uint32_t i = 0; i < c->node_count; i++) {
         const struct client_node *p = c->nodes[i];
         const struct feed *feed = feed_of(f, p);
         bool opening = p->failures == 0 && (p->state == NODE_DIALLING || p->state == NODE_GREETED);
         if (opening || (p->state == NODE_READY && p->in_ring && (!feed || !feed->full)))
             return false;
+        any |= feed && feed->full;
     }
-    return c->ready_count > 0;
+    return any;
 }
 
 void client_follow_assign(struct client *c, struct kv_follower *f, const struct ring *ring)
 {
     if (!know_partitions(f, ring))
         return;
+    if (!f->known.since_hlc)
+        f->known.since_hlc = client_follow_hlc(c);
     if (f->flags & KV_EVERY_COPY) {
         assign_all(c, f);
         return;
@@ -207,6 +213,11 @@ void client_follow_lost(struct client *c, struct client_node *p)
     client_follow_look(c);
 }
 
+static bool is_listed(const struct kv_follower *f, const struct feed *feed, uint32_t partition)
+{
+    return feed->bits[(f->partitions + 7) / 8 + partition / 8] & 1u << partition % 8;
+}
+
 /* Tells a node what it is to tell from now on. */
 static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
 {
@@ -234,6 +245,9 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
     feed->id = ++c->follow.last_id;
     feed->state = FEED_BEGUN;
     feed->round = ++f->known.round;
+    for (uint32_t p = f->first; p < f->end; p++)
+        if (is_listed(f, feed, p))
+            f->rounds[p - f->first] = feed->round;
     feed->heard_us = feed->asked_us = c->follow.now_us;
     struct msg_follow *m = &say(c, f, slot, FOLLOW_BEGIN)->follow;
     m->prefix = buf_bytes(&f->prefix);
@@ -251,7 +265,7 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
     struct packed_row p;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint32_t partition = token_partition(key_token(p.key), f->partitions);
-        if (f->flags & KV_ONE_KEY && p.key.len != f->prefix.len)
+        if (f->flags & KV_ONE_KEY && !bytes_eq(p.key, buf_bytes(&f->prefix)))
             continue;
         bool first = m->step == FOLLOW_LIST && !(f->listed[partition] & LISTED_EVER);
         struct known_row row = {.key = p.key,
@@ -260,7 +274,8 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
                                 .holder = m->pack,
                                 .news = !first,
                                 .silent = first && f->flags & KV_FROM_NOW,
-                                .listed = m->step == FOLLOW_LIST ? feed->round : 0};
+                                .relisted = m->step == FOLLOW_LIST,
+                                .listed = f->rounds[partition - f->first]};
         int rc = known_take(&f->known, &row, client_follow_hlc(c));
         if (rc != KV_OK && f->flags & KV_EVERY_COPY)
             feed->begins = true;
@@ -269,11 +284,6 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
         else
             client_follow_heard(f, p.key, p.row.stamp);
     }
-}
-
-static bool is_listed(const struct kv_follower *f, const struct feed *feed, uint32_t partition)
-{
-    return feed->bits[(f->partitions + 7) / 8 + partition / 8] & 1u << partition % 8;
 }
 
 /* All that this node has is known; what it has not, and was there before, is asked for. */
@@ -390,7 +400,7 @@ static void look_after(struct client *c, struct kv_follower *f, uint32_t slot)
     if (!feed || feed->state == FEED_NONE)
         return;
     if (feed->asked_us && now_us >= feed->asked_us + FOLLOW_SILENT_US) {
-        client_node_drop(c, now_us, c->nodes[slot], "says nothing to who follows");
+        client_node_drop(c, now_us, c->nodes[slot], "no reply to a watch's heartbeat for 2 s");
         return;
     }
     if (!feed->asked_us && now_us >= feed->heard_us + FOLLOW_PING_US) {

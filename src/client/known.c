@@ -20,6 +20,7 @@ static void drop_value(struct known_key *e)
 {
     blob_unref(e->holder);
     e->holder = NULL;
+    e->unsent = false;
     e->payload = (struct bytes){NULL, 0};
 }
 
@@ -78,7 +79,8 @@ static void changed(struct known *k, struct known_key *e, uint64_t hlc)
 {
     if (!e->live) {
         heap_remove(&k->expiring, &e->expires);
-        drop_value(e);
+        if (e->shown || k->forgets)
+            drop_value(e);
         e->died_hlc = hlc;
     }
     list_remove(&e->link);
@@ -99,40 +101,79 @@ static int dispute(struct known_key *e, const struct known_row *r)
     return 1;
 }
 
+static void keep_value(struct known_key *e, const struct known_row *r)
+{
+    drop_value(e);
+    e->row = r->row;
+    e->payload = r->payload;
+    e->holder = blob_ref(r->holder);
+    e->unsent = true;
+}
+
+/* Whether something that happened at `at_hlc` is still to be reported. The age limit is below KNOWN_DEAD_MS, so a key that
+ * was reported and then forgotten is not reported again. */
+static bool is_recent(const struct known *k, const struct known_row *r, uint64_t at_hlc, uint64_t hlc)
+{
+    return r->news && !k->forgets && k->since_hlc && at_hlc >= k->since_hlc &&
+           !hlc_is_older(at_hlc, hlc, KNOWN_OLD_MS);
+}
+
+/* A tombstone that arrives as a change proves nothing: deleting a key that never existed writes one too. */
+static void take_dead(const struct known *k, struct known_key *e, const struct known_row *r, uint64_t hlc)
+{
+    if (e->shown)
+        return;
+    if (!e->expired)
+        e->missed |= r->relisted && is_recent(k, r, r->row.stamp.hlc, hlc);
+    else if (is_recent(k, r, r->row.expires_hlc, hlc))
+        keep_value(e, r);
+}
+
+/* A value arrived after the delete that replaced it. The key did exist, so both are reported. */
+static void take_overtaken(struct known *k, struct known_key *e, const struct known_row *r, uint64_t hlc)
+{
+    if (e->told || e->unsent || !is_recent(k, r, r->row.stamp.hlc, hlc))
+        return;
+    keep_value(e, r);
+    changed(k, e, hlc);
+}
+
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
 {
     struct known_key *e = known_find(k, r->key);
-    if (!e && !k->forgets && is_old(r, hlc) && !row_is_dead(&r->row, hlc))
+    bool live = !row_is_dead(&r->row, hlc);
+    if (!e && !k->forgets && is_old(r, hlc) && live)
         return 1;
     e = e ? e : add(k, r->key);
     if (!e)
         return KV_E_NO_MEMORY;
-    int newer = stamp_cmp(r->row.stamp, e->stamp);
-    if (newer < 0 && !e->live && !e->told && !k->forgets && !row_is_dead(&r->row, hlc)) {
-        if (!r->got || !e->disputed)
-            return dispute(e, r);
-        newer = 1;
-    }
-    if (newer >= 0 || !row_is_dead(&r->row, hlc)) {
-        e->round = k->round;
-        e->disputed = false;
-    }
+    int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
     MUTANT(follower_takes_older, newer = 1);
-    if (newer < 0 || (newer == 0 && !e->absent))
+    if (newer < 0 && !e->live && !k->forgets && live) {
+        if (dispute(e, r))
+            return 1;
+        if (r->got && e->disputed && !e->told)
+            newer = 1;
+        else if (!e->disputed)
+            take_overtaken(k, e, r, hlc);
+    }
+    if (newer < 0)
+        return KV_OK;
+    e->round = k->round;
+    e->disputed = false;
+    if (newer == 0 && !e->absent)
         return KV_OK;
     e->stamp = r->row.stamp;
-    e->live = !row_is_dead(&r->row, hlc);
+    e->live = live;
     e->expired = !(r->row.flags & ROW_TOMBSTONE);
-    e->absent = false;
-    drop_value(e);
     heap_remove(&k->expiring, &e->expires);
-    if (e->live) {
-        e->row = r->row;
-        e->payload = r->payload;
-        e->holder = blob_ref(r->holder);
-        if (r->row.expires_hlc)
-            (void)heap_set(&k->expiring, &e->expires, r->row.expires_hlc);
-    }
+    if (live)
+        keep_value(e, r);
+    else if (newer > 0)
+        take_dead(k, e, r, hlc);
+    e->absent = false;
+    if (live && r->row.expires_hlc)
+        (void)heap_set(&k->expiring, &e->expires, r->row.expires_hlc);
     changed(k, e, hlc);
     if (r->silent) {
         e->shown = e->live;
@@ -170,9 +211,9 @@ struct known_key *known_next(struct known *k)
 {
     while (!list_empty(&k->news)) {
         struct known_key *e = container_of(k->news.next, struct known_key, link);
-        if (e->live || e->shown || k->forgets)
+        if (e->live || e->shown || e->unsent || e->missed || k->forgets)
             return e;
-        known_told(k, e); /* it came and went unseen */
+        known_told(k, e); /* Nothing shows that the key existed during this watch. */
     }
     return NULL;
 }
@@ -184,10 +225,14 @@ void known_told(struct known *k, struct known_key *e)
         forget(k, e);
         return;
     }
-    list_remove(&e->link);
-    e->told |= e->live;
-    e->shown = e->live;
+    bool put = known_is_put(e);
+    e->told |= put || e->missed;
+    e->shown = put;
+    e->missed = false;
     drop_value(e);
+    if (put && !e->live)
+        return; /* The key stays first in `news`: its end is the next event. */
+    list_remove(&e->link);
     if (!e->live)
         list_push_back(&k->dead, &e->link);
 }

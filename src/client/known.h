@@ -6,7 +6,10 @@
  *
  * A delete that failed may be gone with the one home that had it. It is taken back if the program was told nothing of the
  * key, the node that is followed now lists an older value, and a get confirms that: should the delete turn up after all, it
- * comes to that node, which tells of it. */
+ * comes to that node, which tells of it.
+ *
+ * There are two additions. A key that appears and dies between two events is still reported (`unsent`, `missed`). A key
+ * returns to an older version if the cluster has lost the newer one (`rewinds`). */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H
 
@@ -36,6 +39,8 @@ struct known_key {
     bool disputed;       /* dead, and listed as alive since */
     bool expired;        /* and not deleted */
     bool absent;         /* no node had it: the same row may yet turn up */
+    bool unsent;         /* `row` holds a put that has not been reported. */
+    bool missed;         /* The key's end is to be reported although no put was. */
     uint32_t key_len;
     uint8_t key[];
 };
@@ -46,7 +51,8 @@ struct known {
     struct heap expiring;
     uint64_t round;
     uint64_t count;
-    bool forgets; /* what was told: each row is news */
+    uint64_t since_hlc; /* When the watch began; 0 until then. Keys that died earlier are not reported. */
+    bool forgets;       /* what was told: each row is news */
 };
 
 void known_init(struct known *k);
@@ -64,7 +70,9 @@ struct known_row {
     bool news; /* it comes as a change, not as what was there at the beginning */
     bool silent;
     bool got;        /* it is the answer to a get */
-    uint64_t listed; /* known.round when the listing began that has it; 0: it comes otherwise */
+    bool relisted;   /* It comes from a listing, so the watch may have missed earlier versions. */
+    bool rewinds;    /* It replaces a newer version, which the cluster has lost. */
+    uint64_t listed; /* known.round when the watched node began to list this partition; 0 for a get. */
 };
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc);
 
@@ -77,6 +85,12 @@ void known_tick(struct known *k, uint64_t hlc);
 /* The next key to be told of; NULL: none. Its value is there until known_told. */
 struct known_key *known_next(struct known *k);
 void known_told(struct known *k, struct known_key *e);
+
+/* Whether the next event of this key is a put. It precedes the end of a key that died before it was reported. */
+static inline bool known_is_put(const struct known_key *e)
+{
+    return e->live || e->unsent;
+}
 
 static inline struct bytes known_bytes(const struct known_key *e)
 {

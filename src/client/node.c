@@ -161,6 +161,7 @@ static void fail(struct client *c, uint64_t now_us, struct client_node *p, const
     p->quickest_us = 0;
     (void)snprintf(p->reason, sizeof p->reason, "%s", reason ? reason : "connection lost");
     set_timer(c, p, now_us + backoff_us(c, p));
+    client_lineage_review(c, now_us);
     client_address_lost(c, now_us, p);
     give_back_tries(c, now_us, p);
     client_homes_lost(c, now_us, p);
@@ -361,6 +362,9 @@ static void identify(struct client *c, struct client_node *p, const struct msg_w
                                           : ring_value_find_name(&c->ring_value, w->name);
     /* One that has just joined may not know yet that it is a member, though the ring says so. */
     p->member = w->member_id || !m || m->dead ? w->member_id : m->id;
+    p->lineage.store_id = w->store_id;
+    if (m && !client_lineage_matches(p, m))
+        p->member = 0;
     give_back(c, p, before);
     if (p->member == 0)
         return;
@@ -398,6 +402,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
                          rc == KV_E_WRONG_CLUSTER ? "belongs to another cluster" : "no valid WELCOME");
         return;
     }
+    set_state(c, p, NODE_READY); /* First, so that the ring does not overwrite who the node says it is. */
     identify(c, p, w);
     learn_hub(c, w);
     p->value_max_bytes =
@@ -408,10 +413,10 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->failures = 0;
     p->refusal = KV_OK;
     p->ever_ready = c->ever_ready = true;
-    set_state(c, p, NODE_READY);
     heap_remove(&c->node_timers, &p->timer);
     client_clock_set(&c->clock, p->slot, w->wall_ms, now_us);
     client_clock_receive(&c->clock, m->hlc);
+    client_lineage_welcome(c, now_us, p, m);
     /* Before any request: then an answer that names members finds their names here. */
     client_ring_heard(c, now_us, p, m->ring_epoch);
     client_node_flush(c, now_us, p);

@@ -42,6 +42,7 @@ void client_ring_want(struct client *c, uint64_t now_us, struct client_node *p)
 
 void client_ring_heard(struct client *c, uint64_t now_us, struct client_node *p, uint64_t epoch)
 {
+    client_lineage_heard(c, now_us, p, epoch);
     if (epoch <= c->ring_value.epoch)
         return;
     if (c->ring_value.epoch && !c->ring_stale)
@@ -76,8 +77,9 @@ void client_ring_map(struct client *c, const struct member *member)
             addr_format(&p->addr, p->addr_text);
         }
         p->member = member->id;
+        p->lineage.store_id = member->store_id;
         (void)snprintf(p->name, sizeof p->name, "%s", member->name);
-    } else if (p->member == 0 && strcmp(p->name, member->name) == 0) {
+    } else if (p->member == 0 && strcmp(p->name, member->name) == 0 && client_lineage_matches(p, member)) {
         p->member = member->id; /* it was none yet when it said WELCOME */
     }
     if (p->member != member->id)
@@ -94,11 +96,12 @@ int client_ring_adopt(struct client *c, const struct blob *blob)
     int rc = ring_value_decode(blob_bytes(blob), &value);
     if (rc)
         return rc;
-    if (value.epoch <= c->ring_value.epoch) {
+    if (value.epoch <= c->ring_value.epoch && !c->lineage.orphaned) {
         c->ring_stale = c->ring_stale && value.epoch < c->ring_value.epoch;
         ring_value_deinit(&value);
         return KV_OK;
     }
+    client_lineage_adopt(c, &value);
     ring_value_deinit(&c->ring_value);
     c->ring_value = value;
     c->ring_hash = ring_value_hash(&value);

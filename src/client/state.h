@@ -3,6 +3,7 @@
  *     client.c   the handle: options, events and effects in and out, timers
  *     node.c     one node: dialling, welcome, silence, its queue of tries
  *     ring.c     the ring as the cluster tells it: members to nodes, placement when it is needed
+ *     lineage.c  whether that ring still describes the cluster
  *     route.c    which node is asked next
  *     submit.c   requests checked and begun
  *     window.c   when each begins, if there are many
@@ -26,6 +27,7 @@
 #include "client/client.h"
 #include "client/clock.h"
 #include "client/follow.h"
+#include "client/lineage.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
 
@@ -54,6 +56,7 @@ struct client_node {
     uint32_t member;               /* 0: not known yet */
     bool seed;                     /* named in the options or as `via` */
     enum node_state state;
+    struct node_lineage lineage;
     bool ever_ready;
     bool in_ring;           /* a member of the ring we know */
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
@@ -243,6 +246,7 @@ struct client {
     uint64_t ring_hash;
     struct ring *ring; /* its placement, or that of an earlier one: client_ring makes it anew when needed */
     bool ring_stale;   /* a node knows a newer one */
+    struct client_lineage lineage;
     uint64_t ring_asked_us;
     uint64_t ring_due_us; /* it is not asked for before */
     uint64_t lost_us;     /* a member was lost then; 0: all are there */

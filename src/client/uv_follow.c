@@ -7,7 +7,7 @@ int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t fla
               void *arg, struct kv_follower **out)
 {
     if (!kv || !out)
-        return kv_refuse(KV_E_INVALID, "kv_follow needs a handle, and a place for the follower");
+        return kv_refuse(KV_E_INVALID, "kv_follow: `kv` and `out` must not be NULL");
     if (kv_inherited(kv))
         return kv_refuse_inherited();
     struct client_following following = {bytes_of(prefix, prefix_len), flags, told, arg};
@@ -25,6 +25,13 @@ void kv_unfollow(struct kv *kv, struct kv_follower *follower)
         return;
     client_unfollow(kv->core, follower);
     kv_effects(kv);
+}
+
+uint64_t kv_follow_lag_ms(struct kv *kv, const struct kv_follower *follower)
+{
+    if (!kv || !follower || kv_inherited(kv))
+        return KV_LAG_UNKNOWN;
+    return client_follow_lag_ms(kv->core, kv_now_us(), follower);
 }
 
 bool kv_tell_events(struct kv *kv)

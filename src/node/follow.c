@@ -167,6 +167,8 @@ void follow_message(struct node *n, uint64_t conn, const struct message *m)
             say_over(n, conn, m, KV_E_AGAIN);
     } else if (q->step == FOLLOW_END) {
         feed_drop(n, f);
+    } else if (f->stale) {
+        fell_behind(n, f);
     } else if (q->step == FOLLOW_LIST) {
         if (m->id == f->id && !f->op)
             list(n, f, q->after);
@@ -237,8 +239,10 @@ static bool wanted(const struct node *n, struct bytes key)
 }
 
 /* What cannot be remembered must be compared. */
-static void all_fell_behind(struct node *n)
+void follow_relist(struct node *n)
 {
+    for (uint32_t i = 0; i < n->follow.count; i++)
+        n->follow.feeds[i].stale = true;
     while (n->follow.count && outbox_room(n->out) > OUT_MAX / 4)
         fell_behind(n, &n->follow.feeds[n->follow.count - 1]);
 }
@@ -261,7 +265,7 @@ static void remember(struct node *n, uint64_t op, struct blob *pack)
     }
     if (!pack || all->end == all->room) {
         blob_unref(pack);
-        all_fell_behind(n);
+        follow_relist(n);
         return;
     }
     all->writes[all->end++] = (struct told_write){op, pack};
@@ -327,7 +331,7 @@ static void tell(struct node *n, struct blob *pack)
         struct blob *rows = rest.len ? share(n, f, pack, &lost) : share_row(n, f, pack, &first, token);
         size_t bytes = blob_bytes(rows).len + FOLLOW_CHANGE_BYTES;
         bool full = f->told > f->taken && f->told - f->taken + bytes > FOLLOW_WINDOW_BYTES;
-        if (lost || (rows && (full || outbox_room(n->out) < OUT_MAX / 2))) {
+        if (lost || (rows && (full || f->stale || outbox_room(n->out) < OUT_MAX / 2))) {
             blob_unref(rows);
             fell_behind(n, f);
         } else if (rows) {
@@ -363,7 +367,7 @@ void follow_written(struct node *n, const struct event *in)
     blob_unref(pack);
     if (all->unsure && in->written.status == KV_OK && !n->replica.full) {
         all->unsure = false;
-        all_fell_behind(n);
+        follow_relist(n);
     }
 }
 

@@ -29,6 +29,7 @@ struct feed {
     uint64_t id; /* of its last BEGIN */
     uint64_t op; /* the storage operation that it waits for; 0: none */
     uint64_t told, taken;
+    bool stale; /* The watcher must list again, but the outbox had no room for that notice. */
     struct buf prefix;
     struct buf partitions, lists; /* a bit for each */
 };
@@ -59,6 +60,10 @@ void follow_pack(struct node *n, uint64_t op, struct blob *pack);
 /* EV_STORE_WRITTEN of any part; EV_STORE_HAS and EV_STORE_PAGE of ID_FOLLOW. */
 void follow_written(struct node *n, const struct event *in);
 void follow_stored(struct node *n, const struct event *in);
+
+/* Makes every watcher list again, because the store has changed in a way that no notification describes. */
+void follow_relist(struct node *n);
+
 void follow_check(const struct node *n);
 void follow_deinit(struct node *n);
 

@@ -18,6 +18,7 @@ struct follower {
     const char *prefix;
     struct table seen; /* by key: stamp as it was told last; a row while it is there */
     bool ready;
+    bool rewinds; /* The watch has announced that versions may go back, and is not ready yet. */
 };
 
 struct followed {
@@ -44,6 +45,7 @@ static void on_event(const struct kv_event *e, void *arg)
     sim_note(f->all->sim, e->kind, e->stamp.hlc);
     if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF) {
         f->ready = e->kind == KV_EVENT_READY;
+        f->rewinds = !f->ready && (f->rewinds || strstr(e->message, "older versions"));
         sim_say(f->all->sim, 0, "follower of '%s': %s %s", f->prefix, f->ready ? "ready" : "cut off",
                 e->message);
         return;
@@ -58,10 +60,10 @@ static void on_event(const struct kv_event *e, void *arg)
             : e->kind == KV_EVENT_DELETED ? "deleted"
                                           : "expired",
             (unsigned long long)stamp.hlc);
-    if (order < 0 || (put && there && order == 0))
+    if ((order < 0 && !f->rewinds) || (put && there && order == 0))
         wrong(f->all, "of an older version", e, before);
-    if (!put && !there)
-        wrong(f->all, "that a key is gone which was not there", e, before);
+    if (!put && !there && order <= 0)
+        wrong(f->all, "twice that a key is gone", e, before);
     r->stamp = stamp;
     row_release(&r->row);
     if (put) {
@@ -173,8 +175,6 @@ static void compare(struct comparison *c, struct bytes key)
     c->judged++;
     if (there ? known && stamp_cmp(there->stamp, seen->row.stamp) == 0 : !known)
         return;
-    if (there && seen && stamp_cmp(there->stamp, seen->stamp) < 0)
-        return; /* an update that failed: one home had it, and is none any more */
     c->differs = true;
     snprintf(c->text, 300, "who follows '%s' knows %.*s as of %llx, and a scan shows it as of %llx",
              c->follower->prefix, (int)key.len, (const char *)key.data,

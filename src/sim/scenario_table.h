@@ -56,6 +56,9 @@
     X(torn_home_alone)               \
     X(torn_home_waits)               \
     X(torn_source)                   \
+    X(watched_key_lost)              \
+    X(watched_version_lost)          \
+    X(watched_node_hangs)            \
     X(torn_leaver)                   \
     X(tombstones_purged)             \
     X(purge_waits_for_the_absent)    \

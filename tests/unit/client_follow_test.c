@@ -314,9 +314,78 @@ static void a_new_follower_leaves_the_others_as_they_are(void **state)
     world_deinit(&p.w);
 }
 
+static void a_watch_that_waits_for_the_ring_is_not_cut_off(void **state)
+{
+    struct played p = {0};
+    world_init(&p.w, NODES, 0, NULL);
+    p.w.nodes[1].no_ring = p.w.nodes[2].no_ring = true;
+    struct client_following all = {.told = on_event, .arg = &p};
+    assert_int_equal(client_follow(p.w.client, p.w.now_us, &all, &p.follower), KV_OK);
+    world_run(&p.w, FOLLOW_SAY_US / 2);
+    assert_int_equal(p.w.client->ready_count, NODES);
+    look(&p);
+    assert_int_equal(p.cut_off, 0);
+    assert_int_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), KV_LAG_UNKNOWN);
+    world_deinit(&p.w);
+}
+
+static void answer_version(struct played *p, uint64_t hlc)
+{
+    struct row row = {.kind = ROW_REGISTER, .stamp = {hlc, 1}};
+    say(p, p->get_node, (struct message){.type = MSG_RESPONSE, .id = p->get_id, .response = {.row = row}});
+    look(p);
+}
+
+/* The watch knows version 2. Then both nodes list version 1, and a first read returns it too. */
+static void begin_regression(struct played *p)
+{
+    begin(p, 0);
+    list(p, 1, row_of(p, "key", 2));
+    list(p, 2, NULL);
+    for (uint32_t i = 1; i <= NODES; i++) {
+        say_followed(p, i, p->id[i], (struct msg_followed){.status = KV_E_AGAIN});
+        list(p, i, row_of(p, "key", 1));
+    }
+    answer_version(p, p->w.nodes[1].hlc + (1u << 16));
+    assert_int_equal(p->events, 1);
+    assert_int_equal(client_follow_lag_ms(p->w.client, p->w.now_us, p->follower), KV_LAG_UNKNOWN);
+}
+
+static void a_lost_version_is_given_up_after_a_second_read(void **state)
+{
+    struct played p;
+    begin_regression(&p);
+    p.w.now_us += FOLLOW_LOST_US;
+    look(&p);
+    assert_int_equal(p.gets, 2);
+    answer_version(&p, p.w.nodes[1].hlc + (1u << 16));
+    assert_int_equal(p.events, 2);
+    assert_int_equal(p.cut_off, 1);
+    assert_non_null(strstr(p.why, "older versions"));
+    assert_int_equal(p.ready, 2);
+    world_deinit(&p.w);
+}
+
+static void a_version_that_was_only_late_is_kept(void **state)
+{
+    struct played p;
+    begin_regression(&p);
+    say_followed(&p, 1, p.id[1], (struct msg_followed){.pack = row_of(&p, "key", 2)});
+    p.w.now_us += FOLLOW_LOST_US;
+    look(&p);
+    assert_int_equal(p.gets, 1);
+    assert_int_equal(p.events, 1);
+    assert_int_equal(p.cut_off, 0);
+    assert_int_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), FOLLOW_LOST_US / MS);
+    world_deinit(&p.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_watch_that_waits_for_the_ring_is_not_cut_off),
+        cmocka_unit_test(a_lost_version_is_given_up_after_a_second_read),
+        cmocka_unit_test(a_version_that_was_only_late_is_kept),
         cmocka_unit_test(a_key_in_doubt_is_asked_for_once_at_a_time),
         cmocka_unit_test(a_key_that_is_listed_again_is_there),
         cmocka_unit_test(a_key_of_which_an_older_delete_is_listed_is_asked_for),

@@ -58,14 +58,74 @@ static void the_last_change_counts(void **state)
     known_deinit(&k);
 }
 
-static void what_came_and_went_is_not_told(void **state)
+static void expect_put_then_end(struct known *k, uint64_t put_ms, uint64_t end_ms)
+{
+    struct known_key *e = known_next(k);
+    assert_non_null(e);
+    assert_true(known_is_put(e));
+    assert_int_equal(stamp_cmp(e->row.stamp, at(put_ms)), 0);
+    known_told(k, e);
+    assert_false(known_is_put(e));
+    tells(k, "a", end_ms, false);
+    assert_null(known_next(k));
+}
+
+static void a_put_that_arrives_after_its_delete_is_reported(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = NOW;
+    struct known_row put = row_of("a", 1, 0), gone = row_of("a", 2, ROW_TOMBSTONE);
+    take(&k, &gone);
+    assert_null(known_next(&k));
+    take(&k, &put);
+    expect_put_then_end(&k, 1, 2);
+    take(&k, &put);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
+static void a_key_that_arrives_expired_is_reported_once(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = NOW;
+    struct known_row put = row_of("a", 1, 0);
+    put.row.expires_hlc = at(500).hlc;
+    assert_int_equal(known_take(&k, &put, at(3000).hlc), KV_OK);
+    expect_put_then_end(&k, 1, 1);
+    assert_int_equal(known_take(&k, &put, at(4000).hlc), KV_OK);
+    assert_null(known_next(&k));
+    uint64_t forgotten = at(KNOWN_DEAD_MS + 5000).hlc;
+    known_tick(&k, forgotten);
+    assert_int_equal(known_take(&k, &put, forgotten), KV_OK);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
+static void a_delete_found_by_a_failover_is_reported_if_it_followed_the_start(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = at(10).hlc;
+    struct known_row before = row_of("b", 5, ROW_TOMBSTONE), after = row_of("a", 20, ROW_TOMBSTONE);
+    before.relisted = after.relisted = true;
+    take(&k, &before);
+    take(&k, &after);
+    tells(&k, "a", 20, false);
+    take(&k, &after);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
+static void what_came_and_went_is_told(void **state)
 {
     struct known k;
     known_init(&k);
     struct known_row put = row_of("a", 1, 0), gone = row_of("a", 2, ROW_TOMBSTONE);
     take(&k, &put);
     take(&k, &gone);
-    assert_null(known_next(&k));
+    expect_put_then_end(&k, 1, 2);
     known_deinit(&k);
 }
 
@@ -148,9 +208,12 @@ static void a_delete_that_no_home_has_is_taken_back_unless_told(void **state)
 
     take(&k, &gone);
     tells(&k, "a", 2, false);
-    assert_int_equal(list_anew(&k, put), KV_OK);
+    assert_int_equal(list_anew(&k, put), 1);
     get(&k, put);
     assert_null(known_next(&k));
+    put.rewinds = true;
+    get(&k, put);
+    tells(&k, "a", 1, true);
     known_deinit(&k);
 }
 
@@ -195,7 +258,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_change_counts),
-        cmocka_unit_test(what_came_and_went_is_not_told),
+        cmocka_unit_test(what_came_and_went_is_told),
+        cmocka_unit_test(a_put_that_arrives_after_its_delete_is_reported),
+        cmocka_unit_test(a_key_that_arrives_expired_is_reported_once),
+        cmocka_unit_test(a_delete_found_by_a_failover_is_reported_if_it_followed_the_start),
         cmocka_unit_test(a_time_to_live_ends_once),
         cmocka_unit_test(an_old_row_of_an_unknown_key_is_asked_for),
         cmocka_unit_test(what_was_denied_may_turn_up_again),

@@ -221,6 +221,7 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
         m->welcome = (struct msg_welcome){.cluster = n->cluster,
                                           .name = name_of(node),
                                           .member_id = node,
+                                          .store_id = n->store_id,
                                           .wall_ms = wall_ms(w, n),
                                           .value_max_bytes = n->value_max_bytes,
                                           .takes_rows = w->takes_rows,

@@ -56,9 +56,10 @@ struct fake_node {
     const char *say_nodes; /* of nodes 1, 2, ...: answered (+), is there (.), is away (-) */
     bool say_applied;      /* ... and a put takes effect all the same */
     bool no_ring;
-    bool overtaken; /* its answers are those to questions under the ring before */
-    int say_row;    /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
-    bool forgetful; /* has lost all rows */
+    uint64_t store_id; /* In its WELCOME; 0 leaves it out. */
+    bool overtaken;    /* its answers are those to questions under the ring before */
+    int say_row;       /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
+    bool forgetful;    /* has lost all rows */
     const char *cluster;
     uint32_t value_max_bytes;
     uint32_t connections; /* made so far */

@@ -35,6 +35,8 @@ struct source {
     struct prng random;
     uint64_t cut_off_ms; /* since when changes may be missing; 0: none are */
     struct dns_zone *summing;
+    struct dns_zones *target;  /* Where the watch puts parts: the served zones, or `reloaded`. */
+    struct dns_zones reloaded; /* Filled after a reset, while the old zones are still served. */
 };
 
 static void fail(struct server *s, int rc)
@@ -70,13 +72,13 @@ static struct part *part_make(struct source *source, struct bytes key)
     return p;
 }
 
-static int apply(struct server *s, struct bytes value, struct dns_zone **zone)
+static int apply(struct server *s, struct dns_zones *zones, struct bytes value, struct dns_zone **zone)
 {
     bool news = false;
-    int rc = dns_zones_apply(&s->zones, value, zone, &news);
+    int rc = dns_zones_apply(zones, value, zone, &news);
     if (rc == KV_E_NO_MEMORY)
         fail(s, rc);
-    if (news) {
+    if (news && zones == &s->zones) {
         char name[DNS_NAME_TEXT_MAX];
         notify_changed(s->notify, *zone);
         dns_name_print(dns_node_name((*zone)->apex), name);
@@ -89,7 +91,7 @@ static int apply(struct server *s, struct bytes value, struct dns_zone **zone)
 void source_apply(struct server *s, struct bytes part)
 {
     struct dns_zone *zone;
-    (void)apply(s, part, &zone);
+    (void)apply(s, &s->zones, part, &zone);
 }
 
 /* ---- what is told ---- */
@@ -111,7 +113,7 @@ static void put_in(struct source *source, struct bytes key, struct bytes value)
         return;
     }
     p = part_make(source, key);
-    if (apply(s, value, &p->zone) != KV_OK || dns_part_read(value, &part) != KV_OK) {
+    if (apply(s, source->target, value, &p->zone) != KV_OK || dns_part_read(value, &part) != KV_OK) {
         p->zone = NULL;
         log_line(&s->log, LOG_WARN, "event=no_part key=\"%.*s\"", (int)key.len, (const char *)key.data);
         return;
@@ -145,9 +147,65 @@ static void expire(struct source *source, struct part *p)
         end_lease(source, p);
 }
 
+static void on_event(const struct kv_event *e, void *arg);
+
+static int watch(struct source *source)
+{
+    return kv_follow(source->server->kv, DNS_PREFIX, sizeof DNS_PREFIX - 1, KV_REPORT_RESET, on_event, source,
+                     &source->follower);
+}
+
+static void forget_parts(struct source *source)
+{
+    list_each_safe (at, &source->parts)
+        part_free(source, container_of(at, struct part, link));
+    dns_zones_deinit(&source->reloaded);
+    source->reloaded = (struct dns_zones){0};
+}
+
+/* A part cannot be taken out of a zone again, so all zones are read anew when the cluster has lost parts. */
+static void begin_reload(struct source *source, const char *reason)
+{
+    struct server *s = source->server;
+    log_line(&s->log, LOG_WARN, "event=reloading text=\"%s\"", reason);
+    kv_unfollow(s->kv, source->follower);
+    forget_parts(source);
+    source->target = &source->reloaded;
+    if (!source->cut_off_ms)
+        source->cut_off_ms = uv_now(s->loop);
+    int rc = watch(source);
+    if (rc != KV_OK)
+        fail(s, rc);
+}
+
+static void notify_zone(uint64_t key, void *zone, void *notify)
+{
+    (void)key;
+    notify_changed(notify, zone);
+}
+
+static void end_reload(struct source *source)
+{
+    struct server *s = source->server;
+    int rc = dns_zones_exchange(&s->zones, &source->reloaded);
+    list_each (at, &source->parts) {
+        struct part *p = container_of(at, struct part, link);
+        if (p->zone && rc == KV_OK)
+            rc = dns_zones_make(&s->zones, dns_node_name(p->zone->apex), &p->zone);
+    }
+    if (rc != KV_OK)
+        fail(s, rc);
+    dns_zones_deinit(&source->reloaded);
+    source->reloaded = (struct dns_zones){0};
+    source->target = &s->zones;
+    map_each(&s->zones.by_name, notify_zone, s->notify);
+}
+
 static void on_ready(struct source *source)
 {
     struct server *s = source->server;
+    if (source->target == &source->reloaded)
+        end_reload(source);
     log_line(&s->log, LOG_INFO, "event=ready zones=%zu", map_count(&s->zones.by_name));
     s->zones.complete = true;
     source->cut_off_ms = s->zones.silent_s = 0;
@@ -178,6 +236,7 @@ static void on_event(const struct kv_event *e, void *arg)
             expire(source, p);
         break;
     case KV_EVENT_READY: on_ready(source); break;
+    case KV_EVENT_RESET: begin_reload(source, e->message); break;
     case KV_EVENT_CUT_OFF:
         log_line(&s->log, LOG_WARN, "event=cut_off text=\"%s\"", e->message);
         source->cut_off_ms = uv_now(s->loop);
@@ -254,6 +313,7 @@ int source_open(struct server *s, struct source **out)
     if (!source || getrandom(&seed, sizeof seed, 0) != sizeof seed)
         return KV_E_NO_MEMORY;
     source->server = s;
+    source->target = &s->zones;
     source->silence.data = source->sum.data = source;
     source->cut_off_ms = uv_now(s->loop);
     list_init(&source->parts);
@@ -263,13 +323,12 @@ int source_open(struct server *s, struct source **out)
     uv_timer_start(&source->silence, on_silence, SILENCE_MS, SILENCE_MS);
     uv_timer_start(&source->sum, on_sum, prng_below(&source->random, SUM_MS), SUM_MS);
     *out = source;
-    return kv_follow(s->kv, DNS_PREFIX, sizeof DNS_PREFIX - 1, 0, on_event, source, &source->follower);
+    return watch(source);
 }
 
 void source_close(struct source *source)
 {
-    list_each_safe (at, &source->parts)
-        part_free(source, container_of(at, struct part, link));
+    forget_parts(source);
     map_deinit(&source->by_key);
     free(source);
 }

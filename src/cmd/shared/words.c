@@ -28,6 +28,6 @@ const char *phase_word(uint8_t phase)
 
 const char *event_word(enum kv_event_kind kind)
 {
-    static const char *const WORDS[] = {"unknown", "put", "deleted", "expired", "ready", "cut_off"};
-    return WORDS[kind <= KV_EVENT_CUT_OFF ? kind : 0];
+    static const char *const WORDS[] = {"unknown", "put", "deleted", "expired", "ready", "cut_off", "reset"};
+    return WORDS[kind <= KV_EVENT_RESET ? kind : 0];
 }

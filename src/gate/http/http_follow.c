@@ -71,7 +71,8 @@ static void wake_all(struct shared *f)
 static void end_feed(struct shared *f)
 {
     log_line(&f->all->gate->log, LOG_WARN,
-             "event=follow_ended text=\"what is followed takes too much memory\"");
+             "event=follow_ended text=\"a watch was closed because its keys exceed the gateway's --memory "
+             "limit\"");
     kv_unfollow(f->all->gate->kv, f->follower);
     f->follower = NULL;
     f->over = true;
@@ -82,11 +83,38 @@ static void end_feed(struct shared *f)
     feed_init(&f->feed, 0);
 }
 
+static void on_event(const struct kv_event *e, void *arg);
+
+static int watch(struct shared *f)
+{
+    return kv_follow(f->all->gate->kv, f->prefix.data, f->prefix.len, KV_REPORT_RESET, on_event, f,
+                     &f->follower);
+}
+
+/* The cluster has lost versions that clients know. The new feed id also makes clients start over that reconnect later. */
+static void start_over(struct shared *f)
+{
+    uint64_t id = f->feed.id + 1;
+    kv_unfollow(f->all->gate->kv, f->follower);
+    f->follower = NULL;
+    (void)gate_waits(f->all->gate, f->counted, 0);
+    f->counted = 0;
+    f->says = SAYS_NOTHING;
+    feed_deinit(&f->feed);
+    feed_init(&f->feed, id);
+    list_each (it, &f->streams)
+        container_of(it, struct stream, link)->begins = true;
+    if (watch(f) != KV_OK)
+        end_feed(f);
+}
+
 static void on_event(const struct kv_event *e, void *arg)
 {
     struct shared *f = arg;
     struct gate *g = f->all->gate;
-    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF) {
+    if (e->kind == KV_EVENT_RESET) {
+        start_over(f);
+    } else if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF) {
         f->says = e->kind == KV_EVENT_READY ? SAYS_READY : SAYS_CUT_OFF;
         (void)snprintf(f->message, sizeof f->message, "%s", e->message);
     } else {
@@ -242,7 +270,7 @@ static struct shared *shared_of(struct followers *all, struct bytes prefix)
     f->idle_ms = uv_now(all->gate->loop);
     if (uv_random(NULL, NULL, &id, sizeof id, 0, NULL) == 0 && buf_set(&f->prefix, prefix) == KV_OK) {
         feed_init(&f->feed, id);
-        if (kv_follow(all->gate->kv, prefix.data, prefix.len, 0, on_event, f, &f->follower) == KV_OK)
+        if (watch(f) == KV_OK)
             return f;
     }
     shared_free(f);
@@ -322,7 +350,9 @@ void http_follow(struct http_request *q)
         buf_deinit(&s->prefix);
         free(s);
         http_fail(q, KV_E_OVERLOADED,
-                  f ? "there is more with this prefix than this gate may keep (--memory)" : kv_reason(),
+                  f ? "the keys under this prefix exceed the gateway's memory limit; watch a longer prefix "
+                      "or raise --memory"
+                    : kv_reason(),
                   NULL);
         return;
     }

@@ -120,6 +120,8 @@ void damaged_gaps(struct node *n, const struct event *in)
     d->gaps = *in->gaps.gaps;
     d->loss = in->gaps.mending;
     d->lost_hlc = hlc_now(n);
+    if (d->gaps.count)
+        follow_relist(n); /* A watcher may know a row that only this store held. */
     look_again(d, d->gaps.count ? n->now.mono_us : UINT64_MAX);
     if (d->gaps.count)
         outbox_log(n->out, LOG_WARN,

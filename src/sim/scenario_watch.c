@@ -1,0 +1,117 @@
+/* Scenarios in which a watcher must end with what a read shows, although versions that it knows are lost. */
+#include <stdio.h>
+#include <string.h>
+
+#include "kv_error.h"
+#include "sim/kv.h"
+#include "sim/scenario_table.h"
+
+#define KEY        "watched"
+#define SETTLED_US UINT64_C(60000000)
+
+struct watcher {
+    struct sim_kv *kv;
+    char value[16]; /* Empty while the key does not exist. */
+    const char *wanted;
+    bool ready;
+    uint32_t counts[KV_EVENT_RESET + 1];
+};
+
+static void on_event(const struct kv_event *e, void *arg)
+{
+    struct watcher *w = arg;
+    w->counts[e->kind]++;
+    if (e->kind >= KV_EVENT_READY)
+        w->ready = e->kind == KV_EVENT_READY;
+    else
+        (void)snprintf(w->value, sizeof w->value, "%.*s", (int)e->value_len, (const char *)e->value);
+}
+
+static bool has_wanted(struct sim *s, void *arg)
+{
+    const struct watcher *w = arg;
+    (void)s;
+    return w->ready && strcmp(w->value, w->wanted) == 0;
+}
+
+static void expect_watched(struct run *r, struct watcher *w, const char *value)
+{
+    char what[80];
+    w->wanted = value;
+    (void)snprintf(what, sizeof what, "the watcher is ready and has '%s'", value);
+    expect(r, sim_run_until(sim_of(r), has_wanted, w, SETTLED_US), what);
+}
+
+static void watch(struct run *r, struct watcher *w)
+{
+    *w = (struct watcher){.kv = sim_kv_create(sim_of(r))};
+    sim_kv_follow(w->kv, &(struct client_following){bytes_str(KEY), KV_REPORT_RESET, on_event, w});
+    expect_watched(r, w, "");
+}
+
+/* A failed write reaches only the watched replica, which then loses it and stays connected. The other disks are full and
+ * not partitioned, so the watch has no reason to move. Returns whether the write is gone: a full disk occasionally
+ * keeps a write that it refused. */
+static bool lose_failed_write(struct run *r, struct watcher *w)
+{
+    const char *value = "";
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    fill_disk(r, at[1], true);
+    fill_disk(r, at[2], true);
+    expect(r, put(r, KEY, "failed", true) != KV_OK, "the put fails");
+    expect_watched(r, w, "failed");
+    tear(r, at[0], NULL);
+    rest(r, 5000); /* The node notices the damage a few seconds later. */
+    fill_disk(r, at[1], false);
+    fill_disk(r, at[2], false);
+    rest(r, 30000);
+    return get(r, KEY, true, &value) != KV_OK || strcmp(value, "failed") != 0;
+}
+
+static void watched_key_lost(struct run *r)
+{
+    struct watcher w;
+    watch(r, &w);
+    bool lost = lose_failed_write(r, &w);
+    expect_watched(r, &w, lost ? "" : "failed");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_key_lost = {
+    "watched_key_lost", "disk damage destroys the only copy of a key that a watcher knows", 3,
+    watched_key_lost};
+
+static void watched_version_lost(struct run *r)
+{
+    struct watcher w;
+    watch(r, &w);
+    expect_put(r, KEY, "first", true);
+    expect_rows(r, KEY, 3, 10000);
+    bool lost = lose_failed_write(r, &w);
+    expect_watched(r, &w, lost ? "first" : "failed");
+    expect(r, !lost || w.counts[KV_EVENT_RESET] == 1, "the loss was announced once");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_version_lost = {
+    "watched_version_lost", "disk damage destroys the only copy of the version that a watcher knows", 3,
+    watched_version_lost};
+
+static void watched_node_hangs(struct run *r)
+{
+    struct watcher w;
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    watch(r, &w);
+    hold(r, at[0]);
+    expect(r, put_for(r, KEY, "brief", 500) == KV_OK, "a key with a TTL of 0.5 s is written");
+    rest(r, 10000);
+    expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_EXPIRED] == 1,
+           "its put and its expiry are reported once");
+    resume(r, at[0]);
+    rest(r, 10000);
+    expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_RESET] == 0, "nothing is reported again");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_node_hangs = {
+    "watched_node_hangs", "a key is written and expires while the watched replica hangs", 5,
+    watched_node_hangs};
