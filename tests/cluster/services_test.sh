@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The registry of services in scripts/README.md, as it stands there: a load balancer knows which services live, while
-# nodes are killed.
+# The registry of services in docs/operating/service-discovery.md, as it stands there: a load balancer knows which of 40
+# services live, while nodes are killed and across an outage of the whole cluster.
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -18,7 +18,7 @@ FRONT=$(($(http_port 1) + 49))
 # The script of the page that has this word.
 script_with() {
     awk -v word="$1" '/^```/ { if (inside && text ~ word) { printf "%s", text; exit } inside = !inside; text = ""; next }
-        inside { text = text $0 "\n" }' "$TOP/scripts/README.md"
+        inside { text = text $0 "\n" }' "$TOP/docs/operating/service-discovery.md"
 }
 
 # What runs a script has others to run its commands.
@@ -32,7 +32,13 @@ start_script() {
 tear_down() {
     for job in "${SCRIPTS[@]}"; do kill -- "-$job"; done
     [ ! -f haproxy.pid ] || xargs kill <haproxy.pid
+    rm -f haproxy.pid
 } 2>/dev/null
+
+# register PORT: the page's heartbeat loop, with shorter times.
+register() {
+    start_script "$(script_with 'kvcli renew' | sed "s/192.0.2.7:8080/127.0.0.1:$1/; s/--ttl 10/--ttl 5/g; s/sleep 3/sleep 1.5/")"
+}
 
 # serve NAME PORT: a service, and the script that registers it; their pids in $served.
 serve() {
@@ -44,7 +50,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *a): pass
 http.server.HTTPServer(('127.0.0.1', $2), Handler).serve_forever()"
     served="$job"
-    start_script "$(script_with 'kvcli renew' | sed "s/192.0.2.7:8080/127.0.0.1:$2/; s/--ttl 10/--ttl 3/g; s/sleep 3/sleep 1/")"
+    register "$2"
     served+=" $job"
 }
 
@@ -63,7 +69,10 @@ CONFIG
 names() { for _ in 1 2 3 4 5 6; do curl -s --max-time 2 "http://127.0.0.1:$FRONT/"; done | sort -u | tr '\n' ' '; }
 names_are() { [ "$(names)" = "$1" ]; }
 
-start_script "$(script_with 'kvcli follow service')"
+# Each configuration is also recorded, as a count of servers and a checksum.
+script_with 'haproxy -D' >reload-haproxy.sh
+echo 'echo "$(grep -c " server .* check" haproxy.cfg) $(cksum <haproxy.cfg)" >>runs' >>reload-haproxy.sh
+start_script "$(script_with "--exec")"
 for i in 1 2 3; do
     serve "web$i" $((FRONT + i))
     pids[i]=$served
@@ -79,5 +88,29 @@ soon "it is no longer in the configuration" 30 unconfigured $((FRONT + 2))
 must cluster kill 3
 serve web4 $((FRONT + 4))
 soon "a new one is found while two nodes are dead" 30 names_are 'web1 web3 web4 '
+
+# ---- 40 services, and an outage that outlasts their TTL ----
+
+must cluster start 1 3
+servers_are() { [ "$(tail -n 1 runs | cut -d' ' -f1)" = "$1" ]; }
+for i in $(seq 5 41); do register $((FRONT + i)); done
+soon "40 services are configured although their heartbeats never pause" 30 servers_are 40
+
+start_job kvcli follow service/web/ >events 2>/dev/null
+has_events() { [ "$(grep "^$1 " events | sort -u | wc -l)" -ge 40 ]; }
+soon "a second watch sees them" 30 has_events put
+before=$(lines_of runs)
+must cluster pause 1 2 3 4 5
+soon "the cluster hangs until every key has expired" 30 has_events expired
+kill -- "-${SCRIPTS[-1]}"
+must cluster resume 1 2 3 4 5
+soon "the service that died during the outage is removed" 60 unconfigured $((FRONT + 41))
+soon "the other 39 are configured" 30 servers_are 39
+equals "no configuration since the outage began was empty" '' "$(tail -n "+$before" runs | grep '^0 ')"
+equals "no configuration was written twice in a row" '' "$(uniq -d runs)"
+note "servers in each configuration: $(cut -d' ' -f1 runs | xargs)"
+tear_down
+wait "${SCRIPTS[@]}" 2>/dev/null
+SCRIPTS=()
 
 done_testing

@@ -1,7 +1,9 @@
-/* follow: a line for each change, until it is told to stop or its output is closed. */
+/* follow: prints a line for each change, or with --exec runs a command, until a signal arrives or the output is closed. */
 #include <poll.h>
 #include <unistd.h>
 
+#include "cmd/kvcli/follow_exec.h"
+#include "cmd/kvcli/follow_listing.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/shared/keys.h"
@@ -10,10 +12,15 @@
 #include "kv_follow.h"
 
 #define LOOK_MS 500u /* whether there is a reader: a pipe says it only when something is written */
+#define EXEC_MS 50u  /* With --exec: how often the listing is examined. */
 
 struct following {
     struct cli *cli;
     struct kv *kv;
+    struct kv_follower *follower;
+    struct listing listing;
+    struct exec exec;
+    int status;
     struct stop stop;
     uv_timer_t look;
     struct buf text;
@@ -27,7 +34,14 @@ static void end(struct following *f)
     f->over = true;
     stop_unwatch(&f->stop);
     uv_close((uv_handle_t *)&f->look, NULL);
+    exec_close(&f->exec);
     kv_close(f->kv, NULL, NULL);
+}
+
+static void fail(struct following *f, int status)
+{
+    f->status = status;
+    end(f);
 }
 
 static void on_stop(int times, void *arg)
@@ -43,6 +57,23 @@ static void on_look(uv_timer_t *timer)
         end(timer->data);
 }
 
+/* The first run waits for KV_EVENT_READY too: the lag is unknown until the initial listing is complete. */
+static void on_exec_time(uv_timer_t *timer)
+{
+    struct following *f = timer->data;
+    uint64_t lag_ms = kv_follow_lag_ms(f->kv, f->follower);
+    if (lag_ms == KV_LAG_UNKNOWN)
+        return;
+    listing_confirm(&f->listing, uv_now(timer->loop), lag_ms);
+    if (!exec_is_due(&f->exec) || (!f->listing.changed && f->exec.state == EXEC_DONE))
+        return;
+    int rc = listing_render(&f->listing, f->cli->json, &f->text);
+    if (rc == KV_OK)
+        exec_offer(&f->exec, buf_bytes(&f->text));
+    else
+        fail(f, rc);
+}
+
 static void print_line(struct following *f, const struct kv_event *e)
 {
     buf_clear(&f->text);
@@ -54,9 +85,9 @@ static void print_line(struct following *f, const struct kv_event *e)
 static void say_state(struct following *f, const struct kv_event *e)
 {
     if (e->kind == KV_EVENT_CUT_OFF)
-        fprintf(stderr, "kvcli: changes may be missing for now: %s\n", e->message);
+        fprintf(stderr, "kvcli: warning: the watch may be out of date: %s\n", e->message);
     else if (f->cut_off)
-        fputs("kvcli: all changes are told again\n", stderr);
+        fputs("kvcli: the watch is up to date again\n", stderr);
     f->cut_off = e->kind == KV_EVENT_CUT_OFF;
 }
 
@@ -73,24 +104,36 @@ static void on_event(const struct kv_event *e, void *arg)
         end(f);
 }
 
+static void on_exec_event(const struct kv_event *e, void *arg)
+{
+    struct following *f = arg;
+    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF)
+        say_state(f, e);
+    else if (listing_apply(&f->listing, e, uv_now(f->exec.loop)) != KV_OK)
+        fail(f, KV_E_NO_MEMORY);
+}
+
 static int run(struct following *f, uv_loop_t *loop)
 {
     struct kv_options options = cli_options(f->cli);
-    struct kv_follower *follower;
+    bool runs = f->cli->given & OPT_EXEC;
     if (keys_open(loop, &options, &f->kv) != KV_OK)
         return cli_usage_nodes(f->cli);
     uint32_t flags = f->cli->given & OPT_FROM_NOW ? KV_FROM_NOW : 0;
-    int rc = kv_follow(f->kv, f->cli->key.data, f->cli->key.len, flags, on_event, f, &follower);
+    int rc = kv_follow(f->kv, f->cli->key.data, f->cli->key.len, flags, runs ? on_exec_event : on_event, f,
+                       &f->follower);
     if (rc == KV_OK && stop_watch(&f->stop, loop, on_stop, f) != 0)
         rc = KV_E_NO_MEMORY;
     if (rc == KV_OK) {
         uv_timer_init(loop, &f->look);
         f->look.data = f;
-        uv_timer_start(&f->look, on_look, LOOK_MS, LOOK_MS);
+        uint64_t every_ms = runs ? EXEC_MS : LOOK_MS;
+        uv_timer_start(&f->look, runs ? on_exec_time : on_look, every_ms, every_ms);
     } else {
         kv_close(f->kv, NULL, NULL);
     }
     uv_run(loop, UV_RUN_DEFAULT);
+    rc = rc == KV_OK ? f->status : rc;
     return rc == KV_OK ? EXIT_OK : cli_fail_status(f->cli, rc, kv_error_text(rc));
 }
 
@@ -99,13 +142,22 @@ int cmd_follow(struct cli *cli)
     struct following f = {.cli = cli};
     uv_loop_t loop;
     if (cli_prefix(cli) != KV_OK)
-        return cli_usage(cli, "'%s' is no prefix", cli->argv[1]);
+        return cli_usage(cli, "invalid prefix '%s': check its $'...' escapes", cli->argv[1]);
+    if (cli->given & OPT_EXEC && cli->given & OPT_FROM_NOW)
+        return cli_usage(cli, "--exec always passes the complete listing; leave out --from-now");
+    if (cli->given & OPT_INTERVAL && !(cli->given & OPT_EXEC))
+        return cli_usage(cli, "--interval applies only to --exec");
+    f.exec = (struct exec){.loop = &loop,
+                           .command = cli->exec,
+                           .interval_ms = cli->given & OPT_INTERVAL ? cli->interval_ms : EXEC_INTERVAL_MS};
+    listing_init(&f.listing);
     if (uv_loop_init(&loop) != 0)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     stop_hold();
     int status = run(&f, &loop);
     uv_loop_close(&loop);
     buf_deinit(&f.text);
+    listing_deinit(&f.listing);
     if (cli->interactive)
         stop_forget();
     else

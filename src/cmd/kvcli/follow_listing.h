@@ -1,0 +1,42 @@
+/* The keys and values that `kvcli follow --exec` passes to its command, built from the events of a watch.
+ *
+ * An expiry does not remove a key at once. The library reports it by the clock, even if the watch has lost the node that
+ * holds the renewal. The key therefore stays until the watch has heard from its nodes after the expiry. An outage also
+ * prevents services from renewing their keys, so after an outage every key gets one more TTL before it is removed.
+ *
+ * All times are milliseconds of one monotonic clock. */
+#ifndef CMD_KVCLI_FOLLOW_LISTING_H
+#define CMD_KVCLI_FOLLOW_LISTING_H
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+#include "base/list.h"
+#include "base/map.h"
+#include "kv_follow.h"
+
+#define LISTING_OUTAGE_MS    2500u  /* A healthy watch hears from each of its nodes once per second. */
+#define LISTING_GRACE_MAX_MS 60000u /* The longest that an outage extends a TTL. */
+
+struct listing {
+    struct map by_hash;
+    struct list entries, expired;
+    size_t count;
+    uint64_t confirmed_ms; /* The watch was complete as of this time; 0 until it first is. */
+    uint64_t recovered_ms; /* When the last outage ended; 0 if there was none. */
+    bool changed;          /* A key or a value has changed since listing_render. */
+};
+
+void listing_init(struct listing *l);
+void listing_deinit(struct listing *l);
+
+/* Applies a put, a delete or an expiry. Returns KV_OK or KV_E_NO_MEMORY. */
+int listing_apply(struct listing *l, const struct kv_event *e, uint64_t now_ms);
+
+/* Records that the watch was complete `lag_ms` ago, and removes the expired keys that this confirms. */
+void listing_confirm(struct listing *l, uint64_t now_ms, uint64_t lag_ms);
+
+/* Replaces `out` with one line per key, sorted by key: KEY<TAB>VALUE, or a JSON object. Returns KV_OK or KV_E_NO_MEMORY. */
+int listing_render(struct listing *l, bool json, struct buf *out);
+
+#endif
