@@ -99,6 +99,8 @@ soon "the empty cluster is healthy" 30 kvcli health
 exits "and has no data" 1 '' kvcli get greeting
 exits "the backup is restored" 0 '0 failed' kvcli restore monday
 equals "with its data" 'hello, cloud' "$(kvcli get greeting)"
+soon_exits "a gateway serves it without a restart" 0 '^hello, cloud$' \
+    curl --cacert certs/authority.pem -u 'app:app password' "https://127.0.0.1:$((BASE + 310))/kv/greeting"
 
 on_each_machine 'systemctl stop gureum-gate@gw1 && systemctl stop gureum@n1'
 equals "no service logged an error" '' "$(grep -h level=error "$TMP"/*.log)"
