@@ -55,8 +55,9 @@ static const struct argp_option OPTIONS[] = {
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Lowest level logged to standard error (default: info)", 0},
 
     {NULL, 0, NULL, 0, "Creating or joining a cluster:", 2},
-    {"initial", 'i', "NAME=HOST:PORT,...", 0,
-     "Create a cluster of these nodes, including this one. Give every node the same list. After the first "
+    {"initial", 'i', "LIST", 0,
+     "Create a cluster of the nodes in LIST (NAME=HOST:PORT,...), including this one. Give every node the "
+     "same list. After the first "
      "start the list only helps to find the other nodes",
      0},
     {"join", 'j', "HOST:PORT,...", 0,
