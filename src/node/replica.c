@@ -187,8 +187,8 @@ static void note_disk(struct node *n, int status)
     n->replica.full = full;
     if (full)
         outbox_log(n->out, LOG_ERROR,
-                   "event=disk_full text=\"the disk is full: writes are refused until there is space, and "
-                   "reads continue\"");
+                   "event=disk_full text=\"the store refuses writes because its disk is full, or because no "
+                   "file descriptor is free (event out_of_files); reads continue\"");
     else
         outbox_log(n->out, LOG_INFO, "event=disk_has_space");
 }

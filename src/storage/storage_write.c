@@ -13,9 +13,15 @@
 _Noreturn void storage_die(const char *what, int rc)
 {
     /* No log machinery: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
-    fprintf(stderr, "level=error event=storage_failed what=%s status=%s text=\"%s; leaving at once\"\n", what,
-            kv_error_word(rc), kv_error_text(rc));
-    _exit(70);
+    char detail[STORE_ERROR_MAX];
+    bool disk = rc != KV_E_NO_MEMORY;
+    snprintf(detail, sizeof detail, "%s",
+             disk && *store_last_error() ? store_last_error() : kv_error_text(rc));
+    for (char *quote = strchr(detail, '"'); quote; quote = strchr(quote, '"'))
+        *quote = '\'';
+    fprintf(stderr, "level=error event=storage_failed what=%s status=%s text=\"%s; the node exits now\"\n",
+            what, kv_error_word(rc), detail);
+    _exit(disk ? 70 : 1); /* the systemd unit does not restart a node after status 70 */
 }
 
 static void set_written(const struct storage *s, struct storage_job *job, int status)

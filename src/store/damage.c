@@ -9,6 +9,8 @@
  * process has too many open files, or no memory, is no damage of a table. */
 static bool is_damage(const char *text)
 {
+    if (engine_error_is_external(text))
+        return false;
     return strncmp(text, "Corruption", 10) == 0 || strstr(text, ": Input/output error") ||
            strstr(text, ": No such file or directory");
 }
@@ -80,10 +82,9 @@ void damage_fence_options(struct store *s)
 
 int damage_fence(struct store *s)
 {
-    const char *key = "disable_auto_compactions", *value = "true";
-    char *error = NULL;
-    for (int f = 0; f < FAMILY_COUNT && !error; f++)
-        if (atomic_load(&s->damaged) >> f & 1)
-            rocksdb_set_options_cf(s->db, s->families[f], 1, &key, &value, &error);
-    return engine_status(error);
+    int status = KV_OK;
+    for (int f = 0; f < FAMILY_COUNT && status == KV_OK; f++)
+        if (atomic_load(&s->damaged) >> f & 1 && s->families[f])
+            status = family_set_compacting(s, f, false);
+    return status;
 }

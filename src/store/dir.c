@@ -14,29 +14,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int errno_status(int error_number)
-{
-    switch (error_number) {
-    case ENOSPC:
-    case EDQUOT: return KV_E_FULL;
-    case EACCES:
-    case EPERM:
-    case EROFS: return KV_E_NOT_PERMITTED;
-    case ENOENT:
-    case ENOTDIR:
-    case ENAMETOOLONG:
-    case ELOOP: return KV_E_INVALID;
-    case ENOMEM: return KV_E_NO_MEMORY;
-    default: return KV_E_IO;
-    }
-}
-
-static int refuse(char error[STORE_ERROR_MAX], const char *what, const char *dir, int error_number)
-{
-    snprintf(error, STORE_ERROR_MAX, "%s %s: %s", what, dir, strerror(error_number));
-    return errno_status(error_number);
-}
-
 /* Makes the entry of a new directory durable in its parent: the engine syncs only what is inside. */
 static int sync_parent(const char *dir)
 {
@@ -58,21 +35,21 @@ int dir_make(const char *dir, bool create, char error[STORE_ERROR_MAX])
     struct stat st;
     if (stat(dir, &st) == 0) {
         if (!S_ISDIR(st.st_mode))
-            return refuse(error, "cannot use as data directory", dir, ENOTDIR);
+            return errno_refusal(error, "cannot use as data directory", dir, ENOTDIR);
         return access(dir, R_OK | W_OK | X_OK) == 0
                    ? KV_OK
-                   : refuse(error, "cannot write to the data directory", dir, errno);
+                   : errno_refusal(error, "cannot write to the data directory", dir, errno);
     }
     if (errno != ENOENT)
-        return refuse(error, "cannot look at the data directory", dir, errno);
+        return errno_refusal(error, "cannot access the data directory", dir, errno);
     if (!create) {
         snprintf(error, STORE_ERROR_MAX, "there is no store in %s: no such directory", dir);
         return KV_E_NOT_FOUND;
     }
     if (mkdir(dir, 0777) != 0)
-        return refuse(error, "cannot make the data directory", dir, errno);
+        return errno_refusal(error, "cannot create the data directory", dir, errno);
     int failed = sync_parent(dir);
-    return failed ? refuse(error, "cannot make durable the data directory", dir, failed) : KV_OK;
+    return failed ? errno_refusal(error, "cannot sync the new data directory", dir, failed) : KV_OK;
 }
 
 static bool is_numbered(const char *name, const char *suffix)
@@ -93,6 +70,11 @@ bool is_table_name(const char *name)
     return is_numbered(name, ".sst");
 }
 
+bool is_options_name(const char *name)
+{
+    return strncmp(name, "OPTIONS-", 8) == 0 && is_numbered(name + 8, "");
+}
+
 struct content {
     bool current;            /* the name of the list of files; the engine makes it first */
     uint64_t options_number; /* ... and OPTIONS-000123 last, when all of a new store is there; 0: none */
@@ -105,27 +87,16 @@ static int list_content(const char *dir, struct content *out, char error[STORE_E
     *out = (struct content){0};
     DIR *d = opendir(dir);
     if (!d)
-        return refuse(error, "cannot read the data directory", dir, errno);
+        return errno_refusal(error, "cannot read the data directory", dir, errno);
     for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
         out->current = out->current || strcmp(e->d_name, "CURRENT") == 0;
-        bool options = strncmp(e->d_name, "OPTIONS-", 8) == 0 && is_numbered(e->d_name + 8, "");
-        uint64_t number = options ? strtoull(e->d_name + 8, NULL, 10) : 0;
+        uint64_t number = is_options_name(e->d_name) ? strtoull(e->d_name + 8, NULL, 10) : 0;
         out->options_number = number > out->options_number ? number : out->options_number;
         out->logs = out->logs || is_log_name(e->d_name);
         out->tables = out->tables || is_table_name(e->d_name);
     }
     closedir(d);
     return KV_OK;
-}
-
-static int lacks(char error[STORE_ERROR_MAX], const char *dir, const char *what)
-{
-    snprintf(
-        error, STORE_ERROR_MAX,
-        "the store in %s is damaged and cannot vouch for what it acknowledged, so it is not opened: move "
-        "it away, and the node joins again as a new member (%s missing)",
-        dir, what);
-    return KV_E_CORRUPT;
 }
 
 /* ---- what the engine has written down of itself and of the merge laws, and never looks at again */
@@ -145,8 +116,8 @@ static int check_law(const char *dir, const char *there, const char *ours, char 
     if (!ours || strcmp(there, "nullptr") == 0 || strcmp(there, ours) == 0)
         return KV_OK;
     snprintf(error, STORE_ERROR_MAX,
-             "the store in %s was written by another version: it merges by the law \"%.64s\", this one by "
-             "\"%s\"",
+             "the store in %s was written by another version of Gureum: its merge operator is '%.64s', but "
+             "this version uses '%s'",
              dir, there, ours);
     return KV_E_VERSION;
 }
@@ -163,7 +134,7 @@ static int check_options(const char *dir, uint64_t number, char engine[ENGINE_NA
         return KV_OK;
     FILE *f = fopen(path, "re");
     if (!f)
-        return refuse(error, "cannot read the options of the store in", dir, errno);
+        return errno_refusal(error, "cannot read the OPTIONS file of the store in", dir, errno);
     while (status == KV_OK && getline(&line, &cap, f) > 0) {
         (void)sscanf(line, "[CFOptions \"%31[^\"]", family);
         if ((there = option(line, "merge_operator")) != NULL)
@@ -194,11 +165,11 @@ int dir_check(const char *dir, bool create, char error[STORE_ERROR_MAX])
     if (status != KV_OK)
         return status;
     if (!has.current && (has.logs || has.tables))
-        return lacks(error, dir, "the file CURRENT is");
+        return damage_refusal(error, dir, "the file CURRENT is missing");
     if (has.current && has.options_number && !has.logs)
-        return lacks(error, dir, "all its logs are");
+        return damage_refusal(error, dir, "all write-ahead logs are missing");
     if (!has.current && !create) {
-        snprintf(error, STORE_ERROR_MAX, "there is no store in %s: the directory has none", dir);
+        snprintf(error, STORE_ERROR_MAX, "there is no store in %s: the file CURRENT does not exist", dir);
         return KV_E_NOT_FOUND;
     }
     char engine[ENGINE_NAME_MAX];
@@ -215,12 +186,12 @@ int dir_own(const char *dir, int *owner, char error[STORE_ERROR_MAX])
 {
     char path[PATH_MAX];
     if ((size_t)snprintf(path, sizeof path, "%s/OWNER", dir) >= sizeof path)
-        return refuse(error, "cannot use as data directory", dir, ENAMETOOLONG);
+        return errno_refusal(error, "cannot use as data directory", dir, ENAMETOOLONG);
     *owner = open(path, O_CREAT | O_RDWR | O_CLOEXEC, 0644);
     if (*owner < 0)
         return errno == ENOSPC || errno == EDQUOT
-                   ? refuse(error, "no space left on the disk to open the store in", dir, errno)
-                   : refuse(error, "cannot write to the data directory", dir, errno);
+                   ? errno_refusal(error, "no space left on the disk to open the store in", dir, errno)
+                   : errno_refusal(error, "cannot write to the data directory", dir, errno);
     bool taken = flock(*owner, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (!taken && (size_t)snprintf(path, sizeof path, "%s/LOCK", dir) < sizeof path) {

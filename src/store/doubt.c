@@ -33,14 +33,15 @@ int store_doubt_all(struct store *s)
 int doubt_settle(struct store *s)
 {
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), status = KV_OK;
-    if (dir >= 0 && faccessat(dir, DOUBT_FILE, F_OK, 0) == 0) {
+    if (dir < 0)
+        return KV_E_IO;
+    if (faccessat(dir, DOUBT_FILE, F_OK, 0) == 0) {
         for (unsigned i = 0; i < PAGE_WRITES; i++)
             rocksdb_writebatch_delete(s->batch, "doubt", strlen("doubt"));
         status = gaps_open(s, (struct token_run){0, UINT64_MAX});
         if (status == KV_OK)
             unlinkat(dir, DOUBT_FILE, 0);
     }
-    if (dir >= 0)
-        close(dir);
+    close(dir);
     return status;
 }

@@ -79,6 +79,7 @@ struct journal {
     size_t round_bytes;   /* 0: nothing is written to it */
     size_t unswept_bytes; /* that the hand has not moved for yet */
     uint64_t next;        /* number of an entry */
+    bool was_damaged;     /* when the store was opened */
 };
 
 /* A family whose tables are damaged is copied, as far as it can be read, into another one (mend.c). */
@@ -164,10 +165,16 @@ int dir_own(const char *dir, int *owner, char error[STORE_ERROR_MAX]);
 /* "000123.log": holds rows that may be nowhere else. */
 bool is_log_name(const char *name);
 bool is_table_name(const char *name);
+bool is_options_name(const char *name);
 
 /* The version of the engine that wrote the store last, as far as that is known; else "". */
 #define ENGINE_NAME_MAX 32u
 void dir_engine(const char *dir, char engine[ENGINE_NAME_MAX]);
+
+/* ---- access.c */
+
+/* Refuses a store that has a file which this user may not read or write. */
+int dir_check_access(const char *dir, char error[STORE_ERROR_MAX]);
 
 /* ---- format.c */
 
@@ -207,6 +214,9 @@ void families_open(struct store *s, bool reading, char **text);
 int family_create(struct store *s, enum family family, const char *name,
                   rocksdb_column_family_handle_t **out);
 int family_drop(struct store *s, rocksdb_column_family_handle_t **handle);
+
+/* Enables or disables the compaction of a family while the engine is open. */
+int family_set_compacting(struct store *s, enum family family, bool enabled);
 
 /* Adds to the batch which name each family has once `family` has its next one. */
 void families_batch_next(struct store *s, enum family family);
@@ -269,7 +279,17 @@ void log_make_room(struct store *s, size_t bytes);
 /* The code of an error text of the engine, which it frees; NULL is KV_OK. */
 int engine_status(char *error);
 
-/* The same for a failed open, with the sentence for the operator. */
+/* Whether the cause lies in the process or the system (permissions, file descriptors, memory, space), and not in a file's
+ * content. RocksDB wraps some of these errors in "Corruption: ". */
+bool engine_error_is_external(const char *text);
+
+/* Writes "WHAT PATH: reason" for a failed system call, and returns the status that corresponds to its errno. */
+int errno_refusal(char error[STORE_ERROR_MAX], const char *what, const char *path, int error_number);
+
+/* Writes the error for a store that cannot be opened because it is damaged. Returns KV_E_CORRUPT. */
+int damage_refusal(char error[STORE_ERROR_MAX], const char *dir, const char *detail);
+
+/* The same as engine_status for a failed open, with the sentence for the operator. */
 int engine_open_status(const char *dir, char *error, char sentence[STORE_ERROR_MAX]);
 
 /* ---- options.c */
@@ -400,9 +420,18 @@ int journal_settle(struct store *s, uint64_t token, struct bytes key);
 int journal_end(struct store *s);
 
 /* Fills the sorter for an engine that was just opened. After KV_E_CORRUPT a store that is not in use yet can go on
- * without those rows, in doubt (doubt.c). */
+ * with journal_repair: it keeps the entries that can be read, and is in doubt (doubt.c) if any live entry cannot. */
 int journal_load(struct store *s);
-int journal_give_up(struct store *s);
+int journal_repair(struct store *s);
+
+/* Makes an entry from its stored key and value. KV_E_CORRUPT, KV_E_NO_MEMORY. */
+int journal_decode(struct bytes key, struct bytes pack, struct sorter_entry **out);
+
+/* ---- salvage.c */
+
+/* Fills the sorter with the live entries that can be read, right after the engine was opened for writing. `*lost`: other
+ * live entries may have been in the damaged part. */
+int journal_salvage(struct store *s, bool *lost);
 
 /* ---- hints.c */
 

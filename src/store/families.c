@@ -48,7 +48,7 @@ static bool is_listed(char *const *found, size_t count, const char *name)
     return false;
 }
 
-static void plan(const struct store *s, struct opening *o)
+static void plan(const struct store *s, struct opening *o, char **text)
 {
     size_t count = 0;
     char *error = NULL; /* a store that is not there yet has no list */
@@ -68,39 +68,54 @@ static void plan(const struct store *s, struct opening *o)
             o->options[o->count++] = s->family_options[f];
         }
     }
-    rocksdb_free(error);
+    if (error && engine_error_is_external(error))
+        *text = error; /* there may be a list, and the plan would lack some of its families */
+    else
+        rocksdb_free(error);
     rocksdb_list_column_families_destroy(found, count); /* after an error it is a list of none */
 }
 
-/* Of a family that is there under both its names: the one in use. */
-static unsigned name_in_use(struct store *s, int family)
+/* Reads which name each family has, where both are there. A wrong guess would drop the family that has the rows. */
+static void read_names_in_use(struct store *s, uint8_t in_use[FAMILY_COUNT], char **text)
 {
-    rocksdb_pinnableslice_t *slice;
-    char *error = NULL;
-    unsigned name = 0;
-    slice = rocksdb_get_pinned_cf(s->db, s->read_any, s->families[FAMILY_META], META_FAMILIES,
-                                  strlen(META_FAMILIES), &error);
+    rocksdb_pinnableslice_t *slice = rocksdb_get_pinned_cf(s->db, s->read_any, s->families[FAMILY_META],
+                                                           META_FAMILIES, strlen(META_FAMILIES), text);
     struct bytes value = slice ? slice_bytes(slice) : (struct bytes){NULL, 0};
-    if (value.len == NOTED)
-        name = value.data[family] == 1;
+    for (size_t f = 0; value.len == NOTED && f < NOTED; f++)
+        in_use[f] = value.data[f] == 1;
     rocksdb_pinnableslice_destroy(slice);
-    rocksdb_free(error);
-    return name;
+}
+
+/* Every call that writes the MANIFEST ends here. RocksDB does not record such a failure as a background error, and aborts
+ * the process at a later write. So the engine is not written to until it has been reopened. */
+static int changed(struct store *s, char *error)
+{
+    int status = engine_status(error);
+    if (status != KV_OK)
+        space_refused(s);
+    return status;
 }
 
 static void drop_leftover(struct store *s, rocksdb_column_family_handle_t *family)
 {
-    char *error = NULL; /* on a full disk: the next opening drops it */
-    rocksdb_drop_column_family(s->db, family, &error);
-    rocksdb_free(error);
-    rocksdb_column_family_handle_destroy(family);
+    if (s->refused || family_drop(s, &family) != KV_OK) /* the next opening drops it */
+        rocksdb_column_family_handle_destroy(family);
+}
+
+static bool has_both_names(const struct opening *o, int family)
+{
+    return o->place[family][0] >= 0 && o->place[family][1] >= 0;
 }
 
 void families_open(struct store *s, bool reading, char **text)
 {
     struct opening o;
+    uint8_t in_use[FAMILY_COUNT] = {0};
     damage_fence_options(s);
-    plan(s, &o);
+    s->db = NULL;
+    plan(s, &o, text);
+    if (*text)
+        return;
     s->db = reading ? rocksdb_open_for_read_only_column_families(s->options, s->dir, o.count, o.list,
                                                                  o.options, o.handles, 0, text)
                     : rocksdb_open_column_families(s->options, s->dir, o.count, o.list, o.options, o.handles,
@@ -110,10 +125,19 @@ void families_open(struct store *s, bool reading, char **text)
         return;
     }
     s->families[FAMILY_META] = o.handles[o.place[FAMILY_META][0]];
+    if (has_both_names(&o, FAMILY_DATA) || has_both_names(&o, FAMILY_HINTS))
+        read_names_in_use(s, in_use, text);
+    if (*text) {
+        for (int i = 0; i < o.count; i++)
+            rocksdb_column_family_handle_destroy(o.handles[i]);
+        rocksdb_close(s->db);
+        s->db = NULL;
+        return;
+    }
     for (int f = 0; f < FAMILY_COUNT; f++) {
         const int *place = o.place[f];
-        bool both = place[0] >= 0 && place[1] >= 0;
-        unsigned name = both ? name_in_use(s, f) : place[1] >= 0;
+        bool both = has_both_names(&o, f);
+        unsigned name = both ? in_use[f] : place[1] >= 0;
         s->names[f] = (uint8_t)name;
         s->families[f] = place[name] >= 0 ? o.handles[place[name]] : NULL;
         if (both && reading)
@@ -132,13 +156,12 @@ void families_batch_next(struct store *s, enum family family)
                               (const char *)value, sizeof value);
 }
 
-/* The engine does not tell its own recovery that its list of files could not be written, and aborts when that runs. */
-static int changed(struct store *s, char *error)
+int family_set_compacting(struct store *s, enum family family, bool enabled)
 {
-    int status = engine_status(error);
-    if (status == KV_E_FULL)
-        space_refused(s);
-    return status;
+    const char *key = "disable_auto_compactions", *value = enabled ? "false" : "true";
+    char *error = NULL;
+    rocksdb_set_options_cf(s->db, s->families[family], 1, &key, &value, &error);
+    return changed(s, error);
 }
 
 int family_create(struct store *s, enum family family, const char *name, rocksdb_column_family_handle_t **out)

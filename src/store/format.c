@@ -48,9 +48,9 @@ static bool is_readable(int dir, const char *name)
 int format_refuse(const char *dir, const char *engine, const char *why, char error[STORE_ERROR_MAX])
 {
     snprintf(error, STORE_ERROR_MAX,
-             "the store in %s was written by RocksDB %s, and this node's is %s, which cannot read it (%s): "
-             "nothing "
-             "is wrong with the data; start it with RocksDB %s or newer",
+             "the store in %s was written by RocksDB %s, and this node's RocksDB %s cannot read it (%s); the "
+             "data is not "
+             "damaged: start the node with RocksDB %s or newer",
              dir, engine, ENGINE_VERSION, why, engine);
     return KV_E_VERSION;
 }

@@ -100,7 +100,7 @@ int journal_commit(struct store *s, struct sorter_entry *entry, bool sync)
 {
     struct journal *j = &s->journal;
     size_t step_bytes = j->round_bytes / SORTER_STEPS, bytes = j->unswept_bytes + entry->pack_bytes;
-    entry->number = j->next++;
+    entry->number = j->next;
     entry->hand = s->sorter.hand + bytes / step_bytes;
     bool trims = entry->hand / TRIM_STEPS != s->sorter.hand / TRIM_STEPS;
     struct engine_key k;
@@ -114,6 +114,7 @@ int journal_commit(struct store *s, struct sorter_entry *entry, bool sync)
         free(entry); /* if it is in the log all the same, the engine is opened anew before the next write */
         return status;
     }
+    j->next++; /* only now: salvage.c relies on consecutive numbers */
     j->unswept_bytes = bytes % step_bytes;
     sorter_add(&s->sorter, entry);
     if (trims)
@@ -164,7 +165,7 @@ int journal_end(struct store *s)
 
 /* ---- after a start */
 
-static int replay(struct store *s, struct bytes key, struct bytes pack)
+int journal_decode(struct bytes key, struct bytes pack, struct sorter_entry **out)
 {
     struct packed_row row;
     uint32_t count = 0;
@@ -179,6 +180,16 @@ static int replay(struct store *s, struct bytes key, struct bytes pack)
     entry->number = be64_get(key.data);
     entry->hand = be64_get(key.data + 8);
     memcpy(entry->pack, pack.data, pack.len);
+    *out = entry;
+    return KV_OK;
+}
+
+static int replay(struct store *s, struct bytes key, struct bytes pack)
+{
+    struct sorter_entry *entry;
+    int status = journal_decode(key, pack, &entry);
+    if (status != KV_OK)
+        return status;
     sorter_add(&s->sorter, entry);
     s->journal.next = entry->number + 1;
     return KV_OK;
@@ -199,18 +210,31 @@ int journal_load(struct store *s)
     return status != KV_OK ? status : walked;
 }
 
-/* Entries that can be read may have been done long ago, and their rows purged since: none is believed. */
-int journal_give_up(struct store *s)
+static int doubt_all_rows(struct store *s)
 {
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int status = dir >= 0 && doubt_begin(dir) == 0 ? KV_OK : KV_E_IO;
     if (dir >= 0)
         close(dir);
-    sorter_clear(&s->sorter);
+    return status;
+}
+
+int journal_repair(struct store *s)
+{
+    bool lost = false;
+    s->journal.was_damaged = true;
     atomic_fetch_or(&s->damaged, 1u << FAMILY_JOURNAL);
+    int status = journal_salvage(s, &lost);
+    if (status == KV_OK && lost)
+        status = doubt_all_rows(s);
     if (status == KV_OK)
         status = engine_reopen(s); /* a compaction may have met the damage, too */
-    if (status == KV_OK)
+    if (status == KV_OK && lost)
         status = tree_forget(s);
     return status == KV_OK ? journal_end(s) : status;
+}
+
+bool store_journal_was_damaged(const struct store *s)
+{
+    return s->journal.was_damaged;
 }

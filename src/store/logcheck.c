@@ -22,6 +22,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -320,13 +321,10 @@ static int cut(int dir, const struct logs *logs, const struct place *hole, char 
 
 static int refuse(const char *dir, const struct check *c, char error[STORE_ERROR_MAX])
 {
-    snprintf(
-        error, STORE_ERROR_MAX,
-        "the store in %s is damaged and cannot vouch for what it acknowledged, so it is not opened: move "
-        "it away, and the node joins again as a new member (%06llu.log has a hole at byte %llu, where "
-        "writes are missing that had been synced)",
-        dir, (unsigned long long)c->hole.log, (unsigned long long)c->hole.at);
-    return KV_E_CORRUPT;
+    char detail[128];
+    snprintf(detail, sizeof detail, "the write-ahead log %06llu.log lacks synced writes at byte %llu",
+             (unsigned long long)c->hole.log, (unsigned long long)c->hole.at);
+    return damage_refusal(error, dir, detail);
 }
 
 static int check_logs(struct check *c, int dir, const struct logs *logs, char name[LOG_NAME_MAX])
@@ -362,8 +360,10 @@ int logs_check(const char *dir, char error[STORE_ERROR_MAX])
     else if (!failed && c->holed)
         failed = (c->garbled ? doubt_begin(fd) : 0) || cut(fd, &logs, &c->hole, name) ? errno : 0;
     if (failed) {
-        snprintf(error, STORE_ERROR_MAX, "cannot use the log %s/%s: %s", dir, name, strerror(failed));
-        status = failed == ENOMEM ? KV_E_NO_MEMORY : KV_E_IO;
+        char path[PATH_MAX];
+        snprintf(path, sizeof path, "%s/%s", dir, name);
+        status = errno_refusal(error, "cannot use the write-ahead log", path, failed);
+        status = status == KV_E_INVALID ? KV_E_IO : status; /* the log was there a moment ago */
     }
     if (fd >= 0)
         close(fd);

@@ -59,8 +59,9 @@ static place place_of(struct bytes key)
     return p;
 }
 
-/* Whether a walk can stand there; `found`: the first key from there on, empty when there is none. */
-static bool is_readable(struct store *s, place at, struct engine_key *found)
+/* Whether a walk can stand there; `found`: the first key from there on, empty when there is none. An error that is not
+ * damage goes to `*failure`. */
+static bool is_readable(struct store *s, place at, struct engine_key *found, int *failure)
 {
     uint8_t from[PLACE_BYTES];
     for (size_t i = PLACE_BYTES; i-- > 0; at >>= 8)
@@ -70,14 +71,18 @@ static bool is_readable(struct store *s, place at, struct engine_key *found)
     found->len = 0;
     if (walk_valid(&w))
         engine_key_append(found, walk_key(&w));
-    return walk_end(&w) == KV_OK;
+    int status = walk_end(&w);
+    if (status != KV_OK && status != KV_E_CORRUPT)
+        *failure = status;
+    return status == KV_OK;
 }
 
 /* The first key behind `damaged` that is known to be readable; empty: there is none. */
-static void find_readable(struct store *s, place damaged, struct engine_key *found)
+static int find_readable(struct store *s, place damaged, struct engine_key *found)
 {
     place near = damaged, distance = 1;
-    while (PLACE_END - damaged > distance && !is_readable(s, damaged + distance, found)) {
+    int failure = KV_OK;
+    while (PLACE_END - damaged > distance && !is_readable(s, damaged + distance, found, &failure)) {
         near = damaged + distance;
         distance *= 2;
     }
@@ -90,13 +95,14 @@ static void find_readable(struct store *s, place damaged, struct engine_key *fou
     while (far - near > distance / 8) {
         struct engine_key closer;
         place middle = near + (far - near) / 2;
-        if (is_readable(s, middle, &closer)) {
+        if (is_readable(s, middle, &closer, &failure)) {
             far = middle;
             *found = closer;
         } else {
             near = middle;
         }
     }
+    return failure;
 }
 
 /* From `from` on, before `until` (empty: to the end): its rows are lost. Both ends count, for several keys
@@ -157,15 +163,16 @@ static int copy_step(struct store *s)
     int read = copy_read(s, &done);
     if (read == KV_E_CORRUPT) {
         struct engine_key next;
-        find_readable(s, place_of(engine_key_bytes(&m->at)), &next);
-        add_gap(m, &m->at, &next);
-        done = next.len == 0;
-        m->at = next;
-    } else if (read != KV_OK) {
-        batch_begin(s);
-        return read;
+        read = find_readable(s, place_of(engine_key_bytes(&m->at)), &next);
+        if (read == KV_OK) {
+            add_gap(m, &m->at, &next);
+            done = next.len == 0;
+            m->at = next;
+        }
     }
+    /* Also after a failed read: the batch has the rows up to `at`, where the next step continues. */
     int status = engine_commit(s, false);
+    status = status == KV_OK ? read : status;
     return status == KV_OK && !done ? KV_E_AGAIN : status;
 }
 

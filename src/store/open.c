@@ -24,6 +24,7 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
     if (status != KV_OK)
         return status;
     char *text = NULL;
+    s->refused = false; /* the failure was that of the previous engine */
     families_open(s, false, &text);
     if (text && damage_tolerated(s, text)) {
         rocksdb_free(text);
@@ -35,7 +36,11 @@ int engine_start(struct store *s, char error[STORE_ERROR_MAX])
         return status;
     started(s);
     compaction_look(s);
-    return damage_fence(s);
+    status = s->refused ? KV_E_FULL : damage_fence(s);
+    if (status != KV_OK)
+        snprintf(error, STORE_ERROR_MAX, "cannot write the MANIFEST of the store in %s: %s", s->dir,
+                 store_last_error());
+    return status;
 }
 
 void engine_start_reading(struct store *s)
@@ -75,10 +80,12 @@ static int state_load(struct store *s, const char **what)
     *what = "the journal";
     int status = journal_load(s);
     if (status == KV_E_CORRUPT)
-        status = journal_give_up(s);
+        status = journal_repair(s);
+    else if (status == KV_OK && list_empty(&s->sorter.entries))
+        status = journal_end(s); /* the numbering restarts, and must not meet the keys of deleted entries */
     if (status != KV_OK)
         return status;
-    *what = "what is damaged";
+    *what = "the list of damaged ranges";
     status = gaps_load(s);
     if (status == KV_OK)
         status = doubt_settle(s);
@@ -90,7 +97,7 @@ static int state_load(struct store *s, const char **what)
         status = mend_hints(s) == KV_OK ? members_load(s) : status;
     if (status != KV_OK)
         return status;
-    *what = "the hash tree";
+    *what = "the Merkle trees";
     return tree_load(s);
 }
 
@@ -102,8 +109,8 @@ static int store_start(struct store *s, char error[STORE_ERROR_MAX])
     const char *what;
     status = state_load(s, &what);
     if (status != KV_OK)
-        snprintf(error, STORE_ERROR_MAX, "cannot read %s in the store in %s: %s", what, s->dir,
-                 kv_error_text(status));
+        snprintf(error, STORE_ERROR_MAX, "cannot read %s of the store in %s: %s", what, s->dir,
+                 *store_last_error() ? store_last_error() : kv_error_text(status));
     return status;
 }
 
@@ -127,6 +134,8 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     error[0] = '\0';
     int owner = -1, status = dir_make(dir, options->create, error);
     if (status == KV_OK)
+        status = dir_check_access(dir, error);
+    if (status == KV_OK)
         status = dir_check(dir, options->create, error);
     if (status == KV_OK)
         status = dir_own(dir, &owner, error);
@@ -142,7 +151,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
         close(owner);
         free(dir_copy);
         free(s);
-        snprintf(error, STORE_ERROR_MAX, "no memory to open the store in %s", dir);
+        snprintf(error, STORE_ERROR_MAX, "not enough memory to open the store in %s", dir);
         return KV_E_NO_MEMORY;
     }
     s->dir = dir_copy;

@@ -2,10 +2,11 @@
  * measured with RocksDB 7.8.3. */
 #include "store/engine.h"
 
-#define BLOOM_BITS_PER_KEY   10.0 /* 1% false positives; an absent key then costs 0.6 us */
-#define HINTS_IN_MEMORY_MAX  8u   /* of one key for one member; hot.h does the same for rows, at less cost */
-#define WRITE_BUFFERS_MAX    4    /* one fills while the others wait for a slow disk */
-#define OPEN_FILES_MAX       256  /* each holds its index and filter in memory, about 1 MiB */
+#define BLOOM_BITS_PER_KEY  10.0 /* 1% false positives; an absent key then costs 0.6 us */
+#define HINTS_IN_MEMORY_MAX 8u   /* of one key for one member; hot.h does the same for rows, at less cost */
+#define WRITE_BUFFERS_MAX   4    /* one fills while the others wait for a slow disk */
+#define TABLE_CACHE_SHARD_BITS \
+    2 /* each shard rounds its share up: the default of 64 shards overshoots a low limit */
 #define CACHE_BYTES          (8u << 20) /* of blocks, for repair, which reads neighbours */
 #define OPENING_THREADS      2
 #define BACKGROUND_JOBS      2          /* one flush and one compaction: machines run several nodes */
@@ -18,10 +19,10 @@
 #define INFO_LOG_NOTHING     5
 #define READ_TIER_CACHE      1
 
-static rocksdb_options_t *database_options(bool create, uint64_t log_max_bytes)
+static rocksdb_options_t *database_options(const struct store_options *options, uint64_t log_max_bytes)
 {
     rocksdb_options_t *o = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(o, create);
+    rocksdb_options_set_create_if_missing(o, options->create);
     rocksdb_options_set_create_missing_column_families(o, 1);
 
     /* What a crash leaves is cut before the engine sees it (logcheck.c). The default mode opens a damaged log
@@ -36,7 +37,10 @@ static rocksdb_options_t *database_options(bool create, uint64_t log_max_bytes)
     rocksdb_options_set_enable_write_thread_adaptive_yield(o, 0);
 
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
-    rocksdb_options_set_max_open_files(o, OPEN_FILES_MAX);
+    rocksdb_options_set_max_open_files(
+        o, (int)(options->open_tables ? options->open_tables : STORE_OPEN_TABLES_MAX));
+    if (options->open_tables && options->open_tables < STORE_OPEN_TABLES_MAX)
+        rocksdb_options_set_table_cache_numshardbits(o, TABLE_CACHE_SHARD_BITS);
     rocksdb_options_set_max_file_opening_threads(o, OPENING_THREADS);
     rocksdb_options_set_bytes_per_sync(o, SYNC_EVERY_BYTES);
 
@@ -87,7 +91,7 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->log_max_bytes = LOG_MAX_BYTES / part;
     size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
     s->journal.round_bytes = options->journal_bytes ? options->journal_bytes : round_bytes;
-    s->options = database_options(options->create, s->log_max_bytes);
+    s->options = database_options(options, s->log_max_bytes);
 
     s->family_options[FAMILY_DEFAULT] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_DATA] = family_options(s->cache, DATA_BUFFER_BYTES / part, options->table_bytes);

@@ -54,11 +54,8 @@ void stretch_end(struct store *s, const struct stretch *t, uint32_t rests)
 /* An engine that has failed is opened anew, and a damaged family replaced, with the options of that time. */
 void store_begin_compacting(struct store *s)
 {
-    const char *key = "disable_auto_compactions", *value = "false";
-    char *error = NULL;
     if (s->uncompacted_bytes && s->db && !s->refused && !(atomic_load(&s->damaged) >> FAMILY_DATA & 1))
-        rocksdb_set_options_cf(s->db, s->families[FAMILY_DATA], 1, &key, &value, &error);
-    rocksdb_free(error); /* of its file of options; they are in force without it */
+        (void)family_set_compacting(s, FAMILY_DATA, true); /* a failure sets `refused` for the next write */
     s->uncompacted_bytes = 0;
 }
 

@@ -18,6 +18,7 @@
 #include "store/engine.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -37,6 +38,7 @@
 #define BALLAST_FREE_SHARES 8u /* with so many reserves free there is no need for a ballast */
 
 #define RECOVER_EVERY_MS   250u /* while writes are refused, one of them so often tries to change that */
+#define REOPEN_DESCRIPTORS 8u   /* beside those that closing the engine frees */
 #define REOPEN_EXTRA_BYTES (4u << 20) /* beside what the log becomes when it is flushed */
 
 static uint64_t log_bytes(const struct store *s)
@@ -70,6 +72,19 @@ static bool room_proven(const char *dir, uint64_t bytes)
     bool proven = posix_fallocate(fd, 0, (off_t)bytes) == 0 && write(fd, page, sizeof page) == sizeof page &&
                   fdatasync(fd) == 0;
     close(fd);
+    return proven;
+}
+
+/* Whether the engine could be opened again. Until then the old engine serves reads from the files that it has open. */
+static bool descriptors_proven(const char *dir)
+{
+    int fds[REOPEN_DESCRIPTORS];
+    unsigned count = 0;
+    while (count < REOPEN_DESCRIPTORS && (fds[count] = open(dir, O_PATH | O_CLOEXEC)) >= 0)
+        count++;
+    bool proven = count == REOPEN_DESCRIPTORS || (errno != EMFILE && errno != ENFILE);
+    while (count > 0)
+        close(fds[--count]);
     return proven;
 }
 
@@ -122,6 +137,18 @@ void space_refused(struct store *s)
     rocksdb_cancel_all_background_work(s->db, 0);
 }
 
+/* Damage among the deleted entries loses nothing. The journal is then replaced by the next store_mend. */
+static int reload_journal(struct store *s)
+{
+    bool lost = false;
+    int status = journal_load(s);
+    if (status == KV_E_CORRUPT && s->refused)
+        return KV_E_FULL; /* the engine is read-only, and salvage needs the write-ahead log flushed */
+    if (status == KV_E_CORRUPT)
+        status = journal_salvage(s, &lost);
+    return lost ? KV_E_CORRUPT : status;
+}
+
 /* Readers wait only for the replay: that the background threads stop, which takes up to a second because one
  * that failed sleeps on it, is waited for before the gate is shut.
  *
@@ -144,10 +171,11 @@ int engine_reopen(struct store *s)
         engine_start_reading(s); /* the room that was proven has gone again, and gets go on */
     }
     /* A write that has failed may be in the journal all the same. If that cannot be read, only a start can tell the node. */
-    if (failed && journal_load(s) != KV_OK) {
+    int loaded = failed ? reload_journal(s) : KV_OK;
+    if (loaded != KV_OK) {
         engine_stop(s);
         s->refused = true;
-        status = KV_E_IO;
+        status = loaded == KV_E_FULL ? KV_E_FULL : KV_E_IO;
     }
     pthread_rwlock_unlock(&s->gate);
     return status == KV_OK && s->written < written ? KV_E_IO : status;
@@ -189,6 +217,8 @@ static int reserve_check(struct store *s, uint64_t bytes, bool deletes)
 int store_recover(struct store *s)
 {
     if (s->refused || reclaim_step(s)) {
+        if (!descriptors_proven(s->dir))
+            return KV_E_FULL;
         uint64_t room = log_bytes(s) + REOPEN_EXTRA_BYTES;
         if (!room_proven(s->dir, room) && !(ballast_drop(s) && room_proven(s->dir, room)))
             return KV_E_FULL;

@@ -8,7 +8,7 @@
  * store_tree_keep and store_recover from one thread at a time; everything else from any. A process must not
  * fork once it has opened a store: the engine's threads stay behind, and the child hangs. Daemonise first.
  *
- * Errors: KV_E_FULL (no space, quota, or the reserve reached that is kept for the engine's own work: nothing
+ * Errors: KV_E_FULL (no space, quota, no free file descriptor, or the reserve reached that is kept for the engine's own work: nothing
  * is lost, reads and deletes go on, and writes work again when there is space); KV_E_CORRUPT (a damaged
  * block); KV_E_IO (anything else). A write, sync or deletion of a hint that fails with anything but
  * KV_E_FULL, KV_E_INVALID, KV_E_TOO_LARGE or KV_E_NO_MEMORY is final: the caller must end the process,
@@ -26,9 +26,10 @@
 
 struct store;
 
-#define STORE_ERROR_MAX     512
-#define TREE_ROWS_MAX       16384u      /* read by one call of store_tree_hash: about 10 ms from memory; */
-#define TREE_READ_MAX_BYTES (16u << 20) /* one leaf is read whole whatever its size */
+#define STORE_ERROR_MAX       512
+#define STORE_OPEN_TABLES_MAX 256u        /* each holds its index and filter in memory, about 1 MiB */
+#define TREE_ROWS_MAX         16384u      /* read by one call of store_tree_hash: about 10 ms from memory; */
+#define TREE_READ_MAX_BYTES   (16u << 20) /* one leaf is read whole whatever its size */
 
 /* For one page, however few of them are wanted: 1 ms from memory, or 10 from disk. Clients ask another node when a
  * page takes much longer. */
@@ -37,9 +38,10 @@ struct store;
 struct store_options {
     size_t table_bytes; /* of the engine's files; 0: 64 MiB */
     size_t
-        journal_bytes;   /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
-    bool create;         /* make the directory and an empty store when there is none */
-    bool compacts_later; /* see store_begin_compacting */
+        journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
+    uint32_t open_tables; /* file descriptors for table files; 0: STORE_OPEN_TABLES_MAX */
+    bool create;          /* make the directory and an empty store when there is none */
+    bool compacts_later;  /* see store_begin_compacting */
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it
@@ -229,6 +231,15 @@ uint64_t store_sequence(struct store *s);
 /* Deletes have gone on, with less room left than any other write may use: store_recover gives back what they
  * free. */
 bool store_scarce(const struct store *s);
+
+/* Whether store_open met a damaged journal table. Any rows that were lost with it show as a gap (store_gaps). */
+bool store_journal_was_damaged(const struct store *s);
+
+/* How often a store of this process has failed to open a file for lack of a file descriptor. */
+uint64_t store_descriptor_failures(void);
+
+/* RocksDB's text for the last failure on the calling thread, or "". */
+const char *store_last_error(void);
 
 /* Tries to make progress after KV_E_FULL; KV_OK when writes work again. Writes do so by themselves a few
  * times a second; this is for when none come. May take a second or two, during which reads may have to wait.

@@ -43,6 +43,8 @@ static int commit(struct store *s, bool sync)
         return KV_E_AGAIN;
     }
     int status = engine_status(error);
+    if (s->refused)
+        return KV_E_FULL; /* reopening after damage has failed, and store_recover tries again */
     if (status == KV_E_FULL)
         space_refused(s);
     return status;
@@ -209,6 +211,8 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
         return status;
 
     compaction_count(s, bytes);
+    if (s->refused)
+        return KV_E_FULL;
     do
         status = write_batch(s, puts, count, sync);
     while (status == KV_E_AGAIN);

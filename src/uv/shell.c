@@ -234,6 +234,17 @@ static void check_disk(struct shell *s, const struct storage_counters *c)
     s->slow_suppressed = 0;
 }
 
+static void check_descriptors(struct shell *s)
+{
+    uint64_t failures = store_descriptor_failures();
+    if (failures != s->descriptor_failures)
+        shell_complain(s, "-", "out_of_files", KV_E_OVERLOADED,
+                       "the store cannot open a file because no file descriptor is free; it refuses writes, "
+                       "as on a full "
+                       "disk, until some are free; raise the limit of open files");
+    s->descriptor_failures = failures;
+}
+
 static void on_second(uv_timer_t *timer)
 {
     struct shell *s = container_of(timer, struct shell, second);
@@ -243,6 +254,7 @@ static void on_second(uv_timer_t *timer)
     keys_look(s, s->second_us);
     struct storage_counters c = storage_counters(s->storage);
     check_disk(s, &c);
+    check_descriptors(s);
     storage_use_memory(s->storage, s->options.memory_bytes);
     rowcount_poll(&s->rows, s->loop, &c);
     if (s->stopping && shell_now_us() - s->stop_us > STOP_GRACE_US) {
@@ -344,6 +356,10 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
         return rc;
     }
     storage_use_memory(s->storage, options->memory_bytes);
+    if (store_journal_was_damaged(store))
+        shell_log(s, LOG_WARN,
+                  "event=journal_damaged text=\"a journal table was damaged, and the readable entries were "
+                  "recovered; writes were lost only if a rows_lost event follows; check the disk\"");
     rowcount_init(&s->rows, store);
     alarm_init(&s->tick, loop, on_tick, s);
     uv_timer_init(loop, &s->second);

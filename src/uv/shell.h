@@ -40,7 +40,8 @@ struct shell_options {
     struct addr listen;
     uint32_t value_max_bytes;
     uint32_t clients_max;
-    uint64_t stall_us; /* 0: FRAME_STALL_MAX_US */
+    uint32_t connections_max; /* accepted and dialled together (files.h); 0: no limit */
+    uint64_t stall_us;        /* 0: FRAME_STALL_MAX_US */
     enum sync_mode sync;
     size_t memory_bytes;   /* for rows from the disk; 0: what the machine has to spare (memory.h) */
     bool lab;              /* take fault orders */
@@ -147,6 +148,7 @@ struct shell {
     uint64_t second_us;                /* when that was */
     uint64_t slow_writes;              /* of the storage, that were spoken of */
     uint64_t slow_us, slow_suppressed; /* log_allowed's */
+    uint64_t descriptor_failures;      /* of the store, at the last check */
     uint64_t keys_said_us;             /* when it was last looked at until when they are good */
     uv_prepare_t prepare;
     uv_idle_t again; /* runs only while a turn was cut short: keeps the loop from sleeping */

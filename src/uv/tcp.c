@@ -72,9 +72,15 @@ const char *tcp_remote_host(const struct conn *c, char out[HOST_MAX_BYTES + 1])
  * HELLO at once, so members get in, however many strangers hold the door. */
 static bool make_room(struct shell *s)
 {
-    if (s->accepted_count < s->options.clients_max + ACCEPT_EXTRA)
+    bool has_descriptor =
+        !s->options.connections_max || s->accepted_count + map_count(&s->peers) < s->options.connections_max;
+    if (has_descriptor && s->accepted_count < s->options.clients_max + ACCEPT_EXTRA)
         return true;
     s->counters.refused_connections++;
+    if (!has_descriptor)
+        shell_complain(s, "-", "too_many_connections", KV_E_OVERLOADED,
+                       "the node closes connections to keep file descriptors for its store; raise the limit "
+                       "of open files");
     if (list_empty(&s->strangers))
         return false;
     conn_close(container_of(s->strangers.next, struct conn, stranger));
@@ -113,7 +119,7 @@ void tcp_accept_client(struct shell *s, struct conn *c)
     }
     char host[HOST_MAX_BYTES + 1];
     s->counters.refused_connections++;
-    static const char text[] = "this node serves as many clients as it can";
+    static const char text[] = "this node has reached its limit of client connections";
     shell_complain(s, tcp_remote_host(c, host), "too_many_clients", KV_E_OVERLOADED, text);
     struct message m = {.type = MSG_REFUSED,
                         .cluster = node_cluster_hash(s->node),

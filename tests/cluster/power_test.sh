@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# All five nodes lose power at one moment under load, three times: of what they had not synced pages are lost, torn or
+# All five nodes lose power at one moment under load, four times: of what they had not synced pages are lost, torn or
 # zero. All start again, and nothing that was acknowledged is missing.
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -14,16 +14,26 @@ started() { LD_PRELOAD=$TMP/syncs.so cluster start "$@"; }
 lost=
 gone() { ! kill -0 "${pids[@]}"; }
 has_put() { [ "$(stat_of 1 rows_written)" -gt "$1" ]; }
+have_journals() {
+    local i
+    for i in 1 2 3 4 5; do grep -qs 'CFOptions "journal"' "$DIR/n$i"/data/OPTIONS-* || return; done
+}
 
 LD_PRELOAD=$TMP/syncs.so up power
 must kvcli put before 'the power cut'
-for round in 1 2 3; do
-    # Values of several pages each, so that batches are cut in their midst.
-    start_job kvbench --workload put --unique --key-prefix "r$round-" --clients 16 --pipeline 4 --value-size 6000 --duration 600 \
+for round in 1 2 3 4; do
+    # Values of several pages each, so that batches are cut in their midst. The last round writes small values, which go
+    # through the journal, and enough of them that the first entries are deleted again.
+    size=6000 pipeline=4 rows=500
+    [ $round != 4 ] || size=400 pipeline=32 rows=15000
+    start_job kvbench --workload put --unique --key-prefix "r$round-" --clients 16 --pipeline $pipeline --value-size $size --duration 600 \
         --timeout 500 --json --history "$TMP/$round.jsonl" >"$TMP/$round.json"
     load=$job
     before=$(stat_of 1 rows_written)
-    within 20 has_put $((before + 500)) || die "the load writes" "$before, and now $(stat_of 1 rows_written)"
+    within 20 has_put $((before + rows)) || die "the load writes" "$before, and now $(stat_of 1 rows_written)"
+    if [ $round = 4 ] && [ "$(df -m --output=size "$DIR" | tail -n 1)" -ge 2048 ]; then # a smaller disk has no journal
+        soon "round 4: the nodes write through their journals" 60 have_journals
+    fi
     pids=()
     for i in 1 2 3 4 5; do pids+=("$(pid_of "$i")"); done
     kill -KILL "${pids[@]}" # under load, however slow the machine is

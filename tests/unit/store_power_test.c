@@ -465,7 +465,7 @@ static void lost_pages_are_refused(const char *dir, const char *what, off_t rest
         for (enum loss loss = 0; loss < LOSSES; loss++) {
             scene_again(&sc);
             lose(path, page, 0, loss);
-            open_refused(sc.store, KV_E_CORRUPT, "had been synced");
+            open_refused(sc.store, KV_E_CORRUPT, "lacks synced writes");
         }
 }
 
@@ -534,7 +534,7 @@ static void an_older_log_that_is_short_is_refused(void **state)
     for (off_t cut = 1; cut < 10000; cut = cut * 3 + 1) {
         scene_again(&sc);
         assert_int_equal(truncate(path, synced_bytes(&sc.ledger, sc.logs[0].log) - cut), 0);
-        open_refused(sc.store, KV_E_CORRUPT, "had been synced");
+        open_refused(sc.store, KV_E_CORRUPT, "lacks synced writes");
     }
 }
 

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "cmd/shared/events.h"
@@ -15,6 +14,7 @@
 #include "kv_error.h"
 #include "repair/entropy.h"
 #include "uv/boot.h"
+#include "uv/files.h"
 #include "uv/own_addr.h"
 
 /* jemalloc's settings, which it looks for under this name. The engine's memtables are searched at random: in
@@ -29,20 +29,6 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:
 
 #define LAB_STANDIN_AFTER_US UINT64_C(5000000) /* soon enough to be watched */
 #define ASIDE_AFTER_US       UINT64_C(600000000)
-
-/* Clients, members, and what the engine keeps open. Returns the limit in force. */
-static unsigned long raise_file_limit(void)
-{
-    struct rlimit limit = {0};
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return 1024;
-    if (limit.rlim_cur < limit.rlim_max) {
-        limit.rlim_cur = limit.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &limit);
-        getrlimit(RLIMIT_NOFILE, &limit);
-    }
-    return limit.rlim_cur;
-}
 
 /* SCHED_BATCH avoids wake-up preemption: a node does not interrupt the sender of a message, so that it finds
  * several messages when it runs and answers them with fewer system calls. With nodes and 50 clients on two
@@ -213,16 +199,14 @@ static int load_keys(const struct kvd_options *o, const struct log *log, struct 
 }
 
 static int serve(const struct kvd_options *o, const struct addr *addr, const struct log *log,
-                 struct store *store, struct node *node)
+                 const struct file_budget *files, struct store *store, struct node *node)
 {
     static struct shell shell; /* large, and one of its kind */
-    unsigned long files = raise_file_limit();
-    uint32_t clients = files > 1024 ? (uint32_t)(files - 512 < CLIENTS_MAX ? files - 512 : CLIENTS_MAX)
-                                    : (uint32_t)files / 2;
     struct shell_options options = {
         .listen = o->listen,
         .value_max_bytes = o->value_max_bytes,
-        .clients_max = clients,
+        .clients_max = files->clients,
+        .connections_max = files->connections,
         .sync = o->sync,
         .lab = o->lab,
         .open = o->accept_open,
@@ -244,7 +228,7 @@ static int serve(const struct kvd_options *o, const struct addr *addr, const str
              "event=listening addr=%s advertised=%s tcp=clients,members udp=membership clients_max=%u "
              "sync=%s lab=%s "
              "version=%s",
-             addr_format(&o->listen, text), addr_format(addr, reached), clients, SYNC_WORDS[o->sync],
+             addr_format(&o->listen, text), addr_format(addr, reached), files->clients, SYNC_WORDS[o->sync],
              o->lab ? "yes" : "no", GUREUM_VERSION);
     if (o->accept_open || (!options.keys && !addr_is_loopback(&o->listen)))
         log_line(log, LOG_WARN,
@@ -336,7 +320,12 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     uint64_t rows = 0;
     bool anew = false;
     int status = 1;
-    int rc = store_open(o->data, &so, &store, error);
+    struct file_budget files;
+    int rc = files_claim(&files, error);
+    if (rc != KV_OK)
+        goto fail;
+    so.open_tables = files.tables;
+    rc = store_open(o->data, &so, &store, error);
     if (rc == KV_OK)
         rc = accept_snapshot(o, log, store);
     if (rc != KV_OK)
@@ -358,7 +347,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
              boot.fresh ? "yes" : "no");
     log_detection(o, log);
     log_ignored_settings(o, log);
-    status = serve(o, &addr, log, store, node);
+    status = serve(o, &addr, log, &files, store, node);
     if (node_stale(node))
         (void)boot_mark_stale(store); /* if that fails, the peers refuse the next start again */
     anew = node_too_late(node);

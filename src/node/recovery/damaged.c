@@ -78,9 +78,9 @@ static void see_to_gaps(struct node *n)
 {
     struct damaged *d = &n->damaged;
     if (d->look_at == 0 && n->ring->homes == 1)
-        outbox_log(
-            n->out, LOG_ERROR,
-            "event=rows_gone text=\"the lost data cannot be repaired, because the replication factor is 1\"");
+        outbox_log(n->out, LOG_ERROR,
+                   "event=rows_gone text=\"the rows in the damaged part of the store are lost for good, "
+                   "because the replication factor is 1; restore them from a backup\"");
     d->mending = d->loss;
     for (; d->look_at < n->partitions; d->look_at++) {
         bool damaged = gaps_in(&d->gaps, run_of(n, d->look_at, d->look_at));
@@ -142,7 +142,12 @@ void damaged_whole_written(struct node *n, const struct event *in)
     }
     gaps_remove(&d->gaps, run_of(n, (uint32_t)(partitions & 0xffffff), (uint32_t)(partitions >> 24)));
     hints_mended(n->hints, n->now);
-    if (d->gaps.count == 0)
+    if (d->gaps.count == 0 && n->ring && n->ring->homes == 1)
+        outbox_log(
+            n->out, LOG_WARN,
+            "event=rows_back text=\"the damaged partitions serve reads again, but without the lost rows: "
+            "some keys may be missing or have older values\"");
+    else if (d->gaps.count == 0)
         outbox_log(n->out, LOG_INFO,
                    "event=rows_back text=\"this store has been repaired from the other replicas\"");
 }
