@@ -20,7 +20,7 @@ const char *tls_reason(void)
     const char *text =
         ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code)) : ERR_reason_error_string(code);
     ERR_clear_error();
-    return text ? text : "no reason is known";
+    return text ? text : "unknown OpenSSL error";
 }
 
 const char *tls_time_text(const ASN1_TIME *t, char out[TLS_TIME_BYTES])
@@ -103,11 +103,11 @@ bool tls_keys_end_soon(const struct tls_keys *k, int64_t now_s, char text[TLS_ER
     (void)strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&end, &tm));
     if (k->end_s > now_s)
         snprintf(text, TLS_ERROR_MAX,
-                 "%.200s/%s is good for %lld more days, until %s: then no connection begins", k->dir,
+                 "%.200s/%s expires in %lld days, at %s; renew it, or new connections will fail", k->dir,
                  k->end_file, (long long)((k->end_s - now_s) / DAY_S), when);
     else
-        snprintf(text, TLS_ERROR_MAX, "%.200s/%s was good until %s: no connection begins any more", k->dir,
-                 k->end_file, when);
+        snprintf(text, TLS_ERROR_MAX, "%.200s/%s expired at %s; new connections fail until you renew it",
+                 k->dir, k->end_file, when);
     return true;
 }
 
@@ -144,7 +144,8 @@ static bool is_private(const char *path, char error[TLS_ERROR_MAX])
     if (others < 0)
         snprintf(error, TLS_ERROR_MAX, "%.200s: %s", path, strerror(errno));
     else if (others > 0)
-        snprintf(error, TLS_ERROR_MAX, "%.180s can be read by others (%s); chmod 600 mends that", path, who);
+        snprintf(error, TLS_ERROR_MAX, "%.180s is readable by other users (%s); run chmod 600 on it", path,
+                 who);
     return others == 0;
 }
 
@@ -161,13 +162,14 @@ static bool load_files(SSL_CTX *c, const char *dir, bool may_ask, char error[TLS
     SSL_CTX_set_default_passwd_cb(c, ask_passphrase);
     SSL_CTX_set_default_passwd_cb_userdata(c, &asking);
     if (SSL_CTX_load_verify_locations(c, authority, NULL) != 1)
-        snprintf(error, TLS_ERROR_MAX, "%.200s has no certificate: %.80s", authority, tls_reason());
+        snprintf(error, TLS_ERROR_MAX, "%.200s contains no valid certificate: %.80s", authority,
+                 tls_reason());
     else if (SSL_CTX_use_certificate_chain_file(c, cert) != 1)
-        snprintf(error, TLS_ERROR_MAX, "%.200s has no certificate: %.80s", cert, tls_reason());
+        snprintf(error, TLS_ERROR_MAX, "%.200s contains no valid certificate: %.80s", cert, tls_reason());
     else if (SSL_CTX_use_PrivateKey_file(c, key, SSL_FILETYPE_PEM) != 1)
         snprintf(error, TLS_ERROR_MAX, "%.180s %s%.60s", key,
-                 asking.had_to ? "has a passphrase, and nobody typed it; 'openssl pkey' takes it off"
-                               : "is no key of cert.pem: ",
+                 asking.had_to ? "has a passphrase that was not entered; remove it with 'openssl pkey'"
+                               : "is not the private key of cert.pem: ",
                  asking.had_to ? "" : tls_reason());
     else
         return true;
@@ -182,8 +184,10 @@ static SSL_CTX *load(const char *dir, bool may_ask, struct identity *own, char e
         snprintf(error, TLS_ERROR_MAX, "out of memory");
     bool ok = c && load_files(c, dir, may_ask, error);
     if (ok && tls_read_identity(SSL_CTX_get0_certificate(c), own) != KV_OK) {
-        snprintf(error, TLS_ERROR_MAX,
-                 "%.180s/cert.pem says neither member nor client; 'gureum keys' makes one that does", dir);
+        snprintf(
+            error, TLS_ERROR_MAX,
+            "%.180s/cert.pem has no Gureum member or client role; create the certificate with 'gureum certs'",
+            dir);
         ok = false;
     }
     if (!ok) {
@@ -217,8 +221,9 @@ int tls_keys_load(const char *dir, struct tls_keys **out, char error[TLS_ERROR_M
 {
     struct tls_keys *k = calloc(1, sizeof *k);
     if (!k || strlen(dir) >= sizeof k->dir) {
+        snprintf(error, TLS_ERROR_MAX, "%s",
+                 k ? "the path of the TLS directory is too long" : "out of memory");
         free(k);
-        snprintf(error, TLS_ERROR_MAX, "out of memory");
         return KV_E_NO_MEMORY;
     }
     memcpy(k->dir, dir, strlen(dir) + 1);
@@ -241,8 +246,9 @@ const char *tls_keys_news(const char *path)
 {
     const char *copies = getenv("CREDENTIALS_DIRECTORY");
     return copies && *copies && strncmp(path, copies, strlen(copies)) == 0
-               ? "these are the copies that systemd made when it started the service: restart it for new ones"
-               : "new connections use them";
+               ? "reloaded the copies that systemd made when the service started; restart the service to use "
+                 "new certificates"
+               : "the TLS certificates were reloaded, and new connections use them";
 }
 
 const char *tls_keys_dir(const struct tls_keys *k)

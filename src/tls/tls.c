@@ -65,10 +65,12 @@ static int judge(int ok, X509_STORE_CTX *c)
         return ok;
     ASN1_TIME *clock = ASN1_TIME_set(NULL, time(NULL));
     if (error == X509_V_ERR_CERT_NOT_YET_VALID)
-        snprintf(t->why, sizeof t->why, "%s: it begins at %s, and the clock here says %s", text,
+        snprintf(t->why, sizeof t->why,
+                 "%s: the peer's certificate is valid from %s, and the local time is %s", text,
                  tls_time_text(X509_get0_notBefore(cert), when), tls_time_text(clock, now));
     else if (error == X509_V_ERR_CERT_HAS_EXPIRED)
-        snprintf(t->why, sizeof t->why, "%s: it ended at %s, and the clock here says %s", text,
+        snprintf(t->why, sizeof t->why,
+                 "%s: the peer's certificate was valid until %s, and the local time is %s", text,
                  tls_time_text(X509_get0_notAfter(cert), when), tls_time_text(clock, now));
     else
         snprintf(t->why, sizeof t->why, "%s", text);
@@ -85,19 +87,19 @@ static int failed(struct tls *t)
     if (SSL_get_verify_result(t->ssl) != X509_V_OK && t->why[0])
         ERR_clear_error();
     else if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED)
-        snprintf(t->why, sizeof t->why, "the other side says: certificate expired; ours ends at %s",
+        snprintf(t->why, sizeof t->why, "the peer rejected our certificate as expired; it is valid until %s",
                  tls_time_text(X509_get0_notAfter(own), when));
     else if (code == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE)
+        snprintf(t->why, sizeof t->why,
+                 "the peer rejected our certificate; it is valid from %s, so check the peer's clock",
+                 tls_time_text(X509_get0_notBefore(own), when));
+    else if (code == SSL_R_TLSV1_ALERT_UNKNOWN_CA)
         snprintf(
             t->why, sizeof t->why,
-            "the other side says: bad certificate; ours begins at %s, which its clock may not have reached",
-            tls_time_text(X509_get0_notBefore(own), when));
-    else if (code == SSL_R_TLSV1_ALERT_UNKNOWN_CA)
-        snprintf(t->why, sizeof t->why,
-                 "the other side says: unknown ca; our authority is not in its authority.pem");
+            "the peer rejected our certificate (unknown ca): its issuer is not in the peer's authority.pem");
     else if (code == SSL_R_HTTP_REQUEST || code == SSL_R_WRONG_VERSION_NUMBER)
-        snprintf(t->why, sizeof t->why, "the other side does not speak TLS%s",
-                 code == SSL_R_HTTP_REQUEST ? ", but plain HTTP" : "");
+        snprintf(t->why, sizeof t->why, "the peer does not use TLS%s",
+                 code == SSL_R_HTTP_REQUEST ? "; it sent plain HTTP" : "");
     else
         snprintf(t->why, sizeof t->why, "%s", tls_reason());
     ERR_clear_error();
@@ -156,7 +158,7 @@ static int shake(struct tls *t)
         return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE ? KV_OK : failed(t);
     X509 *cert = SSL_get0_peer_certificate(t->ssl);
     if (!(t->for_users && !cert) && (!cert || tls_read_identity(cert, &t->peer) != KV_OK)) {
-        snprintf(t->why, sizeof t->why, "its certificate says neither member nor client");
+        snprintf(t->why, sizeof t->why, "the peer's certificate has no Gureum member or client role");
         return KV_E_NOT_PERMITTED;
     }
     t->ready = true;

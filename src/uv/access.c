@@ -65,8 +65,9 @@ bool access_allows(struct shell *s, struct conn *c, const struct message *m)
     const struct identity *who = c->stream.tls ? tls_peer(c->stream.tls) : NULL;
     if (!who || (c->member && m->type != MSG_HELLO && m->type != MSG_WELCOME) || may(who, c, m))
         return true;
-    snprintf(text, sizeof text, "%s %s%s%s may not %s here", identity_role_word(who->role), who->name,
-             *who->prefix ? " of " : "", who->prefix, message_name(m->type));
+    snprintf(text, sizeof text, "the certificate of %s (role %s%s%s) does not permit this %s message",
+             who->name, identity_role_word(who->role), *who->prefix ? ", key prefix " : "", who->prefix,
+             message_name(m->type));
     shell_complain(s, tcp_remote_host(c, host), "not_permitted", KV_E_NOT_PERMITTED, text);
     answer(c, m, node_cluster_hash(s->node), text);
     return false;

@@ -42,8 +42,8 @@ static int check_cluster(struct store *store, const char *cluster, char error[25
     if (rc == KV_E_NOT_FOUND) {
         rc = store_meta_put(store, META_CLUSTER, bytes_str(cluster));
     } else if (rc == KV_OK && !bytes_eq(buf_bytes(&b), bytes_str(cluster))) {
-        snprintf(error, 256, "the data belongs to cluster '%.*s', not '%s'", (int)(b.len > 64 ? 64 : b.len),
-                 (const char *)b.data, cluster);
+        snprintf(error, 256, "the data belongs to cluster '%.*s', not '%s'; check --cluster and --data",
+                 (int)(b.len > 64 ? 64 : b.len), (const char *)b.data, cluster);
         rc = KV_E_WRONG_CLUSTER;
     }
     buf_deinit(&b);
@@ -91,7 +91,8 @@ int boot_load(struct store *store, const char *cluster, struct boot *out, char e
         rc = get_optional(store, META_SNAPSHOT, &out->snapshot);
     out->sequence = store_sequence(store); /* the generation was synced, and all before it with it */
     if (rc == KV_E_FULL)
-        snprintf(error, 256, "the disk is full: a node must write a few bytes to start");
+        snprintf(error, 256,
+                 "the disk is full, and a node must write its metadata to start; free some space");
     return rc;
 }
 

@@ -237,13 +237,13 @@ static bool speaks_http(struct bytes came)
 static void refuse_http(struct conn *c)
 {
     static char answer[] = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
-                           "This port is for nodes, kvcli and libkv. kvgate speaks HTTP.\n";
+                           "This port serves nodes, kvcli and libkv. Send HTTP requests to kvgate.\n";
     char host[HOST_MAX_BYTES + 1];
     uv_buf_t buf = uv_buf_init(answer, sizeof answer - 1);
     (void)uv_try_write((uv_stream_t *)&c->stream.tcp, &buf, 1);
     c->shell->counters.malformed++;
     shell_complain(c->shell, tcp_remote_host(c, host), "malformed_frame", KV_E_CORRUPT,
-                   "it speaks HTTP, which kvgate does, and not this port");
+                   "a client sent HTTP to the node port; HTTP is served by kvgate");
     conn_close(c);
 }
 
@@ -268,7 +268,7 @@ static bool heard(struct stream *stream, struct bytes came)
         return c->stream.tls != NULL;
     }
     if (!s->options.open) {
-        refuse_keys(c, "this cluster lets in only those who have a key (--keys)");
+        refuse_keys(c, "this cluster requires a TLS certificate; use --tls-dir or KV_TLS_DIR");
         return false;
     }
     c->clear = true;

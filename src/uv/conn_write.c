@@ -77,7 +77,7 @@ static void close_slow_reader(struct conn *c)
     char host[HOST_MAX_BYTES + 1];
     c->shell->counters.slow_readers++;
     shell_complain(c->shell, tcp_remote_host(c, host), "slow_reader", KV_E_OVERLOADED,
-                   "it does not read its answers");
+                   "the connection was closed because the peer does not read its responses");
     conn_close(c);
 }
 

@@ -203,7 +203,8 @@ static void check_clock(struct shell *s)
     int64_t jump_ms = ahead_ms - s->wall_ahead_ms;
     if (jump_ms > CLOCK_JUMP_WARN_MS || jump_ms < -CLOCK_JUMP_WARN_MS)
         shell_log(s, LOG_WARN,
-                  "event=clock_jumped by_ms=%lld text=\"the wall clock was set, or the machine slept\"",
+                  "event=clock_jumped by_ms=%lld text=\"the system clock was changed, or the machine was "
+                  "suspended\"",
                   (long long)jump_ms);
     s->wall_ahead_ms = ahead_ms;
 }
@@ -214,10 +215,11 @@ static void check_loop(struct shell *s)
     uint64_t now_us = shell_now_us(), due_us = s->second_us + 1000000;
     s->second_us = now_us;
     if (now_us > due_us + LOOP_STALL_WARN_US)
-        shell_log(s, LOG_WARN,
-                  "event=stalled ms=%llu text=\"this process did nothing for so long: it was stopped, or "
-                  "waited for its disk\"",
-                  (unsigned long long)(now_us - due_us) / 1000);
+        shell_log(
+            s, LOG_WARN,
+            "event=stalled ms=%llu text=\"the event loop did not run for this long; the process was paused, "
+            "starved of CPU time, or blocked on disk I/O\"",
+            (unsigned long long)(now_us - due_us) / 1000);
 }
 
 static void check_disk(struct shell *s, const struct storage_counters *c)
@@ -227,10 +229,11 @@ static void check_disk(struct shell *s, const struct storage_counters *c)
     s->slow_writes = c->slow_writes;
     if (!log_allowed(shell_now_us(), &s->slow_us, &s->slow_suppressed))
         return;
-    shell_log(s, LOG_WARN,
-              "event=slow_disk ms=%llu suppressed=%llu text=\"one batch of writes took so long, and the puts "
-              "in it waited\"",
-              (unsigned long long)c->last_slow_us / 1000, (unsigned long long)s->slow_suppressed);
+    shell_log(
+        s, LOG_WARN,
+        "event=slow_disk ms=%llu suppressed=%llu text=\"a batch of writes took this long to reach the disk, "
+        "which delayed its requests\"",
+        (unsigned long long)c->last_slow_us / 1000, (unsigned long long)s->slow_suppressed);
     s->slow_suppressed = 0;
 }
 
@@ -292,7 +295,9 @@ static void on_leave(uv_timer_t *timer)
     if (!storage_reads(s->storage) && !s->rows.running) {
         uv_close((uv_handle_t *)timer, NULL);
     } else if (shell_now_us() - s->end_us > LEAVE_GRACE_US) {
-        shell_log(s, LOG_WARN, "event=stopped status=%d text=\"the disk still reads; not waited for\"",
+        shell_log(s, LOG_WARN,
+                  "event=stopped status=%d text=\"the node exits without waiting for disk reads that are "
+                  "still in progress\"",
                   s->exit_status);
         _exit(s->exit_status);
     }

@@ -123,7 +123,7 @@ int udp_listen(struct shell *s, char error[256])
     if (rc == 0)
         rc = uv_udp_recv_start(&s->udp, on_alloc, on_receive);
     if (rc != 0) {
-        snprintf(error, 256, "cannot receive datagrams on %.180s: %s", addr_format(&s->options.listen, text),
+        snprintf(error, 256, "cannot listen on UDP address %.180s: %s", addr_format(&s->options.listen, text),
                  uv_strerror(rc));
         return rc == UV_EADDRINUSE ? KV_E_BUSY : KV_E_IO;
     }

@@ -59,13 +59,13 @@ EOT
 equals "nothing was done by those who may not" "one 1" "$(as admin get app/1) $(as admin get other)"
 exits "a counter is a write, too" 6 'not_permitted' as reader add app/n 1
 exits "a read in its turn among them is none" 0 '^one$' "$KV_BIN/tests/cluster/turn" "$KV_NODES" "$KEYS/reader" app/1
-exits "no certificate" 6 'lets in only those who have a key' kvcli get app/1
+exits "no certificate" 6 'requires a TLS certificate' kvcli get app/1
 exits "that of another authority" 7 'self-signed certificate|unknown ca|certificate' env KV_KEYS="$TMP/other/admin" timeout 60 kvcli get app/1
 within 10 eval '! as late get app/1 >/dev/null 2>&1'
-exits "one that has expired" 7 'certificate expired' as late get app/1
-soon "which the node says, too" 10 grep -q 'event=not_let_in .*text="this cluster lets in only' "$DIR"/n*/log
+exits "one that has expired" 7 'rejected our certificate as expired' as late get app/1
+soon "which the node says, too" 10 grep -q 'event=not_let_in .*text="this cluster requires a TLS certificate' "$DIR"/n*/log
 chmod 644 "$KEYS/reader/key.pem"
-exits "a key that others can read" 2 'key.pem can be read by others .*chmod 600' as reader get app/1
+exits "a key that others can read" 2 'key.pem is readable by other users .*chmod 600' as reader get app/1
 exits "a node with the key of another" 1 'was issued to member n2, not to member n1' kvd --name n1 --data "$TMP/x" --listen 127.0.0.1:1 --initial n1=127.0.0.1:1 --keys "$KEYS/n2"
 exits "a node with the key of a client" 1 'was issued to admin admin, not to member admin' kvd --name admin --data "$TMP/x" --listen 127.0.0.1:1 --initial admin=127.0.0.1:1 --keys "$KEYS/admin"
 
@@ -113,7 +113,7 @@ for who in "admin admin" "member n2"; do
     start_job python3 "$TMP/proxy.py" "$port" "${first##*:}" "$KEYS/${who#* }"
     proxy=$job
     start_job kvd --name n6 --data "$TMP/n6" --listen "127.0.0.1:$((port + 1))" --join "127.0.0.1:$port" 2>"$TMP/n6.log"
-    soon "the key of $who makes no member n6" 20 grep -q "$who may not HELLO here" "$TMP/n6.log"
+    soon "the key of $who makes no member n6" 20 grep -q "certificate of ${who#* } (role ${who% *}) does not permit this HELLO" "$TMP/n6.log"
     kill "$job" "$proxy"
     wait "$job" "$proxy"
 done
@@ -121,11 +121,11 @@ equals "and none of them is in the ring" 5 "$(as admin ring --tsv | wc -l)"
 
 # ---- while it runs ----
 
-exits "curl in front of a node's port is told where to go" 0 'kvgate speaks HTTP' curl -s "http://$(addr_of 1)/"
+exits "curl in front of a node's port is told where to go" 0 'Send HTTP requests to kvgate' curl -s "http://$(addr_of 1)/"
 make_keys node n1 --days 10
 openssl pkey -in "$KEYS/n2/key.pem" -aes256 -passout pass:secret -out "$KEYS/n2/locked" && mv "$KEYS/n2/locked" "$KEYS/n2/key.pem"
 kill -HUP "$(pid_of 1)" "$(pid_of 2)"
-soon "a certificate that ends soon is spoken of" 10 grep -qE 'event=keys_end .*n1/cert.pem is good for (9|10) more days' "$(log_of 1)"
+soon "a certificate that ends soon is spoken of" 10 grep -qE 'event=keys_end .*n1/cert.pem expires in (9|10) days' "$(log_of 1)"
 between "and counted (days)" 9 $((($(KV_KEYS=$KEYS/admin stat_of 1 keys_end_ms) / 1000 - $(date +%s)) / 86400)) 10
 soon "a key with a passphrase is refused, for a service has no terminal" 10 grep -q 'event=keys_kept .*n2/key.pem has a passphrase' "$(log_of 2)"
 exits "and the node goes on" 0 '' as admin --via n2 put still there
@@ -205,7 +205,7 @@ start_job kvbench --timeout "$DEADLINE_MS" --workload a --records 500 --clients 
 load=$job
 more 200 "$TMP/keys.jsonl"
 exits "and then want them from all" 0 'n5 requires TLS' cluster secure --timeout $((60 * PATIENCE))
-exits "so that those without get in no more" 6 'only those who have a key' env -u KV_KEYS kvcli get x
+exits "so that those without get in no more" 6 'requires a TLS certificate' env -u KV_KEYS kvcli get x
 
 # ---- a new authority, under load ----
 

@@ -165,14 +165,14 @@ static void what_counts_is_who_can_read(void **state)
     const char *key = at("key.pem");
     takes();
     chmod(key, 0644);
-    refuses("key.pem can be read by others (all users); chmod 600");
+    refuses("key.pem is readable by other users (all users); run chmod 600");
     chmod(key, 0620);
     if (getuid() == 0) { /* only root can give a file to a group that it is not in */
         assert_int_equal(chown(key, (uid_t)-1, stranger), 0);
         chmod(key, 0440);
         takes();                                       /* Kubernetes' fsGroup: only processes are in it */
         assert_int_equal(chown(key, (uid_t)-1, 1), 0); /* daemon: its user has it as its own */
-        refuses("key.pem can be read by others (group 1)");
+        refuses("key.pem is readable by other users (group 1)");
         assert_int_equal(chown(key, (uid_t)-1, 0), 0);
     }
     chmod(key, 0400);
@@ -184,9 +184,9 @@ static void what_counts_is_who_can_read(void **state)
     assert_int_equal(s.st_mode & 0777, 0440);
     takes(); /* systemd's LoadCredential */
     assert_int_equal(grant(key, USER, stranger), 0);
-    refuses("key.pem can be read by others (user 60123)");
+    refuses("key.pem is readable by other users (user 60123)");
     assert_int_equal(grant(key, GROUP, 1), 0);
-    refuses("key.pem can be read by others (group 1)");
+    refuses("key.pem is readable by other users (group 1)");
     assert_int_equal(grant(key, GROUP, stranger), 0);
     takes();
     chmod(key, 0600); /* which closes the mask */
@@ -204,9 +204,9 @@ static void messages_name_the_cause(void **state)
     write_key(at("key.pem"), other, "secret");
     refuses("key.pem has a passphrase");
     write_key(at("key.pem"), other, NULL);
-    refuses("key.pem is no key of cert.pem: key values mismatch");
+    refuses("key.pem is not the private key of cert.pem: key values mismatch");
     write_key(at("authority.pem"), other, NULL);
-    refuses("authority.pem has no certificate");
+    refuses("authority.pem contains no valid certificate");
     unlink(at("cert.pem"));
     refuses("cert.pem: No such file or directory");
     EVP_PKEY_free(other);
@@ -243,15 +243,15 @@ static void the_end_is_told_a_month_ahead(void **state)
     assert_in_range(tls_keys_end_s(k), now + 40 * DAY_S - 60, now + 40 * DAY_S + 60);
     assert_false(tls_keys_end_soon(k, now, text));
     assert_true(tls_keys_end_soon(k, now + 20 * DAY_S - 120, text));
-    assert_non_null(strstr(text, "cert.pem is good for 20 more days, until 2"));
+    assert_non_null(strstr(text, "cert.pem expires in 20 days, at 2"));
     assert_true(tls_keys_end_soon(k, now + 41 * DAY_S, text));
-    assert_non_null(strstr(text, "cert.pem was good until 2"));
+    assert_non_null(strstr(text, "cert.pem expired at 2"));
     tls_keys_free(k);
 
     make_keys(-HOUR_S, 2000 * DAY_S); /* longer than its authority */
     assert_int_equal(tls_keys_load(folder, &k, text), KV_OK);
     assert_true(tls_keys_end_soon(k, now + 999 * DAY_S, text));
-    assert_non_null(strstr(text, "authority.pem is good for"));
+    assert_non_null(strstr(text, "authority.pem expires in"));
     tls_keys_free(k);
 }
 
@@ -349,9 +349,10 @@ static void both_sides_know_why_a_certificate_is_refused(void **state)
         long begins_s, ends_s;
         const char *here, *there;
     } CASES[] = {
-        {HOUR_S, DAY_S, "not yet valid: it begins at 2", "says: bad certificate; ours begins at 2"},
-        {-DAY_S, -HOUR_S, "certificate has expired: it ended at 2",
-         "says: certificate expired; ours ends at 2"},
+        {HOUR_S, DAY_S, "not yet valid: the peer's certificate is valid from 2",
+         "rejected our certificate; it is valid from 2"},
+        {-DAY_S, -HOUR_S, "certificate has expired: the peer's certificate was valid until 2",
+         "rejected our certificate as expired; it is valid until 2"},
     };
     struct line l;
     for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
@@ -374,9 +375,9 @@ static void what_is_no_tls_is_called_so(void **state)
     connect_ends(&l);
     struct tls *called = tls_create(l.keys, true), *calls = tls_create(l.keys, false);
     assert_int_equal(tls_receive(called, bytes_str(REQUEST), &l.heard[0], &l.on_way[0]), KV_E_NOT_PERMITTED);
-    assert_string_equal(tls_why(called), "the other side does not speak TLS, but plain HTTP");
+    assert_string_equal(tls_why(called), "the peer does not use TLS; it sent plain HTTP");
     assert_int_equal(tls_receive(calls, bytes_str(ANSWER), &l.heard[0], &l.on_way[0]), KV_E_NOT_PERMITTED);
-    assert_string_equal(tls_why(calls), "the other side does not speak TLS");
+    assert_string_equal(tls_why(calls), "the peer does not use TLS");
     tls_destroy(called);
     tls_destroy(calls);
     hang_up(&l);
