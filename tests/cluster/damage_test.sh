@@ -29,6 +29,8 @@ equals "the node in it goes on" value "$(kvcli put in-use value && kvcli --via n
 # ---- a flipped bit, half a record ----
 
 longest_log() { find "$DIR/n$1/data" -name '*.log' -size +0 -printf '%s %p\n' | sort -n | tail -n 1; }
+# Only a later write proves that a record was synced, and the load's last batch may be longer than 100,000 bytes.
+for i in {1..20}; do must kvcli -w 3 put "later$i" write; done
 must cluster kill 2 3 4
 read -r _ file < <(longest_log 2)
 size=$(LC_ALL=C sed '$ s/\x00*$//' "$file" | wc -c) # without the zeros ahead of it
