@@ -349,6 +349,7 @@ signal() {
             DONE+="${DONE:+ }n$i"
         else
             say "n$i is not running"
+            [ "$sig" = STOP ] || signal_gates "$sig" "$i" # they outlive a node that has exited by itself
         fi
     done
 }
