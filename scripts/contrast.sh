@@ -8,18 +8,20 @@ usage() {
     cat <<'TEXT'
 usage: scripts/cluster.sh contrast [OPTIONS]
 
-Runs five nodes as a ring (no centre), as `central` (a hub coordinates every
-request) and as `directory` (a hub keeps the list of nodes), one after the other,
-each under the same load and the same faults. Writes raw data, figures, a table
-of claims with verdicts, plots (SVG, PNG) and report.html. Under 10 minutes on
-two cores.
+Compares decentralised and centralised designs. It runs five nodes in each of
+three topologies, under the same load and the same faults: ring (no hub),
+central (a hub coordinates every request) and directory (a hub keeps the member
+list). It writes raw data, figures, a table of claims with verdicts, plots (SVG,
+PNG) and report.html. A full run takes about ten minutes on two cores.
 
-  --out DIR           where all of that goes (build/contrast); what an earlier
-                      run left there is replaced
-  --quick             a node, the hub, and the network 2|3 only: under 2.5 minutes
-  --topologies LIST   of ring,central,directory (all three)
+  --out DIR           output directory (default: build/contrast); the results of
+                      an earlier run there are replaced
+  --quick             test only a node failure, a hub failure and a network
+                      partition; takes under 2.5 minutes
+  --topologies LIST   topologies to run (default: ring,central,directory)
   --bin DIR           use the programs in DIR and do not build
-  --report            run nothing: figures, plots and report again, from the data in DIR
+  --report            only regenerate the figures, plots and report from the
+                      data in the output directory
 
 examples:
   scripts/cluster.sh contrast
@@ -46,12 +48,12 @@ while [ $# -gt 0 ]; do
     --tiny) LENGTH=tiny ;; # the test's: one fault, and plots only where gnuplot is there already
     --report) REPORT_ONLY=yes ;;
     --help | -h) usage; exit 0 ;;
-    *) wrong "what is '$1'?" ;;
+    *) wrong "unknown option '$1'" ;;
     esac
     shift
 done
 for T in "${TOPOLOGIES[@]}"; do
-    case $T in ring | central | directory) ;; *) wrong "--topologies: '$T' is none" ;; esac
+    case $T in ring | central | directory) ;; *) wrong "--topologies '$T': expected ring, central or directory" ;; esac
 done
 
 BEGAN=$SECONDS
@@ -82,7 +84,7 @@ finish() {
     exit $status
 }
 trap finish EXIT
-trap 'echo; echo "contrast: stopped; its nodes are taken down" >&2; exit 130' INT
+trap 'echo; echo "contrast: interrupted; stopping the nodes" >&2; exit 130' INT
 trap 'exit 143' TERM
 
 prepare() {

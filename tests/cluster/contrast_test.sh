@@ -10,8 +10,8 @@ OUT=$TMP/contrast
 tear_down() { [ ! -f "$OUT/ring/cluster/cluster.conf" ] || "$TOP/scripts/cluster.sh" clean --dir "$OUT/ring/cluster" >/dev/null 2>&1; }
 figure() { awk -F'\t' -v name="$1" '$1 == name { print $3 }' "$OUT/figures.tsv"; }
 
-exits "an option that is none" 2 "what is '--fast'" "$TOP/scripts/cluster.sh" contrast --fast
-exits "a topology that is none" 2 "'star' is none" "$TOP/scripts/cluster.sh" contrast --topologies star
+exits "an option that is none" 2 "unknown option '--fast'" "$TOP/scripts/cluster.sh" contrast --fast
+exits "a topology that is none" 2 "'star': expected ring" "$TOP/scripts/cluster.sh" contrast --topologies star
 mkdir "$TMP/mine"
 touch "$TMP/mine/precious"
 exits "a directory with other files in it is not touched" 1 'holds other files' \
@@ -54,7 +54,7 @@ equals "a member's states are counted" '2 2 2' "$(counted protocol.states ring) 
 equals "phases are counted, over lines and files, and nothing else is" '4 3 3' \
     "$(counted protocol.phases ring) $(counted protocol.phases central) $(counted protocol.phases directory)"
 equals "the claim adds them up" '6: 2 of a member, 4 of a node' "$(of_states 3)"
-equals "the centre has fewer" 'holds: the centre has fewer' "$(of_states 6)"
+equals "the centre has fewer" 'holds: the hub protocol has fewer' "$(of_states 6)"
 echo 'enum hub_list_phase { HUB_WHOLE };' >"$TMP/tree/src/hub/list.c"
 plant
 equals "as many are not fewer" 'does not hold' "$(of_states 6)"
@@ -80,7 +80,7 @@ fi
 run "$TOP/scripts/cluster.sh" contrast --tiny --topologies ring --out "$OUT" --bin "$KV_BIN"
 equals "a run ends well" 0 "$status"
 note "$err"
-matches "it prints claims and what was measured" 'The managing host fails.*=> ' "$out"
+matches "it prints claims and what was measured" 'single point of failure.*=> ' "$out"
 for file in contrast.tsv figures.tsv figures.jsonl claims.tsv report.html ring/events.tsv ring/sloppy-near.jsonl \
     ring/strict-far.jsonl ring/phases-all.csv ring/buckets-all.csv ring/buckets-all.jsonl ring/control-after.tsv ring/logs/n1.log; do
     [ -s "$OUT/$file" ] || not_ok "there is $file" "$(ls -R "$OUT")"
@@ -93,8 +93,8 @@ between "the ring answers while its busiest node is dead (%)" 50 "$(figure hub.p
 between "there are enough operations to say so" 1000 "$(figure whole.ops)" 20000
 
 equals "a member may be held in each state that has a name" "$(grep -c 'case MEMBER_[A-Z]*: return' "$TOP/src/model/message.c")" "$(figure protocol.states)"
-check "the table of scripts/labs.md counts the states as they are" \
-    grep -qF "$(($(figure protocol.states) + $(figure protocol.phases))): $(figure protocol.states) of a member, $(figure protocol.phases) of a node |" "$TOP/scripts/labs.md"
+check "the table of docs/benchmarks.md counts the states as they are" \
+    grep -qF "$(($(figure protocol.states) + $(figure protocol.phases))): $(figure protocol.states) of a member, $(figure protocol.phases) of a node |" "$TOP/docs/benchmarks.md"
 
 # The buckets are the phases, cut otherwise; both are counted from the histories.
 by_hand=$(cat "$OUT"/ring/{sloppy,strict}-{near,far}.jsonl | awk -v begin="$(head -n 1 "$OUT/ring/events.tsv" | cut -f1)" '

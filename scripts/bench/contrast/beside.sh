@@ -24,7 +24,7 @@ has_topology() { "$BIN/kvsim" "$1" --help 2>/dev/null | grep -q -- --topology; }
 growth_of() {
     local t=$1 option=() n
     ! has_topology growth || option=(--topology "$t")
-    "$BIN/kvsim" growth "${option[@]}" --seconds 0.25 --quiet-seconds 6 --json |
+    "$BIN/kvsim" growth "${option[@]}" --quiet-seconds 6 --json |
         sed "/\"topology\"/! s/^{/{\"topology\":\"$t\",/" >"$OUT/growth-$t.jsonl"
     has_topology members || return 0 # then the control of the runs above is what there is
     for n in $CONTROL_NODES; do
@@ -34,9 +34,9 @@ growth_of() {
 
 # For the ring, and for central where the simulator has it.
 growth() {
-    progress "growth, in the simulator"
+    progress "simulating larger clusters"
     if ! "$BIN/kvsim" growth --help 2>/dev/null | grep -qi '^usage: kvsim growth'; then
-        progress "this kvsim has no growth; left out"
+        progress "skipped: this kvsim has no growth command"
         return 0
     fi
     local t
@@ -119,10 +119,10 @@ etcd_kill() { # RUN
 
 etcd_gap() {
     if ! command -v etcd >/dev/null || ! command -v etcdctl >/dev/null; then
-        progress "etcd is not installed; its gap is not measured here"
+        progress "etcd is not installed, so its failover time is not measured"
         return 0
     fi
-    progress "etcd: its leader dies $ETCD_RUNS times"
+    progress "etcd: killing the leader $ETCD_RUNS times"
     local i run BASE
     free_range 64000 all_free {1..3} {11..13} || { progress "etcd: no free range of ports found"; return 0; }
     ETCD_PID=() ETCD_CLIENTS=()
@@ -131,10 +131,10 @@ etcd_gap() {
     for i in 1 2 3; do etcd_start $i; done
     if etcd_healthy; then
         for ((run = 1; run <= ETCD_RUNS; run++)); do
-            etcd_kill $run || { progress "etcd: run $run failed; left out"; break; }
+            etcd_kill $run || { progress "etcd: run $run failed and is omitted"; break; }
         done
     else
-        progress "etcd does not start; its gap is not measured here"
+        progress "etcd did not start, so its failover time is not measured"
     fi
     end_etcd 2>/dev/null
     rm -rf "$OUT"/etcd/e?/data

@@ -29,14 +29,14 @@ do for [pass = 1:2] {
     suffix = pass == 1 ? '.svg' : '.png'
 
     set output 'growth-operations'.suffix
-    set title 'operations a second'
+    set title 'operations per second'
     set ytics ()
     do for [tens = 0:8] { do for [digit in '1 2 5'] { set ytics add (commas(digit * 10 ** tens) digit * 10 ** tens) } }
     plot for [i = 1:words(lines)] 'growth-'.word(lines, i).'.tsv' using 1:($2 > 0 ? $2 : NaN) with linespoints \
         lw 2 dt i pt MARK[i] ps 1 lc rgb COLOUR[i] title word(lines, i)
 
     set output 'growth-control'.suffix
-    set title 'control traffic of a node, bytes a second'
+    set title 'control traffic per node, bytes per second'
     set ytics ()
     do for [tens = 0:8] { set ytics add (commas(10 ** tens) 10 ** tens) }
     plot for [i = 1:words(lines)] 'growth-'.word(lines, i).'.tsv' using 1:($3 > 0 ? $3 : NaN) with linespoints \

@@ -40,7 +40,7 @@ plots() {
     for t in "${TOPOLOGIES[@]}"; do
         [ -s "$OUT/$t/phases-all.csv" ] || continue
         names+="${names:+ }$t"
-        awk -F, '$1 ~ /killed|cut|paused|added|away/ { print $1 "," $2 "," $3 }' "$OUT/$t/phases-all.csv" >"$OUT/$t/faults.csv"
+        awk -F, '$1 ~ /killed|cut|paused|added|away/ { print $1 "," $2 "," $3 }' "$OUT/$t/phases-all.csv" | phase_titles >"$OUT/$t/faults.csv"
         outline "$OUT/$t/buckets-all.csv" >"$OUT/$t/steps.csv"
         seconds=$(awk -F, -v s="$seconds" '$3 / 1000 > s { s = $3 / 1000 } END { print s }' "$OUT/$t/phases-all.csv")
     done
@@ -69,19 +69,19 @@ etcd_words() {
     t=$(awk -F'\t' '{ print $2 }' "$OUT/etcd/gaps.tsv" 2>/dev/null | sort -n | awk '
         { v[NR] = $1 } END { if (NR) printf "%d ms (median of %d runs, %d to %d)", v[int((NR + 1) / 2)], NR, v[1], v[NR] }')
     if [ -n "$t" ]; then
-        echo "etcd, three members, two clients, its leader killed: no put acknowledged for $t; then it goes on by itself, with no command typed."
+        echo "When the leader of a three-member etcd cluster with two clients is killed, no put is acknowledged for $t. The cluster then recovers without an operator."
     else
-        echo "etcd's gap at a leader's death: not measured here."
+        echo "etcd's failover time was not measured in this run."
     fi
 }
 
 report() {
-    progress "figures, plots, report"
+    progress "writing the figures, plots and report"
     growth_tables
     figures
     claims
     [ ! -x "$TOP/.deps/run/gnuplot" ] || PATH=$PATH:$TOP/.deps/run
-    if command -v gnuplot >/dev/null; then plots; else progress "no gnuplot, so no plots"; fi
+    if command -v gnuplot >/dev/null; then plots; else progress "gnuplot is not installed, so there are no plots"; fi
     html >"$OUT/report.html"
     print_claims
     printf '\n%s\n' "report: $OUT/report.html"
@@ -100,14 +100,14 @@ claims_table() {
 
 # Before, during and after each fault, of one topology.
 phases_table() {
-    echo '<div class="wide"><table><thead><tr><th>Phase</th><th>Operations</th><th>Failed</th><th>Missed</th><th>Stale</th><th>Answered</th><th>p50 ms</th><th>p99 ms</th><th>Longest ms</th><th>Until well ms</th><th>No answer for ms</th></tr></thead><tbody>'
+    echo '<div class="wide"><table><thead><tr><th>Phase</th><th>Operations</th><th>Failed</th><th>Missed</th><th>Stale</th><th>Answered</th><th>p50 ms</th><th>p99 ms</th><th>Max ms</th><th>Recovery ms</th><th>Longest outage ms</th></tr></thead><tbody>'
     awk -F, 'NR > 1 { printf "<tr><td>%s</td><td>%d</td><td>%d</td><td>%d</td><td>%d</td><td>%.2f %%</td><td>%.1f</td><td>%.1f</td><td>%.0f</td><td>%s</td><td>%.0f</td></tr>\n",
-        $1, $4, $5, $6, $7, $8, $9 / 1000, $10 / 1000, $11 / 1000, ($12 == "" ? "not in it" : sprintf("%.0f", $12)), $13 }' "$OUT/$1/phases-all.csv"
+        $1, $4, $5, $6, $7, $8, $9 / 1000, $10 / 1000, $11 / 1000, ($12 == "" ? "not recovered" : sprintf("%.0f", $12)), $13 }' "$OUT/$1/phases-all.csv" | phase_titles
     echo '</tbody></table></div>'
 }
 
 operator_table() {
-    echo '<div class="wide"><table><thead><tr><th>Topology</th><th>Task</th><th>Command typed</th><th>Exit</th><th>Seconds</th></tr></thead><tbody>'
+    echo '<div class="wide"><table><thead><tr><th>Topology</th><th>Task</th><th>Command</th><th>Exit</th><th>Seconds</th></tr></thead><tbody>'
     for T in "${TOPOLOGIES[@]}"; do
         [ ! -s "$OUT/$T/operator.tsv" ] || escape <"$OUT/$T/operator.tsv" | awk -F'\t' -v t="$T" \
             '{ printf "<tr><td>%s</td><td>%s</td><td><code>%s</code></td><td>%s</td><td>%s</td></tr>\n", t, $1, $2, $3, $4 }'
@@ -116,7 +116,7 @@ operator_table() {
 }
 
 figures_table() {
-    echo '<div class="wide"><table><thead><tr><th>Figure</th><th>Topology</th><th>Value</th><th>What it is, and the line that computes it</th></tr></thead><tbody>'
+    echo '<div class="wide"><table><thead><tr><th>Figure</th><th>Topology</th><th>Value</th><th>Definition and command</th></tr></thead><tbody>'
     escape <"$OUT/figures.tsv" | awk -F'\t' '$3 != "-" { printf "<tr><td>%s</td><td>%s</td><td>%s %s</td><td>%s<br><code>%s</code></td></tr>\n", $1, $2, $3, $4 == "-" ? "" : $4, $5, $6 }'
     echo '</tbody></table></div>'
 }
@@ -131,13 +131,13 @@ lead() {
         function states(t) { return f["protocol.states", t] + f["protocol.phases", t] }
         END {
             if (("hub.available", "central") in f && ("hub.available", "ring") in f)
-                printf "With its hub dead, central answered %s of all requests, until the hub was started again; the ring, with its busiest node dead, answered %s. ", percent("hub.available", "central"), percent("hub.available", "ring")
+                printf "While its hub was down, central answered %s of all requests. While its busiest node was down, the ring answered %s. ", percent("hub.available", "central"), percent("hub.available", "ring")
             if (("whole.available", "central") in f && ("whole.available", "ring") in f)
-                printf "Over all phases, faults and all, the ring answered %s, central %s. ", percent("whole.available", "ring"), percent("whole.available", "central")
+                printf "Over the whole run, including all faults, the ring answered %s and central %s. ", percent("whole.available", "ring"), percent("whole.available", "central")
             if (f["protocol.lines", "central"] > 0)
-                printf "The price: to know which nodes are there the ring needs %d types of messages, %d states and %d lines of code, the centre %d, %d and %d", f["protocol.messages", "ring"], states("ring"), f["protocol.lines", "ring"], f["protocol.messages", "central"], states("central"), f["protocol.lines", "central"]
+                printf "The cost is complexity: the membership protocol of the ring needs %d message types, %d states and %d lines of code, while that of the hub needs %d, %d and %d", f["protocol.messages", "ring"], states("ring"), f["protocol.lines", "ring"], f["protocol.messages", "central"], states("central"), f["protocol.lines", "central"]
             if (f["control.bytes", "central"] > 0)
-                printf "; a node of the ring sends %.0f bytes a second for it in %.1f messages, one of central %.0f in %.1f", f["control.bytes", "ring"], f["control.messages", "ring"], f["control.bytes", "central"], f["control.messages", "central"]
+                printf ". For membership, each node sends %.0f bytes in %.1f messages per second in the ring, and %.0f bytes in %.1f messages in central", f["control.bytes", "ring"], f["control.messages", "ring"], f["control.bytes", "central"], f["control.messages", "central"]
             if (f["protocol.lines", "central"] > 0) print "."
         }' "$OUT/figures.tsv" | escape
 }
@@ -148,24 +148,24 @@ html() {
     cat "$HERE/report-setting.html"
     echo '<h2>Claims and verdicts</h2>'
     claims_table
-    echo "<p>$(etcd_words | escape) The centre here has no standby, by definition: what stands in for a dead hub must be decided without it, and that is what etcd does with a quorum among equals. Its gap is what a centre with elected successors costs.</p>"
+    echo "<p>$(etcd_words | escape) The hub in this experiment has no standby. Choosing a successor would need a leader election by a quorum of peers, as in etcd, so etcd's failover time shows what an elected hub would cost.</p>"
     if [ -s "$OUT/availability.svg" ]; then
-        echo '<h2>Answered requests over time</h2><p>Filled: the part of the requests that began in each tenth of a second and were answered. Grey bands: a fault is there, or nodes come or go.</p>'
+        echo '<h2>Answered requests over time</h2><p>The filled area is the percentage of requests answered, in buckets of 100 ms by start time. Grey bands mark faults and ring changes.</p>'
         echo "<figure>$(inline "$OUT/availability.svg")</figure>"
     fi
     for T in "${TOPOLOGIES[@]}"; do
         [ ! -s "$OUT/$T/phases-all.csv" ] || { echo "<h3>$T, phase by phase</h3>"; phases_table "$T"; }
     done
-    echo '<h2>Growth</h2>'
+    echo '<h2>Scalability</h2>'
     if [ -s "$OUT/growth-operations.svg" ]; then
-        echo '<p>The same node code in the simulator, with service times measured on real nodes. Both axes are logarithmic.</p>'
+        echo '<p>These plots come from the real node code in the simulator, with service times measured on real nodes. Both axes are logarithmic.</p>'
         echo "<figure class=\"pair\">$(inline "$OUT/growth-operations.svg")$(inline "$OUT/growth-control.svg")</figure>"
     else
         echo '<p>Not measured in this run.</p>'
     fi
-    echo '<h2>What an operator types</h2>'
+    echo '<h2>Operator commands</h2>'
     operator_table
-    echo '<details><summary>Every figure, and the line that computes it</summary><p>Run in the directory of this report, with <code>T</code> the topology, <code>SRC</code> the folder src of the project.</p>'
+    echo '<details><summary>All figures and the commands that compute them</summary><p>Run the commands in the directory of this report, with <code>T</code> set to the topology and <code>SRC</code> to the project's src directory.</p>'
     figures_table
     echo '</details>'
     cat "$HERE/report-foot.html"

@@ -23,11 +23,17 @@ until_second() {
         'BEGIN { left = begin + s - now; print (left > 0 ? left : 0) }')"
 }
 
+# Phase names are identifiers in the raw data. This filter turns them into the titles that readers see.
+phase_titles() {
+    sed 's/orders go out/injecting fault/; s/line cut/link down/; s/line mended/link restored/; s/network cut/network partition/
+        s/network mended/network healed/; s/two taken away/two nodes removed/'
+}
+
 # phase NAME: it begins now. Its time is on the clock of the histories.
 phase() {
     PHASE_BEGAN=$EPOCHREALTIME
     printf '%s\t%s\n' "$(kvbench clock)" "$1" >>"$OUT/$T/events.tsv"
-    progress "$1"
+    progress "$(phase_titles <<<"$1")"
 }
 
 # operator TASK WORDS...: what an operator would have to type to cluster.sh. Kept with its exit status and its seconds.
@@ -66,7 +72,7 @@ start_cluster() {
     export KV_NODES
     for level in sloppy strict; do
         kvbench --load --records $RECORDS --key-prefix "$level" "$([ $level = strict ] && echo --strict || echo --quiet)" \
-            --quiet --clients 8 --history "$OUT/$T/$level-load.jsonl" >/dev/null || die "$T: no load"
+            --quiet --clients 8 --history "$OUT/$T/$level-load.jsonl" >/dev/null || die "$T: the initial data could not be loaded"
     done
 }
 
@@ -242,7 +248,7 @@ check_histories() {
 
 # Before the load: nothing but what the nodes say to each other about membership.
 control_traffic() {
-    progress "control traffic without load"
+    progress "measuring idle control traffic"
     stats control-before.tsv
     kvbench clock >"$OUT/$T/control.ns"
     sleep "$SECONDS_QUIET"
@@ -254,7 +260,7 @@ control_traffic() {
 names() {
     local how=()
     [ "$T" = ring ] || how=(--any-node)
-    progress "$NAMES names changed"
+    progress "measuring the propagation of $NAMES updates"
     kvbench names --ops "$NAMES" --rate "$NAMES_RATE" --key-prefix name "${how[@]}" >"$OUT/$T/names.json" 2>>"$OUT/$T/load.log" || true
 }
 
@@ -287,7 +293,7 @@ death_is_noticed() {
 # The hub is dead and its disk is lost: what does a cluster still do, and what does an operator have to type?
 without_hub() {
     local next=$(($(sed -n 's/^NODES=//p' "$CLUSTER/cluster.conf") + 1))
-    progress "the hub is gone for good"
+    progress "simulating the permanent loss of the hub"
     cluster kill "$HUB" >/dev/null
     says 'a new client can put and get' new_client_works
     cluster kill "${OTHERS[3]}" >/dev/null
@@ -331,7 +337,7 @@ end_cluster() {
 run_topology() {
     T=$1
     mkdir -p "$OUT/$T"
-    progress "five nodes start"
+    progress "starting five nodes"
     start_cluster
     choose_nodes
     control_traffic
@@ -339,7 +345,7 @@ run_topology() {
     sleep 1
     "schedule_$LENGTH"
     stop_load
-    progress "the histories are checked"
+    progress "checking the histories"
     check_histories
     if [ "$LENGTH" = full ]; then
         names

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the table and the picture of a run of the contrast into scripts/labs.md, between its two marks:
+# Writes the table of a contrast run between the two marks in docs/benchmarks.md, and its picture to docs/images/:
 #   scripts/bench/contrast/table.sh [DIR]      (build/contrast)
 set -euo pipefail
 TOP=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
@@ -8,7 +8,12 @@ if ! [ -s "$DIR/claims.tsv" ] || ! [ -s "$DIR/availability.svg" ]; then
     echo "table.sh: no run of the contrast in $DIR" >&2
     exit 1
 fi
-cp "$DIR/availability.svg" "$TOP/scripts/bench/contrast/availability.svg"
+PAGE=$TOP/docs/benchmarks.md
+if ! grep -q '^<!-- contrast: begin' "$PAGE" || ! grep -q '^<!-- contrast: end -->' "$PAGE"; then
+    echo "table.sh: $PAGE lacks the marks '<!-- contrast: begin' and '<!-- contrast: end -->'" >&2
+    exit 1
+fi
+cp "$DIR/availability.svg" "$TOP/docs/images/availability.svg"
 awk -F'\t' '
     FILENAME ~ /contrast.tsv$/ { machine[$1] = $2; next }
     FILENAME ~ /claims.tsv$/ {
@@ -21,8 +26,8 @@ awk -F'\t' '
     /^<!-- contrast: begin/ {
         inside = 1
         printf "Measured %s at commit %s, %s processors (%s):\n\n", substr(machine["date"], 1, 10), machine["commit"], machine["processors"], machine["processor"]
-        print "![answered requests over time, three topologies](bench/contrast/availability.svg)\n"
+        print "![answered requests over time, three topologies](images/availability.svg)\n"
         print "| | claim | ring | central | directory | verdict |\n|---|---|---|---|---|---|"
         printf "%s", rows
-    }' "$DIR/contrast.tsv" "$DIR/claims.tsv" "$TOP/scripts/labs.md" >"$TOP/scripts/labs.md.new"
-mv "$TOP/scripts/labs.md.new" "$TOP/scripts/labs.md"
+    }' "$DIR/contrast.tsv" "$DIR/claims.tsv" "$PAGE" >"$PAGE.new"
+mv "$PAGE.new" "$PAGE"
