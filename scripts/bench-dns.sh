@@ -6,9 +6,10 @@ usage() {
     cat <<'TEXT'
 usage: scripts/bench-dns.sh [BIN] [--names N] [--seconds S]
 
-Makes a zone of N names (100000), gives it to kvdns (by a cluster of one node), to Knot DNS and to NSD, and asks each for S
-seconds (10) by dnsperf over UDP on loopback: questions for names that are there, and one in ten that is not. Each server has
-one processor, dnsperf the others. Those that are not installed are left out. BIN has the programs (build/release).
+Compares kvdns (on a one-node cluster) with Knot DNS and NSD; servers that are not installed are skipped. Each server gets
+a zone of N names (default: 100000) and one processor. On the other processors, dnsperf sends UDP queries over loopback
+for S seconds (default: 10); one query in ten is for a name that does not exist. BIN is the directory of the programs
+(default: build/release).
 
   make && scripts/bench-dns.sh
 TEXT
@@ -74,7 +75,7 @@ measure() {
     dnsperf -s 127.0.0.1 -p "$port" -d "$WORK/questions" -l "$SECONDS_EACH" -c 8 -q 200 >"$WORK/$name.out" 2>&1
     awk -v name="$name" -v kib="$begin" -v n="$NAMES" '
         /Queries per second/ { qps = $4 } /Average Latency/ { mean = $4 * 1e6 } /Queries lost/ { lost = $3 }
-        END { printf "%-8s %9.0f queries/s  %6.0f us mean  %5d lost  %6.1f MiB  %5.0f bytes a name\n", name, qps, mean, lost, kib / 1024, kib * 1024 / n }
+        END { printf "%-8s %9.0f queries/s  %6.0f us mean  %5d lost  %6.1f MiB  %5.0f bytes per name\n", name, qps, mean, lost, kib / 1024, kib * 1024 / n }
     ' "$WORK/$name.out"
     kill "$pid"
     wait "$pid" 2>/dev/null || true

@@ -7,28 +7,38 @@ usage() {
     cat <<'TEXT'
 usage: scripts/bench-peers.sh BIN_DIR [OPTIONS]
 
-  --rounds N      (5)              --seconds S    of each measurement (5)
-  --records N     keys (10000)     --only PATTERN comparisons whose name matches this extended regular expression
-  --puts N        into ours, of random keys, before the first round (0)
-  --restart       and then restart our nodes; they are measured 10 s later
-  --dir DIR       where all of them keep their data (build/bench-peers)
+Compares Gureum with Redis, Redis Cluster and etcd on this machine. Stores that are not installed are skipped.
 
-Ours: five nodes, N=3, R=W=2, --sync always, values of 100 bytes: a put is on two disks when it is acknowledged. "one
-handle" is a program with many requests in flight, "50 handles" stands for 50 programs. Redis has 50 connections, however
-many requests they carry. "by the gate": the same program and connections as Redis has, through one kvgate.
-Against, each where it is installed, all on this machine:
-  redis    one primary, two replicas, appendfsync always; a put is SET, then WAIT 1: on the primary's disk, and received
-           by a replica. "each": a WAIT for every SET; "batch": one for a client's 16. "hset", "queue", "lock": each
-           change of a hash, list or lock, by the gate and with WAIT 1; scripts/bench/steps-load.py. "told 9900": as "follow"
-           below, by keyspace notifications
-  cluster  Redis Cluster, three primaries and three replicas; a get asks the primary, as ours with R=1 asks one home
-  etcd     three members; a put is on two disks. Its load comes from scripts/bench/etcd-load.go (needs golang-go and
-           golang-etcd-server-dev); the others' from kvbench. "follow 100, 1000 a second": so many follow all keys while 1,000
-           a second are put. An op is a change that one of them is told of, and latencies count from its acknowledgement.
-           "follow 9900": ten for each of 990 prefixes; ours at a gate, by keyspace notifications
-A ratio above 1 is for us in ops/s, and against us in CPU; it is the median of the rounds' ratios.
+  --rounds N      number of rounds (default: 5)
+  --seconds S     length of each measurement (default: 5)
+  --records N     number of keys (default: 10000)
+  --only PATTERN  run only comparisons whose name matches this extended regular expression
+  --puts N        age Gureum's store with N puts of random keys before the first round (default: 0)
+  --restart       then restart Gureum's nodes, and wait 10 s before measuring
+  --dir DIR       data directory of all stores (default: build/bench-peers)
 
-A store that has been in use, where nothing is as it was just after loading:
+The stores:
+  ours     Gureum with five nodes, N=3, R=W=2, --sync always and 100-byte values. An acknowledged put is on two disks.
+  redis    One primary and two replicas with appendfsync always, and 50 connections. A put is SET followed by WAIT 1,
+           so it is on the primary's disk and has reached one replica.
+  cluster  Redis Cluster with three primaries and three replicas. A get reads the primary, comparable to R=1.
+  etcd     Three members. An acknowledged put is on two disks. Its load generator is scripts/bench/etcd-load.go, which
+           needs golang-go and golang-etcd-server-dev; the other stores use kvbench.
+
+Terms in the names of the comparisons:
+  one handle         one program with many requests in flight; "50 handles" models 50 programs
+  by the gate        the same program and connections as for Redis, through one kvgate
+  each, batch        one WAIT per SET, or one per pipeline of 16
+  hset, queue, lock  changes to a hash, list or lock, through the gateway and with WAIT 1 (scripts/bench/steps-load.py)
+  follow 100         100 watchers of all keys, with 1,000 puts per second. Each notification counts as an operation,
+                     and latency is measured from the put's acknowledgement
+  follow 9900,       ten watchers for each of 990 prefixes; Gureum and Redis use keyspace notifications
+  told 9900
+
+Each ratio is Gureum's result divided by the other store's, as the median over the rounds. Above 1 is better for ops/s
+and worse for CPU time.
+
+To measure a store that has been in use, rather than a freshly loaded one:
   scripts/bench-peers.sh build/release --records 1000000 --puts 2000000 --only 'get 50 R=.*one handle'
 TEXT
 }
@@ -115,7 +125,7 @@ ETCD_AT='' ETCD_GO=/usr/share/gocode
 etcd_can() {
     command -v etcd >/dev/null || { echo "etcd: not installed" >&2; return 1; }
     command -v go >/dev/null && [ -d "$ETCD_GO/src/go.etcd.io/etcd/clientv3" ] ||
-        { echo "etcd: no load generator without golang-go and golang-etcd-server-dev" >&2; return 1; }
+        { echo "etcd: the load generator needs golang-go and golang-etcd-server-dev" >&2; return 1; }
     GO111MODULE=off GOPATH=$ETCD_GO GOCACHE=$DIR/go go build -o "$DIR/etcd-load" scripts/bench/etcd-load.go ||
         { echo "etcd: scripts/bench/etcd-load.go does not build" >&2; return 1; }
 }

@@ -7,30 +7,36 @@ usage() {
     cat <<'TEXT'
 usage: scripts/bench.sh BIN_DIR [OPTIONS]
 
-Five nodes, three replicas, R=W=2, values of 100 bytes. Puts and gets of 1 client, 50 clients, and 50 clients with
-16 operations in flight each; gets with R=1; YCSB's workload a. Medians of the rounds, which take turns.
+Benchmarks a local cluster of five nodes with N=3, R=W=2 and 100-byte values. It measures puts and gets with 1 client,
+50 clients, and 50 clients with 16 operations in flight each; gets with R=1; and YCSB workload A. The measurements are
+interleaved in rounds, and the medians are reported.
 
-  --rounds N      (5)              --seconds S    of each measurement (5; --entropy: 10; the loss of --gossip: 120,
-                                                  its rest a quarter)
-  --records N     keys (10000)     --sync MODE    always, interval or none (always)
-  --only PATTERN  only measurements whose name matches this extended regular expression; of --gossip: which nodes
-  --million       then load 1,000,000 keys: memory, the join of a sixth node, the start after SIGKILL
-  --gossip        instead: what gossip sends at rest; how long after SIGKILL, of each node in each round, the others
-                  know; members called dead, though alive, while 25 % of packets are lost
-  --entropy       instead: puts of 50 clients while anti-entropy is off, as by default, and never pauses; each turn on
-                  a cluster of its own
-  --keys          instead: a cluster with keys against one without, in turns
-  --copies        instead: a node is killed, and how long until the others have made its copies anew, beside 1000
-                  operations a second; --value-size BYTES (100) and --records say how much it has
-  --heavy         with --copies, for many GiB: the node is a home of nearly every key, and its data is deleted when it is
-                  dead, so that the disk needs room for three times its rows, not six
-  --cold          instead: gets of one program while a tenth of the rows fit in the nodes' memory, beside what fio reads
-                  from the same disk; --value-size (1000) and --records (1500000) then take some GiB
-  --json          print JSON, an object a line
-  --dir DIR       where the nodes keep their data (build/bench)
+Options:
+  --rounds N      number of rounds (default: 5)
+  --seconds S     length of each measurement (default: 5; 10 with --entropy; with --gossip, 120 of packet loss and a
+                  quarter of that idle)
+  --records N     number of keys (default: 10000)
+  --sync MODE     always (default), interval or none
+  --only PATTERN  run only measurements whose name matches this extended regular expression; with --gossip, it selects
+                  the nodes to kill
+  --million       afterwards load 1,000,000 keys, and measure memory, adding a sixth node, and restart after SIGKILL
+  --json          print JSON lines
+  --dir DIR       data directory of the nodes (default: build/bench)
 
-"server us" is the CPU time of all nodes for one operation, "client us" that of kvbench. Two processes that share a
-core or do not make two different latencies of one client: look at their spread.
+Other benchmarks, which run instead of the default one:
+  --gossip        idle gossip traffic, failure detection time after SIGKILL, and false positives at 25 % packet loss
+  --entropy       puts of 50 clients with anti-entropy off, at its default rate and running continuously, each on its
+                  own cluster
+  --keys          the cost of TLS: alternates between a cluster with TLS and one without
+  --copies        re-replication time after a node is killed, under 1000 operations per second. --value-size BYTES
+                  (default: 100) and --records set the amount of data
+  --heavy         with --copies, for many GiB: the killed node is a replica of nearly every key, and its data is then
+                  deleted, so that the disk needs three times the size of its data instead of six
+  --cold          gets of one program while only a tenth of the data fits in memory, compared with fio on the same disk.
+                  The defaults of --value-size (1000) and --records (1500000) need several GiB
+
+"server us" is the CPU time of all nodes per operation, and "client us" is that of kvbench. The latency of a single
+client depends on whether it shares a core with the node, so check the spread between rounds.
 TEXT
 }
 

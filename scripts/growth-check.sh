@@ -7,21 +7,22 @@ usage() {
     cat <<'TEXT'
 usage: scripts/growth-check.sh BIN_DIR [OPTIONS]
 
-Starts three and then five nodes, has 50 clients put and get as fast as they can (one and 16 operations of each in
-flight), and takes down what that costs: processor time of the nodes' loops and of their storage threads, messages,
-reads and writes of sockets, rows written and read, batches. From all of it together follow the service times that
-`kvsim growth` wants. With these, and as many cores as here, it simulates the same; printed are both throughputs and
-their ratio. The throughput itself is never fitted.
+Validates the model of `kvsim growth` against real nodes. It starts three and then five nodes, and runs 50 clients at full
+speed with 1 and with 16 operations in flight each. It records the CPU time of the event loops and storage threads, and
+counts messages, socket calls, rows and batches. From these it fits the service times of `kvsim growth`, simulates the
+same load on the same number of cores, and prints both throughputs and their ratio. Throughput itself is never fitted.
 
-  --topology NAME ring, central or directory (ring)
-  --nodes N,...   sizes (3,5)          --seconds S    of each measurement (5)
-  --clients C     (50)                 --records N    keys (10000)
-  --limit PERCENT leave with 1 when a ratio is further from 1 (30)
-  --json          print JSON, an object a line
-  --dir DIR       where the nodes keep their data (build/growth)
+  --topology NAME  ring (default), central or directory
+  --nodes N,...    cluster sizes (default: 3,5)
+  --seconds S      length of each measurement (default: 5)
+  --clients C      number of clients (default: 50)
+  --records N      number of keys (default: 10000)
+  --limit PERCENT  exit with 1 if a ratio differs from 1 by more than this (default: 30)
+  --json           print JSON lines
+  --dir DIR        data directory of the nodes (default: build/growth)
 
-Needs a quiet machine: "cores used" says how many the nodes and kvbench had; where it is far below the machine's
-while the simulated nodes are busy, others took them.
+Run it on an idle machine. The column "cores used" counts the cores that the nodes and kvbench got. If it is far below
+the machine's core count while the simulated nodes are busy, other processes disturbed the measurement.
 TEXT
 }
 

@@ -62,7 +62,7 @@ measure_cold() {
     for r in 1 2; do
         fact "R=$r: reads of the store a get" "median, least, most" $(ratio 1 "reads R=$r" "get R=$r")
         if ratio 1 "reads R=$r" "get R=$r" | awk '{ exit $1 >= 0.5 }'; then
-            echo "R=$r: most gets came from memory, and say nothing of the disk: it takes more --records" >&2
+            echo "R=$r: most gets came from memory, so the disk was not measured; increase --records" >&2
         elif [ -e "$RESULTS/disk" ]; then
             fact "R=$r: gets over the disk's reads" "median, least, most" $(ratio 1 "get R=$r" disk)
         fi

@@ -3,7 +3,7 @@
 
 kill_one() {
     scripts/cluster.sh kill 2 --dir "$DIR" >/dev/null && scripts/cluster.sh wait dead 2 --dir "$DIR" >/dev/null ||
-        die "n2 is not seen dead"
+        die "the other nodes did not detect the failure of n2"
     [ -z "$HEAVY" ] || rm -r "$DIR/n2/data"
 }
 
@@ -16,7 +16,7 @@ until_whole() {
 }
 
 measure_copies() {
-    [ -z "$HEAVY" ] || "$BIN/kvcli" node weight n2 16 >/dev/null 2>&1 || die "n2 does not get more weight"
+    [ -z "$HEAVY" ] || "$BIN/kvcli" node weight n2 16 >/dev/null 2>&1 || die "could not increase the weight of n2"
     bench --load ${HEAVY:+--in-order} --value-size "$VALUE_SIZE" --clients 16 --pipeline 16 --ops 1 >/dev/null
     until_whole
     fact "n2 has on its disk" MiB "$(du -sm "$DIR/n2" | cut -f1)"

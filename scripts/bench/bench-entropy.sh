@@ -16,7 +16,7 @@ settle() { # NAME
     sleep 8
     [ "$1" != off ] || return 0
     until [ "$(stat_sum entropy_partitions_compared)" -ge "$(stat_sum ring_partitions_owned)" ]; do
-        [ $SECONDS -lt $deadline ] || die "nothing is compared"
+        [ $SECONDS -lt $deadline ] || die "anti-entropy did not start"
         sleep 0.2
     done
 }

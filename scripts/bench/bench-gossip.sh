@@ -29,7 +29,7 @@ until_rest() {
     # shellcheck disable=SC2046
     scripts/cluster.sh wait alive $(seq "$NODE_COUNT") --dir "$DIR" >/dev/null
     until [ "$(stat_sum swim_awareness)" = 0 ]; do
-        [ $SECONDS -lt $deadline ] || die "the nodes do not come to rest"
+        [ $SECONDS -lt $deadline ] || die "the nodes did not become idle"
         sleep 0.2
     done
 }
@@ -49,7 +49,7 @@ measure_kill() {
     at=$(date +%s%3N)
     kill -KILL "$(<"$DIR/n$1/pid")"
     until known=$(deaths_since "$at" "$1") && [ "$(wc -l <<<"$known")" = $((NODE_COUNT - 1)) ]; do
-        [ $SECONDS -lt $deadline ] || die "not all know that n$1 is dead"
+        [ $SECONDS -lt $deadline ] || die "not all nodes detected the failure of n$1"
         sleep 0.1
     done
     echo "${known%%$'\n'*} ${known##*$'\n'}" >>"$RESULTS/.kills"

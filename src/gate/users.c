@@ -95,7 +95,8 @@ int users_reload(struct users *u, char error[320])
         if (!more || !take_line(line, &more[count])) {
             free(more ? more : all);
             fclose(f);
-            (void)snprintf(error, 320, "%.250s, line %u: not as 'gureum keys user' writes it", u->path,
+            (void)snprintf(error, 320,
+                           "%.250s, line %u: invalid entry; create entries with 'gureum certs user'", u->path,
                            number);
             return KV_E_INVALID;
         }
@@ -233,7 +234,7 @@ void users_check(struct users *u, uv_loop_t *loop, const char *address, struct b
     const struct identity *who = remembered(u, tag, now);
     if (who || !c || (s && s->until_ms > now) || buf_set(&c->password, password) != KV_OK) {
         free(c);
-        done(who, who ? "" : "a wrong password of this user came from this address; wait a while", arg);
+        done(who, who ? "" : "a recent login of this user from this address failed; retry later", arg);
         return;
     }
     *c = (struct check){.users = u, .version = u->version, .password = c->password, .done = done, .arg = arg};
@@ -264,7 +265,7 @@ int users_print_line(const char *name, const char *role, const char *prefix)
     bool whole = fgets(password, sizeof password, stdin) && (strchr(password, '\n') || feof(stdin));
     password[whole ? strcspn(password, "\r\n") : 0] = 0;
     if (!password[0] || password_make(bytes_str(password), salt, hash) != KV_OK) {
-        fprintf(stderr, "kvgate: a password is one line on standard input\n");
+        fprintf(stderr, "kvgate: expected a password as one line on standard input\n");
         return 2;
     }
     printf("%s:%s:%s:", name, role, prefix);

@@ -43,7 +43,8 @@ static void joiner_dies(struct run *r)
     expect_value(r, "key", "after", true);
 }
 const struct scenario scenario_joiner_dies = {
-    "joiner_dies", "a joining node dies: the change is undone, and made when it is back", 5, joiner_dies};
+    "joiner_dies", "a joining node crashes; the change is rolled back, and completes when the node returns",
+    5, joiner_dies};
 
 static void source_dies(struct run *r)
 {
@@ -57,8 +58,8 @@ static void source_dies(struct run *r)
     expect_value(r, "key", "before", true);
     start(r, source);
 }
-const struct scenario scenario_source_dies = {"source_dies", "a source dies: the others hand over", 5,
-                                              source_dies};
+const struct scenario scenario_source_dies = {
+    "source_dies", "a streaming source crashes, and the other replicas stream instead", 5, source_dies};
 
 static void proposer_dies(struct run *r)
 {
@@ -71,7 +72,7 @@ static void proposer_dies(struct run *r)
     start(r, 1);
 }
 const struct scenario scenario_proposer_dies = {
-    "proposer_dies", "the proposer of the steps dies after the first", 5, proposer_dies};
+    "proposer_dies", "the proposer of a ring change crashes after the first step", 5, proposer_dies};
 
 static void displaced_home_dies_in_switch(struct run *r)
 {
@@ -86,7 +87,7 @@ static void displaced_home_dies_in_switch(struct run *r)
     start(r, home);
 }
 const struct scenario scenario_displaced_home_dies_in_switch = {
-    "displaced_home_dies_in_switch", "an old home dies after the new ones are read", 5,
+    "displaced_home_dies_in_switch", "an old replica crashes after reads have moved to the new replicas", 5,
     displaced_home_dies_in_switch};
 
 static void make_far(struct run *r, uint32_t from, uint32_t to)
@@ -146,7 +147,8 @@ static void switch_half_known(struct run *r)
         expect_value(r, key, "value", true);
 }
 const struct scenario scenario_switch_half_known = {
-    "switch_half_known", "two are cut off when the first goes on to SWITCH", 5, switch_half_known};
+    "switch_half_known", "two nodes are unreachable when the first node enters the SWITCH phase", 5,
+    switch_half_known};
 
 static void make_deaf(struct run *r, uint32_t nodes, uint32_t node)
 {
@@ -174,7 +176,7 @@ static void given_up_and_joiner_lost(struct run *r)
 }
 const struct scenario scenario_given_up_and_joiner_lost = {
     "given_up_and_joiner_lost",
-    "an old home is given up for the change, and then the new one is lost for good", 3,
+    "a ring change proceeds without an old replica, and then the new replica is lost", 3,
     given_up_and_joiner_lost};
 
 /* Of those that decide on the next step one is given up, and one lost: two are left, or one and the node that joins. */
@@ -196,10 +198,10 @@ static void given_up_and_another_lost(struct run *r)
 }
 const struct scenario scenario_given_up_and_another_lost = {
     "given_up_and_another_lost",
-    "of four members one is given up for a change, and then another one lost for good", 4,
+    "a ring change proceeds without one of four members, and then another is lost", 4,
     given_up_and_another_lost};
 const struct scenario scenario_joiner_decides = {
-    "joiner_decides", "of three members one is given up for a join, and then another one lost for good", 3,
+    "joiner_decides", "a join proceeds without one of three members, and then another is lost", 3,
     given_up_and_another_lost};
 
 /* A key of the first partition that `node` is no home of. */
@@ -247,8 +249,8 @@ static void source_behind(struct run *r)
     expect_value(r, key, "meanwhile", true);
 }
 const struct scenario scenario_source_behind = {
-    "source_behind", "a source takes a put after it was asked for rows, and before it knows of the change", 4,
-    source_behind};
+    "source_behind", "a source accepts a put after streaming has begun, but before it learns of the change",
+    4, source_behind};
 
 /* Alone it has one home of three at most, whatever ring it believes in. */
 static void old_epoch_reader(struct run *r)
@@ -274,7 +276,8 @@ static void old_epoch_reader(struct run *r)
            "and the newest when it is back");
 }
 const struct scenario scenario_old_epoch_reader = {
-    "old_epoch_reader", "a home is cut off during a whole change, and asked meanwhile", 5, old_epoch_reader};
+    "old_epoch_reader", "a replica is partitioned off during a whole ring change, and is queried meanwhile",
+    5, old_epoch_reader};
 
 /* Three changes, and in each another one dies as soon as it has sent some number of messages. The seeds
  * 1 to 400 have every number, a few seeds have numbers far apart. */
@@ -305,5 +308,5 @@ static void killed_at_message(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_killed_at_message = {
-    "killed_at_message", "a joining node, a proposer or a source is killed after so many messages", 5,
-    killed_at_message};
+    "killed_at_message", "a joining node, a proposer or a source is killed after a random number of messages",
+    5, killed_at_message};

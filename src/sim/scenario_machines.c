@@ -24,7 +24,8 @@ static void clock_runs_ahead(struct run *r)
     expect_value(r, "key", "again", true);
 }
 const struct scenario scenario_clock_runs_ahead = {
-    "clock_runs_ahead", "a node's wall clock is ten seconds ahead, and is set right", 5, clock_runs_ahead};
+    "clock_runs_ahead", "a node's wall clock is ten seconds ahead, and is then corrected", 5,
+    clock_runs_ahead};
 
 static void clock_jumps_back(struct run *r)
 {
@@ -64,7 +65,7 @@ static void clocks_set_right(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_clocks_set_right = {
-    "clocks_set_right", "four of five clocks are wrong when a node connects, and are set right", 5,
+    "clocks_set_right", "four of five clocks are wrong when a node connects, and are then corrected", 5,
     clocks_set_right};
 
 static void slow_disk_story(struct run *r)
@@ -79,7 +80,7 @@ static void slow_disk_story(struct run *r)
     expect_never_dead(r, 3);
     expect_value(r, "key", "odd", true);
 }
-const struct scenario scenario_slow_disk = {"slow_disk", "one disk takes up to 400 ms an operation", 5,
+const struct scenario scenario_slow_disk = {"slow_disk", "one disk takes up to 400 ms per operation", 5,
                                             slow_disk_story};
 
 static void full_disk_story(struct run *r)
@@ -120,5 +121,5 @@ static void disk_wiped(struct run *r)
     expect_put(r, "key", "new", true);
     expect_value(r, "key", "new", true);
 }
-const struct scenario scenario_disk_wiped = {"disk_wiped", "a home comes back with a blank disk", 5,
+const struct scenario scenario_disk_wiped = {"disk_wiped", "a replica returns with an empty disk", 5,
                                              disk_wiped};

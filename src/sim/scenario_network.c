@@ -42,8 +42,7 @@ static void cut_off_homes(struct run *r)
         expect_value(r, keys[i], "in the majority", false);
 }
 const struct scenario scenario_cut_off_homes = {
-    "cut_off_homes", "two nodes were cut off, and are asked as soon as they can be reached", 5,
-    cut_off_homes};
+    "cut_off_homes", "two nodes are queried immediately after a network partition heals", 5, cut_off_homes};
 
 static void flaky_link(struct run *r)
 {
@@ -62,7 +61,7 @@ static void flaky_link(struct run *r)
     expect_never_dead(r, 1);
     expect_never_dead(r, 2);
 }
-const struct scenario scenario_flaky_link = {"flaky_link", "one link comes and goes, and loses much", 5,
+const struct scenario scenario_flaky_link = {"flaky_link", "one link flaps and loses many packets", 5,
                                              flaky_link};
 
 static void one_way_link(struct run *r)
@@ -75,8 +74,8 @@ static void one_way_link(struct run *r)
     expect_put(r, "key", "value", true);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_one_way_link = {
-    "one_way_link", "nothing gets from one node to another; all else does", 5, one_way_link};
+const struct scenario scenario_one_way_link = {"one_way_link", "one link fails in one direction only", 5,
+                                               one_way_link};
 
 static void ring_of_neighbours(struct run *r)
 {

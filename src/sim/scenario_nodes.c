@@ -24,7 +24,7 @@ static void two_die_one_returns(struct run *r)
     expect_value(r, "greeting", "four", true);
 }
 const struct scenario scenario_two_die_one_returns = {
-    "two_die_one_returns", "two of three homes die; sloppy puts go on, and one returns", 5,
+    "two_die_one_returns", "two of three replicas crash; sloppy puts continue, and one replica returns", 5,
     two_die_one_returns};
 
 static void rolling_restart(struct run *r)
@@ -40,7 +40,7 @@ static void rolling_restart(struct run *r)
     expect_value(r, "during", "odd", true);
 }
 const struct scenario scenario_rolling_restart = {
-    "rolling_restart", "one node after the other is stopped and started under load", 5, rolling_restart};
+    "rolling_restart", "the nodes restart one after another under load", 5, rolling_restart};
 
 static void pause_and_refute(struct run *r)
 {
@@ -53,7 +53,7 @@ static void pause_and_refute(struct run *r)
     expect_value(r, "key", "meanwhile", true);
 }
 const struct scenario scenario_pause_and_refute = {
-    "pause_and_refute", "a node stands still until it is called dead, goes on and refutes it", 5,
+    "pause_and_refute", "a node is paused until it is declared dead, then resumes and refutes that", 5,
     pause_and_refute};
 
 static void homes_stand_still(struct run *r)
@@ -72,7 +72,7 @@ static void homes_stand_still(struct run *r)
 }
 const struct scenario scenario_homes_stand_still = {
     "homes_stand_still",
-    "all homes of a key stand still for 0.8 s while it is read; it is not said to be absent", 5,
+    "all replicas of a key pause for 0.8 s during a read, which must not report it absent", 5,
     homes_stand_still};
 
 static void all_lose_power(struct run *r)
@@ -92,7 +92,7 @@ static void all_lose_power(struct run *r)
     expect_value(r, "other", "kept too", true);
 }
 const struct scenario scenario_all_lose_power = {
-    "all_lose_power", "every machine loses power at once; what was acknowledged is there", 5, all_lose_power};
+    "all_lose_power", "every machine loses power at once; acknowledged writes survive", 5, all_lose_power};
 
 static void start_all(struct run *r)
 {
@@ -144,7 +144,7 @@ static void all_move_at_once(struct run *r)
     expect_value(r, "key", "kept", true);
 }
 const struct scenario scenario_all_move_at_once = {
-    "all_move_at_once", "all nodes come back at other addresses; each is told one of them", 5,
+    "all_move_at_once", "all nodes restart at new addresses, and each knows one of those addresses", 5,
     all_move_at_once};
 
 /* The name leads to any node that runs, and often to the one that dials it. */
@@ -163,7 +163,7 @@ static void all_behind_one_name(struct run *r)
 }
 const struct scenario scenario_all_behind_one_name = {
     "all_behind_one_name",
-    "all nodes come back at other addresses, and one knows only a host name that stands for all", 3,
+    "all nodes restart at new addresses; one knows only a host name that resolves to all", 3,
     all_behind_one_name};
 
 static void deleted_while_away(struct run *r)
@@ -183,7 +183,7 @@ static void deleted_while_away(struct run *r)
     expect_absent(r, "secret");
 }
 const struct scenario scenario_deleted_while_away = {
-    "deleted_while_away", "a key is deleted while a home of it is away", 5, deleted_while_away};
+    "deleted_while_away", "a key is deleted while one of its replicas is down", 5, deleted_while_away};
 
 #define MISSED 24
 
@@ -214,7 +214,8 @@ static void two_catch_up(struct run *r)
     }
 }
 const struct scenario scenario_two_catch_up = {
-    "two_catch_up", "two of three homes return, and are not believed before they have what they missed", 5,
+    "two_catch_up",
+    "two of three replicas return, and their \"not found\" counts only after they have caught up", 5,
     two_catch_up};
 
 /* Three seeds in a row: each is cut off by itself; they still reach each other; they stand still. */
@@ -249,5 +250,6 @@ static void back_before_they_know(struct run *r)
                "their word proves nothing");
 }
 const struct scenario scenario_back_before_they_know = {
-    "back_before_they_know", "two homes are away too shortly to call others dead, and are not believed", 5,
+    "back_before_they_know",
+    "two replicas are down too briefly to declare others dead, and must still catch up", 5,
     back_before_they_know};

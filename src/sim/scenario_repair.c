@@ -20,7 +20,7 @@ static void damaged_store_repaired(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_damaged_store_repaired = {
-    "damaged_store_repaired", "two of three homes lose a row unnoticed; it is never read", 5,
+    "damaged_store_repaired", "two of three replicas silently lose a row that is never read", 5,
     damaged_store_repaired};
 
 static void torn_home_refilled(struct run *r)
@@ -41,7 +41,7 @@ static void torn_home_refilled(struct run *r)
     expect_value(r, "key", "two", true);
 }
 const struct scenario scenario_torn_home_refilled = {
-    "torn_home_refilled", "one of the two homes that have a put loses it with a block of its disk", 5,
+    "torn_home_refilled", "one of the two replicas that have a put loses it to a bad disk block", 5,
     torn_home_refilled};
 
 static void doubted_homes_read(struct run *r)
@@ -58,8 +58,8 @@ static void doubted_homes_read(struct run *r)
     expect_value(r, "key", "value", false);
 }
 const struct scenario scenario_doubted_homes_read = {
-    "doubted_homes_read", "two of three homes do not know whether they lack rows; what they have is found", 5,
-    doubted_homes_read};
+    "doubted_homes_read", "two of three replicas may be missing rows; the rows that they have stay readable",
+    5, doubted_homes_read};
 
 static void torn_home_alone(struct run *r)
 {
@@ -82,7 +82,8 @@ static void torn_home_alone(struct run *r)
     expect(r, status != KV_OK || strcmp(value, "two") == 0, "the old value is not the answer");
 }
 const struct scenario scenario_torn_home_alone = {
-    "torn_home_alone", "a home that has lost a put is left with one that has missed it", 5, torn_home_alone};
+    "torn_home_alone", "a replica that lost a put is left with only a replica that missed that put", 5,
+    torn_home_alone};
 
 static void torn_home_waits(struct run *r)
 {
@@ -105,8 +106,9 @@ static void torn_home_waits(struct run *r)
     expect_value(r, "key", "value", false);
 }
 const struct scenario scenario_torn_home_waits = {
-    "torn_home_waits", "a home has lost all it had, and needs one that is dead to know that it has it back",
-    5, torn_home_waits};
+    "torn_home_waits",
+    "a replica loses all its data, and needs a dead node to confirm that repair is complete", 5,
+    torn_home_waits};
 
 static void torn_source(struct run *r)
 {
@@ -117,7 +119,7 @@ static void torn_source(struct run *r)
     expect_members(r, 6, 120000);
 }
 const struct scenario scenario_torn_source = {
-    "torn_source", "a node joins while one that it would take rows from has lost all of its", 5, torn_source};
+    "torn_source", "a node joins while one of its streaming sources has lost all its rows", 5, torn_source};
 
 static void torn_leaver(struct run *r)
 {
@@ -138,7 +140,7 @@ static void torn_leaver(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_torn_leaver = {
-    "torn_leaver", "a node that leaves has lost what it keeps for another", 5, torn_leaver};
+    "torn_leaver", "a leaving node has lost the rows that it held for another node", 5, torn_leaver};
 
 static void tombstones_purged(struct run *r)
 {
@@ -151,7 +153,8 @@ static void tombstones_purged(struct run *r)
     expect_value(r, "key", "again", true);
 }
 const struct scenario scenario_tombstones_purged = {
-    "tombstones_purged", "a key is deleted, and after a while no store knows of it", 5, tombstones_purged};
+    "tombstones_purged", "a key is deleted, and its tombstone is later garbage-collected everywhere", 5,
+    tombstones_purged};
 
 static void purge_waits_for_the_absent(struct run *r)
 {
@@ -170,9 +173,9 @@ static void purge_waits_for_the_absent(struct run *r)
     expect_rows(r, "key", 0, 2 * PURGED_MS);
     expect_absent(r, "key");
 }
-const struct scenario scenario_purge_waits_for_the_absent = {"purge_waits_for_the_absent",
-                                                             "nothing is purged before all have answered", 5,
-                                                             purge_waits_for_the_absent};
+const struct scenario scenario_purge_waits_for_the_absent = {
+    "purge_waits_for_the_absent", "no tombstone is garbage-collected until all nodes have answered", 5,
+    purge_waits_for_the_absent};
 
 static void home_misses_delete(struct run *r)
 {
@@ -189,8 +192,8 @@ static void home_misses_delete(struct run *r)
     expect_absent(r, "key");
 }
 const struct scenario scenario_home_misses_delete = {
-    "home_misses_delete", "a home is cut off during a delete and longer than a purge takes", 5,
-    home_misses_delete};
+    "home_misses_delete", "a replica is partitioned off from before a delete until garbage collection is due",
+    5, home_misses_delete};
 
 static void clients_miss_a_home(struct run *r)
 {
@@ -214,7 +217,8 @@ static void clients_miss_a_home(struct run *r)
     expect_absent(r, "key");
 }
 const struct scenario scenario_clients_miss_a_home = {
-    "clients_miss_a_home", "clients do not reach one home, and their put arrives there after the purge", 5,
+    "clients_miss_a_home",
+    "a client's put reaches one replica only after the tombstone was garbage-collected", 5,
     clients_miss_a_home};
 
 /* Each is stood in for before the next dies: in the end none of the homes is left. */
@@ -244,5 +248,5 @@ static void homes_die_one_by_one(struct run *r)
     expect_rows(r, "key", 3, 60000);
 }
 const struct scenario scenario_homes_die_one_by_one = {
-    "homes_die_one_by_one", "all homes of a key die, but others made copies in time", 5,
+    "homes_die_one_by_one", "all replicas of a key crash in turn, but re-replication saves the key", 5,
     homes_die_one_by_one};

@@ -15,7 +15,7 @@ static void join_under_load(struct run *r)
     expect(r, ring_owned(sim_ring(sim_of(r)), sim_member(sim_of(r), joiner)) > 0, "it has a share");
     expect_value(r, "key", "meanwhile", true);
 }
-const struct scenario scenario_join_under_load = {"join_under_load", "a node joins while clients work", 5,
+const struct scenario scenario_join_under_load = {"join_under_load", "a node joins under load", 5,
                                                   join_under_load};
 
 static void leave_under_load(struct run *r)
@@ -34,8 +34,7 @@ static void leave_under_load(struct run *r)
     expect_value(r, "key", "meanwhile", true);
 }
 const struct scenario scenario_leave_under_load = {
-    "leave_under_load", "two homes of a key leave, one after the other, while clients work", 5,
-    leave_under_load};
+    "leave_under_load", "two replicas of a key leave one after the other under load", 5, leave_under_load};
 
 static void three_joins_at_once(struct run *r)
 {
@@ -46,8 +45,9 @@ static void three_joins_at_once(struct run *r)
     expect_members(r, 8, 300000);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_three_joins_at_once = {"three_joins_at_once", "three nodes join: they queue",
-                                                      5, three_joins_at_once};
+const struct scenario scenario_three_joins_at_once = {
+    "three_joins_at_once", "three nodes join at once, and their ring changes are queued", 5,
+    three_joins_at_once};
 
 static void remove_dead(struct run *r)
 {
@@ -65,8 +65,8 @@ static void remove_dead(struct run *r)
     crash(r, at[0]);
     expect_value(r, "key", "value", true);
 }
-const struct scenario scenario_remove_dead = {"remove_dead", "a machine is lost for ever, and removed", 5,
-                                              remove_dead};
+const struct scenario scenario_remove_dead = {"remove_dead", "a machine is lost permanently and is removed",
+                                              5, remove_dead};
 
 static void replace_wiped(struct run *r)
 {
@@ -83,7 +83,7 @@ static void replace_wiped(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_replace_wiped = {
-    "replace_wiped", "a home loses its disk and is replaced by itself, under its old name", 5, replace_wiped};
+    "replace_wiped", "a replica loses its disk and rejoins under its old name", 5, replace_wiped};
 
 static void store_restored(struct run *r)
 {
@@ -102,7 +102,8 @@ static void store_restored(struct run *r)
     expect_value(r, "key", "new", true);
 }
 const struct scenario scenario_store_restored = {
-    "store_restored", "a home is put back to a backup, is refused and joins as new", 5, store_restored};
+    "store_restored", "a replica restored from an old disk image is refused, and rejoins as a new node", 5,
+    store_restored};
 
 static void one_to_five_and_back(struct run *r)
 {

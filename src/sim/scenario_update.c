@@ -90,7 +90,8 @@ static void promiser_restarts(struct run *r)
         expect_in_the_end(r, &d, "one");
 }
 const struct scenario scenario_promiser_restarts = {
-    "promiser_restarts", "two nodes update a key at once, and the home that knows of both is restarted", 5,
+    "promiser_restarts",
+    "two nodes write a key conditionally at once, and the replica that saw both restarts", 5,
     promiser_restarts};
 
 static void late(struct run *r, uint32_t from, uint32_t to)
@@ -129,7 +130,7 @@ static void undecided_row_repaired(struct run *r)
 }
 const struct scenario scenario_undecided_row_repaired = {
     "undecided_row_repaired",
-    "a row that one home has taken is brought to another, which has promised not to", 5,
+    "repair copies an undecided Paxos value to a replica that promised to reject it", 5,
     undecided_row_repaired};
 
 static void slow_home_is_updated(struct run *r)
@@ -141,7 +142,7 @@ static void slow_home_is_updated(struct run *r)
     expect_rows(r, "list", 3, 5 * SLOW_MS);
 }
 const struct scenario scenario_slow_home_is_updated = {
-    "slow_home_is_updated", "a home is told of an update before its disk has noted a promise", 5,
+    "slow_home_is_updated", "a replica receives a conditional write before its Paxos promise is on disk", 5,
     slow_home_is_updated};
 
 static const struct sim_reply *append_again(struct run *r, const struct duel *d, uint32_t home,
@@ -170,5 +171,5 @@ static void update_comes_again(struct run *r)
            "each is made once");
 }
 const struct scenario scenario_update_comes_again = {
-    "update_comes_again", "an update whose node has died is sent to another, and then its first copy comes",
-    5, update_comes_again};
+    "update_comes_again", "a conditional write is retried at another node, and then the original arrives", 5,
+    update_comes_again};

@@ -117,7 +117,7 @@ exits "kvd with a setting of a wrong value" 2 "--sync 'maybe': expected always" 
 check "and nothing was made" test ! -e "$TMP/none"
 exits "kvbench with a workload that is none" 2 "workload" kvbench --workload z
 exits "kvbench: check of nothing" 2 '' kvbench check
-exits "kvbench with a word that is none" 2 'what do these words mean' kvbench --workload a word
+exits "kvbench with a word that is none" 2 'unknown command or extra argument' kvbench --workload a word
 exits "kvbench where no node is" 7 'kvbench: run: none of 5 operations succeeded; 5 ended in no_node: no node could be reached' \
     kvbench -n 127.0.0.1:1 --workload a --ops 5
 exits "kvbench names too" 7 'names: none of 5 operations succeeded; 5 ended in no_node' kvbench names -n 127.0.0.1:1 --ops 5

@@ -117,7 +117,7 @@ exec 7<&- 8<&-
 # ---- the program ----
 
 exits "--help has examples" 0 'redis-cli -p .*curl localhost' kvgate --help
-exits "no door" 2 '--redis PORT or --http PORT is needed' kvgate
+exits "no door" 2 'give --redis PORT, --http PORT or both' kvgate
 exits "a port that is taken" 1 "cannot listen on $(redis_port 1): address already in use" kvgate --redis "$(redis_port 1)"
 exits "so for HTTP" 1 "cannot listen on $(http_port 1): Address already in use" kvgate --http "$(http_port 1)"
 exits "not to everybody" 2 '--trust-network' kvgate --redis 0.0.0.0:1234

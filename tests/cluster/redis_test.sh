@@ -34,7 +34,7 @@ between "of 30 changes of a hash not all have to ask what it has" 0 $(($(rounds)
 large=$(printf '%700000s' '')
 echo "rpush large $large" | tr ' ' x | sed 's/^rpushxlargex/rpush large /' >"$TMP/large"
 redis-cli -p "$port" <"$TMP/large" >/dev/null
-exits "a list of more than 1 MiB is refused" 0 'ERR a list has 1 MiB at most here; nothing was changed' redis-cli -p "$port" <"$TMP/large"
+exits "a list of more than 1 MiB is refused" 0 'ERR a list is limited to 1 MiB; nothing was changed' redis-cli -p "$port" <"$TMP/large"
 equals "and stays as it was" 1 "$(redis-cli -p "$port" llen large)"
 must redis-cli -p "$port" flushall
 for i in {1..40}; do echo "set key$i $i"; done | redis-cli -p "$port" >/dev/null

@@ -95,7 +95,7 @@ equals "nothing was done by those who may not" "mine" "$(redis admin get other)"
 equals "RESET forgets the user" "OK RESET NOAUTH" "$(printf 'auth bert über\nreset\nget app/1\n' | redis nothing | cut -d' ' -f1 | xargs)"
 matches "HELLO takes a password, too" 'proto' "$(redis nothing hello 3 auth bert über | tr '\n' ' ')"
 exits "in the clear, from this machine, with a password" 0 'mine' redis-cli -p "$(redis_port 1)" --user anna --pass 'a: "b" $c' get other
-guess() { redis-cli -p "$(redis_port 1)" --user anna --pass guess get other 2>&1 | grep -q 'wait a while'; }
+guess() { redis-cli -p "$(redis_port 1)" --user anna --pass guess get other 2>&1 | grep -q 'retry later'; }
 soon "after wrong passwords the next has to wait" 20 guess
 equals "while the right one, which was here before, does not" mine "$(redis anna get other)"
 
@@ -121,7 +121,7 @@ EOT
 start_job env CREDENTIALS_DIRECTORY="$KEYS" kvgate --config "$TMP/web.conf" 2>"$TMP/web.log"
 web() { curl -s --cacert "$AUTHORITY" --resolve "kv.example.org:$port:127.0.0.1" -u "bert:über" "$1://kv.example.org:$port/kv/app%2Fweb" "${@:2}"; }
 soon "curl accepts the certificate of a client with host names" 10 web https -f -X PUT -d here
-equals "plain HTTP is told why it gets no answer" "This port speaks HTTPS: the address begins with https://" "$(web http)"
+equals "plain HTTP is told why it gets no answer" "This port requires HTTPS. Use an address that begins with https://" "$(web http)"
 kill -HUP "$job"
 soon "a service says that only a restart brings new keys" 10 grep -q 'event=keys_read .*systemd.* restart it' "$TMP/web.log"
 kill "$job"

@@ -50,11 +50,11 @@ async function beside(page, title) {
 async function lesson() {
     const page = await open();
     await press(page, 'Switch off the centre');
-    await reads(page, 'The centre is off, the others run, and nothing is answered.');
+    await reads(page, 'The centre is off, the others are on, and no request is answered.');
     check('with the centre off nothing is answered, as kvbench finds too', await beside(page, LEFT), [0, true]);
     check('without a centre everything is', await beside(page, RIGHT), [100, true]);
     await enter(page, 'Switch off n2');
-    await reads(page, 'n2 is off, and everything is answered.');
+    await reads(page, 'n2 is off, and every request is answered.');
     check('one computer is off, and kvbench is answered as the page says', await beside(page, RIGHT), [100, true]);
     await page.getByRole('button', { name: 'n5, without a centre: on' }).focus();
     await page.keyboard.press('Enter');
@@ -65,10 +65,10 @@ async function lesson() {
     await enter(page, 'Cut the network in two');
     await reads(page, 'The network is cut in two.');
     check('cut, one half gets nothing where there is a centre', await becomes(page, LEFT, 11, 89));
-    await network(page, RIGHT).getByText('are old').waitFor();
+    await network(page, RIGHT).getByText('are stale').waitFor();
     check('and both get answers where there is none, some of them old', await becomes(page, RIGHT, 81, 100));
     await enter(page, 'Join the halves');
-    await reads(page, 'All is whole again.');
+    await reads(page, 'The network is healed.');
     await enter(page, 'Look inside');
     await page.getByRole('button', { name: /^n1, alive,/ }).waitFor();
     check('below it is the ring', true);

@@ -52,8 +52,8 @@ async function seeItHold() {
     await page.click('#pause');
 
     await order(page, 'n3', 'pause');
-    await page.getByRole('button', { name: /^n3, dead, .* in truth: paused/ }).waitFor();
-    check('what the others think of a node stands beside what is true', (await page.textContent('#node-text')).startsWith('n3 is paused, the others call it dead'));
+    await page.getByRole('button', { name: /^n3, dead, .* actual state: paused/ }).waitFor();
+    check('what the others think of a node stands beside what is true', (await page.textContent('#node-text')).startsWith('n3 is paused, the other nodes see it as dead'));
     await order(page, 'n3', 'back');
     await seen(page, 'n3', 'alive');
 
@@ -73,7 +73,7 @@ async function seeItHold() {
     await page.waitForURL((now) => now.port !== new URL(before).port);
     await seen(page, 'n1', 'dead');
     await page.waitForFunction(() => document.getElementById('load-button')?.textContent === 'Stop');
-    check('the page goes on at another gate, and so does its load', (await page.textContent('#events')).includes('another gate'));
+    check('the page goes on at another gate, and so does its load', (await page.textContent('#events')).includes('another gateway'));
     await order(page, 'n1', 'back');
     await seen(page, 'n1', 'alive');
     await page.click('#load-button');
@@ -97,12 +97,12 @@ async function cutIt() {
     await page.mouse.move(from.x, from.y, { steps: 5 });
     await page.mouse.move(beyond(to, from).x, beyond(to, from).y, { steps: 5 });
     await page.mouse.up();
-    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is cut'));
-    check('a line through the ring cuts it', (await page.textContent('#summary')).match(/cut: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
+    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is partitioned'));
+    check('a line through the ring cuts it', (await page.textContent('#summary')).match(/partitioned: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
     check('the cut stays drawn', (await page.getAttribute('#ring .cut', 'd')).startsWith('M'));
     check('both sides take a put', [await put(page, 'city', 'Seoul', 'n1'), await put(page, 'city', 'Busan', 'n4')].map((text) => text.startsWith('put: ok')), [true, true]);
     await order(page, '', 'heal');
-    await page.waitForFunction(() => !document.getElementById('summary').textContent.includes('cut') && !document.querySelector('#ring .slow-text, #ring .cut[d^=M]'));
+    await page.waitForFunction(() => !document.getElementById('summary').textContent.includes('partitioned') && !document.querySelector('#ring .slow-text, #ring .cut[d^=M]'));
     check('Heal undoes the cut and the slow connection', true);
     await page.waitForFunction(() => [...document.querySelectorAll('#copies td:nth-child(3)')].filter((cell) => cell.textContent === 'Busan').length >= 3);
     check('the newer one wins at all homes', true);
@@ -225,7 +225,7 @@ async function strangers() {
         check(`by the name ${host} it reads nothing from the ports of a node, of Redis clients and of HTTP`, await page.evaluate(attack, { host, ports }), []);
     }
     await page.goto(`http://evil.example:${http}/kv/secret`);
-    check('the gate does not answer to that name', (await page.textContent('body')).includes('not known by that name'));
+    check('the gate does not answer to that name', (await page.textContent('body')).includes('not a name of this gateway'));
     await own.fill('#key', 'secret');
     await own.click('button[value=get]');
     await own.waitForFunction(() => document.getElementById('answer')?.textContent.startsWith('get: '));
@@ -306,12 +306,12 @@ async function byKeyboard() {
     }
     await page.focus('#cut-form button');
     await page.keyboard.press('Enter');
-    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is cut'));
-    check('the network can be cut by keyboard', (await page.textContent('#summary')).match(/cut: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
-    check('and the page says from where it looks', (await page.textContent('#summary')).includes('as most nodes see it'));
+    await page.waitForFunction(() => document.getElementById('summary')?.textContent.includes('the network is partitioned'));
+    check('the network can be cut by keyboard', (await page.textContent('#summary')).match(/partitioned: (.*)/)[1].split(' · ')[0], 'n1 n2 | n3 n4 n5');
+    check('and the page says from where it looks', (await page.textContent('#summary')).includes('the majority view'));
     await page.focus('[data-order=heal]');
     await page.keyboard.press('Enter');
-    await page.waitForFunction(() => !document.getElementById('summary').textContent.includes('cut'));
+    await page.waitForFunction(() => !document.getElementById('summary').textContent.includes('partitioned'));
     await page.context().close();
 }
 
@@ -349,7 +349,7 @@ async function deaths() {
     let asked = '';
     page.once('dialog', (dialog) => { asked = dialog.message(); dialog.dismiss(); });
     await page.click('[data-order=remove]');
-    check('giving a node up for good is asked about first', /for good/.test(asked));
+    check('giving a node up for good is asked about first', /permanently/.test(asked));
     shell(`start ${others.join(' ')}`);
 
     // All its homes: the others have never heard of it.
@@ -357,7 +357,7 @@ async function deaths() {
     shell(`kill ${homes.join(' ')}`);
     const port = new URL(url).port - 1 + Number(others[0].slice(1));
     const rest = await open({}, `http://localhost:${port}/`);
-    check('what is not proven to be missing is not called so', await get(rest, 'lost').then((text) => text.includes('may be at one that is away')));
+    check('what is not proven to be missing is not called so', await get(rest, 'lost').then((text) => text.includes('a replica that is down may have the key')));
     shell(`kill ${others.join(' ')}`);
     await rest.waitForSelector('#gone code');
     const command = await rest.textContent('#gone code');

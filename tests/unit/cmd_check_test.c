@@ -90,7 +90,7 @@ static void test_stale_strict_read(void **state)
     assert_int_equal(check_files(NULL), 1);
     expect_output("linear: key k: ");
     expect_output("linear: 1 all-strict key: 1 contradiction\n");
-    expect_output("1 key, 2 puts, 2 acknowledged; what the store holds was not looked at\n");
+    expect_output("1 key, 2 puts, 2 acknowledged; final values were not checked\n");
 }
 
 static void test_read_that_goes_back(void **state)
@@ -125,7 +125,7 @@ static void test_resurrected_delete(void **state)
     assert_int_equal(check_files(NULL), 1);
     expect_output("absent: key k: ");
     expect_output("    client 0  strict delete ok, 30 to 40 ns\n");
-    expect_output("absent: 1 value read: 1 back from the dead\n");
+    expect_output("absent: 1 value read: 1 resurrected\n");
 }
 
 /* Values from before the history, refusals, doubts: nothing of this is the store's fault. */

@@ -170,7 +170,7 @@ static int read_dump(struct check *c)
             break;
     }
     if (rc == KV_E_MALFORMED)
-        fprintf(stderr, "kvbench: %s:%llu is no line of a dump\n", c->o->final,
+        fprintf(stderr, "kvbench: %s:%llu is not a valid dump line\n", c->o->final,
                 (unsigned long long)l.text.number);
     lines_deinit(&l);
     fclose(f);
@@ -201,7 +201,8 @@ static int read_finals(struct check *c)
         return KV_OK;
     int rc = c->o->final ? read_dump(c) : read_live(c);
     if (rc != KV_OK)
-        fprintf(stderr, "kvbench: the final values could not all be read: %s; --no-final does without them\n",
+        fprintf(stderr,
+                "kvbench: cannot read all final values: %s; use --no-final to check only the history\n",
                 kv_error_text(rc));
     int entered = enter_finals(c);
     return rc != KV_OK ? rc : entered;
@@ -228,21 +229,22 @@ static int tell(const struct check *c, const char *name, const struct check_repo
 static void sum_up(const struct check *c, const struct check_report *lost, const struct check_report *own,
                    const struct check_report *linear, const struct check_report *absent)
 {
-    printf("own: %llu strict %s of what their client knew: %llu too old\n", (unsigned long long)own->judged,
-           human_word(own->judged, "get", "gets"), (unsigned long long)own->found);
+    printf("own: %llu strict %s checked for read-your-writes: %llu too old\n",
+           (unsigned long long)own->judged, human_word(own->judged, "get", "gets"),
+           (unsigned long long)own->found);
     printf("linear: %llu all-strict %s: %llu %s\n", (unsigned long long)linear->judged,
            human_word(linear->judged, "key", "keys"), (unsigned long long)linear->found,
            human_word(linear->found, "contradiction", "contradictions"));
-    printf("absent: %llu %s read: %llu back from the dead\n", (unsigned long long)absent->judged,
+    printf("absent: %llu %s read: %llu resurrected\n", (unsigned long long)absent->judged,
            human_word(absent->judged, "value", "values"), (unsigned long long)absent->found);
     if (linear->skipped)
-        printf("%llu %s not judged: a value was put there twice\n", (unsigned long long)linear->skipped,
-               human_word(linear->skipped, "key", "keys"));
+        printf("%llu %s not checked, because the same value was put twice\n",
+               (unsigned long long)linear->skipped, human_word(linear->skipped, "key", "keys"));
     printf("%llu %s, %llu %s, %llu acknowledged", (unsigned long long)c->key_count,
            human_word(c->key_count, "key", "keys"), (unsigned long long)c->put_count,
            human_word(c->put_count, "put", "puts"), (unsigned long long)c->acked_count);
     if (c->o->no_final)
-        printf("; what the store holds was not looked at\n");
+        printf("; final values were not checked\n");
     else if (c->unread)
         printf("; %llu could not be read, of the others %llu lost\n", (unsigned long long)c->unread,
                (unsigned long long)lost->found);

@@ -140,11 +140,10 @@ static bool has_files(const struct bench_options *o)
     (void)setrlimit(RLIMIT_NOFILE, &limit);
     if (o->clients * nodes < limit.rlim_cur)
         return true;
-    fprintf(
-        stderr,
-        "kvbench: %u clients need %llu connections, and this process may have %llu: fewer of them can follow "
-        "several times each (--pipeline)\n",
-        o->clients, (unsigned long long)(o->clients * nodes), (unsigned long long)limit.rlim_cur);
+    fprintf(stderr,
+            "kvbench: %u clients need %llu connections, but the limit on open files is %llu; use fewer "
+            "clients with several watches each (--pipeline)\n",
+            o->clients, (unsigned long long)(o->clients * nodes), (unsigned long long)limit.rlim_cur);
     return false;
 }
 
@@ -208,7 +207,7 @@ int bench_follow(const struct bench_options *o)
     report(&f);
     rc = bench_verdict("follow", &f.puts);
     if (f.started == 0 && f.ready < f.count) {
-        fprintf(stderr, "kvbench: %u of %u followers know all keys: %s\n", f.ready, f.count, f.why);
+        fprintf(stderr, "kvbench: only %u of %u watchers became ready: %s\n", f.ready, f.count, f.why);
         rc = 2;
     }
     free(f.acked_ns);

@@ -287,7 +287,7 @@ int history_read_file(const char *name, int (*visit)(const struct history_line *
     int rc = history_read(f, visit, arg, &line);
     fclose(f);
     if (rc == KV_E_MALFORMED)
-        fprintf(stderr, "kvbench: %s:%llu is no line of a history\n", name, (unsigned long long)line);
+        fprintf(stderr, "kvbench: %s:%llu is not a valid history line\n", name, (unsigned long long)line);
     else if (rc != KV_OK)
         fprintf(stderr, "kvbench: %s: %s\n", name, kv_error_text(rc));
     return rc;

@@ -47,69 +47,77 @@ enum {
 };
 
 static const struct argp_option OPTIONS[] = {
-    {0, 0, 0, 0, "What is done:", 1},
+    {0, 0, 0, 0, "Workload:", 1},
     {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|add", 0,
-     "YCSB's a: half reads, half updates; b: 5 % updates; c: reads; d: reads of the latest, 5 % inserts; f: "
-     "half read-modify-write. Or put; get; add: 1 to a counter each time",
+     "YCSB workload a (50 % updates), b (5 % updates), c (reads only), d (read latest, 5 % inserts) or f (50 "
+     "% read-modify-write); or only put, get or add (increment a counter)",
      0},
-    {"load", KEY_LOAD, 0, 0, "First write every record once", 0},
+    {"load", KEY_LOAD, 0, 0, "Write every record once before the workload", 0},
     {"in-order", KEY_IN_ORDER, 0, 0,
-     "--load as kvcli restore does, in the order of tokens: gigabytes are there much sooner", 0},
-    {"records", KEY_RECORDS, "N", 0, "Keys there are (10000)", 0},
-    {"value-size", KEY_VALUE, "BYTES", 0, "Bytes of each value (100)", 0},
-    {"distribution", KEY_DIST, "zipfian|uniform", 0, "How keys are chosen (zipfian, theta 0.99)", 0},
-    {"unique", KEY_UNIQUE, 0, 0, "Puts only, each to a key of its own: what is lost cannot hide", 0},
-    {"key-prefix", KEY_PREFIX, "TEXT", 0, "What every key begins with (user)", 0},
-    {"seed", KEY_SEED, "S", 0, "Same seed, same operations (1)", 0},
-    {0, 0, 0, 0, "How hard, how long:", 2},
-    {"clients", KEY_CLIENTS, "N", 0, "Clients, each with connections of its own (50)", 0},
-    {"pipeline", KEY_PIPELINE, "N", 0, "Operations of one client in flight (1)", 0},
+     "With --load, write in token order as kvcli restore does, which is much faster for large data sets", 0},
+    {"records", KEY_RECORDS, "N", 0, "Number of keys (default: 10000)", 0},
+    {"value-size", KEY_VALUE, "BYTES", 0, "Size of each value (default: 100)", 0},
+    {"distribution", KEY_DIST, "zipfian|uniform", 0, "Key distribution (default: zipfian, with theta 0.99)",
+     0},
+    {"unique", KEY_UNIQUE, 0, 0,
+     "Only put, and use a new key each time, so that no overwrite hides a lost write", 0},
+    {"key-prefix", KEY_PREFIX, "TEXT", 0, "Prefix of every key (default: user)", 0},
+    {"seed", KEY_SEED, "S", 0, "Random seed; the same seed gives the same operations (default: 1)", 0},
+    {0, 0, 0, 0, "Load and duration:", 2},
+    {"clients", KEY_CLIENTS, "N", 0, "Number of clients, each with its own connections (default: 50)", 0},
+    {"pipeline", KEY_PIPELINE, "N", 0, "Operations in flight per client (default: 1)", 0},
     {"rate", KEY_RATE, "OPS", 0,
-     "Operations a second in all; latency then counts from when each was due. --load before a workload goes "
-     "as "
-     "fast as it can",
+     "Total operations per second. Latency is then measured from each operation's scheduled start. A --load "
+     "before a workload is not limited",
      0},
-    {"duration", KEY_DURATION, "S", 0, "Seconds (10); Ctrl-C ends it early, in peace", 0},
-    {"ops", KEY_OPS, "N", 0, "Stop after N operations instead", 0},
-    {0, 0, 0, 0, "Which cluster, and how results are printed:", 3},
-    {"nodes", 'n', "HOST:PORT,...", 0, "Nodes to begin with; else $KV_NODES, else 127.0.0.1:7601 to 7605", 0},
-    {"via", KEY_VIA, "NODE", 0, "This node only", 0},
+    {"duration", KEY_DURATION, "S", 0,
+     "Seconds to run; Ctrl-C ends the run early and prints the results (default: 10)", 0},
+    {"ops", KEY_OPS, "N", 0, "Stop after N operations instead of after --duration", 0},
+    {0, 0, 0, 0, "Connection and output:", 3},
+    {"nodes", 'n', "HOST:PORT,...", 0, "Seed nodes (default: $KV_NODES, or 127.0.0.1:7601 to 7605)", 0},
+    {"via", KEY_VIA, "NODE", 0, "Send all requests to this node", 0},
     {"through-nodes", KEY_THROUGH_NODES, 0, 0,
-     "Nodes coordinate all requests; else the clients do it where they can, as in every program with libkv",
-     0},
+     "Let nodes coordinate all requests. By default the clients coordinate where they can, as libkv does", 0},
     {"tls-dir", KEY_TLS_DIR, "DIR", 0, "Connect with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"read-quorum", 'r', "N", 0, "Replicas that must answer a get, R (default: a majority)", 0},
     {"read", 0, 0, OPTION_ALIAS, 0, 0},
     {"write-quorum", 'w', "N", 0, "Replicas that must store a put, W (default: a majority)", 0},
     {"write", 0, 0, OPTION_ALIAS, 0, 0},
-    {"strict", KEY_STRICT, 0, 0, "Only homes count", 0},
-    {"timeout", KEY_TIMEOUT, "MS", 0, "Of an operation (2000, and 1000 more for each MiB of value)", 0},
-    {"json", KEY_JSON, 0, 0, "Print a JSON object for the load, and one for the run", 0},
-    {"quiet", KEY_QUIET, 0, 0, "No line a second, also on a terminal", 0},
-    {"history", KEY_HISTORY, "FILE", 0, "Record every operation", 0},
+    {"strict", KEY_STRICT, 0, 0, "Use strict (linearizable) instead of sloppy quorums", 0},
+    {"timeout", KEY_TIMEOUT, "MS", 0, "Timeout of an operation (default: 2000, plus 1000 per MiB of value)",
+     0},
+    {"json", KEY_JSON, 0, 0, "Print one JSON object for the load and one for the run", 0},
+    {"quiet", KEY_QUIET, 0, 0, "Do not print a progress line every second", 0},
+    {"history", KEY_HISTORY, "FILE", 0, "Record every operation in FILE, for check and timeline", 0},
     {"side", KEY_SIDE, "HOST:PORT,...", 0,
-     "From SIGUSR1 to SIGUSR2 the clients reach these nodes only, as behind a cut line", 0},
-    {0, 0, 0, 0, "Redis in its place, to compare (workloads put and get):", 4},
+     "Simulate a network partition: between SIGUSR1 and SIGUSR2, the clients reach only these nodes", 0},
+    {0, 0, 0, 0, "Benchmarking Redis for comparison (workloads put and get):", 4},
     {"redis", KEY_REDIS, "HOST:PORT,...", 0,
-     "A primary (a put is SET, then WAIT 1), or the primaries of a cluster of Redis in slot order", 0},
+     "Address of a Redis primary, or of the primaries of a Redis Cluster in slot order. A put is SET "
+     "followed by WAIT 1",
+     0},
     {"redis-wait", KEY_REDIS_WAIT, "each|batch|none", 0,
-     "WAIT after each SET (default), once for a pipeline, or not: kvgate answers a SET that two disks have",
+     "Send WAIT after each SET (default), once per pipeline, or never. Use none for kvgate, whose reply to "
+     "SET already means that a quorum has stored it",
      0},
-    {0, 0, 0, 0, "check:", 5},
-    {"final", KEY_FINAL, "FILE", 0, "What the store holds now, as kvcli dump wrote it; else it is asked", 0},
-    {"no-final", KEY_NO_FINAL, 0, 0, "Judge the history alone, do not ask what the store holds now", 0},
+    {0, 0, 0, 0, "Options of check:", 5},
+    {"final", KEY_FINAL, "FILE", 0,
+     "Read the final values from FILE, written by kvcli dump, instead of from the cluster", 0},
+    {"no-final", KEY_NO_FINAL, 0, 0, "Check only the history, without reading the final values", 0},
     {"skew-ms", KEY_SKEW, "MS", 0,
-     "Puts of different clients closer than this are not ordered by the store's promise, unless they are "
-     "strict (10)",
+     "Allowed clock skew: sloppy puts of different clients within this time may win in either order "
+     "(default: 10)",
      0},
-    {0, 0, 0, 0, "timeline (and --skew-ms, --json):", 6},
-    {"bucket", KEY_BUCKET, "MS", 0, "A line for so much time (100)", 0},
-    {"phases", KEY_PHASES, 0, 0, "A line for each phase of --events instead", 0},
+    {0, 0, 0, 0, "Options of timeline (also --skew-ms and --json):", 6},
+    {"bucket", KEY_BUCKET, "MS", 0, "Time span of each output line (default: 100)", 0},
+    {"phases", KEY_PHASES, 0, 0, "Print one line per phase of --events instead of per bucket", 0},
     {"events", KEY_EVENTS, "FILE", 0,
-     "When phases begin: lines of <ns><TAB><name>; time is told from the first", 0},
-    {0, 0, 0, 0, "names:", 7},
-    {"any-node", KEY_ANY_NODE, 0, 0, "Clients go where their topology sends them, not only to their own node",
+     "Read the start of each phase from FILE, as lines of <ns><TAB><name>. Times are relative to the first "
+     "event",
      0},
+    {0, 0, 0, 0, "Options of names:", 7},
+    {"any-node", KEY_ANY_NODE, 0, 0,
+     "Let clients route requests as the topology prescribes, instead of only to their own node", 0},
     {0},
 };
 
@@ -118,7 +126,7 @@ static double number(struct argp_state *state, const char *what, const char *arg
     char *end;
     double v = strtod(arg, &end);
     if (*arg == 0 || *end || !(v >= min) || !(v <= max))
-        argp_error(state, "%s '%s': a number from %.0f to %.0f", what, arg, min, max);
+        argp_error(state, "%s '%s': expected a number from %.0f to %.0f", what, arg, min, max);
     return v;
 }
 
@@ -141,7 +149,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_RATE: o->rate = number(state, "--rate", arg, 0.001, 1e9); break;
     case KEY_DIST:
         if (strcmp(arg, "zipfian") != 0 && strcmp(arg, "uniform") != 0)
-            argp_error(state, "--distribution '%s': zipfian or uniform", arg);
+            argp_error(state, "--distribution '%s': expected zipfian or uniform", arg);
         o->distribution = arg[0] == 'z' ? DIST_ZIPFIAN : DIST_UNIFORM;
         break;
     case 'r': o->r = (uint8_t)number(state, "--read-quorum", arg, 1, 7); break;
@@ -166,13 +174,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_REDIS: o->redis = arg; break;
     case KEY_REDIS_WAIT:
         if (strcmp(arg, "each") != 0 && strcmp(arg, "batch") != 0 && strcmp(arg, "none") != 0)
-            argp_error(state, "--redis-wait '%s': each, batch or none", arg);
+            argp_error(state, "--redis-wait '%s': expected each, batch or none", arg);
         o->redis_batch = arg[0] == 'b';
         o->redis_no_wait = arg[0] == 'n';
         break;
     case ARGP_KEY_ARG:
         if (o->file_count == 64)
-            argp_error(state, "too many words");
+            argp_error(state, "too many arguments; the limit is 64");
         o->files[o->file_count++] = arg;
         break;
     default: return ARGP_ERR_UNKNOWN;
@@ -181,7 +189,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 }
 
 static const char DOC[] =
-    "Measures a Gureum cluster under load, or checks a recorded history for what the store must never do.\v"
+    "Benchmarks a Gureum cluster, or checks a recorded history for consistency violations.\v"
     "Examples:\n"
     "  kvbench --load --workload a --duration 30\n"
     "  kvbench --workload put --clients 50 --pipeline 16 --json\n"
@@ -193,31 +201,29 @@ static const char DOC[] =
     "  kvbench timeline --phases --events events run.jsonl\n"
     "  kvbench names --ops 10000 --rate 1000 --json\n"
     "  kvbench follow --clients 100 --rate 1000\n\n"
-    "check reads what each key that was put holds now, and shows the few operations\n"
-    "that prove a violation:\n"
-    "  lost    an acknowledged put; the key is absent, or holds a put that had\n"
-    "          ended before it began\n"
-    "  own     a strict get that returned something older than its client had put\n"
-    "          or read before\n"
-    "  linear  answers of a key, all of whose operations are strict, that no order\n"
-    "          of them explains\n"
-    "  absent  a value that came back after its delete was acknowledged, it was\n"
-    "          seen to be gone, or expired\n\n"
-    "timeline prints CSV: operations that began in each span of time, those that\n"
-    "failed, gets that missed a key that was there or were stale, the percentage\n"
-    "answered, latencies of those answered, the time until nothing failed any more\n"
-    "(empty: until the end something did), the longest time without any answer.\n"
-    "clock prints the time of histories, which is monotonic, in nanoseconds.\n"
-    "names changes --ops names through random nodes and asks every node until all\n"
-    "answer with the new value.\n"
-    "follow puts at --rate while --clients follow, each --pipeline times, and tells\n"
-    "how soon after its acknowledgement each of them knows of a put; ops are changes\n"
-    "told.\n\n"
-    "Exit status: 0 ok, also when some operations failed: that is a measurement;\n"
-    "1 check found violations; 2 wrong usage. When not one operation succeeded,\n"
-    "what most of them met: 3 unavailable, nothing was tried; 4 time-out, outcome\n"
-    "unknown; 6 refused (too large, invalid, overloaded, not permitted); 7 no node\n"
-    "reachable.";
+    "check reads the final value of every key in the history. For each violation it\n"
+    "prints the operations that prove it. The violations are:\n"
+    "  lost    An acknowledged put is gone: the key is absent, or holds an earlier\n"
+    "          value.\n"
+    "  own     A strict get returned an older value than its client had already\n"
+    "          written or read.\n"
+    "  linear  The operations on a key were all strict, but are not linearizable.\n"
+    "  absent  A value reappeared after it was deleted, had expired or was seen to\n"
+    "          be gone.\n\n"
+    "timeline prints CSV. Each line covers the operations that began in one bucket:\n"
+    "their number, failures, misses, stale reads, availability and latency, the\n"
+    "time until the last failure (empty if failures continued), and the longest\n"
+    "time without any reply.\n\n"
+    "clock prints the monotonic time that histories use, in nanoseconds.\n\n"
+    "names measures propagation delay. It writes --ops keys through random nodes,\n"
+    "and reads each key from every node until all return the new value.\n\n"
+    "follow measures watch latency, from the acknowledgement of a put to its\n"
+    "notification. It puts at --rate while --clients clients hold --pipeline\n"
+    "watches each. Each notification counts as one operation.\n\n"
+    "Exit status: 0 success, even if some operations failed; 1 check found\n"
+    "violations; 2 usage error. If no operation succeeded, the most common failure\n"
+    "decides: 3 unavailable; 4 timeout, outcome unknown; 6 refused (too large,\n"
+    "invalid, overloaded or not permitted); 7 no node reachable.";
 
 static const struct argp PARSER = {
     OPTIONS, parse, "\ncheck HISTORY...\ntimeline HISTORY...\nnames\nfollow\nclock", DOC, 0, 0, 0};
@@ -254,16 +260,16 @@ static int run(const struct bench_options *o)
 {
     struct workload probe;
     if (o->file_count)
-        return usage("what do these words mean? There are check HISTORY..., timeline HISTORY..., names, "
-                     "follow and clock");
+        return usage("unknown command or extra argument; the commands are check HISTORY..., timeline "
+                     "HISTORY..., names, follow and clock");
     if (!o->workload && !o->load)
         return usage("--workload or --load is needed");
     if (o->workload && workload_init(&probe, o->workload, DIST_UNIFORM, 2, false, 1) != KV_OK)
-        return usage("--workload: a, b, c, d, f, put, get or add");
+        return usage("--workload must be a, b, c, d, f, put, get or add");
     if (o->history && o->workload && strcmp(o->workload, "add") == 0)
-        return usage("--history is for puts and gets: it cannot judge additions");
+        return usage("--history records only puts and gets, and cannot be used with --workload add");
     if (o->redis && o->workload && strcmp(o->workload, "put") != 0 && strcmp(o->workload, "get") != 0)
-        return usage("--redis measures put and get");
+        return usage("--redis supports only the workloads put and get");
     stop_hold();
     int rc = o->load ? run_phase(o, true) : 0;
     if (rc == 0 && !stop_signal() && o->workload)
@@ -295,12 +301,12 @@ int main(int argc, char **argv)
         o.nodes = env;
     if (o.file_count && strcmp(o.files[0], "check") == 0) {
         if (o.file_count < 2)
-            return usage("check: which history?");
+            return usage("check needs a history file; record one with --history");
         return bench_check(&o);
     }
     if (o.file_count && strcmp(o.files[0], "timeline") == 0) {
         if (o.file_count < 2)
-            return usage("timeline: which history?");
+            return usage("timeline needs a history file; record one with --history");
         if (o.phases && !o.events)
             return usage("--phases needs --events");
         return bench_timeline(&o);

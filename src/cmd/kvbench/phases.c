@@ -65,7 +65,9 @@ static int read_events(struct phases *p, const char *name)
     while (status == 0 && fgets(line, sizeof line, f)) {
         number++;
         if (!read_event(p, line)) {
-            fprintf(stderr, "kvbench: %s:%d is no event (<ns><TAB><name>, in order of time)\n", name, number);
+            fprintf(stderr,
+                    "kvbench: %s:%d is not a valid event; expected <ns><TAB><name>, in chronological order\n",
+                    name, number);
             status = 2;
         }
     }

@@ -224,10 +224,10 @@ static size_t answer_bytes(struct bytes in, char *kind, long *number)
 /* `said` is what follows the kind: of a refusal, the reason. */
 static void take_answer(struct link *l, char kind, long number, struct bytes said)
 {
-    static const char no_replica[] = "no replica had it within " WAIT_MS " ms";
+    static const char no_replica[] = "no replica acknowledged the write within " WAIT_MS " ms";
     uint32_t cap = DEPTH_FACTOR * l->client->run->o->pipeline;
     if (l->due_count == 0)
-        fail("an unexpected answer", 0);
+        fail("unexpected reply", 0);
     struct due due = l->due[l->due_first];
     l->due_first = (l->due_first + 1) % cap;
     l->due_count--;

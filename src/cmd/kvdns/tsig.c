@@ -61,14 +61,14 @@ static const char *take_key(struct tsig_key *k, char **rest)
     for (const char *at = name; at && *at;) {
         size_t len = strcspn(at, ".");
         if (len == 0 || len > 63 || k->name_len + len + 2 > DNS_NAME_MAX)
-            return "the name of a key is no domain name";
+            return "the name of a TSIG key is not a valid domain name";
         k->name[k->name_len++] = (uint8_t)len;
         memcpy(k->name + k->name_len, at, len);
         k->name_len += len;
         at += len + (at[len] == '.');
     }
     if (k->name_len++ == 0)
-        return "a key has no name";
+        return "a TSIG key has no name";
     dns_name_lower(k->name, k->name_len);
     for (int i = 0; i < 2; i++) {
         const char *what = next_word(rest), *word = next_word(rest);
@@ -77,11 +77,11 @@ static const char *take_key(struct tsig_key *k, char **rest)
                 if (strcasecmp(ALGORITHMS[a].word, word) == 0)
                     k->algorithm = &ALGORITHMS[a];
         } else if (!what || !word || strcmp(what, "secret") != 0 || hmac_secret(word, &k->secret) != KV_OK) {
-            return "in a key there are: algorithm hmac-sha256; secret \"BASE64\";";
+            return "a TSIG key must contain: algorithm hmac-sha256; secret \"BASE64\";";
         }
     }
-    return !k->algorithm        ? "an algorithm is not known here; hmac-sha256 is"
-           : k->secret.len == 0 ? "a key has no secret"
+    return !k->algorithm        ? "unsupported TSIG algorithm; use hmac-sha256"
+           : k->secret.len == 0 ? "a TSIG key has no secret"
                                 : NULL;
 }
 
@@ -95,20 +95,21 @@ int tsig_keys_read(const char *path, struct tsig_keys *out, char *why, size_t si
         return complain(why, size, path, "cannot be read");
     ssize_t len = getdelim(&text, &cap, 0, file);
     fclose(file);
-    const char *wrong =
-        readers_others(path, who, sizeof who) ? "others may read its secrets; chmod 600 it" : NULL;
+    const char *wrong = readers_others(path, who, sizeof who)
+                            ? "other users can read the file; restrict it with chmod 600"
+                            : NULL;
     char *rest = len > 0 ? text : "";
     while (!wrong && len > 0 && (word = next_word(&rest)) != NULL) {
         if (strcmp(word, "key") != 0)
-            wrong = "it has to begin with: key \"NAME\" {";
+            wrong = "the file must begin with: key \"NAME\" {";
         else if (out->count == TSIG_KEYS_MAX)
-            wrong = "it has too many keys";
+            wrong = "the file contains too many TSIG keys";
         else
             wrong = take_key(&out->keys[out->count++], &rest);
     }
     free(text);
     if (!wrong && out->count == 0)
-        wrong = "there is no key in it";
+        wrong = "the file contains no TSIG key";
     return wrong ? complain(why, size, path, wrong) : KV_OK;
 }
 

@@ -150,13 +150,15 @@ static void on_new_secrets(uv_signal_t *signal, int number)
         rc = users_reload(g->users, error);
     if (rc == KV_OK && g->keys && g->http && !http_keys_read(g->o->keys)) {
         rc = KV_E_IO;
-        (void)snprintf(error, sizeof error, "%.200s: the files cannot be read", g->o->keys);
+        (void)snprintf(error, sizeof error, "cannot read the certificate files in %.200s", g->o->keys);
     }
     if (rc == KV_OK)
         log_line(&g->log, LOG_INFO, "event=keys_read text=\"%s\"",
                  tls_keys_news(g->keys ? g->o->keys : g->o->users));
     else
-        log_line(&g->log, LOG_ERROR, "event=keys_kept text=\"those before go on: %s\"", error);
+        log_line(&g->log, LOG_ERROR,
+                 "event=keys_kept text=\"reload failed, so the previous credentials stay in use: %s\"",
+                 error);
     say_end_of_keys(g);
 }
 
@@ -201,7 +203,9 @@ static int run(const struct gate_options *o)
     log_line(&g->log, LOG_INFO, "event=listening redis=%s http=%s nodes=%s version=%s",
              o->redis ? o->redis : "-", o->http ? o->http : "-", o->nodes, KV_VERSION);
     if (o->trust_network && !gate_asks_who(g))
-        log_line(&g->log, LOG_WARN, "event=open text=\"all that reach its addresses can read and write\"");
+        log_line(
+            &g->log, LOG_WARN,
+            "event=open text=\"authentication is off: anyone who can reach the gateway can read and write\"");
     uv_run(g->loop, UV_RUN_DEFAULT);
     close_all(g, &closing);
     users_free(g->users);

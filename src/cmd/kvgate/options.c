@@ -31,48 +31,54 @@ enum {
 };
 
 static const struct argp_option OPTIONS[] = {
-    {"redis", KEY_REDIS, "[HOST:]PORT", 0, "Where Redis clients reach it", 0},
-    {"http", KEY_HTTP, "[HOST:]PORT", 0, "Where browsers, curl and Prometheus reach it", 0},
-    {"nodes", 'n', "HOST:PORT,...", 0,
-     "Some nodes of the cluster; /metrics has the counters of the first ($KV_NODES, or the first five of "
-     "gureum up)",
+    {"redis", KEY_REDIS, "[HOST:]PORT", 0,
+     "Listen for Redis clients at this address (default HOST: loopback)", 0},
+    {"http", KEY_HTTP, "[HOST:]PORT", 0, "Listen for HTTP clients at this address (default HOST: loopback)",
      0},
-    {"cluster", KEY_CLUSTER, "NAME", 0, "Its name: nodes of others are refused", 0},
+    {"nodes", 'n', "HOST:PORT,...", 0,
+     "Seed nodes of the cluster; /metrics reports on the first one (default: $KV_NODES, or the five nodes of "
+     "'gureum up')",
+     0},
+    {"cluster", KEY_CLUSTER, "NAME", 0, "Refuse nodes that do not belong to the cluster NAME", 0},
     {"read-quorum", 'r', "N", 0, "Replicas that must answer a read, R (default: 0, a majority)", 0},
     {"replicas-read", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"write-quorum", 'w', "N", 0, "Replicas that must store a write, W (default: 0, a majority)", 0},
     {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
-     "Only a key's homes count, and requests of a key happen one after the other", 0},
-    {"timeout", KEY_TIMEOUT, "MS", 0, "Of a request to the cluster (2000, and 1000 more per MiB of value)",
-     0},
-    {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost by which browsers may call it", 0},
+     "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
+    {"timeout", KEY_TIMEOUT, "MS", 0,
+     "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
+    {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost to accept in the HTTP Host header", 0},
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Use TLS for clients and nodes, with the certificate in DIR (see 'gureum certs')", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
-    {"users", KEY_USERS, "FILE", 0, "Who may use it by a password; 'gureum keys user' writes it", 0},
+    {"users", KEY_USERS, "FILE", 0, "Require a password of a user in FILE (see 'gureum certs user')", 0},
     {"new-user", KEY_NEW_USER, "NAME:ROLE:PREFIX", 0,
-     "Print a line for the file of --users; the password comes from standard input", 0},
+     "Read a password from standard input, print a line for the --users file, and exit", 0},
     {"trust-network", KEY_TRUST, NULL, 0,
-     "Without --keys: listen on an address that is not loopback, though nothing is authenticated or "
-     "encrypted",
+     "Allow a non-loopback address without --tls-dir. Traffic is then neither authenticated nor encrypted",
      0},
-    {"connections", KEY_CONNECTIONS, "N", 0, "Clients at a time, of each kind (10000)", 0},
-    {"request-max", KEY_REQUEST, "MIB", 0, "Largest command or body (64)", 0},
+    {"connections", KEY_CONNECTIONS, "N", 0, "Maximum number of clients per listener (default: 10000)", 0},
+    {"request-max", KEY_REQUEST, "MIB", 0, "Maximum size of a Redis command or HTTP body (default: 64)", 0},
     {"memory", KEY_MEMORY, "MIB", 0,
-     "Most that unfinished requests and unread answers may take together; then a client that wants more is "
-     "closed (256)",
+     "Memory limit for unfinished requests and unread replies of all clients. A client that exceeds it is "
+     "disconnected (default: 256)",
      0},
     {"idle", KEY_IDLE, "SECONDS", 0,
-     "Close connections that are silent for so long; 0: never (Redis clients 0, HTTP 120)", 0},
+     "Close connections that are idle for this long; 0 means never (default: 0 for Redis, 120 for HTTP)", 0},
     {"lab", KEY_LAB, "FILE", 0,
-     "The page may kill nodes and cut the network, by this cluster.sh; it says so itself", 0},
-    {"lab-dir", KEY_LAB_DIR, "DIR", 0, "Where the cluster.sh of --lab has its cluster", 0},
+     "Let the web page kill nodes and partition the network by running FILE, which is cluster.sh. 'gureum "
+     "up' sets this option",
+     0},
+    {"lab-dir", KEY_LAB_DIR, "DIR", 0, "Directory of the cluster that --lab controls", 0},
     {"lab-centre", KEY_LAB_CENTRE, "HOST:PORT,...", 0,
-     "Nodes of the second cluster, with a hub, that the page may start and show beside it", 0},
-    {"log", KEY_LOG, "debug|info|warn|error", 0, "Least level of the lines on standard error (info)", 0},
+     "Nodes of the centralised cluster that the web page may start for comparison", 0},
+    {"log", KEY_LOG, "debug|info|warn|error", 0, "Minimum level of the log on standard error (default: info)",
+     0},
     {"config", CONFIG_KEY, "FILE", 0,
-     "Read settings from FILE: the long names above with _ for -, as name = value", 0},
+     "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
+     "takes precedence",
+     0},
     {0},
 };
 
@@ -80,7 +86,7 @@ static const char *address(struct argp_state *state, const char *what, const cha
 {
     struct sockaddr_storage at;
     if (address_parse(arg, &at) != KV_OK)
-        argp_error(state, "%s '%s' is neither PORT nor HOST:PORT", what, arg);
+        argp_error(state, "%s '%s': expected PORT or HOST:PORT", what, arg);
     return flag_keep(arg);
 }
 
@@ -89,7 +95,7 @@ static void add_hosts(struct argp_state *state, const char *arg, struct gate_opt
     char *rest = flag_keep(arg);
     for (char *one; (one = strsep(&rest, ",")) != NULL;) {
         if (o->host_count == GATE_HOSTS_MAX)
-            argp_error(state, "--host: %u names at most", GATE_HOSTS_MAX);
+            argp_error(state, "--host accepts at most %u names", GATE_HOSTS_MAX);
         else
             o->hosts[o->host_count++] = one;
     }
@@ -99,7 +105,7 @@ static _Noreturn void print_user(struct argp_state *state, const char *arg)
 {
     char *name = flag_keep(arg), *role = strchr(name, ':'), *prefix = role ? strchr(role + 1, ':') : NULL;
     if (!prefix)
-        argp_error(state, "--new-user NAME:ROLE:PREFIX");
+        argp_error(state, "--new-user expects NAME:ROLE:PREFIX; PREFIX may be empty");
     else
         *role = *prefix = 0;
     exit(users_print_line(name, role + 1, prefix + 1));
@@ -136,21 +142,24 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LAB_CENTRE: o->lab_centre = flag_keep(arg); break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case CONFIG_KEY: break;
-    case ARGP_KEY_ARG: argp_error(state, "'%s' is not understood", arg); break;
+    case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
     default: return ARGP_ERR_UNKNOWN;
     }
     return 0;
 }
 
-static const char DOC[] = "Lets Redis clients, browsers, curl and Prometheus use a Gureum cluster.\v"
+static const char DOC[] = "Gateway that serves a Gureum cluster over the Redis protocol and HTTP, including "
+                          "Prometheus metrics and a web page.\v"
                           "Examples:\n"
                           "  kvgate --redis 7701 --http 7901               # the cluster of 'gureum up'\n"
                           "  kvgate --redis 6379 --nodes 127.0.0.1:7601,127.0.0.1:7602 --strict\n"
                           "  redis-cli -p 7701 set greeting 'hello, cloud'\n"
                           "  curl localhost:7901/kv/greeting\n\n"
-                          "Any number may run, beside nodes or beside the programs that use them.\n"
-                          "SIGTERM: answers what is in flight, leaves: 0.\n"
-                          "Exit 1: could not start; 2: wrong usage.";
+                          "A gateway stores no data, so you can run any number of them, next to the nodes\n"
+                          "or next to your applications.\n\n"
+                          "SIGHUP reloads the certificates and the users file. SIGTERM completes the\n"
+                          "requests in flight and then stops the gateway.\n\n"
+                          "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 
@@ -184,16 +193,16 @@ void gate_options_parse(int argc, char **argv, struct gate_options *out)
     argp_err_exit_status = 2;
     config_parse("kvgate", argc, argv, &PARSER, out);
     if (!out->redis && !out->http)
-        usage("--redis PORT or --http PORT is needed, or both");
+        usage("give --redis PORT, --http PORT or both");
     if (!out->trust_network && !out->keys &&
         ((out->redis && !is_loopback(out->redis)) || (out->http && !is_loopback(out->http))))
-        usage("that address is not loopback: without --keys, connections are neither authenticated nor "
-              "encrypted; "
-              "--trust-network says that you trust every machine that can reach it");
+        usage("the listen address is not loopback, and connections would be neither authenticated nor "
+              "encrypted; use --tls-dir, or --trust-network if you trust every machine that can reach the "
+              "address");
     if (!out->lab != !out->lab_dir)
-        usage("--lab and --lab-dir go together");
+        usage("--lab and --lab-dir must be used together");
     if (out->lab_centre && !out->lab_dir)
-        usage("--lab-centre is for a gate with --lab");
+        usage("--lab-centre requires --lab");
     if (out->lab_centre)
         out->lab_centre_dir = below(out->lab_dir, "centre");
     if (!out->nodes)

@@ -15,19 +15,16 @@
 #define SIZES_MAX 32u
 
 static const char doc[] =
-    "How a cluster grows. For each number of nodes: a quiet while shows what their control costs; then "
-    "clients, so "
-    "many for each node, do one operation after the other, and show how much the cluster does. The nodes and "
-    "clients "
-    "are the real ones; what work costs them are service times, measured on real nodes (docs/benchmarks.md "
-    "says where "
-    "each comes from; scripts/growth-check.sh measures them where you are)."
-    "\vcore and disk are shares of the time that they are busy: of the busiest node, and the mean of all.\n\n"
+    "Simulates how a cluster scales. For each cluster size, it measures control traffic while the cluster is "
+    "idle, and then throughput and latency under load. It runs the real node and client code with service "
+    "times measured on real nodes. docs/benchmarks.md explains those times, and scripts/growth-check.sh "
+    "measures them on your machine.\v"
+    "The core and disk columns show utilisation, for the busiest node and as the mean of all nodes.\n\n"
     "Examples:\n"
-    "  kvsim growth                                    three to a hundred nodes\n"
+    "  kvsim growth                                    3 to 100 nodes\n"
     "  kvsim growth --nodes 3,5 --put-share 1          puts only\n"
-    "  kvsim growth --topology central                 one coordinates, whatever there are\n"
-    "  kvsim growth --nodes 100 --clients-per-node 0   what the control costs\n"
+    "  kvsim growth --topology central                 a hub coordinates everything\n"
+    "  kvsim growth --nodes 100 --clients-per-node 0   control traffic only\n"
     "  kvsim growth --nodes 3,5 --cores 2 --clients 50 --pipeline 16";
 
 struct options {
@@ -115,37 +112,38 @@ enum {
 };
 
 static const struct argp_option option_table[] = {
-    {"nodes", OPT_NODES, "N,...", 0, "1 to 128 each (3,5,10,20,50,100)", 0},
+    {"nodes", OPT_NODES, "N,...", 0, "Cluster sizes, each 1 to 128 (default: 3,5,10,20,50,100)", 0},
     {"topology", OPT_TOPOLOGY, "ring|central|directory", 0,
-     "Every node equal; one keeps the list of members and coordinates all requests; or it only keeps the "
-     "list (ring)",
+     "ring (default): all nodes are equal; central: a hub keeps the member list and coordinates all "
+     "requests; directory: the hub only keeps the list",
      0},
     {"clients-per-node", OPT_CLIENTS_PER_NODE, "C", 0,
-     "Each with connections of its own; 0: only the control (1)", 0},
-    {"clients", OPT_CLIENTS, "C", 0, "In all, instead", 0},
-    {"pipeline", OPT_PIPELINE, "P", 0, "Operations of a client in flight (128)", 0},
-    {"put-share", OPT_PUT_SHARE, "X", 0, "Of the operations, 0 to 1 (0.5)", 0},
-    {"seconds", OPT_SECONDS, "S", 0, "Virtual, under load, after half of it to warm up (1)", 0},
-    {"quiet-seconds", OPT_QUIET, "S", 0, "Virtual, without clients (30)", 0},
-    {"records", OPT_RECORDS, "N", 0, "Keys (100 for each node)", 0},
-    {"value-size", OPT_VALUE, "BYTES", 0, "(100)", 0},
-    {"replicas", OPT_REPLICAS, "N", 0, "(3)", 0},
+     "Clients per node; 0 measures only control traffic (default: 1)", 0},
+    {"clients", OPT_CLIENTS, "C", 0, "Total number of clients, instead of --clients-per-node", 0},
+    {"pipeline", OPT_PIPELINE, "P", 0, "Operations in flight per client (default: 128)", 0},
+    {"put-share", OPT_PUT_SHARE, "X", 0, "Fraction of operations that are puts, 0 to 1 (default: 0.5)", 0},
+    {"seconds", OPT_SECONDS, "S", 0, "Virtual seconds under load, after a warm-up half as long (default: 1)",
+     0},
+    {"quiet-seconds", OPT_QUIET, "S", 0, "Virtual seconds without clients (default: 30)", 0},
+    {"records", OPT_RECORDS, "N", 0, "Number of keys (default: 100 per node)", 0},
+    {"value-size", OPT_VALUE, "BYTES", 0, "Size of each value (default: 100)", 0},
+    {"replicas", OPT_REPLICAS, "N", 0, "Replication factor (default: 3)", 0},
     {"partitions", OPT_PARTITIONS, "Q", 0,
-     "A quarter of a real cluster's: a hundred nodes then meet sooner (1024)", 0},
-    {"seed", OPT_SEED, "S", 0, "The same seed gives the same run (1)", 0},
-    {"json", OPT_JSON, 0, 0, "One object a line", 0},
-    {0, 0, 0, 0, "What work costs, in us, of a processor but for --sync-us and --delay-us:", 1},
-    {"message-us", OPT_MESSAGE, "U", 0, "The node's loop, each message received or sent", 0},
-    {"socket-us", OPT_SOCKET, "U", 0, "... each socket read or written in one turn, with whatever is there",
+     "Number of partitions (default: 1024, a quarter of a real cluster's, so that large rings form sooner)",
      0},
-    {"read-us", OPT_READ, "U", 0, "... each row read, from the cache", 0},
-    {"row-us", OPT_ROW, "U", 0, "The storage thread, each row written", 0},
-    {"batch-us", OPT_BATCH, "U", 0, "... each batch of rows", 0},
-    {"sync-us", OPT_SYNC, "U", 0, "The disk, each batch: one sync for all that waits", 0},
-    {"client-us", OPT_CLIENT, "U", 0, "A client, each operation", 0},
-    {"delay-us", OPT_DELAY, "U", 0, "A message between two sockets", 0},
-    {"cores", OPT_CORES, "N", 0, "Nodes and clients share one machine with N cores (each has one of its own)",
-     0},
+    {"seed", OPT_SEED, "S", 0, "Random seed (default: 1)", 0},
+    {"json", OPT_JSON, 0, 0, "Print JSON lines", 0},
+    {0, 0, 0, 0, "Service times, in microseconds:", 1},
+    {"message-us", OPT_MESSAGE, "U", 0, "Event loop CPU time per message sent or received", 0},
+    {"socket-us", OPT_SOCKET, "U", 0, "Event loop CPU time per socket read or write", 0},
+    {"read-us", OPT_READ, "U", 0, "Event loop CPU time per row read from the cache", 0},
+    {"row-us", OPT_ROW, "U", 0, "Storage thread CPU time per row written", 0},
+    {"batch-us", OPT_BATCH, "U", 0, "Storage thread CPU time per batch of rows", 0},
+    {"sync-us", OPT_SYNC, "U", 0, "Disk time for the fsync of one batch", 0},
+    {"client-us", OPT_CLIENT, "U", 0, "Client CPU time per operation", 0},
+    {"delay-us", OPT_DELAY, "U", 0, "One-way network delay of a message", 0},
+    {"cores", OPT_CORES, "N", 0,
+     "Let nodes and clients share one machine with N cores (default: one core each)", 0},
     {0},
 };
 
@@ -209,7 +207,7 @@ static void print_head(const struct options *o)
 {
     printf("%s, seed %" PRIu64 "\n", topology_name(o->run.topology), o->run.seed);
     printf("%5s %9s %17s %17s %11s %11s %6s %6s %7s %26s\n", "", "", "get ms", "put ms", "core", "disk",
-           "msgs", "rows/", "", "control, a node and second");
+           "msgs", "rows/", "", "control traffic per node/s");
     printf("%5s %9s %8s %8s %8s %8s %5s %5s %5s %5s %6s %6s %7s %8s %8s %8s\n", "nodes", "ops/s", "p50",
            "p99", "p50", "p99", "max", "mean", "max", "mean", "/op", "sync", "failed", "messages", "bytes",
            "busiest");
@@ -266,7 +264,7 @@ int kvsim_growth(int argc, char **argv)
         o.run.records = o.records ? o.records : nodes * RECORDS_PER_NODE;
         growth_run(&o.run, &r);
         if (!r.formed) {
-            fprintf(stderr, "kvsim growth: %u nodes agree on no ring in two minutes\n", nodes);
+            fprintf(stderr, "kvsim growth: %u nodes did not form a ring within two virtual minutes\n", nodes);
             return 1;
         }
         if (o.json)

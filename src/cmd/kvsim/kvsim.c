@@ -20,7 +20,7 @@ static const struct {
 int kvsim_list(int argc, char **argv)
 {
     if (argc > 1) {
-        fprintf(stderr, "usage: kvsim list\nkvsim: what is '%s'?\n", argv[1]);
+        fprintf(stderr, "usage: kvsim list\nkvsim: unexpected argument '%s'\n", argv[1]);
         return 2;
     }
     printf("scenarios (--scenario NAME)\n");

@@ -19,19 +19,16 @@
 #define AFTER_CRASH_US  (20 * SECOND_US)
 
 static const char doc[] =
-    "The membership alone: N real members (src/swim) on a virtual clock, all packets through the real codec. "
-    "They have "
-    "met long ago; a quiet minute shows what they cost; then, if asked for, faults show whether living "
-    "members are "
-    "called dead; then R crashes, one after another, show how soon they are known."
-    "\vFalse deaths: one member calls another one dead that runs and was never paused. If all believe it, "
-    "that is N - 1 "
-    "of them and one burial.\n\n"
+    "Simulates only membership and failure detection, with the real protocol code on a virtual clock. "
+    "Starting from a converged cluster, it measures traffic for one idle minute, false positives under the "
+    "faults that you request, and the detection time of R successive crashes.\v"
+    "A false death is one member declaring another dead although that member is running and was never "
+    "paused. If the whole cluster believes it, that counts as N - 1 false deaths in one incident.\n\n"
     "Examples:\n"
-    "  kvsim members --nodes 1000 --runs 20            how soon, how many bytes\n"
+    "  kvsim members --nodes 1000 --runs 20            detection time and traffic\n"
     "  kvsim members --nodes 1000 --topology central   the same with a hub\n"
-    "  kvsim members --nodes 128 --pause 16,16,120     slow members accuse no other\n"
-    "  kvsim members --nodes 100 --loss 25             a quarter of all packets is lost";
+    "  kvsim members --nodes 128 --pause 16,16,120     false positives under pauses\n"
+    "  kvsim members --nodes 100 --loss 25             25 % packet loss";
 
 struct options {
     struct members_config world;
@@ -121,29 +118,34 @@ enum {
 };
 
 static const struct argp_option option_table[] = {
-    {"nodes", OPT_NODES, "N", 0, "2 to 2000; with a hub at most 1024 (100)", 0},
+    {"nodes", OPT_NODES, "N", 0, "Number of members, 2 to 2000; at most 1024 with a hub (default: 100)", 0},
     {"topology", OPT_TOPOLOGY, "ring|central|directory", 0,
-     "All judge all; or one, the hub, gets heartbeats and tells all (ring)", 0},
-    {"runs", OPT_RUNS, "R", 0, "Crashes (10, or 0 with --loss or --pause)", 0},
-    {"seed", OPT_SEED, "S", 0, "The same seed gives the same run (1)", 0},
-    {"loss", OPT_LOSS, "P", 0, "Percent of all datagrams, for --duration, and during the crashes too", 0},
+     "ring (default) uses SWIM gossip; in the others, a hub receives heartbeats and distributes the member "
+     "list",
+     0},
+    {"runs", OPT_RUNS, "R", 0, "Number of crashes (default: 10, or 0 with --loss or --pause)", 0},
+    {"seed", OPT_SEED, "S", 0, "Random seed (default: 1)", 0},
+    {"loss", OPT_LOSS, "P", 0, "Drop P percent of all datagrams, for --duration and during the crashes", 0},
     {"pause", OPT_PAUSE, "C,S,D", 0,
-     "C members stop for S seconds again and again, with 0.1 to 2 s in between, for D seconds", 0},
-    {"duration", OPT_DURATION, "S", 0, "Of --loss (120)", 0},
+     "For D seconds, pause C members repeatedly for S seconds, with 0.1 to 2 s between pauses", 0},
+    {"duration", OPT_DURATION, "S", 0, "Seconds of packet loss with --loss (default: 120)", 0},
     {"preset", OPT_PRESET, "default|memberlist", 0,
-     "What kvd has; or interval 1 s, time-out 0.5 s, suspicion 4 x log10 N (default)", 0},
-    {"json", OPT_JSON, 0, 0, "One object", 0},
-    {0, 0, 0, 0, "To try others, on top of the preset:", 1},
-    {"interval", OPT_INTERVAL, "MS", 0, "Between the probes of a member", 0},
-    {"timeout", OPT_TIMEOUT, "MS", 0, "Until others are asked to probe", 0},
-    {"deadline", OPT_DEADLINE, "MS", 0, "No answer by then: suspected", 0},
-    {"gossip", OPT_GOSSIP, "MS", 0, "Between tellings of news", 0},
-    {"mult", OPT_MULT, "M", 0, "Suspicion: M x log10 N x deadline", 0},
-    {"max-mult", OPT_MAX_MULT, "M", 0, "At most so many times that", 0},
-    {"indirect", OPT_INDIRECT, "K", 0, "Asked to probe; told at a time", 0},
-    {"retransmit", OPT_RETRANSMIT, "M", 0, "News is told M x log10 N times", 0},
-    {"sync", OPT_SYNC, "MS", 0, "Between push-pulls", 0},
-    {"confirmations", OPT_CONFIRMATIONS, "C", 0, "That end the suspicion sooner", 0},
+     "Protocol settings: default, as in kvd; or memberlist, with a 1 s interval, a 0.5 s timeout and a "
+     "suspicion multiplier of 4",
+     0},
+    {"json", OPT_JSON, 0, 0, "Print one JSON object", 0},
+    {0, 0, 0, 0, "Protocol settings that override the preset:", 1},
+    {"interval", OPT_INTERVAL, "MS", 0, "Time between the probes that a member sends", 0},
+    {"timeout", OPT_TIMEOUT, "MS", 0, "Time to wait for a direct probe before probing indirectly", 0},
+    {"deadline", OPT_DEADLINE, "MS", 0, "Time after which an unanswered probe raises a suspicion", 0},
+    {"gossip", OPT_GOSSIP, "MS", 0, "Time between gossip rounds", 0},
+    {"mult", OPT_MULT, "M", 0, "Minimum suspicion timeout: M x log10 N x deadline", 0},
+    {"max-mult", OPT_MAX_MULT, "M", 0, "Maximum suspicion timeout, as a multiple of the minimum", 0},
+    {"indirect", OPT_INDIRECT, "K", 0, "Number of indirect probes, and gossip fan-out", 0},
+    {"retransmit", OPT_RETRANSMIT, "M", 0, "Gossip each update M x log10 N times", 0},
+    {"sync", OPT_SYNC, "MS", 0, "Time between full state exchanges (push-pull)", 0},
+    {"confirmations", OPT_CONFIRMATIONS, "C", 0,
+     "Confirmations that reduce the suspicion timeout to its minimum", 0},
     {0},
 };
 
@@ -186,9 +188,9 @@ static const char *contradiction(const struct options *o)
 {
     const struct swim_config *c = &o->world.swim;
     if (o->world.topology != TOPOLOGY_RING && o->world.nodes > MEMBERS_MAX)
-        return "--nodes: more than a hub has";
+        return "--nodes must be at most 1024 with a hub";
     if (o->pausing > o->world.nodes)
-        return "--pause: more than there are";
+        return "--pause names more members than --nodes allows";
     if (c->probe_timeout_us >= c->probe_deadline_us || c->probe_deadline_us > c->probe_interval_us)
         return "--timeout < --deadline <= --interval must hold";
     return NULL;
@@ -300,10 +302,10 @@ static void say_spread(const char *what, struct spread s)
 static void print_text(const struct options *o, struct figures *f)
 {
     const struct swim_config *c = &o->world.swim;
-    printf("%u members, %s, seed %" PRIu64 ", %s: interval %.3g s, time-out %.3g s, suspicion mult %u\n",
+    printf("%u members, %s, seed %" PRIu64 ", %s: interval %.3g s, timeout %.3g s, suspicion mult %u\n",
            o->world.nodes, topology_name(o->world.topology), o->world.seed, o->preset,
            (double)c->probe_interval_us / 1e6, (double)c->probe_timeout_us / 1e6, c->suspicion_mult);
-    printf("%-22s %6.0f B/s a member (%.0f in %.2f datagrams, %.0f on streams), %.0f B/s the busiest\n",
+    printf("%-22s %6.0f B/s per member (%.0f in %.2f datagrams, %.0f on streams), busiest %.0f B/s\n",
            "quiet", f->datagram_bytes_per_s + f->sync_bytes_per_s, f->datagram_bytes_per_s,
            f->datagrams_per_s, f->sync_bytes_per_s, f->busiest_bytes_per_s);
     if (f->crashes) {
@@ -314,12 +316,11 @@ static void print_text(const struct options *o, struct figures *f)
     if (f->missed)
         printf("%-22s %u of %u crashes in %.0f s\n", "not known to all", f->missed, o->runs,
                (double)CRASH_LIMIT_US / 1e6);
-    printf("%-22s %" PRIu64 " deaths in %" PRIu64 " burials, %" PRIu64 " suspicions\n", "false",
+    printf("%-22s %" PRIu64 " deaths in %" PRIu64 " incidents, %" PRIu64 " suspicions\n", "false",
            f->false_deaths, f->false_burials, f->false_suspicions);
     if (o->pausing)
-        printf("%-22s %" PRIu64 " times called dead\n", "the paused", f->paused_deaths);
-    printf("%-22s %.0f virtual s in %.1f s, %.1f s of a processor: %.1f times real time; trace %016" PRIx64
-           "\n",
+        printf("%-22s %" PRIu64 " times declared dead\n", "paused members", f->paused_deaths);
+    printf("%-22s %.0f virtual s in %.1f s, %.1f s of CPU time: %.1f times real time; trace %016" PRIx64 "\n",
            "speed", f->virtual_s, f->real_s, f->cpu_s, f->virtual_s / f->cpu_s, f->trace);
 }
 

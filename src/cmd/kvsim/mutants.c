@@ -20,7 +20,7 @@
 static const struct {
     const char *name, *text;
     bool hub; /* a bug of topologies with a hub */
-} mutants[] = {{"none", "no bug: nothing may be found", false},
+} mutants[] = {{"none", "control without a bug: no invariant may fail", false},
 #define MUTANT_ROW(name, text) {#name, text, false},
                MUTANT_TABLE(MUTANT_ROW)
 #undef MUTANT_ROW
@@ -101,7 +101,7 @@ int kvsim_wake(const char *bug)
             return 0;
         }
     }
-    fprintf(stderr, "kvsim: no planted bug is named '%s'; there are:\n", bug);
+    fprintf(stderr, "kvsim: unknown planted bug '%s'; the choices are:\n", bug);
     for (uint32_t i = 1; i < sizeof mutants / sizeof mutants[0]; i++)
         fprintf(stderr, "  %-24s %s\n", mutants[i].name, mutants[i].text);
     return 2;
@@ -138,8 +138,8 @@ int kvsim_mutants(int argc, char **argv)
 int kvsim_wake(const char *bug)
 {
     fprintf(stderr,
-            "kvsim: --bug %s: this build has no planted bugs in it; this one has:\n"
-            "  make MODE=mutants build/mutants/kvsim\n",
+            "kvsim: --bug %s: this build has no planted bugs; build one with:\n  make MODE=mutants "
+            "build/mutants/kvsim\n",
             bug);
     return 2;
 }
@@ -148,7 +148,7 @@ int kvsim_mutants(int argc, char **argv)
 {
     (void)argc;
     (void)argv;
-    fprintf(stderr, "usage: make mutants\nkvsim: this build has no planted bugs in it\n");
+    fprintf(stderr, "usage: make mutants\nkvsim: this build has no planted bugs\n");
     return 2;
 }
 

@@ -6,17 +6,25 @@
 struct taking {
     kvsim_take *take;
     void *to;
+    const struct argp_option *options;
 };
+
+static const char *option_name(const struct argp_option *o, int key)
+{
+    while (o->key != key)
+        o++;
+    return o->name;
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     const struct taking *t = state->input;
     if (key == ARGP_KEY_ARG)
-        argp_error(state, "what is '%s'?", arg);
+        argp_error(state, "unexpected argument '%s'", arg);
     if (key >= ARGP_KEY_END || key == ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
     if (!t->take(key, arg, t->to))
-        argp_error(state, "not a sensible value: '%s'", arg);
+        argp_error(state, "invalid value '%s' for --%s", arg, option_name(t->options, key));
     return 0;
 }
 
@@ -24,7 +32,7 @@ void kvsim_options(const char *name, const struct argp_option *options, const ch
                    int argc, char **argv, void *to)
 {
     const struct argp argp = {options, parse, NULL, doc, NULL, NULL, NULL};
-    struct taking t = {take, to};
+    struct taking t = {take, to, options};
     char copy[32];
     (void)snprintf(copy, sizeof copy, "%s", name);
     argv[0] = copy;

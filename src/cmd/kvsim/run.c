@@ -15,35 +15,39 @@
 #include "sim/run.h"
 #include "sim/scenario.h"
 
-static const char doc[] = "Runs a whole cluster in this process: real nodes and clients, simulated clock, "
-                          "network and disks. Each run follows "
-                          "from its seed alone. Exit status: 0 all invariants held, 1 one did not, 2 usage."
-                          "\vExamples:\n"
-                          "  kvsim --seeds 100                       a hundred clusters of five\n"
-                          "  kvsim --seed 42 --trace -               the story of one\n"
-                          "  kvsim --scenario split_brain_heals      a named story\n"
-                          "  kvsim --seeds 50 --faults pause,clog    only these faults\n"
-                          "  kvsim members --nodes 1000              the membership alone\n"
-                          "  kvsim growth                            what more nodes bring\n"
-                          "  kvsim list                              what there is to choose from";
+static const char doc[] =
+    "Deterministic simulator: runs the real node and client code on a simulated clock, network and disks, "
+    "injects faults and checks invariants. The same seed always gives the same run.\v"
+    "Examples:\n"
+    "  kvsim --seeds 100                       100 runs with five nodes each\n"
+    "  kvsim --seed 42 --trace -               print the trace of one run\n"
+    "  kvsim --scenario split_brain_heals      run a named scenario\n"
+    "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
+    "  kvsim members --nodes 1000              simulate only failure detection\n"
+    "  kvsim growth                            throughput by cluster size\n"
+    "  kvsim list                              list scenarios, faults, invariants\n\n"
+    "Exit status: 0 all invariants held, 1 one was violated, 2 usage error.";
 
 #define LONG(letter) (0x100 | (letter)) /* no short option */
 
 static const struct argp_option option_table[] = {
-    {"seed", LONG('s'), "S", 0, "The first seed (1)", 0},
-    {"seeds", LONG('S'), "N", 0, "How many (1)", 0},
-    {"forever", LONG('F'), 0, 0, "Until one fails or this is interrupted", 0},
-    {"nodes", LONG('n'), "N", 0, "1 to 9; 0: 3 to 9, by the seed (5)", 0},
-    {"scenario", LONG('c'), "NAME", 0, "A named story instead of random faults; all: each of them", 0},
-    {"faults", LONG('f'), "NAME,...", 0, "Classes that the seed may choose from; all, none (all)", 0},
-    {"ops", LONG('o'), "N", 0, "Requests of the clients in a run (1200)", 0},
-    {"seconds", LONG('v'), "V", 0, "Virtual seconds during which faults happen (45)", 0},
-    {"topology", LONG('T'), "ring|central|directory", 0, "The hub is n1, which keeps its disk (ring)", 0},
-    {"bug", LONG('b'), "NAME", 0, "Plant that bug (in a build of make MODE=mutants)", 0},
-    {"twice", LONG('w'), 0, 0, "Every seed two times, and the two must not differ", 0},
-    {"quiet", LONG('q'), 0, 0, "Only failures and the sum", 0},
-    {"trace", LONG('t'), "FILE", 0, "What happened, in lines; - is standard output", 0},
-    {"json", LONG('j'), 0, 0, "One object a line, the trace too", 0},
+    {"seed", LONG('s'), "S", 0, "First seed (default: 1)", 0},
+    {"seeds", LONG('S'), "N", 0, "Number of seeds to run (default: 1)", 0},
+    {"forever", LONG('F'), 0, 0, "Run seeds until one fails or the program is interrupted", 0},
+    {"nodes", LONG('n'), "N", 0, "Number of nodes, 1 to 9; with 0 each seed chooses 3 to 9 (default: 5)", 0},
+    {"scenario", LONG('c'), "NAME", 0,
+     "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
+    {"faults", LONG('f'), "NAME,...", 0,
+     "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
+    {"ops", LONG('o'), "N", 0, "Client requests per run (default: 1200)", 0},
+    {"seconds", LONG('v'), "V", 0, "Virtual seconds during which faults are injected (default: 45)", 0},
+    {"topology", LONG('T'), "ring|central|directory", 0,
+     "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
+    {"bug", LONG('b'), "NAME", 0, "Enable a planted bug; needs a build with make MODE=mutants", 0},
+    {"twice", LONG('w'), 0, 0, "Check determinism: run every seed twice and compare the traces", 0},
+    {"quiet", LONG('q'), 0, 0, "Print only failures and the summary", 0},
+    {"trace", LONG('t'), "FILE", 0, "Write the event trace to FILE; - means standard output", 0},
+    {"json", LONG('j'), 0, 0, "Print results and traces as JSON lines", 0},
     {0},
 };
 
@@ -224,7 +228,7 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
         run_seed(&config, &again);
         if (again.trace != r.trace && !r.invariant) {
             r.invariant = "repeatable";
-            KV_ASSERT(buf_printf(&r.story, "the same seed gave two runs: %016llx and %016llx\n",
+            KV_ASSERT(buf_printf(&r.story, "the same seed gave two different traces: %016llx and %016llx\n",
                                  (unsigned long long)r.trace, (unsigned long long)again.trace) == KV_OK);
         }
         run_result_deinit(&again);
@@ -272,11 +276,12 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
     if (sum->runs < 2 && !o->forever)
         return true;
     FILE *f = o->json ? stderr : stdout;
-    fprintf(f,
-            "%llu %s, %llu failed, %.2f virtual hours, %llu requests, %llu judged, %.0f virtual s a second\n",
-            (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"),
-            (unsigned long long)sum->failed, (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops,
-            (unsigned long long)sum->judged, (double)sum->virtual_us / 1e6 / took_s);
+    fprintf(
+        f,
+        "%llu %s, %llu failed, %.2f virtual hours, %llu requests, %llu judged, %.0f virtual s per second\n",
+        (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"), (unsigned long long)sum->failed,
+        (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops, (unsigned long long)sum->judged,
+        (double)sum->virtual_us / 1e6 / took_s);
     for (uint32_t i = 0; i < TALLY_COUNT; i++)
         fprintf(f, "%12llu %-16s %s\n", (unsigned long long)sum->tally.counts[i],
                 tally_word((enum tally_item)i), tally_text((enum tally_item)i));

@@ -196,7 +196,9 @@ bool http_is_ordered(struct http_request *q)
     const char *token = http_request_header(q, "Gureum-Token");
     if (token && strcmp(token, q->http->token) == 0)
         return true;
-    http_refuse(q, MHD_HTTP_FORBIDDEN, "orders come from this gate's own page, which knows its token");
+    http_refuse(
+        q, MHD_HTTP_FORBIDDEN,
+        "the Gureum-Token header is missing or wrong; only this gateway's web page may send this request");
     return false;
 }
 
@@ -250,10 +252,11 @@ static bool take_rest(struct http_request *q, const char *rest)
 {
     struct buf key = {0};
     if (!word_unescape(bytes_str(rest), &q->rest)) {
-        http_refuse(q, MHD_HTTP_BAD_REQUEST, "the path has a % that no two hex digits follow");
+        http_refuse(q, MHD_HTTP_BAD_REQUEST,
+                    "invalid percent-encoding in the path: % must be followed by two hex digits");
     } else if (http_query_ok(q) && takes_key(q->route) && http_argument(q, "key", &key)) {
         if (q->rest.len)
-            http_fail(q, KV_E_INVALID, "the key is in the path or in the query, not in both", NULL);
+            http_fail(q, KV_E_INVALID, "give the key either in the path or in the query, not in both", NULL);
         else
             (void)buf_set(&q->rest, buf_bytes(&key));
     }
@@ -278,12 +281,13 @@ static bool find_route(struct http_request *q, const char *method, const char *p
         (void)snprintf(allowed + len, sizeof allowed - len, "%s%s", len ? ", " : "", r->method);
     }
     if (!allowed[0]) {
-        http_refuse(q, MHD_HTTP_NOT_FOUND,
-                    "there is no such page; /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, "
-                    "/healthz and /metrics are");
+        http_refuse(
+            q, MHD_HTTP_NOT_FOUND,
+            "unknown path; try /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, /healthz or /metrics");
         return false;
     }
-    http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED, "this method is not for that page");
+    http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED,
+                "this method is not allowed for this path; see the Allow header");
     http_header(q, MHD_HTTP_HEADER_ALLOW, allowed);
     return false;
 }
@@ -307,8 +311,9 @@ static bool announces_too_much(const struct http_request *q)
 
 static void refuse_large(struct http_request *q)
 {
-    char text[64];
-    (void)snprintf(text, sizeof text, "a body has %u MiB at most", q->gate->o->request_max_mib);
+    char text[96];
+    (void)snprintf(text, sizeof text, "the body exceeds the limit of %u MiB (kvgate --request-max)",
+                   q->gate->o->request_max_mib);
     http_fail(q, KV_E_TOO_LARGE, text, NULL);
 }
 
@@ -320,7 +325,7 @@ static enum MHD_Result take_body(struct http_request *q, const char *data, size_
         refuse_large(q);
     } else if (buf_append(&q->body, bytes_of(data, *size)) != KV_OK ||
                !gate_waits(q->gate, before, q->body.cap)) {
-        http_fail(q, KV_E_OVERLOADED, "this gate has too many unfinished requests", NULL);
+        http_fail(q, KV_E_OVERLOADED, "this gateway has too many unfinished requests; retry later", NULL);
     }
     *size = 0;
     return MHD_YES;
@@ -489,7 +494,7 @@ int http_start(struct gate *g, struct http **out, const char **why)
     uv_unref((uv_handle_t *)&h->prepare);
     (void)address_parse(g->o->http, &at);
     if (g->o->keys && !http_keys_read(g->o->keys)) {
-        *why = "its key cannot be read";
+        *why = "the TLS certificate or private key cannot be read";
         return UV_EACCES;
     }
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (g->o->keys ? MHD_USE_TLS : 0u) |

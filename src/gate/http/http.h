@@ -35,7 +35,7 @@
 #include "kv_update.h"
 
 /* The message of a get that found nothing, while too few homes have said so. */
-#define HTTP_UNPROVEN "not found at the homes that answered; it may be at one that is away"
+#define HTTP_UNPROVEN "not found on the replicas that answered; a replica that is down may have the key"
 
 struct http_request;
 

@@ -56,8 +56,8 @@ bool http_number(struct http_request *q, const char *name, uint64_t most, uint64
         *out = (uint64_t)number;
         return true;
     }
-    char text[128];
-    (void)snprintf(text, sizeof text, "%s: a whole number from 0 to %llu", name, (unsigned long long)most);
+    char text[192];
+    (void)snprintf(text, sizeof text, "%s must be an integer from 0 to %llu", name, (unsigned long long)most);
     http_fail(q, KV_E_INVALID, text, NULL);
     return false;
 }
@@ -77,14 +77,15 @@ static enum MHD_Result check(void *arg, enum MHD_ValueKind kind, const char *nam
     (void)kind;
     (void)snprintf(word, sizeof word, " %.36s ", name);
     if (!strstr(c->q->route->takes, word))
-        (void)snprintf(c->wrong, sizeof c->wrong, "'%.60s' is none of the parameters here:%s", name,
+        (void)snprintf(c->wrong, sizeof c->wrong, "unknown parameter '%.60s'; this path accepts:%s", name,
                        c->q->route->takes);
     else if (!value)
-        (void)snprintf(c->wrong, sizeof c->wrong, "%s has no value: %s=...", name, name);
+        (void)snprintf(c->wrong, sizeof c->wrong, "%s needs a value: %s=...", name, name);
     else if (strstr(c->seen, word))
-        (void)snprintf(c->wrong, sizeof c->wrong, "%s is there twice", name);
+        (void)snprintf(c->wrong, sizeof c->wrong, "%s is given twice", name);
     else if (!word_unescape(bytes_str(value), &text))
-        (void)snprintf(c->wrong, sizeof c->wrong, "%s has a %% that no two hex digits follow", name);
+        (void)snprintf(c->wrong, sizeof c->wrong,
+                       "invalid percent-encoding in %s: %% must be followed by two hex digits", name);
     (void)snprintf(c->seen + len, sizeof c->seen - len, "%s", word);
     buf_deinit(&text);
     return c->wrong[0] ? MHD_NO : MHD_YES;
@@ -146,14 +147,14 @@ const char *http_may_ask(struct http_request *q, const char *method, const char 
     bool writes = strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0;
     if ((header || path != target) && !is_own_host(q->gate->o, host)) {
         http_refuse(q, MHD_HTTP_MISDIRECTED_REQUEST,
-                    "this gate is not known by that name; kvgate --host NAME says that it is");
+                    "the Host header is not a name of this gateway; allow it with kvgate --host NAME");
         return NULL;
     }
     if (writes && origin &&
         (!host[0] || strncmp(origin, "http", 4) != 0 || !strstr(origin, "://") ||
          strcasecmp(strstr(origin, "://") + 3, host) != 0)) {
         http_refuse(q, MHD_HTTP_FORBIDDEN,
-                    "a page of another site may not write; a proxy in front has to pass the header Host on");
+                    "cross-origin writes are refused; a reverse proxy must forward the Host header");
         return NULL;
     }
     return path;

@@ -61,8 +61,8 @@ static bool take_condition(struct http_request *q)
          none = http_field(q, MHD_HTTP_HEADER_IF_NONE_MATCH, &q->none_match);
     if ((!match || tag_is_list(buf_bytes(&q->match))) && (!none || tag_is_list(buf_bytes(&q->none_match))))
         return true;
-    http_fail(q, KV_E_INVALID, "If-Match and If-None-Match take * or ETags as they came, with their quotes",
-              NULL);
+    http_fail(q, KV_E_INVALID,
+              "If-Match and If-None-Match must be * or a list of ETags, including their quotes", NULL);
     return false;
 }
 
@@ -88,7 +88,7 @@ static void on_value(const struct kv_result *r, void *arg)
         return;
     }
     if (!tag_match(buf_bytes(&q->match), r->stamp))
-        http_fail(q, KV_E_CONDITION, "another value is there", r);
+        http_fail(q, KV_E_CONDITION, "the key's current version does not satisfy the condition", r);
     else if (!tag_none_match(buf_bytes(&q->none_match), r->stamp))
         http_answer_unchanged(q, value.len);
     else
@@ -187,10 +187,11 @@ void http_put(struct http_request *q)
 {
     uint64_t ttl_s;
     if (http_request_header(q, MHD_HTTP_HEADER_CONTENT_RANGE))
-        http_fail(q, KV_E_INVALID, "Content-Range: a value is replaced as a whole", NULL);
+        http_fail(q, KV_E_INVALID, "Content-Range is not supported; send the whole value", NULL);
     else if (!http_number(q, "ttl", TTL_MAX_S, FOR_EVER, &ttl_s)) {
     } else if (ttl_s == 0)
-        http_fail(q, KV_E_INVALID, "ttl: 1 second at least; without it the value stays", NULL);
+        http_fail(q, KV_E_INVALID, "ttl must be at least 1 second; omit it to store the value without a TTL",
+                  NULL);
     else
         write_key(q, (struct kv_update){.what = KV_SET,
                                         .value = q->body.data,
@@ -234,7 +235,7 @@ void http_list(struct http_request *q)
     uint64_t limit, values;
     (void)http_argument(q, "prefix", &prefix);
     if (http_argument(q, "cursor", &text) && cursor_read(buf_bytes(&text), &key, &after) != KV_OK)
-        http_fail(q, KV_E_INVALID, "cursor: none that this page has told", NULL);
+        http_fail(q, KV_E_INVALID, "invalid cursor; use the cursor of the previous response", NULL);
     else if (!http_number(q, "values", 1, 0, &values) ||
              !http_number(q, "limit", values ? VALUES_MAX : LIST_MAX, LIST_DEFAULT, &limit)) {
     } else if (values)

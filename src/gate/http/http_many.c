@@ -59,7 +59,7 @@ static void answer_renewed(struct walk *w)
         http_answer_json(w->q, MHD_HTTP_OK,
                          json_pack("{s:I, s:b}", "renewed", (json_int_t)w->renewed, "complete", w->complete));
     else
-        http_fail(w->q, KV_E_NOT_FOUND, "no key begins so: what had a time to live may have to be put anew",
+        http_fail(w->q, KV_E_NOT_FOUND, "no key has this prefix; keys that have expired must be put again",
                   NULL);
 }
 
@@ -182,9 +182,9 @@ static void ask_many(struct http_request *q, uint64_t ttl_ms)
         allowed = allowed && may(q, ttl_ms > 0, &keys[i]);
     }
     if (!fine)
-        http_fail(q, KV_E_INVALID, "the body is a list of keys: [\"app/1\", \"app/2\"]", NULL);
+        http_fail(q, KV_E_INVALID, "the body must be a JSON array of keys: [\"app/1\", \"app/2\"]", NULL);
     else if (!allowed)
-        http_fail(q, KV_E_NOT_PERMITTED, "this user may not do that with all of these keys", NULL);
+        http_fail(q, KV_E_NOT_PERMITTED, "this user lacks permission for at least one of these keys", NULL);
     else if (ttl_ms)
         http_sent(q, kv_renew(q->gate->kv, keys, (uint32_t)count, ttl_ms, NULL, on_renewed, q));
     else
@@ -218,6 +218,8 @@ void http_renew(struct http_request *q)
     if (ttl_s && list && !prefix)
         ask_many(q, ttl_s * 1000);
     else
-        http_fail(q, KV_E_INVALID, "renew takes ttl=SECONDS, and prefix=... or a list of keys in the body",
-                  NULL);
+        http_fail(
+            q, KV_E_INVALID,
+            "renew needs ttl=SECONDS, and either a non-empty prefix=... or a JSON array of keys in the body",
+            NULL);
 }

@@ -7,8 +7,8 @@
 #include "tls/tls.h"
 
 static const char ANSWER[] =
-    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
-    "This port speaks HTTPS: the address begins with https://\n";
+    "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires "
+    "HTTPS. Use an address that begins with https://\n";
 
 static ssize_t take(gnutls_transport_ptr_t at, void *data, size_t size)
 {

@@ -66,7 +66,7 @@ static void on_checked(const struct identity *who, const char *why, void *arg)
     if (may(q))
         q->route->run(q);
     else
-        refuse(q, MHD_HTTP_FORBIDDEN, "this user may not do that");
+        refuse(q, MHD_HTTP_FORBIDDEN, "this user lacks permission for this request");
 }
 
 void http_let_in(struct http_request *q)
@@ -83,7 +83,7 @@ void http_let_in(struct http_request *q)
     bool basic = said && strncasecmp(said, "Basic ", 6) == 0 && decode(said + 6, &text) == KV_OK;
     const uint8_t *colon = text.len ? memchr(text.data, ':', text.len) : NULL;
     if (!basic || !colon || !q->gate->users)
-        refuse(q, MHD_HTTP_UNAUTHORIZED, "who is it? a user and a password are needed");
+        refuse(q, MHD_HTTP_UNAUTHORIZED, "authentication required: send a user name and password");
     else
         users_check(q->gate->users, q->gate->loop, address, bytes_of(text.data, (size_t)(colon - text.data)),
                     bytes_of(colon + 1, text.len - (size_t)(colon - text.data) - 1), on_checked, q);

@@ -160,7 +160,8 @@ static bool is_there(struct http_request *q)
     if (q->gate->o->lab && http_is_from_here(q))
         return true;
     http_fail(q, KV_E_NOT_PERMITTED,
-              "this gate takes orders only in a cluster of cluster.sh, and from its own machine", NULL);
+              "lab commands work only in a cluster started by cluster.sh, and only from the same machine",
+              NULL);
     return false;
 }
 
@@ -176,9 +177,10 @@ void http_order(struct http_request *q)
     const struct order *o = buf_append_byte(&name, 0) == KV_OK ? find((const char *)name.data) : NULL;
     if (!o || o->nodes != names_nodes(&nodes) || (of.len && !(centre && l)) || buf_append_byte(&nodes, 0))
         http_fail(q, KV_E_INVALID,
-                  "order=kill|stop|start|pause|resume|partition|heal|add|remove|leave, nodes=2", NULL);
+                  "expected order=kill|stop|start|pause|resume|partition|heal|add|remove|leave, nodes=2",
+                  NULL);
     else if (l->busy)
-        http_fail(q, KV_E_OVERLOADED, "another order is under way", NULL);
+        http_fail(q, KV_E_OVERLOADED, "another lab command is still running; retry later", NULL);
     else
         order(q, l, o, (char *)nodes.data);
     buf_deinit(&name);
@@ -232,7 +234,7 @@ void http_line(struct http_request *q)
         ids[i] = viewer_member(http_viewer(q->http), (uint32_t)number[i]);
     struct line *line = ids[0] && ids[1] && ids[0] != ids[1] ? calloc(1, sizeof *line) : NULL;
     if (!line) {
-        http_fail(q, KV_E_INVALID, "a and b are the numbers of two nodes", NULL);
+        http_fail(q, KV_E_INVALID, "a and b must be the numbers of two different nodes", NULL);
         return;
     }
     *line = (struct line){.q = q, .outstanding = 1};

@@ -53,7 +53,9 @@ void http_beside(struct http_request *q)
     struct load **beside = http_besides(q->http);
     if (!beside[0] || !http_is_from_here(q)) {
         http_fail(q, KV_E_NOT_PERMITTED,
-                  "only the page of a cluster of cluster.sh, on its own machine, shows two networks", NULL);
+                  "the comparison works only on the web page that cluster.sh starts, and only from the same "
+                  "machine",
+                  NULL);
         return;
     }
     http_answer_json(q, MHD_HTTP_OK,

@@ -169,11 +169,11 @@ static bool begin(struct redis_conn *conn, uint8_t first)
         return conn->stream.tls != NULL;
     }
     if (tls_begins(first))
-        redis_disconnect(conn, "it speaks TLS, and this gate has no --keys");
+        redis_disconnect(conn, "the client uses TLS, but this gateway has no --tls-dir");
     else if (conn->gate->keys &&
              (uv_tcp_getpeername(&conn->stream.tcp, (struct sockaddr *)&peer, &len) != 0 ||
               !address_is_loopback((struct sockaddr *)&peer)))
-        redis_disconnect(conn, "it does not speak TLS, and comes from another machine");
+        redis_disconnect(conn, "a client on another machine must use TLS");
     return !conn->closed;
 }
 

@@ -27,7 +27,7 @@ bool command_place(struct command *c, struct bytes *key)
     struct bytes own = database_prefix(c->database);
     uint32_t other = c->database ? 0 : database_of(*key);
     if (other) {
-        command_error(c, "ERR keys that begin with '%s' are those of database %u: SELECT %u",
+        command_error(c, "ERR keys that begin with '%s' belong to database %u; use SELECT %u",
                       (const char *)database_prefix(other).data, other, other);
         return false;
     }

@@ -41,7 +41,7 @@ static bool try_again(struct command *c, struct modify *m, const struct kv_resul
         now.stamp = r->stamp;
     struct kv_update to = {.what = KV_SET};
     if (m->tries++ == TRIES_MAX) {
-        command_error(c, "OVERLOADED others change this key all the time; nothing was changed");
+        command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
         return false;
     }
     if (m->string && now.there && collection_kind_of(now.value) != COLLECTION_NONE) {

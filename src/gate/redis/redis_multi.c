@@ -107,12 +107,11 @@ bool multi_waits(struct command *c)
     if (!note_keys(c, m)) {
         command_error(c, "ERR out of memory");
     } else if (m->several && m->depends) {
-        command_error(
-            c,
-            "ERR %s: several keys cannot change in one step here, for different nodes have them. On several "
-            "keys a transaction has reads, SET, MSET, DEL and EXPIRE. In redis-py: "
-            "pipeline(transaction=False)",
-            c->info->name);
+        command_error(c,
+                      "ERR %s: atomic changes to several keys are not supported, because the keys are on "
+                      "different nodes. A transaction on several keys may contain only reads, SET, MSET, DEL "
+                      "and EXPIRE. In redis-py, use pipeline(transaction=False)",
+                      c->info->name);
     } else {
         m->count++;
         reply_simple(command_reply(c), "QUEUED");
@@ -159,7 +158,7 @@ static bool work_out(struct command *c, struct cell *cell, const struct modified
         step_call(c, cell, argv, r.count, &c->scratch);
         if (c->scratch.len > (size_t)c->gate->o->memory_mib << 20) {
             resp_deinit(&r);
-            command_error(c, "OVERLOADED the answers have more than %u MiB; nothing was done",
+            command_error(c, "OVERLOADED the replies exceed %u MiB; nothing was done",
                           c->gate->o->memory_mib);
             return false;
         }
@@ -212,8 +211,7 @@ void run_exec(struct command *c)
         command_error(c, "EXECABORT Transaction discarded because of previous errors.");
     } else if (watches && m->count && elsewhere) {
         command_error(
-            c, "EXECABORT the key that is watched has to be the one that the transaction is about, and the "
-               "only one; nothing was done");
+            c, "EXECABORT after WATCH, the transaction may use only the watched key; nothing was done");
     } else if (m->several || m->key.len == 0) {
         let_go(c);
         unwatch(m);
@@ -252,8 +250,7 @@ void run_watch(struct command *c)
     if (m->on)
         command_error(c, "ERR WATCH inside MULTI is not allowed");
     else if (c->argc > 2 || (m->watched.len && !bytes_eq(buf_bytes(&m->watched), c->argv[1])))
-        command_error(c,
-                      "ERR WATCH: one key can be watched here, and changed in the transaction that follows");
+        command_error(c, "ERR WATCH supports only one key, which the following transaction may change");
     else if (m->watched.len)
         command_ok(c);
     else if (buf_set(&m->watched, c->argv[1]) != KV_OK)

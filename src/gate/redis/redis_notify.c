@@ -58,7 +58,7 @@ static void tell(const struct subscription *s, struct bytes channel, struct byte
     reply_bytes(&r, channel);
     reply_bytes(&r, text);
     if (r.failed || s->conn->stream.out.bytes.len > UNREAD_MAX_BYTES)
-        redis_disconnect(s->conn, "it does not read its notifications");
+        redis_disconnect(s->conn, "the client does not read its keyspace notifications");
     redis_touch(s->conn);
 }
 
@@ -181,7 +181,7 @@ void notify_forget(struct redis_conn *conn)
         drop(&conn->subscribed);
     conn->subscribing = NULL;
     if (c)
-        command_error(c, "ERR the connection ends");
+        command_error(c, "ERR the connection is closing");
 }
 
 static struct subscription **find(struct redis_conn *conn, struct bytes name, bool pattern)
@@ -277,10 +277,8 @@ void run_subscribe(struct command *c)
     bool pattern = c->info->name[0] == 'p';
     for (uint32_t i = 1; i < c->argc; i++)
         if (!is_told(c->argv[i], pattern) && !is_of_tracking(c->argv[i], pattern)) {
-            command_error(
-                c,
-                "ERR there are no messages between clients here, but of keys: SUBSCRIBE __keyspace@0__:KEY "
-                "tells when others SET it, __keyevent@0__:expired when any expires");
+            command_error(c, "ERR only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY "
+                             "for changes to a key, or __keyevent@0__:expired for expirations");
             return;
         }
     if (!command_keep(c))

@@ -298,7 +298,7 @@ static bool begin(struct redis_conn *conn)
     }
     const struct command_info *info = command_find(conn->argv[0]);
     if (!info && speaks_http(conn->argv[0])) {
-        redis_disconnect(conn, "it speaks HTTP, as a web page would; nothing was done");
+        redis_disconnect(conn, "the client sent HTTP to the Redis port; nothing was done");
         return false;
     }
     enum access access = access_of(conn, info);
@@ -378,7 +378,7 @@ static bool go_on(struct redis_conn *conn)
         break; /* an empty line, which redis-cli --pipe sends */
     case RESP_REFUSED:
         (void)snprintf(detail, sizeof detail, "%u MiB", conn->gate->o->request_max_mib);
-        complain(conn, "ERR string exceeds maximum allowed size: a command has %s at most", detail);
+        complain(conn, "ERR string exceeds maximum allowed size: a command is limited to %s", detail);
         break;
     case RESP_BROKEN:
         complain(conn, "ERR Protocol error: %s", conn->resp.why);

@@ -102,8 +102,8 @@ void run_script(struct command *c)
         scripts_forget(c->conn->redis);
         command_ok(c);
     } else {
-        command_error(
-            c, "ERR unknown subcommand or wrong number of arguments for SCRIPT. Here: LOAD, EXISTS, FLUSH.");
+        command_error(c, "ERR unknown subcommand or wrong number of arguments for SCRIPT. Supported: LOAD, "
+                         "EXISTS, FLUSH.");
     }
 }
 
@@ -173,9 +173,8 @@ static bool take_keys(struct command *c, struct script *s)
     s->arg_count = c->argc - 3 - (uint32_t)count;
     for (int64_t i = 1; i < count; i++)
         if (!bytes_eq(s->keys[i], s->keys[0])) {
-            command_error(
-                c, "ERR a script has one key here: different nodes have the others, and nothing would change "
-                   "them in one step. Nothing was done");
+            command_error(c, "ERR a script may use only one key, because keys on different nodes cannot "
+                             "change atomically. Nothing was done");
             return false;
         }
     return true;

@@ -67,7 +67,7 @@ static bool take_name(struct command *c, struct bytes word, const char *what, ch
     if (!ok)
         command_error(c, "ERR %s cannot contain spaces, newlines or special characters.", what);
     else if (word.len > REDIS_NAME_MAX)
-        command_error(c, "ERR %s have %u bytes at most", what, REDIS_NAME_MAX);
+        command_error(c, "ERR %s are limited to %u bytes", what, REDIS_NAME_MAX);
     else {
         memcpy(out, word.data, word.len);
         out[word.len] = 0;
@@ -247,11 +247,10 @@ void run_client(struct command *c)
     } else if (word_is(word, "list") && c->argc == 2) {
         reply_clients(c, true);
     } else {
-        command_error(
-            c,
-            "ERR unknown subcommand or wrong number of arguments for '%.*s'. Here: ID, GETNAME, SETNAME, "
-            "SETINFO, INFO, LIST, TRACKING, TRACKINGINFO, GETREDIR, CACHING.",
-            (int)(word.len < 64 ? word.len : 64), (const char *)word.data);
+        command_error(c,
+                      "ERR unknown subcommand or wrong number of arguments for '%.*s'. Supported: ID, "
+                      "GETNAME, SETNAME, SETINFO, INFO, LIST, TRACKING, TRACKINGINFO, GETREDIR, CACHING.",
+                      (int)(word.len < 64 ? word.len : 64), (const char *)word.data);
     }
 }
 
@@ -271,9 +270,8 @@ void run_consistency(struct command *c)
                    number <= 7) {
             *(is_r ? &r : &w) = (uint8_t)number;
         } else {
-            command_error(c,
-                          "ERR GUREUM.CONSISTENCY [R n] [W n] [STRICT|SLOPPY]: n is a number of copies, 0 a "
-                          "majority");
+            command_error(c, "ERR GUREUM.CONSISTENCY [R n] [W n] [STRICT|SLOPPY]: n is a number of replicas, "
+                             "or 0 for a majority");
             return;
         }
     }

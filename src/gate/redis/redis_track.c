@@ -62,7 +62,7 @@ static void tell(struct redis_conn *conn, struct bytes stored)
         reply_null(&r);
     }
     if (r.failed || r.to->len > UNREAD_MAX)
-        redis_disconnect(to, "it does not read what has changed");
+        redis_disconnect(to, "the client does not read its invalidation messages");
     redis_touch(to);
 }
 
@@ -380,7 +380,7 @@ static const char *parse(const struct command *c, struct track *t)
             t->redirect = (uint64_t)id;
         } else if (word_is(c->argv[i], "prefix") && more) {
             if (t->prefix_count == PREFIXES_MAX)
-                return "ERR a client can be told of 64 prefixes";
+                return "ERR a client can track at most 64 prefixes";
             if (!add_prefix(t, c->argv[++i]))
                 return "ERR out of memory";
         } else if (word_is(c->argv[i], "bcast")) {
@@ -402,9 +402,8 @@ static const char *parse(const struct command *c, struct track *t)
     if (t->all && t->opt != TRACK_ALL)
         return "ERR OPTIN and OPTOUT are not compatible with BCAST";
     if (!t->redirect && !c->conn->resp3)
-        return "ERR this connection speaks RESP2, in which nothing can be told between answers. Say HELLO 3, "
-               "or "
-               "REDIRECT to a connection that has subscribed to " CHANNEL;
+        return "ERR this connection uses RESP2, which has no push messages. Send HELLO 3, or REDIRECT to a "
+               "connection that has subscribed to " CHANNEL;
     return NULL;
 }
 

@@ -128,8 +128,8 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
         return true;
     }
     if (rc == KV_E_TOO_LARGE)
-        command_error(c, "ERR a %s has %u MiB at most here; nothing was changed",
-                      collection_name(t.items.kind), COLLECTION_MAX_BYTES >> 20);
+        command_error(c, "ERR a %s is limited to %u MiB; nothing was changed", collection_name(t.items.kind),
+                      COLLECTION_MAX_BYTES >> 20);
     else if (failed)
         command_error(c, "ERR out of memory; nothing was changed");
     else if (t.changed)
@@ -184,6 +184,6 @@ void run_object(struct command *c)
     if (c->argc == 3 && word_is(c->argv[1], "encoding"))
         command_sent(c, command_get(c, c->argv[2], on_object, c));
     else
-        command_error(c,
-                      "ERR unknown subcommand or wrong number of arguments for OBJECT. Here: ENCODING key.");
+        command_error(
+            c, "ERR unknown subcommand or wrong number of arguments for OBJECT. Supported: ENCODING key.");
 }

@@ -146,7 +146,7 @@ void wait_for_more(struct command *c)
     } else if (w->late) {
         give_up(w);
     } else if (!w->places && !begin_to_wait(w)) {
-        command_error(c, "OVERLOADED no memory to wait for so many keys; nothing was done");
+        command_error(c, "OVERLOADED not enough memory to wait for so many keys; nothing was done");
     } else if (!w->begun || w->looks_again) {
         w->begun = true;
         look_at_all(w);

@@ -56,7 +56,7 @@ static void on_steps(lua_State *lua, lua_Debug *at)
     if (now_ms() <= box_of(lua)->end_ms)
         return;
     lua_sethook(lua, on_steps, LUA_MASKCOUNT, 1); /* so that no pcall of the script goes on */
-    luaL_error(lua, "it took more than %d ms, and was ended", (int)SCRIPT_TIME_MS);
+    luaL_error(lua, "the script exceeded the time limit of %d ms", (int)SCRIPT_TIME_MS);
 }
 
 /* ---- answers of commands, as Lua has them ---- */
@@ -77,7 +77,7 @@ static void push_answer(lua_State *lua, struct bytes *in)
     int64_t number = 0;
     *in = bytes_of(end + 2, in->len - line.len - 3);
     (void)word_integer(line, &number);
-    luaL_checkstack(lua, 4, "too many tables in tables");
+    luaL_checkstack(lua, 4, "tables are nested too deeply");
     if (kind == '+' || kind == '-') {
         push_field(lua, kind == '+' ? "ok" : "err", line);
     } else if (kind == ':') {
@@ -199,7 +199,7 @@ static void say(lua_State *lua, struct reply *to, int depth)
     const char *text;
     int count = 0;
     if (to->to->len > SCRIPT_MEMORY_BYTES || now_ms() > box_of(lua)->end_ms)
-        luaL_error(lua, "what it returns is too large"); /* a table may have another one many times */
+        luaL_error(lua, "the script's result is too large"); /* a table may have another one many times */
     if (depth == DEPTH_MAX || !lua_checkstack(lua, 4)) {
         reply_error(to, "ERR reached lua stack limit");
         return;
@@ -245,7 +245,7 @@ static int match(lua_State *lua)
     size_t len;
     (void)luaL_checklstring(lua, 2, &len);
     if (len > PATTERN_MAX_BYTES)
-        return luaL_error(lua, "a pattern has %d bytes at most", PATTERN_MAX_BYTES);
+        return luaL_error(lua, "a pattern is limited to %d bytes", PATTERN_MAX_BYTES);
     lua_pushvalue(lua, lua_upvalueindex(1));
     lua_insert(lua, 1);
     lua_call(lua, lua_gettop(lua) - 1, LUA_MULTRET);
@@ -314,7 +314,7 @@ static void set_words(lua_State *lua, const char *name, const struct bytes *word
 static void load(lua_State *lua, struct bytes source)
 {
     if (source.len && source.data[0] == LUA_SIGNATURE[0])
-        luaL_error(lua, "it is no source");
+        luaL_error(lua, "the script is not Lua source code");
     if (luaL_loadbuffer(lua, (const char *)source.data, source.len, "@" CHUNK) != 0)
         lua_error(lua);
 }

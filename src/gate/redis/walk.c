@@ -91,7 +91,7 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     struct walk *w = arg;
     if (page->status != KV_OK || !page->complete) {
         w->end(w, page->status ? page->status : KV_E_UNAVAILABLE,
-               page->status ? page->message : "too few homes can be reached: keys might be missing");
+               page->status ? page->message : "too few replicas are reachable, so keys might be missing");
         return;
     }
     for (uint32_t i = 0; i < page->count; i++)

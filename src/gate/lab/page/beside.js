@@ -77,7 +77,7 @@ const areOff = (list) => `${names(list)} ${list.length > 1 ? 'are' : 'is'} off`;
 function outcome(network, cause, question) {
     const share = network.answered;
     if (share === null || !network.settled()) return [`${cause}.`, 'Watch the requests.'];
-    const fate = { 0: 'nothing is answered', 1: 'everything is answered' }[share] ?? `${percent(share)} is answered`;
+    const fate = { 0: 'no request is answered', 1: 'every request is answered' }[share] ?? `${percent(share)} of requests are answered`;
     return [`${cause}, and ${fate}.`, question];
 }
 
@@ -89,22 +89,22 @@ function story() {
     const offCentre = ['Switch off the centre', () => flip(centre, centre.hub)];
     const cut = ['Cut the network in two', cutBoth];
     const allBack = ['Switch all on', allOn];
-    if (!centre.founded && trouble.includes('little memory')) return ['Little memory is left on this computer.', 'The network with a centre needs about 150 MB more.', 'Start it', () => startCentre(true)];
-    if (!centre.founded && trouble) return ['The network with a centre did not start.', trouble, 'Try again', () => startCentre(false)];
-    if (!centre.founded) return ['The network with a centre is starting.', 'It takes some seconds.'];
-    if (centre.cut || ring.cut) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without, both halves go on, and some answers are old.', 'Join the halves', allOn];
-    if (right.length > 2) return [...outcome(ring, areOff(right), 'Each value is on three computers: with so many off, some may have none left.'), ...allBack];
+    if (!centre.founded && trouble.includes('little memory')) return ['Little memory is left on this computer.', 'The cluster with a centre needs about 150 MB more.', 'Start it', () => startCentre(true)];
+    if (!centre.founded && trouble) return ['The cluster with a centre did not start.', trouble, 'Try again', () => startCentre(false)];
+    if (!centre.founded) return ['The cluster with a centre is starting.', 'This takes a few seconds.'];
+    if (centre.cut || ring.cut) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
+    if (right.length > 2) return [...outcome(ring, areOff(right), 'Each key has three replicas. With this many computers off, some keys may have no replica left.'), ...allBack];
     if (left.includes(centre.hub)) {
         tried.centre = true;
-        if (!right.length) return [...outcome(centre, `The centre is off${left.length > 1 ? '' : ', the others run'}`, 'Does the other network have such a computer?'), ...offRight];
-        if (right.length === 1) return [...outcome(ring, areOff(right), 'Each value is on three computers. Try one more.'), ...offRight];
+        if (!right.length) return [...outcome(centre, `The centre is off${left.length > 1 ? '' : ', the others are on'}`, 'Does the other cluster have a single point of failure?'), ...offRight];
+        if (right.length === 1) return [...outcome(ring, areOff(right), 'Each key has three replicas. Switch off one more computer.'), ...offRight];
         return [...outcome(ring, areOff(right), 'No computer is special here. What if the network itself breaks?'), ...cut];
     }
-    if (right.length) return [...outcome(ring, areOff(right), 'Is there a computer that stops a whole network?'), ...offCentre];
-    if (left.length) return [...outcome(centre, areOff(left), 'Now the one in the middle.'), ...offCentre];
-    if (tried.cut) return ['All is whole again.', 'The halves have told each other what they missed. How do they do it?', 'Look inside', lookInside];
+    if (right.length) return [...outcome(ring, areOff(right), 'Is there a computer that stops a whole cluster?'), ...offCentre];
+    if (left.length) return [...outcome(centre, areOff(left), 'Now try the computer in the middle.'), ...offCentre];
+    if (tried.cut) return ['The network is healed.', 'The two halves exchange the writes that they missed. How does that work?', 'Look inside', lookInside];
     if (tried.centre) return [...outcome(centre, 'All computers are on', 'What if the network itself breaks?'), ...cut];
-    return [...outcome(centre, 'All computers are on', 'Which of them can stop a whole network?'), ...offCentre];
+    return [...outcome(centre, 'All computers are on', 'Which of them can stop a whole cluster?'), ...offCentre];
 }
 
 function lookInside() {
@@ -118,7 +118,7 @@ function tell() {
     const focused = document.activeElement;
     if (byId('say').textContent !== `${happened} ${ask}`) byId('say').replaceChildren(html('b', {}, happened), ` ${ask}`);
     next = deed;
-    setText(byId('next'), text ?? 'A moment …');
+    setText(byId('next'), text ?? 'Please wait …');
     waits(byId('next'), !deed || busy > 0);
     const whole = both.every((network) => !network.cut && !network.off().length);
     byId('all-on').classList.toggle('idle', whole);

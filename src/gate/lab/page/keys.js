@@ -11,8 +11,8 @@ const timeOf = (stamp) => new Date(Number(BigInt(`0x${stamp.slice(0, 16)}`) >> 1
 function drawCopies(place) {
     const rows = place.copies.filter((copy) => copy.home || copy.status === 'ok').map((copy) => html('tr', {},
         html('th', { scope: 'row' }, copy.node),
-        html('td', {}, html('span', { class: copy.home ? 'key-home' : 'key-fallback' }, copy.home ? 'home' : 'stands in')),
-        html('td', {}, copy.status === 'ok' ? valueText(copy.value) : copy.status === 'not_found' ? 'nothing' : 'no answer'),
+        html('td', {}, html('span', { class: copy.home ? 'key-home' : 'key-fallback' }, copy.home ? 'replica' : 'fallback')),
+        html('td', {}, copy.status === 'ok' ? valueText(copy.value) : copy.status === 'not_found' ? 'not found' : 'no answer'),
         html('td', { class: 'quiet' }, copy.stamp ? timeOf(copy.stamp) : '')));
     byId('copies').replaceChildren(...rows);
 }
@@ -50,7 +50,7 @@ byId('key-form').addEventListener('submit', async (event) => {
     const order = event.submitter?.value ?? 'get';
     const query = { explain: 1, strict: byId('strict').checked ? 1 : 0 };
     if (!keyField.value) {
-        setText(byId('answer'), 'Which key?');
+        setText(byId('answer'), 'Enter a key.');
         keyField.focus();
         return;
     }
@@ -59,7 +59,7 @@ byId('key-form').addEventListener('submit', async (event) => {
         say(order, await send(order.toUpperCase(), keyField.value, query, order === 'put' ? byId('value').value : undefined));
         await refresh();
     } catch {
-        setText(byId('answer'), `${order}: no answer from the gate`);
+        setText(byId('answer'), `${order}: no answer from the gateway`);
     }
 });
 

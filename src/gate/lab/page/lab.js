@@ -22,7 +22,7 @@ async function give(path, doing) {
         const answer = await post(path);
         said = valueText(answer.text) || answer.message || 'done';
     } catch {
-        said = 'no answer from the gate';
+        said = 'no answer from the gateway';
     }
     setText(byId('lab-text'), said);
     busy = false;
@@ -34,7 +34,7 @@ export const order = (what, nodes, doing) => give(`lab?${new URLSearchParams(nod
 
 // One that hangs goes on; one that has ended is started.
 async function bringBack(name) {
-    const said = await order('resume', numberOf(name), `${name} comes back`);
+    const said = await order('resume', numberOf(name), `resume ${name}`);
     if (said.includes('not running')) await order('start', numberOf(name), `start ${name}`);
 }
 
@@ -43,7 +43,7 @@ async function heal() {
     const pairs = new Set(slowLines(view).map(({ from, to }) => [from, to].sort().join()));
     for (const pair of pairs) {
         const [a, b] = pair.split(',');
-        await give(lineOf(a, b, 0, 0), `${a}–${b} is mended`);
+        await give(lineOf(a, b, 0, 0), `link ${a}–${b} restored`);
     }
     await order('heal', '', 'network healed');
 }
@@ -54,12 +54,12 @@ byId('cut-form').addEventListener('submit', (event) => {
     const ticked = [...byId('cut-nodes').querySelectorAll(':checked')].map((box) => box.value);
     const rest = view.nodes.map((node) => node.name).filter((name) => !ticked.includes(name));
     if (ticked.length && rest.length) cut([ticked, rest]);
-    else setText(byId('lab-text'), 'Tick some of the nodes, and not all.');
+    else setText(byId('lab-text'), 'Select at least one node, but not all of them.');
 });
 
 export function cut(groups) {
     const text = groups.map((group) => group.join(' ')).join(' | ');
-    return order('partition', groups.map((group) => group.map(numberOf).join(',')).join('/'), `cut: ${text}`);
+    return order('partition', groups.map((group) => group.map(numberOf).join(',')).join('/'), `network partition: ${text}`);
 }
 
 // What can be done to a node depends on what is true, not on what the others think.
@@ -69,16 +69,16 @@ const DEEDS = [
     ['pause', 'Pause', runs],
     ['stop', 'Stop', runs],
     ['back', 'Bring back', (node) => !runs(node)],
-    ['leave', 'Let it leave the ring', (node) => runs(node) && node.ring === 'normal'],
-    ['remove', 'Give it up', (node) => !runs(node) && node.state === 'dead'],
+    ['leave', 'Decommission', (node) => runs(node) && node.ring === 'normal'],
+    ['remove', 'Remove permanently', (node) => !runs(node) && node.state === 'dead'],
 ];
 
 function drawNode(node) {
     const truth = truthOf(node.name, view);
-    const facts = [truth && `${node.name} ${truth === 'runs' ? truth : `is ${truth}`}`, `${truth ? 'the others call it' : `${node.name} is`} ${wordOf(node)}`,
-        `${(node.share * 100).toFixed(1)} % of all copies`, node.rows === undefined ? '' : `${node.rows.toLocaleString()} rows`,
-        node.hints_waiting ? `keeps ${node.hints_waiting} for others` : '',
-        node.partitions_total ? `${node.partitions_done} of ${node.partitions_total} partitions taken over` : ''];
+    const facts = [truth && `${node.name} ${truth === 'runs' ? 'is running' : `is ${truth}`}`, `${truth ? 'the other nodes see it as' : `${node.name} is`} ${wordOf(node)}`,
+        `${(node.share * 100).toFixed(1)} % of all replicas`, node.rows === undefined ? '' : `${node.rows.toLocaleString()} rows`,
+        node.hints_waiting ? `${node.hints_waiting} ${node.hints_waiting === 1 ? 'hint' : 'hints'} for other nodes` : '',
+        node.partitions_total ? `${node.partitions_done} of ${node.partitions_total} partitions streamed` : ''];
     setText(byId('node-title'), node.name);
     setText(byId('node-text'), `${facts.filter(Boolean).join(', ')}.`);
 }
@@ -86,7 +86,7 @@ function drawNode(node) {
 // What cannot be undone is asked about first.
 function deed(id, name) {
     if (id === 'back') bringBack(name);
-    else if (id !== 'remove' || confirm(`Give ${name} up for good? The others copy what it had from each other, and it cannot come back with its data.`)) order(id, numberOf(name), `${id} ${name}`);
+    else if (id !== 'remove' || confirm(`Remove ${name} permanently? The other nodes will re-replicate its keys, and it cannot rejoin with its data.`)) order(id, numberOf(name), `${id} ${name}`);
 }
 
 function button(id, text, action) {
@@ -127,6 +127,6 @@ byId('line-form').addEventListener('submit', (event) => {
 
 export function allow(yes) {
     allowed = yes;
-    setText(byId('ring-hint'), yes ? 'Choose a node to see what can be done to it. Draw a line through the ring with a mouse to cut the network.' : 'Choose a node.');
+    setText(byId('ring-hint'), yes ? 'Choose a node to kill, pause or remove it. Drag a line across the ring with the mouse to partition the network.' : 'Choose a node.');
     draw();
 }

@@ -70,7 +70,7 @@ function drawTimeline() {
         children.push(svg('line', { class: 'mark', x1: x(at), x2: x(at), y1: 8, y2: GROUND }, svg('title', {}, text)));
     }
     children.push(svg('text', { x: 0, y: 146 }, '2 minutes ago'), svg('text', { x: WIDTH, y: 146, 'text-anchor': 'end' }, 'now'),
-        svg('text', { x: 0, y: 20 }, `${most.toLocaleString()} a second`));
+        svg('text', { x: 0, y: 20 }, `${most.toLocaleString()} per second`));
     byId('timeline').replaceChildren(...children);
 }
 
@@ -89,7 +89,7 @@ export async function refresh() {
 
 export async function setRate(to) {
     await post(`load?rate=${to}`);
-    note(to ? `${to} requests a second` : 'requests stopped');
+    note(to ? `${to} requests per second` : 'requests stopped');
     await refresh();
 }
 

@@ -40,8 +40,8 @@ function summary() {
     const groups = view.lab?.cut ? sidesOf(view) : groupsOf(view.nodes);
     const parts = [`${view.nodes.length} ${view.nodes.length === 1 ? 'node' : 'nodes'}, ${alive} alive`];
     if (view.hub) parts.push(`the hub is ${view.hub}`);
-    if (groups.length > 1) parts.push(`the network is cut: ${groups.map((group) => group.join(' ')).join(' | ')}`, 'alive and dead are as most nodes see it');
-    if (view.phase !== 'stable') parts.push(`the ring changes: ${view.queue[0] ?? ''}`);
+    if (groups.length > 1) parts.push(`the network is partitioned: ${groups.map((group) => group.join(' ')).join(' | ')}`, 'states show the majority view');
+    if (view.phase !== 'stable') parts.push(`ring change in progress: ${view.queue[0] ?? ''}`);
     return parts.join(' · ');
 }
 
@@ -74,8 +74,8 @@ function others() {
 }
 
 function showHelp() {
-    const how = about.up ? ['In a terminal, this starts them again: ', html('code', {}, about.up)] : ['The page goes on when one is back.'];
-    if (!byId('gone').querySelector('span')) byId('gone').replaceChildren(html('span', {}, 'No gate of this cluster answers: all nodes are dead or hang. '), ...how);
+    const how = about.up ? ['To restart them, run: ', html('code', {}, about.up)] : ['The page will reconnect when a gateway is back.'];
+    if (!byId('gone').querySelector('span')) byId('gone').replaceChildren(html('span', {}, 'No gateway of this cluster answers: all nodes are down or paused. '), ...how);
 }
 
 async function moveOn() {
@@ -84,7 +84,7 @@ async function moveOn() {
         showHelp();
         return;
     }
-    if (!byId('gone').textContent) setText(byId('gone'), 'This gate does not answer: its node is dead or hangs. Looking for another one …');
+    if (!byId('gone').textContent) setText(byId('gone'), 'This gateway does not answer: its node is down or paused. Looking for another gateway …');
     for (const { name, url } of others()) {
         try {
             await fetch(`${url}/healthz`, { mode: 'no-cors', signal: AbortSignal.timeout(1000) });
@@ -92,7 +92,7 @@ async function moveOn() {
             continue;
         }
         const state = { from: about.node, key: byId('key').value, ...load.past() };
-        setText(byId('gone'), `This gate does not answer. The page goes on at that of ${name}.`);
+        setText(byId('gone'), `This gateway does not answer. Switching to the gateway of ${name}.`);
         location.replace(`${url}/#${encodeURIComponent(JSON.stringify(state))}`);
         return;
     }
@@ -104,7 +104,7 @@ async function inherit() {
     try {
         const state = JSON.parse(decodeURIComponent(location.hash.slice(1)));
         load.inherit(state);
-        load.note('the page goes on at another gate');
+        load.note('switched to another gateway');
         byId('key').value = state.key ?? '';
         if (state.rate) await load.setRate(state.rate);
     } catch {

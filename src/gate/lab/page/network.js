@@ -103,7 +103,7 @@ export function makeNetwork(title, hub, flip) {
 
     function drawComputers() {
         for (const [name, it] of drawn) {
-            const state = network.switching.has(name) ? '…' : { runs: '', hangs: 'hangs', off: 'off' }[network.is[name]] ?? '';
+            const state = network.switching.has(name) ? '…' : { runs: '', hangs: 'paused', off: 'off' }[network.is[name]] ?? '';
             const on = network.is[name] === 'runs';
             setText(it.lastChild, state);
             it.classList.toggle('off', network.is[name] !== 'runs');
@@ -120,7 +120,7 @@ export function makeNetwork(title, hub, flip) {
         network.answered = all ? ok / all : null;
         setText(figure, all ? percent(ok / all) : '–');
         figure.className = all && ok < all * 0.9 ? 'bad' : '';
-        setText(price, old ? `${Math.max(1, Math.round((100 * old) / ok))} % are old` : '');
+        setText(price, old ? `${Math.max(1, Math.round((100 * old) / ok))} % are stale` : '');
         const paths = ['', '', ''];
         for (const [at, good, bad, , none, aged] of seconds) {
             const whole = good + bad + none;

@@ -128,7 +128,7 @@ export function drawRing(view, homes, fallbacks) {
         const word = wordOf(node);
         const truth = truthOf(node.name, view);
         const role = homes.includes(node.name) ? ' home' : fallbacks.includes(node.name) ? ' fallback' : '';
-        const label = `${node.name}, ${word}, ${(node.share * 100).toFixed(0)} % of all copies${role && `,${role} of the key`}${truth && `; in truth: ${truth}`}`;
+        const label = `${node.name}, ${word}, ${(node.share * 100).toFixed(0)} % of all replicas${role && `, ${role === ' home' ? 'replica' : 'fallback'} of the key`}${truth && `; actual state: ${truth}`}`;
         if (it.label === label) continue;
         it.label = label;
         it.group.setAttribute('class', `node${role}`);
@@ -270,14 +270,14 @@ function pause() {
     taken = 0;
     if (paused) dots.pause();
     else dots.clear();
-    setText(byId('pause'), paused ? 'Go on' : 'Pause the requests');
+    setText(byId('pause'), paused ? 'Resume the requests' : 'Pause the requests');
     byId('step').disabled = !paused;
     setText(byId('step-text'), '');
 }
 
 function takeStep() {
     if (!waiting) {
-        setText(byId('step-text'), 'No request has come since the pause. Start some, or wait a moment.');
+        setText(byId('step-text'), 'There has been no request since the pause. Start the requests, or wait a moment.');
         return;
     }
     const it = waiting.trace[taken];
@@ -296,10 +296,10 @@ byId('step').addEventListener('click', takeStep);
 // ---- every sign ----
 
 const LEGEND = [
-    ['On the arcs, what the others think', Object.entries(SIGNS).filter(([word]) => word !== 'unknown').map(([word, sign]) => [`word-${word}`, sign, word])],
-    ['In the circles, what is true', [['is runs', '', 'runs'], ['is paused', '', 'paused, slow, cut off'], ['is off', '', 'off'], ['is key-home', '', 'home of the key'], ['is key-fallback', '', 'stands in']]],
-    ['Lines', [['line cut', '', 'cut'], ['line slow', '', 'slow, or loses messages'], ['line hint', '', 'keeps it for another'], ['line failed', '', 'no answer']]],
-    ['Dots are requests', [['spot ok', '', 'answered'], ['spot old', '', 'with an old value, or none'], ['spot failed', '', 'lost'], ['spot you', '', 'the client']]],
+    ['Arcs: the state that other nodes see', Object.entries(SIGNS).filter(([word]) => word !== 'unknown').map(([word, sign]) => [`word-${word}`, sign, word])],
+    ['Circles: the actual state', [['is runs', '', 'runs'], ['is paused', '', 'paused, slow, cut off'], ['is off', '', 'off'], ['is key-home', '', 'replica of the key'], ['is key-fallback', '', 'fallback node']]],
+    ['Lines', [['line cut', '', 'network partition'], ['line slow', '', 'slow or lossy link'], ['line hint', '', 'hinted handoff'], ['line failed', '', 'no answer']]],
+    ['Dots are requests', [['spot ok', '', 'answered'], ['spot old', '', 'stale or missing value'], ['spot failed', '', 'failed'], ['spot you', '', 'the client']]],
 ];
 byId('legend').append(...LEGEND.map(([title, signs]) => html('div', {}, html('dt', {}, title),
     ...signs.map(([style, sign, word]) => html('dd', {}, html('b', { class: style, 'aria-hidden': true }, sign), ` ${word}`)))));
