@@ -165,7 +165,7 @@ html() {
     fi
     echo '<h2>Operator commands</h2>'
     operator_table
-    echo '<details><summary>All figures and the commands that compute them</summary><p>Run the commands in the directory of this report, with <code>T</code> set to the topology and <code>SRC</code> to the project's src directory.</p>'
+    echo '<details><summary>All figures and the commands that compute them</summary><p>Run the commands in the directory of this report, with <code>T</code> set to the topology and <code>SRC</code> to the src directory of the project.</p>'
     figures_table
     echo '</details>'
     cat "$HERE/report-foot.html"
