@@ -58,6 +58,11 @@ static void answer_renewed(struct walk *w)
     if (w->renewed)
         http_answer_json(w->q, MHD_HTTP_OK,
                          json_pack("{s:I, s:b}", "renewed", (json_int_t)w->renewed, "complete", w->complete));
+    else if (!w->complete)
+        http_fail(w->q, KV_E_UNAVAILABLE,
+                  "no key was renewed, but too few replicas are reachable to know that none has this prefix; "
+                  "retry later",
+                  NULL);
     else
         http_fail(w->q, KV_E_NOT_FOUND, "no key has this prefix; keys that have expired must be put again",
                   NULL);
