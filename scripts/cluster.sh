@@ -499,6 +499,8 @@ fi
 if [[ ${1:-} = certs || ${1:-} = keys ]]; then
     KEYS_NAME="$ME $1" exec "$TOP/scripts/keys.sh" "${@:2}"
 fi
+# The terminal may hold the credentials of another cluster. Each process is given its own.
+unset KV_TLS_DIR KV_KEYS
 TYPED="$*"
 [ -z "${KV_BASE_PORT:-}" ] || { set_option --base-port "$KV_BASE_PORT" && unset 'GIVEN[base-port]'; }
 [ -z "${KV_TIMEOUT:-}" ] || set_option --timeout "$KV_TIMEOUT"

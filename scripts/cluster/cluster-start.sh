@@ -351,6 +351,7 @@ cmd_env() {
     # shellcheck disable=SC2016
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\nexport KV_DNS=%q\n' "$(all_addrs)" "$CLUSTER" "$(dns_port 0)"
+    [ -n "$SECURE" ] || echo 'unset KV_TLS_DIR KV_KEYS'
     # KV_TLS_DIR takes precedence. If it were exported, `KV_KEYS=reader kvcli ...` would run as admin.
     [ "$SECURE" != yes ] || printf 'unset KV_TLS_DIR; KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"
 }

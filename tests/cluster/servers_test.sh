@@ -43,6 +43,9 @@ n0/gate.pid 300 the web page's gateway
 EOT
 crash n1/dns.pid
 exits "start does the same for a running node" 0 'n1 is running already.starting the DNS server of n1' cluster start 1
+crash n1/gate.pid
+KV_KEYS=$TMP/none KV_TLS_DIR=$TMP/none exits "up ignores the credentials of an earlier cluster" 0 '' cluster up
+equals "and env clears them" '' "$(KV_KEYS=old KV_TLS_DIR=old && eval "$(cluster env)" && echo "${KV_KEYS:-}${KV_TLS_DIR:-}")"
 crash n1/pid
 crash n2/pid
 exits "servers that outlived all nodes do not block up" 0 'n1 .* alive .*n2 .* alive ' cluster up --bin "$KV_BIN"
@@ -137,6 +140,14 @@ for pid in "$gate" "$dns"; do
     wait "$pid"
     equals "SIGTERM stops the server cleanly" 0 $?
 done
+
+# ---- a renewal that could not see every partition ----
+
+renew() { curl -sS --max-time $((30 * PATIENCE)) -w '%{http_code}' -X PUT "http://127.0.0.1:$(http_port 1)/renew?ttl=5&prefix=none/"; }
+soon_exits "an unused prefix is not found" 0 '404$' renew
+must cluster kill 2
+must cluster wait dead 2
+soon_exits "but is not reported so while replicas are down" 0 'no key was renewed.*503$' renew
 
 # ---- option names ----
 
