@@ -310,7 +310,9 @@ static void open_handles(struct watch *w)
     for (size_t i = 0; i < SIGNAL_COUNT; i++) {
         uv_signal_init(&w->loop, &w->signals[i]);
         w->signals[i].data = w;
-        uv_signal_start(&w->signals[i], on_signal, SIGNALS[i]);
+        /* Without a terminal to restore, the default action is right, and works while the output is blocked. */
+        if (w->live || w->cli->interactive)
+            uv_signal_start(&w->signals[i], on_signal, SIGNALS[i]);
     }
     w->key_fd = w->live ? screen_enter() : -1;
     w->has_keys = w->key_fd >= 0 && uv_poll_init(&w->loop, &w->keys, w->key_fd) == 0;
