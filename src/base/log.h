@@ -34,4 +34,10 @@ bool log_format(char *out, size_t size, const char *format, va_list args)
  * logs. */
 int log_allowed(uint64_t now_us, uint64_t *last_us, uint64_t *suppressed);
 
+/* One line a minute per subject. */
+struct log_limit {
+    uint64_t last_us;
+    uint64_t suppressed;
+};
+
 #endif

@@ -61,6 +61,10 @@
     X(streak_overtaken, "a node goes on with one round though another has come between")                    \
     X(promise_forgotten, "a home forgets its promises when it is restarted")                                \
     X(repair_ignores_promise, "rows that are repaired pass a promise")                                      \
+    X(fallback_for_slow_home,                                                                               \
+      "a fallback counts toward a quorum in the place of a replica that is only slow")                      \
+    X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                  \
+    X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                             \
     X(scan_one_home, "a scan is complete with one home of each partition")                                  \
     X(scan_full_ends, "a page of a scan that is full says that it is the last")                             \
     X(follower_lists_once, "a home that follows one which died does not list what there is")                \

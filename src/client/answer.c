@@ -217,7 +217,7 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
 {
     struct client_request *r = t->request;
     struct try ended = *t;
-    client_node_measure(p, now_us - t->sent_us);
+    client_node_answered(p, now_us - t->sent_us);
     client_try_end(t);
     switch (m->type) {
     case MSG_RESPONSE:

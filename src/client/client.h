@@ -33,6 +33,12 @@
 #define CLIENT_HEDGE_PER_MIB_US UINT64_C(150000)
 #define CLIENT_HEDGE_SCAN_US    UINT64_C(400000) /* the node waits for silent ones itself (SCAN_PATIENCE_US) */
 #define CLIENT_HEDGE_CHANGE_US  UINT64_C(2000000) /* a change is decided on by a majority: give it time */
+/* A request that may start a Paxos round goes to a second coordinator only if the first has left a ping
+ * unanswered for this long, plus two round trips: two coordinators of one key would preempt each other. */
+#define CLIENT_PING_US UINT64_C(200000)
+/* The default timeout grows by this many round trips of a slow network: connection, ring, and the Paxos rounds of
+ * a conditional write behind another one. */
+#define CLIENT_TIMEOUT_ROUND_TRIPS 10u
 /* Hedges against a node that is alive and merely slow are rationed, else an overloaded cluster gets more load
  * the slower it is: this many at once, and one more for every CLIENT_HEDGE_EARN requests that end. */
 #define CLIENT_HEDGE_BURST 64u

@@ -3,9 +3,7 @@
 
 #include "base/assert.h"
 
-#define US_PER_MS 1000u
-
-static void insert_sorted(int64_t *values, uint32_t count, int64_t value)
+static void insert_sorted(uint64_t *values, uint32_t count, uint64_t value)
 {
     uint32_t i = count;
     for (; i > 0 && values[i - 1] > value; i--)
@@ -13,16 +11,30 @@ static void insert_sorted(int64_t *values, uint32_t count, int64_t value)
     values[i] = value;
 }
 
-static int64_t lower_median(const struct client_clock *c)
+/* The lower median of the nodes' times, each carried forward. */
+static uint64_t wall_ms(const struct client_clock *c, uint64_t now_us)
 {
-    int64_t sorted[CLIENT_CLOCK_SOURCES];
-    for (uint32_t i = 0; i < c->count; i++)
-        insert_sorted(sorted, i, c->offsets[i].offset_ms);
-    return sorted[(c->count - 1) / 2];
+    uint64_t sorted[CLIENT_CLOCK_SOURCES];
+    for (uint32_t i = 0; i < c->count; i++) {
+        uint64_t passed_us = now_us > c->offsets[i].at_us ? now_us - c->offsets[i].at_us : 0;
+        insert_sorted(sorted, i, clock_carry_ms(c->offsets[i].ms, c->offsets[i].ahead_ms, passed_us));
+    }
+    return c->count ? sorted[(c->count - 1) / 2] : 0;
 }
 
 void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms, uint64_t now_us)
 {
+    client_clock_report(c, source, wall_ms, &(struct clock_report){0}, now_us);
+}
+
+void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
+                         const struct clock_report *report, uint64_t now_us)
+{
+    if (report->unconfirmed && c->count && !c->unconfirmed)
+        return;
+    if (c->unconfirmed && !report->unconfirmed)
+        c->count = 0;
+    c->unconfirmed = report->unconfirmed;
     uint32_t i = 0;
     while (i < c->count && c->offsets[i].source != source)
         i++;
@@ -35,7 +47,16 @@ void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms,
         }
     }
     c->offsets[i].source = source;
-    c->offsets[i].offset_ms = (int64_t)wall_ms - (int64_t)(now_us / US_PER_MS);
+    c->offsets[i].ms = wall_ms;
+    c->offsets[i].at_us = now_us;
+    c->offsets[i].ahead_ms = report->unconfirmed ? UINT64_MAX : report->ahead_ms;
+}
+
+void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg)
+{
+    for (uint32_t i = c->count; i-- > 0;)
+        if (!keep(c->offsets[i].source, arg))
+            c->offsets[i] = c->offsets[--c->count];
 }
 
 void client_clock_receive(struct client_clock *c, uint64_t hlc)
@@ -44,16 +65,18 @@ void client_clock_receive(struct client_clock *c, uint64_t hlc)
         c->hlc = hlc;
 }
 
+void client_clock_start_over(struct client_clock *c)
+{
+    uint64_t latest_us = 0;
+    for (uint32_t i = 0; i < c->count; i++)
+        latest_us = c->offsets[i].at_us > latest_us ? c->offsets[i].at_us : latest_us;
+    if (client_clock_lead_ms(c, c->hlc, latest_us) > ROW_AGE_MAX_MS)
+        c->hlc = 0;
+}
+
 bool client_clock_known(const struct client_clock *c)
 {
     return c->count > 0;
-}
-
-/* By the nodes' wall clocks alone. */
-static uint64_t wall_ms(const struct client_clock *c, uint64_t now_us)
-{
-    int64_t ms = c->count ? (int64_t)(now_us / US_PER_MS) + lower_median(c) : 0;
-    return ms > 0 ? (uint64_t)ms : 0;
 }
 
 uint64_t client_clock_peek(const struct client_clock *c, uint64_t now_us)

@@ -21,18 +21,31 @@
 struct client_clock {
     uint64_t hlc; /* largest minted or seen */
     uint32_t count;
-    uint32_t next; /* the source to be replaced next */
+    uint32_t next;    /* the source to be replaced next */
+    bool unconfirmed; /* all sources had just started, and their time may be late */
     struct {
         uint32_t source;   /* the node it came from: at most one offset each */
-        int64_t offset_ms; /* its wall clock minus our monotonic clock */
+        uint64_t ms;       /* the cluster time as that node reported it, */
+        uint64_t at_us;    /* ... when, by our monotonic clock, */
+        uint64_t ahead_ms; /* ... and how much time it will lose (clock_carry_ms) */
     } offsets[CLIENT_CLOCK_SOURCES];
 };
 
 /* Node `source` says that its wall clock shows `wall_ms` now. */
 void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms, uint64_t now_us);
 
+/* The same with the details of a node's report. An unconfirmed time is used only until a confirmed one is known. */
+void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
+                         const struct clock_report *report, uint64_t now_us);
+
+/* Forgets the sources for which `keep` returns false. A node that is not connected cannot report a step of its time. */
+void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg);
+
 /* An hlc that some node or row carried. */
 void client_clock_receive(struct client_clock *c, uint64_t hlc);
+
+/* The cluster was replaced. Forgets a time that the nodes of the new cluster would refuse as too far ahead. */
+void client_clock_start_over(struct client_clock *c);
 
 /* False until a node's wall clock is known: nothing can be minted before. */
 bool client_clock_known(const struct client_clock *c);

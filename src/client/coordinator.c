@@ -18,7 +18,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "client/state.h"
-#include "model/majority.h"
+#include "model/quorum.h"
 
 #define AWAY_US         UINT64_C(200000) /* a home that was away is not asked for so long */
 #define DIAL_AFTER      8u               /* requests: a program that makes fewer opens one connection */
@@ -53,10 +53,9 @@ static bool fit(const struct client_node *p, uint64_t now_us, const struct clien
     return !late && list_empty(&p->queued) && r->row.raw_size <= p->value_max_bytes;
 }
 
-/* In classes that double, so that homes that are about as near and as busy share the reads. */
 static uint32_t distance(const struct client_node *p)
 {
-    return 64 - (uint32_t)__builtin_clzll(client_node_load(p));
+    return quorum_rank(client_node_load(p));
 }
 
 /* Moves the nearest `wanted` to the front. */
@@ -165,6 +164,7 @@ bool client_coordinate(struct client *c, uint64_t now_us, struct client_request 
     for (uint32_t i = 0; i < asked->count; i++) {
         uint64_t us = client_node_hedge_us(asked->homes[i], r->weight_bytes);
         patience_us = us > patience_us ? us : patience_us;
+        client_request_allow_for(c, r, asked->homes[i]);
     }
     r->hedge_us = now_us + patience_us;
     client_request_move(r, REQUEST_ASKED);
@@ -246,12 +246,11 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
 {
     const struct coordination *d = &r->coordination;
     const struct row *row = &d->found;
-    bool majority = d->needed >= majority_of(d->ring_homes);
-    bool cover = d->acked > d->ring_homes - majority_of(d->ring_homes); /* no majority can hold a row */
-    if (row_is_absent(row) && !cover) {
+    if (row_is_absent(row) && !quorum_proves_absence(d->ring_homes, d->acked)) {
         give_up(c, now_us, r); /* the other homes have to be asked */
     } else if (row_is_absent(row) || row_is_dead(row, client_clock_peek(&c->clock, now_us))) {
-        finish(c, now_us, r, d->asked.homes[0], KV_E_NOT_FOUND, majority || cover);
+        finish(c, now_us, r, d->asked.homes[0], KV_E_NOT_FOUND,
+               quorum_proves_deletion(d->ring_homes, d->acked, d->acked));
     } else if (client_result_value(r, row) != KV_OK) {
         client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
         give_up(c, now_us, r);
@@ -331,7 +330,7 @@ void client_homes_answer(struct client *c, uint64_t now_us, struct client_node *
     bool write = m->type == MSG_WRITE_ACK;
     p->in_flight -= p->in_flight > 0;
     if (asked && write == (late || writes(r)) && !is_overtaken(r, m) && client_homes_settle(asked, p)) {
-        client_node_measure(p, now_us - asked->sent_us);
+        client_node_answered(p, now_us - asked->sent_us);
         if (late)
             client_late_answer(c, late, m->write_ack.status);
         else

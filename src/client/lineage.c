@@ -93,6 +93,7 @@ void client_lineage_adopt(struct client *c, const struct ring_value *next)
         return;
     client_log(c, "event=ring_replaced epoch=%llu was=%llu", (unsigned long long)next->epoch,
                (unsigned long long)c->ring_value.epoch);
+    client_clock_start_over(&c->clock);
     ring_destroy(c->ring);
     c->ring = NULL;
     map_deinit(&c->members);

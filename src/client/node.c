@@ -121,6 +121,9 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node)
         return;
     set_state(c, p, NODE_GREETED);
     p->heard_us = now_us;
+    /* The TCP handshake took a round trip. TLS and the WELCOME take two more. */
+    p->round_trip_us = (uint32_t)min_u64(now_us - p->dialled_us, CLIENT_CONNECT_US);
+    set_timer(c, p, p->dialled_us + c->connect_us + 3 * (uint64_t)p->round_trip_us);
     struct message *m = client_send(c, p, MSG_HELLO, 0);
     m->hello.role = ROLE_CLIENT;
     m->hello.cluster = c->cluster;
@@ -205,6 +208,16 @@ void client_node_silent(struct client *c, uint64_t now_us, struct client_node *p
     }
 }
 
+uint64_t client_node_down_us(const struct client_node *p)
+{
+    if (p->state == NODE_READY)
+        return p->silent_since_us + CLIENT_PING_US + 2 * (uint64_t)p->round_trip_us;
+    if (p->failures > 0)
+        return 0;
+    uint64_t handshake_us = p->state == NODE_GREETED ? 3 * (uint64_t)p->round_trip_us : CLIENT_PING_US;
+    return p->dialled_us + CLIENT_PING_US + handshake_us;
+}
+
 void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p)
 {
     p->heard_us = now_us;
@@ -241,6 +254,12 @@ void client_node_measure(struct client_node *p, uint64_t took_us)
     p->mean_us = (uint32_t)(mean > 0 ? mean : 1);
 }
 
+void client_node_answered(struct client_node *p, uint64_t took_us)
+{
+    p->round_trip_us = (uint32_t)min_u64(p->round_trip_us, took_us);
+    client_node_measure(p, took_us);
+}
+
 /* What is far answers late each time; what has much to do, only now. */
 bool client_node_crowded(const struct client_node *p)
 {
@@ -254,7 +273,8 @@ uint64_t client_node_hedge_us(const struct client_node *p, size_t bytes)
         us = CLIENT_HEDGE_MIN_US;
     if (us > CLIENT_HEDGE_MAX_US)
         us = CLIENT_HEDGE_MAX_US;
-    return us + (bytes * CLIENT_HEDGE_PER_MIB_US >> 20);
+    uint64_t least_us = p->round_trip_us + p->round_trip_us / 2;
+    return (us > least_us ? us : least_us) + (bytes * CLIENT_HEDGE_PER_MIB_US >> 20);
 }
 
 uint64_t client_node_load(const struct client_node *p)
@@ -388,9 +408,29 @@ static void learn_hub(struct client *c, const struct msg_welcome *w)
         (void)snprintf(hub->name, sizeof hub->name, "%s", w->hub_name);
 }
 
+static bool is_ready(uint32_t slot, void *client)
+{
+    const struct client *c = client;
+    return slot < c->node_count && c->nodes[slot]->state == NODE_READY;
+}
+
+static void learn_time(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
+{
+    const struct msg_welcome *w = &m->welcome;
+    if (!w->clock.unconfirmed)
+        client_clock_keep(&c->clock, is_ready, c);
+    client_clock_report(&c->clock, p->slot, w->wall_ms, &w->clock, now_us);
+    client_clock_receive(&c->clock, m->hlc);
+    p->farthest_us = (uint32_t)min_u64(w->farthest_us, CLIENT_CONNECT_US);
+}
+
 void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
+    if (p->state == NODE_READY && w->clock.system_ms && m->cluster == c->cluster_hash) {
+        learn_time(c, now_us, p, m); /* the cluster time has stepped (node/hlc.c) */
+        return;
+    }
     if (p->state != NODE_GREETED) {
         client_node_drop(c, now_us, p, "WELCOME out of place");
         return;
@@ -407,6 +447,9 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     learn_hub(c, w);
     p->value_max_bytes =
         w->value_max_bytes < VALUE_MAX_CEILING_BYTES ? w->value_max_bytes : VALUE_MAX_CEILING_BYTES;
+    /* Measured again, since the TCP handshake may have ended at a proxy nearby. */
+    p->round_trip_us =
+        (uint32_t)min_u64(now_us - min_u64(p->dialled_us + p->round_trip_us, now_us), CLIENT_CONNECT_US);
     p->takes_rows = w->takes_rows;
     p->recalls = w->recalls;
     p->follows = w->follows;
@@ -414,8 +457,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->refusal = KV_OK;
     p->ever_ready = c->ever_ready = true;
     heap_remove(&c->node_timers, &p->timer);
-    client_clock_set(&c->clock, p->slot, w->wall_ms, now_us);
-    client_clock_receive(&c->clock, m->hlc);
+    learn_time(c, now_us, p, m);
     client_lineage_welcome(c, now_us, p, m);
     /* Before any request: then an answer that names members finds their names here. */
     client_ring_heard(c, now_us, p, m->ring_epoch);

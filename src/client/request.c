@@ -10,6 +10,7 @@
  * final round can have been applied; once one was sent and neither answered nor refused, it is `timeout`, the
  * unknown outcome. */
 #include "base/assert.h"
+#include "base/mutant.h"
 #include "client/state.h"
 
 #define RETRY_US     UINT64_C(10000)
@@ -51,6 +52,18 @@ void client_request_set_timer(struct client *c, struct client_request *r)
     int rc =
         heap_set(&c->request_timers, &r->timer, min_u64(r->deadline_us, min_u64(r->hedge_us, r->retry_us)));
     KV_ASSERT(rc == KV_OK);
+}
+
+void client_request_allow_for(struct client *c, struct client_request *r, const struct client_node *p)
+{
+    uint64_t round_trip_us = p->round_trip_us > p->farthest_us ? p->round_trip_us : p->farthest_us;
+    uint64_t distance_us = CLIENT_TIMEOUT_ROUND_TRIPS * round_trip_us;
+    if (round_trip_us < CLIENT_HEDGE_MIN_US || distance_us <= r->distance_us)
+        return;
+    r->timeout_us += distance_us - r->distance_us;
+    r->deadline_us += distance_us - r->distance_us;
+    r->distance_us = distance_us;
+    client_request_set_timer(c, r);
 }
 
 static uint32_t live_tries(const struct client_request *r)
@@ -202,6 +215,25 @@ static bool is_silent(const struct try *t)
     return p->state != NODE_READY || p->silent || (t->state == TRY_SENT && p->heard_us <= t->sent_us);
 }
 
+/* A node that has not answered may only be waiting for distant replicas. Its answer to a ping shows that. */
+static bool keeps_coordinator(struct client *c, uint64_t now_us, struct client_request *r,
+                              const struct try *t)
+{
+    struct client_node *p = t->node;
+    MUTANT(slow_update_resent, return false);
+    if (p->state == NODE_READY && now_us >= p->heard_us + client_node_hedge_us(p, 0))
+        client_node_silent(c, now_us, p);
+    bool doubted = p->silent || p->state != NODE_READY;
+    bool down = doubted && now_us >= client_node_down_us(p);
+    if (down && (t->state == TRY_SENT || client_route(c, now_us, r)))
+        return false;
+    r->hedge_us = now_us + client_try_patience_us(r, p);
+    if (doubted && !down)
+        r->hedge_us = min_u64(r->hedge_us, client_node_down_us(p));
+    client_request_set_timer(c, r);
+    return true;
+}
+
 /* The newest try has waited for the hedge delay. */
 static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
 {
@@ -213,6 +245,8 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
     }
     const struct asked_homes *asked = &r->coordination.asked;
     KV_ASSERT(slowest || asked->waiting);
+    if (slowest && client_may_contend(r) && keeps_coordinator(c, now_us, r, slowest))
+        return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
     bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
     if (client_is_update(r) && slowest && slowest->state == TRY_SENT && !(silent && p->recalls)) {

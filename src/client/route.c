@@ -1,7 +1,7 @@
 /* Which node a request goes to next.
  *
  * A put or delete goes to the first home of its key that can be reached, so that one client's puts of one key
- * queue on one node. A get goes to the better of two homes drawn at random (the power of two choices,
+ * queue on one node. So does a strict get, which may need a Paxos round. Any other get goes to the better of two homes drawn at random (the power of two choices,
  * Mitzenmacher 2001), better by mean answer time x requests in flight: near and idle nodes are preferred, and
  * none is starved or swamped. Then come the other homes, the fallbacks, and any other node. Without a ring:
  * any node.
@@ -97,6 +97,18 @@ static struct client_node *first_fit(const struct choice *choice, uint64_t now_u
     return NULL;
 }
 
+/* The first node that is not down. A node that is only slow keeps its place, since other clients choose it too. */
+static struct client_node *first_alive(const struct choice *choice, uint64_t now_us)
+{
+    for (uint32_t i = 0; i < choice->count; i++) {
+        struct client_node *p = choice->nodes[i];
+        enum fitness fit = fitness(p, now_us);
+        if (fit <= FIT_NEW || (fit == FIT_POOR && now_us < client_node_down_us(p)))
+            return p;
+    }
+    return NULL;
+}
+
 /* Anybody of exactly this fitness, in turn. */
 static struct client_node *anybody(struct client *c, uint64_t now_us, const struct client_request *r,
                                    enum fitness wanted)
@@ -148,7 +160,9 @@ struct client_node *client_route(struct client *c, uint64_t now_us, const struct
     }
     struct choice choice;
     choose(c, r, &choice);
-    struct client_node *p = client_is_write(r) ? NULL : near_home(c, now_us, &choice);
+    struct client_node *p = client_may_contend(r) ? first_alive(&choice, now_us)
+                            : client_is_write(r)  ? NULL
+                                                  : near_home(c, now_us, &choice);
     if (!p)
         p = first_fit(&choice, now_us, FIT_NEW);
     for (enum fitness wanted = FIT_GOOD; !p && wanted <= FIT_NEW; wanted++)

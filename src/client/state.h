@@ -80,6 +80,8 @@ struct client_node {
     uint32_t mean_us;   /* of answers: RFC 6298 */
     uint32_t deviation_us;
     uint32_t quickest_us;   /* on this connection; 0: none yet */
+    uint32_t round_trip_us; /* of the network: the WELCOME, or a quicker answer since */
+    uint32_t farthest_us;   /* from this node to its farthest peer, as its WELCOME said */
     struct list queued;     /* tries that wait for the connection, or for room on it */
     struct list sent;       /* tries that wait for an answer */
     struct heap_node timer; /* in client.node_timers */
@@ -192,6 +194,7 @@ struct client_request {
     uint64_t began_us;    /* the call */
     uint64_t admitted_us; /* when its time began */
     uint64_t timeout_us;  /* how much it has */
+    uint64_t distance_us; /* added to that for a slow network; UINT64_MAX: the caller chose the timeout */
     uint64_t deadline_us;
     uint64_t hedge_us; /* UINT64_MAX: no more hedges */
     uint64_t retry_us; /* UINT64_MAX: nothing to be tried again */
@@ -315,6 +318,12 @@ static inline bool client_is_write(const struct client_request *r)
     return r->done.op == CLIENT_PUT || r->done.op == CLIENT_DEL || client_is_update(r);
 }
 
+/* Whether a node may need Paxos rounds for the request. All such requests for a key go to one coordinator. */
+static inline bool client_may_contend(const struct client_request *r)
+{
+    return client_is_update(r) || (r->done.op == CLIENT_GET && (r->flags & KV_STRICT));
+}
+
 /* Of one key: what a home of it does best. */
 static inline bool client_has_home(const struct client_request *r)
 {
@@ -341,7 +350,10 @@ void client_node_renew(struct client *c, uint64_t now_us,
                        struct client_node *p); /* dial anew: its clock may have moved */
 void client_node_silent(struct client *c, uint64_t now_us, struct client_node *p);
 void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p);
+/* When a node that is silent, or still being dialled, counts as down (CLIENT_PING_US). */
+uint64_t client_node_down_us(const struct client_node *p);
 void client_node_measure(struct client_node *p, uint64_t took_us);
+void client_node_answered(struct client_node *p, uint64_t took_us); /* measures an answer that did arrive */
 bool client_node_crowded(const struct client_node *p);
 uint64_t client_node_hedge_us(const struct client_node *p, size_t bytes);
 uint64_t client_node_load(const struct client_node *p);
@@ -411,6 +423,8 @@ void client_request_move(struct client_request *r, enum request_state to);
 bool client_request_tried(const struct client_request *r); /* at a node, now */
 void client_request_doubt(struct client_request *r, enum write_fate fate);
 void client_request_set_timer(struct client *c, struct client_request *r);
+/* Lengthens a default timeout for a node that is far away, or far from its peers. */
+void client_request_allow_for(struct client *c, struct client_request *r, const struct client_node *p);
 /* Its turn has come, or its next round. */
 void client_request_begin(struct client *c, uint64_t now_us, struct client_request *r);
 void client_request_go(struct client *c, uint64_t now_us, struct client_request *r);

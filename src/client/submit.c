@@ -267,6 +267,7 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->fault = o->fault;
     r->began_us = r->admitted_us = now_us;
     r->timeout_us = timeout_us(c, o);
+    r->distance_us = c->timeout_us || (o->request && o->request->timeout_ms) ? UINT64_MAX : 0;
     r->deadline_us = now_us + r->timeout_us;
     r->hedge_us = r->retry_us = UINT64_MAX;
     r->round = client_is_write(r) && r->flags & KV_STRICT ? ROUND_STAMP : ROUND_FINAL;

@@ -184,6 +184,7 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_fail(c, now_us, r);
         return;
     }
+    client_request_allow_for(c, r, p);
     client_try_mint(c, now_us, r);
     struct message *m = client_send(c, p, message_type(r), client_id(c, r, t->number));
     if (m->type == MSG_REQUEST)

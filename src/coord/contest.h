@@ -53,6 +53,8 @@ struct contest {
     struct seat seats[REPLICAS_MAX];
     uint32_t seat_count, needed;
     struct stamp ballot;
+    uint64_t sent_us;              /* when the round at hand was sent */
+    uint64_t round_trip_us;        /* to the farthest home of its seats */
     struct row newest;             /* of the round at hand */
     struct row result;             /* what the batch makes of its base */
     uint32_t changes;              /* of the batch */
@@ -95,6 +97,18 @@ bool contest_tried(const struct contest *c, struct stamp stamp); /* it is of a r
 
 /* The batch surely did nothing: it waits again, before all others. */
 void contest_take_back(struct contest *c);
+
+/* ---- seats.c */
+
+/* The homes that are read, and beside them the other ones of slots that move. False: too few can be
+ * reached. */
+bool seats_take(struct updates *u, struct contest *c);
+
+/* Whether a majority has answered or may still answer. A new round would only wait for the same homes again. */
+bool seats_awaited(struct updates *u, const struct step *at, const struct contest *c);
+
+/* A home that refuses has promised a rival more; a new round can win that home back. */
+bool seats_contested(const struct updates *u, const struct contest *c);
 
 /* ---- update_reply.c: what clients are told */
 

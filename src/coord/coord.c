@@ -201,6 +201,7 @@ void coord_peer_set(struct coord *c, const struct step *at, uint32_t member, boo
     if (!peer || peer->connected == reachable)
         return;
     peer->connected = reachable;
+    liveness_heard(&peer->liveness, t.now.mono_us); /* no ping outlives its connection */
     for (uint32_t i = 0; i < c->slot_count; i++) {
         struct request *r = c->slots[i];
         if (r->phase == PHASE_FREE)
@@ -217,6 +218,35 @@ bool coord_peer_reachable(const struct coord *c, uint32_t member)
 {
     uint32_t i = member ? peer_index(c, member) : PEERS_MAX;
     return i < PEERS_MAX && peer_reachable(&c->peers[i]);
+}
+
+void coord_peer_answered(struct coord *c, struct now now, uint32_t member, uint32_t round_trip_us)
+{
+    struct coord_member *peer = peer_add(c, member);
+    if (!peer)
+        return;
+    peer->liveness.round_trip_us = round_trip_us;
+    liveness_heard(&peer->liveness, now.mono_us);
+}
+
+uint32_t coord_peer_round_trip_us(const struct coord *c, uint32_t member)
+{
+    uint32_t i = member ? peer_index(c, member) : PEERS_MAX;
+    return i < PEERS_MAX ? c->peers[i].liveness.round_trip_us : 0;
+}
+
+bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member)
+{
+    uint32_t i = peer_index(c, member);
+    if (i == PEERS_MAX || !peer_reachable(&c->peers[i]))
+        return false;
+    struct liveness *l = &c->peers[i].liveness;
+    if (member != c->config.self && liveness_wants_ping(l, now.mono_us)) {
+        l->pinged_us = now.mono_us;
+        if (c->config.ping)
+            c->config.ping(c->config.settle_arg, member);
+    }
+    return !liveness_is_down(l, now.mono_us);
 }
 
 uint32_t coord_rtt_us(const struct coord *c, uint32_t member)
@@ -346,6 +376,8 @@ static void late_answer(struct coord *c, struct now now, uint32_t member, const 
     uint32_t i = member ? peer_index(c, member) : PEERS_MAX;
     struct coord_member *p = i < PEERS_MAX ? &c->peers[i] : NULL;
     c->counters.late_answers++;
+    if (p)
+        liveness_heard(&p->liveness, now.mono_us);
     if (p && p->probe_id == m->id && m->type == MSG_READ_REPLY) {
         latency_record(&p->read, now.mono_us - p->probe_us);
         p->probe_id = 0;
@@ -363,6 +395,7 @@ void coord_answer(struct coord *c, const struct step *at, uint32_t member, const
         late_answer(c, t.now, member, m);
         return;
     }
+    liveness_heard(&r->targets[p].peer->liveness, t.now.mono_us);
     if (r->op == OP_PUT)
         put_answered(c, &t, r, p, attempt, m);
     else

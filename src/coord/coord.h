@@ -7,8 +7,8 @@
  * Put: every reachable home is sent the row; for each home that cannot be reached, refuses, or is silent for
  * COORD_WRITE_PATIENCE_US, the next fallback is, with a hint (strict too, though it does not count there);
  * when no fallback is left, the hint goes to a member that has the row anyway, this node by preference.
- * Answered at W acknowledgements of distinct members, that is, disks: a stand-in counts beside the home it
- * stands in for, should that be slow and not gone. The request lives on until each of the N homes has the
+ * Answered at W acknowledgements of distinct members, that is, disks. A fallback counts toward R or W only in
+ * the place of a home that is down or has refused (coord/liveness.h), never for a slow one. The request lives on until each of the N homes has the
  * row or a hint for it is kept, or nothing more can be done for it, or COORD_WRITE_PATIENCE_US after its
  * deadline. It is as old as its stamp (began_hlc), and never waits for longer than TIMEOUT_PUT_MAX_US.
  *
@@ -55,12 +55,14 @@
 #define COORD_COORD_H
 
 #include "coord/latency.h"
+#include "coord/liveness.h"
 #include "model/outbox.h"
 #include "ring/ring.h"
 
-#define COORD_WRITE_PATIENCE_US UINT64_C(300000) /* of silence: then a request takes the member for gone */
-#define COORD_HEDGE_MIN_US      UINT64_C(2000)
-#define COORD_HEDGE_MAX_US      UINT64_C(100000) /* also the guess for a member not measured yet */
+#define COORD_WRITE_PATIENCE_US \
+    LIVENESS_OVERDUE_US /* of silence on a local network: then a fallback is asked too */
+#define COORD_HEDGE_MIN_US UINT64_C(2000)
+#define COORD_HEDGE_MAX_US UINT64_C(100000) /* also the guess for a member not measured yet */
 
 struct coord;
 
@@ -70,7 +72,9 @@ struct coord_config {
     /* Takes over a strict get that finds an update's row at too few homes: whether that was decided, only
      * another round of updates can tell (coord/update.h). `m` asks for it. */
     void (*settle)(void *arg, const struct step *at, struct endpoint client, const struct message *m);
-    void *settle_arg;
+    /* Asks a member for a sign of life; coord_peer_answered reports the answer. May be NULL. */
+    void (*ping)(void *arg, uint32_t member);
+    void *settle_arg; /* for both */
 };
 
 int coord_create(const struct coord_config *config, struct coord **out);
@@ -84,6 +88,13 @@ void coord_ring_set(struct coord *c, const struct step *at, const struct ring *r
  * those that still need it ask it again. Members may be told of before the ring is. */
 void coord_peer_set(struct coord *c, const struct step *at, uint32_t member, bool reachable);
 bool coord_peer_reachable(const struct coord *c, uint32_t member);
+
+/* A member has answered a ping. `round_trip_us` is the network's round-trip time to it. */
+void coord_peer_answered(struct coord *c, struct now now, uint32_t member, uint32_t round_trip_us);
+uint32_t coord_peer_round_trip_us(const struct coord *c, uint32_t member);
+
+/* For a member whose answer is overdue: pings it if that is due, and returns whether it may still answer. */
+bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);
 
 /* MSG_REQUEST with OP_GET, OP_PUT or OP_STAMP. The caller has checked key, row, stamp and limits; `hlc` is
  * now on the cluster's clock: expiry is tested against it and it is sent as began_hlc. The answer is EF_SEND

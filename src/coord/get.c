@@ -20,6 +20,7 @@
  * read next, and may have missed a put that was never finished. */
 #include "base/mutant.h"
 #include "coord/internal.h"
+#include "model/quorum.h"
 
 #define MOVING_DISTANCE 64u /* beyond every distance that is measured */
 
@@ -28,7 +29,8 @@ static uint64_t hedge_us(const struct coord_member *p)
     uint64_t us = p->read.p99_us ? p->read.p99_us : COORD_HEDGE_MAX_US;
     if (us < COORD_HEDGE_MIN_US)
         return COORD_HEDGE_MIN_US;
-    return us < COORD_HEDGE_MAX_US ? us : COORD_HEDGE_MAX_US;
+    uint64_t most_us = COORD_HEDGE_MAX_US + p->liveness.round_trip_us;
+    return us < most_us ? us : most_us;
 }
 
 static bool reading(const struct target *g)
@@ -42,10 +44,10 @@ static bool slow(const struct target *g, uint64_t now_us)
     return reading(g) && target_silent(g, now_us, hedge_us(g->peer));
 }
 
-/* So slow that, under sloppy, it does not count as reachable any more. */
+/* So slow that a sloppy get asks a fallback too. The answer of the fallback counts only if the home is down. */
 static bool silent(const struct target *g, uint64_t now_us)
 {
-    return target_silent(g, now_us, COORD_WRITE_PATIENCE_US);
+    return target_overdue(g, now_us);
 }
 
 /* Members that answered, and know of all that they should. */
@@ -121,9 +123,7 @@ static void distances(const struct coord *c, const struct request *r, uint8_t ou
         const struct coord_member *peer = r->targets[p].peer;
         if (peer->member == c->config.self)
             continue;
-        out[p] = 1;
-        for (uint32_t us = peer->read.mean_us / 512; us; us /= 2)
-            out[p]++;
+        out[p] = (uint8_t)(1 + quorum_rank(peer->read.mean_us / 512));
     }
     for (uint32_t p = 0; writes_back(r) && plan_moves(&r->shape) && p < r->shape.homes; p++) {
         if (r->shape.twin[p])
@@ -203,8 +203,7 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
         repair_stale(c, t, r);
         if (row_is_dead(&r->row, t->hlc)) {
             status = KV_E_NOT_FOUND;
-            proven = sure_count(r) >= majority_of(r->shape.homes) ||
-                     homes_answered(r) >= plan_cover(r->shape.homes);
+            proven = quorum_proves_deletion(r->shape.homes, sure_count(r), homes_answered(r));
         } else {
             row = row_ref(&r->row);
         }
@@ -373,7 +372,7 @@ static bool refused_for_now(const struct target *g)
 static void prove_absence(struct coord *c, const struct step *t, struct request *r)
 {
     position_set awaited = 0, busy = 0;
-    if (homes_answered(r) >= plan_cover(r->shape.homes)) {
+    if (quorum_proves_absence(r->shape.homes, homes_answered(r))) {
         finish(c, t, r, KV_E_NOT_FOUND, true, row_absent());
         return;
     }
@@ -411,7 +410,7 @@ static bool another_may_answer(const struct request *r, uint64_t now_us)
 
 static void judge(struct coord *c, const struct step *t, struct request *r)
 {
-    uint32_t answered = request_acked(r), waiting = 0;
+    uint32_t answered = request_quorum(r, t->now.mono_us), waiting = 0;
     if (answered < r->needed) {
         for (uint32_t p = 0; p < r->shape.listed; p++)
             waiting += reading(&r->targets[p]) || r->targets[p].state == TARGET_HELD;
@@ -439,7 +438,7 @@ static uint64_t next_wake_us(const struct request *r, uint64_t now_us)
         const struct target *g = &r->targets[p];
         if (g->state != TARGET_SENT)
             continue;
-        uint64_t hedge = g->sent_us + hedge_us(g->peer), given_up = g->sent_us + COORD_WRITE_PATIENCE_US;
+        uint64_t hedge = g->sent_us + hedge_us(g->peer), given_up = target_overdue_us(g);
         if (!g->writing && hedge > now_us && hedge < at)
             at = hedge;
         if (given_up > now_us && given_up < at)
@@ -458,8 +457,10 @@ void get_run(struct coord *c, const struct step *t, struct request *r)
     }
     if (r->phase == PHASE_WRITE_BACK)
         write_back(c, t, r);
-    if (r->phase != PHASE_FREE)
-        request_wake(c, r, next_wake_us(r, t->now.mono_us));
+    if (r->phase == PHASE_FREE)
+        return;
+    uint64_t next = next_wake_us(r, t->now.mono_us), look = request_watch_overdue(c, t, r);
+    request_wake(c, r, look < next ? look : next);
 }
 
 static void row_came(struct coord *c, struct request *r, struct target *g, const struct row *row)

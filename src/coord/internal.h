@@ -49,6 +49,7 @@ struct coord_member {
     struct latency read; /* of its answers to reads: writes wait for the disk and would blur it */
     /* The latest read sent only to measure it, 0: none: its answer counts even when the request is over. */
     uint64_t probe_id, probe_us;
+    struct liveness liveness;
 };
 
 static inline bool peer_reachable(const struct coord_member *p)
@@ -194,6 +195,12 @@ uint32_t request_reachable(const struct request *r);
 /* Distinct members that were sent anything. */
 uint32_t request_asked(const struct request *r);
 
+/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow. */
+uint32_t request_quorum(const struct request *r, uint64_t now_us);
+
+/* Pings the members whose answers are overdue. Returns when to look at them again; UINT64_MAX: there are none. */
+uint64_t request_watch_overdue(struct coord *c, const struct step *t, const struct request *r);
+
 /* Whether a first answer is on its way from a member that has not been silent for too long. */
 bool request_expects(const struct request *r, uint64_t now_us);
 
@@ -209,6 +216,16 @@ bool target_open(const struct request *r, const struct target *g);
 static inline bool target_silent(const struct target *g, uint64_t now_us, uint64_t patience_us)
 {
     return g->state == TARGET_SENT && now_us >= g->sent_us + patience_us;
+}
+
+static inline uint64_t target_overdue_us(const struct target *g)
+{
+    return g->sent_us + liveness_patience_us(&g->peer->liveness);
+}
+
+static inline bool target_overdue(const struct target *g, uint64_t now_us)
+{
+    return g->state == TARGET_SENT && now_us >= target_overdue_us(g);
 }
 
 /* The id of the latest message to it. */

@@ -211,11 +211,39 @@ uint32_t request_acked(const struct request *r)
     return position_count(request_done(r, request_ok(r)) & request_counted(r));
 }
 
+uint32_t request_quorum(const struct request *r, uint64_t now_us)
+{
+    position_set homes = positions_below(r->shape.homes), ok = request_ok(r), alive = ok;
+    uint32_t acked = request_acked(r), by_homes = position_count(request_done(r, ok) & homes);
+    MUTANT(fallback_for_slow_home, return acked);
+    if (acked == by_homes || request_strict(r))
+        return acked;
+    for (uint32_t p = 0; p < r->shape.width; p++) {
+        const struct target *g = &r->targets[p];
+        if ((g->state == TARGET_SENT && !liveness_is_down(&g->peer->liveness, now_us)) ||
+            g->state == TARGET_HELD)
+            alive |= position_bit(p);
+    }
+    uint32_t vacant = r->shape.homes - position_count(request_done(r, alive) & homes);
+    return acked < by_homes + vacant ? acked : by_homes + vacant;
+}
+
+uint64_t request_watch_overdue(struct coord *c, const struct step *t, const struct request *r)
+{
+    uint64_t look_us = UINT64_MAX;
+    for (uint32_t p = 0; p < r->shape.width; p++) {
+        const struct target *g = &r->targets[p];
+        if (!g->ok && target_overdue(g, t->now.mono_us) && coord_peer_awaited(c, t->now, g->peer->member))
+            look_us = t->now.mono_us + LIVENESS_LOOK_US;
+    }
+    return look_us;
+}
+
 bool request_expects(const struct request *r, uint64_t now_us)
 {
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
-        if (!g->ok && g->state == TARGET_SENT && !target_silent(g, now_us, COORD_WRITE_PATIENCE_US))
+        if (!g->ok && g->state == TARGET_SENT && !target_overdue(g, now_us))
             return true;
     }
     return false;

@@ -15,7 +15,7 @@
 #include <stdint.h>
 
 #include "model/limits.h"
-#include "model/majority.h"
+#include "model/quorum.h"
 
 #define POSITIONS_MAX (PREFERENCE_MAX + REPLICAS_MAX)
 
@@ -66,13 +66,6 @@ position_set plan_unit(const struct plan_shape *s, uint32_t position);
 
 /* Read homes, and in the place of those given up their twins. */
 position_set plan_heirs(const struct plan_shape *s, position_set homes);
-
-/* How many have to hold a row so that every majority of n meets one of them; and how many homes without one
- * prove that no majority holds it: N - M + 1. */
-static inline uint32_t plan_cover(uint32_t n)
-{
-    return n - majority_of(n) + 1;
-}
 
 /* Who counts: strict, the homes; sloppy, the first `homes` members of the list among `good`. */
 position_set plan_window(uint32_t homes, position_set good, bool strict);

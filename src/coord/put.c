@@ -2,8 +2,8 @@
  * acknowledgements are the answer; the rest is cared for afterwards. Holders are the homes, and while the
  * ring changes the homes before and after: of a slot that moves, both together are one acknowledgement.
  *
- * W counts distinct members, that is, disks: a stand-in counts beside the slow home it stands in for, since
- * both have the row. Under strict only homes count. */
+ * W counts distinct members, that is, disks. A fallback is sent the row for a slow home too, but counts only for
+ * a home that is down or has refused (request_quorum). Under strict only homes count. */
 #include "base/mutant.h"
 #include "coord/internal.h"
 
@@ -24,7 +24,7 @@ static position_set pending(const struct request *r)
 static bool on_its_way(const struct request *r, const struct target *g, uint64_t now_us)
 {
     if (g->state == TARGET_SENT)
-        return !target_silent(g, now_us, COORD_WRITE_PATIENCE_US);
+        return !target_overdue(g, now_us);
     return g->state == TARGET_HELD && now_us < r->deadline_us;
 }
 
@@ -91,7 +91,7 @@ static uint64_t patience_ends_us(const struct request *r, uint64_t now_us)
     uint64_t at = UINT64_MAX;
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
-        uint64_t ends = g->sent_us + COORD_WRITE_PATIENCE_US;
+        uint64_t ends = target_overdue_us(g);
         if (g->state == TARGET_SENT && ends > now_us && ends < at)
             at = ends;
         if (g->state == TARGET_HELD && r->deadline_us > now_us && r->deadline_us < at)
@@ -112,7 +112,7 @@ static void answer(struct coord *c, const struct step *t, struct request *r, int
  * later. */
 static void judge(struct coord *c, const struct step *t, struct request *r)
 {
-    uint32_t acked = request_acked(r);
+    uint32_t acked = request_quorum(r, t->now.mono_us);
     position_set hoped = request_done(r, request_ok(r) | pending(r)) & request_counted(r);
     bool hopeless = position_count(hoped) < r->needed && !request_expects(r, t->now.mono_us);
     MUTANT(quorum_off_by_one, acked++);
@@ -141,7 +141,8 @@ void put_run(struct coord *c, const struct step *t, struct request *r)
     if (r->phase == PHASE_PUT)
         judge(c, t, r);
     if (r->phase == PHASE_PUT) {
-        uint64_t next = patience_ends_us(r, t->now.mono_us);
+        uint64_t next = patience_ends_us(r, t->now.mono_us), look = request_watch_overdue(c, t, r);
+        next = look < next ? look : next;
         request_wake(c, r, next < r->deadline_us ? next : r->deadline_us);
     } else if (r->phase == PHASE_SETTLE) {
         settle(c, t, r);

@@ -258,7 +258,7 @@ static bool complete(const struct scans *all, const struct scan *s)
         for (uint32_t h = 0; h < ring->homes; h++)
             homes += answered[list[h]];
         MUTANT(scan_one_home, if (homes) continue);
-        if (homes < plan_cover(ring->homes))
+        if (homes < quorum_cover(ring->homes))
             return false;
     }
     return true;

@@ -9,11 +9,12 @@
 #include "coord/coord.h"
 #include "kv_error.h"
 #include "model/id.h"
-#include "model/majority.h"
 
 #define BATCH_MAX_BYTES \
     (16u << 20) /* of values made in one pair of rounds; each request has its own answer */
-#define PATIENCE_US  UINT64_C(300000) /* of silence: then another round is begun */
+/* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
+ * connection may have been replaced meanwhile. */
+#define ROUND_MAX_US UINT64_C(1200000)
 #define SILENCES_MAX 2u
 #define PAUSE_US     UINT64_C(1000) /* doubled with each round that failed */
 #define DENIAL_US    UINT64_C(5000) /* the last homes to refuse a row are waited for: then it is nowhere */
@@ -56,6 +57,12 @@ static void wake(struct updates *u, struct contest *c, uint64_t at_us)
     KV_ASSERT(rc == KV_OK); /* room was made with the slot */
 }
 
+static void await_answers(struct updates *u, const struct step *at, struct contest *c)
+{
+    c->sent_us = at->now.mono_us;
+    wake(u, c, c->sent_us + LIVENESS_OVERDUE_US + 2 * c->round_trip_us);
+}
+
 static void end(struct updates *u, struct contest *c)
 {
     KV_ASSERT(c->count == 0);
@@ -82,6 +89,7 @@ static struct message *send(const struct contest *c, const struct step *at, uint
 static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
     uint64_t us = c->goes_on ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
+    us += c->goes_on ? 0 : c->round_trip_us; /* a rival needs this long to finish its own round */
     c->goes_on = false;
     c->failures++;
     u->counters.again++;
@@ -89,31 +97,10 @@ static void pause(struct updates *u, const struct step *at, struct contest *c)
     wake(u, c, at->now.mono_us + us / 2 + prng_below(&u->prng, us + 1));
 }
 
-/* The homes that are read, and beside them the other ones of slots that move. False: too few can be
- * reached. */
-static bool take_seats(struct updates *u, struct contest *c)
-{
-    struct ring_slot slots[REPLICAS_MAX];
-    uint32_t partition = ring_partition(u->ring, c->token), count = ring_slots(u->ring, partition, slots),
-             there = 0;
-    bool after = u->ring->value.phase == RING_SWITCH;
-    c->epoch = u->ring->value.epoch;
-    c->seat_count = 0;
-    c->needed = majority_of(u->ring->homes);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t home = after ? slots[i].to : slots[i].from, other = after ? slots[i].from : slots[i].to;
-        if (!home)
-            continue;
-        c->seats[c->seat_count++] = (struct seat){.home = home, .other = other == home ? 0 : other};
-        there += coord_peer_reachable(u->coord, home);
-    }
-    return there >= c->needed;
-}
-
 static void prepare(struct updates *u, const struct step *at, struct contest *c)
 {
     const struct deed *deeds;
-    if (!u->ring || !take_seats(u, c)) {
+    if (!u->ring || !seats_take(u, c)) {
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
         if (c->count)
             pause(u, at, c); /* what may have been accepted may yet be seen */
@@ -140,7 +127,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
                 (struct msg_read){.key = key, .promise = c->ballot, .deed_count = deed_count, .deeds = deeds};
         c->seats[i].refused = !m;
     }
-    wake(u, c, at->now.mono_us + PATIENCE_US);
+    await_answers(u, at, c);
 }
 
 /* False: it cannot be reached. What is sent all the same may come to another node, at an address that was this one's. */
@@ -178,7 +165,7 @@ static void decide(struct updates *u, const struct step *at, struct contest *c)
         s->refused = !write_to(u, c, at, s->home, &w);
         s->refused |= s->other && !write_to(u, c, at, s->other, &w);
     }
-    wake(u, c, at->now.mono_us + PATIENCE_US);
+    await_answers(u, at, c);
 }
 
 /* Every home has promised to accept nothing below the ballot, so the newest row is decided once a majority has it, under
@@ -196,7 +183,7 @@ static void restore(struct updates *u, const struct step *at, struct contest *c)
         s->denied = false;
         s->refused = !s->home_ok && !write_to(u, c, at, s->home, &w);
     }
-    wake(u, c, at->now.mono_us + PATIENCE_US);
+    await_answers(u, at, c);
 }
 
 /* Applies what waits to the newest row. */
@@ -240,7 +227,7 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
         return false;
     struct row row =
         streak_take(&u->streaks, c->token, buf_bytes(&c->key), u->ring->value.epoch, at->hlc, &last);
-    if (stamp_is_zero(last) || !u->is_last(u->node, c->token, last) || !take_seats(u, c)) {
+    if (stamp_is_zero(last) || !u->is_last(u->node, c->token, last) || !seats_take(u, c)) {
         row_release(&row);
         return false;
     }
@@ -332,7 +319,7 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         succeed(u, at, c, &c->newest);
     } else if (!c->changes && !last && agree < c->needed && agree + silent >= c->needed) {
         c->lag = true;
-        wake(u, c, at->now.mono_us + LAG_US);
+        wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
     } else if (!c->changes && !c->maybe && !c->restores && promised == c->seat_count &&
                u->ring->value.phase == RING_STABLE) {
         restore(u, at, c);
@@ -493,7 +480,12 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
 /* This node may be cut off and not know it yet: what surely did nothing is sent to another one. */
 static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
-    if (c->phase == PHASE_PREPARE && c->failures >= SILENCES_MAX)
+    bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
+    if (awaited && !contested && at->now.mono_us < c->sent_us + ROUND_MAX_US + 2 * c->round_trip_us) {
+        wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
+        return;
+    }
+    if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || (!awaited && !contested)))
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
     if (c->count)
         pause(u, at, c);

@@ -30,6 +30,12 @@ int hub_create(const struct hub_config *config, struct hub **out)
     return KV_OK;
 }
 
+void hub_timeouts_set(struct hub *h, uint64_t timeout_us, uint64_t deadline_us)
+{
+    h->config.answer_timeout_us = timeout_us;
+    h->config.deadline_us = deadline_us;
+}
+
 void hub_destroy(struct hub *h)
 {
     if (!h)

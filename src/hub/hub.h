@@ -44,6 +44,9 @@ struct hub;
 int hub_create(const struct hub_config *config, struct hub **out);
 void hub_destroy(struct hub *h);
 
+/* Replaces answer_timeout_us and deadline_us, for a network with long round trips. */
+void hub_timeouts_set(struct hub *h, uint64_t timeout_us, uint64_t deadline_us);
+
 /* Tells of a member of the ring (not self). It is dead until it is heard of, by the hub or in its list; but
  * to members the hub itself is always alive: no other node could say otherwise. KV_E_NO_MEMORY. */
 int hub_add(struct hub *h, struct now now, uint32_t member, const struct addr *addr);

@@ -37,6 +37,25 @@ static inline bool hlc_is_older(uint64_t began_hlc, uint64_t hlc, uint32_t age_m
     return now_ms > began_ms && now_ms - began_ms > age_ms;
 }
 
+/* A cluster time that is ahead of the wall clocks loses this fraction of the time that passes: a minute in two
+ * hours. It cannot be set back, because new writes would then lose against old ones. */
+#define CLOCK_SLOWER_BY 128u
+
+/* What a node reports about time in a WELCOME. All zero: the node runs 0.3.0 or older. */
+struct clock_report {
+    uint64_t system_ms;  /* its machine's wall clock, which may be wrong */
+    uint64_t cluster_ms; /* the time that it goes by */
+    uint64_t ahead_ms;   /* how far cluster_ms is ahead of the wall clocks */
+    bool unconfirmed;    /* it has compared clocks with no other member since it started */
+};
+
+/* The time that a node showed `passed_us` after it showed `ms`, when it was ahead by `ahead_ms`. */
+static inline uint64_t clock_carry_ms(uint64_t ms, uint64_t ahead_ms, uint64_t passed_us)
+{
+    uint64_t lost_us = passed_us / CLOCK_SLOWER_BY;
+    return ms + (passed_us - (lost_us / 1000 < ahead_ms ? lost_us : ahead_ms * 1000)) / 1000;
+}
+
 struct clock {
     uint64_t hlc;   /* the largest value told or seen */
     uint64_t floor; /* durable: what is told is at or below it; a restart begins there */

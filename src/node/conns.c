@@ -222,7 +222,9 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .store_id = n->store_id,
         .generation = n->generation,
         /* Members compare their own clocks; clients carry forward what came of that. */
-        .wall_ms = client && n->hlc.begun ? n->now.wall_ms : n->hlc.own_ms,
+        .wall_ms = client ? n->now.wall_ms : n->hlc.own_ms,
+        .clock = hlc_report(n),
+        .farthest_us = timing_farthest_us(n),
         .ring_hash = n->ring ? n->ring->hash : 0,
         .value_max_bytes = n->value_max_bytes,
         .sequence = n->sequence,
@@ -256,6 +258,7 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
     }
     c->id = id;
     c->store_id = h->store_id;
+    c->clock_steps = n->hlc.news.steps;
     return c;
 }
 

@@ -45,7 +45,9 @@
 #include "node/recovery/standin.h"
 #include "node/conditional/promises.h"
 #include "node/roster.h"
+#include "node/hlc.h"
 #include "node/node.h"
+#include "node/timing.h"
 #include "repair/drop.h"
 #include "repair/entropy.h"
 #include "repair/hints.h"
@@ -85,12 +87,6 @@ enum node_op {
 };
 #define OP_BITS 8u /* above them: which partitions are whole (damaged.c), which note (gains.c) */
 
-/* One line a minute per subject. */
-struct log_limit {
-    uint64_t last_us;
-    uint64_t suppressed;
-};
-
 /* ---- message.c ---- */
 
 void message_inbound(struct node *n, struct endpoint from, struct message *m); /* of an accepted connection */
@@ -127,7 +123,8 @@ struct peer {
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
     struct msg_progress progress; /* the last it sent */
-    struct log_limit refused;     /* it refused this node, or is another than expected */
+    struct peer_timing timing;
+    struct log_limit refused; /* it refused this node, or is another than expected */
 };
 
 struct peers {
@@ -181,6 +178,7 @@ struct inbound {
     bool guest;      /* a node that is no member: it may ask to become one, within a stranger's limits */
     bool sets_aside; /* ... and understands rings with members that are set aside */
     uint64_t store_id;
+    uint32_t clock_steps;          /* struct clock_news, when a client was last sent the time */
     uint32_t requests;             /* a client's, not answered yet */
     char name[NAME_MAX_BYTES + 1]; /* a guest's */
 };
@@ -463,37 +461,6 @@ struct request_counts {
 void requests_check(struct node *n, struct inbound *c, struct message *m);      /* REQUEST, SCAN */
 void requests_check_rows(struct node *n, struct inbound *c, struct message *m); /* WRITE, READ of a client */
 uint64_t requests_bytes(const struct node *n);
-
-/* ---- hlc.c ---- */
-
-struct hlc_state {
-    bool begun;             /* the wall clock is in use */
-    uint64_t wait_until_us; /* for peers' clocks, at most; 0: not waiting yet */
-    uint64_t wall_ms;       /* of this step, as the machine has it */
-    uint64_t own_ms;        /* ... never set back, before peers are asked: what they are told */
-    uint64_t taken_ms;      /* ... after: what was taken, at taken_us */
-    uint64_t taken_us;
-    uint64_t settled_us; /* clients are served from here on; UINT64_MAX: the first floor is not durable yet */
-    uint64_t writing;    /* the floor on its way to the disk; 0: none */
-    uint64_t due_us;     /* the floor is looked at again */
-    bool retrying;       /* ... because the disk was full */
-    uint64_t looked_us;
-    int64_t ahead_ms;  /* of the median; below 0: behind */
-    int64_t median_ms; /* of ours and our peers' wall clocks, less the monotonic clock */
-    bool median_known;
-    uint64_t refused; /* clocks of members and clients that were too far ahead */
-    struct log_limit warn;
-};
-
-void hlc_begin(struct node *n, struct now now);
-void hlc_look(struct node *n); /* compares with the peers: after a WELCOME, and now and then */
-uint64_t hlc_now(const struct node *n);
-uint64_t hlc_said(const struct node *n);
-void hlc_heard(struct node *n, uint64_t hlc);
-void hlc_handshake(struct node *n, uint64_t hlc);
-bool hlc_settled(const struct node *n);
-void hlc_end(struct node *n);
-void hlc_written(struct node *n, int status);
 
 /* ---- status.c ---- */
 

@@ -66,8 +66,11 @@ static void settle(void *node, const struct step *at, struct endpoint client, co
 
 static int create_coord(struct node *n)
 {
-    struct coord_config config = {
-        .self = n->self, .value_max_bytes = n->value_max_bytes, .settle = settle, .settle_arg = n};
+    struct coord_config config = {.self = n->self,
+                                  .value_max_bytes = n->value_max_bytes,
+                                  .settle = settle,
+                                  .ping = timing_ping,
+                                  .settle_arg = n};
     return coord_create(&config, &n->coord);
 }
 

@@ -345,17 +345,6 @@ static bool found_another(struct node *n, const struct peer *p, const struct msg
     return false;
 }
 
-/* What was on its way for long, or was found waiting by a process that had stood still, says what time it
- * was; and no clock shows more than a stamp can hold. */
-static void learn_clock(const struct node *n, struct peer *p, const struct message *m)
-{
-    const struct msg_welcome *w = &m->welcome;
-    if (n->now.mono_us - id_serial(m->id) > CLOCK_ROUND_TRIP_US || w->wall_ms > hlc_to_ms(UINT64_MAX))
-        return;
-    p->wall_offset_ms = (int64_t)w->wall_ms - (int64_t)(n->now.mono_us / 1000);
-    p->offset_known = true;
-}
-
 static void learn_copies(struct node *n, struct peer *p, const struct msg_welcome *w)
 {
     bool was_behind = p->behind;
@@ -404,11 +393,11 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     p->forgets = !w->recalls;
     p->sets_aside = w->sets_aside;
     peers_recall(n);
-    learn_clock(n, p, m);
+    timing_measured(n, p, id_serial(m->id));
+    hlc_compare(n, p, m);
     learn_copies(n, p, w);
     n->peers.introduced = true;
     hlc_handshake(n, m->hlc);
-    hlc_look(n);
     if (says_where(w)) {
         p->advertised = *w->addr;
         p->advertised_generation = w->generation;
@@ -465,7 +454,8 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME)
             return;
-        learn_clock(n, p, m); /* as it was asked to by ask_time */
+        timing_measured(n, p, id_serial(m->id));
+        hlc_compare(n, p, m); /* as it was asked to by ask_time */
         stores_acknowledged(n, p, m->welcome.durable);
         learn_copies(n, p, &m->welcome);
         if (id_serial(m->id) >= n->catchup.doubted_us)

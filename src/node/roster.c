@@ -55,6 +55,18 @@ void roster_heard(struct roster *r, struct now now, uint32_t member, uint64_t ge
         swim_heard(r->swim, now, member, generation, addr);
 }
 
+/* A direct probe takes one round trip, and an indirect probe takes two more. */
+void roster_round_trip_set(struct roster *r, const struct swim_config *base, uint64_t round_trip_us)
+{
+    uint64_t timeout_us = round_trip_us + round_trip_us / 4, deadline_us = timeout_us + 2 * round_trip_us;
+    timeout_us = timeout_us > base->probe_timeout_us ? timeout_us : base->probe_timeout_us;
+    deadline_us = deadline_us > base->probe_deadline_us ? deadline_us : base->probe_deadline_us;
+    if (r->hub)
+        hub_timeouts_set(r->hub, timeout_us, deadline_us);
+    else if (r->swim)
+        swim_timeouts_set(r->swim, timeout_us, deadline_us);
+}
+
 int roster_lookup(const struct roster *r, uint32_t member, struct member_view *out)
 {
     if (r->hub)

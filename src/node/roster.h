@@ -28,6 +28,10 @@ int roster_add(struct roster *r, struct now now, uint32_t member, const struct a
 void roster_remove(struct roster *r, uint32_t member);
 void roster_heard(struct roster *r, struct now now, uint32_t member, uint64_t generation,
                   const struct addr *addr);
+
+/* Lengthens the timeouts of `base` where they are too short for the longest round trip to a member. */
+void roster_round_trip_set(struct roster *r, const struct swim_config *base, uint64_t round_trip_us);
+
 int roster_lookup(const struct roster *r, uint32_t member, struct member_view *out); /* KV_E_NOT_FOUND */
 bool roster_next_change(struct roster *r, struct member_change *out);
 

@@ -321,7 +321,7 @@ void caller_message(struct sim *s, struct sim_conn *conn, struct message *m)
     c->heard[node] = m->hlc;
     client_clock_receive(&c->clock, m->hlc);
     if (m->type == MSG_WELCOME) {
-        client_clock_set(&c->clock, node, m->welcome.wall_ms, s->now_us);
+        client_clock_report(&c->clock, node, m->welcome.wall_ms, &m->welcome.clock, s->now_us);
         c->welcomed[node] = true;
         c->cluster[node] = m->cluster;
         send_waiting(s, client, node);

@@ -15,6 +15,7 @@
 #include "kv_error.h"
 #include "sim/cluster.h"
 #include "sim/look.h"
+#include "sim/served.h"
 #include "sim/service.h"
 #include "wire/wire.h"
 
@@ -184,6 +185,7 @@ struct sim {
     uint64_t next_serial;
     uint32_t moves; /* of all nodes to other addresses */
     struct tally tally;
+    struct served served;
     uint32_t failed; /* the first node that left with an error */
     char failure[200];
     uint32_t backwards;               /* a node whose advertised clock went back; 0: none */

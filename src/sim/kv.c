@@ -56,9 +56,11 @@ static void dial(struct sim_kv *kv, uint32_t slot, const struct addr *addr)
     d->slot = slot;
     d->dial = ++kv->dials[slot];
     d->addr = *addr;
-    sim_schedule(kv->sim, &d->timer,
-                 kv->sim->now_us +
-                     sim_between(kv->sim, kv->sim->config.delay_min_us, kv->sim->config.delay_max_us));
+    struct sim *s = kv->sim;
+    const struct process *to = process_at(s, addr);
+    uint64_t far_us = to && s->served.watching ? 2 * sim_link(s, 0, to->index)->delay_max_us : 0;
+    sim_schedule(s, &d->timer,
+                 s->now_us + far_us + sim_between(s, s->config.delay_min_us, s->config.delay_max_us));
 }
 
 static void hang_up(struct sim_kv *kv, uint32_t slot)
@@ -108,6 +110,7 @@ static void pump(struct sim_kv *kv)
     struct client_done *done;
     carry_out(kv);
     while ((done = client_next_done(kv->core))) {
+        served_judge(kv->sim, done);
         call_back(done);
         client_done_release(kv->core, done);
         carry_out(kv);

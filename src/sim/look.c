@@ -104,3 +104,8 @@ const char *sim_look_leftover(const struct node *n, uint64_t *amount)
         return "bytes of storage operations";
     return NULL;
 }
+
+uint64_t sim_look_cluster_ms(const struct node *n)
+{
+    return n->now.wall_ms;
+}

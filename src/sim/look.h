@@ -33,4 +33,7 @@ uint64_t sim_look_hints(const struct node *n, uint32_t member);
 /* What a node without work keeps: nothing. The name of what it does keep, NULL: nothing. */
 const char *sim_look_leftover(const struct node *n, uint64_t *amount);
 
+/* The cluster time of its latest step. */
+uint64_t sim_look_cluster_ms(const struct node *n);
+
 #endif

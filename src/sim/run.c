@@ -7,12 +7,13 @@
 
 #define FORM_LIMIT_US UINT64_C(60000000)
 #define SPARES        3u /* nodes that may join */
+#define CALM_EVERY    8u /* one run in so many has no faults */
 #define STORY_SPARES  4u /* … in a scenario */
 
-const char *const run_invariants[] = {"formed",  "alive",    "members",  "ring",   "converged", "placed",
-                                      "settled", "crossed",  "purged",   "risen",  "stamped",   "bounded",
-                                      "clock",   "durable",  "own",      "linear", "absent",    "scanned",
-                                      "updated", "followed", "scenario", NULL};
+const char *const run_invariants[] = {"formed",  "alive",    "members", "ring",     "converged", "placed",
+                                      "settled", "crossed",  "purged",  "risen",    "stamped",   "bounded",
+                                      "clock",   "durable",  "own",     "linear",   "absent",    "scanned",
+                                      "updated", "followed", "served",  "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node leaves by itself",
@@ -34,6 +35,7 @@ const char *const run_invariant_texts[] = {
     "a complete scan misses no key that was strictly put before it began",
     "what updates say of a key has one explanation, in which nothing happens twice",
     "who follows is told of no older version, and knows in the end what a scan shows",
+    "without faults, no request ends as timeout or unavailable, at round trips of up to 400 ms",
     "what a scenario's script expects",
     NULL,
 };
@@ -97,7 +99,11 @@ static void suffer(struct run *r)
         r->followed = followed_create(r->sim, us);
     if (!r->early)
         faults_on(r->faults);
+    r->sim->served.watching = r->calm;
     sim_run(r->sim, us);
+    r->sim->served.watching = false;
+    if (r->sim->served.failure[0])
+        run_violated(r, "served", "%s", r->sim->served.failure);
 }
 
 /* ---- one run ---- */
@@ -144,6 +150,15 @@ static void set_up(struct run *r)
      * others would wait for it for ever, as they would for one at another address than their list of founders
      * says: these faults are left out. */
     r->early = !config->scenario && prng_below(&prng, 5) == 0;
+    /* Calm runs draw from their own generator, so that they change no other run. */
+    struct prng calm;
+    prng_init(&calm, config->seed ^ UINT64_C(0xca1f));
+    r->calm = !config->scenario &&
+              (!config->classes || (config->classes == FAULT_ALL && prng_below(&calm, CALM_EVERY) == 0));
+    if (r->calm) {
+        r->result->classes = 0;
+        r->early = false;
+    }
     if (r->early)
         r->result->classes &= ~(FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(MOVE));
     uint32_t net = (uint32_t)prng_below(&prng, 4), disk = (uint32_t)prng_below(&prng, 4);
@@ -153,7 +168,7 @@ static void set_up(struct run *r)
     r->repairs = config->scenario || prng_below(&prng, 2);
     /* In real time a row may be a minute old, and a purge waits for longer: no run would see the end of one.
      * Any age does for the proof, so long as it is the same everywhere (repair/purge.h). */
-    r->purges = !config->scenario && prng_below(&prng, 2);
+    r->purges = !config->scenario && prng_below(&prng, 2) && !r->calm;
     uint32_t row_age_ms = 2000 + (uint32_t)prng_below(&prng, 3000);
     uint64_t purge_us = 100000 + prng_below(&prng, 1000000);
     /* In half the runs members that are away for long are set aside, for some too long. The others are as they would be
@@ -191,6 +206,8 @@ static void set_up(struct run *r)
     };
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);
+    if (r->calm)
+        served_spread_out(r->sim, config->seed);
     uint32_t clients = 2 + (uint32_t)prng_below(&prng, 4);
     uint64_t gap_us = 500000 + prng_below(&prng, 5000000);
     r->faults = faults_create(r->sim, r->result->classes, gap_us);

@@ -13,7 +13,7 @@
  *     settled    strict answers agree with the disks         crossed    no answer under another ring
  *     risen      what was purged does not come back         stamped    a put has one stamp
  *     updated    updates happen once, one after another      scenario   what a script expects
- *     followed   who follows is told what there is
+ *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
  *
  * What disks have lost is taken into account: a key of which a disk lost a row promises nothing but

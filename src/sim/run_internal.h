@@ -34,6 +34,7 @@ struct run {
     struct sim *sim;
     uint32_t founders;
     uint32_t nodes; /* processes: founders, and those that may join */
+    bool calm;      /* no faults, long round trips, and no request may fail (sim/served.h) */
     bool early;     /* faults begin before the cluster is formed */
     bool purges;    /* rows grow old so soon that dead ones are purged while faults happen */
     bool repairs;   /* homes compare what they have all the time, and not only in the end, when asked */

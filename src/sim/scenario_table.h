@@ -67,6 +67,10 @@
     X(promiser_restarts)             \
     X(undecided_row_repaired)        \
     X(update_comes_again)            \
+    X(slow_replica_is_read)          \
+    X(far_conditional_writes)        \
+    X(cold_start_wrong_clock)        \
+    X(cluster_is_ahead)              \
     X(slow_home_is_updated)
 
 /* Those of a topology with a hub. */

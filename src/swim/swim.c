@@ -81,6 +81,13 @@ int swim_create(const struct swim_config *config, struct swim **out)
     return KV_OK;
 }
 
+void swim_timeouts_set(struct swim *s, uint64_t timeout_us, uint64_t deadline_us)
+{
+    KV_ASSERT(timeout_us < deadline_us);
+    s->config.probe_timeout_us = timeout_us;
+    s->config.probe_deadline_us = deadline_us;
+}
+
 void swim_destroy(struct swim *s)
 {
     if (!s)

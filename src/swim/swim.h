@@ -51,6 +51,9 @@ struct swim;
 int swim_create(const struct swim_config *config, struct swim **out);
 void swim_destroy(struct swim *s);
 
+/* Replaces probe_timeout_us and probe_deadline_us, for a network with long round trips. */
+void swim_timeouts_set(struct swim *s, uint64_t timeout_us, uint64_t deadline_us);
+
 /* Tells of a member of the ring (not self). A new one starts as suspect-free but unproven: dead until
  * first heard of with `alive` false, alive with true (a founder that is just starting is unproven). Again
  * with another address: moves it unless gossip already told of a newer one. KV_E_NO_MEMORY. */

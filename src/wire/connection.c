@@ -56,6 +56,11 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.store_id = welcome->store_id;
     body.generation = welcome->generation;
     body.wall_ms = welcome->wall_ms;
+    body.system_ms = welcome->clock.system_ms;
+    body.cluster_ms = welcome->clock.cluster_ms;
+    body.ahead_ms = welcome->clock.ahead_ms;
+    body.unconfirmed = welcome->clock.unconfirmed;
+    body.farthest_us = welcome->farthest_us;
     body.ring_hash = welcome->ring_hash;
     body.value_max_bytes = welcome->value_max_bytes;
     body.sequence = welcome->sequence;
@@ -86,6 +91,8 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .store_id = b->store_id,
         .generation = b->generation,
         .wall_ms = b->wall_ms,
+        .clock = {b->system_ms, b->cluster_ms, b->ahead_ms, b->unconfirmed != 0},
+        .farthest_us = b->farthest_us,
         .ring_hash = b->ring_hash,
         .value_max_bytes = wire_take_u32(d, b->value_max_bytes, VALUE_MAX_CEILING_BYTES),
         .sequence = b->sequence,

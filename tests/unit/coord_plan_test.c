@@ -24,8 +24,8 @@ static void majorities_meet(void **state)
     for (uint32_t n = 1; n <= REPLICAS_MAX; n++) {
         assert_int_equal(majority_of(n), majority[n]);
         assert_true(2 * majority_of(n) > n);
-        assert_true(majority_of(n) + plan_cover(n) == n + 1);
-        assert_true(plan_cover(n) <= majority_of(n)); /* so R answers suffice to be written back to */
+        assert_true(majority_of(n) + quorum_cover(n) == n + 1);
+        assert_true(quorum_cover(n) <= majority_of(n)); /* so R answers suffice to be written back to */
     }
 }
 

@@ -218,7 +218,7 @@ static void a_slow_home_gets_a_hint_after_the_answer(void **state)
 }
 
 /* Two disks have the row, the slow home's and its stand-in's: both count. */
-static void a_slow_home_and_its_stand_in_are_two(void **state)
+static void a_fallback_counts_only_for_a_home_that_is_down(void **state)
 {
     struct world *w = world_create(5, 3, 0);
     world_put(w, 0, 3, 5, "value");
@@ -229,6 +229,11 @@ static void a_slow_home_and_its_stand_in_are_two(void **state)
     world_ack(w, AT(w, 3), KV_OK);
     assert_int_equal(w->answer_count, 0);
     world_ack(w, AT(w, 1), KV_OK);
+    world_wait(w, LIVENESS_PING_US / 2);
+    coord_peer_answered(w->coord, w->now, AT(w, 2), 0); /* the third home is slow, and answers the ping */
+    world_wait(w, LIVENESS_OVERDUE_US + LIVENESS_PING_US - 1);
+    assert_int_equal(w->answer_count, 0);
+    world_wait(w, 2 * LIVENESS_LOOK_US); /* the next ping has stayed unanswered */
     check_numbers(world_answer(w), KV_OK, 5, 3, 3, 1);
     world_destroy(w);
 }
@@ -541,7 +546,7 @@ int main(void)
         cmocka_unit_test(too_few_reachable_is_unavailable_and_nothing_is_sent),
         cmocka_unit_test(w_beyond_the_homes_is_invalid),
         cmocka_unit_test(a_slow_home_gets_a_hint_after_the_answer),
-        cmocka_unit_test(a_slow_home_and_its_stand_in_are_two),
+        cmocka_unit_test(a_fallback_counts_only_for_a_home_that_is_down),
         cmocka_unit_test(a_silent_fallback_is_replaced_too),
         cmocka_unit_test(a_lost_home_is_replaced_at_once),
         cmocka_unit_test(a_home_that_is_back_is_sent_the_row_again),

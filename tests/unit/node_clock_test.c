@@ -48,13 +48,22 @@ static void a_clock_behind_is_pulled_along(void **state)
     bench_destroy(&b);
 }
 
-/* Two of five are not half: none is believed. */
-static void a_few_peers_are_not_believed(void **state)
+/* Of two clocks, the lower one counts. */
+static void one_peer_holds_a_clock_back(void **state)
 {
     struct bench b;
     bench_member(&b, 5);
     peer_up(&b, 2);
-    assert_int_equal(shown_after_jump(&b, 300), 300);
+    assert_int_equal(shown_after_jump(&b, 600000), CLOCK_WARN_MS);
+    bench_destroy(&b);
+}
+
+static void a_lone_node_ignores_its_wall_clock(void **state)
+{
+    struct bench b;
+    bench_member(&b, 5);
+    assert_true(shown_after_jump(&b, 600000) <= 0);
+    assert_true(hlc_report(b.node).unconfirmed);
     bench_destroy(&b);
 }
 
@@ -101,7 +110,8 @@ int main(void)
         cmocka_unit_test(a_small_lead_is_ones_own),
         cmocka_unit_test(a_clock_far_ahead_is_held_back),
         cmocka_unit_test(a_clock_behind_is_pulled_along),
-        cmocka_unit_test(a_few_peers_are_not_believed),
+        cmocka_unit_test(one_peer_holds_a_clock_back),
+        cmocka_unit_test(a_lone_node_ignores_its_wall_clock),
         cmocka_unit_test(what_no_clock_can_show_is_not_believed),
         cmocka_unit_test(an_old_answer_is_not_taken_for_that_to_a_new_question),
     };

@@ -42,6 +42,7 @@ static void bench_moving(struct bench *b, uint32_t count, uint32_t joiner, uint8
 {
     struct node_config *c = bench_config(count);
     c->transfer = noted;
+    c->hlc_floor = hlc_from_ms(WALL_MS + HLC_RESERVE_MS);
     c->ring = moving_ring(count, joiner, phase, 2);
     bench_start(b, c);
     tick_at(b, node_deadline_us(b->node));

@@ -45,7 +45,8 @@ static void clients_need_not_know_the_cluster(void **state)
     struct endpoint at = client(&b);
     const struct message *w = sent(&b, MSG_WELCOME);
     assert_string_equal(w->welcome.cluster, "test");
-    assert_int_equal(w->welcome.wall_ms, b.now.wall_ms);
+    assert_int_equal(w->welcome.wall_ms, b.node->now.wall_ms);
+    assert_true(w->welcome.clock.unconfirmed);
     assert_int_equal(w->id, 5);
     assert_int_equal(effect(&b, EF_ACCEPT)->conn.member, 0);
 

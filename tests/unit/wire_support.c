@@ -306,6 +306,8 @@ static void random_connection(struct maker *k, struct message *m)
             .store_id = any_u64(p),
             .generation = any_u64(p),
             .wall_ms = any_u64(p),
+            .clock = {any_u64(p), any_u64(p), any_u64(p), any_u32(p) % 2},
+            .farthest_us = any_u32(p),
             .ring_hash = any_u64(p),
             .value_max_bytes = up_to(p, VALUE_MAX_CEILING_BYTES),
             .sequence = any_u64(p),

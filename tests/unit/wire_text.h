@@ -118,6 +118,14 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "store_id", m->welcome.store_id);
         say_u64(out, "generation", m->welcome.generation);
         say_u64(out, "wall_ms", m->welcome.wall_ms);
+        if (m->welcome.clock.system_ms ||
+            m->welcome.farthest_us) { /* frames of older releases have neither */
+            say_u64(out, "system_ms", m->welcome.clock.system_ms);
+            say_u64(out, "cluster_ms", m->welcome.clock.cluster_ms);
+            say_u64(out, "ahead_ms", m->welcome.clock.ahead_ms);
+            say_u64(out, "unconfirmed", m->welcome.clock.unconfirmed);
+            say_u64(out, "farthest_us", m->welcome.farthest_us);
+        }
         say_u64(out, "ring_hash", m->welcome.ring_hash);
         say_u64(out, "value_max_bytes", m->welcome.value_max_bytes);
         say_u64(out, "sequence", m->welcome.sequence);

@@ -9,8 +9,8 @@
 #include "model/message.h"
 
 #define HELD_MAX       256u
-#define HELD_MAX_BYTES (16u << 20)      /* of the rows */
-#define HELD_MAX_US    UINT64_C(300000) /* of a READ: by then it is asked again (coord/update.c) */
+#define HELD_MAX_BYTES (16u << 20)       /* of the rows */
+#define HELD_MAX_US    UINT64_C(1200000) /* of a READ: by then it is asked again (coord/update.c) */
 
 struct node;
 

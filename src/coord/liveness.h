@@ -1,0 +1,47 @@
+/* Tells a slow member from one that is down, for the requests that wait for it.
+ *
+ * A fallback may answer only in the place of a replica that is down. If it could answer for a slow one, a read
+ * quorum could miss a write quorum although R + W > N. A fixed timeout cannot make that distinction, and the
+ * failure detector takes longer than a request has. So the coordinator pings a member whose answer is overdue.
+ * The member answers a ping without its disk; only if that answer is missing too does the member count as down.
+ *
+ * Every wait grows with the member's round-trip time, so that distance alone never looks like a failure. */
+#ifndef COORD_LIVENESS_H
+#define COORD_LIVENESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LIVENESS_OVERDUE_US UINT64_C(300000) /* an answer is overdue after this, plus two round trips */
+#define LIVENESS_PING_US    UINT64_C(700000) /* the same for the answer to a ping */
+#define LIVENESS_LOOK_US    UINT64_C(50000)  /* how often a request looks again at an overdue member */
+
+struct liveness {
+    uint32_t round_trip_us; /* of the network alone; 0: not measured */
+    uint64_t heard_us;      /* when the member last answered anything */
+    uint64_t pinged_us;     /* when the unanswered ping was sent; 0: there is none */
+};
+
+static inline uint64_t liveness_patience_us(const struct liveness *l)
+{
+    return LIVENESS_OVERDUE_US + 2 * (uint64_t)l->round_trip_us;
+}
+
+static inline void liveness_heard(struct liveness *l, uint64_t now_us)
+{
+    l->heard_us = now_us;
+    l->pinged_us = 0;
+}
+
+/* Whether a member with an overdue answer has to be pinged now. */
+static inline bool liveness_wants_ping(const struct liveness *l, uint64_t now_us)
+{
+    return !l->pinged_us && now_us >= l->heard_us + liveness_patience_us(l);
+}
+
+static inline bool liveness_is_down(const struct liveness *l, uint64_t now_us)
+{
+    return l->pinged_us && now_us >= l->pinged_us + LIVENESS_PING_US + 2 * (uint64_t)l->round_trip_us;
+}
+
+#endif

@@ -1,0 +1,58 @@
+/* The cluster time and the hybrid logical clock of a node; hlc.c has the rules. Part of internal.h. */
+#ifndef NODE_HLC_H
+#define NODE_HLC_H
+
+#include "base/log.h"
+#include "model/message.h"
+
+#define CLOCK_AHEAD_WARN_MS 5000u /* a cluster time that is further ahead of the wall clocks is reported */
+
+struct node;
+struct peer;
+
+/* What the connected clients were last sent. They carry that time forward by themselves, so a step of the
+ * cluster time has to be sent to them. */
+struct clock_news {
+    struct clock_report report;
+    uint64_t at_us;
+    uint32_t steps; /* how often the cluster time has left that course */
+    bool unsent;    /* some client has not been sent the latest step */
+};
+
+struct hlc_state {
+    bool begun;             /* the wait for the peers' clocks is over */
+    uint64_t wait_until_us; /* for peers' clocks, at most; 0: not waiting yet */
+    uint64_t wall_ms;       /* of this step, as the machine has it */
+    uint64_t own_ms;        /* ... never set back: what peers of 0.3.0 and older compare with */
+    uint64_t taken_ms;      /* the cluster time, at taken_us */
+    uint64_t taken_us;
+    uint64_t cluster_ahead_ms; /* how far the cluster time is ahead of the wall clocks */
+    uint64_t settled_us; /* clients are served from here on; UINT64_MAX: the first floor is not durable yet */
+    uint64_t writing;    /* the floor on its way to the disk; 0: none */
+    uint64_t due_us;     /* the floor is looked at again */
+    bool retrying;       /* ... because the disk was full */
+    uint64_t looked_us;
+    int64_t ahead_ms;   /* this machine's wall clock against the median; below 0: behind */
+    int64_t median_ms;  /* of ours and our peers' wall clocks, less the monotonic clock */
+    uint32_t witnesses; /* peers whose wall clocks are in the median */
+    uint64_t refused;   /* clocks of members and clients that were too far ahead */
+    struct clock_news news;
+    struct log_limit warn;
+    uint64_t ahead_said_us; /* when event=cluster_time_ahead was last logged; 0: never */
+};
+
+void hlc_begin(struct node *n, struct now now);
+
+/* Learns a peer's clocks from its WELCOME. */
+void hlc_compare(struct node *n, struct peer *p, const struct message *m);
+struct clock_report hlc_report(const struct node *n);
+
+uint64_t hlc_now(const struct node *n);
+uint64_t hlc_said(const struct node *n);
+void hlc_heard(struct node *n, uint64_t hlc);
+void hlc_handshake(struct node *n, uint64_t hlc);
+bool hlc_settled(const struct node *n);
+void hlc_end(struct node *n);
+void hlc_written(struct node *n, int status);
+
+#endif

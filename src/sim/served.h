@@ -1,0 +1,27 @@
+/* The invariant "served": while nothing fails and nothing is overloaded, no request ends as timeout or
+ * unavailable, however far apart the machines are. The other invariants accept any failed request, because they
+ * expect faults; so they cannot see a timer that is too short for the network. */
+#ifndef SIM_SERVED_H
+#define SIM_SERVED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SERVED_ROUND_TRIP_MAX_US UINT64_C(400000) /* the longest round trip that the guarantee covers */
+
+struct client_done;
+struct sim;
+
+struct served {
+    bool watching;
+    char failure[300]; /* the first request that failed; "": none */
+};
+
+/* Gives every link a round trip of up to SERVED_ROUND_TRIP_MAX_US. The seed chooses the distance, and whether
+ * the nodes form sites and the clients stand beside them. */
+void served_spread_out(struct sim *s, uint64_t seed);
+
+/* Judges a request that libkv has finished. */
+void served_judge(struct sim *s, const struct client_done *done);
+
+#endif
