@@ -70,8 +70,8 @@ names() { for _ in 1 2 3 4 5 6; do curl -s --max-time 2 "http://127.0.0.1:$FRONT
 names_are() { [ "$(names)" = "$1" ]; }
 
 # Each configuration is also recorded, as a count of servers and a checksum.
-script_with 'haproxy -D' >reload-haproxy.sh
-echo 'echo "$(grep -c " server .* check" haproxy.cfg) $(cksum <haproxy.cfg)" >>runs' >>reload-haproxy.sh
+script_with 'haproxy -D' >reload-haproxy
+echo 'echo "$(grep -c " server .* check" haproxy.cfg) $(cksum <haproxy.cfg)" >>runs' >>reload-haproxy
 start_script "$(script_with "--exec")"
 for i in 1 2 3; do
     serve "web$i" $((FRONT + i))
