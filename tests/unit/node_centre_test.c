@@ -164,12 +164,12 @@ static void a_node_cannot_be_started_as_another(void **state)
     struct node_config *c = bench_config(3);
     c->topology = &central;
     c->hub = "n9";
-    create_fails(c, "n9 is not among the founders");
+    create_fails(c, "n9 is not listed in --initial");
     c = bench_config(0);
     c->topology = &central;
     c->join = &c->addr;
     c->join_count = 1;
-    create_fails(c, "must be told which node is the hub");
+    create_fails(c, "name its hub with --hub");
 
     struct bench b;
     struct buf stored = {0};
@@ -178,10 +178,10 @@ static void a_node_cannot_be_started_as_another(void **state)
     c = bench_config(3);
     c->ring = buf_bytes(&stored);
     c->topology = &ring;
-    create_fails(c, "ring is central, its hub n2");
+    create_fails(c, "is central with hub n2");
     c->topology = &central;
     c->hub = "n1";
-    create_fails(c, "ring is central, its hub n2");
+    create_fails(c, "is central with hub n2");
     bench_destroy(&b);
     buf_deinit(&stored);
 }
