@@ -142,6 +142,7 @@
 #define KV_H
 
 #include "kv_error.h"
+#include "kv_health.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -411,6 +412,8 @@ struct kv_status {
     uint64_t copies_ms;        /* and how long it has been at it */
     uint32_t older_count;      /* members older than 0.3.0: until they are upgraded, */
     const char *const *older;  /* no node that stays down is evicted */
+    const uint32_t *problems;  /* Since 0.4.0. For each of `members`, bits of enum kv_problem. */
+    const char *note;          /* Since 0.4.0. Why a member that is down is not evicted, or "". */
 };
 
 struct kv_ring {
@@ -424,10 +427,10 @@ struct kv_ring {
     double max_over_mean;
     uint32_t count;
     const struct kv_member *members;
+    struct kv_placement placement; /* Since 0.4.0. */
 };
 
-/* One copy on its way from member to member: until the change is over both have it. "" where there is none: a
- * copy more, or one less. */
+/* A replica that moves; both members hold it until the change is over. One is "" if it is added or dropped. */
 struct kv_move {
     const char *from;
     const char *to;

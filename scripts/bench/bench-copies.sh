@@ -20,5 +20,5 @@ measure_copies() {
     bench --load ${HEAVY:+--in-order} --value-size "$VALUE_SIZE" --clients 16 --pipeline 16 --ops 1 >/dev/null
     until_whole
     fact "n2 has on its disk" MiB "$(du -sm "$DIR/n2" | cut -f1)"
-    beside_load "n2 is dead, until every key has 3 copies again" kill_one until_whole
+    beside_load "n2 is dead, until every key has 3 replicas again" kill_one until_whole
 }

@@ -57,6 +57,7 @@
     X(update_blind, "an update that failed is made again, whatever came between")                           \
     X(update_unrecalled, "an update that comes again is made again")                                        \
     X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")                \
+    X(health_trusts_all, "health counts every node that is up as a complete replica")                       \
     X(no_promise, "a home accepts updates below what it has promised")                                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                    \
     X(promise_forgotten, "a home forgets its promises when it is restarted")                                \

@@ -198,10 +198,12 @@ static int keep_copies(struct client_request *r, const struct msg_status *m, con
     struct kv_status *out = &r->done.status;
     uint32_t *copies = array(r, m->copy_count, sizeof *copies);
     const char **behind = array(r, m->count, sizeof *behind), **older = array(r, m->count, sizeof *older);
-    if (!copies || !behind || !older)
+    uint32_t *problems = array(r, m->count, sizeof *problems);
+    if (!copies || !behind || !older || !problems)
         return KV_E_NO_MEMORY;
     memcpy(copies, m->copies, m->copy_count * sizeof *copies);
     for (uint32_t i = 0; i < m->count; i++) {
+        problems[i] = m->members[i].problems | (m->members[i].behind ? (uint32_t)KV_PROBLEM_CATCHING_UP : 0);
         if (m->members[i].behind)
             behind[out->behind_count++] = members[i].name;
         if (m->members[i].holds_aside)
@@ -211,6 +213,8 @@ static int keep_copies(struct client_request *r, const struct msg_status *m, con
     out->copies = copies;
     out->behind = behind;
     out->older = older;
+    out->problems = problems;
+    out->note = keep(r, m->note ? m->note : "");
     out->copies_due = m->copies_due;
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;
@@ -342,6 +346,26 @@ static uint8_t ring_state(const struct ring_value *v, const struct member *m)
     return m->old_weight == 0 ? KV_RING_JOINING : m->weight == 0 ? KV_RING_LEAVING : KV_RING_NORMAL;
 }
 
+static int fill_placement(struct client_request *r, const struct ring *ring)
+{
+    struct kv_replica *all = array(r, ring->value.partitions * ring->homes, sizeof *all);
+    if (!all)
+        return KV_E_NO_MEMORY;
+    r->done.ring.placement = (struct kv_placement){ring->homes, all};
+    for (uint32_t p = 0; p < ring->value.partitions; p++) {
+        struct ring_slot slots[REPLICAS_MAX];
+        uint32_t count = ring_slots(ring, p, slots);
+        for (uint32_t i = 0, filled = 0; i < count && filled < ring->homes; i++) {
+            struct ring_slot s = slots[i];
+            uint32_t read = ring->value.phase == RING_SWITCH ? s.to : s.from;
+            uint32_t other = ring->value.phase == RING_SWITCH ? s.from : s.to;
+            if (read)
+                all[(size_t)p * ring->homes + filled++] = (struct kv_replica){read, other ? other : read};
+        }
+    }
+    return KV_OK;
+}
+
 int client_result_ring(struct client *c, struct client_request *r)
 {
     const struct ring *ring = client_ring(c);
@@ -373,7 +397,7 @@ int client_result_ring(struct client *c, struct client_request *r)
     out->max_over_mean = ring_max_over_mean(ring);
     out->count = ring->value.member_count;
     out->members = members;
-    return KV_OK;
+    return fill_placement(r, ring);
 }
 
 static int fill_moves(struct client *c, struct client_request *r, const struct ring *ring)

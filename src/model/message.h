@@ -9,6 +9,7 @@
 
 #include "model/addr.h"
 #include "model/clock.h"
+#include "model/condition.h"
 #include "model/deed.h"
 #include "model/follow.h"
 #include "model/membership.h"
@@ -134,6 +135,7 @@ struct msg_welcome {
     const struct addr *addr; /* where others reach the sender, however it was found; NULL: not said */
     uint64_t keeps;          /* rows for the member that is welcomed, which was away, and one; 0: not said */
     uint8_t behind;          /* the sender was away, and has not got yet what it missed */
+    struct condition condition;
 };
 
 /* With id 0 it is about the connection, which is closed after it; with that of a question, about this one
@@ -274,6 +276,7 @@ struct status_member {
     uint8_t
         aside; /* it is set aside until it is back; its `ring` is REMOVED, as the first releases know it */
     uint8_t holds_aside; /* it is of a release that does not know of that, so no member is set aside */
+    uint32_t problems;   /* Bits of enum problem. */
 };
 
 struct msg_status {
@@ -293,6 +296,7 @@ struct msg_status {
      * been at it. */
     uint32_t copies_due, copies_made;
     uint64_t copies_ms;
+    const char *note; /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
     uint32_t count;
     const struct status_member *members;
 };

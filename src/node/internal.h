@@ -37,6 +37,7 @@
 #include "node/centre.h"
 #include "node/conditional/deeds.h"
 #include "node/follow.h"
+#include "node/health.h"
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"
@@ -123,6 +124,7 @@ struct peer {
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
     struct msg_progress progress; /* the last it sent */
+    struct peer_health health;
     struct peer_timing timing;
     struct log_limit refused; /* it refused this node, or is another than expected */
 };
@@ -430,6 +432,7 @@ void replica_written(struct node *n, const struct event *in);
 void replica_read(struct node *n, const struct event *in);
 void replica_page(struct node *n, const struct event *in);
 bool replica_too_old(const struct node *n, uint64_t began_hlc);
+void replica_note_disk(struct node *n, int status);
 void replica_check(const struct node *n);
 void replica_deinit(struct node *n);
 
@@ -525,6 +528,7 @@ struct node {
     struct damaged damaged;
     struct catchup catchup;
     struct snapshot snapshot;
+    struct health health;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
     uint32_t row_age_max_ms;

@@ -165,6 +165,8 @@ static const struct part parts[] = {
     {NULL, catchup_ring_set, catchup_peer_set, catchup_tick, catchup_deadline_us, NULL, NULL},
     {standin_create, standin_ring_set, standin_peer_set, standin_tick, standin_deadline_us, NULL,
      standin_deinit},
+    {NULL, audit_ring_set, audit_peer_set, audit_tick, audit_deadline_us, NULL, NULL},
+    {NULL, NULL, NULL, health_tick, NULL, NULL, NULL},
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
     {NULL, gains_ring_set, NULL, gains_tick, gains_deadline_us, NULL, gains_deinit},
     {NULL, NULL, NULL, NULL, NULL, replica_check, replica_deinit},
@@ -276,7 +278,7 @@ void parts_stored(struct node *n, const struct event *in)
 {
     switch (in->type) {
     case EV_STORE_WRITTEN: written(n, in); break;
-    case EV_STORE_READ: replica_read(n, in); break;
+    case EV_STORE_READ: (id_owner(in->read.op) == ID_NODE ? health_disk_probed : replica_read)(n, in); break;
     case EV_STORE_PAGE: page(n, in); break;
     case EV_STORE_TREE: comparing_stored(n, in); break;
     case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : purging_stored)(n, in); break;

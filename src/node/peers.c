@@ -265,6 +265,7 @@ int peers_set(struct node *n)
 void peers_say_hello(struct node *n, struct peer *p)
 {
     struct message *m = outbox_send(n->out, to_peer(p->id), MSG_HELLO, id_make(ID_PEERS, n->now.mono_us));
+    health_asked(n, p);
     m->hello = (struct msg_hello){
         .role = ROLE_MEMBER,
         .cluster = n->cluster,
@@ -350,6 +351,7 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
     bool was_behind = p->behind;
     p->behind = w->behind;
     p->done_for = w->done_for;
+    health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)
         standin_look(n);
 }

@@ -179,7 +179,7 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     return KV_OK;
 }
 
-static void note_disk(struct node *n, int status)
+void replica_note_disk(struct node *n, int status)
 {
     bool full = status == KV_E_FULL;
     if (full == n->replica.full)
@@ -201,7 +201,7 @@ void replica_written(struct node *n, const struct event *in)
     if (op->promised)
         promise_written(n, op->token, op->stamp, status);
     if (status != KV_OK || !op->deletes)
-        note_disk(n, status);
+        replica_note_disk(n, status);
     if (status == KV_OK) {
         r->rows_written++;
         r->durable = in->written.sequence > r->durable ? in->written.sequence : r->durable;

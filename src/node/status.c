@@ -1,4 +1,5 @@
 /* What a node tells of itself and of the others: STATUS, the members as it sees them; STATS, its counters. */
+#include "model/stats.h"
 #include "node/internal.h"
 
 /* ---- STATUS ---- */
@@ -68,6 +69,7 @@ static struct status_member member_status(const struct node *n, const struct mem
     }
     s.holds_aside = p && aside_held_by(n, p);
     s.behind = m->id == n->self ? n->catchup.behind : p && p->reachable && p->behind;
+    s.problems = health_problems(n, m->id);
     if (m->id == n->self && n->stopping)
         s.state = MEMBER_LEFT;
     return s;
@@ -163,8 +165,8 @@ static const char *const *list_queue(struct node *n, uint32_t *count)
         queue[i] = ask_text(n, &v->queue[i]);
     const char *behind = v && v->phase != RING_STABLE ? list_behind(n) : "";
     if (*count && *behind)
-        queue[0] =
-            arena_printf(&n->out->arena, "%s (waits until these run this release too:%s)", queue[0], behind);
+        queue[0] = arena_printf(&n->out->arena, "%s (waits until these nodes run 0.3.0 or later:%s)",
+                                queue[0], behind);
     return queue;
 }
 
@@ -174,8 +176,7 @@ static void count_copies(const struct node *n, struct msg_status *s)
     if (!n->self)
         return;
     s->copy_count = n->ring->homes + 1;
-    for (uint32_t p = 0; p < n->partitions; p++)
-        s->copies[standin_copies(n, p)]++;
+    health_count_copies(n, s->copies);
     s->copies_due = n->standin.count;
     s->copies_made = n->standin.whole_count;
     s->copies_ms = (n->now.mono_us - n->standin.began_us) / 1000;
@@ -200,6 +201,8 @@ void status_send(struct node *n, struct endpoint to, uint64_t id)
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     count_copies(n, &m->status);
+    for (uint32_t i = 0; n->self && i < n->peers.count && !m->status.note; i++)
+        m->status.note = aside_obstacle_text(n, n->peers.items[i].id);
 }
 
 /* ---- STATS ---- */
@@ -217,123 +220,43 @@ static void add(struct table *t, const char *name, uint64_t value)
     t->stats[t->count++] = (struct stat_value){.name = name, .value = value};
 }
 
+#define ADD(name, kind, value, help) add(t, #name, value);
+
 static void add_coord(const struct node *n, struct table *t)
 {
-    static const char *const gets[] = {"ops_get_ok",      "ops_get_not_found",  "ops_get_unavailable",
-                                       "ops_get_timeout", "ops_get_overloaded", "ops_get_refused"};
-    static const char *const puts[] = {"ops_put_ok",      "ops_put_not_found",  "ops_put_unavailable",
-                                       "ops_put_timeout", "ops_put_overloaded", "ops_put_refused"};
     struct coord_counters c = n->coord ? coord_counters(n->coord) : (struct coord_counters){0};
     c.gets[OUTCOME_OK] += n->asked.gets_ok;
     c.gets[OUTCOME_NOT_FOUND] += n->asked.gets_not_found;
     c.puts[OUTCOME_OK] += n->asked.puts_ok;
-    for (uint32_t i = 0; i <= OUTCOME_REFUSED; i++)
-        add(t, gets[i], c.gets[i]);
-    for (uint32_t i = 0; i <= OUTCOME_REFUSED; i++)
-        if (i != OUTCOME_NOT_FOUND)
-            add(t, puts[i], c.puts[i]);
-    add(t, "hedges", c.hedges);
-    add(t, "write_backs", c.write_backs);
-    add(t, "hinted", c.hinted);
-    add(t, "replans", c.replans);
-    add(t, "late_answers", c.late_answers);
     struct update_counters u = n->updates ? updates_counters(n->updates) : (struct update_counters){0};
-    add(t, "updates_ok", u.ok);
-    add(t, "updates_refused", u.refused);
-    add(t, "updates_unavailable", u.unavailable);
-    add(t, "updates_unknown", u.unknown);
-    add(t, "update_rounds", u.rounds);
-    add(t, "update_single_rounds", u.single);
-    add(t, "update_rounds_again", u.again);
-    add(t, "requests_in_flight", n->coord ? coord_in_flight(n->coord) : 0);
-    add(t, "requests_unanswered", n->coord ? coord_unanswered(n->coord) : 0);
-    add(t, "scans_active", n->scans ? scans_active(n->scans) : 0);
-    add(t, "followers", n->follow.count);
-    add(t, "followers_changes", n->follow.changes);
-    add(t, "followers_behind", n->follow.behind);
-    add(t, "hints_waiting", n->hints ? hints_waiting(n->hints, 0) : 0);
-    add(t, "hints_bytes", n->hints ? hints_bytes(n->hints) : 0);
-    add(t, "hints_handed_over", n->hints ? hints_handed_over(n->hints) : 0);
-    add(t, "hints_unreadable", n->hints ? hints_unreadable(n->hints) : 0);
+    COORDINATOR_STATS(ADD)
 }
 
 static void add_swim(const struct node *n, struct table *t)
 {
     const struct swim *swim = n->members.swim;
     struct swim_counters s = swim ? swim_counters(swim) : (struct swim_counters){0};
-    add(t, "swim_probes", s.probes);
-    add(t, "swim_acks", s.acks);
-    add(t, "swim_nacks", s.nacks);
-    add(t, "swim_indirect_probes", s.indirect_probes);
-    add(t, "swim_suspicions", s.suspicions);
-    add(t, "swim_deaths", s.deaths);
-    add(t, "swim_refutations", s.refutations);
-    add(t, "swim_syncs", s.syncs);
-    add(t, "swim_ignored", s.ignored);
-    add(t, "swim_awareness", s.awareness);
+    SWIM_STATS(ADD)
 }
 
 static void add_hub(const struct node *n, struct table *t)
 {
     const struct hub *hub = n->members.hub;
     struct hub_counters h = hub ? hub_counters(hub) : (struct hub_counters){0};
-    add(t, "hub_heartbeats", h.heartbeats);
-    add(t, "hub_acks", h.acks);
-    add(t, "hub_calls", h.calls);
-    add(t, "hub_suspicions", h.suspicions);
-    add(t, "hub_deaths", h.deaths);
-    add(t, "hub_lists", h.lists);
-    add(t, "hub_list_version", h.version);
-    add(t, "hub_ignored", h.ignored);
-    add(t, "hub_clients_sent_there", n->centre_refused);
+    HUB_STATS(ADD)
 }
 
 static void add_move(const struct node *n, struct table *t)
 {
     struct takeover_counters c = n->entropy ? takeover_counters(n->entropy) : (struct takeover_counters){0};
     struct msg_progress p = gains_progress(n);
-    add(t, "transfer_partitions_done", p.partitions_done);
-    add(t, "transfer_partitions_total", p.partitions_total);
-    add(t, "transfer_rate_bytes", c.rate_bytes);
-    add(t, "transfer_pages", c.pages);
-    add(t, "transfer_rows", c.rows);
-    add(t, "transfer_bytes", c.bytes);
-    add(t, "transfer_refused", c.refused);
-    add(t, "transfer_timeouts", c.timeouts);
-    add(t, "transfer_damaged", c.damaged);
-    add(t, "transfer_partitions_lost", n->gains.lost);
-    add(t, "transfer_pages_given", c.pages_given);
-    add(t, "transfer_bytes_given", c.bytes_given);
-    add(t, "transfer_pulls_refused", c.denied);
-    add(t, "rows_dropped", n->drop ? drop_rows(n->drop) : 0);
-    add(t, "rows_dropping", n->drop && drop_active(n->drop));
+    STREAMING_STATS(ADD)
 }
 
 static void add_own(const struct node *n, struct table *t)
 {
     const struct replica *r = &n->replica;
-    add(t, "rows_written", r->rows_written);
-    add(t, "rows_read", r->reads);
-    add(t, "pages_read", r->pages);
-    add(t, "replica_refused", r->refused);
-    add(t, "replica_stale", r->stale);
-    add(t, "replica_wrong_ring", r->wrong_ring);
-    add(t, "storage_ops_in_flight", r->active);
-    add(t, "bytes_in_flight", requests_bytes(n));
-    add(t, "disk_full", r->full);
-    add(t, "requests_refused", n->asked.refused);
-    add(t, "requests_unavailable", n->asked.unavailable);
-    add(t, "stamps_refused", n->asked.invalid_stamps);
-    add(t, "gets_local", n->asked.local_gets);
-    add(t, "scan_pages", n->asked.scans);
-    add(t, "messages_misplaced", n->misplaced);
-    add(t, "clients", n->conns.clients);
-    add(t, "generation", n->generation);
-    add(t, "ring_epoch", adopt_epoch(n));
-    add(t, "ring_partitions_owned", n->ring && n->self ? ring_owned(n->ring, n->self) : 0);
-    add(t, "clock_ahead_ms", n->hlc.ahead_ms > 0 ? (uint64_t)n->hlc.ahead_ms : 0);
-    add(t, "clock_behind_ms", n->hlc.ahead_ms < 0 ? (uint64_t)-n->hlc.ahead_ms : 0);
-    add(t, "clocks_refused", n->hlc.refused);
+    NODE_STATS(ADD)
 }
 
 /* How whole the cluster's data is, as this node sees it. */
@@ -344,20 +267,29 @@ static void add_copies(const struct node *n, struct table *t)
     count_copies(n, &s);
     while (least + 1 < s.copy_count && s.copies[least] == 0)
         least++;
-    add(t, "nodes_may_die", least ? least - 1 : 0);
-    add(t, "partitions_short_of_copies", s.copy_count ? n->partitions - s.copies[s.copy_count - 1] : 0);
-    add(t, "copies_due", s.copies_due);
-    add(t, "copies_made", s.copies_made);
+    REPLICATION_STATS(ADD)
+}
+
+static uint32_t members_with(const struct node *n, uint32_t problem)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; n->self && i < n->ring->value.member_count; i++)
+        count += (health_problems(n, n->ring->value.members[i].id) & problem) != 0;
+    return count;
+}
+
+static void add_problems(const struct node *n, struct table *t)
+{
+    uint32_t down = 0;
+    for (uint32_t i = 0; n->self && i < n->peers.count; i++)
+        down += !membership_alive(n, n->peers.items[i].id);
+    MEMBER_STATS(ADD)
 }
 
 static void add_paxos(const struct node *n, struct table *t)
 {
     struct paxos_counters c = n->paxos ? paxos_counters(n->paxos) : (struct paxos_counters){0};
-    add(t, "paxos_rounds", c.rounds);
-    add(t, "paxos_promises", c.promises);
-    add(t, "paxos_acceptances", c.acceptances);
-    add(t, "paxos_preempted", c.preempted);
-    add(t, "paxos_decisions", c.decisions);
+    PAXOS_STATS(ADD)
 }
 
 /* What an operator's order could not compare, as numbers: the peer, the error, how many partitions, and the
@@ -385,24 +317,7 @@ static void add_missed(const struct node *n, struct table *t)
 static void add_entropy(const struct node *n, struct table *t)
 {
     struct entropy_counters c = n->entropy ? entropy_counters(n->entropy) : (struct entropy_counters){0};
-    add(t, "entropy_rounds", c.rounds);
-    add(t, "entropy_last_round_us", c.last_round_us);
-    add(t, "entropy_partitions_compared", c.compared);
-    add(t, "entropy_partitions_differed", c.differed);
-    add(t, "entropy_partitions_scrubbed", c.scrubbed);
-    add(t, "entropy_sessions", c.sessions);
-    add(t, "entropy_sessions_failed", c.sessions_failed);
-    add(t, "entropy_questions", c.served);
-    add(t, "entropy_questions_refused", c.refused);
-    add(t, "entropy_malformed", c.malformed);
-    add(t, "entropy_rows_sent", c.rows_sent);
-    add(t, "entropy_rows_received", c.rows_received);
-    add(t, "entropy_rows_young", c.rows_young);
-    add(t, "entropy_bytes_sent", c.bytes_sent);
-    add(t, "entropy_bytes_received", c.bytes_received);
-    add(t, "entropy_repair_left", c.repair_left);
-    add(t, "entropy_repair_missed", c.repair_missed);
-    add(t, "partitions_damaged", damaged_partitions(n));
+    ENTROPY_STATS(ADD)
     add_missed(n, t);
 }
 
@@ -412,15 +327,7 @@ static void add_purge(const struct node *n, struct table *t)
     uint64_t stopped = 0;
     for (uint32_t i = PURGE_EMPTY + 1; i < PURGE_ENDS; i++)
         stopped += c.ends[i];
-    add(t, "purge_rounds", c.rounds);
-    add(t, "purge_rounds_done", c.ends[PURGE_DONE]);
-    add(t, "purge_rounds_stopped", stopped);
-    add(t, "purge_rows_seen", c.seen);
-    add(t, "purge_rows_purged", c.purged);
-    add(t, "purge_keys_differed", c.differed);
-    add(t, "purge_keys_found_elsewhere", c.found);
-    add(t, "purge_keys_watched", c.watched);
-    add(t, "purge_partitions_marked", c.marked);
+    PURGE_STATS(ADD)
 }
 
 void stats_send(struct node *n, struct endpoint to, uint64_t id)
@@ -435,6 +342,7 @@ void stats_send(struct node *n, struct endpoint to, uint64_t id)
             add_swim(n, &t);
         add_paxos(n, &t);
         add_copies(n, &t);
+        add_problems(n, &t);
         add_move(n, &t);
         add_entropy(n, &t);
         add_purge(n, &t);

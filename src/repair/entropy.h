@@ -110,6 +110,12 @@ void entropy_repair(struct entropy *e, struct now now, struct msg_repair_reply *
 bool entropy_catch_up(struct entropy *e);
 bool entropy_caught_up(const struct entropy *e);
 
+/* Compares every partition now, with each reachable replica that follows this node in the preference list. The audit has
+ * failed if a reachable peer did not complete a comparison. A new ring voids the audit. */
+enum entropy_audit { ENTROPY_AUDIT_RUNNING, ENTROPY_AUDIT_DONE, ENTROPY_AUDIT_FAILED };
+void entropy_audit(struct entropy *e, struct now now);
+enum entropy_audit entropy_audit_progress(const struct entropy *e);
+
 /* A row of this partition was held back: it is compared again soon, with the homes that this one asks. */
 void entropy_again(struct entropy *e, struct now now, uint32_t partition);
 

@@ -7,6 +7,7 @@
  *     entropy_serve.c    peers' questions
  *     takeover.c         which partitions are taken over next, from which members
  *     entropy_missed.c   what an operator's order could not compare
+ *     entropy_audit.c    a pass whose outcome health waits for
  *     span.c             the run of rows that is compared at a time
  *     digest.c           digests of single rows */
 #ifndef REPAIR_ENTROPY_INTERNAL_H
@@ -234,6 +235,8 @@ struct entropy {
     struct round round;
     struct pass pass;
     bool repair_wanted, catch_up_wanted;
+    bool audit_failed;
+    uint64_t audit_began_us;
     struct entropy_missed missed[ENTROPY_MISSED_MAX];
     uint32_t missed_count;
     struct slice slice;

@@ -195,6 +195,7 @@ static void try_again(struct entropy *e, struct partner *p, uint64_t trees, int 
 {
     if (!p->reachable || ++p->tries >= ENTROPY_TRIES) {
         missed_trees(e, trees, p->id, why);
+        e->audit_failed |= p->reachable;
         return;
     }
     p->todo = trees;

@@ -43,6 +43,7 @@ void sim_tear(struct sim *s, uint32_t node, struct token_run run)
 {
     struct process *p = &s->processes[node];
     s->tally.counts[TALLY_ROWS_TORN] += sim_store_tear(p->store, run);
+    health_judge_torn(s->health);
     sim_schedule(s, &p->torn, s->now_us + sim_between(s, 0, SIM_TORN_US));
 }
 

@@ -14,6 +14,7 @@
 #include "client/clock.h"
 #include "kv_error.h"
 #include "sim/cluster.h"
+#include "sim/health.h"
 #include "sim/look.h"
 #include "sim/served.h"
 #include "sim/service.h"
@@ -185,6 +186,7 @@ struct sim {
     uint64_t next_serial;
     uint32_t moves; /* of all nodes to other addresses */
     struct tally tally;
+    struct health_judge *health; /* NULL: reports are not judged. */
     struct served served;
     uint32_t failed; /* the first node that left with an error */
     char failure[200];

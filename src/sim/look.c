@@ -90,6 +90,15 @@ uint64_t sim_look_hints(const struct node *n, uint32_t member)
     return n->hints ? hints_waiting(n->hints, member) : 0;
 }
 
+uint32_t sim_look_least_copies(const struct node *n)
+{
+    uint32_t copies[REPLICAS_MAX + 1], least = 0;
+    health_count_copies(n, copies);
+    while (copies[least] == 0)
+        least++;
+    return least;
+}
+
 const char *sim_look_leftover(const struct node *n, uint64_t *amount)
 {
     if (n->coord && (*amount = coord_in_flight(n->coord)))

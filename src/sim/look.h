@@ -30,6 +30,9 @@ uint64_t sim_look_compared(const struct node *n);
 /* Hints kept for a member; 0: for all. */
 uint64_t sim_look_hints(const struct node *n, uint32_t member);
 
+/* The number of replicas that the node reports for the partition that has the fewest. */
+uint32_t sim_look_least_copies(const struct node *n);
+
 /* What a node without work keeps: nothing. The name of what it does keep, NULL: nothing. */
 const char *sim_look_leftover(const struct node *n, uint64_t *amount);
 

@@ -10,10 +10,10 @@
 #define CALM_EVERY    8u /* one run in so many has no faults */
 #define STORY_SPARES  4u /* … in a scenario */
 
-const char *const run_invariants[] = {"formed",  "alive",    "members", "ring",     "converged", "placed",
-                                      "settled", "crossed",  "purged",  "risen",    "stamped",   "bounded",
-                                      "clock",   "durable",  "own",     "linear",   "absent",    "scanned",
-                                      "updated", "followed", "served",  "scenario", NULL};
+const char *const run_invariants[] = {"formed",  "alive",    "members", "ring",   "converged", "placed",
+                                      "settled", "crossed",  "purged",  "risen",  "stamped",   "bounded",
+                                      "clock",   "durable",  "own",     "linear", "absent",    "scanned",
+                                      "updated", "followed", "served",  "health", "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node leaves by itself",
@@ -36,6 +36,7 @@ const char *const run_invariant_texts[] = {
     "what updates say of a key has one explanation, in which nothing happens twice",
     "who follows is told of no older version, and knows in the end what a scan shows",
     "without faults, no request ends as timeout or unavailable, at round trips of up to 400 ms",
+    "no node reports more replicas than the disks hold of a write that is five seconds old",
     "what a scenario's script expects",
     NULL,
 };
@@ -95,6 +96,8 @@ static void suffer(struct run *r)
 {
     uint64_t us = (uint64_t)r->config->seconds * 1000000;
     workload_begin(r->workload);
+    if (r->repairs) /* Without anti-entropy, health promises nothing. */
+        r->sim->health = health_judge_create(r->sim);
     if (r->config->topology != TOPOLOGY_CENTRAL)
         r->followed = followed_create(r->sim, us);
     if (!r->early)
@@ -121,6 +124,8 @@ static void lost(struct bytes key, bool wiped, void *arg)
         workload_lost(r->workload, key, wiped);
     if (r->followed)
         followed_lost(r->followed, key);
+    if (r->sim)
+        health_judge_lost(r->sim->health, key);
 }
 
 /* What was told holds until the ring is another, and under that one, too. */
@@ -236,6 +241,8 @@ static void tear_down(struct run *r)
     r->workload = NULL;
     followed_destroy(r->followed);
     r->followed = NULL;
+    health_judge_destroy(r->sim->health);
+    r->sim->health = NULL;
     faults_destroy(r->faults);
     sim_destroy(r->sim);
     witness_deinit(&r->witness);
@@ -256,6 +263,8 @@ void run_seed(const struct run_config *config, struct run_result *out)
     }
     if (!run_failed(&r))
         run_verify(&r);
+    if (health_judge_verdict(r.sim->health))
+        run_violated(&r, "health", "%s", health_judge_verdict(r.sim->health));
     tear_down(&r);
 }
 

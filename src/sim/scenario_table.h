@@ -66,6 +66,9 @@
     X(clients_miss_a_home)           \
     X(promiser_restarts)             \
     X(undecided_row_repaired)        \
+    X(update_reaches_stand_in)       \
+    X(full_disk_is_reported)         \
+    X(hint_dies_with_node)           \
     X(update_comes_again)            \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \

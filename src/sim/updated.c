@@ -90,6 +90,9 @@ static void take(struct act *d, const struct kv_result *r)
     d->value = sim_must(calloc(1, r->value_len + 1));
     memcpy(d->value, r->value, r->value_len);
     sim_note(u->sim, d->key, (uint64_t)(int64_t)r->status);
+    if (r->status == KV_OK && d->mark[0])
+        health_judge_acknowledged(u->sim->health, bytes_str(name_of(d->key, name)),
+                                  (struct stamp){r->stamp.hlc, r->stamp.origin});
     if (u->sim->config.log)
         sim_say(u->sim, 0, "client %u: update of %s, mark %s: %s%s, %s, began at %.6f", d->client,
                 name_of(d->key, name), d->mark, kv_error_word(r->status), r->unknown ? " (unknown)" : "",

@@ -197,6 +197,9 @@ static void on_result(const struct kv_result *r, void *arg)
     if (w->sim->config.log)
         tell(op, r);
     look_up(w, op);
+    if (op->seen.kind != HISTORY_GET && r->status == KV_OK)
+        health_judge_acknowledged(w->sim->health, workload_key(w, op->seen.key),
+                                  (struct stamp){r->stamp.hlc, r->stamp.origin});
     if (!op->answer)
         return;
     op->answer->done = true;

@@ -4,7 +4,10 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "model/stats.h"
 #include "uv/shell.h"
+
+#define STAT_VALUE(name, kind, value, help) {#name, value},
 
 /* The shell's own counters join the node's in an answer to STATS. */
 static void add_shell_stats(struct shell *s, struct message *m)
@@ -13,63 +16,7 @@ static void add_shell_stats(struct shell *s, struct message *m)
     const struct shell_counters *c = &s->counters;
     const struct traffic *control = &c->traffic[CLASS_CONTROL], *ring = &c->traffic[CLASS_RING],
                          *repair = &c->traffic[CLASS_REPAIR];
-    const struct stat_value mine[] = {
-        {"connections", c->connections},
-        {"tcp_bytes_in", s->streams.bytes_in},
-        {"tcp_bytes_out", s->streams.bytes_out},
-        {"udp_bytes_in", c->udp_bytes_in},
-        {"udp_bytes_out", c->udp_bytes_out},
-        {"udp_packets_in", c->udp_packets_in},
-        {"udp_packets_out", c->udp_packets_out},
-        {"control_messages_in", control->messages_in},
-        {"control_messages_out", control->messages_out},
-        {"control_bytes_in", control->bytes_in},
-        {"control_bytes_out", control->bytes_out},
-        {"ring_messages_in", ring->messages_in},
-        {"ring_messages_out", ring->messages_out},
-        {"ring_bytes_in", ring->bytes_in},
-        {"ring_bytes_out", ring->bytes_out},
-        {"repair_messages_in", repair->messages_in},
-        {"repair_messages_out", repair->messages_out},
-        {"repair_bytes_in", repair->bytes_in},
-        {"repair_bytes_out", repair->bytes_out},
-        {"frames_in", c->frames_in},
-        {"frames_out", c->frames_out},
-        {"socket_reads", s->streams.reads},
-        {"socket_writes", s->streams.writes},
-        {"connections_in_the_clear", c->clear},
-        {"malformed", c->malformed},
-        {"refused_connections", c->refused_connections},
-        {"slow_readers_closed", c->slow_readers},
-        {"answers_refused", c->answers_refused},
-        {"stalled_closed", c->stalled},
-        {"receive_bytes", s->pools[0].used_bytes + s->pools[1].used_bytes},
-        {"held_bytes", s->held_bytes},
-        {"output_bytes", s->output_bytes},
-        {"rows", rowcount_rows(&s->rows, &st)},
-        {"rows_uncounted", rowcount_behind(&s->rows, &st)},
-        {"store_batches", st.batches},
-        {"store_rows_written", st.rows},
-        {"store_rows_deleted", st.rows_deleted},
-        {"store_tree_leaves", st.tree_leaves},
-        {"store_syncs", st.syncs},
-        {"store_inline_writes", st.inline_writes},
-        {"store_cached_reads", st.cached_reads},
-        {"store_row_cache_hits", st.row_cache_hits},
-        {"store_cold_reads", st.cold_reads},
-        {"memory_rows", st.rows_held},
-        {"memory_rows_bytes", st.rows_bytes},
-        {"memory_rows_whole", st.rows_whole},
-        {"store_pages", st.pages},
-        {"store_last_sync_us", st.last_sync_us},
-        {"store_slow_writes", st.slow_writes},
-        {"store_rows_mended", st.mended},
-        {"store_full", storage_full(s->storage)},
-        {"faults_dropped", s->faults.dropped},
-        {"faults_delayed", s->faults.delayed},
-        {"faults_duplicated", s->faults.duplicated},
-        {"keys_end_ms", s->options.keys ? (uint64_t)tls_keys_end_s(s->options.keys) * 1000 : 0},
-    };
+    const struct stat_value mine[] = {SHELL_STATS(STAT_VALUE)};
     uint32_t own = (uint32_t)(sizeof mine / sizeof *mine) - !s->options.keys; /* without keys not the last */
     uint32_t count = m->stats.count + own;
     struct stat_value *all = arena_alloc(&s->out.arena, count * sizeof *all);

@@ -78,6 +78,10 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.recalls = welcome->recalls;
     body.follows = welcome->follows;
     body.sets_aside = welcome->sets_aside;
+    body.problems = welcome->condition.problems;
+    body.missed_writes = welcome->condition.missed_writes;
+    body.n_owed = welcome->condition.owed_count;
+    body.owed = (uint32_t *)welcome->condition.owed; /* only read */
     wire_put_body(e, &body);
 }
 
@@ -109,7 +113,10 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .hub = b->hub,
         .hub_name = wire_take_name(d, b->hub_name, WIRE_NAME_OR_EMPTY),
         .hub_addr = wire_take_addr(d, b->hub_addr),
+        .condition = {.problems = b->problems, .missed_writes = b->missed_writes},
     };
+    for (size_t i = 0; i < b->n_owed && i < CONDITION_OWED_MAX; i++)
+        m->welcome.condition.owed[m->welcome.condition.owed_count++] = b->owed[i];
     struct addr *addr = b->addr ? arena_alloc(d->arena, sizeof *addr) : NULL;
     if (!addr)
         return; /* not said, or no room: where it was called is as good */

@@ -27,6 +27,7 @@ static void status_member_encode(struct encoder *e, const struct status_member *
     item.behind = member->behind;
     item.aside = member->aside;
     item.holds_aside = member->holds_aside;
+    item.problems = member->problems;
     wire_put_item(e, &item);
 }
 
@@ -52,6 +53,7 @@ static struct status_member status_member_decode(struct decoder *d, const Gureum
         .behind = item->behind != 0,
         .aside = item->aside != 0,
         .holds_aside = item->holds_aside != 0,
+        .problems = item->problems,
     };
 }
 
@@ -77,6 +79,7 @@ static void status_encode(struct encoder *e, const struct message *m)
     body.copies_due = status->copies_due;
     body.copies_made = status->copies_made;
     body.copies_ms = status->copies_ms;
+    body.note = wire_text(status->note ? status->note : "");
     body.copies = (uint32_t *)status->copies; /* only read */
     wire_put_body(e, &body);
     if (wire_put_list(e, status->count, WIRE_STATUS_MEMBERS_MAX))
@@ -115,6 +118,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .copies_due = b->copies_due,
         .copies_made = b->copies_made,
         .copies_ms = b->copies_ms,
+        .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
     };
     for (size_t i = 0; i < b->n_copies && i <= REPLICAS_MAX; i++)
         m->status.copies[m->status.copy_count++] = b->copies[i];

@@ -13,7 +13,7 @@ must cluster kill 2 4
 must cluster wait dead 2 4
 run kvcli health # which may have new copies by now
 matches "health says who is away, and what may still happen" \
-    '^n2, n4 are away(: [0-9]+ of 4096 partitions have 2 copies(, [0-9]+ have 1)?(, [0-9]+ % are made anew(, about [0-9]+ s)?)?\. (None|One more) may die( now)?|; others have made copies, .* any 2 nodes may die, .*)$' "$out$err"
+    '^n2, n4 are down(.*\. (No more nodes|One more node) may die|; re-replication is complete, .* any 2 nodes may die, .*)$' "$out$err"
 must kvcli load "$TMP/keys.tsv"
 start_job comparing kvcli
 more 1 "$TMP/rounds"

@@ -56,8 +56,8 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
-    [ "$i" = 6 ] || soon_exits "the change says what it waits for" 0 ': join n6 .*\(waits until these run this release too:.* n6\)' new --via n1 status
-    [ "$i" = 6 ] || soon_exits "and what becomes of members that stay away does, too" 0 'no member is set aside until .*n6 (is|are) upgraded' new --via n1 status
+    [ "$i" = 6 ] || soon_exits "the change says what it waits for" 0 ': join n6 .*\(waits until these nodes run 0.3.0 or later:.* n6\)' new --via n1 status
+    [ "$i" = 6 ] || soon_exits "and what becomes of members that stay away does, too" 0 'no member is evicted until .*n6 (is|are) upgraded' new --via n1 status
 done
 soon "the join ends when all are of today" 60 phase_is stable
 equals "with n6" 6 "$(new ring --tsv | wc -l)"

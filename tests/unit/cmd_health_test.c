@@ -21,7 +21,10 @@ static const char *const BEHIND[] = {"n1", "n4"};
 static void says(uint32_t most, const uint32_t *copies, uint32_t members, uint32_t behind, bool whole,
                  const char *text)
 {
+    uint32_t problems[4] = {behind > 0 ? KV_PROBLEM_CATCHING_UP : 0, 0, 0,
+                            behind > 1 ? KV_PROBLEM_CATCHING_UP : 0};
     struct kv_status s = {.seen_by = "n1",
+                          .problems = problems,
                           .count = members,
                           .members = ALL,
                           .copy_count = most + 1,
@@ -38,17 +41,17 @@ static void says(uint32_t most, const uint32_t *copies, uint32_t members, uint32
 static void whole_data(void **state)
 {
     says(3, (uint32_t[]){0, 0, 0, 64}, 1, 0, true,
-         "every key has 3 copies: any 2 nodes may die, and nothing is lost");
+         "every key has 3 replicas: any 2 nodes may die, and nothing is lost");
     says(2, (uint32_t[]){0, 0, 64}, 1, 0, true,
-         "every key has 2 copies: any 1 node may die, and nothing is lost");
-    says(1, (uint32_t[]){0, 64}, 1, 0, true, "every key has 1 copy: a node that dies takes its keys with it");
+         "every key has 2 replicas: any 1 node may die, and nothing is lost");
+    says(1, (uint32_t[]){0, 64}, 1, 0, true, "every key has 1 replica: if a node dies, its keys are lost");
 }
 
 static void copies_were_made_for_the_absent(void **state)
 {
     says(3, (uint32_t[]){0, 0, 0, 64}, 2, 0, true,
-         "n2 is away; others have made copies, and every key has 3 again: any 2 nodes may die, and nothing "
-         "is lost");
+         "n2 is down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, and "
+         "nothing is lost");
 }
 
 static void copies_that_are_made_now(void **state)
@@ -62,38 +65,38 @@ static void copies_that_are_made_now(void **state)
     struct buf out = {0};
     assert_false(health_text(&s, &out));
     assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_string_equal((const char *)out.data,
-                        "n2 is away: 60 of 64 partitions have 2 copies, 0 % are made anew. One more may die");
+    assert_string_equal(
+        (const char *)out.data,
+        "n2 is down: 60 of 64 partitions have 2 replicas; re-replication is 0 % done. One more node may die");
     s.copies_made = 19;
     buf_clear(&out);
     assert_false(health_text(&s, &out));
     assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_string_equal(
-        (const char *)out.data,
-        "n2 is away: 60 of 64 partitions have 2 copies, 38 % are made anew, about 13 s. One more "
-        "may die");
+    assert_string_equal((const char *)out.data, "n2 is down: 60 of 64 partitions have 2 replicas; "
+                                                "re-replication is 38 % done, about 13 s left. One more node "
+                                                "may die");
     buf_deinit(&out);
 }
 
 static void the_partition_with_the_fewest_copies_decides(void **state)
 {
     says(3, (uint32_t[]){0, 0, 60, 4}, 2, 0, false,
-         "n2 is away: 60 of 64 partitions have 2 copies. One more may die");
+         "n2 is down: 60 of 64 partitions have 2 replicas. One more node may die");
     says(3, (uint32_t[]){0, 1, 59, 4}, 3, 0, false,
-         "n2, n3 are away: 59 of 64 partitions have 2 copies, 1 have 1. None may die now");
+         "n2, n3 are down: 59 of 64 partitions have 2 replicas, 1 has 1. No more nodes may die");
     says(3, (uint32_t[]){2, 0, 0, 62}, 3, 0, false,
-         "n2, n3 are away: 2 of 64 partitions have 0 copies. Some keys cannot be read until more nodes are "
+         "n2, n3 are down: 2 of 64 partitions have 0 replicas. Some keys cannot be read until more nodes are "
          "back");
     says(5, (uint32_t[]){0, 0, 0, 0, 4, 60}, 2, 0, false,
-         "n2 is away: 4 of 64 partitions have 4 copies. 3 more may die");
+         "n2 is down: 4 of 64 partitions have 4 replicas. 3 more nodes may die");
 }
 
 static void who_catches_up_has_no_whole_copies(void **state)
 {
     says(3, (uint32_t[]){0, 0, 60, 4}, 1, 1, false,
-         "n1 is back and gets what it missed: 60 of 64 partitions have 2 copies. One more may die");
+         "n1 is catching up on missed writes: 60 of 64 partitions have 2 replicas. One more node may die");
     says(3, (uint32_t[]){4, 0, 60, 0}, 4, 2, false,
-         "n2, n3 are away, n1, n4 are back and get what they missed; until then none may die");
+         "n2, n3 are down; n1, n4 are catching up on missed writes. No more nodes may die");
 }
 
 static void older_members_keep_others_from_being_set_aside(void **state)
@@ -112,8 +115,33 @@ static void older_members_keep_others_from_being_set_aside(void **state)
     buf_clear(&out);
     assert_true(health_text(&s, &out));
     assert_int_equal(buf_append_byte(&out, 0), 0);
-    assert_non_null(strstr((const char *)out.data, "; no member is set aside until n1, n4 are upgraded"));
+    assert_non_null(strstr((const char *)out.data, "; no member is evicted until n1, n4 are upgraded"));
     buf_deinit(&out);
+}
+
+static void expect_text(uint32_t problem, const uint32_t copies[4], bool whole, const char *text)
+{
+    struct kv_status s = {
+        .count = 1, .members = ALL, .problems = &problem, .copy_count = 4, .copies = copies};
+    struct buf out = {0};
+    assert_int_equal(health_text(&s, &out), whole);
+    assert_int_equal(buf_append_byte(&out, 0), 0);
+    assert_string_equal((const char *)out.data, text);
+    buf_deinit(&out);
+}
+
+static void problems_of_members_that_are_up_are_named(void **state)
+{
+    expect_text(
+        KV_PROBLEM_DISK_FULL | KV_PROBLEM_DAMAGED | KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 60, 4}, false,
+        "n1 has a full disk; n1 is repairing damaged partitions: 60 of 64 partitions have 2 replicas. One "
+        "more node may die");
+    expect_text(KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 64, 0}, false,
+                "n1 is verifying replicas after a failure. One more node may die");
+    expect_text(
+        KV_PROBLEM_CLOCK_SKEW, (uint32_t[]){0, 0, 0, 64}, true,
+        "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: n1 has a clock that "
+        "differs from the others");
 }
 
 static void a_node_that_does_not_know_says_so(void **state)
@@ -134,6 +162,7 @@ int main(void)
         cmocka_unit_test(the_partition_with_the_fewest_copies_decides),
         cmocka_unit_test(who_catches_up_has_no_whole_copies),
         cmocka_unit_test(older_members_keep_others_from_being_set_aside),
+        cmocka_unit_test(problems_of_members_that_are_up_are_named),
         cmocka_unit_test(a_node_that_does_not_know_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

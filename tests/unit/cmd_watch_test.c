@@ -136,7 +136,7 @@ static void who_falls_silent_has_no_word(void **state)
     watch_heard_nobody(&view, "no node could be reached");
     assert_non_null(strstr(
         draw(80, 24, false, true),
-        "no node has answered for 2 s (no node could be reached). Start nodes, and this\nview goes on\n"));
+        "no node has answered for 2 s (no node could be reached). The dashboard resumes\nwhen one does\n"));
 }
 
 static void before_the_first_answer_it_says_what_to_do(void **state)
@@ -247,7 +247,7 @@ static void in_a_directory_others_go_on_without_the_hub(void **state)
     struct watch_total t = watch_total(&view, 80);
     assert_true(t.asked == 300 && t.answered == 300);
     assert_non_null(
-        strstr(draw(80, 24, false, false), "\nthe hub n1 does not answer: no failure is noticed"));
+        strstr(draw(80, 24, false, false), "\nthe hub n1 does not answer: failures go undetected"));
 }
 
 static void the_newest_ring_is_believed(void **state)

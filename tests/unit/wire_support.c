@@ -241,6 +241,7 @@ static const struct status_member *random_members(struct maker *k, uint32_t *cou
             .partitions_done = any_u32(k->p),
             .partitions_total = any_u32(k->p),
             .moved_bytes = any_u64(k->p),
+            .problems = any_u32(k->p),
         };
     return members;
 }
@@ -316,6 +317,7 @@ static void random_connection(struct maker *k, struct message *m)
             .hub_name = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
             .hub_addr = any_addr(p),
             .keeps = any_u64(p),
+            .condition = {any_u32(p), any_u32(p), up_to(p, 2), {any_u32(p), any_u32(p)}},
         };
         if (m->welcome.hub == 0)
             m->welcome.hub_addr = (struct addr){0};

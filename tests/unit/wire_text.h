@@ -132,6 +132,9 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "topology", m->welcome.topology);
         say_u64(out, "hub", m->welcome.hub);
         say_u64(out, "keeps", m->welcome.keeps);
+        SAY(out, {"problems", m->welcome.condition.problems}, {"missed", m->welcome.condition.missed_writes});
+        for (uint32_t i = 0; i < m->welcome.condition.owed_count; i++)
+            say_u64(out, "owed", m->welcome.condition.owed[i]);
         say_u64(out, "sets_aside", m->welcome.sets_aside);
         say_text(out, "hub_name", m->welcome.hub_name);
         say_u64(out, "addr", m->welcome.addr != NULL);
@@ -256,7 +259,7 @@ static void say_members(struct buf *out, const struct msg_status *status)
             {"incarnation", s->incarnation}, {"partitions", s->partitions}, {"rtt_us", s->rtt_us},
             {"weight", s->weight}, {"ring", s->ring}, {"epoch", s->epoch}, {"done", s->partitions_done},
             {"total", s->partitions_total}, {"moved_bytes", s->moved_bytes}, {"aside", s->aside},
-            {"holds", s->holds_aside});
+            {"holds", s->holds_aside}, {"problems", s->problems});
     }
 }
 

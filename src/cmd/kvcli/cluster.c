@@ -52,6 +52,11 @@ static void print_status(const struct kv_status *s)
             printf("%7s\n", "-");
     }
     print_change(s);
+    struct buf problems = {0};
+    health_problem_lines(s, &problems);
+    if (problems.len)
+        printf("%.*s", (int)problems.len, (const char *)problems.data);
+    buf_deinit(&problems);
 }
 
 static void on_status(const struct kv_status *s, void *arg)
@@ -191,6 +196,8 @@ int cmd_status(struct cli *cli)
 
 int cmd_health(struct cli *cli)
 {
+    if (cli->given & OPT_OK_TO_STOP)
+        return cmd_ok_to_stop(cli);
     struct view v = {cli, EXIT_OK};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);

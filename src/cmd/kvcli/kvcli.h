@@ -158,6 +158,7 @@ int cmd_backup(struct cli *cli);
 int cmd_restore(struct cli *cli);
 int cmd_status(struct cli *cli);
 int cmd_health(struct cli *cli);
+int cmd_ok_to_stop(struct cli *cli);
 int cmd_ring(struct cli *cli);
 int cmd_where(struct cli *cli);
 int cmd_stats(struct cli *cli);

@@ -346,7 +346,7 @@ void watch_explain(void)
 {
     struct buf text = {0};
     if (watch_legend(80, &text) == KV_OK)
-        printf("\nWhat it shows (? shows this there; j and k scroll, q quits):\n\n%.*s", (int)text.len,
+        printf("\nLegend (in the dashboard, ? shows it, j and k scroll, and q quits):\n\n%.*s", (int)text.len,
                (const char *)text.data);
     buf_deinit(&text);
 }
@@ -356,7 +356,7 @@ int cmd_watch(struct cli *cli)
     struct watch w = {.cli = cli, .rounds = cli->given & OPT_ONCE ? ONCE_ROUNDS : 0};
     w.live = !w.rounds && !cli->json;
     if (w.live && !screen_possible())
-        return cli_usage(cli, "watch draws on a terminal, and there is none: --once, or --json");
+        return cli_usage(cli, "top needs a terminal; use --once or --json without one");
     w.view = malloc(sizeof *w.view);
     if (!w.view)
         return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));

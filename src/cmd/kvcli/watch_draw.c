@@ -176,14 +176,16 @@ static void draw_trouble(struct canvas *c, const struct watch_view *v)
     char text[WATCH_TEXT_MAX + 200];
     if (v->heard_round != v->round && v->round && *v->trouble) {
         (void)snprintf(text, sizeof text,
-                       "no node has answered for %" PRIu64 " s (%s). Start nodes, and this view goes on",
+                       "no node has answered for %" PRIu64 " s (%s). The dashboard resumes when one does",
                        v->round - v->heard_round, v->trouble);
         put_lines(c, BAD, text);
     } else if (watch_hub_is_silent(v)) {
         (void)snprintf(text, sizeof text, "the hub %s does not answer: %s", v->hub,
-                       v->hub_is_alone ? "all requests fail, and no failure is noticed"
-                                       : "no failure is noticed, and no new client served");
+                       v->hub_is_alone ? "all requests fail, and failures go undetected"
+                                       : "failures go undetected, and new clients are not served");
         put_lines(c, BAD, text);
+    } else if (v->health_alarms) {
+        put_lines(c, WARN, v->health);
     }
 }
 
@@ -199,10 +201,10 @@ static void draw_waiting(struct canvas *c, const struct watch_view *v)
     end_line(c);
     put_lines(c, PLAIN, "To start a cluster on this machine:");
     put_lines(c, BOLD, "    scripts/cluster.sh up");
-    put_lines(c, PLAIN, "To watch another one, name some of its nodes:");
-    put_lines(c, BOLD, "    kvcli -n HOST:PORT,... watch");
+    put_lines(c, PLAIN, "To show another cluster, name some of its nodes:");
+    put_lines(c, BOLD, "    kvcli -n HOST:PORT,... top");
     end_line(c);
-    put_lines(c, PLAIN, "This view begins when a node answers; q quits.");
+    put_lines(c, PLAIN, "The dashboard starts when a node answers; q quits.");
 }
 
 /* ---- the table ---- */
@@ -491,7 +493,7 @@ int watch_draw(const struct watch_view *v, const struct watch_page *page, struct
     draw_timeline(&c, v, &t, with_nodes);
     if (page->live && lines_left(&c) > 1) {
         end_line(&c);
-        put(&c, DIM, "? what this means   q quits");
+        put(&c, DIM, "? legend   q quits");
         end_line(&c);
     }
     return c.rc;

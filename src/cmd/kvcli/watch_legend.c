@@ -1,4 +1,4 @@
-/* What the page of `kvcli watch` means: shown by its key ?, and by `kvcli help watch`. */
+/* What the page of `kvcli top` means: shown by its key ?, and by `kvcli help top`. */
 #include <string.h>
 
 #include "cmd/kvcli/watch.h"
@@ -9,21 +9,24 @@
 static const struct {
     const char *term, *text;
 } LEGEND[] = {
-    {"state", "what most nodes say of it: alive; suspect: gives no answer, and has a moment to deny "
-              "that it is dead; dead; stopped: in peace; unknown: no node reports it"},
-    {"seen by", "a column is one node's view of all: . alive, s suspect, D dead, o stopped; ? none, - "
-                "itself"},
-    {"ring", "normal, joining, leaving or left: whether keys live there; aside: it was away for long, and "
-             "others have its share"},
-    {"share", "of all copies of keys; while it changes, how far it is"},
-    {"ops/s", "gets and puts that it coordinated a second; fail/s: that failed"},
-    {"hints", "rows that it keeps for nodes that are away, to be handed over"},
-    {"gossip/s", "bytes in and out of membership"},
-    {"rows", "copies of keys on its disk; ~: the newest are not counted yet, or some are being deleted"},
-    {"timeline", "a second a column, the newest on the right: a node's state, a line while alive"},
-    {"operations", "in that second, as part of the peak; . none, ? not known"},
-    {"available", "the part of them that was answered; ! means that no node could be asked: such a second "
-                  "counts as failed, like an average one"},
+    {"state",
+     "The state that most nodes report: alive; suspect (it misses probes, and may still refute that); "
+     "dead; stopped (it shut down cleanly); unknown (no node reports it)."},
+    {"seen by",
+     "Each column is one node's view: . alive, s suspect, D dead, o stopped, ? no report, - itself."},
+    {"ring", "Its membership: normal, joining, leaving, left, or aside (evicted after a long outage; other "
+             "nodes hold "
+             "its replicas)."},
+    {"share", "Its part of all replicas, or its progress while it streams data."},
+    {"ops/s", "Gets and puts that it coordinates per second; fail/s counts failures."},
+    {"hints", "Writes that it keeps for unreachable nodes (hinted handoff)."},
+    {"gossip/s", "Bytes of membership traffic per second, in and out."},
+    {"rows", "Rows on its disk, tombstones included; ~ marks an estimate."},
+    {"timeline", "One column per second, the newest on the right. A line means that the node was alive."},
+    {"operations", "Requests in that second, relative to the peak: . none, ? unknown."},
+    {"available",
+     "The part of those requests that succeeded. ! means that no node answered; such a second counts as "
+     "an average second in which every request failed."},
 };
 
 /* Bytes of `text` that fit `columns`, broken at a space if there is one. */

@@ -1,45 +1,121 @@
 #include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
+#include "model/condition.h"
 
-#include <string.h>
+#define SAME_BIT(name) \
+    _Static_assert((int)KV_PROBLEM_##name == (int)PROBLEM_##name, "libkv passes the bits on")
+SAME_BIT(CATCHING_UP);
+SAME_BIT(DISK_FULL);
+SAME_BIT(DAMAGED);
+SAME_BIT(HINTS_PENDING);
+SAME_BIT(SUSPECTED);
+SAME_BIT(UNREACHABLE);
+SAME_BIT(VERIFYING);
+SAME_BIT(CLOCK_SKEW);
+SAME_BIT(CLOCK_AHEAD);
 
-static bool is_away(const struct kv_status *s, const struct kv_member *m)
+#define WARNINGS (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD)
+
+const struct health_problem HEALTH_PROBLEMS[] = {
+    {KV_PROBLEM_SUSPECTED, "suspected", "is suspected to be down", "are suspected to be down"},
+    {KV_PROBLEM_UNREACHABLE, "unreachable", "is not responding", "are not responding"},
+    {KV_PROBLEM_DISK_FULL, "disk_full", "has a full disk", "have full disks"},
+    {KV_PROBLEM_DAMAGED, "damaged", "is repairing damaged partitions", "are repairing damaged partitions"},
+    {KV_PROBLEM_CATCHING_UP, "catching_up", "is catching up on missed writes",
+     "are catching up on missed writes"},
+    {KV_PROBLEM_HINTS_PENDING, "hints_pending", "is waiting for hinted writes",
+     "are waiting for hinted writes"},
+    {KV_PROBLEM_VERIFYING, "verifying", "is verifying replicas after a failure",
+     "are verifying replicas after a failure"},
+    {KV_PROBLEM_CLOCK_SKEW, "clock_skew", "has a clock that differs from the others",
+     "have clocks that differ from the others"},
+    {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
+     "issue timestamps that are ahead of the real time"},
+    {0},
+};
+
+uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
 {
-    (void)s;
+    return s->problems ? s->problems[index] : 0;
+}
+
+bool health_is_down(const struct kv_member *m)
+{
     return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
 }
 
-static bool is_behind(const struct kv_status *s, const struct kv_member *m)
+/* ---- clauses about members ---- */
+
+typedef bool (*member_test)(const struct kv_status *s, uint32_t index, uint32_t bit);
+
+static bool is_down(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
-    for (uint32_t i = 0; i < s->behind_count; i++)
-        if (strcmp(s->behind[i], m->name) == 0)
+    (void)bit;
+    return health_is_down(&s->members[index]);
+}
+
+static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    (void)bit;
+    return s->members[index].ring == KV_RING_ASIDE;
+}
+
+/* An evicted member holds no replicas, so its problems do not matter yet. */
+static bool has_problem(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return (health_problems_of(s, index) & bit) && !is_evicted(s, index, bit);
+}
+
+/* Appends `lead` and a clause such as "n2, n4 are down", if any member passes the test. */
+static bool put_clause(const struct kv_status *s, member_test test, const struct health_problem *words,
+                       const char *lead, struct buf *out)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (test(s, i, words->bit))
+            buf_printf(out, "%s%s", count++ ? ", " : lead, s->members[i].name);
+    if (count)
+        buf_printf(out, " %s", count == 1 ? words->one : words->many);
+    return count > 0;
+}
+
+static bool put_down(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    return put_clause(s, is_down, &(struct health_problem){.one = "is down", .many = "are down"}, lead, out);
+}
+
+static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,
+                         struct buf *out)
+{
+    bool any = false;
+    for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
+        any |= (p->bit & which) && put_clause(s, has_problem, p, any ? between : lead, out);
+    return any;
+}
+
+void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    bool down = put_down(s, lead, out);
+    put_problems(s, PROBLEMS_INCOMPLETE, down ? "; " : lead, "; ", out);
+}
+
+void health_problem_lines(const struct kv_status *s, struct buf *out)
+{
+    if (put_problems(s, UINT32_MAX, "", "\n", out))
+        buf_printf(out, "\n");
+}
+
+bool health_warns(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (has_problem(s, i, WARNINGS))
             return true;
     return false;
 }
 
-static bool is_aside(const struct kv_status *s, const struct kv_member *m)
-{
-    (void)s;
-    return m->ring == KV_RING_ASIDE;
-}
+/* ---- counts ---- */
 
-/* "n2, n4 are away", or nothing; how many. */
-static uint32_t put_names(const struct kv_status *s,
-                          bool (*which)(const struct kv_status *s, const struct kv_member *m),
-                          const char *one, const char *many, struct buf *out)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < s->count; i++) {
-        const struct kv_member *m = &s->members[i];
-        if (which(s, m))
-            buf_printf(out, "%s%s", count++ || out->len ? ", " : "", m->name);
-    }
-    if (count)
-        buf_printf(out, " %s", count == 1 ? one : many);
-    return count;
-}
-
-/* "1954 of 4096 partitions have 2 copies, 38 have 1". */
+/* "1954 of 4096 partitions have 2 replicas, 38 have 1". */
 static void put_missing(const struct kv_status *s, struct buf *out)
 {
     bool first = true;
@@ -49,33 +125,35 @@ static void put_missing(const struct kv_status *s, struct buf *out)
     for (uint32_t i = s->copy_count - 1; i-- > 0;) {
         if (s->copies[i] == 0)
             continue;
+        const char *verb = human_word(s->copies[i], "has", "have");
         if (first)
-            buf_printf(out, "%u of %u partitions have %u %s", s->copies[i], total, i,
-                       human_word(i, "copy", "copies"));
+            buf_printf(out, "%u of %u partitions %s %u %s", s->copies[i], total, verb, i,
+                       human_word(i, "replica", "replicas"));
         else
-            buf_printf(out, ", %u have %u", s->copies[i], i);
+            buf_printf(out, ", %u %s %u", s->copies[i], verb, i);
         first = false;
     }
 }
 
-/* ", 38 % are made anew, about 12 s": as far as the node knows that was asked, which makes its part of them. */
+/* The progress covers only the share of the node that was queried. */
 static void put_progress(const struct kv_status *s, struct buf *out)
 {
     if (s->copies_made >= s->copies_due)
         return;
-    buf_printf(out, ", %u %% are made anew", (unsigned)(UINT64_C(100) * s->copies_made / s->copies_due));
+    buf_printf(out, "; re-replication is %u %% done",
+               (unsigned)(UINT64_C(100) * s->copies_made / s->copies_due));
     if (20 * (uint64_t)s->copies_made >= s->copies_due) { /* the first ones say little of the others */
         uint64_t left_ms = s->copies_ms * (s->copies_due - s->copies_made) / s->copies_made;
-        buf_printf(out, ", about %u s", (unsigned)(left_ms / 1000 + 1));
+        buf_printf(out, ", about %u s left", (unsigned)(left_ms / 1000 + 1));
     }
 }
 
 static void put_margin(uint32_t margin, struct buf *out)
 {
     if (margin > 1)
-        buf_printf(out, ". %u more may die", margin);
+        buf_printf(out, ". %u more nodes may die", margin);
     else
-        buf_printf(out, ". %s", margin ? "One more may die" : "None may die now");
+        buf_printf(out, ". %s", margin ? "One more node may die" : "No more nodes may die");
 }
 
 /* The copies of the partition that has the fewest: it decides. */
@@ -93,31 +171,42 @@ uint32_t health_margin(const struct kv_status *s)
     return least ? least - 1 : 0;
 }
 
+/* ---- the sentence ---- */
+
 static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
 {
+    static const struct health_problem EVICTED = {.one = "is evicted", .many = "are evicted"};
     if (full == 1) {
-        buf_printf(out, "every key has 1 copy: a node that dies takes its keys with it");
+        buf_printf(out, "every key has 1 replica: if a node dies, its keys are lost");
         return;
     }
-    if (put_names(s, is_away, "is away", "are away", out))
-        buf_printf(out, "; others have made copies, and every key has %u again", full);
-    else
-        buf_printf(out, "%severy key has %u copies",
-                   put_names(s, is_aside, "is set aside", "are set aside", out) ? "; " : "", full);
-    buf_printf(out, ": any %u %s may die, and nothing is lost", full - 1,
+    if (put_down(s, "", out))
+        buf_printf(out, "; re-replication is complete, and ");
+    else if (put_clause(s, is_evicted, &EVICTED, "", out))
+        buf_printf(out, "; ");
+    buf_printf(out, "every key has %u replicas: any %u %s may die, and nothing is lost", full, full - 1,
                human_word(full - 1, "node", "nodes"));
 }
 
-/* What members that are back have is not lost, but what they lack is not known yet. */
 static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
 {
-    put_names(s, is_away, "is away", "are away", out);
-    put_names(s, is_behind, "is back and gets what it missed", "are back and get what they missed", out);
-    if (least == 0 && s->behind_count) {
-        buf_printf(out, "; until then none may die");
+    size_t start = out->len;
+    bool down = put_down(s, "", out);
+    bool incomplete = put_problems(s, PROBLEMS_INCOMPLETE, down ? "; " : "", "; ", out);
+    /* During an audit the counts are only a lower bound, so they are left out unless they have another cause. */
+    bool counted = incomplete || least == 0 || s->copies_made < s->copies_due;
+    for (uint32_t i = least + 1; i < s->copy_count; i++)
+        counted |= s->copies[i] > 0;
+    if (!counted && put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out)) {
+        put_margin(health_margin(s), out);
         return;
     }
-    buf_printf(out, "%s", out->len ? ": " : "");
+    /* The rows of a member that is up are not lost, although the member does not count as a replica. */
+    if (least == 0 && incomplete) {
+        put_margin(0, out);
+        return;
+    }
+    buf_printf(out, "%s", out->len > start ? ": " : "");
     put_missing(s, out);
     put_progress(s, out);
     if (least == 0)
@@ -129,15 +218,15 @@ static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
 void health_held(const struct kv_status *s, struct buf *out)
 {
     for (uint32_t i = 0; i < s->older_count; i++)
-        buf_printf(out, "%s%s", i ? ", " : "no member is set aside until ", s->older[i]);
+        buf_printf(out, "%s%s", i ? ", " : "no member is evicted until ", s->older[i]);
     if (s->older_count)
-        buf_printf(out, " %s upgraded", s->older_count == 1 ? "is" : "are");
+        buf_printf(out, " %s upgraded to 0.3.0 or later", s->older_count == 1 ? "is" : "are");
 }
 
-static bool any_away(const struct kv_status *s)
+static bool any_down(const struct kv_status *s)
 {
     for (uint32_t i = 0; i < s->count; i++)
-        if (is_away(s, &s->members[i]))
+        if (health_is_down(&s->members[i]))
             return true;
     return false;
 }
@@ -146,16 +235,21 @@ bool health_text(const struct kv_status *s, struct buf *out)
 {
     uint32_t full = s->copy_count - 1, least = fewest(s);
     if (s->copy_count < 2) {
-        buf_printf(out, "%s does not know of its cluster's data", s->seen_by);
+        buf_printf(out,
+                   "%s does not know the state of the data: it is not a member yet, or is older than 0.3.0",
+                   s->seen_by);
         return false;
     }
     if (least == full)
         put_whole(s, full, out);
     else
         put_less(s, least, out);
-    if (s->older_count && any_away(s)) {
+    if (s->older_count && any_down(s)) {
         buf_printf(out, "; ");
         health_held(s, out);
     }
+    if (s->note && *s->note)
+        buf_printf(out, ". %s", s->note);
+    put_problems(s, WARNINGS, ". Warning: ", "; ", out);
     return least == full;
 }

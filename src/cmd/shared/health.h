@@ -8,6 +8,24 @@
 /* Appends it to `out`. Whether every key has all its copies; false as well when the node did not say. */
 bool health_text(const struct kv_status *s, struct buf *out);
 
+/* The problems that a member can have, ended by a row whose bit is 0. */
+struct health_problem {
+    uint32_t bit;           /* Of enum kv_problem. */
+    const char *word;       /* The name in JSON. */
+    const char *one, *many; /* What follows the name of one member, or of several. */
+};
+extern const struct health_problem HEALTH_PROBLEMS[];
+
+uint32_t health_problems_of(const struct kv_status *s, uint32_t index);
+bool health_is_down(const struct kv_member *m);
+bool health_warns(const struct kv_status *s); /* Whether the sentence ends with a warning. */
+
+/* Appends `lead` and the reasons why members do not count as replicas, if there are any. */
+void health_causes(const struct kv_status *s, const char *lead, struct buf *out);
+
+/* Appends one line for each problem that some member has. */
+void health_problem_lines(const struct kv_status *s, struct buf *out);
+
 /* Which members of an older release keep others from being set aside; nothing when there is none. */
 void health_held(const struct kv_status *s, struct buf *out);
 

@@ -172,6 +172,17 @@ static json_t *moves_json(const struct kv_where *w)
     return list;
 }
 
+static json_t *problems_json(const struct kv_status *s)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < s->count; i++)
+        for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
+            if (health_problems_of(s, i) & p->bit)
+                json_array_append_new(
+                    list, json_pack("{s:s, s:s}", "node", s->members[i].name, "problem", p->word));
+    return list;
+}
+
 json_t *json_health(const struct kv_status *s)
 {
     struct buf text = {0};
@@ -179,10 +190,10 @@ json_t *json_health(const struct kv_status *s)
     bool whole = health_text(s, &text);
     for (uint32_t i = 0; i < s->copy_count; i++)
         json_array_append_new(copies, json_integer(s->copies[i]));
-    json_t *o =
-        json_pack("{s:b, s:i, s:s%, s:o, s:o, s:o}", "whole", whole, "may_die", (int)health_margin(s), "text",
-                  text.data, text.len, "copies", copies, "behind", names_json(s->behind, s->behind_count),
-                  "older", names_json(s->older, s->older_count));
+    json_t *o = json_pack("{s:b, s:i, s:s%, s:o, s:o, s:o, s:o}", "whole", whole, "may_die",
+                          (int)health_margin(s), "text", text.data, text.len, "copies", copies, "behind",
+                          names_json(s->behind, s->behind_count), "older",
+                          names_json(s->older, s->older_count), "problems", problems_json(s));
     buf_deinit(&text);
     return o;
 }

@@ -130,7 +130,7 @@ void watch_round_end(struct watch_view *v)
 static void take_health(struct watch_view *v, const struct kv_status *s)
 {
     struct buf text = {0};
-    (void)health_text(s, &text);
+    v->health_alarms = (!health_text(s, &text) && s->copy_count) || health_warns(s);
     (void)snprintf(v->health, sizeof v->health, "%.*s", (int)text.len, (const char *)text.data);
     buf_deinit(&text);
 }

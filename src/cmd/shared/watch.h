@@ -77,6 +77,7 @@ struct watch_view {
     uint32_t queue_count;
     char queue[WATCH_QUEUE_MAX][WATCH_TEXT_MAX];
     char health[WATCH_HEALTH_MAX]; /* as kvcli health says it */
+    bool health_alarms;            /* Replicas are missing, or there is a warning. */
     struct progress progress;
     char trouble[WATCH_TEXT_MAX];                   /* why the last try found no node */
     uint64_t ok, failed;                            /* in this round, so far */

@@ -37,6 +37,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/stats/", http_stats, "GET /stats/NODE", NULL},
     {"GET", "/stats", http_stats, "GET /stats/NODE", NULL},
     {"GET", "/healthz", http_health, "GET /healthz", NULL},
+    {"GET", "/readyz", http_ready, "GET /readyz", NULL},
     {"GET", "/metrics", http_metrics, "GET /metrics", NULL},
     {"GET", "/", http_page, "GET /", NULL},
     {"GET", "/page/", http_page, "GET /", NULL},
@@ -281,9 +282,9 @@ static bool find_route(struct http_request *q, const char *method, const char *p
         (void)snprintf(allowed + len, sizeof allowed - len, "%s%s", len ? ", " : "", r->method);
     }
     if (!allowed[0]) {
-        http_refuse(
-            q, MHD_HTTP_NOT_FOUND,
-            "unknown path; try /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, /healthz or /metrics");
+        http_refuse(q, MHD_HTTP_NOT_FOUND,
+                    "unknown path; try /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, /healthz, /readyz "
+                    "or /metrics");
         return false;
     }
     http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED,

@@ -10,6 +10,7 @@
  *     http_many.c      many keys at once: /kv with values, /renew
  *     http_follow.c    /follow: changes, as they happen
  *     http_cluster.c   /status, /ring, /where, /stats, /healthz, /metrics
+ *     http_ready.c     /readyz
  *
  *     http_who.c       passwords, and what each may do
  *     http_keys.c      its certificate
@@ -154,6 +155,7 @@ void http_ring(struct http_request *q);
 void http_where(struct http_request *q);
 void http_stats(struct http_request *q);
 void http_health(struct http_request *q);
+void http_ready(struct http_request *q);
 void http_metrics(struct http_request *q);
 void http_page(struct http_request *q);
 void http_view(struct http_request *q);

@@ -74,7 +74,7 @@ void http_let_in(struct http_request *q)
     const char *said = http_request_header(q, MHD_HTTP_HEADER_AUTHORIZATION);
     char address[64] = "?";
     struct buf text = {0};
-    if (!gate_asks_who(q->gate) || q->route->run == http_health) {
+    if (!gate_asks_who(q->gate) || q->route->run == http_health || q->route->run == http_ready) {
         q->route->run(q);
         return;
     }

@@ -154,7 +154,8 @@ void catchup_tick(struct node *n)
     go_on(n);
     look(n);
     if (!c->behind)
-        outbox_log(n->out, LOG_INFO, "event=caught_up ms=%llu text=\"this node has what it missed\"",
+        outbox_log(n->out, LOG_INFO,
+                   "event=caught_up ms=%llu text=\"this node has received all the writes that it missed\"",
                    (unsigned long long)((n->now.mono_us - c->since_us) / 1000));
 }
 

@@ -123,6 +123,8 @@ void damaged_gaps(struct node *n, const struct event *in)
     if (d->gaps.count)
         follow_relist(n); /* A watcher may know a row that only this store held. */
     look_again(d, d->gaps.count ? n->now.mono_us : UINT64_MAX);
+    if (d->gaps.count && n->standin.count)
+        audit_request(n); /* Gaps in temporary replicas are closed without being repaired. */
     if (d->gaps.count)
         outbox_log(n->out, LOG_WARN,
                    "event=rows_lost partitions=%u text=\"this store may lack acknowledged writes, after disk "

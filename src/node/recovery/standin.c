@@ -31,8 +31,9 @@ int standin_config(struct node *n, uint64_t after_us)
     struct standin *s = &n->standin;
     s->after_us = after_us ? after_us : STANDIN_AFTER_US;
     s->look_us = UINT64_MAX;
-    s->seats = calloc(2, MAP_BYTES);
+    s->seats = calloc(3, MAP_BYTES);
     s->whole = s->seats ? s->seats + MAP_BYTES : NULL;
+    s->stale = s->seats ? s->whole + MAP_BYTES : NULL;
     return s->seats ? KV_OK : KV_E_NO_MEMORY;
 }
 
@@ -159,19 +160,47 @@ static void leave(struct node *n, uint32_t partition)
     entropy_stands_in(n->entropy, partition, false);
     bit_set(s->seats, partition, false);
     bit_set(s->whole, partition, false);
+    bit_set(s->stale, partition, false);
 }
 
-/* Updates go to homes only (coord/update.h), and a put may have been too late for a copy: so it is compared again now
- * and then, and stays whole meanwhile. */
+/* Coordinators before 0.4.0 send conditional writes to homes only, and a put may have been too late for a copy: so it is
+ * compared again now and then, and stays whole meanwhile. */
 static void compare_again(struct node *n)
 {
     struct standin *s = &n->standin;
     s->again_us = n->now.mono_us + AGAIN_US;
+    if (!standin_refreshed(n))
+        return; /* Starting over would keep a long refresh from ever finishing. */
     for (uint32_t p = 0; s->count && s->whole_count == s->count && p < n->partitions; p++) {
         struct takeover t = {.from = sources(n, p), .urgency = 1, .filled = true};
         if (bit(s->whole, p) && t.from.count && takeover_want(n->entropy, n->now, p, &t) != KV_OK)
             return;
     }
+}
+
+int standin_refresh(struct node *n)
+{
+    struct standin *s = &n->standin;
+    for (uint32_t p = 0; s->whole_count && p < n->partitions; p++) {
+        if (!bit(s->whole, p))
+            continue;
+        struct takeover t = {.from = sources(n, p), .urgency = 1, .filled = true};
+        /* Without a living home the only sources are other temporary replicas, which may never become complete. */
+        bool has_home = t.from.count && ring_is_home(n->ring, p, t.from.members[0]);
+        int rc = has_home ? takeover_want(n->entropy, n->now, p, &t) : KV_OK;
+        if (rc != KV_OK)
+            return rc;
+        bit_set(s->stale, p, has_home);
+    }
+    return KV_OK;
+}
+
+bool standin_refreshed(const struct node *n)
+{
+    for (uint32_t i = 0; i < (n->partitions + 7) / 8; i++)
+        if (n->standin.stale[i])
+            return false;
+    return true;
 }
 
 /* What is whole already goes on getting the partition's writes, and stays so. */
@@ -221,8 +250,10 @@ static void look_at_members(struct node *n)
     uint64_t before = s->away;
     set_timer(n);
     s->away = who_is_away(n);
-    if (s->away != before)
-        seat_all(n);
+    if (s->away == before)
+        return;
+    seat_all(n);
+    audit_schedule(n);
 }
 
 void standin_look(struct node *n)
@@ -235,7 +266,7 @@ void standin_look(struct node *n)
 int standin_ring_set(struct node *n)
 {
     struct standin *s = &n->standin;
-    memset(s->seats, 0, 2 * MAP_BYTES);
+    memset(s->seats, 0, 3 * MAP_BYTES);
     s->count = s->whole_count = 0;
     s->away = 0;
     if (n->ring->value.phase != RING_STABLE)
@@ -264,6 +295,7 @@ static void take_in(struct node *n)
     while (takeover_whole(n->entropy, &partition)) {
         s->whole_count += !bit(s->whole, partition);
         bit_set(s->whole, partition, true);
+        bit_set(s->stale, partition, false);
         entropy_stands_in(n->entropy, partition, true);
     }
     if (s->whole_count > before && s->whole_count == s->count)
@@ -298,16 +330,17 @@ uint64_t standin_done_for(const struct node *n)
     return s->whole_count == s->count ? s->away : 0;
 }
 
-uint32_t standin_copies(const struct node *n, uint32_t partition)
+uint32_t standin_copies(const struct node *n, uint32_t partition,
+                        bool (*complete)(const void *arg, uint32_t member), const void *arg)
 {
     uint32_t list[PREFERENCE_MAX], members[REPLICAS_MAX], copies = 0;
     ring_preference(n->ring, partition, list);
     for (uint32_t i = 0; i < n->ring->homes; i++)
-        copies += is_whole(n, list[i]);
+        copies += complete(arg, list[i]);
     for (uint32_t i = n->standin.away ? seated(n, partition, members) : 0; i-- > 0;) {
         const struct peer *p = peers_find(n, members[i]);
         uint64_t done_for = members[i] == n->self ? standin_done_for(n) : p && p->reachable ? p->done_for : 0;
-        copies += done_for == n->standin.away;
+        copies += done_for == n->standin.away && complete(arg, members[i]);
     }
     return copies;
 }

@@ -13,6 +13,7 @@ struct standin {
     uint64_t away;     /* hash of those that are; 0: none */
     uint8_t *seats;    /* a bit for each partition that a copy is made of, */
     uint8_t *whole;    /* and for each of which one is here */
+    uint8_t *stale;    /* A bit for each complete copy that standin_refresh has not yet compared. */
     uint32_t count, whole_count;
     uint64_t began_us;
 };
@@ -31,7 +32,12 @@ void standin_look(struct node *n);
 /* Of which members all copies are here that this node has to make: a hash of their ids; 0: not of all. */
 uint64_t standin_done_for(const struct node *n);
 
-/* How many copies of the partition are whole, counting those that stand in. */
-uint32_t standin_copies(const struct node *n, uint32_t partition);
+/* Compares the complete temporary replicas with their sources again. KV_E_NO_MEMORY. */
+int standin_refresh(struct node *n);
+bool standin_refreshed(const struct node *n);
+
+/* How many `complete` members hold the partition, temporary replicas included. */
+uint32_t standin_copies(const struct node *n, uint32_t partition,
+                        bool (*complete)(const void *arg, uint32_t member), const void *arg);
 
 #endif

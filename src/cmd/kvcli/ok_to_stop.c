@@ -1,0 +1,157 @@
+/* health --ok-to-stop NODE...: whether every partition keeps a quorum without the named nodes.
+ *
+ * One node's status may be seconds old about a peer that has just hung or failed to start, so every member that is to
+ * remain must also answer this command itself. */
+#include <string.h>
+
+#include "cmd/kvcli/kvcli.h"
+#include "cmd/shared/health.h"
+#include "cmd/shared/quorums.h"
+#include "model/condition.h"
+#include "model/limits.h"
+
+struct inquiry {
+    struct cli *cli;
+    struct kv *kv;
+    int exit;
+    bool stops_hub;
+    uint32_t usable[MEMBERS_MAX];
+    uint32_t usable_count;
+    uint32_t partitions, without_quorum;
+    struct buf causes; /* Clauses that each begin with "; ". */
+    struct probe {
+        struct inquiry *inquiry;
+        uint32_t id;
+        char name[NAME_MAX_BYTES + 1];
+    } probes[MEMBERS_MAX];
+};
+
+static bool is_named(const struct cli *cli, const char *name)
+{
+    for (int i = 1; i < cli->argc; i++)
+        if (strcmp(cli->argv[i], name) == 0)
+            return true;
+    return false;
+}
+
+static const char *unknown_name(const struct cli *cli, const struct kv_status *s)
+{
+    for (int i = 1; i < cli->argc; i++) {
+        uint32_t at = 0;
+        while (at < s->count && strcmp(s->members[at].name, cli->argv[i]) != 0)
+            at++;
+        if (at == s->count)
+            return cli->argv[i];
+    }
+    return NULL;
+}
+
+static bool reports_full_disk(const struct kv_stats *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (strcmp(s->stats[i].name, "store_full") == 0)
+            return s->stats[i].value != 0;
+    return false;
+}
+
+static void on_probe(const struct kv_stats *s, void *arg)
+{
+    struct probe *probe = arg;
+    struct inquiry *q = probe->inquiry;
+    if (s->status != KV_OK)
+        buf_printf(&q->causes, "; %s is not responding", probe->name);
+    else if (reports_full_disk(s))
+        buf_printf(&q->causes, "; %s has a full disk", probe->name);
+    else
+        q->usable[q->usable_count++] = probe->id;
+}
+
+static void on_status(const struct kv_status *s, void *arg)
+{
+    struct inquiry *q = arg;
+    const char *unknown = s->status == KV_OK ? unknown_name(q->cli, s) : NULL;
+    if (s->status != KV_OK)
+        q->exit = cli_fail_status(q->cli, s->status, s->message);
+    else if (unknown)
+        q->exit =
+            cli_usage(q->cli, "the cluster has no node named '%s'; kvcli status lists the names", unknown);
+    if (q->exit != EXIT_OK)
+        return;
+    q->stops_hub = *s->hub && is_named(q->cli, s->hub);
+    health_causes(s, "; ", &q->causes);
+    for (uint32_t i = 0, count = 0; i < s->count && count < MEMBERS_MAX; i++) {
+        if (!quorums_usable(s, i, PROBLEMS_INCOMPLETE) || is_named(q->cli, s->members[i].name))
+            continue;
+        struct probe *probe = &q->probes[count++];
+        *probe = (struct probe){.inquiry = q, .id = s->members[i].id};
+        (void)snprintf(probe->name, sizeof probe->name, "%s", s->members[i].name);
+    }
+}
+
+static void on_ring(const struct kv_ring *ring, void *arg)
+{
+    struct inquiry *q = arg;
+    if (ring->status != KV_OK) {
+        q->exit = cli_fail_status(q->cli, ring->status, ring->message);
+        return;
+    }
+    uint32_t needed = q->cli->r > q->cli->w ? q->cli->r : q->cli->w, majority = ring->placement.width / 2 + 1;
+    q->partitions = ring->partitions;
+    q->without_quorum =
+        quorums_missing(ring, q->usable, q->usable_count, needed > majority ? needed : majority);
+}
+
+/* Waits for the request that `rc` is the result of sending. */
+static bool await(struct inquiry *q, int rc)
+{
+    if (rc != KV_OK)
+        q->exit = cli_fail_status(q->cli, rc, kv_reason());
+    kv_wait(q->kv);
+    return q->exit == EXIT_OK;
+}
+
+static bool inquire(struct inquiry *q)
+{
+    struct kv_request request = cli_request(q->cli), direct = request;
+    int rc = KV_OK;
+    if (!await(q, kv_status(q->kv, &request, on_status, q)))
+        return false;
+    for (uint32_t i = 0; i < MEMBERS_MAX && q->probes[i].inquiry && rc == KV_OK; i++) {
+        direct.via = q->probes[i].name;
+        rc = kv_stats(q->kv, &direct, on_probe, &q->probes[i]);
+    }
+    return await(q, rc) && await(q, kv_ring(q->kv, &request, on_ring, q));
+}
+
+static int report(const struct inquiry *q)
+{
+    struct buf text = {0};
+    bool ok = !q->stops_hub && q->without_quorum == 0;
+    for (int i = 1; i < q->cli->argc; i++)
+        buf_printf(&text, "%s%s", i > 1 ? ", " : "", q->cli->argv[i]);
+    if (ok)
+        buf_printf(&text, " can be stopped: every partition keeps a quorum of its replicas");
+    else if (q->stops_hub)
+        buf_printf(&text, " cannot be stopped: clients depend on the hub");
+    else
+        buf_printf(&text, " cannot be stopped: %u of %u partitions would have no quorum%.*s",
+                   q->without_quorum, q->partitions, (int)q->causes.len,
+                   q->causes.len ? (const char *)q->causes.data : "");
+    if (q->cli->json)
+        json_print(json_pack("{s:b, s:i, s:s%}", "ok_to_stop", ok, "partitions_without_quorum",
+                             (int)q->without_quorum, "text", text.data, text.len));
+    else
+        printf("%.*s\n", (int)text.len, (const char *)text.data);
+    buf_deinit(&text);
+    return ok ? EXIT_OK : EXIT_CONDITION;
+}
+
+int cmd_ok_to_stop(struct cli *cli)
+{
+    struct inquiry q = {.cli = cli, .kv = cli_kv(cli)};
+    if (!q.kv)
+        return EXIT_USAGE;
+    int exit = inquire(&q) ? report(&q) : q.exit;
+    buf_deinit(&q.causes);
+    return exit;
+}

@@ -1,0 +1,58 @@
+#include "cmd/shared/quorums.h"
+
+#include "cmd/shared/health.h"
+#include "cmd/shared/human.h"
+#include "model/limits.h"
+#include "model/majority.h"
+
+bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems)
+{
+    const struct kv_member *m = &s->members[index];
+    bool up = m->state == KV_ALIVE || (m->state == KV_SUSPECT && !(problems & KV_PROBLEM_SUSPECTED));
+    return m->in_ring && up && m->ring != KV_RING_ASIDE && m->ring != KV_RING_REMOVED &&
+           !(health_problems_of(s, index) & problems);
+}
+
+static bool contains(const uint32_t *ids, uint32_t count, uint32_t id)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
+
+uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed)
+{
+    const struct kv_replica *replica = ring->placement.replicas;
+    uint32_t missing = 0;
+    for (uint32_t p = 0; p < ring->partitions; p++) {
+        uint32_t left = 0;
+        for (uint32_t i = 0; i < ring->placement.width; i++, replica++)
+            left += contains(usable, count, replica->member) && contains(usable, count, replica->twin);
+        missing += left < (needed ? needed : majority_of(ring->placement.width));
+    }
+    return missing;
+}
+
+bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why)
+{
+    if (!s->seen_by_id) {
+        buf_printf(why, "%s is not a member of a cluster yet", s->seen_by);
+        return false;
+    }
+    /* A node older than 0.3.0 does not report the replication factor. */
+    uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
+    uint32_t majority = majority_of(s->copy_count ? s->copy_count - 1 : assumed), readable = 0, writable = 0;
+    r = r ? r : majority;
+    w = w ? w : majority;
+    for (uint32_t i = 0; i < s->count; i++) {
+        readable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE);
+        writable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
+    }
+    if (readable < r)
+        buf_printf(why, "reads need %u nodes, and %s reaches only %u", r, s->seen_by, readable);
+    else if (writable < w)
+        buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", w,
+                   human_word(w, "node", "nodes"), s->seen_by, writable);
+    return readable >= r && writable >= w;
+}

@@ -1,0 +1,35 @@
+/* What a node reports about its own state, so that its peers can judge the health of the cluster. */
+#ifndef MODEL_CONDITION_H
+#define MODEL_CONDITION_H
+
+#include <stdint.h>
+
+/* These bits travel on the wire, and equal those of enum kv_problem, where each is explained. */
+enum problem {
+    PROBLEM_CATCHING_UP = 1 << 0,
+    PROBLEM_DISK_FULL = 1 << 1,
+    PROBLEM_DAMAGED = 1 << 2,
+    PROBLEM_HINTS_PENDING = 1 << 3,
+    PROBLEM_SUSPECTED = 1 << 4,
+    PROBLEM_UNREACHABLE = 1 << 5,
+    PROBLEM_VERIFYING = 1 << 6,
+    PROBLEM_CLOCK_SKEW = 1 << 7,
+    PROBLEM_CLOCK_AHEAD = 1 << 8,
+};
+
+/* A member with one of these problems does not count as a replica. */
+#define PROBLEMS_INCOMPLETE                                                                                  \
+    (PROBLEM_CATCHING_UP | PROBLEM_DISK_FULL | PROBLEM_DAMAGED | PROBLEM_HINTS_PENDING | PROBLEM_SUSPECTED | \
+     PROBLEM_UNREACHABLE)
+
+#define CONDITION_OWED_MAX 8u
+
+/* Nodes before 0.4.0 send none of this, which reads as all zeros. */
+struct condition {
+    uint32_t problems;      /* Bits of enum problem. */
+    uint32_t missed_writes; /* Grows when a member has missed a write of the sender and has no hint for it. */
+    uint32_t owed_count;
+    uint32_t owed[CONDITION_OWED_MAX]; /* Members for which the sender keeps overdue hints. */
+};
+
+#endif

@@ -1,0 +1,309 @@
+/* The definition of every statistic of a node: X(name, kind, value, help).
+ *
+ * `kvcli stats` shows the name, and the gateway derives the Prometheus series from it. The value is an expression in the
+ * function that expands the group: in node/status.c, or in uv/effects.c for SHELL_STATS. A name ends with its unit, and
+ * never changes once it is released. Add each new row to docs/reference/metrics.md; a test compares the two. */
+#ifndef MODEL_STATS_H
+#define MODEL_STATS_H
+
+/* Release 0.3.0 exported a few statistics with the wrong type. Their old series are still exported beside the new. */
+enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER_ONCE_GAUGE };
+
+/* clang-format off */
+
+/* The node as a replica and as a server. */
+#define NODE_STATS(X) \
+    X(rows_written, COUNTER, r->rows_written, "Rows that this node stored as a replica.") \
+    X(rows_read, COUNTER, r->reads, "Rows that this node read as a replica.") \
+    X(pages_read, COUNTER, r->pages, "Scan pages that this node read as a replica.") \
+    X(replica_refused, COUNTER, r->refused, "Replica reads and writes that this node refused.") \
+    X(replica_stale, COUNTER, r->stale, "Replica writes refused because their request was too old.") \
+    X(replica_wrong_ring, COUNTER, r->wrong_ring, \
+      "Replica requests refused because the sender had a different ring epoch.") \
+    X(storage_ops_in_flight, GAUGE, r->active, \
+      "Replica reads and writes that are waiting for the storage engine.") \
+    X(bytes_in_flight, GAUGE, requests_bytes(n), "Bytes held by requests in progress.") \
+    X(disk_full, GAUGE, r->full, "1 if this node refuses writes because its disk is full.") \
+    X(requests_refused, COUNTER, n->asked.refused, \
+      "Client requests refused before coordination, as invalid or because of overload.") \
+    X(requests_unavailable, COUNTER, n->asked.unavailable, \
+      "Client requests refused because this node was not ready to serve.") \
+    X(stamps_refused, COUNTER, n->asked.invalid_stamps, \
+      "Writes refused because their timestamp was out of range.") \
+    X(gets_local, COUNTER, n->asked.local_gets, "Gets that asked for this node's own copy only.") \
+    X(scan_pages, COUNTER, n->asked.scans, "Scan pages that clients requested from this node.") \
+    X(messages_misplaced, COUNTER, n->misplaced, \
+      "Messages of a type that their sender is not allowed to send.") \
+    X(clients, GAUGE, n->conns.clients, "Client connections that are open.") \
+    X(generation, GAUGE, n->generation, "How many times this node has been started on its data directory.") \
+    X(ring_epoch, GAUGE, adopt_epoch(n), "Epoch of the ring that this node uses.") \
+    X(ring_partitions_owned, GAUGE, n->ring && n->self ? ring_owned(n->ring, n->self) : 0, \
+      "Partitions of which this node is a replica.") \
+    X(clock_ahead_ms, GAUGE, n->hlc.ahead_ms > 0 ? (uint64_t)n->hlc.ahead_ms : 0, \
+      "How far this node's wall clock is ahead of the median of its peers.") \
+    X(clock_behind_ms, GAUGE, n->hlc.ahead_ms < 0 ? (uint64_t)-n->hlc.ahead_ms : 0, \
+      "How far this node's wall clock is behind the median of its peers.") \
+    X(clocks_refused, COUNTER, n->hlc.refused, \
+      "Clock values from peers or clients that were ignored as too far ahead.")
+
+/* Requests that the node coordinates, watches and hints. */
+#define COORDINATOR_STATS(X) \
+    X(ops_get_ok, COUNTER, c.gets[OUTCOME_OK], "Gets that returned a value.") \
+    X(ops_get_not_found, COUNTER, c.gets[OUTCOME_NOT_FOUND], "Gets that found no value.") \
+    X(ops_get_unavailable, COUNTER, c.gets[OUTCOME_UNAVAILABLE], \
+      "Gets that failed because too few replicas were reachable.") \
+    X(ops_get_timeout, COUNTER, c.gets[OUTCOME_TIMEOUT], "Gets that timed out.") \
+    X(ops_get_overloaded, COUNTER, c.gets[OUTCOME_OVERLOADED], "Gets refused because of overload.") \
+    X(ops_get_refused, COUNTER, c.gets[OUTCOME_REFUSED], "Gets refused as invalid or not permitted.") \
+    X(ops_put_ok, COUNTER, c.puts[OUTCOME_OK], "Puts and deletes that were acknowledged.") \
+    X(ops_put_unavailable, COUNTER, c.puts[OUTCOME_UNAVAILABLE], \
+      "Puts and deletes that failed because too few replicas were reachable.") \
+    X(ops_put_timeout, COUNTER, c.puts[OUTCOME_TIMEOUT], \
+      "Puts and deletes that timed out with an unknown outcome.") \
+    X(ops_put_overloaded, COUNTER, c.puts[OUTCOME_OVERLOADED], \
+      "Puts and deletes refused because of overload or a full disk.") \
+    X(ops_put_refused, COUNTER, c.puts[OUTCOME_REFUSED], \
+      "Puts and deletes refused as invalid, too large or not permitted.") \
+    X(hedges, COUNTER, c.hedges, "Extra reads sent because a replica was slower than usual.") \
+    X(write_backs, COUNTER, c.write_backs, "Read repair writes sent to replicas.") \
+    X(hinted, COUNTER, c.hinted, "Hints that other nodes stored for writes that this node coordinated.") \
+    X(replans, COUNTER, c.replans, "Requests in progress that were planned again under a new ring.") \
+    X(late_answers, COUNTER, c.late_answers, \
+      "Replica responses that arrived after their request had ended.") \
+    X(updates_ok, COUNTER, u.ok, "Conditional writes that succeeded.") \
+    X(updates_refused, COUNTER, u.refused, \
+      "Conditional writes refused, including those whose condition did not hold.") \
+    X(updates_unavailable, COUNTER, u.unavailable, "Conditional writes that failed for lack of a quorum.") \
+    X(updates_unknown, COUNTER, u.unknown, "Conditional writes that ended with an unknown outcome.") \
+    X(update_rounds, COUNTER, u.rounds, "Two-phase CASPaxos rounds that this node began.") \
+    X(update_single_rounds, COUNTER, u.single, "CASPaxos rounds that skipped the prepare phase.") \
+    X(update_rounds_again, COUNTER, u.again, "CASPaxos rounds that had to be retried.") \
+    X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
+      "Gets and puts being coordinated, including answered puts that are still replicating.") \
+    X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \
+      "Gets and puts whose clients are waiting for a response.") \
+    X(scans_active, GAUGE, n->scans ? scans_active(n->scans) : 0, "Scan pages being coordinated.") \
+    X(followers, GAUGE, n->follow.count, "Watch subscriptions on this node.") \
+    X(followers_changes, COUNTER, n->follow.changes, "Change notifications sent to watchers.") \
+    X(followers_behind, COUNTER, n->follow.behind, \
+      "Times that a watcher fell behind and had to resynchronise.") \
+    X(hints_waiting, GAUGE, n->hints ? hints_waiting(n->hints, 0) : 0, \
+      "Hints that this node keeps for other nodes (an upper bound).") \
+    X(hints_bytes, GAUGE, n->hints ? hints_bytes(n->hints) : 0, \
+      "Size of the hinted rows that this node keeps (an upper bound).") \
+    X(hints_handed_over, COUNTER, n->hints ? hints_handed_over(n->hints) : 0, \
+      "Hints delivered to their replicas.") \
+    X(hints_unreadable, GAUGE_ONCE_COUNTER, n->hints ? hints_unreadable(n->hints) : 0, \
+      "Hints whose rows could not be read in the latest delivery pass.")
+
+/* Membership by gossip. */
+#define SWIM_STATS(X) \
+    X(swim_probes, COUNTER, s.probes, "SWIM probes sent.") \
+    X(swim_acks, COUNTER, s.acks, "Acknowledgements received for SWIM probes.") \
+    X(swim_nacks, COUNTER, s.nacks, "Negative acknowledgements received for indirect SWIM probes.") \
+    X(swim_indirect_probes, COUNTER, s.indirect_probes, \
+      "Indirect SWIM probes requested from other members.") \
+    X(swim_suspicions, COUNTER, s.suspicions, "Times that a member became suspect in this node's view.") \
+    X(swim_deaths, COUNTER, s.deaths, "Times that a member became dead in this node's view.") \
+    X(swim_refutations, COUNTER, s.refutations, \
+      "Times that this node refuted a report that it was suspect or dead.") \
+    X(swim_syncs, COUNTER, s.syncs, "Exchanges of the full membership table.") \
+    X(swim_ignored, COUNTER, s.ignored, "Gossip ignored because it came from or concerned an unknown node.") \
+    X(swim_awareness, GAUGE, s.awareness, \
+      "Lifeguard local health score; 0 is healthy, and more means that this node seems slow.")
+
+/* Membership in the topologies that have a hub. */
+#define HUB_STATS(X) \
+    X(hub_heartbeats, COUNTER, h.heartbeats, "Heartbeats between members and the hub.") \
+    X(hub_acks, COUNTER, h.acks, "Heartbeat acknowledgements between the hub and members.") \
+    X(hub_calls, COUNTER, h.calls, "Requests by the hub for an immediate heartbeat.") \
+    X(hub_suspicions, COUNTER, h.suspicions, "Times that the hub suspected a member.") \
+    X(hub_deaths, COUNTER, h.deaths, "Times that the hub declared a member dead.") \
+    X(hub_lists, COUNTER, h.lists, "Membership lists sent by the hub or adopted from it.") \
+    X(hub_list_version, GAUGE, h.version, "Version of the membership list that this node uses.") \
+    X(hub_ignored, COUNTER, h.ignored, \
+      "Hub messages ignored because they were outdated or came from an unknown node.") \
+    X(hub_clients_sent_there, COUNTER, n->centre_refused, "Client requests redirected to the hub.")
+
+/* Consensus on ring changes. */
+#define PAXOS_STATS(X) \
+    X(paxos_rounds, COUNTER, c.rounds, "Paxos rounds that this node began for ring changes.") \
+    X(paxos_promises, COUNTER, c.promises, "Paxos promises for ring changes.") \
+    X(paxos_acceptances, COUNTER, c.acceptances, "Paxos acceptances for ring changes.") \
+    X(paxos_preempted, COUNTER, c.preempted, \
+      "Paxos rounds for ring changes that a higher ballot preempted.") \
+    X(paxos_decisions, COUNTER, c.decisions, "Ring changes whose Paxos round this node completed.")
+
+/* The replicas of the whole cluster, as the node sees them. */
+#define REPLICATION_STATS(X) \
+    X(nodes_may_die, GAUGE, least ? least - 1 : 0, \
+      "How many more nodes may fail without data loss, in this node's view.") \
+    X(partitions_short_of_copies, GAUGE, s.copy_count ? n->partitions - s.copies[s.copy_count - 1] : 0, \
+      "Partitions with fewer complete replicas than the replication factor.") \
+    X(copies_due, GAUGE, s.copies_due, "Partitions of which this node must hold a temporary replica.") \
+    X(copies_made, GAUGE, s.copies_made, "Temporary replicas on this node that are complete.")
+
+/* The problems of all members, as the node sees them. */
+#define MEMBER_STATS(X) \
+    X(members_down, GAUGE, down, "Members that this node considers dead or stopped.") \
+    X(members_catching_up, GAUGE, members_with(n, PROBLEM_CATCHING_UP), \
+      "Members that are catching up on missed writes.") \
+    X(members_disk_full, GAUGE, members_with(n, PROBLEM_DISK_FULL), "Members whose disk is full.") \
+    X(members_damaged, GAUGE, members_with(n, PROBLEM_DAMAGED), \
+      "Members that are repairing damaged partitions.") \
+    X(members_hints_pending, GAUGE, members_with(n, PROBLEM_HINTS_PENDING), \
+      "Members that are up but have hints that are more than two seconds overdue.") \
+    X(members_suspected, GAUGE, members_with(n, PROBLEM_SUSPECTED), \
+      "Members that the failure detector suspects.") \
+    X(members_unreachable, GAUGE, members_with(n, PROBLEM_UNREACHABLE), \
+      "Members that are alive but do not respond to this node.") \
+    X(members_verifying, GAUGE, members_with(n, PROBLEM_VERIFYING), \
+      "Members that are verifying replicas after a failure.") \
+    X(members_clock_skew, GAUGE, members_with(n, PROBLEM_CLOCK_SKEW), \
+      "Members whose wall clock differs from those of their peers.") \
+    X(members_clock_ahead, GAUGE, members_with(n, PROBLEM_CLOCK_AHEAD), \
+      "Members that issue timestamps ahead of the real time.")
+
+/* Streaming and rebalancing. */
+#define STREAMING_STATS(X) \
+    X(transfer_partitions_done, GAUGE, p.partitions_done, \
+      "Partitions that this node has received in the current ring change.") \
+    X(transfer_partitions_total, GAUGE, p.partitions_total, \
+      "Partitions that this node gains in the current ring change.") \
+    X(transfer_rate_bytes, GAUGE, c.rate_bytes, \
+      "Recent streaming rate into this node, in bytes per second.") \
+    X(transfer_pages, COUNTER, c.pages, "Pages received by streaming.") \
+    X(transfer_rows, COUNTER, c.rows, "Rows received by streaming.") \
+    X(transfer_bytes, COUNTER, c.bytes, "Bytes received by streaming.") \
+    X(transfer_refused, COUNTER, c.refused, "Streaming requests that a source refused.") \
+    X(transfer_timeouts, COUNTER, c.timeouts, "Streaming requests that a source did not answer.") \
+    X(transfer_damaged, COUNTER, c.damaged, "Streaming responses that were invalid.") \
+    X(transfer_partitions_lost, COUNTER, n->gains.lost, \
+      "Partitions gained from too few surviving replicas to prove them complete.") \
+    X(transfer_pages_given, COUNTER, c.pages_given, "Pages streamed to other nodes.") \
+    X(transfer_bytes_given, COUNTER, c.bytes_given, "Bytes streamed to other nodes.") \
+    X(transfer_pulls_refused, COUNTER, c.denied, \
+      "Streaming requests of other nodes that this node refused.") \
+    X(rows_dropped, COUNTER, n->drop ? drop_rows(n->drop) : 0, \
+      "Rows deleted because this node no longer holds their partition.") \
+    X(rows_dropping, GAUGE, n->drop && drop_active(n->drop), \
+      "1 while this node may have rows of other nodes' partitions to delete.")
+
+/* Anti-entropy. */
+#define ENTROPY_STATS(X) \
+    X(entropy_rounds, COUNTER, c.rounds, "Completed anti-entropy rounds.") \
+    X(entropy_last_round_us, GAUGE, c.last_round_us, "Duration of the latest anti-entropy round.") \
+    X(entropy_partitions_compared, COUNTER, c.compared, \
+      "Comparisons of a partition with one other replica.") \
+    X(entropy_partitions_differed, COUNTER, c.differed, "Partition comparisons that found a difference.") \
+    X(entropy_partitions_scrubbed, COUNTER, c.scrubbed, \
+      "Partitions whose Merkle tree was rebuilt from the rows on disk.") \
+    X(entropy_sessions, COUNTER, c.sessions, "Anti-entropy sessions that this node began.") \
+    X(entropy_sessions_failed, COUNTER, c.sessions_failed, "Anti-entropy sessions that did not finish.") \
+    X(entropy_questions, COUNTER, c.served, "Anti-entropy requests received from peers.") \
+    X(entropy_questions_refused, COUNTER, c.refused, \
+      "Anti-entropy requests of peers that this node refused.") \
+    X(entropy_malformed, COUNTER, c.malformed, "Anti-entropy responses that were invalid.") \
+    X(entropy_rows_sent, COUNTER, c.rows_sent, "Rows sent by anti-entropy.") \
+    X(entropy_rows_received, COUNTER, c.rows_received, "Rows received by anti-entropy.") \
+    X(entropy_rows_young, COUNTER, c.rows_young, \
+      "Rows that anti-entropy skipped because they had just been written.") \
+    X(entropy_bytes_sent, COUNTER, c.bytes_sent, "Approximate bytes sent by anti-entropy.") \
+    X(entropy_bytes_received, COUNTER, c.bytes_received, "Approximate bytes received by anti-entropy.") \
+    X(entropy_repair_left, GAUGE, c.repair_left, \
+      "Partitions that the running kvcli repair has yet to compare.") \
+    X(entropy_repair_missed, GAUGE, c.repair_missed, \
+      "Comparisons that the latest kvcli repair had to skip.") \
+    X(partitions_damaged, GAUGE, damaged_partitions(n), \
+      "Partitions in which this node may have lost rows that are not yet repaired.")
+
+/* Tombstone garbage collection. */
+#define PURGE_STATS(X) \
+    X(purge_rounds, COUNTER, c.rounds, "Tombstone garbage collection rounds begun.") \
+    X(purge_rounds_done, COUNTER, c.ends[PURGE_DONE], "Tombstone garbage collection rounds completed.") \
+    X(purge_rounds_stopped, COUNTER, stopped, "Tombstone garbage collection rounds abandoned.") \
+    X(purge_rows_seen, COUNTER, c.seen, "Tombstones and expired rows examined for garbage collection.") \
+    X(purge_rows_purged, COUNTER, c.purged, "Tombstones and expired rows removed from this node.") \
+    X(purge_keys_differed, COUNTER, c.differed, \
+      "Tombstones kept because another replica had a different row.") \
+    X(purge_keys_found_elsewhere, COUNTER, c.found, \
+      "Tombstones kept because a node that is no replica had a row or hint for the key.") \
+    X(purge_keys_watched, GAUGE, c.watched, "Keys that garbage collection is monitoring for new writes.") \
+    X(purge_partitions_marked, GAUGE, c.marked, "Partitions that are waiting for garbage collection.")
+
+/* Network and storage. The last row must stay last, because it is left out without TLS. */
+#define SHELL_STATS(X) \
+    X(connections, GAUGE, c->connections, "TCP connections that are open.") \
+    X(tcp_bytes_in, COUNTER, s->streams.bytes_in, "Bytes received over TCP.") \
+    X(tcp_bytes_out, COUNTER, s->streams.bytes_out, "Bytes sent over TCP.") \
+    X(udp_bytes_in, COUNTER, c->udp_bytes_in, "Bytes received over UDP.") \
+    X(udp_bytes_out, COUNTER, c->udp_bytes_out, "Bytes sent over UDP.") \
+    X(udp_packets_in, COUNTER, c->udp_packets_in, "UDP packets received.") \
+    X(udp_packets_out, COUNTER, c->udp_packets_out, "UDP packets sent.") \
+    X(control_messages_in, COUNTER, control->messages_in, "Membership messages received.") \
+    X(control_messages_out, COUNTER, control->messages_out, "Membership messages sent.") \
+    X(control_bytes_in, COUNTER, control->bytes_in, "Bytes of membership messages received.") \
+    X(control_bytes_out, COUNTER, control->bytes_out, "Bytes of membership messages sent.") \
+    X(ring_messages_in, COUNTER, ring->messages_in, "Messages about ring changes received.") \
+    X(ring_messages_out, COUNTER, ring->messages_out, "Messages about ring changes sent.") \
+    X(ring_bytes_in, COUNTER, ring->bytes_in, "Bytes of messages about ring changes received.") \
+    X(ring_bytes_out, COUNTER, ring->bytes_out, "Bytes of messages about ring changes sent.") \
+    X(repair_messages_in, COUNTER, repair->messages_in, \
+      "Streaming, anti-entropy and garbage collection messages received.") \
+    X(repair_messages_out, COUNTER, repair->messages_out, \
+      "Streaming, anti-entropy and garbage collection messages sent.") \
+    X(repair_bytes_in, COUNTER, repair->bytes_in, \
+      "Bytes of streaming, anti-entropy and garbage collection messages received.") \
+    X(repair_bytes_out, COUNTER, repair->bytes_out, \
+      "Bytes of streaming, anti-entropy and garbage collection messages sent.") \
+    X(frames_in, COUNTER, c->frames_in, "Protocol frames received.") \
+    X(frames_out, COUNTER, c->frames_out, "Protocol frames sent.") \
+    X(socket_reads, COUNTER, s->streams.reads, "Reads from TCP sockets.") \
+    X(socket_writes, COUNTER, s->streams.writes, "Writes to TCP sockets.") \
+    X(connections_in_the_clear, GAUGE, c->clear, \
+      "Open connections without TLS on a node that has a certificate.") \
+    X(malformed, COUNTER, c->malformed, "Frames and datagrams that could not be decoded.") \
+    X(refused_connections, COUNTER, c->refused_connections, "Connections that this node refused.") \
+    X(slow_readers_closed, COUNTER, c->slow_readers, \
+      "Connections closed because the other side read too slowly.") \
+    X(answers_refused, COUNTER, c->answers_refused, \
+      "Responses replaced by an overload error because too much output was queued.") \
+    X(stalled_closed, COUNTER, c->stalled, "Connections closed because they had stalled.") \
+    X(receive_bytes, GAUGE, s->pools[0].used_bytes + s->pools[1].used_bytes, "Bytes in receive buffers.") \
+    X(held_bytes, GAUGE, s->held_bytes, "Bytes of received messages that are waiting to be processed.") \
+    X(output_bytes, GAUGE, s->output_bytes, "Bytes queued for sending to clients.") \
+    X(rows, GAUGE, rowcount_rows(&s->rows, &st), "Rows on this node's disk, tombstones included.") \
+    X(rows_uncounted, GAUGE, rowcount_behind(&s->rows, &st), \
+      "Writes since the rows were last counted; 0 if that count is exact.") \
+    X(store_batches, COUNTER, st.batches, "Write batches given to the storage engine.") \
+    X(store_rows_written, COUNTER, st.rows, "Rows written by the storage engine, repair included.") \
+    X(store_rows_deleted, COUNTER, st.rows_deleted, "Rows deleted by the storage engine.") \
+    X(store_tree_leaves, COUNTER_ONCE_GAUGE, st.tree_leaves, "Merkle tree leaves that were hashed again.") \
+    X(store_syncs, COUNTER, st.syncs, "Syncs of the write-ahead log.") \
+    X(store_inline_writes, COUNTER, st.inline_writes, \
+      "Write batches executed on the event loop instead of the storage thread.") \
+    X(store_cached_reads, COUNTER, st.cached_reads, "Reads served from the page cache on the event loop.") \
+    X(store_row_cache_hits, COUNTER, st.row_cache_hits, "Reads served from the rows in memory.") \
+    X(store_cold_reads, COUNTER, st.cold_reads, "Reads that waited for the disk in a worker thread.") \
+    X(memory_rows, GAUGE_ONCE_COUNTER, st.rows_held, "Rows held in memory.") \
+    X(memory_rows_bytes, GAUGE_ONCE_COUNTER, st.rows_bytes, "Memory used by the rows in memory.") \
+    X(memory_rows_whole, GAUGE_ONCE_COUNTER, st.rows_whole, \
+      "Percentage of the token space that is completely loaded into memory.") \
+    X(store_pages, COUNTER, st.pages, "Pages read from the store for scans and repair.") \
+    X(store_last_sync_us, GAUGE, st.last_sync_us, "Duration of the latest sync.") \
+    X(store_slow_writes, COUNTER, st.slow_writes, "Write batches that took one second or more.") \
+    X(store_rows_mended, COUNTER, st.mended, "Rows salvaged from damaged table files.") \
+    X(store_full, GAUGE, storage_full(s->storage), "1 if the storage engine has run out of disk space.") \
+    X(faults_dropped, COUNTER, s->faults.dropped, "Messages dropped by fault injection.") \
+    X(faults_delayed, COUNTER, s->faults.delayed, "Messages delayed by fault injection.") \
+    X(faults_duplicated, COUNTER, s->faults.duplicated, "Messages duplicated by fault injection.") \
+    X(keys_end_ms, GAUGE, s->options.keys ? (uint64_t)tls_keys_end_s(s->options.keys) * 1000 : 0, \
+      "Unix time at which the first of this node's TLS certificates expires.")
+
+#define ALL_STATS(X) \
+    NODE_STATS(X) COORDINATOR_STATS(X) SWIM_STATS(X) HUB_STATS(X) PAXOS_STATS(X) REPLICATION_STATS(X) \
+    MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) SHELL_STATS(X)
+
+/* clang-format on */
+
+#endif

@@ -1,0 +1,205 @@
+#include "base/mutant.h"
+#include "node/internal.h"
+
+/* Health vouches for writes that are five seconds old. These delays, a tick and a message must fit into that time. */
+#define HINTS_OVERDUE_US UINT64_C(2000000)
+#define SILENT_US        UINT64_C(2000000)
+#define HINTS_LOOK_US    UINT64_C(100000)
+
+#define DISK_PROBE_US UINT64_C(1000000)
+#define CLOCK_SKEW_MS \
+    1000 /* This is well above the error of a measurement over the slowest supported link. */
+#define CLOCK_AHEAD_MS 10000 /* A restart alone moves the hybrid clock ahead by its reserve. */
+
+/* ---- this node's own condition ---- */
+
+static uint32_t own_problems(const struct node *n)
+{
+    uint32_t problems = 0;
+    if (catchup_behind(n))
+        problems |= PROBLEM_CATCHING_UP;
+    if (!node_serving(n)) /* It waits for the other nodes of a cluster that is restored from snapshots. */
+        problems |= PROBLEM_UNREACHABLE;
+    if (n->replica.full)
+        problems |= PROBLEM_DISK_FULL;
+    if (n->damaged.gaps.count)
+        problems |= PROBLEM_DAMAGED;
+    if (n->health.audit.state != AUDIT_IDLE)
+        problems |= PROBLEM_VERIFYING;
+    if (n->hlc.ahead_ms > CLOCK_SKEW_MS || n->hlc.ahead_ms < -CLOCK_SKEW_MS)
+        problems |= PROBLEM_CLOCK_SKEW;
+    if (n->hlc.begun && hlc_to_ms(hlc_now(n)) > n->now.wall_ms + CLOCK_AHEAD_MS)
+        problems |= PROBLEM_CLOCK_AHEAD;
+    return problems;
+}
+
+static bool hints_overdue(const struct node *n, const struct peer *p)
+{
+    return p->health.hints_since_us && n->now.mono_us >= p->health.hints_since_us + HINTS_OVERDUE_US;
+}
+
+static void list_owed(const struct node *n, bool alive, struct condition *c)
+{
+    for (uint32_t i = 0; i < n->peers.count && c->owed_count < CONDITION_OWED_MAX; i++) {
+        const struct peer *p = &n->peers.items[i];
+        if (hints_overdue(n, p) && (p->dead_since_us == 0) == alive)
+            c->owed[c->owed_count++] = p->id;
+    }
+}
+
+struct condition health_condition(const struct node *n)
+{
+    struct condition c = {0};
+    if (!n->self)
+        return c;
+    c.problems = own_problems(n);
+    c.missed_writes = n->health.audit.missed_writes;
+    /* Dead members come last, because they do not count as replicas in any case. */
+    list_owed(n, true, &c);
+    list_owed(n, false, &c);
+    return c;
+}
+
+static void look_at_hints(struct node *n)
+{
+    if (n->now.mono_us < n->health.hints_looked_us + HINTS_LOOK_US)
+        return;
+    n->health.hints_looked_us = n->now.mono_us;
+    bool any = hints_waiting(n->hints, 0) > 0;
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        struct peer *p = &n->peers.items[i];
+        if (!any || !hints_waiting(n->hints, p->id))
+            p->health.hints_since_us = 0;
+        else if (!p->health.hints_since_us)
+            p->health.hints_since_us = n->now.mono_us;
+    }
+}
+
+/* Without this probe a disk would count as full until the next write, however long ago space was freed. The completion
+ * of every read reports the state of the disk, so the key does not matter. */
+static void probe_disk(struct node *n)
+{
+    if (!n->replica.full || n->now.mono_us < n->health.disk_probed_us + DISK_PROBE_US)
+        return;
+    n->health.disk_probed_us = n->now.mono_us;
+    struct effect *e = outbox_add(n->out, EF_STORE_READ);
+    e->op = id_make(ID_NODE, 0);
+    e->read.key = bytes_str("?");
+    e->read.stamp_only = true;
+}
+
+void health_disk_probed(struct node *n, const struct event *in)
+{
+    if (!in->read.full)
+        replica_note_disk(n, KV_OK);
+}
+
+static void announce_to(uint64_t conn, void *inbound, void *node)
+{
+    if (((const struct inbound *)inbound)->member)
+        conns_tell_time(node, conn, 0);
+}
+
+void health_tick(struct node *n)
+{
+    struct health *h = &n->health;
+    if (!n->self || !n->hints || n->stopping || outbox_room(n->out) < OUT_MAX / 2)
+        return;
+    look_at_hints(n);
+    probe_disk(n);
+    struct condition now = health_condition(n);
+    if (memcmp(&now, &h->announced, sizeof now) == 0 && h->done_for == standin_done_for(n))
+        return;
+    h->announced = now;
+    h->done_for = standin_done_for(n);
+    map_each(&n->conns.map, announce_to, n);
+}
+
+/* ---- what the peers report ---- */
+
+void health_asked(struct node *n, struct peer *p)
+{
+    if (!p->health.asked_us)
+        p->health.asked_us = n->now.mono_us;
+}
+
+void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w)
+{
+    if (w->condition.missed_writes && w->condition.missed_writes != p->health.said.missed_writes)
+        audit_request(n);
+    p->health.said = w->condition;
+    p->health.asked_us = 0;
+}
+
+static bool is_owed_hints(const struct node *n, uint32_t member)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        if (p->id == member && hints_overdue(n, p))
+            return true;
+        for (uint32_t k = 0; p->reachable && k < p->health.said.owed_count; k++)
+            if (p->health.said.owed[k] == member)
+                return true;
+    }
+    return false;
+}
+
+static uint32_t peer_problems(const struct node *n, const struct peer *p)
+{
+    struct member_view view;
+    if (roster_lookup(&n->members, p->id, &view) == KV_OK && view.state == MEMBER_SUSPECT)
+        return PROBLEM_SUSPECTED;
+    if (!p->reachable || (p->health.asked_us && n->now.mono_us >= p->health.asked_us + SILENT_US))
+        return PROBLEM_UNREACHABLE;
+    return p->health.said.problems | (p->behind ? (uint32_t)PROBLEM_CATCHING_UP : 0);
+}
+
+uint32_t health_problems(const struct node *n, uint32_t member)
+{
+    const struct peer *p = peers_find(n, member);
+    if (!n->self || (member != n->self && (!p || !membership_alive(n, member))))
+        return 0;
+    uint32_t problems = p ? peer_problems(n, p) : own_problems(n);
+    /* Any other reason to be incomplete explains the hints, too. */
+    if (!(problems & PROBLEMS_INCOMPLETE) && is_owed_hints(n, member))
+        problems |= PROBLEM_HINTS_PENDING;
+    return problems;
+}
+
+/* ---- counting replicas ---- */
+
+struct census {
+    const struct node *node;
+    bool complete[MEMBERS_MAX]; /* Indexed like node->peers.items. */
+    bool self_complete;
+};
+
+static bool is_complete(const void *census, uint32_t member)
+{
+    const struct census *c = census;
+    const struct peer *p = peers_find(c->node, member);
+    MUTANT(health_trusts_all, return member == c->node->self || (p && p->reachable));
+    return p ? c->complete[p - c->node->peers.items] : member == c->node->self && c->self_complete;
+}
+
+void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
+{
+    uint32_t seen = health_problems(n, n->self), homes = n->ring->homes;
+    struct census census = {.node = n, .self_complete = !(seen & PROBLEMS_INCOMPLETE)};
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        uint32_t problems = health_problems(n, n->peers.items[i].id);
+        census.complete[i] = n->peers.items[i].reachable && !(problems & PROBLEMS_INCOMPLETE);
+        seen |= problems;
+    }
+    memset(copies, 0, (REPLICAS_MAX + 1) * sizeof *copies);
+    for (uint32_t p = 0; p < n->partitions; p++)
+        copies[standin_copies(n, p, is_complete, &census)]++;
+    /* Until the audit is over, any partition may have a row that one of its replicas lacks. The counts are left alone
+     * while re-replication is under way, because they then show its progress. */
+    for (uint32_t k = 2; k <= homes && (seen & PROBLEM_VERIFYING); k++) {
+        if (copies[k] != n->partitions)
+            continue;
+        copies[k - 1] = copies[k];
+        copies[k] = 0;
+    }
+}

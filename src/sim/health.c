@@ -1,0 +1,174 @@
+#include "sim/health.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "sim/internal.h"
+#include "sim/rings.h"
+
+#define LOOK_US   UINT64_C(500000)
+#define NOTICE_US UINT64_C(2000000) /* Damage is found, and the members are told, within this time. */
+#define GRACE_US  UINT64_C(5000000)
+
+struct young_write {
+    struct list link;
+    uint64_t acknowledged_us;
+    struct stamp stamp;
+    struct buf key;
+};
+
+struct health_judge {
+    struct sim *sim;
+    struct sim_timer timer;
+    struct list young;    /* Writes that are not yet five seconds old, oldest first. */
+    struct table vouched; /* By key: the newest timestamp among the older writes. */
+    struct table lost;    /* By key: when a disk last lost the row, in `bytes`. */
+    uint64_t torn_us;     /* When blocks of a disk last became unreadable. */
+    char verdict[400];
+};
+
+/* What one node reports, and which processes it takes to be down. */
+struct report {
+    uint32_t node, replicas, least;
+    bool down[SIM_NODES_MAX + 1];
+    uint32_t wiped; /* Members that it takes to be up, though their disks are gone. */
+};
+
+static void forget(struct young_write *w)
+{
+    list_remove(&w->link);
+    buf_deinit(&w->key);
+    free(w);
+}
+
+static void let_writes_age(struct health_judge *j)
+{
+    list_each_safe (it, &j->young) {
+        struct young_write *w = container_of(it, struct young_write, link);
+        if (j->sim->now_us <= w->acknowledged_us + GRACE_US)
+            return;
+        struct record *r = table_find_or_add(&j->vouched, 0, buf_bytes(&w->key));
+        if (stamp_cmp(w->stamp, r->stamp) > 0)
+            r->stamp = w->stamp;
+        forget(w);
+    }
+}
+
+static bool take_report(struct sim *s, uint32_t node, struct report *out)
+{
+    const struct node *n = sim_node(s, node);
+    if (!n || sim_paused(s, node) || !node_serving(n))
+        return false;
+    const struct ring *ring = node_ring(n);
+    *out = (struct report){.node = node, .replicas = ring->homes, .least = sim_look_least_copies(n)};
+    for (uint32_t i = 0; i < ring->value.member_count; i++) {
+        uint32_t member = ring->value.members[i].id, process = sim_ring_process(s, ring, member);
+        bool down = sim_look_sees(n, member) >= MEMBER_DEAD;
+        out->down[process] = down;
+        out->wiped += !process && !down;
+    }
+    return true;
+}
+
+/* A node needs a moment to notice that its disk has lost a row, and purged tombstones are meant to be gone. */
+static bool is_exempt(const struct health_judge *j, const struct record *write)
+{
+    const struct record *loss = table_find(&j->lost, 0, write->at.key);
+    const struct witness *witness = j->sim->config.witness;
+    return (loss && j->sim->now_us < loss->bytes + GRACE_US) ||
+           (witness && witness_may_be_purged(witness, write->at.key, write->stamp));
+}
+
+static void judge_write(struct health_judge *j, const struct record *write, const struct report *reports,
+                        uint32_t count)
+{
+    struct sim *s = j->sim;
+    bool holds[SIM_NODES_MAX + 1];
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct row *row = sim_store_row(sim_store(s, i), write->at.key);
+        holds[i] = row && stamp_cmp(row->stamp, write->stamp) >= 0;
+        holds[i] |= s->now_us < j->torn_us + NOTICE_US && sim_torn(s, i, write->at.key);
+    }
+    for (const struct report *r = reports; r < reports + count; r++) {
+        uint32_t disks = 0;
+        for (uint32_t i = 1; i <= s->config.nodes; i++)
+            disks += holds[i] && !r->down[i];
+        /* While health fails, the audit is still to come, and a node that died may have taken a hint with it. */
+        uint32_t excused = r->wiped + (r->least < r->replicas);
+        /* A write that only dead nodes hold is beyond what any living node can know. */
+        if (disks == 0 || disks + excused >= r->least || is_exempt(j, write))
+            continue;
+        (void)snprintf(
+            j->verdict, sizeof j->verdict,
+            "%.6f: node %u reports %u replicas of every key, but an acknowledged write of %.*s is on %u "
+            "disks",
+            (double)s->now_us / 1e6, r->node, r->least, (int)write->at.key.len,
+            (const char *)write->at.key.data, disks);
+        sim_say(s, 0, "%s", j->verdict);
+        return;
+    }
+}
+
+static void look(struct sim *s, struct sim_timer *t)
+{
+    struct health_judge *j = container_of(t, struct health_judge, timer);
+    struct report *reports = sim_must(calloc(s->config.nodes, sizeof *reports));
+    uint32_t count = 0;
+    let_writes_age(j);
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        count += take_report(s, i, &reports[count]);
+    for (size_t i = 0; i < j->vouched.count && !j->verdict[0]; i++)
+        judge_write(j, &j->vouched.records[i], reports, count);
+    free(reports);
+    sim_schedule(s, t, s->now_us + LOOK_US);
+}
+
+struct health_judge *health_judge_create(struct sim *s)
+{
+    struct health_judge *j = sim_must(calloc(1, sizeof *j));
+    j->sim = s;
+    j->timer = (struct sim_timer){.fire = look, .embedded = true};
+    list_init(&j->young);
+    sim_schedule(s, &j->timer, s->now_us + LOOK_US);
+    return j;
+}
+
+void health_judge_destroy(struct health_judge *j)
+{
+    if (!j)
+        return;
+    sim_cancel(j->sim, &j->timer);
+    list_each_safe (it, &j->young)
+        forget(container_of(it, struct young_write, link));
+    table_deinit(&j->vouched);
+    table_deinit(&j->lost);
+    free(j);
+}
+
+void health_judge_acknowledged(struct health_judge *j, struct bytes key, struct stamp stamp)
+{
+    if (!j)
+        return;
+    struct young_write *w = sim_must(calloc(1, sizeof *w));
+    w->acknowledged_us = j->sim->now_us;
+    w->stamp = stamp;
+    KV_ASSERT(buf_set(&w->key, key) == KV_OK);
+    list_push_back(&j->young, &w->link);
+}
+
+void health_judge_lost(struct health_judge *j, struct bytes key)
+{
+    if (j)
+        table_find_or_add(&j->lost, 0, key)->bytes = j->sim->now_us;
+}
+
+void health_judge_torn(struct health_judge *j)
+{
+    if (j)
+        j->torn_us = j->sim->now_us;
+}
+
+const char *health_judge_verdict(const struct health_judge *j)
+{
+    return j && j->verdict[0] ? j->verdict : NULL;
+}

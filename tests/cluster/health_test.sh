@@ -1,0 +1,54 @@
+#!/usr/bin/env bash
+# kvcli health, health --ok-to-stop and /readyz while nodes hang, fail and return.
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+. "$(dirname "$0")/lib.sh"
+
+export KVD_ARGS="--copies-after 1"
+up health
+readyz() { curl -s -m 10 -w '%{http_code}' "http://127.0.0.1:$(http_port "$1")/readyz"; }
+has_locally() { [ "$(kvcli --via "$1" get --local "$2")" = "$3" ]; }
+
+soon_exits "a new cluster is healthy" 0 '^every key has 3 replicas: any 2 nodes may die, and nothing is lost$' kvcli health
+soon_exits "one node can be stopped" 0 '^n1 can be stopped' kvcli health --ok-to-stop n1
+exits "two nodes cannot" 5 '^n1, n2 cannot be stopped: [0-9]+ of 4096 partitions would have no quorum' \
+    kvcli health --ok-to-stop n1 n2
+exits "a misspelt name is refused" 2 "no node named 'm1'" kvcli health --ok-to-stop m1
+exits "so is an empty name" 2 "no node named ''" kvcli health --ok-to-stop ''
+soon_exits "the gateway is ready" 0 '^ready.200$' readyz 1
+
+must cluster pause 5
+exits "a node that has just hung is noticed at once" 5 'n5 is (not responding|suspected|down)' \
+    kvcli --via n1 --timeout 3000 health --ok-to-stop n1
+must cluster kill 5
+
+for i in $(seq 100); do
+    key=count/$i
+    [[ $(kvcli where "$key" | grep '^homes') == *n5* ]] && break
+done
+stand_in=$(kvcli where "$key" | awk '$1 == "fallbacks" { print $2 }')
+soon_exits "re-replication restores health" 0 '^n5 is down; re-replication is complete' kvcli health
+exits "but no second node can be stopped" 5 '"ok_to_stop": ?false.*n5 is down' kvcli --json health --ok-to-stop n1
+soon_exits "the dead node itself can" 0 '^n5 can be stopped' kvcli health --ok-to-stop n5
+must kvcli add "$key" 100
+has_hint() { [ "$(stat_of "${stand_in#n}" hints_waiting)" -gt 0 ]; }
+soon "a conditional write leaves a hint on the temporary replica" 30 has_hint
+check "which has the value" has_locally "$stand_in" "$key" 100
+
+must cluster start 5
+soon "the cluster is healthy after the node has returned" 60 kvcli health
+check "and the node has the value" has_locally n5 "$key" 100
+
+must kvcli fault skew 5000 --to n3
+soon_exits "a wrong clock is a warning" 0 'nothing is lost\. Warning: n3 has a clock that differs' kvcli --via n1 health
+soon_exits "status shows it" 0 'n3 has a clock that differs' kvcli --via n1 status
+soon_exits "so does JSON" 0 '"node": ?"n3", ?"problem": ?"clock_skew"' kvcli --via n1 --json health
+soon_exits "so does the dashboard" 0 'n3.has.a.clock' kvcli top --once
+soon_exits "so do the metrics" 0 'gureum_node_members_clock_skew\{node="n1"\} 1' \
+    curl -s "http://127.0.0.1:$(http_port 1)/metrics"
+
+must cluster kill 2 3 4 5
+soon_exits "one node of five is not ready" 0 '^not ready: reads need 2 nodes, and n1 reaches only 1.503$' readyz 1
+soon_exits "although it is alive" 0 '^ok$' curl -s "http://127.0.0.1:$(http_port 1)/healthz"
+must cluster start 2
+soon_exits "two nodes are" 0 '^ready.200$' readyz 1
+done_testing
