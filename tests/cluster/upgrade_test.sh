@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster of the release before becomes one of today, node by node and under load, in the middle of a join, while its old
+# A cluster of 0.3.0 becomes one of today, node by node and under load, in the middle of a join, while its old
 # kvcli and today's are used side by side.
 # modes: release
 # long
@@ -7,7 +7,7 @@
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-RELEASE=${KV_RELEASE:-f693ebd} # make test-long tries the first one too
+RELEASE=${KV_RELEASE:-28698f5} # make test-long also upgrades from 0.2.0 and 0.1.0
 if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
     skip "from the release to today" "its commit $RELEASE is not in this clone's history"
     done_testing
@@ -56,6 +56,10 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
+    if [ "$RELEASE" = 28698f5 ]; then
+        equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
+        continue
+    fi
     [ "$i" = 6 ] || soon_exits "the change says what it waits for" 0 ': join n6 .*\(waits until these nodes run 0.3.0 or later:.* n6\)' new --via n1 status
     [ "$i" = 6 ] || soon_exits "and what becomes of members that stay away does, too" 0 'no member is evicted until .*n6 (is|are) upgraded' new --via n1 status
 done
