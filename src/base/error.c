@@ -20,5 +20,5 @@ const char *kv_error_text(int code)
         KV_ERROR_TABLE(KV_ERROR_TEXT)
 #undef KV_ERROR_TEXT
     }
-    return "an error without a name";
+    return "unknown error";
 }

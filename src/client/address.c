@@ -75,7 +75,7 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
     if (!there && known) {
         there = p;
         if (p->state == NODE_DIALLING || p->state == NODE_GREETED)
-            client_node_drop(c, now_us, p, "it has moved");
+            client_node_drop(c, now_us, p, "its address changed");
         p->addr = s->addr;
         addr_format(&p->addr, p->addr_text);
     } else if (!there && client_node_add(c, &s->addr, &there) != KV_OK) {

@@ -20,7 +20,7 @@ int kv_connect(const struct kv_options *options, struct kv **out)
         return kv_refuse(KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     if (uv_loop_init(&b->loop) != 0) {
         free(b);
-        return kv_refuse(KV_E_NO_MEMORY, "no more loops can be made: out of memory or of file descriptors");
+        return kv_refuse(KV_E_NO_MEMORY, "cannot create an event loop: out of memory or file descriptors");
     }
     int rc = kv_open(&b->loop, options, out);
     if (rc) {
@@ -114,13 +114,13 @@ static void on_page(const struct kv_scan_page *page, void *arg)
 static int may_wait(const struct kv *kv)
 {
     if (!kv)
-        return kv_refuse(KV_E_INVALID, "there is no handle: it is NULL");
+        return kv_refuse(KV_E_INVALID, "the handle is NULL");
     if (!kv->blocking)
         return kv_refuse(
             KV_E_INVALID,
-            "a handle of kv_open does not wait: make the call without _wait, or take kv_connect");
+            "a handle from kv_open cannot wait: call the function without _wait, or use kv_connect");
     if (inside_callback(kv))
-        return kv_refuse(KV_E_INVALID, "a callback cannot wait: make the call without _wait");
+        return kv_refuse(KV_E_INVALID, "a callback cannot wait: call the function without _wait");
     return KV_OK;
 }
 

@@ -269,7 +269,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
         return;
     }
     if (p->state != NODE_READY || foreign(c, m)) {
-        client_node_drop(c, now_us, p, "speaks out of turn, or for another cluster");
+        client_node_drop(c, now_us, p, "it sent an unexpected message, or belongs to another cluster");
         return;
     }
     client_clock_receive(&c->clock, m->hlc);
@@ -286,7 +286,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
     case MSG_WRITE_ACK:
     case MSG_READ_REPLY: client_homes_answer(c, now_us, p, m); break;
     case MSG_FOLLOWED: client_follow_told(c, now_us, p, m); break;
-    default: client_node_drop(c, now_us, p, "says what no client is told"); return;
+    default: client_node_drop(c, now_us, p, "it sent a message that is meant for nodes"); return;
     }
     client_ring_heard(c, now_us, p, m->ring_epoch);
     client_address_look(c, now_us);

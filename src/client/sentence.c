@@ -48,7 +48,7 @@ const char *client_full_disks(struct client *c, struct client_request *r, const 
 
 const char *client_counted(struct client *c, struct client_request *r, const struct msg_response *m)
 {
-    const char *nodes = r->flags & KV_STRICT ? "homes" : "nodes";
+    const char *nodes = r->flags & KV_STRICT ? "replicas" : "nodes";
     if (m->trace_count == 0 || m->needed == 0)
         return NULL;
     const char *there = name_all(c, r, m, TRACE_ASK), *away = name_all(c, r, m, TRACE_SKIP);
@@ -71,20 +71,20 @@ static const char *unavailable(struct client_request *r)
     case KV_OK:
     case KV_E_TIMEOUT: /* of a write, before anything could be written */
         return r->round == ROUND_STAMP
-                   ? "too few of its homes have said in time what they hold; nothing was written"
+                   ? "too few replicas reported the key's version in time; nothing was written"
                    : "no answer in time; nothing was written";
     case KV_E_NOT_COORDINATOR: return kv_error_text(KV_E_UNAVAILABLE);
     case KV_E_UNAVAILABLE:
         if (r->done.op == CLIENT_SCAN)
-            return "too few nodes can be reached to know all keys";
+            return "too few nodes can be reached to list all keys";
         if (r->counted)
             return arena_printf(&r->arena, "%s%s", r->counted, last->asked ? undone : "; nothing was tried");
         if (last->asked == 0)
             return kv_error_text(KV_E_UNAVAILABLE);
-        return arena_printf(&r->arena, "too few of the nodes that were asked have answered%s", undone);
+        return arena_printf(&r->arena, "too few of the contacted nodes answered%s", undone);
     default:
-        return arena_printf(&r->arena, "asked in vain, %s last: %s%s", client_node_name(last->node),
-                            kv_error_text(last->status), undone);
+        return arena_printf(&r->arena, "every attempt failed; %s answered last: %s%s",
+                            client_node_name(last->node), kv_error_text(last->status), undone);
     }
 }
 
@@ -142,7 +142,7 @@ const char *client_sentence(struct client *c, struct client_request *r, int stat
     if (status == KV_E_INVALID && r->via && !r->via_node)
         return arena_printf(&r->arena, "no node is named %s", r->via_name);
     if (status == KV_E_NOT_COORDINATOR && c->hub)
-        return arena_printf(&r->arena, "the topology is %s: the hub, %s at %s, answers that",
+        return arena_printf(&r->arena, "the topology is %s: send this request to the hub, %s at %s",
                             topology_name(c->topology), client_node_name(c->hub), c->hub->addr_text);
     bool silent = (r->refusal.status == KV_OK || r->refusal.node != c->hub) && !r->unanswered;
     if (status == KV_E_UNAVAILABLE && silent && client_needs_hub(c, r))
@@ -155,11 +155,12 @@ const char *client_sentence(struct client *c, struct client_request *r, int stat
     bool counted = r->refusal.status == KV_E_TIMEOUT || r->refusal.status == KV_E_UNAVAILABLE;
     if (status == KV_E_TIMEOUT && r->counted && counted)
         return client_is_write(r)
-                   ? arena_printf(&r->arena, "%s; the outcome is unknown and it may still be applied",
+                   ? arena_printf(&r->arena, "%s; the outcome is unknown: the write may still be applied",
                                   r->counted)
                    : arena_printf(&r->arena, "no answer in time: %s", r->counted);
     if (status == KV_E_OVERLOADED && r->counted)
-        return arena_printf(&r->arena, "the disk of %s is full; deletes go on, and make room", r->counted);
+        return arena_printf(&r->arena, "the disk of %s is full; deletes still work and free space",
+                            r->counted);
     bool connection = status == KV_E_NO_NODE || status == KV_E_WRONG_CLUSTER || status == KV_E_VERSION;
     const char *why = connection ? reasons(c, r, status) : "";
     if (!*why)

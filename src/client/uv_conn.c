@@ -180,7 +180,7 @@ static void secured(struct stream *stream)
     if (stream->all->tls->peer(stream->tls)->role == IDENTITY_MEMBER)
         use(conn_of(stream));
     else
-        lost(conn_of(stream), "its certificate is not that of a node");
+        lost(conn_of(stream), "its certificate is not a node certificate");
 }
 
 static void received(struct stream *stream, struct bytes plain)
@@ -199,8 +199,8 @@ static void received(struct stream *stream, struct bytes plain)
     if (rc) {
         kv_log_line(kv, "node=%s event=bad_frame error=%s", client_node_label(kv->core, c->node),
                     kv_error_word(rc));
-        lost(c, rc == KV_E_VERSION ? "it speaks another protocol, or another version of ours"
-                                   : "it sent bytes that are no message");
+        lost(c, rc == KV_E_VERSION ? "it uses another protocol or protocol version"
+                                   : "it sent a malformed message");
     } else if (c->in.header_have > 0) {
         client_heard(kv->core, kv_now_us(), c->node);
         kv_effects(kv);
@@ -269,7 +269,7 @@ void kv_conn_reach(struct kv *kv, uint32_t node)
     bool was = c->cut;
     c->cut = !kv_reaches(kv, &c->addr);
     if (was && !c->cut)
-        lost(c, "the line was cut");
+        lost(c, "an injected fault blocks the connection");
 }
 
 /* ---- connecting ---- */

@@ -341,7 +341,7 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     const struct kv_options defaults = {0};
     options = options ? options : &defaults;
     if (!loop || !out)
-        return kv_refuse(KV_E_INVALID, "kv_open needs a loop, and a place for the handle");
+        return kv_refuse(KV_E_INVALID, "kv_open needs a loop and an output pointer");
     int rc = KV_E_NO_MEMORY;
     struct kv *kv = calloc(1, sizeof *kv);
     if (!kv)
@@ -388,7 +388,8 @@ int kv_add_nodes(struct kv *kv, const char *nodes)
         return kv_refuse_inherited();
     int rc = client_add_nodes(kv->core, kv_now_us(), nodes);
     kv_effects(kv);
-    return rc ? kv_refuse(rc, rc == KV_E_INVALID ? "nodes are HOST:PORT,..." : kv_error_text(rc)) : KV_OK;
+    return rc ? kv_refuse(rc, rc == KV_E_INVALID ? "nodes must be a list of HOST:PORT" : kv_error_text(rc))
+              : KV_OK;
 }
 
 /* ---- requests ---- */
@@ -396,7 +397,7 @@ int kv_add_nodes(struct kv *kv, const char *nodes)
 static int submit(struct kv *kv, const struct client_order *order)
 {
     if (!kv)
-        return kv_refuse(KV_E_INVALID, "there is no handle: it is NULL");
+        return kv_refuse(KV_E_INVALID, "the handle is NULL");
     if (kv_inherited(kv))
         return kv_refuse_inherited();
     int rc = client_submit(kv->core, kv_now_us(), order);

@@ -7,7 +7,7 @@
 
 int kv_use_keys(struct kv *kv, const char *dir)
 {
-    char error[TLS_ERROR_MAX] = "kv_use_keys needs a handle and a folder";
+    char error[TLS_ERROR_MAX] = "kv_use_keys needs a handle and a directory";
     struct tls_keys *keys;
     int rc = kv && dir ? tls_keys_load(dir, &keys, error) : KV_E_INVALID;
     if (rc != KV_OK)

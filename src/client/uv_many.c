@@ -183,7 +183,7 @@ static int begin(struct many *m, const struct kv_key *keys, uint32_t count)
 
 static int refuse_keys(void)
 {
-    return kv_refuse(KV_E_INVALID, "it needs a handle, and from 1 to 65536 keys");
+    return kv_refuse(KV_E_INVALID, "the call needs a handle and 1 to 65536 keys");
 }
 
 int kv_get_many(struct kv *kv, const struct kv_key *keys, uint32_t count, const struct kv_request *request,

@@ -43,7 +43,7 @@ int kv_reach(struct kv *kv, const char *nodes)
         return kv_refuse_inherited();
     int rc = !kv ? KV_E_INVALID : nodes ? parse_list(nodes, &list, &count) : KV_OK;
     if (rc != KV_OK)
-        return kv_refuse(rc, rc == KV_E_INVALID ? "not all of these are HOST:PORT" : kv_error_text(rc));
+        return kv_refuse(rc, rc == KV_E_INVALID ? "every address must be HOST:PORT" : kv_error_text(rc));
     free(kv->reach);
     kv->reach = list;
     kv->reach_count = count;

@@ -30,7 +30,7 @@ static bool bad_node(const char *list, char *out, size_t size)
         while (len && at[len - 1] == ' ')
             len--;
         if (!address_ok(at, len)) {
-            SAY("nodes: '%.*s' is no HOST:PORT", (int)(len < 128 ? len : 128), at);
+            SAY("nodes: '%.*s' is not HOST:PORT", (int)(len < 128 ? len : 128), at);
             return true;
         }
         at = comma ? comma + 1 : NULL;
@@ -49,11 +49,11 @@ void client_options_why(const struct kv_options *o, int status, char *out, size_
     if (status != KV_E_INVALID)
         return;
     if (o->r > REPLICAS_MAX || o->w > REPLICAS_MAX)
-        SAY("r and w are %u at most", REPLICAS_MAX);
+        SAY("r and w must be at most %u", REPLICAS_MAX);
     else if (o->cluster && !name_ok(o->cluster))
-        SAY("cluster: '%.128s' is no name", o->cluster);
+        SAY("cluster: '%.128s' is not a valid name", o->cluster);
     else if (o->via && !via_ok(o->via))
-        SAY("via: '%.128s' is neither HOST:PORT nor a name", o->via);
+        SAY("via: '%.128s' is neither HOST:PORT nor a node name", o->via);
     else if (o->nodes)
         (void)bad_node(o->nodes, out, size);
 }
@@ -64,9 +64,9 @@ static void too_large(const struct client_order *o, char *out, size_t size)
 {
     size_t key = o->key.len > KEY_MAX_BYTES ? o->key.len : o->after.key_len;
     if (key > KEY_MAX_BYTES)
-        SAY("a key has %u bytes at most, not %zu", KEY_MAX_BYTES, key);
+        SAY("the key has %zu bytes; the limit is %u", key, KEY_MAX_BYTES);
     else
-        SAY("a value has %u bytes at most, not %zu", VALUE_MAX_CEILING_BYTES, o->value.len);
+        SAY("the value has %zu bytes; the limit is %u", o->value.len, VALUE_MAX_CEILING_BYTES);
 }
 
 static void invalid(const struct client *c, const struct client_order *o, char *out, size_t size)
@@ -76,24 +76,24 @@ static void invalid(const struct client *c, const struct client_order *o, char *
     bool needs_key = o->op == CLIENT_GET || o->op == CLIENT_PUT || o->op == CLIENT_DEL ||
                      o->op == CLIENT_UPDATE || o->op == CLIENT_WHERE;
     if (needs_key && o->key.len == 0)
-        SAY("the key is empty; it has at least one byte");
+        SAY("the key is empty; a key needs at least one byte");
     else if ((o->key.len && !o->key.data) || (o->value.len && !o->value.data) ||
              (o->after.key_len && !o->after.key))
         SAY("a key or value is NULL, but its length is not 0");
     else if (o->op == CLIENT_CHANGE)
-        SAY("the change names no member, or it has no such kind, weight or zone");
+        SAY("the ring change has an invalid name, kind, weight or zone");
     else if (o->op == CLIENT_UPDATE && !o->update)
-        SAY("there is no update: it is NULL");
+        SAY("the update is NULL");
     else if (o->op == CLIENT_UPDATE && (o->update->ttl_ms <= most || o->update->ttl_ms == KV_TTL_KEEP))
-        SAY("the update has no such condition, or no such thing to do");
+        SAY("the update has an invalid condition or operation");
     else if (q->ttl_ms > most || o->op == CLIENT_UPDATE)
-        SAY("ttl_ms is %llu at most", (unsigned long long)most);
+        SAY("ttl_ms must be at most %llu", (unsigned long long)most);
     else if ((q->flags & KV_STRICT) && (q->flags & KV_SLOPPY))
-        SAY("a request is strict or sloppy, not both");
+        SAY("KV_STRICT and KV_SLOPPY cannot be combined");
     else if (q->via && !via_ok(q->via))
-        SAY("via: '%.128s' is neither HOST:PORT nor a name", q->via);
+        SAY("via: '%.128s' is neither HOST:PORT nor a node name", q->via);
     else if (q->r || q->w)
-        SAY("R or W is above the number of replicas, %u",
+        SAY("R or W is above the replication factor, %u",
             c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX);
 }
 
@@ -108,9 +108,9 @@ void client_order_why(const struct client *c, const struct client_order *o, int 
     else if (status == KV_E_CLOSED)
         SAY("the handle is closed");
     else if (status == KV_E_OVERLOADED && c->pending >= KV_REQUESTS_MAX)
-        SAY("%u requests of this handle are not answered yet; it takes no more", c->pending);
+        SAY("the handle has %u pending requests, which is its limit; wait for answers", c->pending);
     else if (status == KV_E_OVERLOADED)
-        SAY("keys and values of requests not answered yet take %zu MiB; the handle takes no more",
+        SAY("pending requests hold %zu MiB, which is the limit of a handle; wait for answers",
             c->pending_bytes >> 20);
 }
 
@@ -132,7 +132,7 @@ static const char *not_let_in(struct client *c, struct client_request *r)
         if (text)
             return arena_printf(&r->arena, "%s", text + 2);
     }
-    return "the role or the prefix of this key's certificate does not allow that";
+    return "the role or key prefix in the TLS certificate does not permit this request";
 }
 
 const char *client_end_why(struct client *c, struct client_request *r, int status)
@@ -140,27 +140,27 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
     uint32_t replicas = c->ring_value.replicas, members = c->ring_value.member_count;
     const struct client_node *last = r->refusal.node;
     if (c->closed && status == KV_E_TIMEOUT)
-        return "the handle was closed before the answer came; the outcome is unknown and it may still be "
+        return "the handle was closed before the answer came; the outcome is unknown: the write may still be "
                "applied";
     if (status == KV_E_TIMEOUT && is_question(r) && !r->counted)
         return "no answer in time";
     if (status == KV_E_TOO_LARGE && last && r->row.raw_size > last->value_max_bytes)
-        return arena_printf(&r->arena, "the value has %u bytes; %s takes %u at most (kvd --value-max)",
+        return arena_printf(&r->arena, "the value has %u bytes; %s accepts at most %u (kvd --value-max)",
                             r->row.raw_size, client_node_name(last), last->value_max_bytes);
     if (status == KV_E_INVALID && client_is_update(r) && r->refusal.status == KV_OK)
         return r->update.what == UPDATE_ADD
-                   ? "what is there is no whole number, or the sum is none of 64 bits; nothing was changed"
-                   : "what is there was put compressed, and the nodes are of a release that cannot append to "
-                     "it";
+                   ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"
+                   : "the value is stored compressed, and appending to it needs nodes of 0.3.0 or later";
     if (status == KV_E_NOT_PERMITTED && r->done.op != CLIENT_FAULT)
         return not_let_in(c, r);
     if (status != KV_E_INVALID || r->refusal.status != KV_E_INVALID)
         return NULL;
     replicas = replicas < members ? replicas : members;
     if (replicas && (r->r > replicas || r->w > replicas))
-        return arena_printf(&r->arena, "R or W is above the number of replicas, %u", replicas);
+        return arena_printf(&r->arena, "R or W is above the replication factor, %u", replicas);
     if (client_is_write(r))
-        return arena_printf(&r->arena, "%s refused its stamp, which is too far ahead of the nodes' clocks",
+        return arena_printf(&r->arena,
+                            "%s refused the write, whose timestamp is too far ahead of the nodes' clocks",
                             client_node_name(last));
     return NULL;
 }

@@ -59,7 +59,7 @@ must cluster down
 
 up three --nodes 3 --sync none
 must kvcli put still/1 mine
-exits "restore into a cluster of three" 0 '^[0-9]+ restored, 1 kept as they are there, 0 expired, 0 failed' kvcli restore "$backup"
+exits "restore into a cluster of three" 0 '^[0-9]+ restored, 1 already present, 0 expired, 0 failed' kvcli restore "$backup"
 equals "a key that exists is kept" mine "$(kvcli get still/1)"
 sed 1d "$TMP/still.tsv" >"$TMP/others.tsv"
 exits "every other is there, with its newest value" 0 "^$((KEYS - 1)) equal, 0 different or failed, 0 missing" kvcli check "$TMP/others.tsv"

@@ -72,7 +72,7 @@ must cluster wait alive 2
 exits "resume of what runs" 0 '^n2 is not paused.?$' cluster resume 2
 exits "kill" 0 '^killed n2 n3.?$' cluster kill 2 3
 soon_exits "too few: which are needed, which are there" 3 \
-    '^kvcli: unavailable: 1 of 2 needed homes can be reached: n1; n[23] and n[23] cannot; nothing was tried.?$' kvcli --strict get key
+    '^kvcli: unavailable: 1 of 2 needed replicas can be reached: n1; n[23] and n[23] cannot; nothing was tried.?$' kvcli --strict get key
 exits "start" 0 '^started n2 n3.?$' cluster start 2 3
 must cluster wait alive 2 3
 

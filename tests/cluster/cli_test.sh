@@ -44,23 +44,23 @@ wrong "a word missing" 'get: an argument is missing.*Usage: kvcli \[OPTIONS\] ge
 wrong "a word too many" "unexpected argument 'b'.*Usage: .* del KEY" del a b
 wrong "an option of another command" 'does not take' get a --ttl 3
 wrong "a quorum where none is" 'does not take -r' --strict status
-wrong "R that is none" "-r '9': a number from 1 to 7" -r 9 get a
-wrong "a timeout that is none" "--timeout 'soon': a number" --timeout soon get a
-wrong "a TTL that is none" "--ttl '0': a number" put a b --ttl 0
-wrong "nodes that are none" "nodes 'here' make no sense|'here'" -n here get a
+wrong "R that is none" "-r '9': expected a number from 1 to 7" -r 9 get a
+wrong "a timeout that is none" "--timeout 'soon': expected a number" --timeout soon get a
+wrong "a TTL that is none" "--ttl '0': expected a number" put a b --ttl 0
+wrong "nodes that are none" "invalid nodes 'here'" -n here get a
 wrong "a cursor that is none" "cursor 'zz'" scan --cursor zz
 wrong "a file that is not there" 'cannot read .*/no/such' put a @/no/such
 wrong "a file to load that is not there" 'cannot read /no/such' load /no/such
 wrong "a file to load that is a directory" 'cannot read /tmp: Is a directory' load /tmp
 wrong "a value from a directory" 'cannot read /tmp: Is a directory' put a @/tmp
-exits "an empty key" 6 'invalid: a key has 1 to 4096 bytes' kvcli get ''
-exits "one to explain" 6 'invalid: a key has 1 to 4096 bytes' kvcli explain get ''
-exits "a key that is too long" 6 'too_large: a key has 1 to 4096 bytes' kvcli put "$(printf '%4097s' x)" v
-wrong "explain of what has no story" 'explain get KEY, or explain put KEY VALUE; not .del.' explain del a
-exits "explain where no node is" 7 '^get k: no_node, no coordinator had a say, [0-9]+ us.*no node could be reached' \
+exits "an empty key" 6 'invalid: a key must have 1 to 4096 bytes' kvcli get ''
+exits "one to explain" 6 'invalid: a key must have 1 to 4096 bytes' kvcli explain get ''
+exits "a key that is too long" 6 'too_large: a key must have 1 to 4096 bytes' kvcli put "$(printf '%4097s' x)" v
+wrong "explain of what has no story" 'explain takes get or put, not .del.' explain del a
+exits "explain where no node is" 7 '^get k: no_node, no coordinator answered, [0-9]+ us.*no node could be reached' \
     kvcli -n 127.0.0.1:1 explain get k
-wrong "a fault that is none" "no fault 'crash'" fault crash
-wrong "a delay of nothing" 'how many ms' fault delay
+wrong "a fault that is none" "unknown fault 'crash'" fault crash
+wrong "a delay of nothing" 'needs a time in milliseconds' fault delay
 wrong "node without a word" 'node: an argument is missing.*Usage' node
 wrong "node with a word that is none" "unknown command 'node fly'.*Usage" node fly n1
 wrong "node leave of nobody" 'node leave takes: NAME' node leave
@@ -98,11 +98,11 @@ exits "kvd with a wrong address" 2 "--listen 'here' is not of the form HOST:PORT
 exits "kvd with wrong founders" 2 "'n1' is not of the form NAME=HOST:PORT" kvd --initial n1
 exits "kvd with nobody to join" 2 '--join: the list is empty' kvd --join ,
 exits "kvd with a wrong address to join" 2 "--join: 'there' is not of the form HOST:PORT" kvd --join there
-exits "kvd with a wrong rate" 2 "--transfer-rate '0': a number from 1 to" kvd --transfer-rate 0
+exits "kvd with a wrong rate" 2 "--transfer-rate '0': expected a number from 1 to" kvd --transfer-rate 0
 exits "kvd with a wrong name" 2 "--name 'a b'" kvd --name 'a b'
 exits "kvd with a wrong sync" 2 "--sync 'maybe': expected always, interval or none" kvd --sync maybe
 exits "kvd with a wrong scheduling" 2 "--scheduling 'fast': expected batch or normal" kvd --scheduling fast
-exits "kvd with a number too large" 2 "--replicas '8': a number from 1 to 7" kvd --replicas 8
+exits "kvd with a number too large" 2 "--replicas '8': expected a number from 1 to 7" kvd --replicas 8
 exits "kvd with a word too many" 2 "unexpected argument 'word'" kvd word
 exits "kvd: a skewed clock needs --lab" 2 'clock-skew needs --lab' \
     kvd --name n1 --data "$TMP/none" --listen 127.0.0.1:1 --clock-skew 5
@@ -220,7 +220,7 @@ exits "and of the ring's change" 0 '"epoch":1,"phase":"stable","queue":\[\],"hea
 exits "JSON of ring" 0 '^\{"ring_hash":"[0-9a-f]{16}",.*"partitions":4096,"replicas":3,"max_over_mean":1\.0,"members":\[\{"name":"n1"' kvcli --json ring
 exits "JSON of where" 0 '^\{"key":"k","token":"[0-9a-f]{16}","partition":[0-9]+,"homes":\["n[1-3]","n[1-3]","n[1-3]"\],"fallbacks":\[\],"moving":\[\]\}$' kvcli --json where k
 exits "JSON of stats" 0 '^\{"node":"n3",.*"hints_waiting":0' kvcli --json stats n3
-exits "JSON of explain" 0 '"trace":\[\{"at_us":[0-9]+,"by":"client","node":"n[1-3]","text":"client sends the request to n[1-3]","kind":"send"\},.*"text":"has its answer: ok"' kvcli --json explain get k
+exits "JSON of explain" 0 '"trace":\[\{"at_us":[0-9]+,"by":"client","node":"n[1-3]","text":"client sends the request to n[1-3]","kind":"send"\},.*"text":"decides: ok"' kvcli --json explain get k
 
 # For people.
 exits "status" 0 'cluster gureum, seen by n[1-3].*n3 +127.0.0.1:[0-9]+ .* alive +normal' kvcli status
@@ -238,7 +238,7 @@ exits "which has changed nothing" 0 'epoch 1:' kvcli ring
 exits "ring" 0 'ring [0-9a-f]{16}, epoch 1: 4096 partitions, 3 replicas;.busiest member 1.00 of the mean' kvcli ring
 exits "where" 0 'token +[0-9a-f]{16}.partition +[0-9]+.homes +n' kvcli where k
 exits "stats of a node" 0 'counters of n2.*rows_written +[0-9]+' kvcli stats n2
-exits "explain get" 0 "get k: ok, coordinated by n.*asks n.*answers ok, $stamp.*has its answer: ok.*2 of 2 needed" kvcli explain get k
+exits "explain get" 0 "get k: ok, coordinated by n.*asks n.*answers ok, $stamp.*decides: ok.*2 of 2 needed" kvcli explain get k
 exits "explain put" 0 'put k: ok, coordinated by n.*asks n.*answers ok' kvcli explain put k w
 equals "which has put it" w "$(kvcli get k)"
 exits "--via of a name that is none" 6 'invalid: no node is named n9' kvcli --via n9 get k
@@ -347,7 +347,7 @@ run kvcli <"$TMP/lines"
 equals "lines from a pipe are commands; the worst exit counts" '2 a value' "$status $out"
 matches "with their errors" "not found: no-such.*unknown command 'frob'" "$err"
 exits "quit quits" 1 '' kvcli get never
-exits "an open quote" 2 'open quote' kvcli <<<"get 'a"
+exits "an open quote" 2 'unclosed quote' kvcli <<<"get 'a"
 printf 'get "a key"\nstatus\nquit\n' >"$TMP/typed"
 matches "on a terminal there is a prompt" "Gureum. 'help' lists the commands.*kv> .*a value.*cluster gureum" \
     "$(TERM=dumb script -qec kvcli /dev/null <"$TMP/typed" 2>&1)"

@@ -37,7 +37,7 @@ equals "there is no such name" NXDOMAIN "$(status_of "$(dns_port 1)" no.example.
 equals "nor is it asked elsewhere" REFUSED "$(status_of "$(dns_port 1)" example.net)"
 sed 's/10.0.0.7/10.0.0/' "$TMP/zone" >"$TMP/wrong"
 exits "a wrong line is named, and nothing stored" 6 'wrong:6: .*10\.0\.0.*nothing was stored' kvcli dns import "$TMP/wrong"
-exits "what would hide another record is refused" 5 'a CNAME stands alone' kvcli dns add shop.example.lab A 10.0.0.9
+exits "what would hide another record is refused" 5 'a CNAME cannot coexist' kvcli dns add shop.example.lab A 10.0.0.9
 must kvcli dns export example.lab
 kvcli dns export example.lab >"$TMP/again"
 exits "an exported zone is the same" 0 'example.lab: 6 records, 0 of them new, 0 removed' kvcli dns import "$TMP/again"

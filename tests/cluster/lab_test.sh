@@ -29,7 +29,7 @@ equals "at first there are no faults" '' "$(kvcli fault list)"
 
 takes "a get without faults" 0 40000 get key
 must kvcli fault delay 100
-matches "the list shows it, in every node" 'n1: delay 100 ms, 100 % of what comes from any.*n5: delay 100 ms' "$(kvcli fault list)"
+matches "the list shows it, in every node" 'n1: delay 100 ms, 100 % of messages from any.*n5: delay 100 ms' "$(kvcli fault list)"
 takes "with 100 ms of delay between nodes, a get, there and back" 195000 400000 --via "$home" get key
 takes "and a put" 195000 400000 --via "$home" put key value2
 between "messages were counted as delayed" 10 "$(sum_of faults_delayed)" 1000000
@@ -92,7 +92,7 @@ matches "nothing acknowledged is lost" ' acknowledged: 0 lost' "$out"
 # n5 hears nobody, and nobody hears n5.
 must kvcli fault drop --to n5
 must kvcli fault drop --from n5
-exits "the list shows which way" 0 'n1: drop 100 % of what comes from n5' kvcli fault list
+exits "the list shows which way" 0 'n1: drop 100 % of messages from n5' kvcli fault list
 seen_dead() { # by each of the four
     local i
     for i in 1 2 3 4; do
@@ -112,7 +112,7 @@ equals "also through the one that was cut off" cut "$(kvcli --via n5 get during)
 
 before=$(stat_of 2 faults_dropped)
 must kvcli fault drop --from n1 --to n2
-exits "one pair is one rule" 0 '^n2: drop 100 % of what comes from n1.?$' kvcli fault list
+exits "one pair is one rule" 0 '^n2: drop 100 % of messages from n1.?$' kvcli fault list
 exits "which is in n2 only" 0 '"node":"n2","fault":"drop","from":"n1","percent":100' kvcli --json fault list
 for i in 1 2 3 4 5; do
     for ((k = 0; k < 20; k++)); do kvcli --via "n$i" put "pair$i-$k" v >/dev/null 2>&1 || echo "n$i pair$i-$k"; done
@@ -124,8 +124,8 @@ equals "cleared" '' "$(kvcli fault list)"
 
 # ---- mistakes ----
 
-exits "a node that is none" 2 '--from n9: no member has this name' kvcli fault drop --from n9
-exits "a percentage that is none" 2 "--percent '101': a number from 0 to 100" kvcli fault drop --percent 101
+exits "a node that is none" 2 "--from 'n9': no node has this name" kvcli fault drop --from n9
+exits "a percentage that is none" 2 "--percent '101': expected a number from 0 to 100" kvcli fault drop --percent 101
 exits "a delay that is too long" 6 'invalid' kvcli fault delay 60001
 check "the cluster is whole" cluster wait alive 1 2 3 4 5
 

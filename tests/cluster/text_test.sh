@@ -163,7 +163,7 @@ equals "and the rest of standard input is a value" $'x\n\ny' "$(kvcli get k)"
 for encoding in UTF-8 UTF-16LE UTF-16BE; do
     for mark in '\ufeff' ''; do
         printf "$mark"'\r\nname = n1\r\nweight = none\r\n' | iconv -f UTF-8 -t $encoding >"$TMP/kvd.conf"
-        exits "a settings file of Windows, in $encoding${mark:+ with its mark}" 2 "^kvd: --weight 'none': a number" kvd --config "$TMP/kvd.conf"
+        exits "a settings file of Windows, in $encoding${mark:+ with its mark}" 2 "^kvd: --weight 'none': expected a number" kvd --config "$TMP/kvd.conf"
     done
 done
 printf 'users = ${HERE}/users\nhttp = none\n' >"$TMP/gate.conf"

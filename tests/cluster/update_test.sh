@@ -15,9 +15,9 @@ absent() { ! kvcli get "$1"; }
 
 exits "nothing and 5 are 5" 0 '^5$' kvcli add visitors 5
 exits "and -7 are -2" 0 '^-2$' kvcli add visitors -7
-exits "a word is no number" 2 'no whole number' kvcli add visitors many
+exits "a word is no number" 2 'not a 64-bit integer' kvcli add visitors many
 must kvcli put word hello
-exits "nor can be added to" 6 'no whole number' kvcli add word 1
+exits "nor can be added to" 6 'not an integer' kvcli add word 1
 exits "what is there is not created" 5 'condition' kvcli put word other --if-absent
 equals "and stays" hello "$(kvcli get word)"
 replaced() { # a home that is very slow may cost the value another stamp in between

@@ -207,7 +207,7 @@ static void nothing_where_something_is_expected(void **state)
     assert_int_equal(kv_add_nodes(NULL, "127.0.0.1:2"), KV_E_INVALID);
     assert_int_equal(kv_get(NULL, "k", 1, NULL, NULL, NULL), KV_E_INVALID);
     assert_int_equal(kv_get_wait(NULL, "k", 1, NULL, &r), KV_E_INVALID);
-    assert_string_equal(r.message, "there is no handle: it is NULL");
+    assert_string_equal(r.message, "the handle is NULL");
     assert_int_equal(kv_open(NULL, NULL, &kv), KV_E_INVALID);
     uv_loop_init(&loop);
     assert_int_equal(kv_open(&loop, NULL, NULL), KV_E_INVALID);

@@ -98,7 +98,7 @@ static void a_hub_that_refuses_is_not_called_away(void **state)
         world_finish(&w, &o);
         assert_int_equal(o.status, KV_E_UNAVAILABLE);
         assert_int_equal(o.asked, asked);
-        assert_string_equal(o.message, asked ? "too few of the nodes that were asked have answered"
+        assert_string_equal(o.message, asked ? "too few of the contacted nodes answered"
                                              : kv_error_text(KV_E_UNAVAILABLE));
     }
     world_deinit(&w);
@@ -156,7 +156,8 @@ static void who_is_asked_by_name_says_where_the_hub_is(void **state)
     world_get(&w, "k", &q, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_NOT_COORDINATOR);
-    assert_string_equal(o.message, "the topology is central: the hub, n3 at 127.0.0.1:7603, answers that");
+    assert_string_equal(o.message,
+                        "the topology is central: send this request to the hub, n3 at 127.0.0.1:7603");
     q.via = "n3"; /* a name is the hub's to tell */
     world_get(&w, "k", &q, &o);
     world_finish(&w, &o);

@@ -35,7 +35,7 @@ static void ask(struct world *w, enum client_op op, unsigned flags, struct outco
 static void unavailable_says_what_was_done(void **state)
 {
     static const char at_stamps[] =
-        "too few of its homes have said in time what they hold; nothing was written";
+        "too few replicas reported the key's version in time; nothing was written";
     static const struct {
         enum client_op op;
         unsigned flags;
@@ -45,15 +45,15 @@ static void unavailable_says_what_was_done(void **state)
     } cases[] = {
         {CLIENT_PUT, 0, KV_E_UNAVAILABLE, 0, "too few nodes can be reached; nothing was tried"},
         {CLIENT_GET, 0, KV_E_UNAVAILABLE, 0, "too few nodes can be reached; nothing was tried"},
-        {CLIENT_GET, KV_STRICT, KV_E_UNAVAILABLE, 3, "too few of the nodes that were asked have answered"},
+        {CLIENT_GET, KV_STRICT, KV_E_UNAVAILABLE, 3, "too few of the contacted nodes answered"},
         {CLIENT_PUT, KV_STRICT, KV_E_UNAVAILABLE, 3,
-         "too few of the nodes that were asked have answered; nothing was written"},
+         "too few of the contacted nodes answered; nothing was written"},
         {CLIENT_PUT, KV_STRICT, KV_E_TIMEOUT, 3, at_stamps},
         {CLIENT_PUT, KV_STRICT, ANSWER_NOTHING, 0, at_stamps},
-        {CLIENT_GET, 0, KV_E_CORRUPT, 0, "last: bytes that cannot be what was written"},
-        {CLIENT_PUT, 0, KV_E_AGAIN, 0, "last: not possible right now; nothing was written"},
+        {CLIENT_GET, 0, KV_E_CORRUPT, 0, "last: the data is corrupt"},
+        {CLIENT_PUT, 0, KV_E_AGAIN, 0, "last: temporarily not possible; nothing was written"},
         {CLIENT_PUT, KV_STRICT, KV_E_IO, 3, "last: the disk failed; nothing was written"},
-        {CLIENT_SCAN, 0, KV_E_UNAVAILABLE, 0, "too few nodes can be reached to know all keys"},
+        {CLIENT_SCAN, 0, KV_E_UNAVAILABLE, 0, "too few nodes can be reached to list all keys"},
     };
     for (uint32_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world w;
@@ -84,13 +84,14 @@ static void a_failure_counts_and_names_the_nodes(void **state)
         const char *nodes, *sentence;
     } cases[] = {
         {CLIENT_GET, KV_STRICT, KV_E_UNAVAILABLE, 0, 0, 1, "--.",
-         "1 of 2 needed homes can be reached: n3; n1 and n2 cannot; nothing was tried"},
+         "1 of 2 needed replicas can be reached: n3; n1 and n2 cannot; nothing was tried"},
         {CLIENT_PUT, 0, KV_E_UNAVAILABLE, 0, 0, 1, "-.---",
          "1 of 2 needed nodes can be reached: n2; n1, n3, n4 and n5 cannot; nothing was tried"},
         {CLIENT_GET, KV_STRICT, KV_E_UNAVAILABLE, 2, 1, 1, "--+",
-         "1 of 2 needed homes answered: n3; n1 and n2 cannot be reached"},
+         "1 of 2 needed replicas answered: n3; n1 and n2 cannot be reached"},
         {CLIENT_PUT, 0, KV_E_TIMEOUT, 3, 1, 2, "+.-",
-         "1 of 2 needed nodes answered: n1; n2 did not; n3 cannot be reached; the outcome is unknown and it "
+         "1 of 2 needed nodes answered: n1; n2 did not; n3 cannot be reached; the outcome is unknown: the "
+         "write "
          "may "
          "still be applied"},
         {CLIENT_GET, 0, KV_E_TIMEOUT, 3, 0, 3, "...",

@@ -35,7 +35,7 @@ static void blocking_calls(void **state)
         assert_int_equal(kv_get_wait(kv, "k", 1, NULL, &r), KV_E_NOT_FOUND);
         assert_int_equal(r.value_len, 0);
         assert_int_equal(kv_get_wait(kv, "", 0, NULL, &r), KV_E_INVALID);
-        assert_string_equal(r.message, "the key is empty; it has at least one byte");
+        assert_string_equal(r.message, "the key is empty; a key needs at least one byte");
         assert_int_equal(kv_pending(kv), 0);
         kv_disconnect(kv);
     }
@@ -71,8 +71,8 @@ static void values_of_all_sizes(void **state)
 static void bad_nodes_are_left(void **state)
 {
     static const char *const why[] = {[GARBAGE] = "another protocol",
-                                      [HUGE_FRAME] = "no message",
-                                      [WRONG_VERSION] = "another version",
+                                      [HUGE_FRAME] = "malformed message",
+                                      [WRONG_VERSION] = "protocol version",
                                       [HANGS_UP] = "it closed the connection"};
     for (enum manner manner = GARBAGE; manner <= HANGS_UP; manner++) {
         struct kv_options options = options_for(manner, "127.0.0.1");

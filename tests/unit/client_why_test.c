@@ -27,15 +27,15 @@ static void refused_calls(void **state)
         {{.op = CLIENT_WHERE, .key = none}, KV_E_INVALID, "the key is empty"},
         {{.op = CLIENT_GET, .key = lost}, KV_E_INVALID, "is NULL"},
         {{.op = CLIENT_PUT, .key = key, .value = lost}, KV_E_INVALID, "is NULL"},
-        {{.op = CLIENT_GET, .key = key, .request = &both}, KV_E_INVALID, "not both"},
-        {{.op = CLIENT_GET, .key = key, .request = &four}, KV_E_INVALID, "above the number of replicas, 3"},
+        {{.op = CLIENT_GET, .key = key, .request = &both}, KV_E_INVALID, "cannot be combined"},
+        {{.op = CLIENT_GET, .key = key, .request = &four}, KV_E_INVALID, "above the replication factor, 3"},
         {{.op = CLIENT_GET, .key = key, .request = &gibberish}, KV_E_INVALID, "'a b' is neither"},
         {{.op = CLIENT_PUT, .key = key, .request = &for_ever}, KV_E_INVALID, "ttl_ms"},
-        {{.op = CLIENT_CHANGE, .change = &nobody}, KV_E_INVALID, "names no member"},
-        {{.op = CLIENT_GET, .key = {large, sizeof large}}, KV_E_TOO_LARGE, "4096 bytes at most, not 4097"},
+        {{.op = CLIENT_CHANGE, .change = &nobody}, KV_E_INVALID, "invalid name"},
+        {{.op = CLIENT_GET, .key = {large, sizeof large}}, KV_E_TOO_LARGE, "4097 bytes; the limit is 4096"},
         {{.op = CLIENT_PUT, .key = key, .value = {large, VALUE_MAX_CEILING_BYTES + 1}},
          KV_E_TOO_LARGE,
-         "67108864 bytes at most, not 67108865"},
+         "67108865 bytes; the limit is 67108864"},
     };
     struct world w;
     world_init(&w, 5, 0, NULL);
@@ -49,7 +49,7 @@ static void refused_calls(void **state)
             client_submit(w.client, w.now_us, &(struct client_order){.op = CLIENT_GET, .key = key}), KV_OK);
     const struct client_order more = {.op = CLIENT_GET, .key = key};
     assert_int_equal(world_order(&w, &more), KV_E_OVERLOADED);
-    assert_non_null(strstr(why(&w, &more, KV_E_OVERLOADED), "65536 requests"));
+    assert_non_null(strstr(why(&w, &more, KV_E_OVERLOADED), "65536 pending requests"));
     world_close(&w);
     assert_int_equal(world_order(&w, &more), KV_E_CLOSED);
     assert_string_equal(why(&w, &more, KV_E_CLOSED), "the handle is closed");
@@ -62,12 +62,12 @@ static void refused_options(void **state)
         struct kv_options options;
         const char *says;
     } cases[] = {
-        {{.nodes = "127.0.0.1:7601, nowhere"}, "nodes: 'nowhere' is no HOST:PORT"},
-        {{.nodes = ""}, "nodes: '' is no HOST:PORT"},
-        {{.nodes = "a:1,,b:2"}, "nodes: '' is no HOST:PORT"},
+        {{.nodes = "127.0.0.1:7601, nowhere"}, "nodes: 'nowhere' is not HOST:PORT"},
+        {{.nodes = ""}, "nodes: '' is not HOST:PORT"},
+        {{.nodes = "a:1,,b:2"}, "nodes: '' is not HOST:PORT"},
         {{.cluster = "two words"}, "cluster: 'two words'"},
         {{.via = "n1:port"}, "via: 'n1:port'"},
-        {{.r = 200}, "r and w are"},
+        {{.r = 200}, "r and w must be"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct client *c;
@@ -112,18 +112,18 @@ static void what_the_nodes_refuse(void **state)
     world_put(&w, "key", "v", NULL, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_INVALID);
-    assert_string_equal(o.message, "R or W is above the number of replicas, 3");
+    assert_string_equal(o.message, "R or W is above the replication factor, 3");
     world_put(&w, "key", "v", &(struct kv_request){.w = 1}, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_INVALID);
-    assert_non_null(strstr(o.message, "refused its stamp"));
+    assert_non_null(strstr(o.message, "timestamp is too far ahead"));
     for (uint32_t i = 1; i <= 3; i++)
         w.client->nodes[i - 1]->value_max_bytes = 1000;
     world_put(&w, "key", value, NULL, &o);
     world_finish(&w, &o);
     assert_int_equal(o.status, KV_E_TOO_LARGE);
     assert_non_null(strstr(o.message, "the value has 1999 bytes; n"));
-    assert_non_null(strstr(o.message, "takes 1000 at most"));
+    assert_non_null(strstr(o.message, "accepts at most 1000"));
     for (uint32_t i = 1; i <= 3; i++)
         w.nodes[i].say = ANSWER_NOTHING;
     world_get(&w, "key", NULL, &o);

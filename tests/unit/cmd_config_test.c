@@ -65,8 +65,8 @@ static void test_refused(void **state)
     reads(BYTES("name = # none\n"), "1: 'name' has no value");
     reads(BYTES("name = n1\ndata = \"x\n\nname = n2\n"), "2: a quote is never closed");
     reads(BYTES("name = n1 /* x\n"), "1: a comment is never closed");
-    reads(BYTES("name = n1\nd\0\n"), "2: this is no text; save the file as UTF-8");
-    reads(BYTES("\xff\xfen\0\n\0\0\xdc\n\0"), "2: this is not UTF-16LE");
+    reads(BYTES("name = n1\nd\0\n"), "2: the file is not text; save it as UTF-8");
+    reads(BYTES("\xff\xfen\0\n\0\0\xdc\n\0"), "2: the line is not valid UTF-16LE");
 }
 
 int main(void)

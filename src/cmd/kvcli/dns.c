@@ -45,7 +45,7 @@ static int zone_add(struct dns_work *w, const char *zone, struct bytes name, int
 {
     int exit = dns_work_open(w, name);
     if (exit == EXIT_OK && dns_zone_soa(w->zone))
-        return cli_fail_status(w->cli, KV_E_CONDITION, "this zone is there already");
+        return cli_fail_status(w->cli, KV_E_CONDITION, "the zone already exists");
     if (exit == EXIT_OK)
         exit = add_first_records(w, zone, count, servers);
     return exit == EXIT_OK ? dns_work_store(w) : exit;
@@ -75,7 +75,7 @@ static int zone_command(struct dns_work *w)
     int count = w->cli->argc - 2;
     uint8_t name[DNS_NAME_MAX];
     if (count < 2 || (strcmp(words[0], "add") != 0 && (strcmp(words[0], "del") != 0 || count > 2)))
-        return cli_usage(w->cli, "dns zone add ZONE [SERVER...], or dns zone del ZONE");
+        return cli_usage(w->cli, "expected dns zone add ZONE [SERVER...] or dns zone del ZONE");
     size_t len = dns_text_name(&w->text, words[1], name);
     if (!len)
         return refuse(w);
@@ -98,8 +98,8 @@ static int find_zone(struct dns_work *w, const char *word, uint8_t name[DNS_NAME
     if (w->incomplete)
         return cli_fail_status(
             w->cli, KV_E_UNAVAILABLE,
-            "its zone is on nodes that are away; a DNS server still has it, and takes nsupdate");
-    snprintf(why, sizeof why, "%.200s is in none of the zones; kvcli dns zone add makes one", word);
+            "the zone's replicas may be down; a running kvdns still serves the zone and accepts nsupdate");
+    snprintf(why, sizeof why, "%.200s is not in any zone; kvcli dns zone add creates one", word);
     return cli_fail_status(w->cli, KV_E_NOT_FOUND, why);
 }
 
@@ -119,10 +119,11 @@ static int replace(struct dns_work *w, const struct dns_part_record *r, bool set
         const struct dns_record *here = n->records[i];
         bool same = here->type == r->type && bytes_eq(dns_record_data(here), r->data);
         if (!set && !same && !here->hidden && excludes(here, r))
-            return cli_fail_status(w->cli, KV_E_CONDITION,
-                                   here->type == r->type
-                                       ? "there is one already; kvcli dns set replaces it"
-                                       : "a CNAME stands alone; kvcli dns set replaces what is there");
+            return cli_fail_status(
+                w->cli, KV_E_CONDITION,
+                here->type == r->type
+                    ? "the name already has a record of this type; kvcli dns set replaces it"
+                    : "a CNAME cannot coexist with other records; kvcli dns set replaces them");
         if (same || (set && (here->type == r->type || excludes(here, r))))
             (void)dns_work_remove(w, n, here);
     }
@@ -145,7 +146,7 @@ static int add_lease(struct dns_work *w, struct dns_part_record *r)
     const struct dns_record *same = find_same(w, r);
     if (same && !w->zone->leases[same->update])
         return cli_fail_status(w->cli, KV_E_CONDITION,
-                               "it is there already, for good; kvcli dns del removes it");
+                               "the record already exists without expiry; kvcli dns del removes it");
     if (same)
         return dns_work_renew(w, dns_zone_find(w->zone, r->owner), same);
     return memory(w, dns_work_add(w, r));
@@ -174,7 +175,7 @@ static int change(struct dns_work *w, bool set)
         r.ttl = usual_ttl(w, &r);
     r.check = w->cli->check_port;
     if (r.check && r.type != DNS_A && r.type != DNS_AAAA)
-        return cli_usage(w->cli, "--check is for addresses: A and AAAA");
+        return cli_usage(w->cli, "--check applies only to A and AAAA records");
     if (w->cli->expires_s && find_same(w, &r))
         return add_lease(w, &r);
     exit = replace(w, &r, set);
@@ -195,7 +196,7 @@ static int del(struct dns_work *w)
     if (exit != EXIT_OK)
         return exit;
     if (count == 1 && !(r.type = dns_text_type(words[0])))
-        return cli_usage(w->cli, "'%s' is no type of records", words[0]);
+        return cli_usage(w->cli, "'%s' is not a record type", words[0]);
     if (count > 1 && dns_text_words(&w->text, w->cli->argv[2], count, words, &r) != 1)
         return refuse(w);
     const struct dns_node *n = dns_zone_find(w->zone, bytes_of(name, len));
@@ -288,10 +289,11 @@ int cmd_dns(struct cli *cli)
     while (v->word && strcmp(v->word, cli->argv[1]) != 0)
         v++;
     if (!v->word)
-        return cli_usage(cli, "dns %s: zone, add, set, del, show, import or export", cli->argv[1]);
+        return cli_usage(cli, "unknown subcommand '%s'; expected zone, add, set, del, show, import or export",
+                         cli->argv[1]);
     if (cli->argc - 2 < v->least || cli->argc - 2 > v->most)
         return cli_usage(cli, "dns %s: %s", v->word,
-                         cli->argc - 2 < v->least ? "something is missing" : "too many words");
+                         cli->argc - 2 < v->least ? "an argument is missing" : "too many arguments");
     struct dns_work w;
     int exit = dns_work_begin(&w, cli);
     if (exit == EXIT_OK)

@@ -38,7 +38,7 @@ static int print_record(struct dns_work *w, const struct dns_node *n, const stru
     struct bytes data = r == dns_zone_soa(w->zone) ? dns_zone_soa_data(w->zone, soa) : dns_record_data(r);
     buf_clear(line);
     uint32_t ttl = r->hidden ? r->ttl : r->served_ttl;
-    int rc = r->hidden ? buf_append(line, bytes_str("; not served, for another is newer: ")) : KV_OK;
+    int rc = r->hidden ? buf_append(line, bytes_str("; not served, superseded by a newer record: ")) : KV_OK;
     if (rc == KV_OK)
         rc = dns_text_print(dns_node_name(n), ttl, r->type, data, line);
     if (rc == KV_OK && w->cli->json)
@@ -132,8 +132,9 @@ static int take_record(struct file *f, struct dns_part_record *r)
     if (f->name_len == 0) {
         if (r->type != DNS_SOA || (r->owner.len == 1 && !f->text.has_origin)) {
             complain(f, line,
-                     r->type == DNS_SOA ? "of which zone? Name it behind the file, or in a line $ORIGIN"
-                                        : "the first record has to be the zone's SOA record");
+                     r->type == DNS_SOA
+                         ? "the zone has no name; give it after the file name, or in an $ORIGIN line"
+                         : "the first record must be the zone's SOA record");
             return KV_E_INVALID;
         }
         memcpy(f->name, r->owner.data, r->owner.len);
@@ -178,8 +179,8 @@ static void check_node(const struct dns_node *n, void *arg)
         if (is_double(n, i))
             continue;
         complain(f, be32_get(f->lines.data + (size_t)r->place * 4),
-                 r->type == DNS_SOA ? "a zone has one SOA record, at its top"
-                                    : "beside a CNAME there can be nothing");
+                 r->type == DNS_SOA ? "a zone must have exactly one SOA record, at its apex"
+                                    : "a CNAME cannot coexist with other records");
     }
 }
 
@@ -288,13 +289,13 @@ int dns_import(struct dns_work *w)
     if (rc == KV_OK)
         rc = read_file(&f, in, size);
     if (rc == KV_OK && f.wrong == 0 && f.draft.record_count == 0)
-        complain(&f, f.text.line, "there is no record in it");
+        complain(&f, f.text.line, "the file has no records");
     if (rc == KV_OK && f.wrong == 0)
         rc = check(&f);
     if (rc != KV_OK) {
         exit = cli_fail_status(w->cli, rc, kv_error_text(rc));
     } else if (f.wrong) {
-        fprintf(stderr, "kvcli: %u %s wrong; nothing was stored\n", f.wrong,
+        fprintf(stderr, "kvcli: %u %s invalid; nothing was stored\n", f.wrong,
                 human_word(f.wrong, "line is", "lines are"));
         exit = EXIT_REFUSED;
     } else {

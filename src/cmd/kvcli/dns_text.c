@@ -70,7 +70,7 @@ static int take(struct dns_text *t, const ldns_rr *rr, struct dns_part_record *o
     ldns_buffer *wire = t->wire;
     ldns_buffer_clear(wire);
     if (ldns_rr2buffer_wire(wire, rr, LDNS_SECTION_ANSWER) != LDNS_STATUS_OK)
-        return refuse(t, "too long for a record");
+        return refuse(t, "the record is too long");
     if (buf_set(&t->data, bytes_of(ldns_buffer_begin(wire), ldns_buffer_position(wire))))
         return refuse(t, "%s", kv_error_text(KV_E_NO_MEMORY));
     size_t owner = dns_name_length(buf_bytes(&t->data)), skip = owner + FIXED_BYTES;
@@ -84,9 +84,9 @@ static int take(struct dns_text *t, const ldns_rr *rr, struct dns_part_record *o
     if (!dns_rdata_served(out->type))
         return refuse(t, "records of this type are not served");
     if (!is_ascii(out->owner))
-        return refuse(t, "names are written in ASCII; of others that is the form that begins with xn--");
+        return refuse(t, "names must be ASCII; write international names in Punycode (xn--...)");
     if (!dns_rdata_valid(out->type, out->data))
-        return refuse(t, "its data is not what its type asks for");
+        return refuse(t, "the data does not match the record's type");
     return 1;
 }
 
@@ -117,7 +117,7 @@ static int read_record(struct dns_text *t, const char *line, struct dns_part_rec
     if (!said)
         out->ttl = t->has_ttl ? t->ttl : t->last_ttl;
     if (out->ttl > DNS_TTL_MAX)
-        return refuse(t, "a time to live is %d seconds at most", DNS_TTL_MAX);
+        return refuse(t, "a TTL must be at most %d seconds", DNS_TTL_MAX);
     t->last_ttl = out->ttl;
     return 1;
 }
@@ -132,7 +132,7 @@ static int join(struct dns_text *t, struct bytes line, unsigned *depth)
     for (size_t i = 0; i < line.len && rc == KV_OK; i++) {
         uint8_t c = line.data[i];
         if (c == 0)
-            return refuse(t, "a byte 0 in a text");
+            return refuse(t, "the text contains a NUL byte");
         if (c == '\\' && i + 1 < line.len) {
             rc = buf_append(&t->statement, bytes_of(line.data + i++, 2));
             continue;
@@ -174,7 +174,7 @@ static int next_statement(struct dns_text *t)
         if (rc == 0 && depth)
             return refuse(t, "'(' without ')'");
         if (rc < 0)
-            return refuse(t, "%s", rc == KV_E_IO ? strerror(errno) : "text that is not UTF-8");
+            return refuse(t, "%s", rc == KV_E_IO ? strerror(errno) : "the text is not UTF-8");
         if (rc == 0 || (rc = join(t, line, &depth)) < 0)
             return rc;
         if (depth == 0 && !is_blank(&t->statement))
@@ -193,7 +193,7 @@ static int direct(struct dns_text *t, char *line)
     if (strcasecmp(word, "$TTL") == 0 && value) {
         uint32_t ttl = ldns_str2period(value, &end);
         if (*end || end == value || ttl > DNS_TTL_MAX)
-            return refuse(t, "$TTL %s: no time to live", value);
+            return refuse(t, "$TTL %s: invalid TTL", value);
         t->ttl = ttl;
         t->has_ttl = true;
         return KV_OK;
@@ -201,13 +201,13 @@ static int direct(struct dns_text *t, char *line)
     if (strcasecmp(word, "$ORIGIN") == 0 && value) {
         ldns_rdf *origin = name_below(value, t->origin);
         if (!origin)
-            return refuse(t, "$ORIGIN %s: no name", value);
+            return refuse(t, "$ORIGIN %s: invalid name", value);
         ldns_rdf_deep_free(t->origin);
         t->origin = origin;
         t->has_origin = true;
         return KV_OK;
     }
-    return refuse(t, "%s is not read here; $ORIGIN NAME and $TTL TIME are", word);
+    return refuse(t, "%s is not supported; only $ORIGIN NAME and $TTL TIME are", word);
 }
 
 int dns_text_next(struct dns_text *t, struct dns_part_record *out)
@@ -234,7 +234,7 @@ size_t dns_text_name(struct dns_text *t, const char *word, uint8_t out[DNS_NAME_
         memcpy(out, ldns_rdf_data(name), len);
         dns_name_lower(out, len);
     } else {
-        refuse(t, len ? "'%s': write it in ASCII, as xn--..." : "'%s' is no name", word);
+        refuse(t, len ? "'%s': write it in ASCII, as xn--..." : "'%s' is not a valid DNS name", word);
         len = 0;
     }
     ldns_rdf_deep_free(name);
@@ -286,14 +286,14 @@ int dns_text_words(struct dns_text *t, const char *name, int count, char *const 
         at++;
     uint16_t type = at < count ? dns_text_type(words[at]) : 0;
     if (!type)
-        return refuse(t, at < count ? "'%s' is no type of records" : "%s",
+        return refuse(t, at < count ? "'%s' is not a record type" : "%s",
                       at < count ? words[at] : "the type is missing");
     rc = rc ? rc : append(t, words[at++]);
     if (at == count)
-        return refuse(t, "what the record says is missing");
+        return refuse(t, "the record's data is missing");
     if (is_short_name(type, words[count - 1]))
-        return refuse(t, "'%s': write the whole name, or '%s.' if that is it", words[count - 1],
-                      words[count - 1]);
+        return refuse(t, "'%s': write the fully qualified name, or '%s.' for a top-level name",
+                      words[count - 1], words[count - 1]);
     for (; at < count && rc == KV_OK; at++)
         rc = type == DNS_TXT && *words[at] != '"' ? append_text(t, words[at]) : append(t, words[at]);
     if (rc || buf_append_byte(&t->statement, 0))

@@ -95,7 +95,7 @@ static int read_parts(struct dns_work *w, const char *zone, uint32_t *count)
         if (rc == KV_OK)
             rc = dns_zones_apply(&w->zones, bytes_of(r.value, r.value_len), &w->zone, &news);
         if (rc == KV_E_MALFORMED)
-            fprintf(stderr, "kvcli: %s is no part of a zone; it is left out\n", w->keys[i]);
+            fprintf(stderr, "kvcli: %s does not hold zone data and is ignored\n", w->keys[i]);
         else if (rc != KV_OK)
             return rc;
         *count += rc == KV_OK;
@@ -192,6 +192,6 @@ int dns_work_store(struct dns_work *w)
     if (w->draft.record_count == 0 && w->draft.removed_count == 0)
         return EXIT_OK;
     if (getrandom(&origin, sizeof origin, 0) != sizeof origin)
-        return cli_fail_status(w->cli, KV_E_IO, "the system has no random numbers");
+        return cli_fail_status(w->cli, KV_E_IO, "cannot get random numbers from the system");
     return put(w, dns_zone_next_tag(w->zone, cli_cluster_ms(w->cli), origin));
 }

@@ -26,7 +26,7 @@ static void print_story(const char *what, const char *key, const struct kv_resul
     else if (*r->coordinator)
         printf(", coordinated by %s, %u us (%u us there)\n", r->coordinator, r->us, r->coordinator_us);
     else
-        printf(", no coordinator had a say, %u us\n", r->us);
+        printf(", no coordinator answered, %u us\n", r->us);
     struct buf bars = {0};
     if (bars_draw(r->trace, r->trace_count, r->us, screen_utf8(), &bars) == KV_OK && bars.len > 0)
         fwrite(bars.data, 1, bars.len, stdout);
@@ -44,7 +44,7 @@ static void print_story(const char *what, const char *key, const struct kv_resul
         printf("  asked %u, acknowledged %u of %u needed, %u hinted\n", r->asked, r->acked, r->needed,
                r->hinted);
     if (r->stamp.hlc)
-        printf("  stamp %s\n", stamp_text(r->stamp, stamp));
+        printf("  version %s\n", stamp_text(r->stamp, stamp));
     if (r->status != KV_OK)
         printf("  %s\n", r->message);
 }
@@ -66,9 +66,9 @@ int cmd_explain(struct cli *cli)
     const char *what = cli->argv[1], *key = cli->argv[2];
     bool put = strcmp(what, "put") == 0;
     if (!put && strcmp(what, "get") != 0)
-        return cli_usage(cli, "explain get KEY, or explain put KEY VALUE; not '%s'", what);
+        return cli_usage(cli, "explain takes get or put, not '%s'", what);
     if (cli->argc != (put ? 4 : 3))
-        return cli_usage(cli, put ? "explain put: KEY and VALUE" : "explain get: just a KEY");
+        return cli_usage(cli, put ? "explain put needs a key and a value" : "explain get takes only a key");
     int exit;
     if (!cli_key(cli, key, &exit))
         return exit;

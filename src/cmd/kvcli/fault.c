@@ -73,10 +73,10 @@ static void print_rule(const struct fault_run *f, const struct kv_fault *rule)
     else if (rule->kind == KV_FAULT_DISK || rule->kind == KV_FAULT_SKEW)
         printf("%s: %s %d ms\n", f->node, word, rule->amount);
     else if (rule->kind == KV_FAULT_DELAY)
-        printf("%s: delay %d ms, %u %% of what comes from %s\n", f->node, rule->amount, rule->percent,
+        printf("%s: delay %d ms, %u %% of messages from %s\n", f->node, rule->amount, rule->percent,
                name_of(f, rule->from));
     else
-        printf("%s: %s %u %% of what comes from %s\n", f->node, word, rule->percent, name_of(f, rule->from));
+        printf("%s: %s %u %% of messages from %s\n", f->node, word, rule->percent, name_of(f, rule->from));
 }
 
 static void on_fault(const struct kv_faults *r, void *arg)
@@ -101,19 +101,21 @@ static int parse_order(struct cli *cli, struct kv_fault *order)
             continue;
         *order = (struct kv_fault){.kind = KINDS[i].kind, .percent = cli->percent};
         if ((cli->argc == 3) != KINDS[i].amount)
-            return cli_usage(cli, KINDS[i].amount ? "fault %s: how many ms?" : "fault %s takes no number",
-                             cli->argv[1]);
+            return cli_usage(
+                cli, KINDS[i].amount ? "fault %s needs a time in milliseconds" : "fault %s takes no number",
+                cli->argv[1]);
         if (KINDS[i].amount) {
             char *end;
             long v = strtol(cli->argv[2], &end, 10);
             long least = KINDS[i].kind == KV_FAULT_SKEW ? -100000000 : 0;
             if (end == cli->argv[2] || *end || v < least || v > 100000000)
-                return cli_usage(cli, "'%s' is no number of ms from %ld on", cli->argv[2], least);
+                return cli_usage(cli, "'%s': expected milliseconds, from %ld to 100000000", cli->argv[2],
+                                 least);
             order->amount = (int32_t)v;
         }
         return EXIT_OK;
     }
-    return cli_usage(cli, "no fault '%s'", cli->argv[1]);
+    return cli_usage(cli, "unknown fault '%s'", cli->argv[1]);
 }
 
 static void send_order(struct fault_run *f, struct kv *kv, uint32_t i)
@@ -142,9 +144,9 @@ int cmd_fault(struct cli *cli)
     if (f.exit != EXIT_OK)
         return f.exit;
     if (cli->from && (f.order.from = id_of(&f, cli->from)) == 0)
-        return cli_usage(cli, "--from %s: no member has this name", cli->from);
+        return cli_usage(cli, "--from '%s': no node has this name", cli->from);
     if (cli->to && id_of(&f, cli->to) == 0)
-        return cli_usage(cli, "--to %s: no member has this name", cli->to);
+        return cli_usage(cli, "--to '%s': no node has this name", cli->to);
     for (uint32_t i = 0; i < f.count; i++) {
         bool self = cli->from && f.ids[i] == f.order.from; /* a node is not cut off from itself */
         if ((!cli->to || strcmp(cli->to, f.names[i]) == 0) && !(self && !cli->to))

@@ -43,7 +43,7 @@ int cli_usage_nodes(const struct cli *cli)
     if (keys && strstr(kv_reason(), keys))
         return cli_usage(cli, "%s", kv_reason());
     const char *nodes = cli_options(cli).nodes;
-    return cli_usage(cli, "the nodes '%s'%s%s make no sense: HOST:PORT,...", nodes ? nodes : "",
+    return cli_usage(cli, "invalid nodes '%s'%s%s; expected HOST:PORT,...", nodes ? nodes : "",
                      cli->via ? " or --via " : "", cli->via ? cli->via : "");
 }
 
@@ -102,7 +102,7 @@ int cli_fail(const struct cli *cli, const struct kv_result *r)
         key_print(buf_bytes(&cli->key), false, &key);
         fprintf(stderr, "kvcli: not found: %.*s%s\n", (int)key.len, (const char *)key.data,
                 r->proven ? ""
-                          : " (not proven: too few of its homes answered; it may be on one that is away)");
+                          : " (not proven: too few replicas answered; one that is down may have the key)");
         buf_deinit(&key);
     } else {
         fprintf(stderr, "kvcli: %s: %s\n", kv_error_word(r->status), r->message);
@@ -117,7 +117,7 @@ bool cli_key(struct cli *cli, const char *word, int *exit)
     if (rc == KV_OK && cli->key.len > 0 && cli->key.len <= KEY_MAX_BYTES)
         return true;
     char text[40];
-    snprintf(text, sizeof text, "a key has 1 to %u bytes", KEY_MAX_BYTES);
+    snprintf(text, sizeof text, "a key must have 1 to %u bytes", KEY_MAX_BYTES);
     *exit = rc ? cli_fail_status(cli, rc, kv_error_text(rc))
                : cli_fail_status(cli, cli->key.len ? KV_E_TOO_LARGE : KV_E_INVALID, text);
     return false;

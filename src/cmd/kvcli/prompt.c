@@ -126,7 +126,7 @@ static int run_line(struct cli *cli, char *text)
     char *words[CLI_ARGS_MAX];
     int count = split(text, words, CLI_ARGS_MAX - 2);
     if (count < 0) {
-        fprintf(stderr, "kvcli: an open quote, or too many words\n");
+        fprintf(stderr, "kvcli: the line has an unclosed quote or too many arguments\n");
         return EXIT_USAGE;
     }
     if (count == 0)
@@ -156,7 +156,7 @@ static int run_script(struct cli *cli)
             break;
     }
     if (rc < 0) {
-        fprintf(stderr, "kvcli: standard input, behind line %llu: %s\n", (unsigned long long)text.number,
+        fprintf(stderr, "kvcli: standard input, after line %llu: %s\n", (unsigned long long)text.number,
                 kv_error_text(rc));
         worst = EXIT_USAGE;
     }
@@ -176,7 +176,7 @@ int cli_prompt(struct cli *cli)
     stifle_history(1000);
     if (history)
         read_history(history);
-    puts("Gureum. 'help' lists the commands, 'quit' leaves.");
+    puts("Gureum. 'help' lists the commands, 'quit' exits.");
     char *line;
     while ((line = readline("kv> ")) != NULL && !is_quit(line)) {
         if (*line)

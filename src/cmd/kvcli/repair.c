@@ -140,7 +140,7 @@ static const char *name_of(const struct repair_run *run, uint64_t id)
     for (uint32_t i = 0; i < run->count; i++)
         if (run->ids[i] == id)
             return run->names[i];
-    return "a node that is no member any more";
+    return "a former member";
 }
 
 static const char *why(int status)
@@ -149,7 +149,7 @@ static const char *why(int status)
     case KV_E_UNAVAILABLE: return "it cannot be reached";
     case KV_E_TIMEOUT: return "it does not answer";
     case KV_E_CORRUPT:
-    case KV_E_IO: return "it cannot read rows of them from its disk";
+    case KV_E_IO: return "it cannot read their data from its disk";
     default: return kv_error_text(status);
     }
 }
@@ -201,8 +201,8 @@ static void say_done(struct repair_run *run)
                run->node, run->partitions, run->peers, human_word(run->peers, "node", "nodes"),
                status == KV_OK ? "" : ", but not all of them", differed, received, sent);
         if (young)
-            printf("    rows kept back %" PRIu64 ": written just now, or stamped ahead of the clock;\n"
-                   "    they go when it has passed them\n",
+            printf("    rows deferred %" PRIu64 ": their timestamps are very recent or in the future;\n"
+                   "    a later repair sends them\n",
                    young);
         say_missed(run);
     }
@@ -227,9 +227,9 @@ static void follow(struct repair_run *run)
     if (isatty(STDERR_FILENO) && !run->cli->json)
         fputs("\r\033[K", stderr);
     if (!run->now.heard)
-        fail(run, KV_E_TIMEOUT, "it does not answer any more");
+        fail(run, KV_E_TIMEOUT, "the node stopped answering");
     else if (!same)
-        fail(run, KV_E_UNAVAILABLE, "it was started anew meanwhile, and knows nothing of the order");
+        fail(run, KV_E_UNAVAILABLE, "the node restarted, which cancelled the repair; run it again");
     else
         say_done(run);
 }

@@ -284,7 +284,7 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
                              "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
                              seconds, "skipped", (json_int_t)n[FATE_OPEN]));
     else
-        printf("%llu restored, %llu kept as they are there, %llu expired, %llu failed, %.1f s, %.0f/s\n",
+        printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],
                (unsigned long long)n[FATE_EXPIRED], (unsigned long long)n[FATE_FAILED], seconds,
                (double)(n[FATE_RESTORED] + n[FATE_KEPT]) / (seconds + 1e-9));

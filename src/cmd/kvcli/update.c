@@ -35,11 +35,13 @@ int cli_change_if(struct cli *cli, struct kv_update *update)
 {
     struct kv_result r;
     if ((cli->given & OPT_IF_ABSENT) && (cli->given & OPT_IF_STAMP))
-        return cli_usage(cli, "what is absent has no stamp: --if-absent or --if-stamp, not both");
+        return cli_usage(cli, "--if-absent and --if-stamp cannot be combined");
     update->condition = cli->given & OPT_IF_ABSENT ? KV_IF_ABSENT : KV_IF_STAMP;
     update->ttl_ms = cli->ttl_ms;
     if (cli->if_stamp && !stamp_parse(cli->if_stamp, &update->stamp))
-        return cli_usage(cli, "'%s' is no stamp; kvcli --json get KEY tells that of a key", cli->if_stamp);
+        return cli_usage(cli,
+                         "--if-stamp '%s' is not a version; use the field \"stamp\" of kvcli get KEY --json",
+                         cli->if_stamp);
     return ask(cli, update, &r);
 }
 
@@ -48,7 +50,7 @@ int cmd_add(struct cli *cli)
     struct kv_update update = {.what = KV_ADD};
     struct kv_result r;
     if (!number_read(cli->argv[2], INT64_MIN, INT64_MAX, &update.number))
-        return cli_usage(cli, "'%s' is no whole number of 64 bits", cli->argv[2]);
+        return cli_usage(cli, "'%s' is not a 64-bit integer", cli->argv[2]);
     int exit = ask(cli, &update, &r);
     if (exit == EXIT_OK && !cli->json)
         printf("%.*s\n", (int)r.value_len, (const char *)r.value);
@@ -60,6 +62,7 @@ int cmd_expire(struct cli *cli)
     int64_t seconds;
     struct kv_result r;
     if (!number_read(cli->argv[2], 0, SECONDS_MAX, &seconds))
-        return cli_usage(cli, "'%s': seconds are a number from 0 (never) to %ld", cli->argv[2], SECONDS_MAX);
+        return cli_usage(cli, "'%s': expected a TTL in seconds, from 0 (permanent) to %ld", cli->argv[2],
+                         SECONDS_MAX);
     return ask(cli, &(struct kv_update){.what = KV_EXPIRE, .ttl_ms = (uint64_t)seconds * 1000}, &r);
 }

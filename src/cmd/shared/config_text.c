@@ -165,9 +165,10 @@ int config_text(FILE *file, const char *const names[], struct buf *out, char *wh
     if (p.waiting && (rc == KV_OK || rc == KV_E_MALFORMED))
         snprintf(why, size, "%llu: '%s' has no value", (unsigned long long)p.line, p.waiting);
     else if (rc == KV_E_MALFORMED)
-        snprintf(why, size, "%llu: this is not %s", (unsigned long long)text.number + 1, text.encoding);
+        snprintf(why, size, "%llu: the line is not valid %s", (unsigned long long)text.number + 1,
+                 text.encoding);
     else if (rc == KV_E_INVALID)
-        snprintf(why, size, "%llu: this is no text; save the file as UTF-8", (unsigned long long)text.number);
+        snprintf(why, size, "%llu: the file is not text; save it as UTF-8", (unsigned long long)text.number);
     else if (p.open && rc == KV_OK)
         snprintf(why, size, "%llu: a %s is never closed", (unsigned long long)p.line,
                  p.open == '*' ? "comment" : "quote");

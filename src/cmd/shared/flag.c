@@ -13,7 +13,7 @@ bool flag_is_number(const char *arg, long min, long max)
 long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max)
 {
     if (!flag_is_number(arg, min, max))
-        argp_error(state, "%s '%s': a number from %ld to %ld", flag, arg, min, max);
+        argp_error(state, "%s '%s': expected a number from %ld to %ld", flag, arg, min, max);
     return strtol(arg, NULL, 10);
 }
 
@@ -21,7 +21,7 @@ enum log_level flag_log_level(struct argp_state *state, const char *arg)
 {
     enum log_level level = LOG_INFO;
     if (log_level_parse(arg, &level) != 0)
-        argp_error(state, "--log '%s': debug, info, warn or error", arg);
+        argp_error(state, "--log '%s': expected debug, info, warn or error", arg);
     return level;
 }
 

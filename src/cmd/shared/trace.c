@@ -12,14 +12,15 @@ static const char *who(const char *name)
 
 void trace_text(const struct kv_trace *t, char *out, size_t size)
 {
-    char stamp[40] = "no row";
+    char stamp[40] = "no version";
     if (t->stamp.hlc)
         stamp_text(t->stamp, stamp);
     switch (t->kind) {
     case KV_TRACE_SEND: snprintf(out, size, "client sends the request to %s", who(t->node)); break;
     case KV_TRACE_ASK:
         if (*t->other)
-            snprintf(out, size, "asks %s too: the key moves between it and %s", who(t->node), who(t->other));
+            snprintf(out, size, "asks %s too: the key is moving between that node and %s", who(t->node),
+                     who(t->other));
         else
             snprintf(out, size, "asks %s", who(t->node));
         break;
@@ -27,14 +28,16 @@ void trace_text(const struct kv_trace *t, char *out, size_t size)
         snprintf(out, size, "%s answers %s, %s", who(t->node), kv_error_word(t->status), stamp);
         break;
     case KV_TRACE_HEDGE:
-        snprintf(out, size, "asks %s too: an answer is slower than usual", who(t->node));
+        snprintf(out, size, "asks %s too (hedged request): a replica is slow", who(t->node));
         break;
     case KV_TRACE_HINT:
-        snprintf(out, size, "asks %s to keep the row for %s, as a hint", who(t->node), who(t->other));
+        snprintf(out, size, "asks %s to store a hint for %s (hinted handoff)", who(t->node), who(t->other));
         break;
-    case KV_TRACE_WRITE_BACK: snprintf(out, size, "writes the newest row back to %s", who(t->node)); break;
+    case KV_TRACE_WRITE_BACK:
+        snprintf(out, size, "sends the newest version to %s (read repair)", who(t->node));
+        break;
     case KV_TRACE_SKIP: snprintf(out, size, "does not ask %s: it cannot be reached", who(t->node)); break;
-    case KV_TRACE_DECIDE: snprintf(out, size, "has its answer: %s", kv_error_word(t->status)); break;
+    case KV_TRACE_DECIDE: snprintf(out, size, "decides: %s", kv_error_word(t->status)); break;
     case KV_TRACE_LOST: snprintf(out, size, "client loses its connection to %s", who(t->node)); break;
     case KV_TRACE_REPLY:
         snprintf(out, size, "%s answers the client: %s", who(t->node), kv_error_word(t->status));
