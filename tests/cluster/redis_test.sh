@@ -56,7 +56,7 @@ equals "all keys are gone" 0 "$(redis-cli -p "$port" dbsize)"
 redis-cli -p "$port" -n 3 setex dying 100 x >/dev/null
 matches "INFO keyspace counts what there is" 'db3:keys=1,expires=1,avg_ttl=[1-9]' "$(redis-cli -p "$port" info keyspace)"
 equals "a database is seen through other doors" x "$(kvcli get @db3/dying)"
-exits "whose keys are not those of 0" 0 "database 3: SELECT 3" redis-cli -p "$port" get @db3/dying
+exits "whose keys are not those of 0" 0 "database 3; use SELECT 3" redis-cli -p "$port" get @db3/dying
 
 [ "$KV_MODE" != asan ] || done_testing # each command has been there
 
