@@ -20,7 +20,7 @@ function heading(s) {
     mode("text")
     sub(/^ +/, "", s)
     sub(/:$/, "", s)
-    print (s ~ /^Examples/ || s ~ /^examples/ ? ".SH " toupper(s) : ".SS " plain(s))
+    print (s ~ /^([Ee]xamples|Exit status$)/ ? ".SH " toupper(s) : ".SS " plain(s))
 }
 
 function option(s, at, tag) {
@@ -54,6 +54,29 @@ part == "intro" {
     printf ".TH %s 1 \"\" \"Gureum %s\" \"Gureum\"\n.SH NAME\n%s \\- %s\n", toupper(name), version, name, \
         plain(tolower(substr(purpose, 1, 1)) substr(purpose, 2))
     printf ".SH SYNOPSIS\n.nf\n%s.fi\n.SH DESCRIPTION\n%s\n", synopsis, plain(intro)
+    next
+}
+
+# The output of `kvcli help`, indented by two: a usage line, a description, an empty line, and the options.
+/^Each command:$/ { mode("text"); print ".SH COMMANDS"; part = "commands"; next }
+part == "commands" {
+    if (/^ *$/) {
+        described = 1
+    } else if (/^  [a-z]/) {
+        usage = substr($0, 3)
+        while (usage ~ /\|$/ && (getline) > 0) { sub(/^ +/, ""); usage = usage " " $0 }
+        mode("text")
+        print ".SS " plain(usage)
+        described = 0
+    } else if (described && /^      -/) {
+        option($0)
+    } else if (!described && /^        /) {
+        option($0) # a table of subcommands or formats
+    } else {
+        if (!described && now == "option") { mode("text"); print ".PP" }
+        sub(/^ +/, "")
+        print plain($0)
+    }
     next
 }
 

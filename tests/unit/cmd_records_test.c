@@ -107,7 +107,11 @@ static void test_found_out(void **state)
         {BYTES("By\tKim\n\nvalue\tkey\n1\ta\n"), "a=1|", "By=Kim|value=key|1=a|"},
         {BYTES("a\t1\nkey\tvalue\n"), "a=1|key=value|", NULL},
         {BYTES(LINES_MARK "\nkey\tvalue\n"), "key=value|", NULL},
+        {BYTES("\"value\"\t\"key\"\n\"1\"\t\"a\"\n"), "a=1|", NULL},
         /* Consul. */
+        {BYTES("{\"key\":\"a\",\"flags\":\"0\",\"value\":\"MQ==\"}\n{\"key\":\"b\",\"flags\":\"rw\","
+               "\"value\":\"MQ==\"}\n"),
+         "a=1|b=MQ==|", NULL},
         {BYTES("[\n\t{\n\t\t\"key\": \"a\",\n\t\t\"flags\": 18446744073709551615,\n\t\t\"value\": "
                "\"aGVsbG8=\"\n\t},\n"
                "\t{\n\t\t\"key\": \"dir/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n"),

@@ -36,10 +36,17 @@ static bool is_nonzero(const json_t *number)
     return text ? strcmp(text, "0") != 0 : json_number_value(number) != 0;
 }
 
+/* Tools that rewrite JSON may turn a 64-bit number into a string of digits, or a zero into null. */
+static bool is_consul_flags(const json_t *flags)
+{
+    const char *text = json_string_value(flags);
+    return text ? *text && !text[strspn(text, "0123456789")] : json_is_number(flags) || json_is_null(flags);
+}
+
 enum record_format exports_format(const json_t *o)
 {
     if (json_object_get(o, "key"))
-        return json_is_number(json_object_get(o, "flags")) ? FORMAT_CONSUL : FORMAT_JSON;
+        return is_consul_flags(json_object_get(o, "flags")) ? FORMAT_CONSUL : FORMAT_JSON;
     bool etcd =
         json_is_array(json_object_get(o, "kvs")) || json_object_get(json_object_get(o, "header"), "revision");
     return etcd ? FORMAT_ETCD : FORMAT_JSON;

@@ -57,6 +57,8 @@ static enum record_format guess(const struct records *r, struct bytes line)
 {
     bool json = line.data[0] == '{' || line.data[0] == '[';
     if (memchr(line.data, '\t', line.len)) {
+        if (tsv_is_quoted_header(line))
+            return FORMAT_CSV;
         json = json && (r->named == FORMAT_JSON || json_whole(line));
         return json ? FORMAT_JSON : r->named == FORMAT_CSV && csv_is_heading(line) ? FORMAT_CSV : FORMAT_TEXT;
     }

@@ -133,6 +133,7 @@ int json_end(struct records *r);
 
 /* tsv.c. tsv_read_header: whether `line` is a header row. tsv_split: NULL, or why the row is not a record. */
 bool tsv_read_header(struct bytes line, struct tsv_columns *out);
+bool tsv_is_quoted_header(struct bytes line); /* which shows that a spreadsheet quoted the whole file */
 const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
                       struct bytes *value);
 

@@ -35,6 +35,18 @@ bool tsv_read_header(struct bytes line, struct tsv_columns *out)
     return true;
 }
 
+bool tsv_is_quoted_header(struct bytes line)
+{
+    uint8_t plain[256];
+    size_t len = 0;
+    if (line.len == 0 || line.len > sizeof plain || line.data[0] != '"')
+        return false;
+    for (size_t i = 0; i < line.len; i++)
+        if (line.data[i] != '"')
+            plain[len++] = line.data[i];
+    return tsv_read_header(bytes_of(plain, len), &(struct tsv_columns){0});
+}
+
 const char *tsv_split(const struct tsv_columns *columns, struct bytes line, struct bytes *key,
                       struct bytes *value)
 {
