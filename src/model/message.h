@@ -12,6 +12,7 @@
 #include "model/condition.h"
 #include "model/deed.h"
 #include "model/follow.h"
+#include "model/handshake.h"
 #include "model/membership.h"
 #include "model/ring_value.h"
 #include "model/row.h"
@@ -72,7 +73,7 @@ enum message_type {
     MSG_CHANGE = 80,       /* an operator, or a node that wants to join, asks for a change */
     MSG_CHANGE_REPLY = 81, /* it is decided that it will be made; or it will not be */
     MSG_PROGRESS = 82,     /* between members: how far the sender has taken over what it gains */
-    /* How nodes of the release before took partitions over. No answer: they wait until they are upgraded. */
+    /* How nodes of 0.2.0 took partitions over. No answer: they wait until they are upgraded. */
     MSG_PULL = 90,
     /* Anti-entropy, between homes of the same partitions; and taking partitions over, from a home of them. */
     MSG_ROOTS = 100,    /* my hashes of these partitions: which of yours differ? */
@@ -87,55 +88,6 @@ enum message_type {
     /* Purging dead rows (repair/purge.h), from a partition's first home to the members, itself included. */
     MSG_PURGE = 110, /* what have you of these rows? or: delete them */
     MSG_PURGE_REPLY = 111,
-};
-
-/* Who is at the other end of a connection. */
-enum role { ROLE_CLIENT = 0, ROLE_MEMBER = 1 };
-
-struct msg_hello {
-    uint8_t role;
-    const char *cluster; /* its name; the hash of it and of Q is in every header */
-    const char *name;    /* of the node; "" for a client */
-    uint32_t member_id;  /* 0: not (yet) a member */
-    uint64_t store_id;
-    uint64_t generation;
-    struct addr addr; /* where the sender listens; port 0 for a client */
-    uint64_t
-        sequence; /* of its store when the process started: tells a restored backup (node/recovery/stores.c) */
-    uint8_t topology;   /* enum topology, of a member */
-    const char *hub;    /* its name, where there is one; "": none */
-    uint8_t sets_aside; /* it understands rings with members that are set aside; the first releases do not */
-};
-
-struct msg_welcome {
-    const char *cluster;
-    const char *name;
-    uint32_t member_id;
-    uint64_t store_id;
-    uint64_t generation;
-    uint64_t wall_ms; /* the node's wall clock: what a client carries forward (client/clock.h) */
-    struct clock_report clock;
-    uint32_t farthest_us; /* the round trip to the sender's farthest peer; 0: not said */
-    uint64_t ring_hash;
-    uint32_t value_max_bytes;
-    uint64_t sequence;  /* as in HELLO */
-    uint64_t durable;   /* of its store by now; 0: not said */
-    uint8_t takes_rows; /* WRITE and READ from clients, too: they may coordinate their own requests */
-    uint64_t
-        done_for; /* a hash of the members that are away, when the sender has all copies that it makes for
-                           them (node/recovery/standin.h); 0: not yet, or there are none */
-    uint8_t gives_rows; /* to members that take partitions over: the release before did it in another way */
-    uint8_t recalls;    /* an update that comes again is made once (coord/update.h) */
-    uint8_t follows;    /* it takes FOLLOW */
-    uint8_t sets_aside; /* as in HELLO */
-    uint8_t topology;   /* enum topology */
-    uint32_t hub;       /* member id; 0: none */
-    const char *hub_name;
-    struct addr hub_addr;    /* where clients find it */
-    const struct addr *addr; /* where others reach the sender, however it was found; NULL: not said */
-    uint64_t keeps;          /* rows for the member that is welcomed, which was away, and one; 0: not said */
-    uint8_t behind;          /* the sender was away, and has not got yet what it missed */
-    struct condition condition;
 };
 
 /* With id 0 it is about the connection, which is closed after it; with that of a question, about this one
@@ -273,10 +225,9 @@ struct status_member {
     uint32_t partitions_total;
     uint64_t moved_bytes; /* and what that came to */
     uint8_t behind;       /* it was away, and has not got yet what it missed */
-    uint8_t
-        aside; /* it is set aside until it is back; its `ring` is REMOVED, as the first releases know it */
-    uint8_t holds_aside; /* it is of a release that does not know of that, so no member is set aside */
-    uint32_t problems;   /* Bits of enum problem. */
+    uint8_t aside;        /* it is set aside until it is back; its `ring` is REMOVED, as 0.2.0 knows it */
+    uint8_t holds_aside;  /* it is of a release that does not know of that, so no member is set aside */
+    uint32_t problems;    /* Bits of enum problem. */
 };
 
 struct msg_status {
@@ -372,7 +323,7 @@ struct msg_read_reply {
 struct msg_range {
     struct cursor after;
     struct bytes prefix;
-    uint32_t limit; /* rows at most; those without the prefix do not count, but in the first releases */
+    uint32_t limit; /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
 };
 
 struct msg_range_page {

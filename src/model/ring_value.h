@@ -83,7 +83,7 @@ int ring_value_copy(const struct ring_value *from, struct ring_value *to);
 /* The canonical encoding, appended to `out`. KV_E_NO_MEMORY. */
 int ring_value_encode(const struct ring_value *v, struct buf *out);
 
-/* The same without members that are set aside: all that clients need, and what the first releases understand. */
+/* The same without members that are set aside: all that clients need, and what 0.2.0 understands. */
 int ring_value_encode_plain(const struct ring_value *v, struct buf *out);
 
 /* KV_E_MALFORMED for anything that ring_value_check would refuse; `out` is then empty. Bounded by
@@ -129,7 +129,7 @@ static inline bool ring_value_expelled(const struct member *m)
 
 /* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is one. Exactly
  * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
- * that is given up counts no more, and where that leaves two, the member that joins is the third. The first releases count
+ * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
  * the one that is given up, which never answers them: their majorities and these have a member in common. */
 bool ring_value_votes(const struct ring_value *v, const struct member *m);
 

@@ -44,7 +44,9 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(clock_behind_ms, GAUGE, n->hlc.ahead_ms < 0 ? (uint64_t)-n->hlc.ahead_ms : 0, \
       "How far this node's wall clock is behind the median of its peers.") \
     X(clocks_refused, COUNTER, n->hlc.refused, \
-      "Clock values from peers or clients that were ignored as too far ahead.")
+      "Clock values from peers or clients that were ignored as too far ahead.") \
+    X(cluster_time_ahead_ms, GAUGE, n->hlc.cluster_ahead_ms, \
+      "How far the time of new timestamps is ahead of the wall clocks.")
 
 /* Requests that the node coordinates, watches and hints. */
 #define COORDINATOR_STATS(X) \

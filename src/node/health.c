@@ -7,9 +7,8 @@
 #define HINTS_LOOK_US    UINT64_C(100000)
 
 #define DISK_PROBE_US UINT64_C(1000000)
-#define CLOCK_SKEW_MS \
-    1000 /* This is well above the error of a measurement over the slowest supported link. */
-#define CLOCK_AHEAD_MS 10000 /* A restart alone moves the hybrid clock ahead by its reserve. */
+/* This is well above the error of a measurement over the slowest supported link. */
+#define CLOCK_SKEW_MS 1000
 
 /* ---- this node's own condition ---- */
 
@@ -28,7 +27,7 @@ static uint32_t own_problems(const struct node *n)
         problems |= PROBLEM_VERIFYING;
     if (n->hlc.ahead_ms > CLOCK_SKEW_MS || n->hlc.ahead_ms < -CLOCK_SKEW_MS)
         problems |= PROBLEM_CLOCK_SKEW;
-    if (n->hlc.begun && hlc_to_ms(hlc_now(n)) > n->now.wall_ms + CLOCK_AHEAD_MS)
+    if (n->hlc.begun && n->hlc.cluster_ahead_ms > CLOCK_AHEAD_WARN_MS)
         problems |= PROBLEM_CLOCK_AHEAD;
     return problems;
 }

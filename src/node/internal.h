@@ -105,7 +105,7 @@ struct peer {
     bool up;                /* ... and it answered our HELLO as the member it should be */
     bool reachable;         /* up, and not seen dead: what coord, scans and hints were told */
     bool behind;            /* it was away, and has not got yet what it missed, as it said last */
-    bool says_kept;         /* what it keeps for this node; the first releases do not */
+    bool says_kept;         /* what it keeps for this node; 0.2.0 and older do not */
     uint64_t done_for;      /* as its WELCOME said last */
     bool owes;              /* it keeps rows for this node, or has not said yet that it does not */
     bool offset_known;      /* wall_offset_ms was learned */

@@ -12,8 +12,8 @@
     X(LOSS, "loss", "a link loses datagrams", LOST)                                                        \
     X(DUPLICATE, "duplicate", "a link delivers datagrams twice", DUPLICATED)                               \
     X(REORDER, "reorder", "a link's datagrams overtake each other", REORDERED)                             \
-    X(ONE_WAY, "one_way", "a link is cut in one direction", CUT_DATAGRAM)                                  \
-    X(CUT, "cut", "a link is cut in both directions", CUT_STREAM)                                          \
+    X(ONE_WAY, "one_way", "a link fails in one direction", CUT_DATAGRAM)                                   \
+    X(CUT, "cut", "a link fails in both directions", CUT_STREAM)                                           \
     X(PARTITION, "partition", "two groups cannot reach each other", CUT_DATAGRAM)                          \
     X(PARTIAL, "partial", "a node cannot reach some others, which reach each other", CUT_STREAM)           \
     X(RING, "ring", "every node reaches its two neighbours only", CUT_DATAGRAM)                            \
@@ -28,9 +28,9 @@
     X(CRASH, "crash", "a process is killed; writes under way are torn", CRASH)                             \
     X(POWER, "power", "a machine loses power, and what was not synced", POWER_CUT)                         \
     X(STOP, "stop", "a process is stopped gracefully", STOP)                                               \
-    X(PAUSE, "pause", "a process stands still, then finds what came meanwhile", PAUSE)                     \
+    X(PAUSE, "pause", "a process is paused, then reads what arrived meanwhile", PAUSE)                     \
     X(JOIN, "join", "a new node joins", JOIN)                                                              \
-    X(LEAVE, "leave", "a member is told to leave", LEAVE)                                                  \
+    X(LEAVE, "leave", "a member leaves the ring", LEAVE)                                                   \
     X(REMOVE, "remove", "a machine is lost, and removed; one disk a run", REMOVE)                          \
     X(WEIGHT, "weight", "a member is given another weight", WEIGHT)                                        \
     X(RESTORE, "restore", "a crash, and the disk holds an older copy of itself; one disk a run", RESTORED) \

@@ -36,7 +36,7 @@ static void set_aside_and_back(struct run *r)
     expect_absent(r, "secret");
 }
 const struct scenario scenario_set_aside_and_back = {
-    "set_aside_and_back", "a home is away for long, is set aside, and is one again by itself", 5,
+    "set_aside_and_back", "a replica is down for long, is evicted, and is readmitted by itself", 5,
     set_aside_and_back};
 
 #define UNHEARD 24
@@ -74,7 +74,7 @@ static void aside_hands_over(struct run *r)
         expect_value(r, keys[i], "here alone", true);
 }
 const struct scenario scenario_aside_hands_over = {
-    "aside_hands_over", "a node that was set aside gives what only it has", 5, aside_hands_over};
+    "aside_hands_over", "an evicted node hands over the rows that only it has", 5, aside_hands_over};
 
 /* Three of five are left, and could change the ring; but new homes would read only the one that missed the put. */
 static void two_homes_stay(struct run *r)
@@ -94,7 +94,7 @@ static void two_homes_stay(struct run *r)
     expect_value(r, "key", "value", true);
 }
 const struct scenario scenario_two_homes_stay = {
-    "two_homes_stay", "two homes of a key die at once; neither is set aside before the other is back", 5,
+    "two_homes_stay", "two replicas of a key die at once; neither is evicted before the other is back", 5,
     two_homes_stay};
 
 static void three_stay(struct run *r)
@@ -132,8 +132,8 @@ static void away_for_too_long(struct run *r)
     expect_absent(r, "secret");
 }
 const struct scenario scenario_away_for_too_long = {
-    "away_for_too_long", "a home comes back when deleted keys were purged: it begins anew", 5,
-    away_for_too_long};
+    "away_for_too_long", "a replica returns after tombstones were collected, and starts with an empty store",
+    5, away_for_too_long};
 
 /* ---- with the limits of kvd, for as long as --seconds says */
 
@@ -209,5 +209,5 @@ static void away_for_days(struct run *r)
         expect_value(r, keys[PUT_ALONE], "here alone", true);
 }
 const struct scenario scenario_away_for_days = {
-    "away_for_days", "a home is dead, cut off or asleep for --seconds, under the limits of kvd", 5,
+    "away_for_days", "a replica is dead, partitioned or paused for --seconds, under the limits of kvd", 5,
     away_for_days};

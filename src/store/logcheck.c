@@ -11,7 +11,7 @@
  *
  * Zeros at the end of a log are no hole: they are written ahead (ahead.c), and are cut off here.
  *
- * The first release wrote no marks. Each of its writes counts as proof that all before it were synced; behind
+ * 0.1.0 wrote no marks. Each of its writes counts as proof that all before it were synced; behind
  * a hole they are found from the next block on.
  *
  * One hole looks like the other: damage in what was synced last, when nothing has been written since. But a

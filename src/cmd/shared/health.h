@@ -26,7 +26,7 @@ void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
 /* Appends one line for each problem that some member has. */
 void health_problem_lines(const struct kv_status *s, struct buf *out);
 
-/* Which members of an older release keep others from being set aside; nothing when there is none. */
+/* Which members of 0.2.0 or older keep others from being set aside; nothing when there is none. */
 void health_held(const struct kv_status *s, struct buf *out);
 
 /* How many nodes may die now, whichever they are, without the loss of a key. */

@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#define NOTE_VERSION  2u /* 1: of the release before, which kept how far it was */
+#define NOTE_VERSION  2u /* 1: of 0.2.0, which kept how far it was */
 #define NOTE_BYTES    10u
 #define FIRST_LOOK_US UINT64_C(5000000) /* when it is first asked whether anything moves */
 #define LOG_US        UINT64_C(60000000)

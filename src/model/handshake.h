@@ -1,0 +1,58 @@
+/* HELLO and WELCOME: how the two ends of a connection introduce themselves. Part of message.h. */
+#ifndef MODEL_HANDSHAKE_H
+#define MODEL_HANDSHAKE_H
+
+#include "model/addr.h"
+#include "model/clock.h"
+#include "model/condition.h"
+
+/* Who is at the other end of a connection. */
+enum role { ROLE_CLIENT = 0, ROLE_MEMBER = 1 };
+
+struct msg_hello {
+    uint8_t role;
+    const char *cluster; /* its name; the hash of it and of Q is in every header */
+    const char *name;    /* of the node; "" for a client */
+    uint32_t member_id;  /* 0: not (yet) a member */
+    uint64_t store_id;
+    uint64_t generation;
+    struct addr addr; /* where the sender listens; port 0 for a client */
+    uint64_t
+        sequence; /* of its store when the process started: tells a restored backup (node/recovery/stores.c) */
+    uint8_t topology;   /* enum topology, of a member */
+    const char *hub;    /* its name, where there is one; "": none */
+    uint8_t sets_aside; /* it understands rings with members that are set aside; 0.2.0 and older do not */
+};
+
+struct msg_welcome {
+    const char *cluster;
+    const char *name;
+    uint32_t member_id;
+    uint64_t store_id;
+    uint64_t generation;
+    uint64_t wall_ms; /* the node's wall clock: what a client carries forward (client/clock.h) */
+    struct clock_report clock;
+    uint32_t farthest_us; /* the round trip to the sender's farthest peer; 0: not said */
+    uint64_t ring_hash;
+    uint32_t value_max_bytes;
+    uint64_t sequence;  /* as in HELLO */
+    uint64_t durable;   /* of its store by now; 0: not said */
+    uint8_t takes_rows; /* WRITE and READ from clients, too: they may coordinate their own requests */
+    uint64_t
+        done_for; /* a hash of the members that are away, when the sender has all copies that it makes for
+                           them (node/recovery/standin.h); 0: not yet, or there are none */
+    uint8_t gives_rows; /* to members that take partitions over: 0.2.0 did it in another way */
+    uint8_t recalls;    /* an update that comes again is made once (coord/update.h) */
+    uint8_t follows;    /* it takes FOLLOW */
+    uint8_t sets_aside; /* as in HELLO */
+    uint8_t topology;   /* enum topology */
+    uint32_t hub;       /* member id; 0: none */
+    const char *hub_name;
+    struct addr hub_addr;    /* where clients find it */
+    const struct addr *addr; /* where others reach the sender, however it was found; NULL: not said */
+    uint64_t keeps;          /* rows for the member that is welcomed, which was away, and one; 0: not said */
+    uint8_t behind;          /* the sender was away, and has not got yet what it missed */
+    struct condition condition;
+};
+
+#endif
