@@ -1,20 +1,31 @@
 /* What the files of this folder share. One file, one concept; node.c dispatches the events, loops back what a
  * part says to this node itself, and puts cluster, epoch and clock into whatever leaves.
  *
- *     node.c       create, step                       message.c    where a message may come from
- *     parts.c      all parts in one table             writes.c     rows on their way into the store
- *     conns.c      connections accepted: HELLO        peers.c      connections dialled, reachability
- *     addresses.c  where members may be found         membership.c members: SWIM or the hub (roster.c)
- *     form.c       founders agree on epoch 1          join.c       how this node becomes a member
- *     adopt.c      the ring: fetched, in force        ask.c        changes of the ring, asked for
- *     change.c     ... and driven, epoch by epoch     centre.c     what only the hub does
- *     requests.c   a client's requests, checked       replica.c    this node's own rows
- *     gains.c      partitions taken over              comparing.c  anti-entropy
- *     purging.c    dead rows                          stores.c     peers' stores: restored backups
- *     hlc.c        the clock and its floor            status.c     STATUS and STATS
- *     catchup.c    what this node missed when away    standin.c    copies for members that are away
- *     follow.c     clients that are told of changes   aside.c      members that are away for long
- *     damaged.c    rows lost to a bad disk            promises.c   what updates were promised
+ *     node.c       the step function                  message.c    dispatch, and checks of the sender
+ *     parts.c      the table of all parts             requests.c   admission of client requests
+ *     replica.c    reads and writes of local rows     writes.c     the entry of rows into the store
+ *     conns.c      inbound connections                peers.c      outbound connections, reachability
+ *     membership.c this node's use of membership      roster.c     one interface to SWIM and the hub
+ *     addresses.c  the address book                   centre.c     the duties of the hub
+ *     hlc.c        the hybrid logical clock           timing.c     round-trip times
+ *     status.c     STATUS and STATS                   health.c     which members hold their share
+ *     follow.c     watches
+ *
+ *   ring_change/
+ *     form.c       cluster bootstrap                  join.c       joining a cluster
+ *     ask.c        requests for ring changes          change.c     the reconfiguration driver
+ *     adopt.c      fetching and adopting a ring       gains.c      partitions to stream
+ *     aside.c      eviction and return
+ *
+ *   conditional/
+ *     promises.c   the CASPaxos acceptor's promises   deeds.c      the deduplication table
+ *     held.c       messages that wait for the disk
+ *
+ *   recovery/
+ *     catchup.c    catching up after an absence       standin.c    temporary replicas
+ *     comparing.c  anti-entropy                       audit.c      a full comparison after a failure
+ *     damaged.c    rows lost to disk damage           purging.c    tombstone garbage collection
+ *     stores.c     detection of rolled-back stores    snapshot.c   starting from disk snapshots
  *
  * Every function here runs inside node_step: `n->now` and `n->out` are that step's. */
 #ifndef NODE_INTERNAL_H
