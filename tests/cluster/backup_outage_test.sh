@@ -49,7 +49,7 @@ exits "backup waits for re-replication, and warns" 0 '^1501 keys in .*warning: n
 exits "dump says what may be missing" 3 'incomplete: writes that reached only' cli dump item/
 check "and has every key" cmp <(sort "$TMP/out") <(sort "$TMP/items.tsv")
 seq -f 'del item/%.0f' 200 | must cli
-exits "restore stores deleted keys" 0 '^200 restored, 1301 kept.*taken while nodes were down' cli restore "$TMP/two"
+exits "restore stores deleted keys" 0 '^200 restored, 1301 already present.*taken while nodes were down' cli restore "$TMP/two"
 exits "and keys whose absence cannot be proven" 0 '^200 restored.*warning: n2, n4 are down' cli restore "$TMP/foreign"
 exits "with their values" 0 '^1700 equal' cli check <(cat "$TMP/items.tsv" "$TMP/foreign.tsv")
 
@@ -67,7 +67,7 @@ exits "a listing of DNS zones is incomplete too" 3 'incomplete' cli dns show
 exits "backup saves what it can read" 3 '"keys":1701,.*"complete":false.*needs --partial' cli --json backup --no-wait "$TMP/three"
 exits "such a backup is not restored by accident" 2 'is incomplete.*--partial' cli restore "$TMP/three"
 seq -f 'del item/%.0f' 200 | must cli
-exits "restore skips the keys that may exist" 3 '1501 kept.*keys were skipped' cli restore --partial --no-wait "$TMP/three"
+exits "restore skips the keys that may exist" 3 '1501 already present.*keys were skipped' cli restore --partial --no-wait "$TMP/three"
 must cluster start 2 4 5
 soon "the cluster recovers" 60 kvcli health
 exits "then the same restore finishes" 0 ' 0 failed' cli restore --partial "$TMP/three"

@@ -68,8 +68,8 @@ equals "those that were written meanwhile too" "200 none" \
 equals "any bytes" NUL "$(kvcli get "\$'a\\x00b'")"
 equals "and" $'two\nlines' "$(kvcli get session)"
 between "with the time that it had left (ms)" 1000000 "$(number_of "$(kvcli --json get session)" ttl_ms)" 5000000
-exits "again: all are kept" 0 '^0 restored, [0-9]+ kept' kvcli restore "$backup"
-exits "unless told otherwise" 0 '^[0-9]+ restored, 0 kept' kvcli restore "$backup" --replace
+exits "again: all are kept" 0 '^0 restored, [0-9]+ already present' kvcli restore "$backup"
+exits "unless told otherwise" 0 '^[0-9]+ restored, 0 already present' kvcli restore "$backup" --replace
 equals "then the backup's value counts" 'newest 1' "$(kvcli get still/1)"
 
 # Damage.
