@@ -248,7 +248,7 @@ void client_answer(struct client *c, uint64_t now_us, struct client_node *p, con
         p->in_flight--;
     struct try *t = client_try_find(c, p, m->id);
     if (t && m->type != MSG_REFUSED && m->type != expected(t->request)) {
-        client_node_drop(c, now_us, p, "answers another question");
+        client_node_drop(c, now_us, p, "its reply does not match the request");
         return;
     }
     if (t)

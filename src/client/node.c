@@ -190,7 +190,7 @@ void client_node_renew(struct client *c, uint64_t now_us, struct client_node *p)
     if (p->state != NODE_READY || (p->renewed_us && now_us - p->renewed_us < CLIENT_REDIAL_MAX_US))
         return;
     p->renewed_us = now_us;
-    client_node_drop(c, now_us, p, "it refuses our stamps: its clock may have moved");
+    client_node_drop(c, now_us, p, "it refused a timestamp; its clock may have changed");
     dial(c, now_us, p);
 }
 
@@ -310,7 +310,7 @@ static bool worth_dialling(const struct client *c, uint64_t now_us, const struct
 static void still_silent(struct client *c, uint64_t now_us, struct client_node *p)
 {
     if (p->silence_said) {
-        client_node_drop(c, now_us, p, "owes an answer for too long");
+        client_node_drop(c, now_us, p, "it has not answered for 5 s");
         return;
     }
     p->silence_said = true;
@@ -323,8 +323,10 @@ void client_node_tick(struct client *c, uint64_t now_us, struct client_node *p)
     heap_remove(&c->node_timers, &p->timer);
     switch (p->state) {
     case NODE_IDLE: break;
-    case NODE_DIALLING: client_node_drop(c, now_us, p, "no connection in time"); break;
-    case NODE_GREETED: client_node_drop(c, now_us, p, "connected, but says nothing"); break;
+    case NODE_DIALLING: client_node_drop(c, now_us, p, "the connection timed out"); break;
+    case NODE_GREETED:
+        client_node_drop(c, now_us, p, "it accepted the connection but sent no handshake");
+        break;
     case NODE_READY: still_silent(c, now_us, p); break;
     case NODE_WAITING:
         if (worth_dialling(c, now_us, p))
@@ -432,7 +434,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
         return;
     }
     if (p->state != NODE_GREETED) {
-        client_node_drop(c, now_us, p, "WELCOME out of place");
+        client_node_drop(c, now_us, p, "it repeated its handshake");
         return;
     }
     int rc = check_cluster(c, m);

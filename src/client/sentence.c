@@ -108,7 +108,7 @@ static const struct client_node *first_alike(const struct client *c, const struc
     return c->nodes[i];
 }
 
-/* "A, B: connection refused; C: no connection in time": each reason once. "": none is known. */
+/* "A, B: connection refused; C: the connection timed out": each reason once. "": none is known. */
 static const char *reasons(const struct client *c, struct client_request *r, int status)
 {
     const char *text = "";

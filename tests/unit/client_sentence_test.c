@@ -143,7 +143,7 @@ static void who_is_not_there_is_named(void **state)
                       "no node could be reached (127.0.0.1:7601, 127.0.0.1:7602, 127.0.0.1:7603, "
                       "127.0.0.1:7604, 127.0.0.1:7605: connection refused; and 4 more)");
     message_of_nobody(3, NULL, NODE_HOLE,
-                      "no node could be reached (127.0.0.1:7601: no connection in time; 127.0.0.1:7602, "
+                      "no node could be reached (127.0.0.1:7601: the connection timed out; 127.0.0.1:7602, "
                       "127.0.0.1:7603: connection refused)");
     message_of_nobody(3, &via, NODE_HOLE, "no node could be reached (127.0.0.1:7602: connection refused)");
 }

@@ -97,7 +97,7 @@ static const struct argp_option OPTIONS[] = {
      "followed by WAIT 1",
      0},
     {"redis-wait", KEY_REDIS_WAIT, "each|batch|none", 0,
-     "Send WAIT after each SET (default), once per pipeline, or never. Use none for kvgate, whose reply to "
+     "Send WAIT after each SET (the default), once per pipeline, or never. Use none for kvgate: its reply to "
      "SET already means that a quorum has stored it",
      0},
     {0, 0, 0, 0, "Options of check:", 5},
