@@ -22,7 +22,7 @@
 #include "client/client.h"
 #include "client/known.h"
 
-#define FOLLOW_PING_US    UINT64_C(1000000)  /* a node that tells nothing is asked whether it is there */
+#define FOLLOW_PING_US    UINT64_C(1000000)  /* Between two heartbeats to a watched node. */
 #define FOLLOW_SILENT_US  UINT64_C(2000000)  /* … and given up when it has not answered for so long */
 #define FOLLOW_SHUN_US    UINT64_C(1000000)  /* one that refuses is asked again then */
 #define FOLLOW_FULL_US    UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
@@ -41,10 +41,13 @@ struct ring;
 struct feed {
     enum { FEED_NONE, FEED_BEGUN, FEED_LISTS, FEED_TELLS } state;
     bool begins; /* with the next tick: its partitions are others */
+    bool probes; /* The feed stays open without partitions, to learn when its node has caught up. */
     uint64_t id; /* of its BEGIN: of answers to earlier ones only refusals count */
     uint64_t round;
     uint64_t told, taken;
     uint64_t heard_us;
+    uint64_t
+        pinged_us; /* The last heartbeat. A busy feed sends them too: only their replies update `misses`. */
     uint64_t asked_us; /* whether it is there; 0: it has answered */
     uint64_t shun_us;  /* it has refused: not to be asked before */
     bool full;         /* because it has as many followers as it takes */

@@ -63,6 +63,7 @@ struct candidate {
     uint32_t teller; /* its slot and one */
     uint8_t fit;     /* as a home */
     bool opening;    /* it is being dialled for the first time */
+    bool awaited;    /* It is a replica of a partition whose reachable replicas are all catching up. */
 };
 
 static struct candidate candidate_of(const struct client *c, const struct kv_follower *f, uint32_t member)
@@ -71,12 +72,12 @@ static struct candidate candidate_of(const struct client *c, const struct kv_fol
     if (!p || p->member != member) /* another member may answer at its address */
         return (struct candidate){.fit = FIT_NOT};
     return (struct candidate){p->slot + 1, (uint8_t)fitness(c, f, p),
-                              p->failures == 0 && p->state <= NODE_GREETED};
+                              p->failures == 0 && p->state <= NODE_GREETED, false};
 }
 
 /* Who tells of this partition from now on: who does already, unless another one is fitter. A home that is opening is
  * waited for. */
-static uint32_t choose(struct kv_follower *f, const struct ring *ring, const struct candidate *members,
+static uint32_t choose(struct kv_follower *f, const struct ring *ring, struct candidate *members,
                        uint32_t partition)
 {
     const uint16_t *list = ring->table + (size_t)partition * ring->width;
@@ -92,6 +93,8 @@ static uint32_t choose(struct kv_follower *f, const struct ring *ring, const str
             chosen = m->teller;
         }
     }
+    for (uint32_t i = 0; best == FIT_HOME_BEHIND && i < ring->homes && list[i] != RING_NOBODY; i++)
+        members[list[i]].awaited |= members[list[i]].fit == FIT_HOME_BEHIND;
     bool home = best == FIT_HOME || best == FIT_HOME_BEHIND;
     f->listed[partition] = (uint8_t)((f->listed[partition] & ~TOLD_BY_HOME) | (home ? TOLD_BY_HOME : 0));
     return opening && !now ? 0 : chosen;
@@ -175,6 +178,20 @@ bool client_follow_all_full(const struct client *c, const struct kv_follower *f)
     return any;
 }
 
+/* A node reports that it has caught up only on an open feed. Without a probe, the watch would wait for the replica that it
+ * happens to use, which may be the slowest. */
+static void probe(struct client *c, struct kv_follower *f, const struct candidate *m)
+{
+    if (!m->teller)
+        return;
+    struct feed *feed =
+        m->awaited ? feed_make(f, c->nodes[m->teller - 1]) : feed_of(f, c->nodes[m->teller - 1]);
+    if (!feed)
+        return;
+    feed->begins |= m->awaited ? feed->state == FEED_NONE : feed->probes;
+    feed->probes = m->awaited;
+}
+
 void client_follow_assign(struct client *c, struct kv_follower *f, const struct ring *ring)
 {
     if (!know_partitions(f, ring))
@@ -193,6 +210,8 @@ void client_follow_assign(struct client *c, struct kv_follower *f, const struct 
         if (teller != f->tellers[p] && (!teller || feed_make(f, c->nodes[teller - 1])))
             hand_over(f, p, teller);
     }
+    for (uint32_t i = 0; i < ring->value.member_count; i++)
+        probe(c, f, &members[i]);
     f->unsettled = true;
 }
 
@@ -207,7 +226,7 @@ void client_follow_lost(struct client *c, struct client_node *p)
                 hand_over(f, i, 0);
         if (feed) {
             feed->state = FEED_NONE;
-            feed->begins = feed->full = false;
+            feed->begins = feed->full = feed->probes = false;
         }
     }
     client_follow_look(c);
@@ -234,7 +253,7 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
         if (!(f->listed[p] & LISTED_NOW))
             feed->bits[bytes + p / 8] |= (uint8_t)(1u << p % 8);
     }
-    if (!any) {
+    if (!any && !feed->probes) {
         if (feed->state != FEED_NONE && c->nodes[slot]->state == NODE_READY)
             say(c, f, slot, FOLLOW_END);
         feed->state = FEED_NONE;
@@ -248,7 +267,7 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
     for (uint32_t p = f->first; p < f->end; p++)
         if (is_listed(f, feed, p))
             f->rounds[p - f->first] = feed->round;
-    feed->heard_us = feed->asked_us = c->follow.now_us;
+    feed->heard_us = feed->asked_us = feed->pinged_us = c->follow.now_us;
     struct msg_follow *m = &say(c, f, slot, FOLLOW_BEGIN)->follow;
     m->prefix = buf_bytes(&f->prefix);
     m->partitions = bytes_of(feed->bits, bytes);
@@ -322,6 +341,7 @@ static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int 
 {
     struct feed *feed = f->feeds[slot];
     feed->state = FEED_NONE;
+    feed->probes = false;
     feed->full = status == KV_E_OVERLOADED;
     if (status != KV_E_AGAIN)
         feed->shun_us = c->follow.now_us + (feed->full ? FOLLOW_FULL_US : FOLLOW_SHUN_US);
@@ -376,6 +396,7 @@ void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p
         return;
     c->follow.now_us = feed->heard_us = now_us;
     feed->asked_us = 0;
+    client_follow_due(c, feed->pinged_us + FOLLOW_PING_US);
     feed->full = feed->full && m->status != KV_OK;
     /* Also of an earlier BEGIN: the next one did not ask for what the node left untold before it. */
     if (m->status == KV_OK)
@@ -403,12 +424,12 @@ static void look_after(struct client *c, struct kv_follower *f, uint32_t slot)
         client_node_drop(c, now_us, c->nodes[slot], "no reply to a watch's heartbeat for 2 s");
         return;
     }
-    if (!feed->asked_us && now_us >= feed->heard_us + FOLLOW_PING_US) {
+    if (!feed->asked_us && now_us >= feed->pinged_us + FOLLOW_PING_US) {
         say(c, f, slot, FOLLOW_TAKEN)->follow.taken = feed->taken = feed->told;
-        feed->asked_us = now_us;
+        feed->asked_us = feed->pinged_us = now_us;
     }
     client_follow_due(c,
-                      feed->asked_us ? feed->asked_us + FOLLOW_SILENT_US : feed->heard_us + FOLLOW_PING_US);
+                      feed->asked_us ? feed->asked_us + FOLLOW_SILENT_US : feed->pinged_us + FOLLOW_PING_US);
 }
 
 void client_follow_feeds(struct client *c, struct kv_follower *f)

@@ -380,9 +380,54 @@ static void a_version_that_was_only_late_is_kept(void **state)
     world_deinit(&p.w);
 }
 
+/* Only the reply to a heartbeat says that a node has caught up, so a busy watch must send heartbeats too. */
+static void steady_changes_do_not_hide_that_nodes_have_caught_up(void **state)
+{
+    struct played p;
+    begin(&p, 0);
+    list(&p, 1, NULL);
+    list(&p, 2, NULL);
+    for (uint32_t i = 1; i <= NODES; i++)
+        p.w.client->nodes[p.w.nodes[i].slot]->misses = true;
+    for (uint64_t change = 1; change <= 4; change++) {
+        p.w.now_us += FOLLOW_PING_US / 4;
+        for (uint32_t i = 1; i <= NODES; i++)
+            say_followed(&p, i, p.id[i], (struct msg_followed){.pack = row_of(&p, "key", change)});
+    }
+    assert_int_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), KV_LAG_UNKNOWN);
+    for (uint32_t i = 1; i <= NODES; i++)
+        assert_int_equal(p.said[i].step, FOLLOW_TAKEN);
+    say_followed(&p, 1, p.id[1], (struct msg_followed){.step = FOLLOW_TAKEN});
+    list(&p, 1, row_of(&p, "key", 4));
+    assert_int_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), 0);
+    world_deinit(&p.w);
+}
+
+/* Node 1 falls behind and loses its partitions to node 2, which then falls behind too. */
+static void a_replica_without_partitions_is_asked_whether_it_has_caught_up(void **state)
+{
+    struct played p;
+    begin(&p, 0);
+    list(&p, 1, NULL);
+    list(&p, 2, NULL);
+    say_followed(&p, 1, p.id[1], (struct msg_followed){.step = FOLLOW_TAKEN, .misses = 1});
+    assert_int_equal(p.said[1].step, FOLLOW_END);
+    list(&p, 2, NULL);
+    say_followed(&p, 2, p.id[2], (struct msg_followed){.step = FOLLOW_TAKEN, .misses = 1});
+    assert_int_equal(p.said[1].step, FOLLOW_BEGIN);
+    assert_int_equal(p.lists[1], 0);
+    say_followed(&p, 1, p.id[1], (struct msg_followed){.step = FOLLOW_BEGIN});
+    assert_int_equal(p.lists[1], p.w.ring.partitions);
+    list(&p, 1, NULL);
+    assert_int_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), 0);
+    world_deinit(&p.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_replica_without_partitions_is_asked_whether_it_has_caught_up),
+        cmocka_unit_test(steady_changes_do_not_hide_that_nodes_have_caught_up),
         cmocka_unit_test(a_watch_that_waits_for_the_ring_is_not_cut_off),
         cmocka_unit_test(a_lost_version_is_given_up_after_a_second_read),
         cmocka_unit_test(a_version_that_was_only_late_is_kept),
