@@ -52,12 +52,15 @@ soon_exits "a put on full disks is refused with exit 6" 6 "overloaded: the disk 
 soon_exits "as JSON too" 6 '"status":"overloaded"' kvcli --json put again "@$TMP/megabyte"
 several_know() { kvcli put again "@$TMP/megabyte"; [ "$(full_disks)" -ge 2 ]; }
 soon "several nodes know that their disks are full" 20 several_know
+soon_exits "health names them" 5 'full disk' kvcli health
+exits "and no node can be stopped" 5 'full disk' kvcli health --ok-to-stop n1
 gets_go_on
 check "also of what filled the disks" cmp <(kvcli get "fill$((filled / 2))") "$TMP/megabyte"
 rm "$DIR"/n?/data/ballast
 soon "puts work again once there is space" 20 kvcli --timeout 1000 put after "@$TMP/megabyte"
 check "what was put then is there" cmp <(kvcli get after) "$TMP/megabyte"
 soon "copies meant for full disks are handed over" 20 no_hints
+soon "health recovers" 60 kvcli health
 missing=0
 for ((i = 0; i < filled; i++)); do kvcli get "fill$i" | cmp -s - "$TMP/megabyte" || missing=$((missing + 1)); done
 equals "none of the $filled acknowledged puts is lost" 0 "$missing"

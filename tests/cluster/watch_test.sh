@@ -31,7 +31,7 @@ soon_exits "as JSON" 0 '^\{"cluster":"gureum","seen_by":"n[1-5]",.*"phase":"stab
     kvcli --json watch --once
 soon_exits "by one node alone" 0 'seen by n3.*n3 +alive +\?\?-\?\? ' kvcli --via n3 watch --once
 equals "as JSON without --once: a line a second" 2 "$(kvcli --json watch | head -n 2 | grep -c '^{.*}$')"
-exits "where no terminal is" 2 'there is none: --once, or --json' kvcli watch
+exits "where no terminal is" 2 'use --once or --json' kvcli watch
 exits "where no node is" 7 'no_node: no node could be reached' kvcli -n 127.0.0.1:1 watch --once
 exits "with a word too many" 2 "unexpected argument 'on'" kvcli watch on
 exits "--once of another command" 2 'does not take --once' kvcli status --once
@@ -129,7 +129,7 @@ equals "nothing but ASCII" '' "$(screen | LC_ALL=C grep -n '[^ -~]')"
 type_keys q
 soon "it ends" 5 ended
 type_keys 'clear; TERM=dumb kvcli watch' Enter
-soon "a terminal that cannot be drawn on" 5 shows 'there is none: --once'
+soon "a terminal that cannot be drawn on" 5 shows 'needs a terminal'
 
 # ---- opened too early, and left open too long ----
 
@@ -141,7 +141,7 @@ soon "and why" 5 shows '^no node could be reached .127'
 must cluster up
 soon "and begins when there is one" 15 shows '^n5 +alive'
 type_keys '?'
-soon "? explains what is seen" 5 shows "^seen by +a column is one node's view of all"
+soon "? explains what is seen" 5 shows "^seen by +Each column is one node's view"
 soon "on one screen" 5 shows '^available '
 type_keys x
 soon "the next key goes back" 5 shows '^n5 +alive'

@@ -34,16 +34,17 @@ static bool is_named(const struct cli *cli, const char *name)
     return false;
 }
 
-static const char *unknown_name(const struct cli *cli, const struct kv_status *s)
+/* The index of the first argument that names no node; 0 if all do. */
+static int unknown_name(const struct cli *cli, const struct kv_status *s)
 {
     for (int i = 1; i < cli->argc; i++) {
         uint32_t at = 0;
         while (at < s->count && strcmp(s->members[at].name, cli->argv[i]) != 0)
             at++;
         if (at == s->count)
-            return cli->argv[i];
+            return i;
     }
-    return NULL;
+    return 0;
 }
 
 static bool reports_full_disk(const struct kv_stats *s)
@@ -69,12 +70,12 @@ static void on_probe(const struct kv_stats *s, void *arg)
 static void on_status(const struct kv_status *s, void *arg)
 {
     struct inquiry *q = arg;
-    const char *unknown = s->status == KV_OK ? unknown_name(q->cli, s) : NULL;
+    int unknown = s->status == KV_OK ? unknown_name(q->cli, s) : 0;
     if (s->status != KV_OK)
         q->exit = cli_fail_status(q->cli, s->status, s->message);
     else if (unknown)
-        q->exit =
-            cli_usage(q->cli, "the cluster has no node named '%s'; kvcli status lists the names", unknown);
+        q->exit = cli_usage(q->cli, "the cluster has no node named '%s'; kvcli status lists the names",
+                            q->cli->argv[unknown]);
     if (q->exit != EXIT_OK)
         return;
     q->stops_hub = *s->hub && is_named(q->cli, s->hub);
