@@ -184,7 +184,7 @@ static bool is_complete(const void *census, uint32_t member)
 void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
 {
     uint32_t seen = health_problems(n, n->self), homes = n->ring->homes;
-    struct census census = {.node = n, .self_complete = !(seen & PROBLEMS_INCOMPLETE)};
+    struct census census = {.node = n, .self_complete = !n->stopping && !(seen & PROBLEMS_INCOMPLETE)};
     for (uint32_t i = 0; i < n->peers.count; i++) {
         uint32_t problems = health_problems(n, n->peers.items[i].id);
         census.complete[i] = n->peers.items[i].reachable && !(problems & PROBLEMS_INCOMPLETE);

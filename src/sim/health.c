@@ -145,9 +145,21 @@ void health_judge_destroy(struct health_judge *j)
     free(j);
 }
 
+static bool is_on_a_disk(struct sim *s, struct bytes key, struct stamp stamp)
+{
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct row *row = sim_store_row(sim_store(s, i), key);
+        if (row && stamp_cmp(row->stamp, stamp) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A conditional write that a later one of the same batch has replaced is given a version that no row has. The later
+ * write is judged in its place. */
 void health_judge_acknowledged(struct health_judge *j, struct bytes key, struct stamp stamp)
 {
-    if (!j)
+    if (!j || !is_on_a_disk(j->sim, key, stamp))
         return;
     struct young_write *w = sim_must(calloc(1, sizeof *w));
     w->acknowledged_us = j->sim->now_us;
