@@ -15,7 +15,7 @@
 static uint32_t own_problems(const struct node *n)
 {
     uint32_t problems = 0;
-    if (catchup_behind(n))
+    if (n->catchup.behind) /* Not catchup_behind: the survivors in a minority do hold their replicas. */
         problems |= PROBLEM_CATCHING_UP;
     if (!node_serving(n)) /* It waits for the other nodes of a cluster that is restored from snapshots. */
         problems |= PROBLEM_UNREACHABLE;
