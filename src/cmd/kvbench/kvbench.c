@@ -96,9 +96,9 @@ static const struct argp_option OPTIONS[] = {
      "Address of a Redis primary, or of the primaries of a Redis Cluster in slot order. A put is SET "
      "followed by WAIT 1",
      0},
-    {"redis-wait", KEY_REDIS_WAIT, "each|batch|none", 0,
-     "Send WAIT after each SET (the default), once per pipeline, or never. Use none for kvgate: its reply to "
-     "SET already means that a quorum has stored it",
+    {"redis-wait", KEY_REDIS_WAIT, "WHEN", 0,
+     "When to send WAIT: each (after each SET, the default), batch (once per pipeline) or none. Use none for "
+     "kvgate, whose reply to SET already means that a quorum has stored the value",
      0},
     {0, 0, 0, 0, "Options of check:", 5},
     {"final", KEY_FINAL, "FILE", 0,
