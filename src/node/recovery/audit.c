@@ -33,6 +33,8 @@ int audit_ring_set(struct node *n)
     if (!a->not_before_us)
         let_rows_age(n); /* The previous process of this node may have died a moment ago. */
     bool stable = n->ring->value.phase == RING_STABLE;
+    /* The new ring has new pairs of replicas, so the members that have finished their part must audit again. */
+    a->missed_writes += a->state != AUDIT_IDLE;
     if (a->state != AUDIT_IDLE || (stable && a->after_change))
         audit_schedule(n);
     return KV_OK;
