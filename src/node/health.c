@@ -194,9 +194,10 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
     for (uint32_t p = 0; p < n->partitions; p++)
         copies[standin_copies(n, p, is_complete, &census)]++;
     /* Until the audit is over, any partition may have a row that one of its replicas lacks. The counts are left alone
-     * while re-replication is under way, because they then show its progress. */
+     * while re-replication is under way, because they then show its progress, and while a member that is up is
+     * not counted, because its return would otherwise lower them. */
     for (uint32_t k = 2; k <= homes && (seen & PROBLEM_VERIFYING); k++) {
-        if (copies[k] != n->partitions)
+        if (copies[k] != n->partitions || (k < homes && (seen & PROBLEMS_INCOMPLETE)))
             continue;
         copies[k - 1] = copies[k];
         copies[k] = 0;

@@ -54,6 +54,13 @@ static void full_disk_is_reported(struct run *r)
     struct stamp stamp = acknowledged(r, sim_put(sim_of(r), client, 2, "key", "value", NULL));
     rest(r, GRACE_MS);
     expect(r, !reports_healthy(sim_of(r), &observer), "health does not count the node whose disk is full");
+    crash(r, 3);
+    start(r, 3);
+    for (uint32_t ms = 0; ms < GRACE_MS; ms += 50) {
+        expect(r, sim_look_least_copies(sim_node(sim_of(r), observer)) >= 2,
+               "the other two replicas always count");
+        rest(r, 50);
+    }
     fill_disk(r, 3, false);
     expect_healthy(r, observer);
     expect(r, holds(r, 3, stamp), "the node has the write when health counts it again");
