@@ -99,10 +99,30 @@ void client_node_destroy(struct client_node *p)
     free(p);
 }
 
+bool client_nodes_connecting(const struct client *c)
+{
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        const struct client_node *p = c->nodes[i];
+        if ((p->state == NODE_DIALLING || p->state == NODE_GREETED) && p->failures == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A node that has not been measured may be as far away as the farthest peer of a connected node. */
+static uint32_t guess_round_trip_us(const struct client *c)
+{
+    for (uint32_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i]->state == NODE_READY)
+            return c->nodes[i]->round_trip_us + c->nodes[i]->farthest_us;
+    return 0;
+}
+
 static void dial(struct client *c, uint64_t now_us, struct client_node *p)
 {
     set_state(c, p, NODE_DIALLING);
     p->dialled_us = now_us;
+    p->round_trip_us = guess_round_trip_us(c);
     set_timer(c, p, now_us + c->connect_us);
     client_effect_add(c, CLIENT_DIAL, p->slot)->addr = p->addr;
 }
@@ -214,8 +234,8 @@ uint64_t client_node_down_us(const struct client_node *p)
         return p->silent_since_us + CLIENT_PING_US + 2 * (uint64_t)p->round_trip_us;
     if (p->failures > 0)
         return 0;
-    uint64_t handshake_us = p->state == NODE_GREETED ? 3 * (uint64_t)p->round_trip_us : CLIENT_PING_US;
-    return p->dialled_us + CLIENT_PING_US + handshake_us;
+    /* TCP, TLS and the WELCOME take a round trip each. */
+    return p->dialled_us + 2 * CLIENT_PING_US + 3 * (uint64_t)p->round_trip_us;
 }
 
 void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p)

@@ -92,9 +92,11 @@ static void end_tries(struct client_request *r)
  * cluster that is not up: better said at once). */
 static bool hopeful(const struct client *c, const struct client_request *r)
 {
+    /* The hub is worth another try only if this request left it for a node that connected sooner. */
+    bool refused = r->refusal.status != KV_OK && r->refusal.status != KV_E_NOT_COORDINATOR;
     if (client_needs_hub(c, r))
-        return false; /* it was dialled just now */
-    return r->via_node ? r->via_node->ever_ready : c->ever_ready;
+        return c->hub->failures == 0 && !refused && !r->unanswered;
+    return r->via_node ? r->via_node->ever_ready : c->ever_ready || client_nodes_connecting(c);
 }
 
 /* For an answer, or the end of a pause. */

@@ -354,6 +354,7 @@ void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p)
 uint64_t client_node_down_us(const struct client_node *p);
 void client_node_measure(struct client_node *p, uint64_t took_us);
 void client_node_answered(struct client_node *p, uint64_t took_us); /* measures an answer that did arrive */
+bool client_nodes_connecting(const struct client *c); /* a first connection to some node is being made */
 bool client_node_crowded(const struct client_node *p);
 uint64_t client_node_hedge_us(const struct client_node *p, size_t bytes);
 uint64_t client_node_load(const struct client_node *p);
