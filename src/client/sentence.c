@@ -48,7 +48,7 @@ const char *client_full_disks(struct client *c, struct client_request *r, const 
 
 const char *client_counted(struct client *c, struct client_request *r, const struct msg_response *m)
 {
-    const char *nodes = r->flags & KV_STRICT ? "replicas" : "nodes";
+    const char *nodes = (r->flags & KV_STRICT) || client_is_update(r) ? "replicas" : "nodes";
     if (m->trace_count == 0 || m->needed == 0)
         return NULL;
     const char *there = name_all(c, r, m, TRACE_ASK), *away = name_all(c, r, m, TRACE_SKIP);

@@ -4,6 +4,23 @@
 #include "coord/coord.h"
 #include "kv_error.h"
 
+/* Lets the client's error message name the homes that answered, were silent, or cannot be reached. */
+static void name_homes(const struct updates *u, const struct contest *c, struct arena *arena,
+                       struct msg_response *out)
+{
+    struct trace_line *lines = c->seat_count ? arena_alloc(arena, c->seat_count * sizeof *lines) : NULL;
+    for (uint32_t i = 0; lines && i < c->seat_count; i++) {
+        const struct seat *s = &c->seats[i];
+        bool reachable = coord_peer_reachable(u->coord, s->home);
+        if (s->home_ok || !reachable || (c->phase > PHASE_PAUSE && !s->refused))
+            lines[out->trace_count++] = (struct trace_line){.kind = (uint8_t)(s->home_ok  ? TRACE_ANSWER
+                                                                              : reachable ? TRACE_ASK
+                                                                                          : TRACE_SKIP),
+                                                            .member = s->home};
+    }
+    out->trace = lines;
+}
+
 /* It is on no list then, and the caller's. */
 static void answer(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status,
                    struct row owned)
@@ -28,6 +45,8 @@ static void answer(struct updates *u, const struct step *at, struct contest *c, 
     for (uint32_t i = 0; i < c->seat_count && status == KV_E_OVERLOADED; i++)
         if (c->seats[i].full)
             reply_name_full(&at->out->arena, &m->response, c->seats[i].home);
+    if ((status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT) && acked < c->needed)
+        name_homes(u, c, &at->out->arena, &m->response);
     u->counters.ok += status == KV_OK;
     u->counters.unknown += status == KV_E_TIMEOUT;
     u->counters.unavailable += status == KV_E_UNAVAILABLE;

@@ -44,14 +44,16 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "expire",
      .arguments = "KEY SECONDS",
      .summary = "Set the time to live (TTL) of a key.",
-     .help = "The TTL counts from now. A TTL of 0 makes the key permanent.",
+     .help = "The TTL counts from now. A TTL of 0 makes the key permanent. This is a conditional write: it "
+             "can undo a put or del of the key that runs at the same time.",
      .least = 2,
      .most = 2,
      .run = cmd_expire},
     {.name = "renew",
      .arguments = "[KEY...]",
      .summary = "Restart the TTL of keys, as a heartbeat.",
-     .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan.",
+     .help = "--ttl is required. Name the keys, or select them with --prefix, which costs a scan. This is a "
+             "conditional write: it can undo a put or del of the key that runs at the same time.",
      .most = MANY,
      .options = OPT_TTL | OPT_PREFIX,
      .run = cmd_renew},

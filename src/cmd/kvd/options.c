@@ -99,7 +99,8 @@ static const struct argp_option OPTIONS[] = {
      "5)",
      0},
     {"evict-after", KEY_REPLACE, "SECONDS", 0,
-     "Evict a node that has been down this long, if no data is lost by that. The node rejoins by itself when "
+     "Evict a node that has been down this long, if each of its partitions still has a live majority. The "
+     "node rejoins by itself when "
      "it returns; 0 disables eviction (default: 600, with --lab 0)",
      0},
     {"replace-after", KEY_REPLACE, NULL, OPTION_ALIAS, NULL, 0},
@@ -110,7 +111,7 @@ static const struct argp_option OPTIONS[] = {
     {"from-snapshots", KEY_SNAPSHOTS, "LABEL", 0,
      "Start from a disk snapshot after the disks of all nodes were restored; give it to every node. LABEL is "
      "any "
-     "new word, such as the date. A label takes effect only once, so the option may stay",
+     "new word, such as the date. Each label applies once, so you can leave the option set",
      0},
     {"repair-interval", KEY_REPAIR, "SECONDS", 0,
      "Period of anti-entropy, which compares all keys with the other replicas; with 0 it runs only for "
