@@ -118,8 +118,7 @@ static void say_connection(struct buf *out, const struct message *m)
         say_u64(out, "store_id", m->welcome.store_id);
         say_u64(out, "generation", m->welcome.generation);
         say_u64(out, "wall_ms", m->welcome.wall_ms);
-        if (m->welcome.clock.system_ms ||
-            m->welcome.farthest_us) { /* frames of 0.3.0 have neither */
+        if (m->welcome.clock.system_ms || m->welcome.farthest_us) { /* frames of 0.3.0 have neither */
             say_u64(out, "system_ms", m->welcome.clock.system_ms);
             say_u64(out, "cluster_ms", m->welcome.clock.cluster_ms);
             say_u64(out, "ahead_ms", m->welcome.clock.ahead_ms);

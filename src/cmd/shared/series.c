@@ -54,8 +54,8 @@ int series_write(const char *node, const struct kv_stat *stat, struct buf *out)
     (void)snprintf(name, sizeof name, "%s", stat->name);
     double per_second = cut_suffix(name, "_us") ? 1e6 : cut_suffix(name, "_ms") ? 1e3 : 0;
     (void)cut_suffix(name, "_total");
-    struct sample s = {.node = node, .value = (double)stat->value / (per_second ? per_second : 1)};
-    (void)snprintf(s.stem, sizeof s.stem, "gureum_node_%s%s", name, per_second ? "_seconds" : "");
+    struct sample s = {.node = node, .value = (double)stat->value / (per_second > 0 ? per_second : 1)};
+    (void)snprintf(s.stem, sizeof s.stem, "gureum_node_%s%s", name, per_second > 0 ? "_seconds" : "");
 
     const struct definition *d = definition_of(stat->name);
     if (!d)
