@@ -66,6 +66,7 @@
     X(fallback_for_slow_home,                                                                   \
       "a fallback counts toward a quorum in the place of a replica that is only slow")          \
     X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")      \
+    X(rivals_duel, "rival coordinators on a slow network go on preempting each other")          \
     X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                 \
     X(scan_one_home, "a scan is complete with one replica of each partition")                   \
     X(scan_full_ends, "a page of a scan that is full says that it is the last")                 \

@@ -78,6 +78,7 @@ struct updates {
     bool recalls; /* every member does, */
     bool forgets; /* ... or one is known not to */
     bool (*is_last)(void *node, uint64_t token, struct stamp row);
+    void (*rival_met)(void *node, uint64_t token, uint64_t round_trip_us);
     void *node;
     struct streaks streaks;
     struct stragglers stragglers;

@@ -89,7 +89,12 @@ static struct message *send(const struct contest *c, const struct step *at, uint
 static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
     uint64_t us = c->goes_on ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
-    us += c->goes_on ? 0 : c->round_trip_us; /* a rival needs this long to finish its own round */
+    if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
+        us += (c->failures ? 4 : 2) *
+              c->round_trip_us; /* a rival needs two round trips, and there may be several */
+        if (u->rival_met)
+            u->rival_met(u->node, c->token, c->round_trip_us);
+    }
     c->goes_on = false;
     c->failures++;
     u->counters.again++;
@@ -529,6 +534,11 @@ void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token,
 {
     u->is_last = is_last;
     u->node = node;
+}
+
+void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token, uint64_t round_trip_us))
+{
+    u->rival_met = met;
 }
 
 uint64_t updates_deadline_us(const struct updates *u)

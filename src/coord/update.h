@@ -47,6 +47,9 @@ void updates_recall(struct updates *u, bool all, bool some_forget);
 void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),
                   void *node);
 
+/* Reports each round that a rival coordinator has preempted, to the `node` of updates_last. */
+void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token, uint64_t round_trip_us));
+
 /* MSG_REQUEST with OP_UPDATE; answered with MSG_RESPONSE, maybe at once. */
 void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m);
 

@@ -22,6 +22,7 @@ enum id_owner {
     ID_HUB,  /* lists of members */
     ID_UPDATE,
     ID_FOLLOW,
+    ID_FORWARD, /* conditional writes that another member coordinates */
 };
 
 #define ID_SERIAL_BITS 56

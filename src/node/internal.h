@@ -20,6 +20,7 @@
  *   conditional/
  *     promises.c   the CASPaxos acceptor's promises   deeds.c      the deduplication table
  *     held.c       messages that wait for the disk
+ *     forward.c    requests for contended keys, passed on to one coordinator
  *
  *   recovery/
  *     catchup.c    catching up after an absence       standin.c    temporary replicas
@@ -52,6 +53,7 @@
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"
+#include "node/conditional/forward.h"
 #include "node/conditional/held.h"
 #include "node/recovery/snapshot.h"
 #include "node/recovery/standin.h"
@@ -130,6 +132,7 @@ struct peer {
     uint64_t retry_us;            /* it refused us and is left alone until then; UINT64_MAX: no */
     bool gives_rows;              /* to us, when we take over */
     bool sets_aside;              /* it understands rings with members that are set aside */
+    bool takes_forwards;          /* it coordinates conditional writes for other members, as 0.4.0 does */
     bool recalls, forgets;        /* updates that come again; neither: it has not said yet */
     bool guest;                   /* it refused us because we are no member, and hears us all the same */
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
@@ -511,6 +514,7 @@ struct node {
     struct updates *updates;
     struct promises promises;
     struct held held;
+    struct forwarding forwarding;
     struct deeds deeds;
     struct hints *hints;
     struct paxos *paxos;

@@ -62,6 +62,7 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     case MSG_WRITE:
     case MSG_READ:
     case MSG_RANGE: replica_message(n, from, m, false); break;
+    case MSG_REQUEST: requests_check(n, conns_find(n, from.conn), m); break; /* conditional/forward.h */
     case MSG_PULL: break;
     case MSG_ROOTS:
     case MSG_COMPARE:
@@ -113,6 +114,7 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
         else if (n->coord)
             coord_answer(n->coord, step_of(n), m->from, m);
         break;
+    case MSG_RESPONSE: forward_answer(n, m); break;
     case MSG_RANGE_PAGE:
         if (n->scans)
             scans_answer(n->scans, step_of(n), m->from, m);

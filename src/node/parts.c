@@ -88,9 +88,11 @@ static void peer_coord(struct node *n, uint32_t member, bool reachable)
 static int create_updates(struct node *n)
 {
     int rc = updates_create(n->coord, prng_u64(&n->prng), n->value_max_bytes, &n->updates);
-    if (rc == KV_OK)
-        updates_last(n->updates, promise_is_last, n);
-    return rc;
+    if (rc != KV_OK)
+        return rc;
+    updates_last(n->updates, promise_is_last, n);
+    updates_on_rival(n->updates, forward_rival_met);
+    return KV_OK;
 }
 
 static int ring_updates(struct node *n)
@@ -152,6 +154,7 @@ static const struct part parts[] = {
     {create_paxos, ring_paxos, NULL, WHOLE_TIME(paxos)},
     {create_coord, ring_coord, peer_coord, WHOLE_TIME(coord)},
     {create_updates, ring_updates, NULL, WHOLE_TIME(updates)},
+    {NULL, NULL, forward_peer_set, forward_tick, forward_deadline_us, NULL, forward_deinit},
     {create_scans, ring_scans, peer_scans, WHOLE_TIME(scans)},
     {create_hints, ring_hints, peer_hints, WHOLE_TIME(hints)},
     {create_drop, ring_drop, NULL, WHOLE_TIME(drop)},

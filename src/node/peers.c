@@ -392,6 +392,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     p->generation = w->generation;
     p->gives_rows = w->gives_rows;
     p->recalls = w->recalls;
+    p->takes_forwards = w->clock.system_ms != 0; /* both came with 0.4.0 */
     p->forgets = !w->recalls;
     p->sets_aside = w->sets_aside;
     peers_recall(n);

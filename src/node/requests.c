@@ -89,7 +89,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         n->asked.local_gets++;
         replica_local_get(n, from, m);
     } else if (q->op == OP_UPDATE) {
-        updates_request(n->updates, step_of(n), from, m);
+        if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */
+            updates_request(n->updates, step_of(n), from, m);
     } else {
         coord_request(n->coord, step_of(n), from, m);
     }

@@ -72,6 +72,7 @@
     X(update_comes_again)            \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
+    X(rival_coordinators)            \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
     X(slow_home_is_updated)

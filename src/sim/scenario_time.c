@@ -115,6 +115,63 @@ const struct scenario scenario_far_conditional_writes = {
     "a conditional write takes two round trips of up to 400 ms, and the next takes one", NODES,
     far_conditional_writes};
 
+/* A client that adds to one counter again and again, always through the same node. */
+struct rival {
+    struct sim_kv *kv;
+    char via[8];
+    struct addition addition;
+};
+
+static void rival_add(struct rival *rival)
+{
+    struct kv_update update = {.what = KV_ADD, .number = 1};
+    struct kv_request request = {.via = rival->via};
+    struct client_order order = {.op = CLIENT_UPDATE,
+                                 .key = bytes_str("count"),
+                                 .update = &update,
+                                 .request = &request,
+                                 .callback.result = on_added,
+                                 .arg = &rival->addition};
+    rival->addition.done = false;
+    KV_ASSERT(sim_kv_submit(rival->kv, &order) == KV_OK);
+}
+
+/* The first collision may cost the requests that take part in it. After it the nodes forward to one coordinator. */
+static void rival_coordinators(struct run *r)
+{
+    struct rival rivals[NODES];
+    uint32_t added = 0, failed = 0;
+    uint64_t one_way_ms = 30 + prng_below(sim_prng(r->sim), 171);
+    for (uint32_t from = 1; from <= NODES; from++)
+        for (uint32_t to = 1; to <= NODES; to++)
+            delay(r, from, to, one_way_ms);
+    rest(r, 10000);
+    for (uint32_t i = 0; i < NODES; i++) {
+        rivals[i].kv = sim_kv_create(r->sim);
+        (void)snprintf(rivals[i].via, sizeof rivals[i].via, "n%u", i + 1);
+        rival_add(&rivals[i]);
+    }
+    for (uint32_t ms = 0; ms < 60000; ms += 10) {
+        rest(r, 10);
+        for (uint32_t i = 0; i < NODES; i++) {
+            if (!rivals[i].addition.done)
+                continue;
+            added += rivals[i].addition.status == KV_OK;
+            failed += rivals[i].addition.status != KV_OK;
+            rival_add(&rivals[i]);
+        }
+    }
+    for (uint32_t i = 0; i < NODES; i++) {
+        KV_ASSERT(sim_run_until(r->sim, is_added, &rivals[i].addition, SETTLE_LIMIT_US));
+        sim_kv_destroy(rivals[i].kv);
+    }
+    say(r, "%u conditional writes succeeded and %u failed", added, failed);
+    expect(r, failed <= 2 * NODES && added >= 200, "rival coordinators make progress");
+}
+const struct scenario scenario_rival_coordinators = {
+    "rival_coordinators", "five clients change one key through five different nodes, on a slow network",
+    NODES, rival_coordinators};
+
 static int64_t clock_error_ms(struct run *r, uint32_t node)
 {
     return (int64_t)sim_look_cluster_ms(sim_node(r->sim, node)) -
