@@ -12,6 +12,8 @@ if [ -z "${KV_UNSHARED:-}" ]; then
 fi
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=heartbeats.sh
+. "$(dirname "$0")/heartbeats.sh"
 
 EXPECTED_ERRORS='event=disk_full'
 
@@ -68,6 +70,7 @@ same_process
 
 # ---- filled by somebody else, to the last byte ----
 
+start_services
 for i in 1 2 3 4 5; do head -c $((128 << 20)) /dev/zero >"$DIR/n$i/data/ballast" 2>/dev/null; done
 head -c 100000 /dev/urandom >"$TMP/small"
 acked=0
@@ -79,8 +82,10 @@ done
 note "after $acked values of 100 kB: exit $status: $err"
 soon_exits "with no byte left, puts are refused again" 6 overloaded kvcli put small-again "@$TMP/small"
 gets_go_on
+services_expire
 rm "$DIR"/n?/data/ballast
 soon "puts work again" 20 kvcli --timeout 1000 put small-after value
+services_recover
 soon "copies meant for full disks are handed over" 20 no_hints
 missing=0
 for ((i = 0; i < acked; i++)); do kvcli get "small$i" | cmp -s - "$TMP/small" || missing=$((missing + 1)); done

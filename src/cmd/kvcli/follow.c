@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include "cmd/kvcli/follow_check.h"
 #include "cmd/kvcli/follow_exec.h"
 #include "cmd/kvcli/follow_listing.h"
 #include "cmd/kvcli/key.h"
@@ -19,6 +20,7 @@ struct following {
     struct kv *kv;
     struct kv_follower *follower;
     struct listing listing;
+    struct checker checker;
     struct exec exec;
     int status;
     struct stop stop;
@@ -65,6 +67,7 @@ static void on_exec_time(uv_timer_t *timer)
     if (lag_ms == KV_LAG_UNKNOWN)
         return;
     listing_confirm(&f->listing, uv_now(timer->loop), lag_ms);
+    checker_run(&f->checker);
     if (!exec_is_due(&f->exec) || (!f->listing.changed && f->exec.state == EXEC_DONE))
         return;
     int rc = listing_render(&f->listing, f->cli->json, &f->text);
@@ -119,6 +122,7 @@ static int run(struct following *f, uv_loop_t *loop)
     bool runs = f->cli->given & OPT_EXEC;
     if (keys_open(loop, &options, &f->kv) != KV_OK)
         return cli_usage_nodes(f->cli);
+    f->checker = (struct checker){.loop = loop, .kv = f->kv, .listing = &f->listing};
     uint32_t flags = f->cli->given & OPT_FROM_NOW ? KV_FROM_NOW : 0;
     int rc = kv_follow(f->kv, f->cli->key.data, f->cli->key.len, flags, runs ? on_exec_event : on_event, f,
                        &f->follower);

@@ -9,11 +9,22 @@
 #include "cmd/shared/json.h"
 #include "collection/collection.h"
 
+/* What the checks have found since the key expired. */
+enum verdict {
+    VERDICT_NONE,
+    VERDICT_LIKELY_GONE, /* One slow check did not find the key. */
+    VERDICT_GONE,
+};
+
 struct entry {
     struct map_link same;
     struct list all;
     struct list expired; /* Linked while the expiry waits for confirmation. */
     uint64_t ttl_ms, expired_ms;
+    enum verdict verdict;
+    uint64_t asked_ms;  /* When the check in flight began; 0 if none is in flight. */
+    uint64_t check_ms;  /* When the next check is due. */
+    uint64_t failed_ms; /* When a check last failed; 0 if none has. */
     size_t key_len, value_len;
     uint8_t bytes[]; /* The key, then the value. */
 };
@@ -84,12 +95,15 @@ int listing_apply(struct listing *l, const struct kv_event *event, uint64_t now_
 {
     struct entry *e = find(l, bytes_of(event->key, event->key_len));
     if (e && event->kind == KV_EVENT_EXPIRED) {
-        e->expired_ms = now_ms;
+        e->expired_ms = e->check_ms = now_ms;
+        e->verdict = VERDICT_NONE;
+        e->asked_ms = 0;
         list_remove(&e->expired);
         list_push_back(&l->expired, &e->expired);
         return KV_OK;
     }
     bool put = event->kind == KV_EVENT_PUT;
+    l->has_ttls |= put && event->ttl_ms;
     if (e && put && bytes_eq(value_of(e), bytes_of(event->value, event->value_len))) {
         /* A renewal that is reported late shows only the rest of its TTL. */
         e->ttl_ms = event->ttl_ms > e->ttl_ms ? event->ttl_ms : e->ttl_ms;
@@ -101,17 +115,60 @@ int listing_apply(struct listing *l, const struct kv_event *event, uint64_t now_
     return put ? add(l, event) : KV_OK;
 }
 
+void listing_outage(struct listing *l, uint64_t until_ms)
+{
+    if (until_ms > l->recovered_ms)
+        l->recovered_ms = until_ms;
+}
+
+bool listing_next_check(struct listing *l, uint64_t now_ms, struct bytes *key)
+{
+    list_each (it, &l->expired) {
+        struct entry *e = container_of(it, struct entry, expired);
+        if (e->asked_ms || now_ms < e->check_ms)
+            continue;
+        e->asked_ms = now_ms;
+        list_remove(&e->expired);
+        list_push_back(&l->expired, &e->expired);
+        *key = key_of(e);
+        return true;
+    }
+    return false;
+}
+
+bool listing_checked(struct listing *l, struct bytes key, uint64_t asked_ms, int status, uint64_t now_ms)
+{
+    /* A cluster that refuses the check on principle gives no reason to doubt the expiry. */
+    bool gone = status == KV_E_NOT_FOUND || status == KV_E_NOT_PERMITTED || status == KV_E_INVALID;
+    bool failed = !gone && status != KV_OK;
+    /* A slow disk delays the renewals of other keys too, whereas dead replicas affect only their own keys. */
+    if (status == KV_E_TIMEOUT)
+        listing_outage(l, now_ms);
+    struct entry *e = find(l, key);
+    if (!e || e->asked_ms != asked_ms)
+        return failed;
+    bool sure = e->verdict != VERDICT_NONE || now_ms - asked_ms <= LISTING_SLOW_MS;
+    e->verdict = !gone ? VERDICT_NONE : sure ? VERDICT_GONE : VERDICT_LIKELY_GONE;
+    e->asked_ms = 0;
+    e->check_ms = now_ms + LISTING_RECHECK_MS;
+    if (failed)
+        e->failed_ms = now_ms;
+    return failed;
+}
+
 void listing_confirm(struct listing *l, uint64_t now_ms, uint64_t lag_ms)
 {
     uint64_t at_ms = now_ms > lag_ms ? now_ms - lag_ms : 0;
     if (l->confirmed_ms && at_ms > l->confirmed_ms + LISTING_OUTAGE_MS)
-        l->recovered_ms = now_ms;
+        listing_outage(l, now_ms);
     if (at_ms > l->confirmed_ms)
         l->confirmed_ms = at_ms;
     list_each_safe (it, &l->expired) {
         struct entry *e = container_of(it, struct entry, expired);
         uint64_t grace_ms = e->ttl_ms < LISTING_GRACE_MAX_MS ? e->ttl_ms : LISTING_GRACE_MAX_MS;
-        if (at_ms >= e->expired_ms && (!l->recovered_ms || at_ms >= l->recovered_ms + grace_ms))
+        uint64_t recovered_ms = e->failed_ms > l->recovered_ms ? e->failed_ms : l->recovered_ms;
+        if (e->verdict == VERDICT_GONE && !e->asked_ms && at_ms >= e->expired_ms &&
+            (!recovered_ms || at_ms >= recovered_ms + grace_ms))
             drop(l, e);
     }
 }
