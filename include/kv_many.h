@@ -50,7 +50,8 @@ int kv_get_many(struct kv *kv, const struct kv_key *keys, uint32_t count, const 
                 kv_many_fn done, void *arg);
 
 /* Keys live for `ttl_ms` from now on, values stay (KV_EXPIRE of kv_update.h): the heartbeat of a program that has
- * registered them. KV_E_NOT_FOUND in its result: this key is gone, and has to be put anew. */
+ * registered them. KV_E_NOT_FOUND in its result: this key is gone, and has to be put anew. If the call fails
+ * after it has renewed some keys, `message` says how many, and `results` says which. */
 int kv_renew(struct kv *kv, const struct kv_key *keys, uint32_t count, uint64_t ttl_ms,
              const struct kv_request *request, kv_many_fn done, void *arg);
 

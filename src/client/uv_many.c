@@ -1,8 +1,10 @@
 /* Many keys by one call (kv_many.h): a request for each, which the handle sends together. Answers are kept until the
  * last has come, not copied. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/failure.h"
 #include "client/uv_handle.h"
 #include "kv_many.h"
 #include "model/key.h"
@@ -26,6 +28,7 @@ struct many {
     const struct kv_result **results;
     uint32_t count, left;
     struct kv_many out;
+    char message[400];
 };
 
 static void many_free(struct many *m)
@@ -81,6 +84,20 @@ static void say_failure(struct kv_many *out, int status, const char *message)
     out->message = message;
 }
 
+/* The message of the first key that failed does not describe a call that renewed other keys. */
+static void say_renewed(struct many *m)
+{
+    struct kv_many *out = &m->out;
+    uint32_t renewed = 0;
+    for (uint32_t i = 0; i < out->count; i++)
+        renewed += m->results[i]->status == KV_OK;
+    if (renewed == 0)
+        return;
+    (void)snprintf(m->message, sizeof m->message, "renewed %u of %u keys; first failure: %.*s", renewed,
+                   out->count, failure_cause_len(out->message), out->message);
+    out->message = m->message;
+}
+
 static void finish(struct many *m)
 {
     struct kv_many *out = &m->out;
@@ -99,6 +116,8 @@ static void finish(struct many *m)
         m->keys[out->count] = m->keys[i];
         m->results[out->count++] = r;
     }
+    if (out->status != KV_OK && m->update.what != KV_READ)
+        say_renewed(m);
     out->keys = m->keys;
     out->results = m->results;
     if (m->done)

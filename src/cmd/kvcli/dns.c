@@ -300,8 +300,7 @@ int cmd_dns(struct cli *cli)
         exit = v->run(&w);
     bool listing = v->run == show || v->run == dns_export;
     if (listing && w.incomplete && (exit == EXIT_OK || exit == EXIT_NOT_FOUND))
-        exit =
-            cli_incomplete(cli, "some records may be missing, because too many of their replicas are down");
+        exit = cli_incomplete(cli, "some records may be missing, " CLI_BECAUSE_REPLICAS);
     dns_work_end(&w);
     return exit;
 }

@@ -182,7 +182,8 @@ uint64_t cli_cluster_ms(const struct cli *cli);
 
 /* Reports that a listing may lack keys, on stderr and, with --json, in a line of output. Returns EXIT_UNAVAILABLE. */
 int cli_incomplete(const struct cli *cli, const char *why);
-#define CLI_REPLICAS_DOWN "some keys may be missing, because too many of their replicas are down"
+#define CLI_BECAUSE_REPLICAS "because too many of their replicas are down, starting or catching up"
+#define CLI_REPLICAS_DOWN    "some keys may be missing, " CLI_BECAUSE_REPLICAS
 
 /* data.c: the value that a word stands for: itself, @FILE, or - for standard input. KV_OK or a status
  * after a message. */

@@ -1,18 +1,21 @@
 /* Many keys at once: get with several, and renew. */
 #include <stdlib.h>
 
+#include "base/failure.h"
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/kvcli.h"
 #include "collection/collection.h"
 #include "kv_many.h"
+
+#define NAMED_MAX 5u /* renew --prefix names this many of the keys that failed, and counts the rest. */
 
 struct many {
     struct cli *cli;
     bool values; /* are printed */
     struct buf text, after_key;
     struct kv_cursor after;
-    uint64_t found;
-    bool done;
+    uint64_t succeeded, failed;
+    bool done, incomplete;
     int exit;
 };
 
@@ -46,17 +49,31 @@ static void fail(struct many *m, int exit)
     m->exit = exit > m->exit ? exit : m->exit;
 }
 
+static void report_key(struct many *m, struct bytes key, const struct kv_result *r)
+{
+    m->failed += r->status != KV_E_NOT_FOUND;
+    fail(m, cli_exit_of(r->status));
+    if (m->cli->json || r->status == KV_E_NOT_FOUND) {
+        (void)buf_set(&m->cli->key, key);
+        (void)cli_fail(m->cli, r);
+        return;
+    }
+    buf_clear(&m->text);
+    if ((!m->cli->prefix || m->failed <= NAMED_MAX) && key_print(key, false, &m->text) == KV_OK)
+        fprintf(stderr, "kvcli: %s: %.*s: %.*s\n", kv_error_word(r->status), (int)m->text.len,
+                (const char *)m->text.data, failure_cause_len(r->message), r->message);
+}
+
 static void on_keys(const struct kv_many *many, void *arg)
 {
     struct many *m = arg;
     for (uint32_t i = 0; i < many->count; i++) {
         const struct kv_key *key = &many->keys[i];
-        if (many->results[i]->status != KV_OK) {
-            (void)buf_set(&m->cli->key, bytes_of(key->data, key->len));
-            fail(m, cli_fail(m->cli, many->results[i]));
-        } else if (m->values) {
+        m->succeeded += many->results[i]->status == KV_OK;
+        if (many->results[i]->status != KV_OK)
+            report_key(m, bytes_of(key->data, key->len), many->results[i]);
+        else if (m->values)
             cli_print_value(m->cli, key, many->results[i], &m->text);
-        }
     }
 }
 
@@ -100,14 +117,11 @@ static void on_page(const struct kv_many *page, void *arg)
 {
     struct many *m = arg;
     on_keys(page, m);
-    m->found += page->count;
-    if (page->status != KV_OK && page->count == 0)
+    bool scanned = page->status == KV_OK || page->count > 0;
+    if (!scanned)
         fail(m, cli_fail_status(m->cli, page->status, page->message));
-    else if (!page->complete)
-        fail(m, cli_fail_status(
-                    m->cli, KV_E_UNAVAILABLE,
-                    "some keys may not have been renewed, because too many of their replicas are down"));
-    m->done = page->done || m->exit;
+    m->incomplete |= scanned && !page->complete;
+    m->done = page->done || !scanned; /* Keys that fail must not cost the later keys their renewal. */
     (void)buf_set(&m->after_key, bytes_of(page->next.key, page->next.key_len));
     m->after = (struct kv_cursor){page->next.token, m->after_key.data, m->after_key.len};
 }
@@ -126,7 +140,10 @@ static int renew_prefix(struct many *m, struct kv *kv)
             return cli_fail_status(cli, rc, kv_reason());
         kv_wait(kv);
     }
-    if (!m->found && !m->exit)
+    if (m->incomplete)
+        fail(m, cli_fail_status(cli, KV_E_UNAVAILABLE,
+                                "some keys may not have been renewed, " CLI_BECAUSE_REPLICAS));
+    if (!m->succeeded && !m->exit)
         m->exit = cli_fail_status(cli, KV_E_NOT_FOUND, "no key has this prefix");
     return m->exit;
 }
@@ -138,6 +155,11 @@ int cmd_renew(struct cli *cli)
         return cli_usage(cli, "renew needs --ttl, and either keys or --prefix");
     struct kv *kv = cli_kv(cli);
     int exit = !kv ? EXIT_USAGE : cli->prefix ? renew_prefix(&m, kv) : ask_keys(&m, kv);
+    if (!cli->json && exit > EXIT_NOT_FOUND && m.succeeded + m.failed > 1)
+        fprintf(stderr, "kvcli: %llu renewed, %llu failed%s\n", (unsigned long long)m.succeeded,
+                (unsigned long long)m.failed,
+                cli->prefix && m.failed > NAMED_MAX ? "; --json lists every failed key" : "");
+    buf_deinit(&m.text);
     buf_deinit(&m.after_key);
     return exit;
 }

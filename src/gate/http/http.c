@@ -167,6 +167,13 @@ static unsigned status_of(const struct http_request *q, int status)
     }
 }
 
+void http_fail_with(struct http_request *q, int status, const char *message, json_t *fields)
+{
+    json_t *o = json_pack("{s:s, s:s}", "status", kv_error_word(status), "message", message);
+    json_object_update_new(o, fields);
+    http_answer_json(q, status_of(q, status), o);
+}
+
 void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *r)
 {
     bool unproven = r && status == KV_E_NOT_FOUND && !r->proven;

@@ -94,6 +94,8 @@ void http_answer(struct http_request *q, unsigned status, const char *type, stru
 void http_answer_unchanged(struct http_request *q, uint64_t len); /* 304, of a value that has so many bytes */
 void http_answer_json(struct http_request *q, unsigned status, json_t *body); /* takes the reference */
 void http_refuse(struct http_request *q, unsigned status, const char *message);
+/* As http_fail, with further members in the body. Takes the reference to `fields`. */
+void http_fail_with(struct http_request *q, int status, const char *message, json_t *fields);
 void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *numbers);
 void http_header(struct http_request *q, const char *name, const char *value); /* after an answer */
 

@@ -1,6 +1,8 @@
 /* Many keys by one request: GET /kv?values=1, POST /kv and PUT /renew with a list of keys, PUT /renew?prefix=. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/failure.h"
 #include "cmd/shared/cursor.h"
 #include "cmd/shared/json.h"
 #include "gate/http/http.h"
@@ -24,6 +26,44 @@ static json_t *json_found(const struct kv_key *key, const struct kv_result *r)
     return o;
 }
 
+/* The outcome of a renewal. One key that fails does not keep the others from being renewed. */
+struct tally {
+    uint64_t renewed, failed;
+    int status; /* The status and the cause of the first failure. */
+    char cause[300];
+};
+
+static void tally_failure(struct tally *t, int status, const char *message)
+{
+    if (t->status != KV_OK)
+        return;
+    t->status = status;
+    (void)snprintf(t->cause, sizeof t->cause, "%.*s", failure_cause_len(message), message);
+}
+
+/* Returns whether the key failed. */
+static bool tally_add(struct tally *t, const struct kv_result *r)
+{
+    t->renewed += r->status == KV_OK;
+    if (r->status == KV_OK || r->status == KV_E_NOT_FOUND)
+        return false;
+    t->failed++;
+    tally_failure(t, r->status, r->message);
+    return true;
+}
+
+/* Takes the reference to `fields`. */
+static void fail_renewal(struct http_request *q, const struct tally *t, bool complete, json_t *fields)
+{
+    char text[420];
+    (void)snprintf(text, sizeof text, "%llu renewed, %llu failed%s; first failure: %s",
+                   (unsigned long long)t->renewed, (unsigned long long)t->failed,
+                   complete ? "" : ", and some keys could not be listed", t->cause);
+    json_object_update_new(
+        fields, json_pack("{s:I, s:I}", "renewed", (json_int_t)t->renewed, "failed", (json_int_t)t->failed));
+    http_fail_with(q, t->status, text, fields);
+}
+
 /* ---- page after page ---- */
 
 struct walk {
@@ -31,7 +71,8 @@ struct walk {
     struct buf prefix, key;
     struct kv_cursor after;
     json_t *keys; /* NULL: they are renewed */
-    uint64_t left, bytes, renewed, ttl_ms;
+    uint64_t left, bytes, ttl_ms;
+    struct tally tally;
     bool complete;
 };
 
@@ -55,9 +96,12 @@ static void answer_values(struct walk *w, bool done)
 
 static void answer_renewed(struct walk *w)
 {
-    if (w->renewed)
-        http_answer_json(w->q, MHD_HTTP_OK,
-                         json_pack("{s:I, s:b}", "renewed", (json_int_t)w->renewed, "complete", w->complete));
+    if (w->tally.status != KV_OK)
+        fail_renewal(w->q, &w->tally, w->complete, json_pack("{s:b}", "complete", w->complete));
+    else if (w->tally.renewed)
+        http_answer_json(
+            w->q, MHD_HTTP_OK,
+            json_pack("{s:I, s:b}", "renewed", (json_int_t)w->tally.renewed, "complete", w->complete));
     else if (!w->complete)
         http_fail(w->q, KV_E_UNAVAILABLE,
                   "no key was renewed, but too few replicas are reachable to know that none has this prefix; "
@@ -68,6 +112,19 @@ static void answer_renewed(struct walk *w)
                   NULL);
 }
 
+/* Ends a walk that cannot go on. A renewal reports what its earlier pages did. */
+static void walk_fail(struct walk *w, int status, const char *message)
+{
+    if (w->tally.renewed || w->tally.failed) {
+        tally_failure(&w->tally, status, message);
+        w->complete = false;
+        answer_renewed(w);
+    } else {
+        http_fail(w->q, status, message, NULL);
+    }
+    walk_free(w);
+}
+
 static void next_page(struct walk *w);
 
 static void on_page(const struct kv_many *page, void *arg)
@@ -75,16 +132,20 @@ static void on_page(const struct kv_many *page, void *arg)
     struct walk *w = arg;
     for (uint32_t i = 0; i < page->count; i++) {
         const struct kv_result *r = page->results[i];
-        w->bytes += r->value_len;
-        w->renewed += r->status == KV_OK;
+        w->bytes += w->keys ? r->value_len : 0;
         if (w->keys)
             json_array_append_new(w->keys, json_found(&page->keys[i], r));
+        else
+            (void)tally_add(&w->tally, r);
     }
     w->complete = w->complete && page->complete;
     w->left -= page->count < w->left ? page->count : w->left;
-    if (page->status != KV_OK || buf_set(&w->key, bytes_of(page->next.key, page->next.key_len)) != KV_OK) {
-        http_fail(w->q, page->status ? page->status : KV_E_NO_MEMORY, page->message, NULL);
-        walk_free(w);
+    if (page->status != KV_OK && (w->keys || page->count == 0)) {
+        walk_fail(w, page->status, page->message);
+        return;
+    }
+    if (buf_set(&w->key, bytes_of(page->next.key, page->next.key_len)) != KV_OK) {
+        walk_fail(w, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
         return;
     }
     w->after = (struct kv_cursor){page->next.token, w->key.data, w->key.len};
@@ -106,10 +167,8 @@ static void next_page(struct walk *w)
     uint32_t limit = w->left < UINT32_MAX ? (uint32_t)w->left : 0;
     int rc = w->keys ? kv_scan_values(kv, prefix.data, prefix.len, w->after, limit, NULL, on_page, w)
                      : kv_scan_renew(kv, prefix.data, prefix.len, w->after, 0, w->ttl_ms, NULL, on_page, w);
-    if (rc != KV_OK) {
-        http_sent(w->q, rc);
-        walk_free(w);
-    }
+    if (rc != KV_OK)
+        walk_fail(w, rc, kv_reason());
 }
 
 static struct walk *walk_make(struct http_request *q)
@@ -153,16 +212,20 @@ static void on_values(const struct kv_many *many, void *arg)
 
 static void on_renewed(const struct kv_many *many, void *arg)
 {
-    json_t *gone = json_array();
-    for (uint32_t i = 0; i < many->count; i++)
-        if (many->results[i]->status == KV_E_NOT_FOUND)
-            json_array_append_new(gone, json_bytes(many->keys[i].data, many->keys[i].len));
+    json_t *gone = json_array(), *failed = json_array();
+    struct tally tally = {0};
+    for (uint32_t i = 0; i < many->count; i++) {
+        bool fails = tally_add(&tally, many->results[i]);
+        if (fails || many->results[i]->status == KV_E_NOT_FOUND)
+            json_array_append_new(fails ? failed : gone, json_bytes(many->keys[i].data, many->keys[i].len));
+    }
     size_t count = json_array_size(gone);
     if (many->status == KV_OK)
         http_answer_json(arg, count == many->count ? MHD_HTTP_NOT_FOUND : MHD_HTTP_OK,
                          json_pack("{s:I, s:O}", "renewed", (json_int_t)(many->count - count), "gone", gone));
     else
-        http_fail(arg, many->status, many->message, NULL);
+        fail_renewal(arg, &tally, true, json_pack("{s:O, s:O}", "gone", gone, "failed_keys", failed));
+    json_decref(failed);
     json_decref(gone);
 }
 

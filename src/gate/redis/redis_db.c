@@ -1,4 +1,5 @@
 /* The sixteen databases: which keys a command means, SELECT, and what is done to a whole one. */
+#include "base/failure.h"
 #include "cmd/shared/human.h"
 #include "gate/redis/database.h"
 #include "gate/redis/redis.h"
@@ -89,8 +90,8 @@ static void end_flush(struct flush *f, int status, const char *message)
         command_ok(c);
     else
         command_fail_status(c, status, false,
-                            arena_printf(&c->arena, "%s; %llu %s deleted", message,
-                                         (unsigned long long)f->deleted,
+                            arena_printf(&c->arena, "%.*s; %llu %s deleted", failure_cause_len(message),
+                                         message, (unsigned long long)f->deleted,
                                          human_word(f->deleted, "key was", "keys were")));
 }
 

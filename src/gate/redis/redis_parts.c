@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/failure.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
@@ -43,13 +44,14 @@ static void fail(struct command *c, const struct parts *p, uint32_t first)
     char text[160];
     uint32_t done = 0;
     int status = p->all[first].status;
+    const char *why = kv_error_text(status);
     for (uint32_t i = 0; i < p->count; i++)
         done += is_answer(p->all[i].status);
     if (p->count > 1)
-        (void)snprintf(text, sizeof text, "%s (key %u; %u of %u were done)", kv_error_text(status), first + 1,
-                       done, p->count);
+        (void)snprintf(text, sizeof text, "%.*s (key %u; %u of %u were done)", failure_cause_len(why), why,
+                       first + 1, done, p->count);
     else
-        (void)snprintf(text, sizeof text, "%s", kv_error_text(status));
+        (void)snprintf(text, sizeof text, "%s", why);
     command_fail_status(c, status, false, text);
 }
 

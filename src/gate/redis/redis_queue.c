@@ -139,7 +139,8 @@ void command_fail_status(struct command *c, int status, bool unknown, const char
         name = "OVERLOADED";
     else if (status == KV_E_CLOSED)
         name = "CLOSING";
-    command_error(c, "%s %s%s", name, message, unknown ? "; it may have been applied" : "");
+    bool said = strstr(message, "the outcome is unknown") != NULL;
+    command_error(c, "%s %s%s", name, message, unknown && !said ? "; it may have been applied" : "");
 }
 
 void command_fail(struct command *c, const struct kv_result *r)
