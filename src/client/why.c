@@ -91,7 +91,7 @@ static void invalid(const struct client *c, const struct client_order *o, char *
     else if ((q->flags & KV_STRICT) && (q->flags & KV_SLOPPY))
         SAY("KV_STRICT and KV_SLOPPY cannot be combined");
     else if (q->via && !via_ok(q->via))
-        SAY("via: '%.128s' is neither HOST:PORT nor a node name", q->via);
+        SAY("the node '%.128s' is neither HOST:PORT nor a node name", q->via);
     else if (q->r || q->w)
         SAY("R or W is above the replication factor, %u",
             c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX);

@@ -79,10 +79,25 @@ equals "put --help is help put" "$(kvcli help put)" "$(kvcli put --help)"
 equals "watch is top" "$(kvcli help top)" "$(kvcli help watch)"
 exits "--help leads with the commands, each with its options" 0 '  scan \[PREFIX\] [^[]*\[--limit N\].*Options of all commands' kvcli --help
 for words in '--read 2 get k' '--rea 2 get k' 'get k --read-quorum 2' '--wr=2 del k' '--write-quorum 2 del k' '--ttl 5 put k v' \
-    'watch --o' 'top --once' '--ex 5 dns add a.lab A 10.0.0.1' '--k= get k' '--tls-dir= get k'; do
+    'watch --o' 'top --once' '--ex 5 dns add a.lab A 10.0.0.1'; do
     # shellcheck disable=SC2086 # words
     exits "kvcli $words is understood" 7 '' kvcli -n 127.0.0.1:1 --timeout 100 $words
 done
+for program in kvcli kvbench kvd kvgate kvdns; do
+    for option in tls-dir keys; do
+        [ "$program $option" != "kvbench keys" ] || continue
+        exits "$program refuses an empty --$option" 2 'must not be empty' "$program" "--$option=" --version
+        [[ $program != kvcli && $program != kvbench ]] || continue
+        echo "${option/-/_} = \${KV_TEST_UNSET}" >"$TMP/empty.conf"
+        exits "... also in its configuration file" 2 'must not be empty' "$program" --config "$TMP/empty.conf" --version
+    done
+done
+exits "an empty --tls-dir stops a command at the prompt" 2 'must not be empty' kvcli -n 127.0.0.1:1 <<<'get k --tls-dir='
+wrong "--k still abbreviates --keys" '/no/certs' --k=/no/certs get k
+for command in load check; do
+    for format in xml ''; do wrong "$command --format '$format'" 'expected dump, tsv' -n 127.0.0.1:1 "$command" /dev/null --format "$format"; done
+done
+for command in repair stats; do wrong "$command of an empty node name" 'the node name is empty' -n 127.0.0.1:1 "$command" ''; done
 wrong "--tls-dir without credentials" '/no/certs' --tls-dir /no/certs get k
 exits "KV_TLS_DIR comes before KV_KEYS, with a warning" 2 'differ.*/no/certs/authority' env KV_TLS_DIR=/no/certs KV_KEYS=/no/keys kvcli get k
 wrong "health takes nodes only with --ok-to-stop" "unexpected argument 'n1'" health n1

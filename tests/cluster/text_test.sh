@@ -129,8 +129,13 @@ echo '[{"key":"name","flags":7,"value":"aGVsbG8="}]' >"$TMP/file"
 loads "an export of Consul" name hello
 matches "... with a warning about its flags" 'export of Consul.*flags of 1 key' "$err"
 echo '{"header":{"revision":2},"kvs":[{"key":"bmFtZQ==","value":"aGk=","lease":7}],"more":true}' >"$TMP/file"
-loads "an export of etcd" name hi
-matches "... with warnings about --limit and leases" 'incomplete export.*1 key had an etcd lease' "$err"
+exits "an incomplete export of etcd" 3 'incomplete export.*1 key had an etcd lease' kvcli load "$TMP/file"
+equals "... is loaded as far as it goes" hi "$(kvcli get name)"
+exits "... and marked in JSON" 3 '"status":"failed".*"complete":false' kvcli --json check "$TMP/file"
+echo '[{"key":"name","flags":"n/a","value":"aGVsbG8="}]' >"$TMP/file"
+loads "flags that are not a number make plain JSON" name aGVsbG8=
+matches "... with a warning" 'not decoded from base64' "$err"
+loads "... unless the format is named, in any letter case" name hello --format Consul
 exits "renew refuses a quoted empty prefix" 2 'is empty' kvcli renew --prefix "\$''" --ttl 1
 
 # ---- what dump writes load restores ----

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cmd/shared/exit.h"
+#include "cmd/shared/flag.h"
 #include "cmd/shared/keys.h"
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
@@ -135,7 +136,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     struct bench_options *o = state->input;
     switch (key) {
     case 'n': o->nodes = arg; break;
-    case KEY_TLS_DIR: keys_set(arg); break;
+    case KEY_TLS_DIR: keys_set(flag_tls_dir(state, arg)); break;
     case KEY_VIA: o->via = arg; break;
     case KEY_WORKLOAD: o->workload = arg; break;
     case KEY_LOAD: o->load = true; break;

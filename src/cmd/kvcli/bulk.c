@@ -243,7 +243,12 @@ static void report_format(const struct bulk *b)
         fprintf(stderr, "kvcli: %s was read as an export of %s, and decoded from base64\n", path,
                 r->exports.seen == FORMAT_CONSUL ? "Consul" : "etcd");
     if (r->exports.truncated)
-        fprintf(stderr, "kvcli: warning: %s is an incomplete export; its source has more keys\n", path);
+        fprintf(stderr, "kvcli: incomplete: %s is an incomplete export; its source has more keys\n", path);
+    if (r->exports.undecoded)
+        fprintf(stderr,
+                "kvcli: warning: %s looks like a Consul export, but some \"flags\" are not numbers, so those "
+                "values were not decoded from base64; choose with --format consul or --format json\n",
+                path);
     if (r->exports.flagged && bulk_is_load(b))
         fprintf(stderr, "kvcli: warning: the Consul flags of %llu %s were not stored\n",
                 (unsigned long long)r->exports.flagged, human_word(r->exports.flagged, "key", "keys"));
@@ -269,10 +274,12 @@ static void summary(struct bulk *b)
     double took = seconds() - b->begun;
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
-        json_print(json_pack(
-            "{s:s, s:I, s:I, s:I, s:f, s:I}", "status", b->bad + b->missing || b->refused ? "failed" : "ok",
-            b->verb, (json_int_t)(b->done - b->bad - b->missing - b->expired), "failed", (json_int_t)b->bad,
-            "missing", (json_int_t)b->missing, "seconds", took, "expired", (json_int_t)b->expired));
+        bool truncated = b->records.exports.truncated;
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*}", "status",
+                             b->bad + b->missing || b->refused || truncated ? "failed" : "ok", b->verb,
+                             (json_int_t)(b->done - b->bad - b->missing - b->expired), "failed",
+                             (json_int_t)b->bad, "missing", (json_int_t)b->missing, "seconds", took,
+                             "expired", (json_int_t)b->expired, "complete", truncated ? json_false() : NULL));
     } else if (bulk_is_load(b)) {
         printf("%llu loaded, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)(b->done - b->bad - b->expired), (unsigned long long)b->bad, took, rate);
@@ -340,7 +347,7 @@ static int bulk_status(const struct bulk *b)
         return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
     if (b->missing || (b->bad && !bulk_is_load(b)))
         return EXIT_NOT_FOUND;
-    return b->bad ? EXIT_REFUSED : EXIT_OK;
+    return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
 }
 
 static int bulk_run(struct cli *cli, const char *verb)

@@ -223,6 +223,8 @@ int cmd_where(struct cli *cli)
 
 int cmd_stats(struct cli *cli)
 {
+    if (cli->argc > 1 && !*cli->argv[1])
+        return cli_usage(cli, "the node name is empty; name a node, or leave it out");
     struct view v = {cli, EXIT_OK};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);

@@ -84,6 +84,7 @@ static int object(struct records *r)
     if (!o)
         return malformed(r, error.text);
     enum record_format format = r->guessing ? exports_format(o) : r->format;
+    r->exports.undecoded |= r->guessing && format == FORMAT_JSON && json_object_get(o, "flags");
     r->lines.expires_ms = r->ttl_ms = 0;
     int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
              : format == FORMAT_CONSUL ? exports_consul(r, o)

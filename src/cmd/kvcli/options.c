@@ -128,7 +128,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case 'n': c->nodes = nonempty(state, "--nodes", arg); break;
     case KEY_VIA: c->via = nonempty(state, "--via", arg); break;
-    case KEY_KEYS: keys_set(arg); break;
+    case KEY_KEYS:
+        if (!*flag_tls_dir(state, arg))
+            return EINVAL; /* At the prompt, the session must keep its credentials. */
+        keys_set(arg);
+        break;
     case KEY_TIMEOUT: c->timeout_ms = (uint32_t)number(state, "--timeout", arg, 1, 600000); break;
     case 'r': c->r = (uint8_t)number(state, "-r", arg, 1, 7); break;
     case 'w': c->w = (uint8_t)number(state, "-w", arg, 1, 7); break;

@@ -11,7 +11,7 @@ bool records_format(const char *word, enum record_format *out)
 {
     static const char *const WORDS[] = {"", "dump", "tsv", "csv", "json", "consul", "etcd"};
     for (*out = FORMAT_DUMP; *out <= FORMAT_ETCD; (*out)++)
-        if (strcmp(word, WORDS[*out]) == 0)
+        if (strcasecmp(word, WORDS[*out]) == 0)
             return true;
     return false;
 }

@@ -70,6 +70,7 @@ struct exports {
     uint64_t flagged;        /* Consul entries with flags */
     uint64_t leased;         /* etcd keys with a lease */
     bool truncated;          /* the export, or a JSON dump, says that it lacks keys */
+    bool undecoded;          /* an entry was read literally only because its "flags" is not a number */
     /* Private. */
     json_t *entries; /* etcd's "kvs" */
     size_t next;

@@ -258,6 +258,8 @@ static void repair_one(struct repair_run *run, const char *node)
 int cmd_repair(struct cli *cli)
 {
     static struct repair_run run;
+    if (cli->argc > 1 && !*cli->argv[1])
+        return cli_usage(cli, "the node name is empty; name a node, or leave it out to repair all nodes");
     run = (struct repair_run){.cli = cli, .kv = cli_kv(cli)};
     if (!run.kv)
         return EXIT_USAGE;

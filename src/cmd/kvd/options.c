@@ -298,7 +298,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_TABLE: o->table_kib = (uint32_t)flag_number(state, "--table-size", arg, 4, 1 << 20); break;
     case KEY_SCHEDULING: parse_scheduling(state, arg, &o->batch_scheduling); break;
     case KEY_TRUST: o->trust_network = true; break;
-    case KEY_KEYS: snprintf(o->keys, sizeof o->keys, "%s", arg); break;
+    case KEY_KEYS: snprintf(o->keys, sizeof o->keys, "%s", flag_tls_dir(state, arg)); break;
     case KEY_OPEN: o->accept_open = true; break;
     case KEY_LAB: o->lab = true; break;
     case KEY_SLOW_MOTION:

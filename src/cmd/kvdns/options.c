@@ -81,7 +81,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'n': o->nodes = flag_keep(arg); break;
     case KEY_CLUSTER: o->cluster = flag_keep(arg); break;
     case KEY_KEYS:
-        keys_set(arg);
+        keys_set(flag_tls_dir(state, arg));
         o->secure = true;
         break;
     case KEY_CONNECTIONS:

@@ -134,7 +134,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->idle_said = true;
         break;
     case KEY_TIMEOUT: o->timeout_ms = (uint32_t)flag_number(state, "--timeout", arg, 1, 600000); break;
-    case KEY_KEYS: o->keys = flag_keep(arg); break;
+    case KEY_KEYS: o->keys = flag_keep(flag_tls_dir(state, arg)); break;
     case KEY_USERS: o->users = flag_keep(arg); break;
     case KEY_NEW_USER: print_user(state, arg); break;
     case KEY_LAB: o->lab = flag_keep(arg); break;

@@ -25,6 +25,14 @@ enum log_level flag_log_level(struct argp_state *state, const char *arg)
     return level;
 }
 
+const char *flag_tls_dir(struct argp_state *state, const char *arg)
+{
+    if (!*arg)
+        argp_error(state, "--tls-dir (or --keys) must not be empty; is a variable unset? To run without TLS, "
+                          "leave the setting out");
+    return arg;
+}
+
 char *flag_keep(const char *arg)
 {
     char *copy = strdup(arg);

@@ -11,6 +11,9 @@ bool flag_is_number(const char *arg, long min, long max);
 long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max);
 enum log_level flag_log_level(struct argp_state *state, const char *arg);
 
+/* Refuses an empty --tls-dir, which would turn TLS off. */
+const char *flag_tls_dir(struct argp_state *state, const char *arg);
+
 /* A copy for good: words of a settings file do not last. */
 char *flag_keep(const char *arg);
 

@@ -22,7 +22,7 @@ int text_init(struct text *t, FILE *file, const char *encoding)
 
 static void close_converter(struct text *t)
 {
-    if (t->converter != NO_CONVERTER)
+    if (t->converter && t->converter != NO_CONVERTER) /* NULL: text_init has not run. */
         iconv_close(t->converter);
     t->converter = NO_CONVERTER;
 }
