@@ -15,6 +15,10 @@ enum kv_problem {
     KV_PROBLEM_VERIFYING = 1 << 6,   /* It is comparing its partitions with other replicas after a failure. */
     KV_PROBLEM_CLOCK_SKEW = 1 << 7,  /* Its wall clock differs from those of its peers. */
     KV_PROBLEM_CLOCK_AHEAD = 1 << 8, /* The timestamps that it issues are ahead of the real time. */
+    KV_PROBLEM_OLD_RELEASE =
+        1 << 9, /* It runs a release before 0.4.0, which reports few of these problems. */
+    KV_PROBLEM_RESTORING =
+        1 << 10, /* It started from a snapshot, and waits for all members. It is UNREACHABLE too. */
 };
 
 /* One replica of a partition, by member ids. While the replica moves, a write needs both members. */

@@ -169,7 +169,7 @@ static int fill_list(struct client *c, uint64_t now_us, struct client_request *r
     switch (m->type) {
     case MSG_SCAN_PAGE:
         return m->scan_page.status ? m->scan_page.status : client_result_scan(c, r, p, &m->scan_page, now_us);
-    case MSG_STATUS: return client_result_status(r, &m->status);
+    case MSG_STATUS: return client_result_status(r, p, &m->status);
     case MSG_STATS: return client_result_stats(r, p, &m->stats);
     case MSG_FAULT_REPLY:
         return m->fault_reply.status ? m->fault_reply.status : client_result_faults(r, p, &m->fault_reply);

@@ -193,7 +193,8 @@ static const char *keep_addr(struct client_request *r, const struct addr *addr)
     return keep(r, addr_format(addr, text));
 }
 
-static int keep_copies(struct client_request *r, const struct msg_status *m, const struct kv_member *members)
+static int keep_copies(struct client_request *r, const struct client_node *p, const struct msg_status *m,
+                       const struct kv_member *members)
 {
     struct kv_status *out = &r->done.status;
     uint32_t *copies = array(r, m->copy_count, sizeof *copies);
@@ -204,6 +205,8 @@ static int keep_copies(struct client_request *r, const struct msg_status *m, con
     memcpy(copies, m->copies, m->copy_count * sizeof *copies);
     for (uint32_t i = 0; i < m->count; i++) {
         problems[i] = m->members[i].problems | (m->members[i].behind ? (uint32_t)KV_PROBLEM_CATCHING_UP : 0);
+        if (p->old_release && m->seen_by && m->members[i].id == m->seen_by)
+            problems[i] |= KV_PROBLEM_OLD_RELEASE;
         if (m->members[i].behind)
             behind[out->behind_count++] = members[i].name;
         if (m->members[i].holds_aside)
@@ -221,7 +224,7 @@ static int keep_copies(struct client_request *r, const struct msg_status *m, con
     return KV_OK;
 }
 
-int client_result_status(struct client_request *r, const struct msg_status *m)
+int client_result_status(struct client_request *r, const struct client_node *p, const struct msg_status *m)
 {
     struct kv_status *out = &r->done.status;
     struct kv_member *members = array(r, m->count, sizeof *members);
@@ -271,7 +274,7 @@ int client_result_status(struct client_request *r, const struct msg_status *m)
     out->queue = queue;
     out->count = m->count;
     out->members = members;
-    return keep_copies(r, m, members);
+    return keep_copies(r, p, m, members);
 }
 
 int client_result_stats(struct client_request *r, const struct client_node *p, const struct msg_stats *m)

@@ -63,6 +63,7 @@ struct client_node {
     bool silent;         /* owes an answer for longer than a hedge delay: avoided until it says something */
     bool takes_rows;     /* coordinator.c may ask it */
     bool recalls;        /* an update may come to it that another node had before */
+    bool old_release;    /* It runs a release before 0.4.0. */
     bool follows;        /* it tells of changes (follow.h), */
     bool misses;         /* though not of all that others have, as it said last */
     uint32_t failures;   /* in a row */
@@ -490,7 +491,7 @@ void client_result_response(struct client *c, struct client_request *r, const st
                             const struct client_node *p, const struct msg_response *m, uint64_t now_us);
 int client_result_scan(struct client *c, struct client_request *r, const struct client_node *p,
                        const struct msg_scan_page *m, uint64_t now_us);
-int client_result_status(struct client_request *r, const struct msg_status *m);
+int client_result_status(struct client_request *r, const struct client_node *p, const struct msg_status *m);
 int client_result_stats(struct client_request *r, const struct client_node *p, const struct msg_stats *m);
 int client_result_faults(struct client_request *r, const struct client_node *p,
                          const struct msg_fault_reply *m);

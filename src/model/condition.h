@@ -15,6 +15,8 @@ enum problem {
     PROBLEM_VERIFYING = 1 << 6,
     PROBLEM_CLOCK_SKEW = 1 << 7,
     PROBLEM_CLOCK_AHEAD = 1 << 8,
+    PROBLEM_OLD_RELEASE = 1 << 9,
+    PROBLEM_RESTORING = 1 << 10,
 };
 
 /* A member with one of these problems does not count as a replica. */

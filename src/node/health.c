@@ -18,7 +18,7 @@ static uint32_t own_problems(const struct node *n)
     if (n->catchup.behind) /* Not catchup_behind: the survivors in a minority do hold their replicas. */
         problems |= PROBLEM_CATCHING_UP;
     if (!node_serving(n)) /* It waits for the other nodes of a cluster that is restored from snapshots. */
-        problems |= PROBLEM_UNREACHABLE;
+        problems |= PROBLEM_UNREACHABLE | PROBLEM_RESTORING;
     if (n->replica.full)
         problems |= PROBLEM_DISK_FULL;
     if (n->damaged.gaps.count)
@@ -127,6 +127,8 @@ void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w)
     if (w->condition.missed_writes && w->condition.missed_writes != p->health.said.missed_writes)
         audit_request(n);
     p->health.said = w->condition;
+    if (!clock_report_is_sent(&w->clock))
+        p->health.said.problems |= PROBLEM_OLD_RELEASE;
     p->health.asked_us = 0;
 }
 
@@ -146,10 +148,13 @@ static bool is_owed_hints(const struct node *n, uint32_t member)
 static uint32_t peer_problems(const struct node *n, const struct peer *p)
 {
     struct member_view view;
+    uint32_t contact = 0;
     if (roster_lookup(&n->members, p->id, &view) == KV_OK && view.state == MEMBER_SUSPECT)
-        return PROBLEM_SUSPECTED;
+        contact |= PROBLEM_SUSPECTED;
     if (!p->reachable || (p->health.asked_us && n->now.mono_us >= p->health.asked_us + SILENT_US))
-        return PROBLEM_UNREACHABLE;
+        contact |= PROBLEM_UNREACHABLE;
+    if (contact) /* The rest of the peer's latest report may be out of date. */
+        return contact | (p->health.said.problems & (PROBLEM_OLD_RELEASE | PROBLEM_DISK_FULL));
     return p->health.said.problems | (p->behind ? (uint32_t)PROBLEM_CATCHING_UP : 0);
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# kvcli health, health --ok-to-stop and /readyz while nodes hang, fail and return.
+# kvcli health, health --ok-to-stop and /readyz while nodes hang, fail and return, and while the network is partitioned.
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -15,6 +15,21 @@ exits "two nodes cannot" 5 '^n1, n2 cannot be stopped: [0-9]+ of 4096 partitions
 exits "a misspelt name is refused" 2 "no node named 'm1'" kvcli health --ok-to-stop m1
 exits "so is an empty name" 2 "no node named ''" kvcli health --ok-to-stop ''
 soon_exits "the gateway is ready" 0 '^ready.200$' readyz 1
+
+must cluster partition 1,2/3,4,5
+soon_exits "health reports a network partition" 5 '^the network is partitioned: n3 cannot reach n1, n2, which are running$' \
+    kvcli --via n3 health
+soon_exits "on the other side too" 5 '"whole": ?false.*"cut_off": ?\["n3", ?"n4", ?"n5"\]' kvcli --via n1 --json health
+rereplicated() { [[ $(kvcli --via n3 --json status) =~ \"copies\":\ ?\[0,\ ?0,\ ?0, ]]; }
+soon "the majority re-replicates" 60 rereplicated
+must kvcli --via n1 put minority value
+soon_exits "which does not make the cluster healthy" 5 '^the network is partitioned' kvcli --via n3 health
+exits "or a backup complete" 3 'the network is partitioned.*incomplete' \
+    kvcli --via n3 --timeout "$DEADLINE_MS" backup --no-wait "$TMP/partitioned"
+soon_exits "the web page reports the partition" 0 '"health": ?"the network is partitioned' \
+    curl -s "http://127.0.0.1:$(http_port 3)/view"
+must cluster heal
+soon "the cluster is healthy after the partition" 60 kvcli health
 
 must cluster pause 5
 exits "a node that has just hung is noticed at once" 5 'n5 is (not responding|suspected|down)' \
@@ -48,6 +63,16 @@ soon_exits "so do the metrics" 0 'gureum_node_members_clock_skew\{node="n1"\} 1'
 
 must cluster kill 2 3 4 5
 soon_exits "one node of five is not ready" 0 '^not ready: reads need 2 nodes, and n1 reaches only 1.503$' readyz 1
+answers=
+all_dead() {
+    answers+=$(readyz 1 | tail -c 3)$'\n'
+    [ "$(kvcli --via n1 status --tsv | cut -f5 | grep -c dead)" = 4 ]
+}
+within 60 all_dead || die "n1 declares the others dead"
+equals "not even while the others are only suspected" 503 "$(printf %s "$answers" | sort -u)"
+exits "health reports that requests fail" 5 'Requests with the default quorums fail: reads need 2 nodes' kvcli --via n1 health
+exits "a dead node needs no stopping" 5 '^n2 is already down, and 4096 of 4096 partitions have no quorum' \
+    kvcli --via n1 health --ok-to-stop n2
 soon_exits "although it is alive" 0 '^ok$' curl -s "http://127.0.0.1:$(http_port 1)/healthz"
 must cluster start 2
 soon_exits "two nodes are" 0 '^ready.200$' readyz 1

@@ -58,6 +58,10 @@ for i in 1 2 3 4 5 6; do
     soon "n$i gets its hints" 20 no_hints
     if [ "$RELEASE" = 28698f5 ]; then
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
+        [ "$i" != 4 ] || for via in n1 n5; do
+            soon_exits "health via $via succeeds, and names the old nodes" 0 \
+                '^every partition has 3 replicas; n5, n6 run a release before 0.4.0' new --via "$via" health
+        done
         continue
     fi
     [ "$i" = 6 ] || soon_exits "the change says what it waits for" 0 ': join n6 .*\(waits until these nodes run 0.3.0 or later:.* n6\)' new --via n1 status

@@ -144,6 +144,63 @@ static void problems_of_members_that_are_up_are_named(void **state)
         "differs from the others");
 }
 
+/* The first `count` of n1, n4, n2 and n3, with the given problems, as n1 reports them. */
+static void expect_report(uint32_t count, const uint32_t *problems, const uint32_t copies[4], bool whole,
+                          uint32_t margin, const char *text)
+{
+    struct kv_member members[4];
+    for (uint32_t i = 0; i < 4; i++) {
+        members[i] = ALL[(uint32_t[]){0, 3, 1, 2}[i]]; /* The members that are up come first. */
+        members[i].id = i + 1;
+    }
+    struct kv_status s = {.seen_by = "n1",
+                          .seen_by_id = 1,
+                          .count = count,
+                          .members = members,
+                          .problems = problems,
+                          .copy_count = 4,
+                          .copies = copies};
+    struct buf out = {0};
+    assert_int_equal(health_text(&s, &out), whole);
+    assert_int_equal(buf_append_byte(&out, 0), 0);
+    assert_string_equal((const char *)out.data, text);
+    assert_int_equal(health_margin(&s), margin);
+    buf_deinit(&out);
+}
+
+static void an_old_member_voids_the_guarantee(void **state)
+{
+    const uint32_t problems[4] = {0, KV_PROBLEM_OLD_RELEASE};
+    expect_report(2, problems, (uint32_t[]){0, 0, 0, 64}, true, 2,
+                  "every partition has 3 replicas; n4 runs a release before 0.4.0, so some writes may have "
+                  "fewer replicas");
+    expect_report(4, problems, (uint32_t[]){0, 0, 0, 64}, false, 0,
+                  "n2, n3 are down; re-replication cannot be confirmed: n4 runs a release before 0.4.0, so "
+                  "some writes may have fewer replicas");
+    expect_report(3, problems, (uint32_t[]){0, 0, 64, 0}, false, 0,
+                  "n2 is down: 64 of 64 partitions have 2 replicas. n4 runs a release before 0.4.0, so some "
+                  "writes may have fewer replicas");
+}
+
+static void a_start_from_snapshots_names_the_missing_member(void **state)
+{
+    const uint32_t waits = KV_PROBLEM_RESTORING | KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DAMAGED;
+    expect_report(3, (uint32_t[]){waits, waits, 0}, (uint32_t[]){64, 0, 0, 0}, false, 0,
+                  "the cluster is starting from snapshots, and serves no requests until n2 has started with "
+                  "--from-snapshots too, or is removed");
+    expect_report(2, (uint32_t[]){waits, waits}, (uint32_t[]){64, 0, 0, 0}, false, 0,
+                  "the cluster is starting from snapshots, and serves no requests yet");
+}
+
+static void failing_requests_are_reported(void **state)
+{
+    expect_report(
+        3, (uint32_t[]){0, KV_PROBLEM_SUSPECTED | KV_PROBLEM_UNREACHABLE, 0}, (uint32_t[]){0, 64, 0, 0},
+        false, 0,
+        "n2 is down; n4 is suspected to be down: 64 of 64 partitions have 1 replica. No more nodes may die. "
+        "Requests with the default quorums fail: reads need 2 nodes, and n1 reaches only 1");
+}
+
 static void a_node_that_does_not_know_says_so(void **state)
 {
     struct kv_status s = {.seen_by = "n7"};
@@ -163,6 +220,9 @@ int main(void)
         cmocka_unit_test(who_catches_up_has_no_whole_copies),
         cmocka_unit_test(older_members_keep_others_from_being_set_aside),
         cmocka_unit_test(problems_of_members_that_are_up_are_named),
+        cmocka_unit_test(an_old_member_voids_the_guarantee),
+        cmocka_unit_test(a_start_from_snapshots_names_the_missing_member),
+        cmocka_unit_test(failing_requests_are_reported),
         cmocka_unit_test(a_node_that_does_not_know_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

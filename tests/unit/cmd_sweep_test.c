@@ -24,7 +24,7 @@ static struct stored {
 static uint32_t old_copies; /* every so many-th key has an old copy, which a get with r = 1 finds; 0: none */
 static uint32_t hidden_for, scans_fail, scans_incomplete, gets, scans;
 static uint64_t now_ms;
-static bool all_answered, rereplicated;
+static bool all_answered, rereplicated, partitioned;
 static enum coverage coverage; /* of the last sweep */
 
 static int by_token(const void *a, const void *b)
@@ -62,10 +62,10 @@ const char *kv_reason(void)
     return "";
 }
 
-struct outage outage_ask(const struct cli *cli, struct kv *kv, const char *via)
+struct outage outage_ask(const struct cli *cli, struct kv *kv, const char *via, const struct outage *last)
 {
     assert_string_equal(via, "n1");
-    return (struct outage){.rereplicated = rereplicated};
+    return (struct outage){.rereplicated = rereplicated, .partitioned = partitioned};
 }
 
 void kv_wait(struct kv *kv)
@@ -147,7 +147,7 @@ static uint32_t sweep(bool waits, uint32_t *without, int *status)
     struct cli cli = {0};
     uint32_t rows = 0;
     uint64_t last = 0;
-    s = (struct sweep){.cli = &cli, .waits = waits, .patience_ms = 60000};
+    s = (struct sweep){.cli = &cli, .waits = waits, .patience_ms = 60000, .needs_all_sides = true};
     *without = 0;
     do {
         *status = sweep_next(&s, NULL);
@@ -249,6 +249,16 @@ static void test_nodes_that_are_down(void **state)
     assert_int_equal(coverage, COVERAGE_ALL);
 }
 
+static void test_a_complete_scan_has_gaps_during_a_partition(void **state)
+{
+    uint32_t without;
+    int status;
+    partitioned = true;
+    assert_int_equal(sweep(false, &without, &status), KEYS);
+    partitioned = false;
+    assert_int_equal(coverage, COVERAGE_GAPS);
+}
+
 /* Large values make small pages. */
 static void test_memory_is_bounded(void **state)
 {
@@ -269,6 +279,7 @@ int main(void)
         cmocka_unit_test_setup(test_values_that_are_away, setup),
         cmocka_unit_test_setup(test_scans_that_fail, setup),
         cmocka_unit_test_setup(test_nodes_that_are_down, setup),
+        cmocka_unit_test_setup(test_a_complete_scan_has_gaps_during_a_partition, setup),
         cmocka_unit_test_setup(test_memory_is_bounded, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -132,6 +132,8 @@ static int report_coverage(const struct backup *b, const struct sweep *s)
                 human_word(s->outage.down_count, "is", "are"));
     if (s->coverage != COVERAGE_GAPS)
         return EXIT_OK;
+    if (*s->obstacle)
+        fprintf(stderr, "kvcli: %s\n", s->obstacle);
     if (b->unreadable)
         fprintf(stderr, "kvcli: %llu %s could not be read: %s\n", (unsigned long long)b->unreadable,
                 human_word(b->unreadable, "key", "keys"), s->message);
@@ -199,6 +201,7 @@ int cmd_backup(struct cli *cli)
         s = (struct sweep){.cli = cli,
                            .patience_ms = PATIENCE_MS,
                            .waits = !(cli->given & OPT_NO_WAIT),
+                           .needs_all_sides = true,
                            .token = b.part.from.token,
                            .coverage = b.part.coverage};
         b.progress.shown = isatty(STDERR_FILENO) && !cli->json;

@@ -1,4 +1,4 @@
-/* status, health, ring, where, stats: looking at the cluster. */
+/* status, ring, where, stats: looking at the cluster. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -76,22 +76,6 @@ static void on_status(const struct kv_status *s, void *arg)
     } else {
         print_status(s);
     }
-}
-
-static void on_health(const struct kv_status *s, void *arg)
-{
-    struct view *v = arg;
-    if (s->status != KV_OK) {
-        v->exit = cli_fail_status(v->cli, s->status, s->message);
-        return;
-    }
-    struct buf text = {0};
-    v->exit = health_text(s, &text) ? EXIT_OK : EXIT_CONDITION;
-    if (v->cli->json)
-        json_print(json_health(s));
-    else
-        printf("%.*s\n", (int)text.len, (const char *)text.data);
-    buf_deinit(&text);
 }
 
 static void on_ring(const struct kv_ring *r, void *arg)
@@ -192,16 +176,6 @@ int cmd_status(struct cli *cli)
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
     return kv ? finish(&v, kv, kv_status(kv, &request, on_status, &v)) : EXIT_USAGE;
-}
-
-int cmd_health(struct cli *cli)
-{
-    if (cli->given & OPT_OK_TO_STOP)
-        return cmd_ok_to_stop(cli);
-    struct view v = {cli, EXIT_OK};
-    struct kv *kv = cli_kv(cli);
-    struct kv_request request = cli_request(cli);
-    return kv ? finish(&v, kv, kv_status(kv, &request, on_health, &v)) : EXIT_USAGE;
 }
 
 int cmd_ring(struct cli *cli)

@@ -15,6 +15,7 @@ struct inquiry {
     struct kv *kv;
     int exit;
     bool stops_hub;
+    bool stops_live_node;
     uint32_t usable[MEMBERS_MAX];
     uint32_t usable_count;
     uint32_t partitions, without_quorum;
@@ -80,6 +81,8 @@ static void on_status(const struct kv_status *s, void *arg)
         return;
     q->stops_hub = *s->hub && is_named(q->cli, s->hub);
     health_causes(s, "; ", &q->causes);
+    for (uint32_t i = 0; i < s->count; i++)
+        q->stops_live_node |= is_named(q->cli, s->members[i].name) && !health_is_absent(&s->members[i]);
     for (uint32_t i = 0, count = 0; i < s->count && count < MEMBERS_MAX; i++) {
         if (!quorums_usable(s, i, PROBLEMS_INCOMPLETE) || is_named(q->cli, s->members[i].name))
             continue;
@@ -134,10 +137,14 @@ static int report(const struct inquiry *q)
         buf_printf(&text, " can be stopped: every partition keeps a quorum of its replicas");
     else if (q->stops_hub)
         buf_printf(&text, " cannot be stopped: clients depend on the hub");
+    else if (q->stops_live_node)
+        buf_printf(&text, " cannot be stopped: %u of %u partitions would have no quorum", q->without_quorum,
+                   q->partitions);
     else
-        buf_printf(&text, " cannot be stopped: %u of %u partitions would have no quorum%.*s",
-                   q->without_quorum, q->partitions, (int)q->causes.len,
-                   q->causes.len ? (const char *)q->causes.data : "");
+        buf_printf(&text, " %s already down, and %u of %u partitions have no quorum",
+                   q->cli->argc == 2 ? "is" : "are", q->without_quorum, q->partitions);
+    if (!ok && !q->stops_hub && q->causes.len)
+        buf_printf(&text, "%.*s", (int)q->causes.len, (const char *)q->causes.data);
     if (q->cli->json)
         json_print(json_pack("{s:b, s:i, s:s%}", "ok_to_stop", ok, "partitions_without_quorum",
                              (int)q->without_quorum, "text", text.data, text.len));

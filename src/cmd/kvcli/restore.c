@@ -149,7 +149,7 @@ static int settle(struct restore *r, uint32_t count)
         open = 0;
         bool informed = r->unproven > 0;
         if (informed)
-            r->outage = outage_ask(r->cli, r->kv, r->cli->via);
+            r->outage = outage_ask(r->cli, r->kv, r->cli->via, &r->outage);
         bool connected = cli_cluster_ms(r->cli) > 0; /* only the cluster's clock shows which rows expired */
         for (uint32_t i = 0; i < count; i++) {
             if (r->items[i].fate == FATE_OPEN && connected)

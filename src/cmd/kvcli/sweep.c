@@ -97,10 +97,10 @@ static uint32_t get_rows(struct sweep *s, struct kv *kv, const struct kv_request
  * asked, because it chose the nodes. */
 static void check_outage(struct sweep *s, struct kv *kv)
 {
-    struct outage outage = outage_ask(s->cli, kv, s->coordinator);
-    if (outage.rereplicated)
-        s->outage = outage;
-    else
+    s->page_outage = outage_ask(s->cli, kv, s->coordinator, &s->page_outage);
+    if (s->page_coverage == COVERAGE_LIVE_NODES && s->page_outage.rereplicated)
+        s->outage = s->page_outage;
+    else if (s->page_coverage == COVERAGE_LIVE_NODES || s->page_outage.partitioned)
         s->page_coverage = COVERAGE_GAPS;
 }
 
@@ -121,7 +121,7 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
     kv_wait(kv);
     if (s->status != KV_OK)
         return s->status;
-    if (s->page_coverage == COVERAGE_LIVE_NODES)
+    if (s->page_coverage == COVERAGE_LIVE_NODES || s->needs_all_sides)
         check_outage(s, kv);
     if (s->waits && s->page_coverage == COVERAGE_GAPS)
         return KV_OK; /* sweep_next reads the page again */
@@ -198,7 +198,21 @@ static void accept_page(struct sweep *s, enum coverage coverage)
     s->next = behind;
     s->token = s->next_token;
     s->done = s->next_done;
+    if (coverage == COVERAGE_GAPS && *s->page_outage.obstacle)
+        memcpy(s->obstacle, s->page_outage.obstacle, sizeof s->obstacle);
     s->coverage = coverage > s->coverage ? coverage : s->coverage;
+}
+
+static void announce_wait(const struct sweep *s)
+{
+    if (*s->page_outage.obstacle)
+        fprintf(stderr, "kvcli: %s; waiting up to %u s for nodes to return\n", s->page_outage.obstacle,
+                s->patience_ms / 1000);
+    else
+        fprintf(stderr,
+                "kvcli: some keys cannot be read; waiting up to %u s for nodes to return or for "
+                "re-replication\n",
+                s->patience_ms / 1000);
 }
 
 int sweep_next(struct sweep *s, struct kv *kv)
@@ -221,10 +235,7 @@ int sweep_next(struct sweep *s, struct kv *kv)
             s->waits = false;
         if (s->waits && !s->announced && waited_ms >= BRIEF_MS) {
             s->announced = true;
-            fprintf(stderr,
-                    "kvcli: some keys cannot be read; waiting up to %u s for nodes to return or for "
-                    "re-replication\n",
-                    s->patience_ms / 1000);
+            announce_wait(s);
         }
         usleep(RETRY_WAIT_US);
     }

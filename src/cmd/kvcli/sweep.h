@@ -25,12 +25,14 @@ struct sweep {
     struct cli *cli;
     uint32_t patience_ms; /* for one page, while `waits` */
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
+    bool needs_all_sides; /* During a network partition, even a complete scan counts as having gaps. */
     /* Behind the rows: where the next page begins. Set it to go on with an earlier sweep. */
     uint64_t token;
     struct buf after;
     bool done;
     enum coverage coverage; /* the worst of all pages so far */
     struct outage outage;   /* what caused COVERAGE_LIVE_NODES */
+    char obstacle[200];     /* What caused COVERAGE_GAPS, if not just nodes that are down. */
     /* Of the page: the rows are valid until the next one. */
     uint32_t count;
     struct sweep_row rows[SWEEP_ROWS_MAX];
@@ -38,6 +40,7 @@ struct sweep {
     /* Private. */
     int status;
     enum coverage page_coverage;
+    struct outage page_outage;
     char coordinator[80];
     bool announced; /* that it waits */
     uint64_t next_token;

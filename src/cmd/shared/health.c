@@ -1,5 +1,9 @@
 #include "cmd/shared/health.h"
+
+#include <string.h>
+
 #include "cmd/shared/human.h"
+#include "cmd/shared/quorums.h"
 #include "model/condition.h"
 
 #define SAME_BIT(name) \
@@ -13,8 +17,11 @@ SAME_BIT(UNREACHABLE);
 SAME_BIT(VERIFYING);
 SAME_BIT(CLOCK_SKEW);
 SAME_BIT(CLOCK_AHEAD);
+SAME_BIT(OLD_RELEASE);
+SAME_BIT(RESTORING);
 
 #define WARNINGS (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD)
+#define CAUSES   (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING)
 
 const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_SUSPECTED, "suspected", "is suspected to be down", "are suspected to be down"},
@@ -31,6 +38,9 @@ const struct health_problem HEALTH_PROBLEMS[] = {
      "have clocks that differ from the others"},
     {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
      "issue timestamps that are ahead of the real time"},
+    {KV_PROBLEM_OLD_RELEASE, "old_release", "runs a release before 0.4.0", "run a release before 0.4.0"},
+    {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots",
+     "are waiting for all members to start from snapshots"},
     {0},
 };
 
@@ -39,9 +49,44 @@ uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
     return s->problems ? s->problems[index] : 0;
 }
 
+uint32_t health_problems_shown(const struct kv_status *s, uint32_t index)
+{
+    uint32_t problems = health_problems_of(s, index);
+    if (problems & KV_PROBLEM_RESTORING)
+        return problems & (KV_PROBLEM_RESTORING | KV_PROBLEM_DISK_FULL | WARNINGS);
+    return problems & KV_PROBLEM_SUSPECTED ? problems & ~(uint32_t)KV_PROBLEM_UNREACHABLE : problems;
+}
+
+/* The index of the node that answered; s->count if that node is not a member. */
+static uint32_t own_index(const struct kv_status *s)
+{
+    uint32_t i = 0;
+    while (i < s->count && (!s->seen_by_id || s->members[i].id != s->seen_by_id))
+        i++;
+    return i;
+}
+
+uint32_t health_own_problems(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count ? health_problems_of(s, own) : 0;
+}
+
+bool health_is_serving(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count && !health_is_absent(&s->members[own]) &&
+           !(health_problems_of(s, own) & KV_PROBLEM_RESTORING);
+}
+
+bool health_is_absent(const struct kv_member *m)
+{
+    return m->state == KV_DEAD || m->state == KV_LEFT;
+}
+
 bool health_is_down(const struct kv_member *m)
 {
-    return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
+    return m->in_ring && m->ring != KV_RING_ASIDE && health_is_absent(m);
 }
 
 /* ---- clauses about members ---- */
@@ -63,7 +108,22 @@ static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
 /* An evicted member holds no replicas, so its problems do not matter yet. */
 static bool has_problem(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
-    return (health_problems_of(s, index) & bit) && !is_evicted(s, index, bit);
+    return (health_problems_shown(s, index) & bit) && !is_evicted(s, index, bit);
+}
+
+/* Whether the members that started from snapshots are still waiting for this member. */
+static bool is_awaited(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return s->members[index].ring != KV_RING_REMOVED &&
+           (is_down(s, index, bit) || has_problem(s, index, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_SUSPECTED));
+}
+
+static bool any_member(const struct kv_status *s, member_test test, uint32_t bit)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (test(s, i, bit))
+            return true;
+    return false;
 }
 
 /* Appends `lead` and a clause such as "n2, n4 are down", if any member passes the test. */
@@ -96,7 +156,7 @@ static bool put_problems(const struct kv_status *s, uint32_t which, const char *
 void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
 {
     bool down = put_down(s, lead, out);
-    put_problems(s, PROBLEMS_INCOMPLETE, down ? "; " : lead, "; ", out);
+    put_problems(s, CAUSES, down ? "; " : lead, "; ", out);
 }
 
 void health_problem_lines(const struct kv_status *s, struct buf *out)
@@ -107,10 +167,18 @@ void health_problem_lines(const struct kv_status *s, struct buf *out)
 
 bool health_warns(const struct kv_status *s)
 {
-    for (uint32_t i = 0; i < s->count; i++)
-        if (has_problem(s, i, WARNINGS))
-            return true;
-    return false;
+    return any_member(s, has_problem, WARNINGS);
+}
+
+bool health_is_mixed(const struct kv_status *s)
+{
+    return any_member(s, has_problem, KV_PROBLEM_OLD_RELEASE);
+}
+
+/* A node before 0.4.0 does not send its conditional writes to temporary replicas, so the counts may be too high. */
+static bool counts_unconfirmed(const struct kv_status *s)
+{
+    return health_is_mixed(s) && any_member(s, is_down, 0);
 }
 
 /* ---- counts ---- */
@@ -148,8 +216,18 @@ static void put_progress(const struct kv_status *s, struct buf *out)
     }
 }
 
-static void put_margin(uint32_t margin, struct buf *out)
+static void put_old_releases(const struct kv_status *s, const char *lead, struct buf *out)
 {
+    put_problems(s, KV_PROBLEM_OLD_RELEASE, lead, "", out);
+    buf_printf(out, ", so some writes may have fewer replicas");
+}
+
+static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *out)
+{
+    if (health_is_mixed(s)) {
+        put_old_releases(s, margin ? ". " : ". No more nodes may die; ", out);
+        return;
+    }
     if (margin > 1)
         buf_printf(out, ". %u more nodes may die", margin);
     else
@@ -168,7 +246,7 @@ static uint32_t fewest(const struct kv_status *s)
 uint32_t health_margin(const struct kv_status *s)
 {
     uint32_t least = fewest(s);
-    return least ? least - 1 : 0;
+    return least && !counts_unconfirmed(s) ? least - 1 : 0;
 }
 
 /* ---- the sentence ---- */
@@ -180,10 +258,20 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
         buf_printf(out, "every key has 1 replica: if a node dies, its keys are lost");
         return;
     }
+    if (counts_unconfirmed(s)) {
+        put_down(s, "", out);
+        put_old_releases(s, "; re-replication cannot be confirmed: ", out);
+        return;
+    }
     if (put_down(s, "", out))
         buf_printf(out, "; re-replication is complete, and ");
     else if (put_clause(s, is_evicted, &EVICTED, "", out))
         buf_printf(out, "; ");
+    if (health_is_mixed(s)) {
+        buf_printf(out, "every partition has %u replicas", full);
+        put_old_releases(s, "; ", out);
+        return;
+    }
     buf_printf(out, "every key has %u replicas: any %u %s may die, and nothing is lost", full, full - 1,
                human_word(full - 1, "node", "nodes"));
 }
@@ -192,18 +280,18 @@ static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
 {
     size_t start = out->len;
     bool down = put_down(s, "", out);
-    bool incomplete = put_problems(s, PROBLEMS_INCOMPLETE, down ? "; " : "", "; ", out);
+    bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
     /* During an audit the counts are only a lower bound, so they are left out unless they have another cause. */
     bool counted = incomplete || least == 0 || s->copies_made < s->copies_due;
     for (uint32_t i = least + 1; i < s->copy_count; i++)
         counted |= s->copies[i] > 0;
     if (!counted && put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out)) {
-        put_margin(health_margin(s), out);
+        put_margin(s, least - 1, out);
         return;
     }
     /* The rows of a member that is up are not lost, although the member does not count as a replica. */
     if (least == 0 && incomplete) {
-        put_margin(0, out);
+        put_margin(s, 0, out);
         return;
     }
     buf_printf(out, "%s", out->len > start ? ": " : "");
@@ -212,7 +300,7 @@ static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
     if (least == 0)
         buf_printf(out, ". Some keys cannot be read until more nodes are back");
     else
-        put_margin(least - 1, out);
+        put_margin(s, least - 1, out);
 }
 
 void health_held(const struct kv_status *s, struct buf *out)
@@ -223,12 +311,29 @@ void health_held(const struct kv_status *s, struct buf *out)
         buf_printf(out, " %s upgraded to 0.3.0 or later", s->older_count == 1 ? "is" : "are");
 }
 
-static bool any_down(const struct kv_status *s)
+void health_partition(struct bytes names, const char *witness, struct buf *out)
 {
-    for (uint32_t i = 0; i < s->count; i++)
-        if (health_is_down(&s->members[i]))
-            return true;
-    return false;
+    buf_printf(out, "the network is partitioned: %s cannot reach %.*s, which %s running", witness,
+               (int)names.len, (const char *)names.data, memchr(names.data, ',', names.len) ? "are" : "is");
+}
+
+static void put_restoring(const struct kv_status *s, struct buf *out)
+{
+    static const struct health_problem AWAITED = {
+        .one = "has started with --from-snapshots too, or is removed",
+        .many = "have started with --from-snapshots too, or are removed"};
+    buf_printf(out, "the cluster is starting from snapshots, and serves no requests");
+    if (!put_clause(s, is_awaited, &AWAITED, " until ", out))
+        buf_printf(out, " yet");
+}
+
+static void put_failing_requests(const struct kv_status *s, struct buf *out)
+{
+    struct buf why = {0};
+    if (s->seen_by_id && !quorums_sloppy(s, 0, 0, &why) && why.len)
+        buf_printf(out, ". Requests with the default quorums fail: %.*s", (int)why.len,
+                   (const char *)why.data);
+    buf_deinit(&why);
 }
 
 bool health_text(const struct kv_status *s, struct buf *out)
@@ -240,16 +345,22 @@ bool health_text(const struct kv_status *s, struct buf *out)
                    s->seen_by);
         return false;
     }
+    if (health_own_problems(s) & KV_PROBLEM_RESTORING) {
+        put_restoring(s, out);
+        return false;
+    }
     if (least == full)
         put_whole(s, full, out);
     else
         put_less(s, least, out);
-    if (s->older_count && any_down(s)) {
+    if (s->older_count && any_member(s, is_down, 0)) {
         buf_printf(out, "; ");
         health_held(s, out);
     }
     if (s->note && *s->note)
         buf_printf(out, ". %s", s->note);
+    if (least < full)
+        put_failing_requests(s, out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
-    return least == full;
+    return least == full && !counts_unconfirmed(s);
 }

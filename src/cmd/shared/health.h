@@ -17,7 +17,15 @@ struct health_problem {
 extern const struct health_problem HEALTH_PROBLEMS[];
 
 uint32_t health_problems_of(const struct kv_status *s, uint32_t index);
-bool health_is_down(const struct kv_member *m);
+uint32_t health_problems_shown(const struct kv_status *s,
+                               uint32_t index);          /* Without those that another explains. */
+uint32_t health_own_problems(const struct kv_status *s); /* The problems of the node that answered. */
+bool health_is_serving(
+    const struct kv_status *s); /* Whether the node that answered is a member that takes requests. */
+bool health_is_absent(const struct kv_member *m); /* Dead or stopped. */
+bool health_is_down(const struct kv_member *m);   /* Absent, and not evicted. */
+bool health_is_mixed(
+    const struct kv_status *s);               /* Whether a member that is up runs a release before 0.4.0. */
 bool health_warns(const struct kv_status *s); /* Whether the sentence ends with a warning. */
 
 /* Appends `lead` and the reasons why members do not count as replicas, if there are any. */
@@ -25,6 +33,9 @@ void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
 
 /* Appends one line for each problem that some member has. */
 void health_problem_lines(const struct kv_status *s, struct buf *out);
+
+/* Appends the report that replaces health_text when the members `names` answer although `witness` considers them down. */
+void health_partition(struct bytes names, const char *witness, struct buf *out);
 
 /* Which members of 0.2.0 or older keep others from being set aside; nothing when there is none. */
 void health_held(const struct kv_status *s, struct buf *out);

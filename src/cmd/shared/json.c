@@ -177,7 +177,7 @@ static json_t *problems_json(const struct kv_status *s)
     json_t *list = json_array();
     for (uint32_t i = 0; i < s->count; i++)
         for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
-            if (health_problems_of(s, i) & p->bit)
+            if (health_problems_shown(s, i) & p->bit)
                 json_array_append_new(
                     list, json_pack("{s:s, s:s}", "node", s->members[i].name, "problem", p->word));
     return list;

@@ -126,11 +126,29 @@ void watch_round_end(struct watch_view *v)
 
 /* ---- answers ---- */
 
+/* Lists the members that answer although they and the author of the status consider each other down. A member that
+ * stopped after its last answer is not listed, because that answer showed the author as alive. */
+static void list_cut_off(const struct watch_view *v, const struct kv_status *s, struct buf *names)
+{
+    uint32_t witness = watch_find(v, s->seen_by_id, s->seen_by);
+    for (uint32_t i = 0; witness < WATCH_NODES_MAX && i < s->count; i++) {
+        const struct kv_member *m = &s->members[i];
+        uint32_t slot = watch_find(v, m->id, m->name);
+        if (m->in_ring && health_is_absent(m) && slot < WATCH_NODES_MAX &&
+            fresh(v, v->nodes[slot].heard_round) && v->nodes[slot].sees[witness] == KV_DEAD)
+            buf_printf(names, "%s%s", names->len ? ", " : "", m->name);
+    }
+}
+
 /* A sentence that names very many nodes is cut off. */
 static void take_health(struct watch_view *v, const struct kv_status *s)
 {
-    struct buf text = {0};
-    v->health_alarms = (!health_text(s, &text) && s->copy_count) || health_warns(s);
+    struct buf text = {0}, cut_off = {0};
+    list_cut_off(v, s, &cut_off);
+    if (cut_off.len)
+        health_partition(buf_bytes(&cut_off), s->seen_by, &text);
+    v->health_alarms = text.len || (!health_text(s, &text) && s->copy_count) || health_warns(s);
+    buf_deinit(&cut_off);
     (void)snprintf(v->health, sizeof v->health, "%.*s", (int)text.len, (const char *)text.data);
     buf_deinit(&text);
 }
