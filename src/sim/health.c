@@ -59,6 +59,9 @@ static bool take_report(struct sim *s, uint32_t node, struct report *out)
     const struct node *n = sim_node(s, node);
     if (!n || sim_paused(s, node) || !node_serving(n))
         return false;
+    /* Where there is a hub, only the hub detects failures, and clients ask it for the report. */
+    if (s->config.topology != TOPOLOGY_RING && node != SIM_HUB)
+        return false;
     const struct ring *ring = node_ring(n);
     *out = (struct report){.node = node, .replicas = ring->homes, .least = sim_look_least_copies(n)};
     for (uint32_t i = 0; i < ring->value.member_count; i++) {
