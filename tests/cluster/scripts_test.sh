@@ -85,7 +85,7 @@ else
         $'missing:\n +protobuf-c-compiler\n +bind9-dnsutils\nInstall' env PATH="$TMP/no-apt" scripts/deps.sh --test
 fi
 exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/bench/contrast/table.sh "$TMP"
-for script in scripts/{bench,bench-peers,growth-check,contrast,keys,cluster,install,run-tests,deps}.sh; do
+for script in scripts/{bench,bench-peers,growth-check,contrast,keys,cluster,packaging/install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help
 done
 
