@@ -580,7 +580,6 @@ void kv_disconnect(struct kv *kv);
 
 uint64_t kv_origin(const struct kv *kv);  /* of its stamps: random, its own */
 uint32_t kv_pending(const struct kv *kv); /* requests whose callbacks have not returned */
-
 /* The cluster's clock, in ms since 1970; 0 until a node is reached. */
 uint64_t kv_time_ms(const struct kv *kv);
 
