@@ -98,7 +98,10 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
             disks += holds[i] && !r->down[i];
         /* While health fails, the audit is still to come, and a node that died may have taken a hint with it. */
         uint32_t excused = r->wiped + (r->least < r->replicas);
-        /* A write that only dead nodes hold is beyond what any living node can know. */
+        /* A write that only dead nodes hold is beyond what any living node can know. Its five seconds begin when a
+         * living node receives it. */
+        if (disks == 0)
+            health_judge_lost(j, write->at.key);
         if (disks == 0 || disks + excused >= r->least || is_exempt(j, write))
             continue;
         (void)snprintf(

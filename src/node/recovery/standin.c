@@ -337,10 +337,13 @@ uint32_t standin_copies(const struct node *n, uint32_t partition,
     ring_preference(n->ring, partition, list);
     for (uint32_t i = 0; i < n->ring->homes; i++)
         copies += complete(arg, list[i]);
+    /* A sloppy write reaches the temporary replicas through a home. With no home left, a fallback may hold a write that
+     * the others lack, so the partition never counts as fully replicated. */
+    uint32_t most = copies || n->ring->homes == 1 ? n->ring->homes : n->ring->homes - 1;
     for (uint32_t i = n->standin.away ? seated(n, partition, members) : 0; i-- > 0;) {
         const struct peer *p = peers_find(n, members[i]);
         uint64_t done_for = members[i] == n->self ? standin_done_for(n) : p && p->reachable ? p->done_for : 0;
         copies += done_for == n->standin.away && complete(arg, members[i]);
     }
-    return copies;
+    return copies < most ? copies : most;
 }
