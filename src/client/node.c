@@ -481,6 +481,9 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->ever_ready = c->ever_ready = true;
     heap_remove(&c->node_timers, &p->timer);
     learn_time(c, now_us, p, m);
+    for (uint32_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i]->state == NODE_DIALLING && !c->nodes[i]->round_trip_us)
+            c->nodes[i]->round_trip_us = guess_round_trip_us(c);
     client_lineage_welcome(c, now_us, p, m);
     /* Before any request: then an answer that names members finds their names here. */
     client_ring_heard(c, now_us, p, m->ring_epoch);

@@ -24,6 +24,8 @@ struct health_judge {
     struct table vouched; /* By key: the newest timestamp among the older writes. */
     struct table lost;    /* By key: when a disk last lost the row, in `bytes`. */
     uint64_t torn_us;     /* When blocks of a disk last became unreadable. */
+    uint64_t
+        informed_us[SIM_NODES_MAX + 1]; /* When a node last reached all the members that it takes to be up. */
     char verdict[400];
 };
 
@@ -115,6 +117,17 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
     }
 }
 
+/* A report is the node's own view, and the node needs a moment to notice that a link has failed. */
+static bool is_outdated(struct health_judge *j, const struct report *r)
+{
+    struct sim *s = j->sim;
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        if (!r->down[i] && sim_member(s, i) && (net_stalls(s, r->node, i) || net_stalls(s, i, r->node)))
+            return s->now_us < j->informed_us[r->node] + GRACE_US;
+    j->informed_us[r->node] = s->now_us;
+    return false;
+}
+
 static void look(struct sim *s, struct sim_timer *t)
 {
     struct health_judge *j = container_of(t, struct health_judge, timer);
@@ -122,7 +135,7 @@ static void look(struct sim *s, struct sim_timer *t)
     uint32_t count = 0;
     let_writes_age(j);
     for (uint32_t i = 1; i <= s->config.nodes; i++)
-        count += take_report(s, i, &reports[count]);
+        count += take_report(s, i, &reports[count]) && !is_outdated(j, &reports[count]);
     for (size_t i = 0; i < j->vouched.count && !j->verdict[0]; i++)
         judge_write(j, &j->vouched.records[i], reports, count);
     free(reports);

@@ -27,7 +27,15 @@ found() {
     done
 }
 
-echo 1..10
+# Seeds in which a client was still connecting on a slow network, and one in which all replicas of a key were down.
+found_in_short_runs() {
+    "$KVSIM" --seed 937262321 --nodes 0 --quiet && "$KVSIM" --seed 926120297 --nodes 0 --quiet &&
+        "$KVSIM" --seed 1009 --nodes 0 --faults none --topology directory --quiet &&
+        "$KVSIM" --seed 1044 --nodes 0 --faults none --topology central --quiet
+}
+
+echo 1..11
+case_of "seeds of slow connections and of health reports" found_in_short_runs
 case_of "200 seeds, twice each, every class of faults" "$KVSIM" --seeds 200 --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet
