@@ -23,7 +23,10 @@ static uint32_t own_problems(const struct node *n)
         problems |= PROBLEM_DISK_FULL;
     if (n->damaged.gaps.count)
         problems |= PROBLEM_DAMAGED;
-    if (n->health.audit.state != AUDIT_IDLE)
+    /* In SWITCH the new replicas already count, and the audit that an earlier failure calls for has not begun. */
+    bool audit_due =
+        n->health.audit.after_change && n->entropy_round_us && n->ring->value.phase == RING_SWITCH;
+    if (n->health.audit.state != AUDIT_IDLE || audit_due)
         problems |= PROBLEM_VERIFYING;
     if (n->hlc.ahead_ms > CLOCK_SKEW_MS || n->hlc.ahead_ms < -CLOCK_SKEW_MS)
         problems |= PROBLEM_CLOCK_SKEW;

@@ -8,6 +8,7 @@
 
 #define LOOK_US   UINT64_C(500000)
 #define NOTICE_US UINT64_C(2000000) /* Damage is found, and the members are told, within this time. */
+#define ASK_US    UINT64_C(1000000) /* A node asks one peer for its condition in this time. */
 #define GRACE_US  UINT64_C(5000000)
 
 struct young_write {
@@ -84,6 +85,18 @@ static bool is_exempt(const struct health_judge *j, const struct record *write)
            (witness && witness_may_be_purged(witness, write->at.key, write->stamp));
 }
 
+static bool is_on_a_living_home(struct sim *s, const struct report *r, struct bytes key, const bool *holds)
+{
+    const struct ring *ring = node_ring(sim_node(s, r->node));
+    uint32_t homes[REPLICAS_MAX], count = ring_homes(ring, ring_partition(ring, key_token(key)), homes);
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t process = sim_ring_process(s, ring, homes[i]);
+        if (process && holds[process] && !r->down[process])
+            return true;
+    }
+    return false;
+}
+
 static void judge_write(struct health_judge *j, const struct record *write, const struct report *reports,
                         uint32_t count)
 {
@@ -100,11 +113,12 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
             disks += holds[i] && !r->down[i];
         /* While health fails, the audit is still to come, and a node that died may have taken a hint with it. */
         uint32_t excused = r->wiped + (r->least < r->replicas);
-        /* A write that only dead nodes hold is beyond what any living node can know. Its five seconds begin when a
-         * living node receives it. */
-        if (disks == 0)
+        /* Temporary replicas are filled from the living homes, so health covers only what one of those holds. The five
+         * seconds of any other write begin when a home receives it. */
+        bool covered = is_on_a_living_home(s, r, write->at.key, holds);
+        if (!covered)
             health_judge_lost(j, write->at.key);
-        if (disks == 0 || disks + excused >= r->least || is_exempt(j, write))
+        if (!covered || disks + excused >= r->least || is_exempt(j, write))
             continue;
         (void)snprintf(
             j->verdict, sizeof j->verdict,
@@ -117,13 +131,13 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
     }
 }
 
-/* A report is the node's own view, and the node needs a moment to notice that a link has failed. */
+/* A report is the node's own view. To notice that a single link has failed, the node must ask each peer in turn. */
 static bool is_outdated(struct health_judge *j, const struct report *r)
 {
     struct sim *s = j->sim;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         if (!r->down[i] && sim_member(s, i) && (net_stalls(s, r->node, i) || net_stalls(s, i, r->node)))
-            return s->now_us < j->informed_us[r->node] + GRACE_US;
+            return s->now_us < j->informed_us[r->node] + GRACE_US + s->config.nodes * ASK_US;
     j->informed_us[r->node] = s->now_us;
     return false;
 }
