@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "sim/internal.h"
+#include "sim/look.h"
 #include "sim/operator.h"
 #include "sim/rings.h"
 
@@ -560,6 +561,9 @@ static bool all_stopped(struct sim *s, void *arg)
     const struct faults *f = arg;
     for (uint32_t i = 0; i < ACTIVE_MAX; i++)
         if (f->active[i].active && f->active[i].class == FAULT_STOP && sim_node(s, f->active[i].a))
+            return false;
+    for (uint32_t i = 1; i <= f->nodes; i++) /* A short fault can end before its process does. */
+        if (sim_node(s, i) && sim_look_stopping(sim_node(s, i)))
             return false;
     return true;
 }

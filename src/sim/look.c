@@ -118,3 +118,8 @@ uint64_t sim_look_cluster_ms(const struct node *n)
 {
     return n->now.wall_ms;
 }
+
+bool sim_look_stopping(const struct node *n)
+{
+    return n->stopping;
+}

@@ -39,4 +39,7 @@ const char *sim_look_leftover(const struct node *n, uint64_t *amount);
 /* The cluster time of its latest step. */
 uint64_t sim_look_cluster_ms(const struct node *n);
 
+/* Whether the node was told to stop, and is finishing its requests. */
+bool sim_look_stopping(const struct node *n);
+
 #endif
