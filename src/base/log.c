@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { LOG_LINE_MAX_BYTES = 2048, LOG_FORMAT_MAX_BYTES = 1024 };
+enum { LOG_FORMAT_MAX_BYTES = 1024 };
 
 #define LOG_ALLOWED_EVERY_US UINT64_C(60000000)
 
@@ -83,19 +83,48 @@ static void mask_control_bytes(char *text)
             *text = '?';
 }
 
+static void write_line(const struct log *log, enum log_level level, uint64_t suppressed, const char *format,
+                       va_list args) __attribute__((format(printf, 4, 0)));
+
+static void write_line(const struct log *log, enum log_level level, uint64_t suppressed, const char *format,
+                       va_list args)
+{
+    char text[LOG_LINE_MAX_BYTES];
+    if (!log_format(text, sizeof text, format, args))
+        memcpy(text + strlen(text) - 3, "...", 3);
+    size_t len = strlen(text);
+    if (suppressed)
+        (void)snprintf(text + len, sizeof text - len, " suppressed=%llu", (unsigned long long)suppressed);
+    mask_control_bytes(text);
+    log->write(level, text, log->arg);
+}
+
 void log_line(const struct log *log, enum log_level level, const char *format, ...)
 {
     if (!log || !log->write || level < log->least)
         return;
-    char text[LOG_LINE_MAX_BYTES];
     va_list args;
     va_start(args, format);
-    bool whole = log_format(text, sizeof text, format, args);
+    write_line(log, level, 0, format, args);
     va_end(args);
-    if (!whole)
-        memcpy(text + strlen(text) - 3, "...", 3);
-    mask_control_bytes(text);
-    log->write(level, text, log->arg);
+}
+
+void log_rated(const struct log *log, struct log_rate *rate, uint64_t now_us, enum log_level level,
+               const char *format, ...)
+{
+    const uint64_t cost_us = 1000000 / LOG_RATE_PER_SECOND;
+    if (!log || !log->write || level < log->least)
+        return;
+    uint64_t full_us = (rate->full_us > now_us ? rate->full_us : now_us) + cost_us;
+    if (full_us - now_us > LOG_RATE_BURST * cost_us) {
+        rate->suppressed++;
+        return;
+    }
+    va_list args;
+    va_start(args, format);
+    write_line(log, level, rate->suppressed, format, args);
+    va_end(args);
+    *rate = (struct log_rate){.full_us = full_us};
 }
 
 int log_allowed(uint64_t now_us, uint64_t *last_us, uint64_t *suppressed)

@@ -40,4 +40,20 @@ struct log_limit {
     uint64_t suppressed;
 };
 
+/* A token bucket for events that clients cause, such as failed logins. It is zero at first. Give each kind of event a
+ * bucket of its own, so that a flood of one kind cannot hide another. */
+struct log_rate {
+    uint64_t full_us; /* when the bucket will be full again */
+    uint64_t suppressed;
+};
+
+#define LOG_RATE_BURST      100u
+#define LOG_RATE_PER_SECOND 10u
+
+/* As log_line, within the limit of `rate`. The first line after a gap ends with suppressed=N. */
+void log_rated(const struct log *log, struct log_rate *rate, uint64_t now_us, enum log_level level,
+               const char *format, ...) __attribute__((format(printf, 5, 6)));
+
+#define LOG_LINE_MAX_BYTES 2048u
+
 #endif

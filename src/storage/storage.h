@@ -12,6 +12,7 @@
 
 #include <uv.h>
 
+#include "base/log.h"
 #include "base/list.h"
 #include "model/outbox.h"
 #include "store/store.h"
@@ -123,5 +124,8 @@ bool storage_reads(const struct storage *s);
 /* Finishes what is queued, syncs, joins the thread. */
 void storage_stop(struct storage *s);
 void storage_destroy(struct storage *s);
+
+/* Receives the reason when a failed disk ends the process, from any thread. It writes to standard error by default. */
+extern struct log storage_fatal_log;
 
 #endif

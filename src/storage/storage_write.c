@@ -10,17 +10,24 @@
 #include "model/pack.h"
 #include "storage/storage_state.h"
 
+static void write_plain(enum log_level level, const char *text, void *arg)
+{
+    (void)arg;
+    fprintf(stderr, "level=%s %s\n", log_level_name(level), text);
+}
+
+struct log storage_fatal_log = {LOG_ERROR, write_plain, NULL};
+
 _Noreturn void storage_die(const char *what, int rc)
 {
-    /* No log machinery: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
+    /* The line is written directly: the loop may be waiting for us. Nothing unacknowledged is acknowledged any more. */
     char detail[STORE_ERROR_MAX];
     bool disk = rc != KV_E_NO_MEMORY;
     snprintf(detail, sizeof detail, "%s",
              disk && *store_last_error() ? store_last_error() : kv_error_text(rc));
-    for (char *quote = strchr(detail, '"'); quote; quote = strchr(quote, '"'))
-        *quote = '\'';
-    fprintf(stderr, "level=error event=storage_failed what=%s status=%s text=\"%s; the node exits now\"\n",
-            what, kv_error_word(rc), detail);
+    log_line(&storage_fatal_log, LOG_ERROR,
+             "event=storage_failed what=%s status=%s text=\"%s; the node exits now\"", what,
+             kv_error_word(rc), detail);
     _exit(disk ? 70 : 1); /* the systemd unit does not restart a node after status 70 */
 }
 

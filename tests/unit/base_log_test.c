@@ -150,9 +150,27 @@ static void assertions_are_on(void **state)
     assert_dies(KV_ASSERT(1 + 1 == 3));
 }
 
+static void a_flood_is_limited_and_counted(void **state)
+{
+    struct sink s = {0};
+    struct log log = {.least = LOG_INFO, .write = sink_write, .arg = &s};
+    struct log_rate rate = {0};
+    (void)state;
+    for (unsigned i = 0; i < LOG_RATE_BURST + 7; i++)
+        log_rated(&log, &rate, 5000000, LOG_WARN, "event=x");
+    assert_int_equal(s.lines, LOG_RATE_BURST);
+    log_rated(&log, &rate, 6000000, LOG_WARN, "event=x");
+    assert_string_equal(s.text, "event=x suppressed=7");
+    for (unsigned i = 0; i < 50; i++)
+        log_rated(&log, &rate, 6000000, LOG_WARN, "event=x");
+    assert_int_equal(s.lines, LOG_RATE_BURST + LOG_RATE_PER_SECOND);
+    assert_string_equal(s.text, "event=x");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flood_is_limited_and_counted),
         cmocka_unit_test(levels_below_the_least_are_dropped),
         cmocka_unit_test(a_hostile_name_stays_on_its_line),
         cmocka_unit_test(a_line_has_an_end),

@@ -381,5 +381,6 @@ int main(int argc, char **argv)
     if (options.batch_scheduling)
         schedule_as_batch();
     struct log log = {options.log_level, events_write, options.name};
+    storage_fatal_log = log;
     return run(&options, &log, argv);
 }

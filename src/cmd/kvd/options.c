@@ -20,6 +20,7 @@ enum {
     KEY_CACHE,
     KEY_TABLE,
     KEY_LOG,
+    KEY_LOG_FORMAT,
     KEY_CLUSTER,
     KEY_REPLICAS,
     KEY_RATE,
@@ -53,6 +54,7 @@ static const struct argp_option OPTIONS[] = {
      "line overrides the file",
      0},
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Lowest level logged to standard error (default: info)", 0},
+    {"log-format", KEY_LOG_FORMAT, "text|json", 0, FLAG_LOG_FORMAT_HELP, 0},
 
     {NULL, 0, NULL, 0, "Creating or joining a cluster:", 2},
     {"initial", 'i', "LIST", 0,
@@ -308,6 +310,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->clock_skew_ms = flag_number(state, "--clock-skew", arg, -1000L * 86400 * 365, 1000L * 86400 * 365);
         break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
+    case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break; /* read before */
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s': kvd takes only options", arg); break;
     default: return ARGP_ERR_UNKNOWN;

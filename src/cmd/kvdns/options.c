@@ -10,7 +10,17 @@
 #include "cmd/shared/version.h"
 #include "kv_error.h"
 
-enum { KEY_CLUSTER = 0x100, KEY_KEYS, KEY_CONNECTIONS, KEY_SECONDARY, KEY_SIGN, KEY_LAB, KEY_RATE, KEY_LOG };
+enum {
+    KEY_CLUSTER = 0x100,
+    KEY_KEYS,
+    KEY_CONNECTIONS,
+    KEY_SECONDARY,
+    KEY_SIGN,
+    KEY_LAB,
+    KEY_RATE,
+    KEY_LOG,
+    KEY_LOG_FORMAT
+};
 
 static const struct argp_option OPTIONS[] = {
     {"listen", 'l', "[HOST:]PORT,...", 0, "Listen on UDP and TCP at these addresses (default HOST: loopback)",
@@ -38,6 +48,7 @@ static const struct argp_option OPTIONS[] = {
      "Maximum number of TCP clients; beyond it, the oldest connection is closed (default: 1000)", 0},
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Minimum level of the log on standard error (default: info)",
      0},
+    {"log-format", KEY_LOG_FORMAT, "text|json", 0, FLAG_LOG_FORMAT_HELP, 0},
     {"config", CONFIG_KEY, "FILE", 0,
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
@@ -95,6 +106,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LAB: o->lab_reach = flag_keep(arg); break;
     case KEY_RATE: o->rate = (uint32_t)flag_number(state, "--rate", arg, 0, 1000000); break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
+    case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
     default: return ARGP_ERR_UNKNOWN;

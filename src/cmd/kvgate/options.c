@@ -21,6 +21,7 @@ enum {
     KEY_MEMORY,
     KEY_IDLE,
     KEY_LOG,
+    KEY_LOG_FORMAT,
     KEY_LAB,
     KEY_TIMEOUT,
     KEY_KEYS,
@@ -75,6 +76,7 @@ static const struct argp_option OPTIONS[] = {
      "Nodes of the centralised cluster that the web page may start for comparison", 0},
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Minimum level of the log on standard error (default: info)",
      0},
+    {"log-format", KEY_LOG_FORMAT, "text|json", 0, FLAG_LOG_FORMAT_HELP, 0},
     {"config", CONFIG_KEY, "FILE", 0,
      "Read options from FILE, as lines of 'name = value' with _ instead of - in the name. The command line "
      "takes precedence",
@@ -141,6 +143,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LAB_DIR: o->lab_dir = flag_keep(arg); break;
     case KEY_LAB_CENTRE: o->lab_centre = flag_keep(arg); break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
+    case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
     default: return ARGP_ERR_UNKNOWN;

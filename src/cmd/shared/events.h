@@ -7,4 +7,8 @@
 /* Of a struct log: to standard error, one event a line. `node`: its name, or NULL. */
 void events_write(enum log_level level, const char *text, void *node);
 
+/* Makes every later line of this process a JSON object, or name=value pairs. */
+enum events_format { EVENTS_TEXT, EVENTS_JSON };
+void events_set_format(enum events_format format);
+
 #endif

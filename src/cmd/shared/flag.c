@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/shared/events.h"
+
 bool flag_is_number(const char *arg, long min, long max)
 {
     char *end;
@@ -23,6 +25,13 @@ enum log_level flag_log_level(struct argp_state *state, const char *arg)
     if (log_level_parse(arg, &level) != 0)
         argp_error(state, "--log '%s': expected debug, info, warn or error", arg);
     return level;
+}
+
+void flag_log_format(struct argp_state *state, const char *arg)
+{
+    if (strcmp(arg, "text") != 0 && strcmp(arg, "json") != 0)
+        argp_error(state, "--log-format '%s': expected text or json", arg);
+    events_set_format(strcmp(arg, "json") == 0 ? EVENTS_JSON : EVENTS_TEXT);
 }
 
 const char *flag_tls_dir(struct argp_state *state, const char *arg)

@@ -11,6 +11,10 @@ bool flag_is_number(const char *arg, long min, long max);
 long flag_number(struct argp_state *state, const char *flag, const char *arg, long min, long max);
 enum log_level flag_log_level(struct argp_state *state, const char *arg);
 
+/* Applies --log-format to the whole process. */
+void flag_log_format(struct argp_state *state, const char *arg);
+#define FLAG_LOG_FORMAT_HELP "Log name=value pairs, or one JSON object per line (default: text)"
+
 /* Refuses an empty --tls-dir, which would turn TLS off. */
 const char *flag_tls_dir(struct argp_state *state, const char *arg);
 
