@@ -29,7 +29,7 @@ follow_each "${others[@]}" "$page"
 exceptions_are_needed
 
 ask() { redis-cli -p $((KV_BASE_PORT + 101)) "$@"; }
-mapfile -t named < <(sed -n '/^## Commands/,/^## Consistency/p' "$page" | grep '^| `[A-Z]' | cut -d'|' -f2,3 | grep -oE '^ (`[A-Z._]+` )+' | grep -oE '[A-Z._]+')
+mapfile -t named < <(sed -n '/^## Commands/,/^## Errors/p' "$page" | grep '^| `[A-Z]' | cut -d'|' -f2,3 | grep -oE '^ (`[A-Z._]+` )+' | grep -oE '[A-Z._]+')
 unknown=() count=0
 for name in "${named[@]}"; do
     ! ask "$name" a b c d e | grep -q 'unknown command' || unknown+=("$name")

@@ -34,7 +34,7 @@ between "of 30 changes of a hash not all have to ask what it has" 0 $(($(rounds)
 large=$(printf '%700000s' '')
 echo "rpush large $large" | tr ' ' x | sed 's/^rpushxlargex/rpush large /' >"$TMP/large"
 redis-cli -p "$port" <"$TMP/large" >/dev/null
-exits "a list of more than 1 MiB is refused" 0 'ERR a list is limited to 1 MiB; nothing was changed' redis-cli -p "$port" <"$TMP/large"
+exits "a list of more than 1 MiB is refused" 0 'OVERLOADED a list is limited to 1 MiB; nothing was changed' redis-cli -p "$port" <"$TMP/large"
 equals "and stays as it was" 1 "$(redis-cli -p "$port" llen large)"
 must redis-cli -p "$port" flushall
 for i in {1..40}; do echo "set key$i $i"; done | redis-cli -p "$port" >/dev/null
@@ -76,7 +76,7 @@ words=$(lines_of "$KV_WORDS")
 exits "--pipe writes the word list" 0 "errors: 0, replies: $words" timeout $((60 * PATIENCE)) redis-cli -p "$port" --pipe <"$TMP/words.resp"
 exits "kvcli finds all of it" 0 "^$words equal" kvcli check "$TMP/words.tsv"
 exits "DBSIZE counts it" 0 "^1[0-9]{5}" redis-cli -p "$port" dbsize
-exits "KEYS names SCAN instead" 0 'ERR more than 10000 keys match; SCAN' redis-cli -p "$port" keys '*'
+exits "KEYS names SCAN instead" 0 'OVERLOADED more than 10000 keys match; SCAN' redis-cli -p "$port" keys '*'
 exits "-3" 0 '^1$' redis-cli -3 -p "$port" get A
 
 # ---- libraries ----

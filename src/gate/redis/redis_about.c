@@ -6,6 +6,7 @@
 #include "cmd/shared/human.h"
 #include "gate/redis/glob.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 /* ---- INFO ---- */
@@ -132,8 +133,9 @@ void run_config(struct command *c)
     if (notify_config(c))
         return;
     if (!word_is(c->argv[1], "get") || c->argc < 3) {
-        command_error(c, "ERR only CONFIG GET is supported; configure the gateway with options or a file, "
-                         "see kvgate --help");
+        command_error(
+            c, "UNSUPPORTED only CONFIG GET is supported; configure the gateway with options or a file, "
+               "see kvgate --help");
         return;
     }
     for (uint32_t s = 0; s < COUNT; s++) {
@@ -230,8 +232,7 @@ void run_commands(struct command *c)
         return;
     }
     if (c->argc > 1 && !word_is(c->argv[1], "info")) {
-        command_error(c, "ERR unknown subcommand '%.*s'. Supported: COUNT, DOCS, INFO.",
-                      (int)(c->argv[1].len < 64 ? c->argv[1].len : 64), (const char *)c->argv[1].data);
+        refuse_subcommand(c, "COUNT, DOCS, INFO");
         return;
     }
     struct reply *reply = command_reply(c);

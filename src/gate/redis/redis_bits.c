@@ -1,6 +1,7 @@
 /* Single bits of values, and numbers of a few bits. */
 #include "gate/redis/bits.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 #define OFFSET_MAX UINT32_MAX /* Redis's own */
@@ -10,10 +11,13 @@ static bool take_offset(struct command *c, struct bytes word, unsigned width, bo
 {
     int64_t number;
     bool times = width && word.len && word.data[0] == '#';
-    uint64_t most = writes ? UINT64_C(8) * KV_VALUE_MAX_BYTES - 1 : OFFSET_MAX;
     if (!word_integer(bytes_of(word.data + times, word.len - times), &number) || number < 0 ||
-        number > OFFSET_MAX || (*out = (uint64_t)number * (times ? width : 1)) > most) {
+        number > OFFSET_MAX || (*out = (uint64_t)number * (times ? width : 1)) > OFFSET_MAX) {
         command_error(c, "ERR bit offset is not an integer or out of range");
+        return false;
+    }
+    if (writes && *out / 8 >= KV_VALUE_MAX_BYTES) {
+        refuse_large_value(c);
         return false;
     }
     return true;

@@ -28,7 +28,7 @@ bool command_place(struct command *c, struct bytes *key)
     struct bytes own = database_prefix(c->database);
     uint32_t other = c->database ? 0 : database_of(*key);
     if (other) {
-        command_error(c, "ERR keys that begin with '%s' belong to database %u; use SELECT %u",
+        command_error(c, "UNSUPPORTED keys that begin with '%s' belong to database %u; use SELECT %u",
                       (const char *)database_prefix(other).data, other, other);
         return false;
     }
@@ -36,7 +36,7 @@ bool command_place(struct command *c, struct bytes *key)
         return true;
     uint8_t *placed = arena_alloc(&c->arena, own.len + key->len);
     if (!placed) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return false;
     }
     memcpy(placed, own.data, own.len);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 #define TRIES_MAX 64u
@@ -216,8 +217,10 @@ void run_setrange(struct command *c)
         return;
     if (offset < 0) {
         command_error(c, "ERR offset is out of range");
-    } else if (c->argv[3].len && offset > (int64_t)KV_VALUE_MAX_BYTES - (int64_t)c->argv[3].len) {
+    } else if (c->argv[3].len && offset > REDIS_STRING_MAX_BYTES - (int64_t)c->argv[3].len) {
         command_error(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    } else if (c->argv[3].len && offset > (int64_t)KV_VALUE_MAX_BYTES - (int64_t)c->argv[3].len) {
+        refuse_large_value(c);
     } else if ((state = command_state(c, sizeof *state)) != NULL) {
         *state = offset;
         modify_string(c, set_range, end_with_length);

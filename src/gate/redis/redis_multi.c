@@ -94,24 +94,25 @@ bool multi_waits(struct command *c)
         run == run_quit || run == run_reset)
         return false;
     if (c->info->access == ACCESS_WALL) {
-        command_error(c, "ERR Command not allowed inside a transaction");
+        command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }
     if (!keep(c, &m->commands)) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return true;
     }
     if (!command_place_keys(c) || !command_allowed(c))
         return true;
     m->depends |= !can_repeat(c);
     if (!note_keys(c, m)) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
     } else if (m->several && m->depends) {
-        command_error(c,
-                      "ERR %s: atomic changes to several keys are not supported, because the keys are on "
-                      "different nodes. A transaction on several keys may contain only reads, SET, MSET, DEL "
-                      "and EXPIRE. In redis-py, use pipeline(transaction=False)",
-                      c->info->name);
+        command_error(
+            c,
+            "CROSSSLOT %s: atomic changes to several keys are not supported, because the keys are on "
+            "different nodes. A transaction on several keys may contain only reads, SET, MSET, DEL "
+            "and EXPIRE. In redis-py, use pipeline(transaction=False)",
+            c->info->name);
     } else {
         m->count++;
         reply_simple(command_reply(c), "QUEUED");
@@ -167,7 +168,7 @@ static bool work_out(struct command *c, struct cell *cell, const struct modified
     }
     resp_deinit(&r);
     if (left.len)
-        command_error(c, "ERR out of memory; nothing was done");
+        command_error(c, "OVERLOADED out of memory; nothing was done");
     return left.len == 0;
 }
 
@@ -222,7 +223,7 @@ void run_exec(struct command *c)
         if (key.data && e->commands.data)
             step_run(c, key, work_out, answer);
         else
-            command_error(c, "ERR out of memory; nothing was done");
+            command_error(c, "OVERLOADED out of memory; nothing was done");
     }
     forget(m);
     unwatch(m);
@@ -250,11 +251,11 @@ void run_watch(struct command *c)
     if (m->on)
         command_error(c, "ERR WATCH inside MULTI is not allowed");
     else if (c->argc > 2 || (m->watched.len && !bytes_eq(buf_bytes(&m->watched), c->argv[1])))
-        command_error(c, "ERR WATCH supports only one key, which the following transaction may change");
+        command_error(c, "CROSSSLOT WATCH supports only one key, which the following transaction may change");
     else if (m->watched.len)
         command_ok(c);
     else if (buf_set(&m->watched, c->argv[1]) != KV_OK)
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
     else if ((rc = command_update(c, c->argv[1], &read, on_watched, c)) != KV_OK) {
         unwatch(m);
         command_sent(c, rc);

@@ -181,7 +181,7 @@ void notify_forget(struct redis_conn *conn)
         drop(&conn->subscribed);
     conn->subscribing = NULL;
     if (c)
-        command_error(c, "ERR the connection is closing");
+        command_error(c, "CLOSING the connection is closing");
 }
 
 static struct subscription **find(struct redis_conn *conn, struct bytes name, bool pattern)
@@ -277,15 +277,16 @@ void run_subscribe(struct command *c)
     bool pattern = c->info->name[0] == 'p';
     for (uint32_t i = 1; i < c->argc; i++)
         if (!is_told(c->argv[i], pattern) && !is_of_tracking(c->argv[i], pattern)) {
-            command_error(c, "ERR only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY "
-                             "for changes to a key, or __keyevent@0__:expired for expirations");
+            command_error(
+                c, "UNSUPPORTED only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY "
+                   "for changes to a key, or __keyevent@0__:expired for expirations");
             return;
         }
     if (!command_keep(c))
         return;
     for (uint32_t i = 1; i < c->argc; i++)
         if (!add(c->conn, c->argv[i], pattern)) {
-            command_error(c, "ERR out of memory");
+            command_error(c, "OVERLOADED out of memory");
             return;
         }
     c->conn->subscribing = c;

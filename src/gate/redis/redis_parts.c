@@ -138,7 +138,7 @@ static void run_parts(struct command *c, struct parts parts)
     p->state = state;
     p->all = calloc(p->count, sizeof *p->all);
     if (!p->all) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return;
     }
     for (uint32_t i = 0; i < p->count; i++)
@@ -228,7 +228,7 @@ static void end_with_all(struct command *c, const struct parts *p)
 {
     struct type_value *values = arena_alloc(&c->arena, p->count * sizeof *values);
     if (!values) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return;
     }
     for (uint32_t i = 0; i < p->count; i++)
@@ -297,7 +297,7 @@ static void end_with_bits(struct command *c, const struct parts *p)
         len = p->all[i].value.len > len ? p->all[i].value.len : len;
     buf_clear(&c->scratch);
     if (buf_reserve(&c->scratch, len ? len : 1) != KV_OK) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return;
     }
     memset(c->scratch.data, op == BITOP_NOT ? 255 : 0, len);

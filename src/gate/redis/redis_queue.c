@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 #define SPARE_MAX 1024u
@@ -62,7 +63,7 @@ bool command_keep(struct command *c)
             argv = NULL;
     }
     if (!argv) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return false;
     }
     c->argv = argv;
@@ -75,7 +76,7 @@ void *command_state(struct command *c, size_t size)
     if (c->state)
         memset(c->state, 0, size);
     else
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
     return c->state;
 }
 
@@ -130,15 +131,7 @@ void command_sent(struct command *c, int rc)
 
 void command_fail_status(struct command *c, int status, bool unknown, const char *message)
 {
-    const char *name = "ERR";
-    if (status == KV_E_UNAVAILABLE || status == KV_E_NO_NODE)
-        name = "UNAVAILABLE";
-    else if (status == KV_E_TIMEOUT)
-        name = "TIMEOUT";
-    else if (status == KV_E_OVERLOADED)
-        name = "OVERLOADED";
-    else if (status == KV_E_CLOSED)
-        name = "CLOSING";
+    const char *name = refusal_word(status);
     bool said = strstr(message, "the outcome is unknown") != NULL;
     command_error(c, "%s %s%s", name, message, unknown && !said ? "; it may have been applied" : "");
 }
@@ -379,7 +372,7 @@ static bool go_on(struct redis_conn *conn)
         break; /* an empty line, which redis-cli --pipe sends */
     case RESP_REFUSED:
         (void)snprintf(detail, sizeof detail, "%u MiB", conn->gate->o->request_max_mib);
-        complain(conn, "ERR string exceeds maximum allowed size: a command is limited to %s", detail);
+        complain(conn, "UNSUPPORTED string exceeds maximum allowed size: a command is limited to %s", detail);
         break;
     case RESP_BROKEN:
         complain(conn, "ERR Protocol error: %s", conn->resp.why);

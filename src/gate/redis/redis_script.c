@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/redis/script.h"
 #include "gate/word.h"
 #include "tls/digest.h"
@@ -83,7 +84,7 @@ static const struct known *learn(struct redis *redis, struct bytes source)
 
 void run_script(struct command *c)
 {
-    char why[256] = "ERR out of memory";
+    char why[256] = "OVERLOADED out of memory";
     if (word_is(c->argv[1], "load") && c->argc == 3) {
         const struct known *k = script_check(c->argv[2], why) ? learn(c->conn->redis, c->argv[2]) : NULL;
         if (k) {
@@ -102,8 +103,7 @@ void run_script(struct command *c)
         scripts_forget(c->conn->redis);
         command_ok(c);
     } else {
-        command_error(c, "ERR unknown subcommand or wrong number of arguments for SCRIPT. Supported: LOAD, "
-                         "EXISTS, FLUSH.");
+        refuse_subcommand(c, "LOAD, EXISTS, FLUSH");
     }
 }
 
@@ -173,8 +173,9 @@ static bool take_keys(struct command *c, struct script *s)
     s->arg_count = c->argc - 3 - (uint32_t)count;
     for (int64_t i = 1; i < count; i++)
         if (!bytes_eq(s->keys[i], s->keys[0])) {
-            command_error(c, "ERR a script may use only one key, because keys on different nodes cannot "
-                             "change atomically. Nothing was done");
+            command_error(c,
+                          "CROSSSLOT a script may use only one key, because keys on different nodes cannot "
+                          "change atomically. Nothing was done");
             return false;
         }
     return true;
@@ -190,7 +191,8 @@ void run_eval(struct command *c)
     k = by_digest ? find(redis, c->argv[1]) : learn(redis, c->argv[1]);
     struct eval *e = k ? command_state(c, sizeof *e) : NULL;
     if (!k)
-        command_error(c, by_digest ? "NOSCRIPT No matching script. Please use EVAL." : "ERR out of memory");
+        command_error(c, by_digest ? "NOSCRIPT No matching script. Please use EVAL."
+                                   : "OVERLOADED out of memory");
     if (!e || !take_keys(c, &e->script))
         return;
     struct bytes key = e->script.key_count ? e->script.keys[0] : (struct bytes){NULL, 0};

@@ -4,6 +4,7 @@
 #include <sys/time.h>
 
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 /* ---- the connection ---- */
@@ -67,7 +68,7 @@ static bool take_name(struct command *c, struct bytes word, const char *what, ch
     if (!ok)
         command_error(c, "ERR %s cannot contain spaces, newlines or special characters.", what);
     else if (word.len > REDIS_NAME_MAX)
-        command_error(c, "ERR %s are limited to %u bytes", what, REDIS_NAME_MAX);
+        command_error(c, "UNSUPPORTED %s are limited to %u bytes", what, REDIS_NAME_MAX);
     else {
         memcpy(out, word.data, word.len);
         out[word.len] = 0;
@@ -247,10 +248,8 @@ void run_client(struct command *c)
     } else if (word_is(word, "list") && c->argc == 2) {
         reply_clients(c, true);
     } else {
-        command_error(c,
-                      "ERR unknown subcommand or wrong number of arguments for '%.*s'. Supported: ID, "
-                      "GETNAME, SETNAME, SETINFO, INFO, LIST, TRACKING, TRACKINGINFO, GETREDIR, CACHING.",
-                      (int)(word.len < 64 ? word.len : 64), (const char *)word.data);
+        refuse_subcommand(
+            c, "ID, GETNAME, SETNAME, SETINFO, INFO, LIST, TRACKING, TRACKINGINFO, GETREDIR, CACHING");
     }
 }
 

@@ -153,7 +153,7 @@ void step_run(struct command *c, struct bytes key, step_fn work, void (*then)(st
     struct bytes *argv = arena_alloc(&c->arena, 2 * sizeof *argv);
     struct key_step *s = argv ? command_state(c, sizeof *s) : NULL;
     if (!argv)
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
     if (!s)
         return;
     *s = (struct key_step){.work = work, .end = then, .state = state};

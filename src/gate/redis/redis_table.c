@@ -1,7 +1,8 @@
-/* Which commands there are, and why others of Redis are not. */
+/* The command table, and the checks that every command passes before it runs. */
 #include <stdlib.h>
 
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 #define READ  "readonly fast"
@@ -225,33 +226,6 @@ static const struct command_info TABLE[] = {
 #define COUNT     (sizeof TABLE / sizeof *TABLE)
 #define NAME_MAX_ 32u
 
-/* Redis's other commands, by the reason why they are none here. */
-static const struct {
-    const char *why;
-    const char *names; /* each between spaces; a star at the end stands for any letters */
-} REFUSED[] = {
-    {"functions are not supported; send the code as a script with EVAL", " fcall fcall_ro function "},
-    {"atomic operations on several keys are not supported, because the keys are on different nodes. Write "
-     "the keys one by one",
-     " msetnx rename renamenx copy move swapdb lcs lmove blmove rpoplpush brpoplpush smove sinterstore "
-     "sunionstore sdiffstore zinterstore zunionstore zdiffstore zrangestore lmpop blmpop zmpop bzmpop "},
-    {"only strings, hashes, lists, sets and sorted sets are supported. Use a list for a stream, a hash for "
-     "coordinates, and a set for a HyperLogLog",
-     " x* geo* pf* "},
-    {"sorting is not supported. Sort the members in the client, or use a sorted set", " sort sort_ro "},
-    {"Redis's serialisation format is not supported. Use kvcli dump or kvcli backup to export data",
-     " dump restore restore-asking migrate "},
-    {"Pub/Sub between clients is not supported. To broadcast, SET a key and SUBSCRIBE __keyspace@0__:KEY; "
-     "for a queue, use LPUSH and BRPOP",
-     " publish spublish ssubscribe sunsubscribe pubsub "},
-    {"a gateway sees only its own clients' commands. SUBSCRIBE __keyevent@0__:set reports the writes of all "
-     "clients",
-     " monitor "},
-    {"Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
-     " save bgsave bgrewriteaof lastsave replicaof slaveof failover psync sync replconf role shutdown debug "
-     "latency slowlog memory module acl lolwut readonly readwrite asking "},
-};
-
 static int compare(const void *key, const void *entry)
 {
     return strcmp(key, ((const struct command_info *)entry)->name);
@@ -279,59 +253,16 @@ const struct command_info *command_table(uint32_t *count)
     return TABLE;
 }
 
-static bool is_listed(const char *names, const char *name)
-{
-    size_t len = strlen(name);
-    for (const char *at = names; (at = strchr(at, ' ')) && at[1];) {
-        size_t word = strcspn(++at, " ");
-        if (at[word - 1] == '*' ? strncmp(at, name, word - 1) == 0
-                                : word == len && memcmp(at, name, len) == 0)
-            return true;
-    }
-    return false;
-}
-
-static const char *refusal(struct bytes name)
-{
-    char small[NAME_MAX_];
-    for (size_t i = 0; small_letters(name, small) && i < sizeof REFUSED / sizeof *REFUSED; i++)
-        if (is_listed(REFUSED[i].names, small))
-            return REFUSED[i].why;
-    return NULL;
-}
-
-/* The words of a command as they are quoted in an error, up to a length. */
-static const char *quote(struct command *c)
-{
-    enum { MOST = 128 };
-    buf_clear(&c->scratch);
-    for (uint32_t i = 1; i < c->argc && c->scratch.len < MOST; i++) {
-        size_t room = MOST - c->scratch.len;
-        (void)buf_printf(&c->scratch, "'%.*s' ", (int)(c->argv[i].len < room ? c->argv[i].len : room),
-                         (const char *)c->argv[i].data);
-    }
-    return c->scratch.len ? (const char *)c->scratch.data : "";
-}
-
-static void refuse(struct command *c)
-{
-    struct bytes name = c->argv[0];
-    int len = name.len < 128 ? (int)name.len : 128;
-    const char *why = refusal(name), *text = (const char *)name.data;
-    if (why)
-        command_error(c, "ERR %.*s: %s", len, text, why);
-    else
-        command_error(c, "ERR unknown command '%.*s', with args beginning with: %s", len, text, quote(c));
-}
-
 /* A part of a step keeps to its key, and a script does not wait. */
 static bool may_join(struct command *c)
 {
     bool script = c->cell && c->cell->resp2;
     if (script && strstr(c->info->flags, "blocking"))
         command_error(c, "ERR This Redis command is not allowed from script");
+    else if (c->cell && !step_has(c, c->cell->key) && command_key_end(c))
+        command_error(c, "CROSSSLOT %s may access only the key that was passed to the script", c->info->name);
     else if (c->cell && !step_has(c, c->cell->key))
-        command_error(c, "ERR %s may access only the key that was passed to the script", c->info->name);
+        command_error(c, "UNSUPPORTED %s cannot be called from a script", c->info->name);
     else
         return true;
     return false;
@@ -354,14 +285,14 @@ void run_command(struct command *c)
     bool fits =
         info && (info->arity > 0 ? c->argc == (uint32_t)info->arity : c->argc >= (uint32_t)-info->arity);
     if (!info)
-        refuse(c);
+        refuse_command(c);
     else if (!fits && c->cell) /* MULTI has looked at it before */
         command_error(c, "ERR Wrong number of args calling Redis command from script");
     else if (!fits)
         command_error(c, "ERR wrong number of arguments for '%s' command", info->name);
     else if (looks_like_collection(c))
-        command_error(
-            c, "ERR a string cannot begin with these bytes, which are reserved for hashes, lists and sets");
+        command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
+                         "lists and sets");
     else if (!notify_refuses(c) && !multi_waits(c) && command_place_keys(c) && command_allowed(c) &&
              may_join(c) && track_reads(c))
         info->run(c);

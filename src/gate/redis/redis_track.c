@@ -143,7 +143,7 @@ bool track_reads_key(struct command *c, struct bytes key)
     struct noted *n = find(c->conn, key);
     n = n || !r ? n : add(c->conn, key);
     if (!r || !n) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return false;
     }
     n->reads++;
@@ -380,9 +380,9 @@ static const char *parse(const struct command *c, struct track *t)
             t->redirect = (uint64_t)id;
         } else if (word_is(c->argv[i], "prefix") && more) {
             if (t->prefix_count == PREFIXES_MAX)
-                return "ERR a client can track at most 64 prefixes";
+                return "OVERLOADED a client can track at most 64 prefixes";
             if (!add_prefix(t, c->argv[++i]))
-                return "ERR out of memory";
+                return "OVERLOADED out of memory";
         } else if (word_is(c->argv[i], "bcast")) {
             t->all = true;
         } else if (word_is(c->argv[i], "optin") && t->opt != TRACK_OUT) {
@@ -392,7 +392,7 @@ static const char *parse(const struct command *c, struct track *t)
         } else if (word_is(c->argv[i], "noloop")) {
             t->own = t->own ? t->own : own_make();
             if (!t->own)
-                return "ERR out of memory";
+                return "OVERLOADED out of memory";
         } else {
             return "ERR syntax error";
         }
@@ -402,7 +402,8 @@ static const char *parse(const struct command *c, struct track *t)
     if (t->all && t->opt != TRACK_ALL)
         return "ERR OPTIN and OPTOUT are not compatible with BCAST";
     if (!t->redirect && !c->conn->resp3)
-        return "ERR this connection uses RESP2, which has no push messages. Send HELLO 3, or REDIRECT to a "
+        return "UNSUPPORTED this connection uses RESP2, which has no push messages. Send HELLO 3, or "
+               "REDIRECT to a "
                "connection that has subscribed to " CHANNEL;
     return NULL;
 }
@@ -432,7 +433,7 @@ static void turn_on(struct command *c)
         return;
     }
     turn_off(conn);
-    command_error(c, "ERR out of memory");
+    command_error(c, "OVERLOADED out of memory");
 }
 
 static void reply_tracking(struct command *c)

@@ -2,6 +2,7 @@
  * of that is written if nothing came in between; if something did, it is called again with what is there then. */
 #include "gate/redis/database.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 #define WORK_BYTES (64u << 20) /* of one command, on one value */
@@ -25,7 +26,7 @@ static void end_read(struct command *c, struct type_call *t, size_t from)
 {
     if (t->items.failed) {
         t->reply->to->len = from;
-        reply_error(t->reply, "ERR out of memory");
+        reply_error(t->reply, "OVERLOADED out of memory");
     }
     c->failed = t->reply->to->len > from && t->reply->to->data[from] == '-';
     arena_deinit(t->items.arena);
@@ -128,10 +129,10 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
         return true;
     }
     if (rc == KV_E_TOO_LARGE)
-        command_error(c, "ERR a %s is limited to %u MiB; nothing was changed", collection_name(t.items.kind),
-                      COLLECTION_MAX_BYTES >> 20);
+        command_error(c, "OVERLOADED a %s is limited to %u MiB; nothing was changed",
+                      collection_name(t.items.kind), COLLECTION_MAX_BYTES >> 20);
     else if (failed)
-        command_error(c, "ERR out of memory; nothing was changed");
+        command_error(c, "OVERLOADED out of memory; nothing was changed");
     else if (t.changed)
         return true;
     else
@@ -184,6 +185,5 @@ void run_object(struct command *c)
     if (c->argc == 3 && word_is(c->argv[1], "encoding"))
         command_sent(c, command_get(c, c->argv[2], on_object, c));
     else
-        command_error(
-            c, "ERR unknown subcommand or wrong number of arguments for OBJECT. Supported: ENCODING key.");
+        refuse_subcommand(c, "ENCODING");
 }

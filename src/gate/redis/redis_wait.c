@@ -239,7 +239,7 @@ void run_blocking(struct command *c)
         if (w)
             arena_deinit(&w->arena);
         free(w);
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return;
     }
     w->late = c->conn->ended;

@@ -97,7 +97,7 @@ static void look_at_types(struct command *c, struct walk *w, struct bytes type)
     t.keys = arena_alloc(&c->arena, t.count * sizeof *t.keys);
     walk_deinit(w);
     if (!keys.data || !t.keys) {
-        command_error(c, "ERR out of memory");
+        command_error(c, "OVERLOADED out of memory");
         return;
     }
     for (uint32_t i = 0; i < t.count; i++)
@@ -172,7 +172,7 @@ static void end_keys(struct walk *w, int status, const char *message)
     struct command *c = w->arg;
     if (status == KV_E_TOO_LARGE) {
         walk_deinit(w);
-        command_error(c, "ERR more than %u keys match; SCAN lists them page by page", KEYS_MAX);
+        command_error(c, "OVERLOADED more than %u keys match; SCAN lists them page by page", KEYS_MAX);
     } else if (status != KV_OK) {
         end_failed(w, status, message);
     } else {
@@ -215,7 +215,7 @@ void run_dbsize(struct command *c)
     struct walk *w = make_walk(c, end_count);
     if (!w || !(w->sizes = arena_alloc(&c->arena, DATABASES * sizeof *w->sizes))) {
         if (w)
-            command_error(c, "ERR out of memory");
+            command_error(c, "OVERLOADED out of memory");
         return;
     }
     memset(w->sizes, 0, DATABASES * sizeof *w->sizes);

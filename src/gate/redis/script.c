@@ -354,7 +354,7 @@ static bool run(struct box *b, char why[256])
 {
     lua_State *lua = lua_newstate(allocate, b);
     if (!lua) {
-        (void)snprintf(why, 256, "ERR out of memory");
+        (void)snprintf(why, 256, "OVERLOADED out of memory");
         return false;
     }
     b->end_ms = now_ms() + SCRIPT_TIME_MS;

@@ -55,7 +55,8 @@ static void draw_any(struct type_call *t, const struct draw *d)
     uint64_t count = t->items.count ? -(uint64_t)d->count : 0;
     size_t from = t->reply->to->len;
     if (count > TYPE_ANSWER_MAX_BYTES) {
-        reply_error(t->reply, "ERR the reply would be too large");
+        reply_error(t->reply, "OVERLOADED the reply would exceed %u MiB; ask for fewer members",
+                    TYPE_ANSWER_MAX_BYTES >> 20);
         return;
     }
     begin(t, d, count);
@@ -63,7 +64,8 @@ static void draw_any(struct type_call *t, const struct draw *d)
         say(t, d, &t->items.at[prng_below(t->random, t->items.count)]);
     if (t->reply->to->len >= TYPE_ANSWER_MAX_BYTES) {
         t->reply->to->len = from;
-        reply_error(t->reply, "ERR the reply would be too large");
+        reply_error(t->reply, "OVERLOADED the reply would exceed %u MiB; ask for fewer members",
+                    TYPE_ANSWER_MAX_BYTES >> 20);
     }
 }
 

@@ -120,9 +120,9 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     t->items.seed = prng_u64(t->random);
     int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
     if (rc == KV_E_CORRUPT)
-        reply_error(t->reply, "ERR the stored %s is corrupt", collection_name(kind));
+        reply_error(t->reply, "FAILED the stored %s is corrupt", collection_name(kind));
     else if (rc != KV_OK)
-        reply_error(t->reply, "ERR out of memory");
+        reply_error(t->reply, "OVERLOADED out of memory");
     return rc == KV_OK;
 }
 
