@@ -52,7 +52,7 @@ int dns_part_next(const struct dns_part *part, struct bytes *in, struct dns_part
     if (take_be16(in, &r->type) || bytes_take_be32(in, &r->ttl) ||
         (flags & CHECKED && take_be16(in, &r->check)) || take_be16(in, &len) ||
         bytes_take(in, len, &r->data) || r->update >= part->update_count || r->ttl > DNS_TTL_MAX ||
-        !dns_name_within(r->owner, part->zone) || !dns_rdata_valid(r->type, r->data))
+        !dns_name_within(r->owner, part->zone) || !dns_rdata_readable(r->type, r->data))
         return KV_E_MALFORMED;
     return 1;
 }

@@ -3,24 +3,31 @@
 #define DNS_RDATA_H
 
 #include "dns/name.h"
+#include "dns/rrtype.h"
 
 enum dns_type {
     DNS_A = 1,
     DNS_NS = 2,
+    DNS_MD = 3,
+    DNS_MF = 4,
     DNS_CNAME = 5,
     DNS_SOA = 6,
     DNS_PTR = 12,
     DNS_MX = 15,
     DNS_TXT = 16,
+    DNS_SIG = 24,
     DNS_AAAA = 28,
+    DNS_NXT = 30,
     DNS_SRV = 33,
     DNS_DNAME = 39,
     DNS_OPT = 41,
     DNS_DS = 43,
     DNS_RRSIG = 46,
     DNS_NSEC = 47,
+    DNS_DNSKEY = 48,
     DNS_NSEC3 = 50,
     DNS_NSEC3PARAM = 51,
+    DNS_SPF = 99,
     DNS_TYPE_META = 128, /* from here to 255: questions and signatures, never data of a zone */
     DNS_TSIG = 250,
     DNS_IXFR = 251,
@@ -44,18 +51,42 @@ struct dns_rdata_names {
 };
 struct dns_rdata_names dns_rdata_names(uint16_t type);
 
-/* Whether data of this type can be served: names in it are whole, and lengths right. Of types not known here all can. */
-bool dns_rdata_valid(uint16_t type, struct bytes data);
+/* The forms of DNS_FIELD_GATEWAY, and of the address in an ATMA record. */
+enum dns_gateway { DNS_GATEWAY_NONE, DNS_GATEWAY_IPV4, DNS_GATEWAY_IPV6, DNS_GATEWAY_NAME };
+enum dns_atma_format { DNS_ATMA_AESA, DNS_ATMA_E164 };
 
-/* Whether zones here may have records of this type: no signatures and what belongs to them, and none that change the
- * answers for other names. */
+/* Finds the field that begins at `*at` of a record's data and moves `*at` past it. False if it is truncated. */
+bool dns_rdata_field(enum dns_field_kind kind, struct bytes data, size_t *at, struct bytes *field);
+
+/* Returns why uncompressed data is malformed for its type, or NULL. Any data is valid for an unknown type. */
+const char *dns_rdata_problem(uint16_t type, struct bytes data);
+
+static inline bool dns_rdata_valid(uint16_t type, struct bytes data)
+{
+    return !dns_rdata_problem(type, data);
+}
+
+/* Checks only the types whose data the server itself interprets. Stored parts are held to this weaker rule, because
+ * releases up to 0.3.0 stored malformed data of other types, and a zone with such a record must still load. */
+bool dns_rdata_readable(uint16_t type, struct bytes data);
+
+/* Whether a record of this type exists only in a zone that is signed with DNSSEC. */
+bool dns_rdata_is_signing(uint16_t type);
+
+/* Whether a zone may hold records of this type: not meta types, signing types, or the obsolete MD and MF. */
 bool dns_rdata_served(uint16_t type);
 
-/* Copies data out of a message, with its names in full, into DNS_DATA_MAX bytes. Its length; 0: it is malformed or empty. */
+/* Copies data out of a message into DNS_DATA_MAX bytes and decompresses its names (RFC 3597, section 4). Returns the
+ * length, or 0 if the data is empty or a name is malformed. The result has not been validated. */
 size_t dns_rdata_expand(uint16_t type, struct bytes message, struct bytes data, uint8_t *out);
 
-/* Whatever the case of its names. */
-bool dns_rdata_equal(uint16_t type, struct bytes a, struct bytes b);
+/* The canonical order of RFC 4034, section 6.3, which ignores the case of names. The data may be malformed. */
+int dns_rdata_compare(uint16_t type, struct bytes a, struct bytes b);
+
+static inline bool dns_rdata_equal(uint16_t type, struct bytes a, struct bytes b)
+{
+    return a.len == b.len && dns_rdata_compare(type, a, b) == 0;
+}
 
 /* The name that data points to whose addresses belong into the answer as well (NS, MX, SRV); {0}: none. */
 struct bytes dns_rdata_target(uint16_t type, struct bytes data);

@@ -189,7 +189,6 @@ static void what_would_break_the_zone_is_passed_over(void **state)
 static void nonsense_is_refused(void **state)
 {
     assert_int_equal(update(*state, "add www.example.com 60 A 10.0.0.1"), DNS_NOTZONE);
-    assert_int_equal(update(*state, "add www.lab 60 DNAME example.com."), DNS_REFUSED);
 }
 
 int main(void)
