@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "collection/expiry.h"
 #include "kv_error.h"
 
 #define LONG 255u /* the length follows in four bytes */
@@ -13,6 +14,7 @@ enum collection_kind collection_kind_of(struct bytes value)
     if (value.len < COLLECTION_HEADER_BYTES || !bytes_starts_with(value, MAGIC))
         return COLLECTION_NONE;
     switch (value.data[MAGIC.len]) {
+    case EXPIRY_KIND_BYTE:
     case 'h': return COLLECTION_HASH;
     case 'l': return COLLECTION_LIST;
     case 's': return COLLECTION_SET;
@@ -44,6 +46,12 @@ enum collection_kind collection_open(struct bytes value, struct collection *out)
     uint32_t count = be32_get(value.data + 8), size = be32_get(value.data + 12);
     if (count == 0 || count > size || size > value.len - COLLECTION_HEADER_BYTES)
         return out->kind = COLLECTION_UNKNOWN;
+    if (value.data[MAGIC.len] == EXPIRY_KIND_BYTE) {
+        size_t expiries_at = (size_t)COLLECTION_HEADER_BYTES + size + EXPIRY_BYTES;
+        if (expiries_at + (size_t)count * EXPIRY_BYTES > value.len)
+            return out->kind = COLLECTION_UNKNOWN;
+        out->expiries = bytes_of(value.data + expiries_at, (size_t)count * EXPIRY_BYTES);
+    }
     out->left = count;
     out->in = bytes_of(value.data + COLLECTION_HEADER_BYTES, size);
     return out->kind;
@@ -53,7 +61,9 @@ size_t collection_bytes(struct bytes value)
 {
     struct collection c;
     enum collection_kind kind = collection_open(value, &c);
-    return kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN ? 0 : COLLECTION_HEADER_BYTES + c.in.len;
+    if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
+        return 0;
+    return COLLECTION_HEADER_BYTES + c.in.len + (c.expiries.len ? EXPIRY_BYTES + c.expiries.len : 0);
 }
 
 static bool take_string(struct bytes *in, struct bytes *out)
@@ -87,14 +97,11 @@ int collection_compare(enum collection_kind kind, const struct collection_item *
     return bytes_cmp(a->name, b->name);
 }
 
-bool collection_next(struct collection *c, struct collection_item *out)
+static bool take_item(struct collection *c, struct collection_item *out)
 {
-    if (c->left == 0 || c->broken) {
-        c->broken |= c->in.len > 0;
-        return false;
-    }
-    c->left--;
     *out = (struct collection_item){0};
+    if (c->expiries.len)
+        (void)bytes_take_be64(&c->expiries, &out->expires_ms);
     bool ok = (c->kind != COLLECTION_SORTED || take_score(&c->in, &out->score)) &&
               take_string(&c->in, &out->name) &&
               (c->kind != COLLECTION_HASH || take_string(&c->in, &out->value));
@@ -104,6 +111,21 @@ bool collection_next(struct collection *c, struct collection_item *out)
     c->begun = true;
     c->broken = !ok;
     return ok;
+}
+
+bool collection_next(struct collection *c, struct collection_item *out)
+{
+    struct collection_item item;
+    while (c->left + c->expired > 0 && !c->broken && take_item(c, &item)) {
+        if (!expiry_has_passed(item.expires_ms, c->now_ms)) {
+            c->left--;
+            *out = item;
+            return true;
+        }
+        c->expired--;
+    }
+    c->broken |= c->in.len > 0;
+    return false;
 }
 
 /* ---- writing ---- */

@@ -14,6 +14,8 @@
  * in four. So the same content is always the same bytes. There is no empty collection. `size` is that of all items.
  * Bytes behind them are none of it: nodes append to any value (KV_APPEND), and must not do harm.
  *
+ * A hash whose fields have TTLs has the kind H, which expiry.h describes.
+ *
  * Values that begin with these seven bytes are never strings. One whose kind is unknown is of a later release. */
 #ifndef COLLECTION_COLLECTION_H
 #define COLLECTION_COLLECTION_H
@@ -38,6 +40,7 @@ struct collection_item {
         struct bytes value; /* of a hash */
         double score;       /* of a sorted set */
     };
+    uint64_t expires_ms; /* Unix time at which a hash field expires, or 0 */
 };
 
 /* One that is being read. */
@@ -47,6 +50,9 @@ struct collection {
     struct bytes in;
     struct collection_item last;
     bool begun, broken;
+    struct bytes expiries; /* the unread part of a hash's expiry table; empty if there is none */
+    uint32_t expired;      /* unread fields that `left` omits, because they expired by `now_ms` */
+    uint64_t now_ms;
 };
 
 /* Looks at the first COLLECTION_HEADER_BYTES only. */
