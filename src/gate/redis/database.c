@@ -1,6 +1,8 @@
 #include "gate/redis/database.h"
 
-#define FIRST_BYTE '@'
+#define FIRST_BYTE      '@'
+#define ZONE_PREFIX     "dns/"
+#define ZONE_TAG_DIGITS 29u
 
 static const char *const PREFIXES[DATABASES + 1] = {
     "",      "@db1/",  "@db2/",  "@db3/",  "@db4/",  "@db5/",  "@db6/",  "@db7/", "@db8/",
@@ -20,6 +22,17 @@ uint32_t database_of(struct bytes key)
     while (number && !bytes_starts_with(key, database_prefix(number)))
         number--;
     return number;
+}
+
+bool database_is_zone_key(struct bytes key)
+{
+    if (key.len <= sizeof ZONE_PREFIX + ZONE_TAG_DIGITS || !bytes_starts_with(key, bytes_str(ZONE_PREFIX)))
+        return false;
+    const uint8_t *tag = key.data + key.len - ZONE_TAG_DIGITS;
+    for (size_t i = 0; i < ZONE_TAG_DIGITS; i++)
+        if (!(tag[i] >= '0' && tag[i] <= '9') && !(tag[i] >= 'a' && tag[i] <= 'f'))
+            return false;
+    return tag[-1] == '/';
 }
 
 bool database_is_inside(uint32_t number, struct bytes start, struct bytes prefix)

@@ -14,6 +14,10 @@ struct bytes database_prefix(uint32_t number);
 /* Whose a stored key is. */
 uint32_t database_of(struct bytes key);
 
+/* Whether a stored key holds a part of a DNS zone, which dns_part_key names dns/ZONE/TAG. No command that lists, counts
+ * or flushes keys sees these, so an application that clears its cache leaves the zones alone. */
+bool database_is_zone_key(struct bytes key);
+
 /* Whether all keys of a database that begin with `start` begin with `prefix`, as they are stored. */
 bool database_is_inside(uint32_t number, struct bytes start, struct bytes prefix);
 

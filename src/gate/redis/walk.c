@@ -29,7 +29,7 @@ static void note(struct walk *w, const struct kv_scan_entry *e)
 {
     struct bytes key = bytes_of(e->key, e->key_len);
     uint64_t place = place_of(e);
-    if (w->database != DATABASE_EVERY && w->database != database_of(key))
+    if ((w->database != DATABASE_EVERY && w->database != database_of(key)) || database_is_zone_key(key))
         return;
     if (place != w->last.place || w->seen == 0) {
         w->last.place = place;
