@@ -24,6 +24,8 @@ extern "C" {
 /* `dir` has authority.pem, cert.pem and key.pem, as `gureum keys client` makes them. The keys that a certificate may use,
  * and whether it may write them, is for nodes to judge: KV_E_NOT_PERMITTED. KV_E_INVALID: a file is missing, or no good,
  * or others can read the key. */
+/* The handle refuses nodes that are revoked by crl.pem in `dir`, or by the file that $KV_TLS_CRL names. It notices when those
+ * files change. Call the function again to use a renewed certificate for new connections. */
 int kv_use_keys(struct kv *kv, const char *dir);
 
 #ifdef __GNUC__

@@ -16,6 +16,8 @@
 #define SLOT_BITS 6u
 _Static_assert(1u << SLOT_BITS == SCANS_MAX, "a scan's index fits its bits");
 
+#define CURSOR_PRECISION 64u
+
 /* A place in token order; the last one is behind everything. */
 struct place {
     uint64_t token;
@@ -273,6 +275,24 @@ static int found_cmp(const void *a, const void *b, void *scan)
     return c ? c : stamp_cmp(y->row.stamp, x->row.stamp);
 }
 
+/* The frontier is the last key that a member looked at, which may lie outside the prefix. Neither that key nor its token
+ * may reach a client that is limited to the prefix. So the cursor names no key, and its token is rounded down to a few
+ * bits. The next page then looks again at no more than 1/64 of the rows that follow the last entry. */
+static void conceal_cursor(const struct scan *s, struct msg_scan_page *page)
+{
+    if (bytes_starts_with(page->next.key, buf_bytes(&s->prefix)))
+        return;
+    uint64_t last = page->count ? key_token(page->entries[page->count - 1].key) : s->after_token;
+    if (page->done) {
+        page->next = (struct cursor){.token = UINT64_MAX};
+    } else if (page->next.token > last) {
+        uint64_t slack = (page->next.token - last) / CURSOR_PRECISION, step = 1;
+        while (step * 2 <= slack)
+            step *= 2;
+        page->next = (struct cursor){.token = page->next.token & ~(step - 1)};
+    }
+}
+
 /* Live keys up to the frontier, or until the page is full: then it ends at the last key looked at. */
 static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct msg_scan_page *page)
 {
@@ -307,6 +327,7 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
             break;
         }
     }
+    conceal_cursor(s, page);
     return KV_OK;
 }
 

@@ -7,8 +7,8 @@
 
 #include "base/log.h"
 #include "cmd/shared/address.h"
+#include "gate/access.h"
 #include "gate/metrics.h"
-#include "gate/users.h"
 #include "kv.h"
 #include "tls/tls.h"
 
@@ -48,6 +48,7 @@ struct gate {
     uint32_t clients; /* more handles of libkv that are open */
     struct tls_keys *keys;
     struct users *users;
+    struct gate_access access;
     struct metrics metrics;
     struct redis *redis;
     struct http *http;

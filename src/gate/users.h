@@ -1,30 +1,43 @@
-/* Who may use a gate by a password: a file with a line for each, as `gureum keys user` writes it:
+/* The users of a gateway. Their file has one line per user, as `gureum certs user` writes it:
  *
  *     NAME:ROLE:PREFIX:SALT:HASH        scrypt (RFC 7914) of the password, both in hex
  *
- * A hash takes a thread some 50 ms on purpose, so what was right is remembered for a while. After a wrong
- * one, the same user from the same address has to wait, longer each time. */
+ * logins.h checks passwords against these entries. */
 #ifndef GATE_USERS_H
 #define GATE_USERS_H
 
-#include <uv.h>
-
-#include "base/buf.h"
 #include "tls/identity.h"
+#include "tls/password.h"
 
-#define USERS_LINE_MAX 1024u
+#define USERS_LINE_MAX  1024u
+#define USERS_ERROR_MAX 320u
+
+struct user {
+    struct identity who;
+    uint8_t salt[PASSWORD_SALT_BYTES], hash[PASSWORD_HASH_BYTES];
+    /* A hash of the whole line, never 0. A session keeps it, and ends when no entry has it any more. */
+    uint64_t credential;
+    /* The password_tag of the right password, once scrypt has confirmed that password. */
+    bool verified;
+    uint8_t tag[PASSWORD_HASH_BYTES];
+};
 
 struct users;
 
 /* KV_E_INVALID: `error` names the line. */
-int users_load(const char *path, struct users **out, char error[320]);
-int users_reload(struct users *u, char error[320]); /* when it fails, those that were there stay */
+int users_load(const char *path, struct users **out, char error[USERS_ERROR_MAX]);
+/* After a failure, the previous entries stay in force. */
+int users_reload(struct users *u, char error[USERS_ERROR_MAX]);
 void users_free(struct users *u);
 
-/* Calls `done` once, later or at once: who it is, or NULL with the reason. Nothing that is given has to last. */
-typedef void (*users_fn)(const struct identity *who, const char *why, void *arg);
-void users_check(struct users *u, uv_loop_t *loop, const char *address, struct bytes name,
-                 struct bytes password, users_fn done, void *arg);
+/* Whether the file differs from the one that was read last. */
+bool users_file_changed(const struct users *u);
+
+/* The entry stays valid until the next reload. NULL: there is none. */
+struct user *users_find(const struct users *u, struct bytes name);
+
+/* Whether the entry with which a session logged in is unchanged. */
+bool users_still_valid(const struct users *u, const char *name, uint64_t credential);
 
 /* The line for a new user, its password from standard input. Returns the exit status. */
 int users_print_line(const char *name, const char *role, const char *prefix);

@@ -228,7 +228,10 @@ int tls_keys_load(const char *dir, struct tls_keys **out, char error[TLS_ERROR_M
     }
     memcpy(k->dir, dir, strlen(dir) + 1);
     bool person = isatty(STDIN_FILENO) && tcgetpgrp(STDIN_FILENO) == getpgrp();
+    k->references = 1;
     int rc = read_keys(k, person, error);
+    if (rc == KV_OK)
+        rc = tls_revocations_load(k, error);
     if (rc != KV_OK) {
         tls_keys_free(k);
         return rc;
@@ -263,8 +266,9 @@ const struct identity *tls_keys_own(const struct tls_keys *k)
 
 void tls_keys_free(struct tls_keys *k)
 {
-    if (!k)
+    if (!k || --k->references > 0)
         return;
+    map_deinit(&k->revocations.revoked);
     SSL_CTX_free(k->context);
     free(k);
 }

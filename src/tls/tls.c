@@ -52,12 +52,42 @@ static void make_buffers(void)
 
 /* ---- why it failed ---- */
 
+static const char PEER_REVOKED[] = "the peer's certificate is revoked";
+
+/* Returns an X509_V code. The chain has passed all other checks. */
+static int check_revocation(struct tls *t, X509_STORE_CTX *c)
+{
+    struct tls_chain chain;
+    if (!tls_chain_read(X509_STORE_CTX_get0_chain(c), &chain))
+        return X509_V_ERR_CERT_CHAIN_TOO_LONG;
+    if (tls_chain_is_revoked(t->keys, &chain))
+        return X509_V_ERR_CERT_REVOKED;
+    t->chain = chain;
+    return X509_V_OK;
+}
+
+/* The peer may have been revoked since its handshake. */
+static bool refuses_peer(struct tls *t)
+{
+    tls_revocations_use(t->keys);
+    if (!tls_peer_is_revoked(t))
+        return false;
+    (void)snprintf(t->why, sizeof t->why, "%s", PEER_REVOKED);
+    return true;
+}
+
 /* The other side's certificate, as it is looked at. */
 static int judge(int ok, X509_STORE_CTX *c)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(c, SSL_get_ex_data_X509_STORE_CTX_idx());
     struct tls *t = SSL_get_app_data(ssl);
     X509 *cert = X509_STORE_CTX_get_current_cert(c);
+    (void)X509_NAME_get_text_by_NID(X509_get_subject_name(X509_STORE_CTX_get0_cert(c)), NID_commonName,
+                                    t->claimed_name, sizeof t->claimed_name);
+    if (ok && X509_STORE_CTX_get_error_depth(c) == 0) {
+        X509_STORE_CTX_set_error(c, check_revocation(t, c));
+        ok = X509_STORE_CTX_get_error(c) == X509_V_OK;
+    }
     int error = X509_STORE_CTX_get_error(c);
     const char *text = X509_verify_cert_error_string(error);
     char when[TLS_TIME_BYTES], now[TLS_TIME_BYTES];
@@ -73,7 +103,7 @@ static int judge(int ok, X509_STORE_CTX *c)
                  "%s: the peer's certificate was valid until %s, and the local time is %s", text,
                  tls_time_text(X509_get0_notAfter(cert), when), tls_time_text(clock, now));
     else
-        snprintf(t->why, sizeof t->why, "%s", text);
+        snprintf(t->why, sizeof t->why, "%s", error == X509_V_ERR_CERT_REVOKED ? PEER_REVOKED : text);
     ASN1_TIME_free(clock);
     return ok;
 }
@@ -93,6 +123,9 @@ static int failed(struct tls *t)
         snprintf(t->why, sizeof t->why,
                  "the peer rejected our certificate; it is valid from %s, so check the peer's clock",
                  tls_time_text(X509_get0_notBefore(own), when));
+    else if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED)
+        snprintf(t->why, sizeof t->why,
+                 "the peer rejected our certificate as revoked; install a new certificate");
     else if (code == SSL_R_TLSV1_ALERT_UNKNOWN_CA)
         snprintf(
             t->why, sizeof t->why,
@@ -121,6 +154,8 @@ struct tls *tls_create(struct tls_keys *k, bool accepts)
         tls_destroy(t);
         return NULL;
     }
+    t->keys = k;
+    k->references++;
     BIO_set_data(b, t);
     BIO_set_init(b, 1);
     SSL_set_bio(t->ssl, b, b);
@@ -148,6 +183,7 @@ void tls_destroy(struct tls *t)
     if (!t)
         return;
     SSL_free(t->ssl);
+    tls_keys_free(t->keys);
     free(t);
 }
 
@@ -195,6 +231,8 @@ static void renew_keys(struct tls *t)
 
 int tls_receive(struct tls *t, struct bytes came, struct buf *plain, struct buf *out)
 {
+    if (refuses_peer(t))
+        return KV_E_NOT_PERMITTED;
     t->came = came;
     t->out = out;
     int rc = t->ready ? KV_OK : shake(t);
@@ -216,6 +254,8 @@ int tls_send(struct tls *t, const struct bytes *v, unsigned count, struct buf *o
     uint8_t record[CHUNK_BYTES];
     size_t filled = 0;
     bool ok = true;
+    if (refuses_peer(t))
+        return KV_E_NOT_PERMITTED;
     t->out = out;
     for (unsigned i = 0; i < count && ok; i++) {
         if (v[i].len > sizeof record - filled) {
@@ -256,6 +296,11 @@ const struct identity *tls_peer(const struct tls *t)
 const char *tls_why(const struct tls *t)
 {
     return t->why;
+}
+
+const char *tls_claimed_name(const struct tls *t)
+{
+    return t->claimed_name;
 }
 
 int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES])

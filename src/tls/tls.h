@@ -9,6 +9,7 @@
 
 #include "base/buf.h"
 #include "tls/identity.h"
+#include "tls/revocation.h"
 
 #define TLS_ERROR_MAX      320u
 #define TLS_SECRET_BYTES   40u /* of tls_secret */
@@ -56,6 +57,8 @@ void tls_end(struct tls *t, struct buf *out);
 bool tls_ready(const struct tls *t);
 const struct identity *tls_peer(const struct tls *t); /* then: who it is */
 const char *tls_why(const struct tls *t);
+/* For the log only: the common name that the peer presented, even if its certificate was refused. */
+const char *tls_claimed_name(const struct tls *t);
 
 /* What only both ends know, of this connection. */
 int tls_secret(struct tls *t, uint8_t out[TLS_SECRET_BYTES]);

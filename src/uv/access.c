@@ -61,14 +61,14 @@ static void answer(struct conn *c, const struct message *m, uint64_t cluster, co
 
 bool access_allows(struct shell *s, struct conn *c, const struct message *m)
 {
-    char text[480], host[HOST_MAX_BYTES + 1];
+    char text[480];
     const struct identity *who = c->stream.tls ? tls_peer(c->stream.tls) : NULL;
     if (!who || (c->member && m->type != MSG_HELLO && m->type != MSG_WELCOME) || may(who, c, m))
         return true;
     snprintf(text, sizeof text, "the certificate of %s (role %s%s%s) does not permit this %s message",
              who->name, identity_role_word(who->role), *who->prefix ? ", key prefix " : "", who->prefix,
              message_name(m->type));
-    shell_complain(s, tcp_remote_host(c, host), "not_permitted", KV_E_NOT_PERMITTED, text);
+    shell_complain_about(s, c, "not_permitted", KV_E_NOT_PERMITTED, text);
     answer(c, m, node_cluster_hash(s->node), text);
     return false;
 }

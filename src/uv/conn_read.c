@@ -215,11 +215,10 @@ static void received(struct stream *stream, struct bytes plain)
 /* The other side has no key that is good here, or we have none that is good there. It is told: by TLS, or in the clear. */
 static void refuse_keys(struct conn *c, const char *text)
 {
-    char host[HOST_MAX_BYTES + 1];
     struct message m = {.type = MSG_REFUSED,
                         .cluster = node_cluster_hash(c->shell->node),
                         .refused = {.status = KV_E_NOT_PERMITTED, .text = text}};
-    shell_complain(c->shell, tcp_remote_host(c, host), "not_let_in", KV_E_NOT_PERMITTED, text);
+    shell_complain_about(c->shell, c, "not_let_in", KV_E_NOT_PERMITTED, text);
     if (!c->stream.tls)
         conn_send(c, &m);
     conn_close_when_flushed(c);

@@ -6,9 +6,17 @@
 
 #define SAY_EVERY_US (UINT64_C(86400) * 1000000)
 
+static void drop_revoked_peers(struct shell *s)
+{
+    tcp_close_revoked(s);
+    sealers_forget_revoked(&s->seals, s->options.keys);
+}
+
 void keys_look(struct shell *s, uint64_t now_us)
 {
     char text[TLS_ERROR_MAX];
+    if (s->options.keys && tls_revocations_poll(s->options.keys, &s->options.log))
+        drop_revoked_peers(s);
     if (!s->options.keys || (s->keys_said_us && now_us - s->keys_said_us < SAY_EVERY_US))
         return;
     s->keys_said_us = now_us;
@@ -28,11 +36,15 @@ static void on_new_keys(uv_signal_t *signal, int number)
         shell_log(s, LOG_INFO, "event=keys_read text=\"%s\"", tls_keys_news(tls_keys_dir(s->options.keys)));
     else
         shell_log(s, LOG_ERROR, "event=keys_kept text=\"the previous certificates stay in use: %s\"", error);
+    if (s->options.keys && tls_revocations_reload(s->options.keys, &s->options.log))
+        drop_revoked_peers(s);
     s->keys_said_us = 0;
 }
 
 void keys_watch(struct shell *s)
 {
+    if (s->options.keys)
+        tls_revocations_report(s->options.keys, &s->options.log);
     uv_signal_init(s->loop, &s->sighup);
     uv_signal_start(&s->sighup, on_new_keys, SIGHUP);
 }

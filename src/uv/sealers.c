@@ -32,12 +32,12 @@ static struct sealer *place(struct sealers *s, const struct addr *to)
 }
 
 int sealers_add(struct sealers *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
-                uint64_t now_us)
+                const struct tls_chain *peer, uint64_t now_us)
 {
     struct sealer *one = place(s, to);
     if (!one)
         return KV_E_NO_MEMORY;
-    *one = (struct sealer){.used_us = now_us};
+    *one = (struct sealer){.used_us = now_us, .peer = *peer};
     if (to)
         one->to = *to;
     seal_init(&one->seal, secret);
@@ -62,6 +62,13 @@ void sealers_forget(struct sealers *s, const struct addr *to)
         i++;
     if (i < s->count)
         s->all[i] = s->all[--s->count];
+}
+
+void sealers_forget_revoked(struct sealers *s, const struct tls_keys *keys)
+{
+    for (uint32_t i = s->count; i-- > 0;)
+        if (tls_chain_is_revoked(keys, &s->all[i].peer))
+            s->all[i] = s->all[--s->count];
 }
 
 struct seal *sealers_of(struct sealers *s, uint64_t id, uint64_t now_us)

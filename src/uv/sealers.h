@@ -12,6 +12,7 @@ struct sealer {
     struct addr to; /* port 0: for what comes */
     struct seal seal;
     uint64_t used_us;
+    struct tls_chain peer; /* with whom the key was agreed */
 };
 
 struct sealers {
@@ -21,7 +22,10 @@ struct sealers {
 
 /* The newest secret of a direction replaces the one before it. `to` NULL: for what comes. */
 int sealers_add(struct sealers *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
-                uint64_t now_us);
+                const struct tls_chain *peer, uint64_t now_us);
+
+/* Forgets the keys, of both directions, that were agreed with a peer whose certificate is revoked. */
+void sealers_forget_revoked(struct sealers *s, const struct tls_keys *keys);
 
 struct seal *sealers_to(struct sealers *s, const struct addr *to, uint64_t now_us); /* NULL: none */
 void sealers_forget(struct sealers *s, const struct addr *to);

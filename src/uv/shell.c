@@ -35,12 +35,14 @@ void shell_log(struct shell *s, enum log_level level, const char *format, ...)
 
 /* The place of a complaint, or one whose minute is over. NULL: too many hosts send malformed bytes, which
  * with datagrams takes no more than forged addresses. */
-static struct complaint *complaint_of(struct shell *s, const char *host, const char *event, uint64_t now_us)
+static struct complaint *complaint_of(struct shell *s, const char *host, const char *user, const char *event,
+                                      uint64_t now_us)
 {
     struct complaint *oldest = &s->complaints[0];
     for (uint32_t i = 0; i < COMPLAINTS_MAX; i++) {
         struct complaint *it = &s->complaints[i];
-        if (it->event && strcmp(it->host, host) == 0 && strcmp(it->event, event) == 0)
+        if (it->event && strcmp(it->host, host) == 0 && strcmp(it->user, user) == 0 &&
+            strcmp(it->event, event) == 0)
             return it;
         if (it->last_us < oldest->last_us)
             oldest = it;
@@ -50,19 +52,37 @@ static struct complaint *complaint_of(struct shell *s, const char *host, const c
     *oldest = (struct complaint){.event = event, .suppressed = s->complaints_lost};
     s->complaints_lost = 0;
     snprintf(oldest->host, sizeof oldest->host, "%s", host);
+    snprintf(oldest->user, sizeof oldest->user, "%s", user);
     return oldest;
+}
+
+static void complain(struct shell *s, const char *host, const char *user, const char *event, int rc,
+                     const char *text)
+{
+    uint64_t now_us = shell_now_us();
+    struct complaint *it = complaint_of(s, host, user, event, now_us);
+    s->complaints_lost += it == NULL;
+    if (!it || !log_allowed(now_us, &it->last_us, &it->suppressed))
+        return;
+    if (*user)
+        shell_log(s, LOG_WARN, "event=%s host=%s user=\"%s\" status=%s suppressed=%llu text=\"%s\"", event,
+                  host, user, kv_error_word(rc), (unsigned long long)it->suppressed, text);
+    else
+        shell_log(s, LOG_WARN, "event=%s host=%s status=%s suppressed=%llu text=\"%s\"", event, host,
+                  kv_error_word(rc), (unsigned long long)it->suppressed, text);
+    it->suppressed = 0;
 }
 
 void shell_complain(struct shell *s, const char *host, const char *event, int rc, const char *text)
 {
-    uint64_t now_us = shell_now_us();
-    struct complaint *it = complaint_of(s, host, event, now_us);
-    s->complaints_lost += it == NULL;
-    if (!it || !log_allowed(now_us, &it->last_us, &it->suppressed))
-        return;
-    shell_log(s, LOG_WARN, "event=%s host=%s status=%s suppressed=%llu text=\"%s\"", event, host,
-              kv_error_word(rc), (unsigned long long)it->suppressed, text);
-    it->suppressed = 0;
+    complain(s, host, "", event, rc, text);
+}
+
+void shell_complain_about(struct shell *s, const struct conn *c, const char *event, int rc, const char *text)
+{
+    char host[HOST_MAX_BYTES + 1];
+    complain(s, tcp_remote_host(c, host), c->stream.tls ? tls_claimed_name(c->stream.tls) : "", event, rc,
+             text);
 }
 
 /* ---- stepping ---- */
@@ -95,6 +115,7 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
         v = faults_judge(&s->faults, m->type == MSG_HELLO ? m->hello.member_id : c->member);
     if (v.drop || !access_allows(s, c, m))
         return;
+    audit_message(s, c, m);
     if (m->type == MSG_FAULT && c->accepted) {
         lab_order(s, c, m);
         return;

@@ -96,6 +96,7 @@ struct dialled {
 struct complaint {
     const char *event;
     char host[HOST_MAX_BYTES + 1];
+    char user[IDENTITY_NAME_MAX + 1];
     uint64_t last_us;
     uint64_t suppressed;
 };
@@ -141,6 +142,7 @@ struct shell {
     struct buf udp_out, udp_sealed, udp_plain;
     struct complaint complaints[COMPLAINTS_MAX];
     uint64_t complaints_lost; /* there was no place for their hosts */
+    struct log_rate admin_rate, revoked_rate;
     /* Time. */
     struct alarm tick; /* the node's deadline */
     uv_timer_t second;
@@ -190,6 +192,8 @@ void shell_end(struct shell *s, int status);
 /* A complaint about what a host sends; `event` is static. Once per host, event and minute, and at most
  * COMPLAINTS_MAX a minute in all. */
 void shell_complain(struct shell *s, const char *host, const char *event, int rc, const char *text);
+/* The same about the peer of a connection, with the name in its certificate. Each name has its own limit. */
+void shell_complain_about(struct shell *s, const struct conn *c, const char *event, int rc, const char *text);
 
 /* tcp.c: accepting and dialling. */
 int tcp_listen(struct shell *s, char error[256]);
@@ -202,6 +206,7 @@ void tcp_conn_gone(struct shell *s, struct conn *c);
 void tcp_accept_client(struct shell *s, struct conn *c);
 struct conn *tcp_slowest_client(struct shell *s); /* with most bytes queued; NULL: none has any */
 void tcp_check(struct shell *s);
+void tcp_close_revoked(struct shell *s);
 void tcp_close_all(struct shell *s);
 void tcp_deinit(struct shell *s);
 const char *tcp_remote_host(const struct conn *c, char out[HOST_MAX_BYTES + 1]);
@@ -212,10 +217,15 @@ void udp_send(struct shell *s, const struct addr *to, const struct message *m);
 
 /* A connection with a member gave both sides a secret: datagrams to `to` are sealed with it; NULL: those that come from
  * the other side. */
-void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES]);
+void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
+             const struct tls_chain *peer);
 
 /* access.c: whether the one whose certificate it is may say this. A refusal is answered, and logged. */
 bool access_allows(struct shell *s, struct conn *c, const struct message *m);
+
+/* audit.c: logs an administrative message of a client, and the end of a revoked peer's connection. */
+void audit_message(struct shell *s, const struct conn *c, const struct message *m);
+void audit_revoked(struct shell *s, const struct conn *c);
 
 /* keys.c */
 void keys_watch(struct shell *s);

@@ -255,7 +255,7 @@ void tcp_ready(struct shell *s, struct conn *c)
     struct dialled *p = c->self.conn ? NULL : map_get(&s->peers, c->self.peer);
     if (c->stream.tls && tls_secret(c->stream.tls, secret) == KV_OK &&
         tls_peer(c->stream.tls)->role == IDENTITY_MEMBER)
-        udp_key(s, p ? &p->addr : NULL, secret);
+        udp_key(s, p ? &p->addr : NULL, secret, tls_peer_chain(c->stream.tls));
     else if (p && !c->stream.tls)
         sealers_forget(&s->seals, &p->addr); /* it may have started anew, without the key of before */
     if (p && p->conn == c)
@@ -413,6 +413,28 @@ void tcp_check(struct shell *s)
     map_each(&s->peers, check_peer, &now_us);
     if (s->accept_owed)
         on_connection((uv_stream_t *)&s->listener, 0);
+}
+
+static void close_if_revoked(struct conn *c)
+{
+    if (!c || c->state == CONN_CLOSING || !c->stream.tls || !tls_peer_is_revoked(c->stream.tls))
+        return;
+    audit_revoked(c->shell, c);
+    conn_close(c);
+}
+
+static void close_peer_if_revoked(uint64_t key, void *value, void *arg)
+{
+    (void)key;
+    (void)arg;
+    close_if_revoked(((struct dialled *)value)->conn);
+}
+
+void tcp_close_revoked(struct shell *s)
+{
+    for (uint32_t i = 0; i < s->conn_cap; i++)
+        close_if_revoked(s->conns[i]);
+    map_each(&s->peers, close_peer_if_revoked, NULL);
 }
 
 static void close_peer(uint64_t key, void *value, void *arg)

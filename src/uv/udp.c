@@ -66,9 +66,10 @@ static void receive(struct shell *s, const struct addr *from, struct bytes datag
 
 /* ---- keys ---- */
 
-void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES])
+void udp_key(struct shell *s, const struct addr *to, const uint8_t secret[TLS_SECRET_BYTES],
+             const struct tls_chain *peer)
 {
-    (void)sealers_add(&s->seals, to, secret,
+    (void)sealers_add(&s->seals, to, secret, peer,
                       shell_now_us()); /* without memory datagrams are lost, as they may be */
 }
 

@@ -95,7 +95,7 @@ equals "nothing was done by those who may not" "mine" "$(redis admin get other)"
 equals "RESET forgets the user" "OK RESET NOAUTH" "$(printf 'auth bert über\nreset\nget app/1\n' | redis nothing | cut -d' ' -f1 | xargs)"
 matches "HELLO takes a password, too" 'proto' "$(redis nothing hello 3 auth bert über | tr '\n' ' ')"
 exits "in the clear, from this machine, with a password" 0 'mine' redis-cli -p "$(redis_port 1)" --user anna --pass 'a: "b" $c' get other
-guess() { redis-cli -p "$(redis_port 1)" --user anna --pass guess get other 2>&1 | grep -q 'retry later'; }
+guess() { redis-cli -p "$(redis_port 1)" --user anna --pass "guess$RANDOM" get other 2>&1 | grep -q 'retry later'; }
 soon "after wrong passwords the next has to wait" 20 guess
 equals "while the right one, which was here before, does not" mine "$(redis anna get other)"
 

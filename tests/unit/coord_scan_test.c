@@ -32,6 +32,10 @@ static uint32_t read_all(struct world *w, const char *prefix, uint32_t limit, ui
         }
         if (w->page.done)
             return found;
+        /* A cursor reveals neither the name nor the token of a key outside the prefix. */
+        assert_true(w->next_len == 0 || strncmp(w->next_key, prefix, strlen(prefix)) == 0);
+        for (uint32_t i = 0; w->next_len == 0 && i < w->item_count; i++)
+            assert_true(w->items[i].token != w->page.next.token);
         ask_next(w, prefix, limit);
     }
 }

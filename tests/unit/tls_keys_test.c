@@ -383,6 +383,97 @@ static void what_is_no_tls_is_called_so(void **state)
     hang_up(&l);
 }
 
+/* ---- revocation ---- */
+
+static char last_log[512];
+
+static void keep_log(enum log_level level, const char *text, void *arg)
+{
+    (void)snprintf(last_log + strlen(last_log), sizeof last_log - strlen(last_log), "%s", text);
+}
+
+static const struct log LOG = {LOG_INFO, keep_log, NULL};
+
+/* Writes a list under the CA's name. The CA has no key usage cRLSign, like those of earlier releases. */
+static void write_list(const char *mode, const X509 *revoked, EVP_PKEY *signer, long due_s)
+{
+    X509_CRL *crl = X509_CRL_new();
+    X509_REVOKED *entry = X509_REVOKED_new();
+    ASN1_TIME *then = X509_gmtime_adj(NULL, -DAY_S), *due = X509_gmtime_adj(NULL, due_s);
+    ASN1_INTEGER *serial = ASN1_INTEGER_dup(X509_get0_serialNumber(revoked));
+    X509_REVOKED_set_serialNumber(entry, serial);
+    X509_REVOKED_set_revocationDate(entry, then);
+    X509_CRL_add0_revoked(crl, entry);
+    X509_CRL_set_issuer_name(crl, X509_get_subject_name(authority));
+    X509_CRL_set1_lastUpdate(crl, then);
+    X509_CRL_set1_nextUpdate(crl, due);
+    assert_true(X509_CRL_sign(crl, signer, EVP_sha256()) > 0);
+    FILE *f = fopen(at("crl.pem"), mode);
+    assert_int_equal(PEM_write_X509_CRL(f, crl), 1);
+    fclose(f);
+    ASN1_INTEGER_free(serial);
+    ASN1_TIME_free(then);
+    ASN1_TIME_free(due);
+    X509_CRL_free(crl);
+    last_log[0] = 0;
+}
+
+static void a_revocation_ends_connections_and_is_never_forgotten(void **state)
+{
+    struct line l, again;
+    struct bytes text = bytes_str("secret");
+    EVP_PKEY *foreign = EVP_EC_gen("P-256");
+    make_keys(-HOUR_S, DAY_S);
+    connect_ends(&l);
+    const X509 *own = SSL_get_certificate(l.ends[0]->ssl);
+
+    write_list("w", own, foreign, DAY_S);
+    assert_false(tls_revocations_poll(l.keys, &LOG));
+    assert_non_null(strstr(last_log, "event=crl_rejected"));
+    refuses("crl.pem has a revocation list that no CA in authority.pem has signed");
+    say(&l, 0, "a forged list revokes nothing");
+
+    write_list("a", own, authority_key, DAY_S);
+    assert_true(tls_revocations_poll(l.keys, &LOG));
+    assert_true(tls_peer_is_revoked(l.ends[1]));
+    assert_int_equal(tls_send(l.ends[0], &text, 1, &l.on_way[1]), KV_E_NOT_PERMITTED);
+
+    write_list("w", own, authority_key, DAY_S);
+    connect_ends(&again);
+    assert_string_equal(tls_why(again.ends[0]), "the peer's certificate is revoked");
+    assert_non_null(strstr(tls_why(again.ends[1]), "rejected our certificate as revoked"));
+    hang_up(&again);
+
+    write_list("w", authority, authority_key, DAY_S); /* a valid list without our certificate */
+    (void)tls_revocations_reload(l.keys, &LOG);
+    assert_non_null(strstr(last_log, "event=crl_incomplete missing=1"));
+    assert_int_equal(truncate(at("crl.pem"), 0), 0);
+    assert_false(tls_revocations_poll(l.keys, &LOG));
+    refuses("crl.pem is damaged");
+    assert_true(tls_peer_is_revoked(l.ends[1]));
+    unlink(at("crl.pem"));
+    hang_up(&l);
+    EVP_PKEY_free(foreign);
+}
+
+static void an_expired_list_refuses_only_what_it_lists(void **state)
+{
+    struct line l;
+    make_keys(-HOUR_S, DAY_S);
+    write_list("w", authority, authority_key, -HOUR_S);
+    connect_ends(&l);
+    say(&l, 0, "still served");
+    tls_revocations_report(l.keys, &LOG);
+    assert_non_null(strstr(last_log, "event=crl_expired"));
+
+    /* As in libkv, which has no timer for this. */
+    tls_revocations_poll_on_use(l.keys, LOG);
+    write_list("a", SSL_get_certificate(l.ends[0]->ssl), authority_key, -HOUR_S);
+    assert_int_equal(tls_receive(l.ends[0], bytes_str(""), &l.heard[0], &l.on_way[1]), KV_E_NOT_PERMITTED);
+    unlink(at("crl.pem"));
+    hang_up(&l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -393,6 +484,8 @@ int main(void)
         cmocka_unit_test(keys_are_renewed_before_they_are_worn),
         cmocka_unit_test(both_sides_know_why_a_certificate_is_refused),
         cmocka_unit_test(what_is_no_tls_is_called_so),
+        cmocka_unit_test(a_revocation_ends_connections_and_is_never_forgotten),
+        cmocka_unit_test(an_expired_list_refuses_only_what_it_lists),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }

@@ -184,7 +184,7 @@ static void call_who_was_away(uint32_t member, uint32_t attempts)
     assert_int_equal(bind(listener, (struct sockaddr *)&a, sizeof a), 0); /* it refuses until it listens */
     assert_int_equal(getsockname(listener, (struct sockaddr *)&a, &len), 0);
     struct addr to = {.host = "127.0.0.1", .port = ntohs(a.sin_port)};
-    assert_int_equal(sealers_add(&world.shell.seals, &to, SECRET, 1), KV_OK);
+    assert_int_equal(sealers_add(&world.shell.seals, &to, SECRET, &(struct tls_chain){0}, 1), KV_OK);
     tcp_want_peer(&world.shell, member, &to);
     pump_until(&world, world.shell.conn_serial - before == attempts);
     pump_ms(&world, 5); /* the last of them has failed */

@@ -19,7 +19,6 @@
 extern const char *malloc_conf;
 __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:always";
 
-#define DAY_MS      86400000u
 #define STOP_MAX_MS 10000u /* then clients that still wait are cut off */
 
 /* What libkv says of nodes that fail. */
@@ -110,58 +109,6 @@ static int open_doors(struct gate *g)
     return rc;
 }
 
-static int load_secrets(struct gate *g)
-{
-    char error[TLS_ERROR_MAX];
-    int rc = g->o->keys ? tls_keys_load(g->o->keys, &g->keys, error) : KV_OK;
-    if (rc == KV_OK && g->o->users)
-        rc = users_load(g->o->users, &g->users, error);
-    if (rc != KV_OK)
-        log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", error);
-    else if (g->o->keys)
-        keys_set(g->o->keys);
-    return rc;
-}
-
-static void say_end_of_keys(struct gate *g)
-{
-    char text[TLS_ERROR_MAX];
-    if (g->keys && tls_keys_end_soon(g->keys, (int64_t)(gate_now_ms() / 1000), text))
-        log_line(&g->log, LOG_WARN, "event=keys_end text=\"%s\"", text);
-}
-
-/* From the second day on: when the gate starts, libkv says it. */
-static void on_day(uv_timer_t *timer)
-{
-    say_end_of_keys(timer->data);
-}
-
-static void on_new_secrets(uv_signal_t *signal, int number)
-{
-    struct gate *g = signal->data;
-    char error[TLS_ERROR_MAX];
-    (void)number;
-    if (!gate_asks_who(g)) {
-        log_line(&g->log, LOG_INFO, "event=sighup text=\"there are no certificates or users to reload\"");
-        return;
-    }
-    int rc = g->keys ? tls_keys_reload(g->keys, error) : KV_OK;
-    if (rc == KV_OK && g->users)
-        rc = users_reload(g->users, error);
-    if (rc == KV_OK && g->keys && g->http && !http_keys_read(g->o->keys)) {
-        rc = KV_E_IO;
-        (void)snprintf(error, sizeof error, "cannot read the certificate files in %.200s", g->o->keys);
-    }
-    if (rc == KV_OK)
-        log_line(&g->log, LOG_INFO, "event=keys_read text=\"%s\"",
-                 tls_keys_news(g->keys ? g->o->keys : g->o->users));
-    else
-        log_line(&g->log, LOG_ERROR,
-                 "event=keys_kept text=\"reload failed, so the previous credentials stay in use: %s\"",
-                 error);
-    say_end_of_keys(g);
-}
-
 static int run(const struct gate_options *o)
 {
     static struct gate gate;
@@ -177,18 +124,8 @@ static int run(const struct gate_options *o)
     *g = (struct gate){.o = o, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
     g->begun_us = uv_hrtime() / 1000;
     snprintf(g->own_node, sizeof g->own_node, "%.*s", (int)strcspn(o->nodes, ","), o->nodes);
-    uv_signal_t hangup;
-    uv_timer_t day;
-    if (load_secrets(g) != KV_OK)
+    if (access_start(g) != KV_OK)
         return 1;
-    uv_signal_init(g->loop, &hangup);
-    hangup.data = g;
-    uv_signal_start(&hangup, on_new_secrets, SIGHUP);
-    uv_unref((uv_handle_t *)&hangup);
-    uv_timer_init(g->loop, &day);
-    day.data = g;
-    uv_timer_start(&day, on_day, DAY_MS, DAY_MS);
-    uv_unref((uv_handle_t *)&day);
     uv_idle_init(g->loop, &g->awake);
     if (open_doors(g) != 0)
         return 1;
@@ -208,8 +145,7 @@ static int run(const struct gate_options *o)
             "event=open text=\"authentication is off: anyone who can reach the gateway can read and write\"");
     uv_run(g->loop, UV_RUN_DEFAULT);
     close_all(g, &closing);
-    users_free(g->users);
-    tls_keys_free(g->keys);
+    access_destroy(g);
     log_line(&g->log, LOG_INFO, "event=stopped status=0");
     return 0;
 }

@@ -9,8 +9,8 @@
 #include "cmd/shared/descriptors.h"
 #include "cmd/shared/file.h"
 #include "cmd/shared/json.h"
+#include "gate/http/http_access.h"
 #include "gate/lab/load.h"
-#include "gate/word.h"
 
 #define HTTP_IDLE_S        120u /* clients open another connection when they need one */
 #define KEEPALIVE_S        60
@@ -20,46 +20,13 @@
 /* TLS 1.2 and newer, as at the other ports. */
 static const char TLS_PRIORITIES[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
 
-/* What the queries of requests for a key may say. */
-#define REQUEST " key r w strict explain via "
-
-static const struct http_route ROUTES[] = {
-    {"GET", "/kv/", http_get, "GET /kv/KEY", REQUEST},
-    {"PUT", "/kv/", http_put, "PUT /kv/KEY", REQUEST "ttl "},
-    {"DELETE", "/kv/", http_delete, "DELETE /kv/KEY", REQUEST},
-    {"GET", "/kv", http_list, "GET /kv", " prefix limit cursor values "},
-    {"POST", "/kv", http_get_many, "POST /kv", NULL},
-    {"PUT", "/renew", http_renew, "PUT /renew", " prefix ttl "},
-    {"GET", "/follow", http_follow, "GET /follow", " prefix "},
-    {"GET", "/status", http_status, "GET /status", NULL},
-    {"GET", "/ring", http_ring, "GET /ring", NULL},
-    {"GET", "/where/", http_where, "GET /where/KEY", " key "},
-    {"GET", "/stats/", http_stats, "GET /stats/NODE", NULL},
-    {"GET", "/stats", http_stats, "GET /stats/NODE", NULL},
-    {"GET", "/healthz", http_health, "GET /healthz", NULL},
-    {"GET", "/readyz", http_ready, "GET /readyz", NULL},
-    {"GET", "/metrics", http_metrics, "GET /metrics", NULL},
-    {"GET", "/", http_page, "GET /", NULL},
-    {"GET", "/page/", http_page, "GET /", NULL},
-    {"GET", "/view", http_view, "GET /view", NULL},
-    {"GET", "/copies/", http_copies, "GET /copies/KEY", " key "},
-    {"GET", "/load", http_load, "GET /load", " after "},
-    {"POST", "/load", http_set_load, "POST /load", " rate "},
-    {"GET", "/lab", http_lab, "GET /lab", NULL},
-    {"POST", "/beside", http_beside, "POST /beside", " after "},
-    {"POST", "/lab", http_order, "POST /lab", " order nodes of "},
-    {"POST", "/lab/line", http_line, "POST /lab/line", " a b delay loss "},
-};
-
-#define ROUTE_COUNT (sizeof ROUTES / sizeof *ROUTES)
-
 struct http {
     struct gate *gate;
     struct MHD_Daemon *daemon;
     uv_poll_t poll;
     uv_timer_t timer;
     uv_prepare_t prepare;
-    uint32_t requests;
+    struct list requests;
     char token[33];
     struct viewer *viewer;
     struct load *load, *beside[2];
@@ -83,6 +50,13 @@ static const char PAGE_POLICY[] = "default-src 'none'; script-src 'self'; style-
                                   "https://localhost:* https://127.0.0.1:*; base-uri "
                                   "'none'; form-action 'none'; frame-ancestors 'none'";
 
+void http_continue(struct http_request *q)
+{
+    if (q->suspended)
+        http_resume(q->http, q->connection);
+    q->suspended = false;
+}
+
 static void answer(struct http_request *q, unsigned status, const char *type, struct MHD_Response *response)
 {
     q->response = response;
@@ -93,11 +67,7 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
         http_header(q, SAFE_HEADERS[i][0], SAFE_HEADERS[i][1]);
     http_header(q, "Content-Security-Policy",
                 q->route && q->route->run == http_page ? PAGE_POLICY : VALUE_POLICY);
-    if (q->suspended) {
-        q->suspended = false;
-        q->http->resumed = true;
-        MHD_resume_connection(q->connection);
-    }
+    http_continue(q);
 }
 
 void http_answer(struct http_request *q, unsigned status, const char *type, struct bytes body)
@@ -115,6 +85,8 @@ void http_answer_stream(struct http_request *q, const char *type, MHD_ContentRea
 
 void http_resume(struct http *h, struct MHD_Connection *connection)
 {
+    if (MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_SUSPENDED)->suspended != MHD_YES)
+        return;
     h->resumed = true;
     MHD_resume_connection(connection);
 }
@@ -215,6 +187,11 @@ const char *http_token(const struct http *h)
     return h->token;
 }
 
+struct list *http_requests(struct http *h)
+{
+    return &h->requests;
+}
+
 struct viewer *http_viewer(struct http *h)
 {
     return h->viewer;
@@ -240,69 +217,9 @@ struct followers *http_followers(struct http *h)
     return h->followers;
 }
 
-/* ---- routes ---- */
-
-/* Browsers change a path that ends in `..`, even if it is escaped; so a key may stand in the query instead. */
-static bool takes_key(const struct http_route *r)
-{
-    return r->takes && strstr(r->takes, " key ");
-}
-
-static bool fits(const struct http_route *r, const char *path)
-{
-    size_t len = strlen(r->path);
-    return len > 1 && r->path[len - 1] == '/'
-               ? strncmp(path, r->path, len) == 0 && (path[len] || takes_key(r))
-               : strcmp(path, r->path) == 0;
-}
-
-static bool take_rest(struct http_request *q, const char *rest)
-{
-    struct buf key = {0};
-    if (!word_unescape(bytes_str(rest), &q->rest)) {
-        http_refuse(q, MHD_HTTP_BAD_REQUEST,
-                    "invalid percent-encoding in the path: % must be followed by two hex digits");
-    } else if (http_query_ok(q) && takes_key(q->route) && http_argument(q, "key", &key)) {
-        if (q->rest.len)
-            http_fail(q, KV_E_INVALID, "give the key either in the path or in the query, not in both", NULL);
-        else
-            (void)buf_set(&q->rest, buf_bytes(&key));
-    }
-    buf_deinit(&key);
-    return !q->response;
-}
-
-/* False after an answer. */
-static bool find_route(struct http_request *q, const char *method, const char *path)
-{
-    char allowed[64] = "";
-    for (size_t i = 0; i < ROUTE_COUNT; i++) {
-        const struct http_route *r = &ROUTES[i];
-        if (!fits(r, path))
-            continue;
-        if (strcmp(method, r->method) == 0 ||
-            (strcmp(method, "HEAD") == 0 && strcmp(r->method, "GET") == 0)) {
-            q->route = r;
-            return take_rest(q, path + strlen(r->path));
-        }
-        size_t len = strlen(allowed);
-        (void)snprintf(allowed + len, sizeof allowed - len, "%s%s", len ? ", " : "", r->method);
-    }
-    if (!allowed[0]) {
-        http_refuse(q, MHD_HTTP_NOT_FOUND,
-                    "unknown path; try /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, /healthz, /readyz "
-                    "or /metrics");
-        return false;
-    }
-    http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED,
-                "this method is not allowed for this path; see the Allow header");
-    http_header(q, MHD_HTTP_HEADER_ALLOW, allowed);
-    return false;
-}
-
 /* ---- libmicrohttpd calls ---- */
 
-/* Escapes are left to http_argument and find_route: a key may have any bytes, also NUL. */
+/* Escapes are left to http_argument and http_find_route: a key may have any bytes, also NUL. */
 static size_t keep_escapes(void *arg, struct MHD_Connection *connection, char *text)
 {
     (void)arg;
@@ -328,7 +245,7 @@ static void refuse_large(struct http_request *q)
 static enum MHD_Result take_body(struct http_request *q, const char *data, size_t *size)
 {
     size_t before = q->body.cap;
-    if (q->response) { /* refused: what still comes is dropped */
+    if (q->response || http_is_public(q->route)) { /* the body is dropped */
     } else if (q->body.len + *size > (size_t)q->gate->o->request_max_mib << 20) {
         refuse_large(q);
     } else if (buf_append(&q->body, bytes_of(data, *size)) != KV_OK ||
@@ -352,8 +269,35 @@ static struct http_request *begin(struct http *h, struct MHD_Connection *connect
         return NULL;
     *q = (struct http_request){
         .http = h, .gate = h->gate, .connection = connection, .begun_us = uv_hrtime() / 1000};
-    h->requests++;
+    list_push_back(&h->requests, &q->link);
     return q;
+}
+
+static enum MHD_Result suspend(struct http_request *q)
+{
+    q->suspended = true;
+    MHD_suspend_connection(q->connection);
+    return MHD_YES;
+}
+
+static bool announces_body(const struct http_request *q)
+{
+    const char *length = http_request_header(q, MHD_HTTP_HEADER_CONTENT_LENGTH);
+    return (length && strtoull(length, NULL, 10) > 0) ||
+           http_request_header(q, MHD_HTTP_HEADER_TRANSFER_ENCODING);
+}
+
+/* The password is checked before any of the body is read. A request without a body is checked later, because
+ * libmicrohttpd closes the connection after an early response. If this function suspends the connection,
+ * libmicrohttpd presents the headers again when it is resumed. */
+static enum MHD_Result on_headers(struct http_request *q)
+{
+    if (!q->response && q->session.state == SESSION_NEW && announces_body(q))
+        http_admit(q);
+    if (q->response)
+        return queue(q);
+    q->reading_body = q->session.state != SESSION_CHECKING;
+    return q->reading_body ? MHD_YES : suspend(q);
 }
 
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, const char *path,
@@ -367,22 +311,22 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
         if (!q)
             return MHD_NO;
         path = http_may_ask(q, method, path);
-        if (path && find_route(q, method, path) && announces_too_much(q))
+        if (path && http_find_route(q, method, path) && announces_too_much(q))
             refuse_large(q);
-        return q->response ? queue(q) : MHD_YES;
     }
+    if (q->session.state == SESSION_ENDED)
+        return MHD_NO;
+    if (!q->reading_body)
+        return on_headers(q);
     if (*size)
         return take_body(q, data, size);
-    if (!q->response && !q->asked) {
+    if (!q->response && q->session.state == SESSION_NEW)
+        http_admit(q);
+    if (!q->response && !q->asked && q->session.state == SESSION_ADMITTED) {
         q->asked = true;
-        http_let_in(q);
-        if (!q->response) {
-            q->suspended = true;
-            MHD_suspend_connection(connection);
-            return MHD_YES;
-        }
+        http_run(q);
     }
-    return queue(q);
+    return q->response ? queue(q) : suspend(q);
 }
 
 static void on_over(void *arg, struct MHD_Connection *connection, void **state,
@@ -404,7 +348,7 @@ static void on_over(void *arg, struct MHD_Connection *connection, void **state,
     buf_deinit(&q->body);
     buf_deinit(&q->match);
     buf_deinit(&q->none_match);
-    q->http->requests--;
+    list_remove(&q->link);
     free(q);
     *state = NULL;
 }
@@ -479,6 +423,7 @@ int http_start(struct gate *g, struct http **out, const char **why)
         return UV_ENOMEM;
     *out = h;
     h->gate = g;
+    list_init(&h->requests);
     uint64_t random[2];
     h->viewer = viewer_make(g);
     h->load = load_make(g, g->o->nodes, g->o->lab_dir);
@@ -542,7 +487,7 @@ void http_stop(struct http *h)
 
 bool http_stopped(const struct http *h)
 {
-    return h->requests == 0;
+    return list_empty(&h->requests);
 }
 
 void http_let_go(struct http *h)

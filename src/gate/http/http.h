@@ -4,6 +4,7 @@
  * While the cluster is asked, the request is suspended.
  *
  *     http.c           the server on the loop
+ *     http_route.c     the table of routes
  *     http_ask.c       what a request says, and which pages may make a browser ask
  *     http_kv.c        /kv: values by their keys
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
@@ -49,7 +50,15 @@ struct http_route {
         *takes; /* names in its query, each between spaces; NULL: none, and what is there means nothing */
 };
 
+/* See http_access.h. */
+struct http_session {
+    enum { SESSION_NEW, SESSION_CHECKING, SESSION_ADMITTED, SESSION_ENDED } state;
+    uint64_t credential; /* of the user; 0: none */
+};
+
 struct http_request {
+    struct list link; /* in http_requests */
+    struct http_session session;
     struct http *http;
     struct gate *gate;
     struct MHD_Connection *connection;
@@ -60,7 +69,7 @@ struct http_request {
     unsigned status;
     struct list waits; /* in http_view.c */
     bool explain;      /* answer with the request's story */
-    bool asked, suspended, queued;
+    bool reading_body, asked, suspended, queued;
     uint64_t begun_us;
     struct identity who;          /* where that matters */
     struct buf match, none_match; /* If-Match and If-None-Match, in http_kv.c */
@@ -83,9 +92,6 @@ void http_expect_tls(void *arg, struct MHD_Connection *connection, void **own,
                      enum MHD_ConnectionNotificationCode what); /* so it does this */
 
 /* ---- for what `run` does: it answers once, now or later ---- */
-
-/* http_who.c: finds out who asks, and runs the route if that one may. */
-void http_let_in(struct http_request *q);
 
 /* After a call of libkv: a refusal is answered there and then. */
 void http_sent(struct http_request *q, int rc);
@@ -112,6 +118,9 @@ const char *http_request_header(const struct http_request *q, const char *name);
 
 /* The same of one that may come in several lines, which then are one list. False: there is none. */
 bool http_field(struct http_request *q, const char *name, struct buf *out);
+
+/* Sets q->route and q->rest. False after an answer. */
+bool http_find_route(struct http_request *q, const char *method, const char *path);
 
 /* Whether the name that was called, and the page that calls, are ours. Returns the target's path; NULL after an answer. */
 const char *http_may_ask(struct http_request *q, const char *method, const char *target);

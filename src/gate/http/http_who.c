@@ -1,7 +1,7 @@
 /* HTTP Basic, and what each user may do. Over TLS the browser's user name and password come with every request. */
 #include <string.h>
 
-#include "gate/http/http.h"
+#include "gate/http/http_access.h"
 #include "gate/word.h"
 
 static int digit_of(uint8_t c)
@@ -24,8 +24,24 @@ static int decode(const char *text, struct buf *out)
     return rc;
 }
 
+bool http_is_public(const struct http_route *route)
+{
+    return route->run == http_health || route->run == http_ready;
+}
+
+static bool is_administrative(const struct http_route *r)
+{
+    return strcmp(r->method, "POST") == 0 && r->run != http_get_many;
+}
+
+/* These routes count the keys and requests of all users. */
+static bool reports_on_others(const struct http_route *r)
+{
+    return r->run == http_metrics || r->run == http_stats || r->run == http_view || r->run == http_load;
+}
+
 /* The page's orders, and its load, are for those who may change the cluster. */
-static bool may(const struct http_request *q)
+static bool may(struct http_request *q, bool has_body)
 {
     const struct http_route *r = q->route;
     const struct identity *who = &q->who;
@@ -33,12 +49,14 @@ static bool may(const struct http_request *q)
     struct buf prefix = {0};
     if (r->run == http_get_many)
         return who->role >= IDENTITY_READER; /* each key is looked at there, */
-    if (r->run == http_renew && q->body.len)
+    if (r->run == http_renew && has_body)
         return who->role >= IDENTITY_WRITER; /* and there */
-    if (strcmp(r->method, "POST") == 0 || r->run == http_lab)
-        return who->role >= IDENTITY_ADMIN;
+    if (is_administrative(r) || r->run == http_lab)
+        return who->role >= IDENTITY_ADMIN && !*who->prefix;
+    if (reports_on_others(r))
+        return who->role >= IDENTITY_READER && !*who->prefix;
     if (r->run == http_list || r->run == http_follow || r->run == http_renew) {
-        bool inside = http_argument((struct http_request *)(uintptr_t)q, "prefix", &prefix) || !*who->prefix;
+        bool inside = http_argument(q, "prefix", &prefix) || !*who->prefix;
         inside &= bytes_starts_with(buf_bytes(&prefix), bytes_str(who->prefix));
         buf_deinit(&prefix);
         return inside && who->role >= (writes ? IDENTITY_WRITER : IDENTITY_READER);
@@ -55,37 +73,117 @@ static void refuse(struct http_request *q, unsigned status, const char *why)
         http_header(q, MHD_HTTP_HEADER_WWW_AUTHENTICATE, "Basic realm=\"gureum\", charset=\"UTF-8\"");
 }
 
-static void on_checked(const struct identity *who, const char *why, void *arg)
+static struct audit_address address_of(const struct http_request *q)
 {
-    struct http_request *q = arg;
-    if (!who) {
-        refuse(q, MHD_HTTP_UNAUTHORIZED, why);
-        return;
-    }
-    q->who = *who;
-    if (may(q))
-        q->route->run(q);
-    else
-        refuse(q, MHD_HTTP_FORBIDDEN, "this user lacks permission for this request");
+    return audit_address(
+        MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr);
 }
 
-void http_let_in(struct http_request *q)
+static void audit(struct http_request *q, enum audit_event event, struct bytes user,
+                  struct audit_details details)
 {
-    const char *said = http_request_header(q, MHD_HTTP_HEADER_AUTHORIZATION);
-    char address[64] = "?";
-    struct buf text = {0};
-    if (!gate_asks_who(q->gate) || q->route->run == http_health || q->route->run == http_ready) {
-        q->route->run(q);
+    struct audit_address address = address_of(q);
+    audit_write(&q->gate->access.audit, event, user, address.text, details.text);
+}
+
+void http_audit_denial(struct http_request *q)
+{
+    audit(q, AUDIT_DENIED, bytes_str(q->who.name), audit_details("request=\"%s\"", q->route->name));
+}
+
+/* False after an answer. */
+static bool authorise(struct http_request *q, bool has_body)
+{
+    if (may(q, has_body))
+        return true;
+    http_audit_denial(q);
+    refuse(q, MHD_HTTP_FORBIDDEN, "this user lacks permission for this request");
+    return false;
+}
+
+static void on_checked(const struct login_result *r, void *arg)
+{
+    struct http_request *q = arg;
+    if (!r->user) {
+        audit(q, AUDIT_LOGIN_FAILED, r->name,
+              audit_details("request=\"%s\" text=\"%s\"", q->route->name, r->why));
+        refuse(q, MHD_HTTP_UNAUTHORIZED, r->why);
         return;
     }
-    (void)uv_ip_name(MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr,
-                     address, sizeof address);
-    bool basic = said && strncasecmp(said, "Basic ", 6) == 0 && decode(said + 6, &text) == KV_OK;
+    q->who = r->user->who;
+    if (!authorise(q, true))
+        return;
+    q->session = (struct http_session){SESSION_ADMITTED, r->user->credential};
+    http_continue(q);
+}
+
+void http_admit(struct http_request *q)
+{
+    const char *header = http_request_header(q, MHD_HTTP_HEADER_AUTHORIZATION);
+    struct buf text = {0};
+    if (!gate_asks_who(q->gate) || http_is_public(q->route)) {
+        q->session.state = SESSION_ADMITTED;
+        return;
+    }
+    q->session.state = SESSION_CHECKING;
+    bool basic = header && strncasecmp(header, "Basic ", 6) == 0 && decode(header + 6, &text) == KV_OK;
     const uint8_t *colon = text.len ? memchr(text.data, ':', text.len) : NULL;
-    if (!basic || !colon || !q->gate->users)
+    if (basic && colon && q->gate->users) {
+        struct audit_address address = address_of(q);
+        size_t name_len = (size_t)(colon - text.data);
+        access_login(q->gate, address.host, bytes_of(text.data, name_len),
+                     bytes_of(colon + 1, text.len - name_len - 1), on_checked, q);
+    } else {
+        audit(q, AUDIT_UNAUTHENTICATED, bytes_str(""), audit_details("request=\"%s\"", q->route->name));
         refuse(q, MHD_HTTP_UNAUTHORIZED, "authentication required: send a user name and password");
-    else
-        users_check(q->gate->users, q->gate->loop, address, bytes_of(text.data, (size_t)(colon - text.data)),
-                    bytes_of(colon + 1, text.len - (size_t)(colon - text.data) - 1), on_checked, q);
+    }
+    password_forget(text.data, text.len);
     buf_deinit(&text);
+}
+
+static enum MHD_Result append_argument(void *arg, enum MHD_ValueKind kind, const char *name,
+                                       const char *value)
+{
+    struct buf *query = arg;
+    (void)kind;
+    (void)buf_printf(query, "%s%s=%s", query->len ? "&" : "", name, value ? value : "");
+    return MHD_YES;
+}
+
+static void audit_action(struct http_request *q)
+{
+    struct buf query = {0};
+    (void)MHD_get_connection_values(q->connection, MHD_GET_ARGUMENT_KIND, append_argument, &query);
+    audit(q, AUDIT_ADMIN, bytes_str(q->who.name),
+          audit_details("request=\"%s\" query=\"%.200s\"", q->route->name,
+                        query.len ? (char *)query.data : ""));
+    buf_deinit(&query);
+}
+
+void http_run(struct http_request *q)
+{
+    /* The rights for /renew depend on whether a body came, which the headers of a chunked request do not tell. */
+    if (q->session.credential && !authorise(q, q->body.len > 0))
+        return;
+    /* The web page polls /beside while it is open. */
+    if (is_administrative(q->route) && q->route->run != http_beside)
+        audit_action(q);
+    q->route->run(q);
+}
+
+void http_close_invalid_sessions(struct http *h)
+{
+    list_each (it, http_requests(h)) {
+        struct http_request *q = container_of(it, struct http_request, link);
+        if (!q->session.credential || users_still_valid(q->gate->users, q->who.name, q->session.credential))
+            continue;
+        audit(q, AUDIT_ACCESS_ENDED, bytes_str(q->who.name),
+              audit_details("request=\"%s\" reason=user_changed", q->route->name));
+        q->session = (struct http_session){.state = SESSION_ENDED};
+        /* libmicrohttpd cannot close a connection on request, but it cleans up after a socket that has failed. */
+        (void)shutdown(MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
+                       SHUT_RDWR);
+        if (q->queued) /* a stream may be asleep; any other request resumes when the cluster has answered */
+            http_resume(h, q->connection);
+    }
 }

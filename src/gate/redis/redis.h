@@ -36,6 +36,7 @@
 #include "base/map.h"
 #include "gate/redis/cell.h"
 #include "gate/gate.h"
+#include "gate/redis/redis_access.h"
 #include "gate/redis/reply.h"
 #include "gate/redis/resp.h"
 #include "gate/redis/types/type.h"
@@ -129,10 +130,11 @@ struct redis_conn {
     struct bytes rest; /* the same, or bytes that have just come and are not copied */
     struct bytes *argv;
     uint32_t argv_cap;
-    struct buf pushed;    /* not between the members of an answer: */
-    uint32_t members;     /* so many are to come */
-    bool begun;           /* the first byte has told whether it speaks TLS */
-    struct identity who;  /* where that matters */
+    struct buf pushed;   /* not between the members of an answer: */
+    uint32_t members;    /* so many are to come */
+    bool begun;          /* the first byte has told whether it speaks TLS */
+    struct identity who; /* where that matters */
+    struct redis_session session;
     size_t held_bytes;    /* of answers whose turn has not come */
     size_t counted_bytes; /* in gate->waiting_bytes */
     size_t taken;         /* bytes of the whole command that waits for others; 0: there is none */
@@ -205,6 +207,7 @@ struct redis {
     size_t known_bytes;
     struct source *sources; /* redis_notify.c */
     struct tracks track;
+    struct anonymous_pool anonymous;
     struct prng random;
     struct walk_size sizes[DATABASES]; /* when they were last counted */
     uint64_t counted_ms;               /* 0: never */

@@ -75,12 +75,27 @@ static void say_keyspace(const struct redis *redis, struct buf *out)
                          (unsigned long long)(uv_now(redis->gate->loop) - redis->counted_ms) / 1000);
 }
 
+/* Client libraries check the eviction policy, so that much is public. */
+static void say_memory_policy(const struct redis *redis, struct buf *out)
+{
+    (void)redis;
+    (void)buf_printf(out, "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
+}
+
 static const struct {
     const char *name;
     void (*say)(const struct redis *redis, struct buf *out);
-} SECTIONS[] = {{"server", say_server},    {"clients", say_clients},         {"memory", say_memory},
-                {"stats", say_stats},      {"replication", say_replication}, {"cluster", say_cluster},
-                {"keyspace", say_keyspace}};
+    /* For a user with a prefix, who must learn nothing about other keys or clients. NULL omits the section. */
+    void (*say_limited)(const struct redis *redis, struct buf *out);
+} SECTIONS[] = {
+    {"server", say_server, say_server},
+    {"clients", say_clients, NULL},
+    {"memory", say_memory, say_memory_policy},
+    {"stats", say_stats, NULL},
+    {"replication", say_replication, say_replication},
+    {"cluster", say_cluster, say_cluster},
+    {"keyspace", say_keyspace, NULL},
+};
 
 static bool is_asked_for(const struct command *c, const char *section)
 {
@@ -104,11 +119,13 @@ void command_tell(struct command *c)
 {
     buf_clear(&c->scratch);
     for (size_t i = 0; i < sizeof SECTIONS / sizeof *SECTIONS; i++) {
-        if (!is_asked_for(c, SECTIONS[i].name))
+        void (*say)(const struct redis *, struct buf *) =
+            command_may_count(c) ? SECTIONS[i].say : SECTIONS[i].say_limited;
+        if (!say || !is_asked_for(c, SECTIONS[i].name))
             continue;
         if (c->scratch.len)
             (void)buf_append(&c->scratch, bytes_of("\r\n", 2));
-        SECTIONS[i].say(c->conn->redis, &c->scratch);
+        say(c->conn->redis, &c->scratch);
     }
     reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
     command_done(c);

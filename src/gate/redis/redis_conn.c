@@ -51,7 +51,7 @@ static void close_conn(struct redis_conn *conn)
     if (uv_is_closing((uv_handle_t *)&conn->stream.tcp))
         return;
     (void)gate_waits(conn->gate, conn->counted_bytes, 0);
-    conn->counted_bytes = 0;
+    conn->counted_bytes = session_charge(conn, 0);
     list_remove(&conn->link);
     list_remove(&conn->dirty);
     uv_close((uv_handle_t *)&conn->stream.tcp, on_closed);
@@ -69,7 +69,7 @@ bool redis_count_bytes(struct redis_conn *conn)
            before = conn->counted_bytes;
     if (conn->closed)
         return false;
-    conn->counted_bytes = now;
+    conn->counted_bytes = now = session_charge(conn, now);
     if (gate_waits(conn->gate, before, now) || now < KEPT_BYTES * 2)
         return true;
     log_line(&conn->gate->log, LOG_WARN, "event=client_closed id=%llu reason=memory bytes=%zu limit_mib=%u",
@@ -201,8 +201,7 @@ static void ended(struct stream *stream, int status)
         end_input(conn, status != UV_EOF);
         return;
     }
-    log_line(&conn->gate->log, LOG_WARN, "event=not_let_in id=%llu text=\"%s\"", (unsigned long long)conn->id,
-             tls_why(stream->tls));
+    session_audit(conn, AUDIT_HANDSHAKE_FAILED, audit_details("text=\"%s\"", tls_why(stream->tls)));
     conn->closing = true; /* when it has been told why */
     redis_touch(conn);
 }
@@ -335,6 +334,7 @@ static void on_connection(uv_stream_t *listener, int status)
         close_conn(conn);
         return;
     }
+    session_begin(conn);
     uv_tcp_nodelay(&conn->stream.tcp, 1);
     uv_tcp_keepalive(&conn->stream.tcp, 1, KEEPALIVE_S);
     read_or_not(conn);
@@ -374,6 +374,7 @@ int redis_start(struct gate *g, struct redis **out)
     list_init(&r->conns);
     list_init(&r->dirty);
     list_init(&r->spare);
+    list_init(&r->anonymous.conns);
     uv_tcp_init(g->loop, &r->listener);
     uv_prepare_init(g->loop, &r->prepare);
     uv_timer_init(g->loop, &r->timer);

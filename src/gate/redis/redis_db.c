@@ -83,9 +83,9 @@ static void end_flush(struct flush *f, int status, const char *message)
 {
     struct command *c = f->command;
     walk_deinit(&f->walk);
-    log_line(&c->gate->log, LOG_INFO, "event=flushed id=%llu command=%s database=%u keys=%llu status=%s",
-             (unsigned long long)c->conn->id, c->info->name, c->database, (unsigned long long)f->deleted,
-             kv_error_word(status));
+    session_audit(c->conn, AUDIT_FLUSHED,
+                  audit_details("command=%s database=%u keys=%llu status=%s", c->info->name, c->database,
+                                (unsigned long long)f->deleted, kv_error_word(status)));
     if (status == KV_OK)
         command_ok(c);
     else

@@ -54,7 +54,7 @@ void run_reset(struct command *c)
     multi_reset(c->conn);
     notify_forget(c->conn);
     track_forget(c->conn);
-    c->conn->who = c->conn->stream.tls ? *tls_peer(c->conn->stream.tls) : (struct identity){0};
+    session_reset(c->conn);
     reply_simple(command_reply(c), "RESET");
     command_done(c);
 }
@@ -152,39 +152,20 @@ void run_hello(struct command *c)
 
 /* ---- CLIENT ---- */
 
-struct address {
-    char text[80];
-};
-
-static void say_address(const uv_tcp_t *tcp, int (*ask)(const uv_tcp_t *, struct sockaddr *, int *),
-                        struct address *out)
-{
-    struct sockaddr_storage at;
-    int len = sizeof at;
-    char host[64];
-    *out = (struct address){"?:0"};
-    if (ask(tcp, (struct sockaddr *)&at, &len) != 0 ||
-        uv_ip_name((const struct sockaddr *)&at, host, sizeof host) != 0)
-        return;
-    int port = at.ss_family == AF_INET6 ? ((const struct sockaddr_in6 *)&at)->sin6_port
-                                        : ((const struct sockaddr_in *)&at)->sin_port;
-    (void)snprintf(out->text, sizeof out->text, at.ss_family == AF_INET6 ? "[%s]:%d" : "%s:%d", host,
-                   ntohs((uint16_t)port));
-}
-
 static void say_client(const struct redis_conn *conn, struct buf *out)
 {
-    struct address theirs, ours;
+    struct sockaddr_storage local;
+    int len = sizeof local;
     uv_os_fd_t fd = -1;
     uint64_t now = uv_now(conn->gate->loop);
     size_t waiting = stream_queued(&conn->stream);
-    say_address(&conn->stream.tcp, uv_tcp_getpeername, &theirs);
-    say_address(&conn->stream.tcp, uv_tcp_getsockname, &ours);
+    bool bound = uv_tcp_getsockname(&conn->stream.tcp, (struct sockaddr *)&local, &len) == 0;
+    struct audit_address ours = audit_address(bound ? (struct sockaddr *)&local : NULL);
     (void)uv_fileno((const uv_handle_t *)&conn->stream.tcp, &fd);
     (void)buf_printf(out,
                      "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=N db=%u sub=0 psub=0 "
                      "ssub=0 multi=%d ",
-                     (unsigned long long)conn->id, theirs.text, ours.text, fd, conn->name,
+                     (unsigned long long)conn->id, conn->session.address.text, ours.text, fd, conn->name,
                      (unsigned long long)(now - conn->begun_ms) / 1000,
                      (unsigned long long)(now - conn->heard_ms) / 1000, conn->database,
                      conn->multi.on ? (int)conn->multi.count : -1);
@@ -207,7 +188,8 @@ static void reply_clients(struct command *c, bool all)
         say_client(c->conn, &c->scratch);
     else
         list_each (it, &c->conn->redis->conns)
-            say_client(container_of(it, struct redis_conn, link), &c->scratch);
+            if (client_is_visible(c->conn, container_of(it, struct redis_conn, link)))
+                say_client(container_of(it, struct redis_conn, link), &c->scratch);
     reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
     command_done(c);
 }
@@ -247,9 +229,11 @@ void run_client(struct command *c)
         reply_clients(c, false);
     } else if (word_is(word, "list") && c->argc == 2) {
         reply_clients(c, true);
+    } else if (word_is(word, "kill")) {
+        run_client_kill(c);
     } else {
         refuse_subcommand(
-            c, "ID, GETNAME, SETNAME, SETINFO, INFO, LIST, TRACKING, TRACKINGINFO, GETREDIR, CACHING");
+            c, "ID, GETNAME, SETNAME, SETINFO, INFO, LIST, KILL, TRACKING, TRACKINGINFO, GETREDIR, CACHING");
     }
 }
 

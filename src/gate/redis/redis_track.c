@@ -375,7 +375,7 @@ static const char *parse(const struct command *c, struct track *t)
         if (word_is(c->argv[i], "redirect") && more) {
             if (!word_integer(c->argv[++i], &id))
                 return "ERR value is not an integer or out of range";
-            if (!(t->to = conn_by_id(c->conn->redis, id)))
+            if (!(t->to = conn_by_id(c->conn->redis, id)) || !client_may_redirect(c->conn, t->to))
                 return "ERR The client ID you want redirect to does not exist";
             t->redirect = (uint64_t)id;
         } else if (word_is(c->argv[i], "prefix") && more) {

@@ -1,0 +1,33 @@
+/* Password checks. scrypt takes about 50 ms and 16 MiB on purpose, so it runs in the thread pool, and this module decides
+ * whose turn it is. docs/internals/tls.md#password-checks gives the rules and their reasons. */
+#ifndef GATE_LOGINS_H
+#define GATE_LOGINS_H
+
+#include <uv.h>
+
+#include "gate/users.h"
+
+#define LOGINS_WORKERS 2u /* half of libuv's pool; name lookups need it too */
+
+struct logins;
+
+/* NULL: out of memory. */
+struct logins *logins_create(uv_loop_t *loop, struct users *users);
+/* Call this only after the loop has finished all work requests. */
+void logins_destroy(struct logins *l);
+
+/* Forgets all failed logins, which may have been judged by entries that have changed since. */
+void logins_forget_failures(struct logins *l);
+
+struct login_result {
+    const struct user *user; /* NULL: the login failed */
+    struct bytes name;       /* as the client gave it, cut off after the longest valid name */
+    const char *why;         /* of a failure */
+};
+
+/* Calls `done` once, either immediately or later. The arguments need not outlive the call. */
+typedef void (*login_fn)(const struct login_result *result, void *arg);
+void logins_check(struct logins *l, const char *host, struct bytes name, struct bytes password, login_fn done,
+                  void *arg);
+
+#endif

@@ -1,0 +1,65 @@
+/* Access control for Redis connections: who is logged in, which clients a user may see, and the audit log. */
+#ifndef GATE_REDIS_ACCESS_H
+#define GATE_REDIS_ACCESS_H
+
+#include "base/list.h"
+#include "gate/audit.h"
+
+/* All connections that have not authenticated share this memory, which is not part of --memory. */
+#define ANONYMOUS_POOL_BYTES (8u << 20)
+/* Buffers up to this size belong to the fixed cost of a connection, and are enough for a login. */
+#define ANONYMOUS_FREE_BYTES 4096u
+
+struct command;
+struct redis;
+struct redis_conn;
+
+struct redis_session {
+    uint64_t credential; /* of the user whose password the client gave; 0: none */
+    struct audit_address address;
+    struct list pool_link;
+    size_t pool_bytes;
+};
+
+struct anonymous_pool {
+    struct list conns; /* the oldest first */
+    size_t bytes;
+};
+
+/* ---- redis_who.c ---- */
+
+/* Call this when the socket has been accepted. */
+void session_begin(struct redis_conn *conn);
+
+/* Returns to the identity of the connection's certificate, if it has one. */
+void session_reset(struct redis_conn *conn);
+
+/* A connection holds `bytes` now. Returns how many of them count against --memory: none before it has authenticated.
+ * If the pool of those connections overflows, the oldest are closed. A closed connection must report 0. */
+size_t session_charge(struct redis_conn *conn, size_t bytes);
+
+/* Closes the connections whose user has changed, or whose certificate is revoked. */
+void redis_close_invalid_sessions(struct redis *redis);
+
+/* Closes a connection without further replies. Safe while any command runs. */
+void session_kill(struct redis_conn *conn);
+
+void session_audit(const struct redis_conn *conn, enum audit_event event, struct audit_details details);
+
+bool session_is_admin(const struct redis_conn *conn);
+bool session_same_user(const struct redis_conn *a, const struct redis_conn *b);
+
+/* Logs an administrative command such as "script|flush". For other roles, answers NOPERM and returns false. */
+bool command_require_admin(struct command *c, const char *name);
+
+/* ---- redis_clients.c ---- */
+
+/* Whether `conn` may know that `other` exists. */
+bool client_is_visible(const struct redis_conn *conn, const struct redis_conn *other);
+
+/* Whether `conn` may have its invalidation messages sent to `target`. */
+bool client_may_redirect(const struct redis_conn *conn, const struct redis_conn *target);
+
+void run_client_kill(struct command *c);
+
+#endif

@@ -1,0 +1,38 @@
+/* Certificate revocation. The lists are read from crl.pem in the TLS directory, and from the file that $KV_TLS_CRL names.
+ * Either file may be absent. A process never forgets a revocation, so a damaged, outdated or deleted file cannot let a
+ * revoked certificate back in. docs/internals/tls.md#revocation gives the reasons. */
+#ifndef TLS_REVOCATION_H
+#define TLS_REVOCATION_H
+
+#include "base/log.h"
+
+#define TLS_CHAIN_MAX 8u /* certificates below the root */
+
+struct tls;
+struct tls_keys;
+
+/* Identifies the certificates that a peer presented. Each id is a digest of the issuer's public key and the serial. */
+struct tls_chain {
+    uint64_t ids[TLS_CHAIN_MAX];
+    uint32_t count;
+};
+
+/* Reads the files again and logs the outcome. True: further certificates are revoked, so check the open connections. */
+bool tls_revocations_reload(struct tls_keys *k, const struct log *log);
+
+/* The same, but only if a file has changed since it was read. */
+bool tls_revocations_poll(struct tls_keys *k, const struct log *log);
+
+/* For a program without a timer: the connections poll, at most once per second, whenever they send or receive. */
+void tls_revocations_poll_on_use(struct tls_keys *k, struct log log);
+
+/* Logs how many certificates are revoked, unless none is. */
+void tls_revocations_report(const struct tls_keys *k, const struct log *log);
+
+bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain);
+
+/* Empty until the peer's certificate has been verified. */
+const struct tls_chain *tls_peer_chain(const struct tls *t);
+bool tls_peer_is_revoked(const struct tls *t);
+
+#endif
