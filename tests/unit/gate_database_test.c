@@ -45,10 +45,21 @@ static void a_prefix_reaches_as_far_as_it_is_stored(void **state)
             CASES[i].inside);
 }
 
+static void zone_keys_are_told_by_their_form(void **state)
+{
+    assert_true(database_is_zone_key(bytes_str("dns/example.test/0123456789abcdef0123456789abc")));
+    assert_true(database_is_zone_key(bytes_str("dns//example.test")));
+    assert_false(database_is_zone_key(bytes_str("dns/example.test/0123456789abcdef0123456789abcd")));
+    assert_false(database_is_zone_key(bytes_str("dns/example.test/0123456789abcdef0123456789abg")));
+    assert_false(database_is_zone_key(bytes_str("dns/example.test")));
+    assert_false(database_is_zone_key(bytes_str("@db1/dns//example.test")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_key_belongs_to_one),
+        cmocka_unit_test(zone_keys_are_told_by_their_form),
         cmocka_unit_test(a_prefix_reaches_as_far_as_it_is_stored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -26,6 +26,8 @@ uint32_t database_of(struct bytes key)
 
 bool database_is_zone_key(struct bytes key)
 {
+    if (bytes_starts_with(key, bytes_str(ZONE_PREFIX "/")))
+        return true;
     if (key.len <= sizeof ZONE_PREFIX + ZONE_TAG_DIGITS || !bytes_starts_with(key, bytes_str(ZONE_PREFIX)))
         return false;
     const uint8_t *tag = key.data + key.len - ZONE_TAG_DIGITS;

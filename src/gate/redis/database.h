@@ -14,7 +14,7 @@ struct bytes database_prefix(uint32_t number);
 /* Whose a stored key is. */
 uint32_t database_of(struct bytes key);
 
-/* Whether a stored key holds a part of a DNS zone, which dns_part_key names dns/ZONE/TAG. No command that lists, counts
+/* Whether a stored key belongs to a DNS zone: dns/ZONE/TAG, or any key under dns//. No command that lists, counts
  * or flushes keys sees these, so an application that clears its cache leaves the zones alone. */
 bool database_is_zone_key(struct bytes key);
 
