@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "dns/serial.h"
 #include "kv_error.h"
 
 struct dns_added {
@@ -43,8 +44,12 @@ int dns_change_next(const struct dns_change *c, struct bytes owner, uint32_t *at
         const struct dns_record *r = n->records[*at];
         if (is_gone(c, r))
             continue;
-        *out = (struct dns_part_record){
-            .owner = owner, .ttl = r->ttl, .type = r->type, .check = r->check, .data = dns_record_data(r)};
+        *out = (struct dns_part_record){.owner = owner,
+                                        .ttl = r->ttl,
+                                        .type = r->type,
+                                        .check = r->check,
+                                        .leased = c->zone->leases[r->update],
+                                        .data = dns_record_data(r)};
         ++*at;
         return 1;
     }
@@ -135,6 +140,11 @@ int dns_change_write(const struct dns_change *c, struct dns_tag tag, struct buf 
         if (!c->added[i]->gone)
             rc = dns_draft_add(&draft, &r);
     }
+    bool has_soa = false;
+    for (uint32_t i = 0; i < c->added_count; i++)
+        has_soa |= !c->added[i]->gone && c->added[i]->record.type == DNS_SOA;
+    if (has_soa)
+        (void)dns_serial_floor(c->zone, (uint32_t)draft.serial, 1, &draft.serial);
     if (rc == KV_OK)
         rc = dns_draft_write(&draft, dns_node_name(c->zone->apex), out);
     dns_draft_deinit(&draft);

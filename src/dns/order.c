@@ -24,12 +24,12 @@ static int compare(const void *a, const void *b, void *updates)
     if (c == 0)
         c = compare_numbers(x->type, y->type);
     if (c == 0)
-        c = bytes_cmp(dns_record_data(x), dns_record_data(y));
+        c = dns_rdata_compare(x->type, dns_record_data(x), dns_record_data(y));
     return c ? c : compare_age(y, x, updates);
 }
 
 struct newest {
-    const struct dns_record *soa, *cname, *other;
+    const struct dns_record *soa, *dname, *cname, *other;
 };
 
 static void look(struct newest *newest, const struct dns_record *r, const struct dns_tag *updates)
@@ -39,6 +39,8 @@ static void look(struct newest *newest, const struct dns_record *r, const struct
         *best = r;
     if (r->type == DNS_SOA && (!newest->soa || compare_age(r, newest->soa, updates) > 0))
         newest->soa = r;
+    if (r->type == DNS_DNAME && (!newest->dname || compare_age(r, newest->dname, updates) > 0))
+        newest->dname = r;
 }
 
 static bool is_served(const struct dns_record *r, const struct dns_record *before,
@@ -48,7 +50,10 @@ static bool is_served(const struct dns_record *r, const struct dns_record *befor
         return alias && r == newest->cname;
     if (r->type == DNS_SOA)
         return apex && r == newest->soa;
-    return !before || before->type != r->type || !bytes_eq(dns_record_data(before), dns_record_data(r));
+    if (r->type == DNS_DNAME)
+        return r == newest->dname;
+    return !before || before->type != r->type ||
+           !dns_rdata_equal(r->type, dns_record_data(before), dns_record_data(r));
 }
 
 /* One TTL for all of a type: the least. */
@@ -74,17 +79,21 @@ void dns_node_order(struct dns_node *n, const struct dns_tag *updates, bool apex
     struct newest newest = {0};
     const struct dns_record *before = NULL;
     for (uint32_t i = 0; i < n->count; i++) {
-        n->records[i]->hidden = 0;
-        look(&newest, n->records[i], updates);
+        struct dns_record *r = n->records[i];
+        /* Release 0.3.0 stored malformed records. They are kept so that they can be exported and deleted. */
+        r->hidden = !dns_rdata_valid(r->type, dns_record_data(r));
+        if (!r->hidden)
+            look(&newest, r, updates);
     }
     sort(n, updates);
     bool alias =
         !apex && newest.cname && (!newest.other || compare_age(newest.cname, newest.other, updates) > 0);
     n->served = 0;
     n->cut = false;
+    n->dname = !alias && newest.dname;
     for (uint32_t i = 0; i < n->count; i++) {
         struct dns_record *r = n->records[i];
-        r->hidden = !is_served(r, before, &newest, alias, apex);
+        r->hidden = r->hidden || !is_served(r, before, &newest, alias, apex);
         n->served += !r->hidden;
         n->cut = n->cut || (r->type == DNS_NS && !r->hidden && !apex);
         before = r;

@@ -8,7 +8,7 @@
 #define MAGIC "DNS\1"
 
 enum { SAME_OWNER = 1, NEXT_PLACE = 2, CHECKED = 4 };
-enum { LEASE = 1 };
+enum { LEASE = 1, COPY = 2 };
 
 static int take_name(struct bytes *in, struct bytes *out)
 {
@@ -24,14 +24,19 @@ static int take_be16(struct bytes *in, uint16_t *out)
     return rc;
 }
 
-static struct dns_tag tag_get(const uint8_t *p)
+struct dns_tag dns_tag_get(const uint8_t bytes[DNS_TAG_BYTES])
 {
-    return (struct dns_tag){be64_get(p), be64_get(p + 8)};
+    return (struct dns_tag){be64_get(bytes), be64_get(bytes + 8)};
+}
+
+uint64_t dns_tag_hash(struct dns_tag tag)
+{
+    return hash64_mix(tag.time_ms + hash64_mix(tag.origin));
 }
 
 struct dns_tag dns_part_tag(const struct dns_part *part, uint32_t update)
 {
-    return tag_get(part->updates.data + (size_t)update * DNS_TAG_BYTES);
+    return dns_tag_get(part->updates.data + (size_t)update * DNS_TAG_BYTES);
 }
 
 int dns_part_next(const struct dns_part *part, struct bytes *in, struct dns_part_record *r)
@@ -64,7 +69,7 @@ int dns_part_next_removed(struct bytes *in, struct dns_removed *out)
         return 0;
     if (bytes_take(in, DNS_TAG_BYTES, &tag) || bytes_take_be32(in, &out->place) || take_name(in, &out->owner))
         return KV_E_MALFORMED;
-    out->tag = tag_get(tag.data);
+    out->tag = dns_tag_get(tag.data);
     return 1;
 }
 
@@ -102,6 +107,7 @@ int dns_part_read(struct bytes in, struct dns_part *out)
         bytes_take(&in, removed_bytes, &out->removed) || bytes_take_be32(&in, &out->record_count))
         return KV_E_MALFORMED;
     out->lease = flags & LEASE;
+    out->copy = flags & COPY;
     out->records = in;
     return check(out);
 }
@@ -165,17 +171,37 @@ int dns_draft_add(struct dns_draft *d, const struct dns_part_record *r)
     return KV_OK;
 }
 
+static int append_removals(const struct dns_draft *d, struct bytes zone, struct buf *out)
+{
+    bool wide = d->serial > UINT32_MAX;
+    size_t wide_bytes = wide ? DNS_TAG_BYTES + sizeof(uint32_t) + zone.len : 0;
+    int rc = buf_append_be32(out, d->removed_count + wide);
+    if (rc || (rc = buf_append_be32(out, (uint32_t)(d->removed.len + wide_bytes))) ||
+        (rc = buf_append(out, buf_bytes(&d->removed))))
+        return rc;
+    return wide ? dns_removed_append(out, &(struct dns_removed){.tag = {0, d->serial}, .owner = zone})
+                : KV_OK;
+}
+
 int dns_draft_write(const struct dns_draft *d, struct bytes zone, struct buf *out)
 {
     int rc = buf_append(out, bytes_str(MAGIC));
     if (rc || (rc = buf_append_byte(out, d->lease ? LEASE : 0)) || (rc = buf_append(out, zone)) ||
-        (rc = buf_append_be32(out, d->serial)) ||
+        (rc = buf_append_be32(out, d->serial > UINT32_MAX ? 0 : (uint32_t)d->serial)) ||
         (rc = buf_append_be32(out, (uint32_t)(d->updates.len / DNS_TAG_BYTES))) ||
-        (rc = buf_append(out, buf_bytes(&d->updates))) || (rc = buf_append_be32(out, d->removed_count)) ||
-        (rc = buf_append_be32(out, (uint32_t)d->removed.len)) ||
-        (rc = buf_append(out, buf_bytes(&d->removed))) || (rc = buf_append_be32(out, d->record_count)))
+        (rc = buf_append(out, buf_bytes(&d->updates))) || (rc = append_removals(d, zone, out)) ||
+        (rc = buf_append_be32(out, d->record_count)))
         return rc;
     return buf_append(out, buf_bytes(&d->records));
+}
+
+int dns_part_write_copy(struct bytes sum, struct buf *out)
+{
+    size_t flags_at = out->len + sizeof MAGIC - 1;
+    int rc = buf_append(out, sum);
+    if (rc == KV_OK)
+        out->data[flags_at] |= COPY;
+    return rc;
 }
 
 void dns_draft_deinit(struct dns_draft *d)

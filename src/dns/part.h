@@ -14,6 +14,7 @@
  *
  *     | "DNS" 1 | flags 1 | zone's name | serial 4 | n 4 | n tags of 16 | n 4 | bytes 4 | n removed | n 4 | n records |
  *     removed: | tag 16 | place 4 | owner |
+ *              A serial floor above 32 bits is the origin of a removal whose time is 0, which 0.3.0 keeps in its sums.
  *     record:  | flags 1 | owner, unless as before | update 4, place 4, unless the next one | type 2 | ttl 4 | check 2, if it has one | n 2 | data | */
 #ifndef DNS_PART_H
 #define DNS_PART_H
@@ -34,7 +35,8 @@ struct dns_tag {
 struct dns_part {
     struct bytes zone;
     bool lease;
-    uint32_t serial; /* largest of all SOA records of its updates */
+    bool copy;       /* It repeats a base (base.h) for programs of 0.3.0. */
+    uint32_t serial; /* The serial floor (serial.h), if it has 32 bits. */
     uint32_t update_count, removed_count, record_count;
     struct bytes updates, removed, records;
 };
@@ -42,6 +44,8 @@ struct dns_part {
 /* KV_E_MALFORMED: it is none, or one of its records cannot be served. */
 int dns_part_read(struct bytes value, struct dns_part *out);
 
+struct dns_tag dns_tag_get(const uint8_t bytes[DNS_TAG_BYTES]);
+uint64_t dns_tag_hash(struct dns_tag tag);
 struct dns_tag dns_part_tag(const struct dns_part *part, uint32_t update);
 
 struct dns_removed {
@@ -57,6 +61,7 @@ struct dns_part_record {
     uint32_t ttl;
     uint16_t type;
     uint16_t check; /* an address is left out while its TCP port of this number does not answer; 0: never */
+    bool leased;    /* Set only by dns_change_next. */
     struct bytes data;
 };
 
@@ -68,7 +73,7 @@ int dns_part_next_removed(struct bytes *removed, struct dns_removed *out);
 struct dns_draft {
     struct buf updates, removed, records;
     uint32_t removed_count, record_count;
-    uint32_t serial;
+    uint64_t serial; /* The serial floor. An added SOA record raises it to its own serial. */
     bool lease;
     uint8_t owner[DNS_NAME_MAX]; /* of the last record */
     size_t owner_len;
@@ -81,6 +86,9 @@ int dns_draft_remove(struct dns_draft *d, const struct dns_removed *r);
 int dns_draft_add(struct dns_draft *d, const struct dns_part_record *r);
 int dns_draft_write(const struct dns_draft *d, struct bytes zone, struct buf *out);
 void dns_draft_deinit(struct dns_draft *d);
+
+/* Appends a copy of a sum that is marked as one. */
+int dns_part_write_copy(struct bytes sum, struct buf *out);
 
 /* Appends the part that says that a lease is over, whose tag is the first one. All who notice write the same. */
 struct dns_tag dns_lease_end(struct dns_tag lease);

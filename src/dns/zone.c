@@ -144,15 +144,9 @@ void dns_zone_each(const struct dns_zone *z, void (*visit)(const struct dns_node
 
 /* ---- updates ---- */
 
-static uint64_t tag_hash(struct dns_tag tag)
+uint32_t dns_zone_ordinal(const struct dns_zone *z, struct dns_tag tag)
 {
-    return hash64_mix(tag.time_ms + hash64_mix(tag.origin));
-}
-
-/* 1 + its ordinal, or 0. */
-static uint32_t ordinal_of(const struct dns_zone *z, struct dns_tag tag)
-{
-    return (uint32_t)(uintptr_t)map_get(&z->ordinals, tag_hash(tag));
+    return (uint32_t)(uintptr_t)map_get(&z->ordinals, dns_tag_hash(tag));
 }
 
 static int update_add(struct dns_zone *z, struct dns_tag tag)
@@ -170,27 +164,32 @@ static int update_add(struct dns_zone *z, struct dns_tag tag)
         z->update_cap = cap;
     }
     z->leases[z->update_count] = false;
+    z->newest_ms = tag.time_ms > z->newest_ms ? tag.time_ms : z->newest_ms;
     z->updates[z->update_count++] = tag;
-    return map_set(&z->ordinals, tag_hash(tag), (void *)(uintptr_t)z->update_count);
+    return map_set(&z->ordinals, dns_tag_hash(tag), (void *)(uintptr_t)z->update_count);
 }
 
 bool dns_zone_covers(const struct dns_zone *z, const struct dns_part *part)
 {
     for (uint32_t i = 0; i < part->update_count; i++)
-        if (!ordinal_of(z, dns_part_tag(part, i)))
+        if (!dns_zone_ordinal(z, dns_part_tag(part, i)))
             return false;
     return true;
 }
 
 struct dns_tag dns_zone_next_tag(const struct dns_zone *z, uint64_t now_ms, uint64_t origin)
 {
-    for (uint32_t i = 0; i < z->update_count; i++)
-        if (now_ms <= z->updates[i].time_ms)
-            now_ms = z->updates[i].time_ms + 1;
-    return (struct dns_tag){now_ms, origin};
+    uint64_t least_ms = z->newest_ms < z->base.horizon_ms ? z->base.horizon_ms : z->newest_ms + 1;
+    return (struct dns_tag){now_ms < least_ms ? least_ms : now_ms, origin};
 }
 
 /* ---- records ---- */
+
+void dns_zone_announce(const struct dns_zone *z, const struct dns_node *n)
+{
+    if (z->observer.before_change)
+        z->observer.before_change(z, n, z->observer.arg);
+}
 
 static int touch(struct dns_zone *z, struct dns_node *n)
 {
@@ -206,13 +205,14 @@ static int touch(struct dns_zone *z, struct dns_node *n)
     }
     z->touched[z->touched_count++] = n;
     n->touched = true;
+    dns_zone_announce(z, n);
     return KV_OK;
 }
 
 static int record_add(struct dns_zone *z, const struct dns_part_record *from, uint32_t update)
 {
     struct dns_node *n = node_ensure(z, from->owner);
-    struct dns_record *r = n ? malloc(sizeof *r + from->data.len) : NULL;
+    struct dns_record *r = n && touch(z, n) == KV_OK ? malloc(sizeof *r + from->data.len) : NULL;
     if (!r)
         return KV_E_NO_MEMORY;
     /* Room for a power of two: it is full when `count` is one. */
@@ -235,7 +235,7 @@ static int record_add(struct dns_zone *z, const struct dns_part_record *from, ui
     n->records[n->count++] = r;
     z->record_count++;
     z->check_count += r->check != 0;
-    return touch(z, n);
+    return KV_OK;
 }
 
 static struct dns_record *record_of(const struct dns_node *n, uint32_t update, uint32_t place, uint32_t *at)
@@ -251,16 +251,17 @@ static struct dns_record *record_of(const struct dns_node *n, uint32_t update, u
 /* The array keeps its room, which record_add knows by `count`: so what is behind moves up. */
 static int record_remove(struct dns_zone *z, struct dns_node *n, uint32_t at)
 {
+    int rc = touch(z, n);
     z->check_count -= n->records[at]->check != 0;
     free(n->records[at]);
     n->records[at] = n->records[--n->count];
     z->record_count--;
-    return touch(z, n);
+    return rc;
 }
 
 /* ---- putting parts together ---- */
 
-static bool is_removed_early(const struct dns_zone *z, struct dns_tag tag, uint32_t place)
+bool dns_zone_removed_early(const struct dns_zone *z, struct dns_tag tag, uint32_t place)
 {
     struct bytes early = buf_bytes(&z->early);
     struct dns_removed r;
@@ -284,7 +285,7 @@ static int add_records(struct dns_zone *z, const struct dns_part *part, const ui
             struct dns_record *here = record_of(dns_zone_find(z, r.owner), update, r.place, &at);
             if (here)
                 here->kept = true;
-        } else if (!is_removed_early(z, z->updates[update], r.place)) {
+        } else if (!dns_zone_removed_early(z, z->updates[update], r.place)) {
             rc = record_add(z, &r, update);
             if (rc)
                 return rc;
@@ -316,6 +317,11 @@ static int drop_missing(struct dns_zone *z, const struct dns_part *part, const u
     return rc;
 }
 
+static void raise_floor(struct dns_zone *z, uint64_t floor)
+{
+    z->serial_floor = floor > z->serial_floor ? floor : z->serial_floor;
+}
+
 static int remove_records(struct dns_zone *z, const struct dns_part *part)
 {
     struct bytes removed = part->removed, rest;
@@ -323,9 +329,11 @@ static int remove_records(struct dns_zone *z, const struct dns_part *part)
     uint32_t at;
     int rc;
     while (rest = removed, (rc = dns_part_next_removed(&removed, &r)) == 1) {
-        uint32_t ordinal = ordinal_of(z, r.tag);
+        uint32_t ordinal = dns_zone_ordinal(z, r.tag);
         struct dns_node *n = dns_zone_find(z, r.owner);
-        if (ordinal == 0) {
+        if (r.tag.time_ms == 0) {
+            raise_floor(z, r.tag.origin);
+        } else if (ordinal == 0) {
             rc = buf_append(&z->early, bytes_of(rest.data, rest.len - removed.len));
             z->early_count++;
         } else {
@@ -358,18 +366,18 @@ int dns_zone_apply(struct dns_zone *z, const struct dns_part *part, bool *news)
     int rc = ours ? KV_OK : KV_E_NO_MEMORY;
     for (uint32_t i = 0; rc == KV_OK && i < part->update_count; i++) {
         struct dns_tag tag = dns_part_tag(part, i);
-        uint32_t ordinal = ordinal_of(z, tag);
+        uint32_t ordinal = dns_zone_ordinal(z, tag);
         if (!ordinal) {
             rc = update_add(z, tag);
             ordinal = z->update_count;
         }
         ours[i] = ordinal - 1;
-        if (rc == KV_OK)
-            z->leases[ordinal - 1] = part->lease && (z->leases[ordinal - 1] || ordinal > first_new);
     }
     *news = z->update_count > first_new;
     if (rc == KV_OK && *news) {
-        z->serial_floor = part->serial > z->serial_floor ? part->serial : z->serial_floor;
+        for (uint32_t i = 0; i < part->update_count; i++)
+            z->leases[ours[i]] = part->lease && !dns_zone_removed_early(z, dns_part_tag(part, i), 0);
+        raise_floor(z, part->serial);
         rc = add_records(z, part, ours, first_new);
         if (rc == KV_OK && first_new > 0 && part->update_count > 1)
             rc = drop_missing(z, part, ours, first_new);
@@ -407,11 +415,16 @@ static void sum_node(const struct dns_node *n, void *arg)
 
 int dns_zone_sum(const struct dns_zone *z, struct buf *out)
 {
+    return dns_zone_sum_without(z, NULL, out);
+}
+
+int dns_zone_sum_without(const struct dns_zone *z, const bool *omit, struct buf *out)
+{
     struct summing s = {.zone = z, .places = calloc(z->update_count, sizeof *s.places)};
     if (!s.places)
         return KV_E_NO_MEMORY;
     for (uint32_t i = 0, place = 0; s.rc == KV_OK && i < z->update_count; i++)
-        if (!z->leases[i]) {
+        if (!z->leases[i] && !(omit && omit[i])) {
             s.places[i] = place++;
             s.rc = dns_draft_tag(&s.draft, z->updates[i]);
         }
@@ -419,7 +432,7 @@ int dns_zone_sum(const struct dns_zone *z, struct buf *out)
     struct bytes early = buf_bytes(&z->early);
     struct dns_removed r;
     while (s.rc == KV_OK && dns_part_next_removed(&early, &r) == 1)
-        if (!ordinal_of(z, r.tag))
+        if (!dns_zone_ordinal(z, r.tag))
             s.rc = dns_draft_remove(&s.draft, &r);
     s.draft.serial = z->serial_floor;
     if (s.rc == KV_OK)
@@ -447,11 +460,6 @@ const struct dns_record *dns_zone_soa(const struct dns_zone *z)
     uint32_t count;
     struct dns_record *const *soa = dns_node_set(z->apex, DNS_SOA, &count);
     return count ? *soa : NULL;
-}
-
-uint32_t dns_zone_serial(const struct dns_zone *z)
-{
-    return z->serial_floor + z->update_count - 1;
 }
 
 struct bytes dns_zone_soa_data(const struct dns_zone *z, uint8_t out[DNS_SOA_MAX])

@@ -25,9 +25,26 @@ struct dns_node {
     uint32_t count, served;
     uint32_t children;
     bool cut;     /* what lies below belongs to other servers */
+    bool dname;   /* A DNAME record is served here. */
     bool touched; /* its order is to be made anew */
     uint8_t len;
     uint8_t name[];
+};
+
+struct dns_zone;
+
+/* `before_change` is called once for each name that a part changes, while the name's records are still as they were served. */
+struct dns_zone_observer {
+    void (*before_change)(const struct dns_zone *z, const struct dns_node *n, void *arg);
+    void *arg;
+};
+
+/* What a zone has from its base (base.h); all zero if it has none. */
+struct dns_base_state {
+    uint64_t forgotten;  /* The number of changes whose tags were dropped. */
+    uint64_t horizon_ms; /* Later than all of those tags. */
+    uint32_t listed;     /* The base lists this many of the zone's `updates`, which come first. */
+    bool upgraded;       /* No copy is written for programs of 0.3.0 any more. */
 };
 
 struct dns_zone {
@@ -42,7 +59,10 @@ struct dns_zone {
     struct map ordinals;  /* of a tag: 1 + where it is in `updates` */
     struct buf early;     /* removals whose updates have not come yet, as in a part */
     uint32_t early_count;
-    uint32_t serial_floor;
+    uint64_t serial_floor;
+    uint64_t newest_ms; /* The latest time in `updates`. */
+    struct dns_base_state base;
+    struct dns_zone_observer observer;
     uint32_t key_count; /* for the program that reads the cluster: keys that it is made of there */
     struct dns_node **touched;
     uint32_t touched_count, touched_cap;
@@ -71,6 +91,18 @@ bool dns_zone_covers(const struct dns_zone *z, const struct dns_part *part);
 
 /* The zone as one part, without its leases. */
 int dns_zone_sum(const struct dns_zone *z, struct buf *out);
+
+/* As dns_zone_sum, and without each update i for which omit[i] is set. Such an update must have no record. */
+int dns_zone_sum_without(const struct dns_zone *z, const bool *omit, struct buf *out);
+
+/* Returns 1 + the tag's index in `updates`, or 0 if the tag is unknown. */
+uint32_t dns_zone_ordinal(const struct dns_zone *z, struct dns_tag tag);
+
+/* Whether a record was removed before the update that adds it arrived. */
+bool dns_zone_removed_early(const struct dns_zone *z, struct dns_tag tag, uint32_t place);
+
+/* Tells the zone's observer that a name is about to change. */
+void dns_zone_announce(const struct dns_zone *z, const struct dns_node *n);
 
 /* `name` in lower case. NULL: no such name. */
 struct dns_node *dns_zone_find(const struct dns_zone *z, struct bytes name);

@@ -24,7 +24,10 @@ int dns_zones_make(struct dns_zones *z, struct bytes name, struct dns_zone **out
     if (*out)
         return KV_OK;
     *out = dns_zone_create(name);
-    return *out ? map_set(&z->by_name, hash64(name), *out) : KV_E_NO_MEMORY;
+    if (!*out)
+        return KV_E_NO_MEMORY;
+    (*out)->observer = z->observer;
+    return map_set(&z->by_name, hash64(name), *out);
 }
 
 struct exchange {

@@ -5,9 +5,10 @@
 #include "dns/zone.h"
 
 struct dns_zones {
-    struct map by_name; /* of hash64(name) */
-    bool complete;      /* all that the cluster has was read: what is not here does not exist */
-    uint64_t silent_s;  /* for so long no node could be reached */
+    struct map by_name;                /* of hash64(name) */
+    struct dns_zone_observer observer; /* It is given to each zone that is made. */
+    bool complete;     /* all that the cluster has was read: what is not here does not exist */
+    uint64_t silent_s; /* for so long no node could be reached */
 };
 
 void dns_zones_deinit(struct dns_zones *z);

@@ -213,11 +213,12 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "zone add ZONE [SERVER...] | zone del ZONE |\n"
                   "    add NAME [TTL] TYPE DATA... | set NAME [TTL] TYPE DATA... |\n"
                   "    del NAME [TYPE [DATA...]] | show [NAME] |\n"
-                  "    import FILE [ZONE] | export ZONE",
+                  "    import FILE [ZONE] | export ZONE | upgrade",
      .summary = "Edit the DNS zones that kvdns serves.",
      .help = "Any node accepts changes, even during a network partition, and the changes of both sides are "
              "merged. set replaces the name's records of one type. import replaces a whole zone atomically "
-             "with a zone file (RFC 1035); the file - is standard input.",
+             "with a zone file (RFC 1035); the file - is standard input. Run upgrade once, when no kvdns or "
+             "kvcli older than 0.4.0 is left; until then, each change keeps 16 bytes of its zone.",
      .least = 1,
      .most = CLI_ARGS_MAX,
      .options = OPT_QUORUM | OPT_EXPIRES | OPT_CHECK,

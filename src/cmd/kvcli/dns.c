@@ -124,6 +124,8 @@ static int replace(struct dns_work *w, const struct dns_part_record *r, bool set
                 here->type == r->type
                     ? "the name already has a record of this type; kvcli dns set replaces it"
                     : "a CNAME cannot coexist with other records; kvcli dns set replaces them");
+        if (same && w->cli->expires_s && w->zone->leases[here->update])
+            continue;
         if (same || (set && (here->type == r->type || excludes(here, r))))
             (void)dns_work_remove(w, n, here);
     }
@@ -140,18 +142,6 @@ static const struct dns_record *find_same(const struct dns_work *w, const struct
     return NULL;
 }
 
-/* One that is renewed keeps its update, and so nothing changes for anybody. */
-static int add_lease(struct dns_work *w, struct dns_part_record *r)
-{
-    const struct dns_record *same = find_same(w, r);
-    if (same && !w->zone->leases[same->update])
-        return cli_fail_status(w->cli, KV_E_CONDITION,
-                               "the record already exists without expiry; kvcli dns del removes it");
-    if (same)
-        return dns_work_renew(w, dns_zone_find(w->zone, r->owner), same);
-    return memory(w, dns_work_add(w, r));
-}
-
 /* As those beside it have; else as the zone's SOA record. */
 static uint32_t usual_ttl(const struct dns_work *w, const struct dns_part_record *r)
 {
@@ -166,21 +156,32 @@ static int change(struct dns_work *w, bool set)
     uint8_t name[DNS_NAME_MAX];
     size_t len;
     struct dns_part_record r;
-    int exit = find_zone(w, w->cli->argv[2], name, &len);
-    if (exit != EXIT_OK)
-        return exit;
+    int exit;
+    uint32_t expires_s = w->cli->expires_s;
+    bool ttl_given = isdigit((unsigned char)*w->cli->argv[3]);
     if (dns_text_words(&w->text, w->cli->argv[2], w->cli->argc - 3, w->cli->argv + 3, &r) != 1)
         return refuse(w);
-    if (!isdigit((unsigned char)*w->cli->argv[3]))
-        r.ttl = usual_ttl(w, &r);
     r.check = w->cli->check_port;
     if (r.check && r.type != DNS_A && r.type != DNS_AAAA)
         return cli_usage(w->cli, "--check applies only to A and AAAA records");
-    if (w->cli->expires_s && find_same(w, &r))
-        return add_lease(w, &r);
+    if (expires_s && !set && dns_work_heartbeat(w, &r, ttl_given, &exit))
+        return exit;
+    exit = find_zone(w, w->cli->argv[2], name, &len);
+    if (exit != EXIT_OK)
+        return exit;
+    const struct dns_record *lease = expires_s ? find_same(w, &r) : NULL;
+    if (lease && !w->zone->leases[lease->update])
+        return cli_fail_status(w->cli, KV_E_CONDITION,
+                               "the record already exists without expiry; kvcli dns del removes it");
+    if (!ttl_given)
+        r.ttl = lease ? lease->ttl : usual_ttl(w, &r);
+    if (lease && !r.check)
+        r.check = lease->check;
+    if (r.type == DNS_SOA)
+        dns_work_want_serial(w, be32_get(r.data.data + r.data.len - DNS_SOA_NUMBERS));
     exit = replace(w, &r, set);
     if (exit == EXIT_OK)
-        exit = memory(w, dns_work_add(w, &r));
+        exit = expires_s ? dns_work_lease(w, &r, expires_s) : memory(w, dns_work_add(w, &r));
     return exit == EXIT_OK ? dns_work_store(w) : exit;
 }
 
@@ -213,32 +214,15 @@ static int del(struct dns_work *w)
 
 /* ---- looking ---- */
 
-/* All zones there are, with what is in them. */
-static int show_zones(struct dns_work *w)
+static void show_zone(struct dns_work *w, const char *name)
 {
-    char text[DNS_NAME_TEXT_MAX];
-    uint8_t name[DNS_NAME_MAX];
-    for (size_t i = 0; i < w->key_count; i++) {
-        const char *from = w->keys[i] + sizeof DNS_PREFIX - 1, *end = strrchr(from, '/');
-        snprintf(text, sizeof text, "%.*s", end ? (int)(end - from) : 0, from);
-        size_t len = dns_text_name(&w->text, text, name);
-        if (!len || dns_zones_has(&w->zones, bytes_of(name, len)))
-            continue;
-        int exit = dns_work_open(w, bytes_of(name, len));
-        if (exit != EXIT_OK)
-            return exit;
-        if (!dns_zone_soa(w->zone))
-            continue;
-        if (w->cli->json)
-            json_print(json_pack("{s:s, s:I, s:I}", "zone", text, "serial",
-                                 (json_int_t)dns_zone_serial(w->zone), "records",
-                                 (json_int_t)w->zone->record_count));
-        else
-            printf("%-30s serial %u, %llu %s\n", text, dns_zone_serial(w->zone),
-                   (unsigned long long)w->zone->record_count,
-                   human_word(w->zone->record_count, "record", "records"));
-    }
-    return EXIT_OK;
+    if (w->cli->json)
+        json_print(json_pack("{s:s, s:I, s:I}", "zone", name, "serial", (json_int_t)dns_zone_serial(w->zone),
+                             "records", (json_int_t)w->zone->record_count));
+    else
+        printf("%-30s serial %u, %llu %s\n", name, dns_zone_serial(w->zone),
+               (unsigned long long)w->zone->record_count,
+               human_word(w->zone->record_count, "record", "records"));
 }
 
 static int show(struct dns_work *w)
@@ -246,7 +230,7 @@ static int show(struct dns_work *w)
     uint8_t name[DNS_NAME_MAX];
     size_t len;
     if (w->cli->argc == 2)
-        return show_zones(w);
+        return dns_work_each_zone(w, show_zone);
     int exit = find_zone(w, w->cli->argv[2], name, &len);
     if (exit != EXIT_OK)
         return exit;
@@ -280,6 +264,7 @@ static const struct verb {
     {"show", 0, 1, show},
     {"import", 1, 2, dns_import},
     {"export", 1, 1, dns_export},
+    {"upgrade", 0, 0, dns_work_upgrade},
     {0},
 };
 
@@ -289,8 +274,9 @@ int cmd_dns(struct cli *cli)
     while (v->word && strcmp(v->word, cli->argv[1]) != 0)
         v++;
     if (!v->word)
-        return cli_usage(cli, "unknown subcommand '%s'; expected zone, add, set, del, show, import or export",
-                         cli->argv[1]);
+        return cli_usage(
+            cli, "unknown subcommand '%s'; expected zone, add, set, del, show, import, export or upgrade",
+            cli->argv[1]);
     if (cli->argc - 2 < v->least || cli->argc - 2 > v->most)
         return cli_usage(cli, "dns %s: %s", v->word,
                          cli->argc - 2 < v->least ? "an argument is missing" : "too many arguments");

@@ -258,6 +258,8 @@ static int store(struct file *f)
     int exit = dns_work_open(w, bytes_of(f->name, f->name_len));
     if (exit != EXIT_OK)
         return exit;
+    const struct dns_record *soa = dns_zone_soa(f->zone);
+    dns_work_want_serial(w, be32_get(soa->data + soa->len - DNS_SOA_NUMBERS));
     dns_zone_each(w->zone, remove_old, f);
     dns_zone_each(f->zone, add_new, f);
     exit = dns_work_store(w);

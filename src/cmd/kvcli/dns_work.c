@@ -1,148 +1,40 @@
-/* Reading a zone's parts from the cluster, and storing an update. */
-#include <stdlib.h>
+/* Stores a change of a zone as one part. */
 #include <sys/random.h>
 
 #include "cmd/kvcli/dns.h"
+#include "dns/layout.h"
+#include "dns/serial.h"
 
-#define TRIES_MAX 5 /* parts may be summed up while they are read */
-
-static int no_memory(const struct cli *cli)
+int dns_work_no_memory(const struct dns_work *w)
 {
-    return cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
-}
-
-static void forget_keys(struct dns_work *w)
-{
-    for (size_t i = 0; i < w->key_count; i++)
-        free(w->keys[i]);
-    free(w->keys);
-    w->keys = NULL;
-    w->key_count = 0;
-}
-
-static bool take_keys(struct dns_work *w, const struct kv_scan_page *page)
-{
-    char **keys = realloc(w->keys, (w->key_count + page->count + 1) * sizeof *keys);
-    if (!keys)
-        return false;
-    w->keys = keys;
-    for (uint32_t i = 0; i < page->count; i++) {
-        keys[w->key_count] = strndup(page->entries[i].key, page->entries[i].key_len);
-        if (!keys[w->key_count])
-            return false;
-        w->key_count++;
-    }
-    return true;
-}
-
-static int list_keys(struct dns_work *w)
-{
-    struct kv *kv = cli_kv(w->cli);
-    struct kv_scan_page page = {0};
-    struct kv_request request = {.timeout_ms = w->cli->timeout_ms, .via = w->cli->via};
-    bool complete = true;
-    if (!kv)
-        return EXIT_USAGE;
-    forget_keys(w);
-    while (!page.done) {
-        int rc = kv_scan_wait(kv, DNS_PREFIX, sizeof DNS_PREFIX - 1, page.next, 0, &request, &page);
-        if (rc != KV_OK)
-            return cli_fail_status(w->cli, rc, page.message);
-        if (!take_keys(w, &page))
-            return no_memory(w->cli);
-        complete &= page.complete;
-    }
-    w->incomplete = !complete;
-    if (!complete)
-        fprintf(
-            stderr,
-            "kvcli: warning: too many nodes are down; recent changes to the zones may not be visible yet\n");
-    return EXIT_OK;
+    return cli_fail_status(w->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
 }
 
 int dns_work_begin(struct dns_work *w, struct cli *cli)
 {
     *w = (struct dns_work){.cli = cli};
-    return dns_text_init(&w->text, NULL, "") == KV_OK ? list_keys(w) : no_memory(cli);
+    if (dns_text_init(&w->text, NULL, "") != KV_OK)
+        return dns_work_no_memory(w);
+    return cli_kv(cli) ? EXIT_OK : EXIT_USAGE;
 }
 
 void dns_work_end(struct dns_work *w)
 {
-    forget_keys(w);
+    buf_deinit(&w->listing.keys);
+    buf_deinit(&w->leases.stale_keys);
+    map_deinit(&w->leases.left_s);
     dns_draft_deinit(&w->draft);
     dns_zones_deinit(&w->zones);
     dns_text_deinit(&w->text);
 }
 
-/* Whether a key is one of this zone's: dns/NAME/ID, where a name may have slashes, too. */
-static bool is_of(const char *key, const char *zone)
-{
-    const char *name = key + sizeof DNS_PREFIX - 1, *end = strrchr(name, '/');
-    return end && strlen(zone) == (size_t)(end - name) && strncmp(name, zone, (size_t)(end - name)) == 0;
-}
-
-/* KV_E_NOT_FOUND: one of them is gone. */
-static int read_parts(struct dns_work *w, const char *zone, uint32_t *count)
-{
-    struct kv_request request = cli_request(w->cli);
-    *count = 0;
-    for (size_t i = 0; i < w->key_count; i++) {
-        struct kv_result r;
-        bool news;
-        if (!is_of(w->keys[i], zone))
-            continue;
-        int rc = kv_get_wait(w->cli->kv, w->keys[i], strlen(w->keys[i]), &request, &r);
-        if (rc == KV_OK)
-            rc = dns_zones_apply(&w->zones, bytes_of(r.value, r.value_len), &w->zone, &news);
-        if (rc == KV_E_MALFORMED)
-            fprintf(stderr, "kvcli: %s does not hold zone data and is ignored\n", w->keys[i]);
-        else if (rc != KV_OK)
-            return rc;
-        *count += rc == KV_OK;
-    }
-    return KV_OK;
-}
-
-static int read_zone(struct dns_work *w, struct bytes name, uint32_t *count)
-{
-    char text[DNS_NAME_TEXT_MAX];
-    dns_name_print(name, text);
-    for (int tries = 1;; tries++) {
-        int rc = read_parts(w, text, count);
-        if (rc == KV_OK)
-            return EXIT_OK;
-        if (rc != KV_E_NOT_FOUND || tries == TRIES_MAX)
-            return cli_fail_status(w->cli, rc, kv_error_text(rc));
-        int exit = list_keys(w);
-        if (exit != EXIT_OK)
-            return exit;
-    }
-}
-
-int dns_work_find(struct dns_work *w, struct bytes name)
-{
-    for (;; name = dns_name_parent(name)) {
-        uint32_t count;
-        int exit = read_zone(w, name, &count);
-        if (exit != EXIT_OK)
-            return exit;
-        w->zone = dns_zones_get(&w->zones, name);
-        if (w->zone || name.len == 1)
-            return EXIT_OK;
-    }
-}
-
-int dns_work_open(struct dns_work *w, struct bytes name)
-{
-    uint32_t count;
-    int exit = read_zone(w, name, &count);
-    if (exit != EXIT_OK || count > 0)
-        return exit;
-    return dns_zones_make(&w->zones, name, &w->zone) == KV_OK ? EXIT_OK : no_memory(w->cli);
-}
-
 int dns_work_remove(struct dns_work *w, const struct dns_node *n, const struct dns_record *r)
 {
+    struct buf *stale = &w->leases.stale_keys;
+    if (w->zone->leases[r->update] &&
+        (dns_heartbeat_key(dns_node_name(n), r->type, dns_record_data(r), stale) ||
+         buf_append_byte(stale, 0)))
+        return KV_E_NO_MEMORY;
     return dns_draft_remove(&w->draft,
                             &(struct dns_removed){w->zone->updates[r->update], r->place, dns_node_name(n)});
 }
@@ -154,44 +46,119 @@ int dns_work_add(struct dns_work *w, struct dns_part_record *r)
     return dns_draft_add(&w->draft, r);
 }
 
-static int put(struct dns_work *w, struct dns_tag tag)
+void dns_work_want_serial(struct dns_work *w, uint32_t serial)
+{
+    w->serial = (struct dns_wanted_serial){.given = true, .value = serial};
+}
+
+int dns_work_next_tag(struct dns_work *w, struct dns_tag *out)
+{
+    uint64_t origin;
+    if (getrandom(&origin, sizeof origin, 0) != sizeof origin)
+        return cli_fail_status(w->cli, KV_E_IO, "cannot get random numbers from the system");
+    *out = dns_zone_next_tag(w->zone, cli_cluster_ms(w->cli), origin);
+    return EXIT_OK;
+}
+
+/* Sets the draft's serial floor. Returns whether the draft gives the zone a serial of the writer's choice. */
+static bool assign_serial(struct dns_work *w)
+{
+    /* An SOA record that nobody typed, as that of a new zone, is a suggestion. */
+    if (!w->serial.given && w->draft.serial == 0)
+        return false;
+    uint32_t wanted = w->serial.given ? w->serial.value : (uint32_t)w->draft.serial;
+    if (!w->serial.given && w->zone->update_count > 0) {
+        w->draft.serial = 0;
+        return false;
+    }
+    return dns_serial_floor(w->zone, wanted, w->leases.created + 1, &w->draft.serial);
+}
+
+static void warn_about_serial(const struct dns_work *w, bool stored)
+{
+    uint32_t before = dns_zone_serial(w->zone), after = before + w->leases.created + stored;
+    if (w->serial.given && w->serial.value != after)
+        fprintf(stderr,
+                "kvcli: warning: serial %u is ignored, because a serial must grow (RFC 1982) and the zone "
+                "had %u; it now has %u\n",
+                w->serial.value, before, after);
+}
+
+/* Sends the next heartbeat of each removed lease through the zone. A new zone takes names over from its parent, so it does
+ * that for every lease. A failure is harmless for a removed lease, which the servers also end. */
+static void delete_heartbeat_keys(struct dns_work *w)
+{
+    const struct buf *keys = dns_zone_soa(w->zone) ? &w->leases.stale_keys : &w->listing.keys;
+    struct kv_request request = cli_request(w->cli);
+    struct bytes key;
+    for (size_t at = 0; dns_keys_next(keys, &at, &key);)
+        if (dns_key_parse(key).kind == DNS_KEY_HEARTBEAT &&
+            kv_del(w->cli->kv, key.data, key.len, &request, NULL, NULL) == KV_E_OVERLOADED) {
+            kv_wait(w->cli->kv);
+            (void)kv_del(w->cli->kv, key.data, key.len, &request, NULL, NULL);
+        }
+    kv_wait(w->cli->kv);
+}
+
+static int put_draft(struct dns_work *w, struct kv_result *result)
 {
     struct cli *cli = w->cli;
     struct buf value = {0};
     struct bytes zone = dns_node_name(w->zone->apex);
-    int exit;
-    w->draft.lease = cli->expires_s > 0;
+    struct kv_request request = cli_request(cli);
+    struct dns_tag tag = {0};
+    int exit = dns_work_next_tag(w, &tag);
+    if (exit != EXIT_OK)
+        return exit;
     buf_clear(&cli->key);
     if (dns_draft_tag(&w->draft, tag) || dns_draft_write(&w->draft, zone, &value) ||
-        dns_part_key(zone, tag, &cli->key)) {
-        exit = no_memory(cli);
-    } else {
-        struct kv_request request = cli_request(cli);
-        struct kv_result r;
-        request.ttl_ms = (uint64_t)cli->expires_s * 1000;
-        kv_put_wait(cli->kv, cli->key.data, cli->key.len, value.data, value.len, &request, &r);
-        exit = cli_finish(cli, &r, false);
-    }
+        dns_part_key(zone, tag, &cli->key))
+        exit = dns_work_no_memory(w);
+    else if (kv_put_wait(cli->kv, cli->key.data, cli->key.len, value.data, value.len, &request, result) !=
+             KV_OK)
+        exit = cli_finish(cli, result, false);
     buf_deinit(&value);
     return exit;
 }
 
-int dns_work_renew(struct dns_work *w, const struct dns_node *n, const struct dns_record *r)
+int dns_work_commit(struct dns_work *w, struct kv_result *result, bool *stored)
 {
-    struct dns_part_record again = {.owner = dns_node_name(n),
-                                    .ttl = r->ttl,
-                                    .type = r->type,
-                                    .check = r->check,
-                                    .data = dns_record_data(r)};
-    return dns_work_add(w, &again) ? no_memory(w->cli) : put(w, w->zone->updates[r->update]);
+    bool sets_serial = assign_serial(w);
+    *stored = sets_serial || w->draft.record_count > 0 || w->draft.removed_count > 0;
+    int exit = *stored ? put_draft(w, result) : EXIT_OK;
+    if (exit != EXIT_OK)
+        return exit;
+    if (*stored)
+        delete_heartbeat_keys(w);
+    if (!sets_serial)
+        warn_about_serial(w, *stored);
+    return EXIT_OK;
 }
 
 int dns_work_store(struct dns_work *w)
 {
-    uint64_t origin;
-    if (w->draft.record_count == 0 && w->draft.removed_count == 0)
-        return EXIT_OK;
-    if (getrandom(&origin, sizeof origin, 0) != sizeof origin)
-        return cli_fail_status(w->cli, KV_E_IO, "cannot get random numbers from the system");
-    return put(w, dns_zone_next_tag(w->zone, cli_cluster_ms(w->cli), origin));
+    struct kv_result result;
+    bool stored;
+    int exit = dns_work_commit(w, &result, &stored);
+    if (exit != EXIT_OK || (!stored && !w->leases.stored))
+        return exit;
+    return cli_finish(w->cli, stored ? &result : &w->leases.result, false);
+}
+
+int dns_work_upgrade(struct dns_work *w)
+{
+    struct cli *cli = w->cli;
+    struct kv_request request = cli_request(cli);
+    struct kv_result result;
+    int exit = dns_work_list(w);
+    if (exit != EXIT_OK)
+        return exit;
+    if (w->incomplete)
+        return cli_fail_status(cli, KV_E_UNAVAILABLE,
+                               "too many nodes are down; run kvcli dns upgrade when kvcli health succeeds");
+    if (buf_set(&cli->key, bytes_str(DNS_UPGRADED_KEY)) != KV_OK)
+        return dns_work_no_memory(w);
+    request.flags |= KV_STRICT;
+    kv_put_wait(cli->kv, cli->key.data, cli->key.len, "", 0, &request, &result);
+    return cli_finish(cli, &result, false);
 }

@@ -1,0 +1,16 @@
+/* The parts that finish a lease. A lease counts as a change, but its key expires, so another part has to keep its tag or the
+ * serial would fall. */
+#ifndef DNS_LEASE_H
+#define DNS_LEASE_H
+
+#include "dns/zone.h"
+
+/* Whether the zone serves, or hides, the lease's record. */
+bool dns_lease_is_live(const struct dns_zone *z, struct dns_tag lease);
+
+/* Appends the part that records that a lease is over; it belongs under the key of its first tag. For a lease that ran out,
+ * this is its end (dns_part_end), which is a change of its own. For a lease that a change has removed, it is a *stub*,
+ * which has only the lease's tag and so replaces the lease's key. */
+int dns_lease_write_final(const struct dns_zone *z, struct dns_tag lease, struct buf *out);
+
+#endif
