@@ -155,30 +155,42 @@ static uint8_t *put_score(uint8_t *to, double score)
     return to + sizeof bits;
 }
 
+size_t collection_item_bytes(enum collection_kind kind, const struct collection_item *item)
+{
+    return string_bytes(item->name) + (kind == COLLECTION_HASH ? string_bytes(item->value) : 0) +
+           (kind == COLLECTION_SORTED ? sizeof(uint64_t) : 0);
+}
+
+uint8_t *collection_put_header(uint8_t *to, enum collection_kind kind, uint32_t count, size_t size)
+{
+    memcpy(to, MAGIC.data, MAGIC.len);
+    to[MAGIC.len] = (uint8_t)kind;
+    be32_put(to + 8, count);
+    be32_put(to + 12, (uint32_t)size);
+    return to + COLLECTION_HEADER_BYTES;
+}
+
+uint8_t *collection_put_item(uint8_t *to, enum collection_kind kind, const struct collection_item *item)
+{
+    if (kind == COLLECTION_SORTED)
+        to = put_score(to, item->score);
+    to = put_string(to, item->name);
+    return kind == COLLECTION_HASH ? put_string(to, item->value) : to;
+}
+
 int collection_write(struct buf *to, enum collection_kind kind, const struct collection_item *items,
                      uint32_t count)
 {
     size_t size = 0;
     for (uint32_t i = 0; i < count; i++)
-        size += string_bytes(items[i].name) + (kind == COLLECTION_HASH ? string_bytes(items[i].value) : 0) +
-                (kind == COLLECTION_SORTED ? sizeof(uint64_t) : 0);
+        size += collection_item_bytes(kind, &items[i]);
     if (size > COLLECTION_MAX_BYTES - COLLECTION_HEADER_BYTES)
         return KV_E_TOO_LARGE;
     if (buf_reserve(to, COLLECTION_HEADER_BYTES + size) != KV_OK)
         return KV_E_NO_MEMORY;
-    uint8_t *at = to->data + to->len;
-    memcpy(at, MAGIC.data, MAGIC.len);
-    at[MAGIC.len] = (uint8_t)kind;
-    be32_put(at + 8, count);
-    be32_put(at + 12, (uint32_t)size);
-    at += COLLECTION_HEADER_BYTES;
-    for (uint32_t i = 0; i < count; i++) {
-        if (kind == COLLECTION_SORTED)
-            at = put_score(at, items[i].score);
-        at = put_string(at, items[i].name);
-        if (kind == COLLECTION_HASH)
-            at = put_string(at, items[i].value);
-    }
+    uint8_t *at = collection_put_header(to->data + to->len, kind, count, size);
+    for (uint32_t i = 0; i < count; i++)
+        at = collection_put_item(at, kind, &items[i]);
     to->len += COLLECTION_HEADER_BYTES + size;
     return KV_OK;
 }

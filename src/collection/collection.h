@@ -74,6 +74,12 @@ bool collection_next(struct collection *c, struct collection_item *out);
 int collection_compare(enum collection_kind kind, const struct collection_item *a,
                        const struct collection_item *b);
 
+/* The parts of collection_write, for items that are not in one array. `size` is the sum of collection_item_bytes. The put
+ * functions return the end of what they wrote. */
+size_t collection_item_bytes(enum collection_kind kind, const struct collection_item *item);
+uint8_t *collection_put_header(uint8_t *to, enum collection_kind kind, uint32_t count, size_t size);
+uint8_t *collection_put_item(uint8_t *to, enum collection_kind kind, const struct collection_item *item);
+
 /* Appends the value that has these items, which are in order. KV_E_TOO_LARGE: it would have more than
  * COLLECTION_MAX_BYTES. */
 int collection_write(struct buf *to, enum collection_kind kind, const struct collection_item *items,

@@ -54,7 +54,7 @@ static void run(struct bytes value, const struct bytes *words, uint32_t count)
                           .items = {.arena = &arena}};
     work(&t);
     KV_ASSERT(answer.len > 0 || t.items.failed);
-    if (t.changed && t.items.live && items_write(&t.items, &out) == KV_OK)
+    if (t.changed && t.items.count && items_write(&t.items, &out) == KV_OK)
         check_again(buf_bytes(&out));
     buf_deinit(&answer);
     buf_deinit(&out);

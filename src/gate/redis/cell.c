@@ -4,88 +4,259 @@
 
 #include "gate/word.h"
 
-static struct kv_stamp stamp_of(const struct cell *cell)
+#define GARBAGE_MIN_BYTES (256u << 10) /* Less garbage than this is not worth a compaction. */
+
+static void forget_value(struct cell_state *state, struct bytes value)
 {
-    return (struct kv_stamp){cell->there ? cell->version + 1 : 0, 0};
+    state->value = value;
+    state->writable = NULL;
+    state->room = state->shared = 0;
+    state->items = (struct items){0};
 }
 
-/* What there is, as a result tells it. */
-static void tell(const struct cell *cell, bool until, uint64_t now_ms, struct kv_result *out)
+static int replace(struct cell *cell, struct bytes value)
 {
-    uint64_t ttl = cell->ttl_ms;
-    if (ttl && cell->until != until)
+    if (value.len > KV_VALUE_MAX_BYTES)
+        return KV_E_TOO_LARGE;
+    if (value.data == cell->now.writable && value.len == cell->now.value.len && value.len)
+        return KV_OK;
+    struct bytes copy = arena_copy(&cell->arena, value);
+    if (copy.len != value.len)
+        return KV_E_NO_MEMORY;
+    forget_value(&cell->now, copy);
+    return KV_OK;
+}
+
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until)
+{
+    bool there = read->stamp.hlc && read->status != KV_E_NOT_FOUND;
+    *cell = (struct cell){.key = key,
+                          .now = {.there = there, .ttl_ms = read->ttl_ms, .until = until, .same_ttl = true}};
+    arena_init(&cell->arena, SIZE_MAX / 2);
+    int rc = there ? replace(cell, bytes_of(read->value, read->value_len)) : KV_OK;
+    cell->saved = cell->now;
+    return rc;
+}
+
+void cell_deinit(struct cell *cell)
+{
+    arena_deinit(&cell->arena);
+    arena_deinit(&cell->saved_arena);
+}
+
+size_t cell_bytes(const struct cell *cell)
+{
+    return cell->arena.used_bytes + cell->saved_arena.used_bytes;
+}
+
+static bool needs_encoding(const struct cell_state *state)
+{
+    return state->items.count && state->value.len == COLLECTION_HEADER_BYTES;
+}
+
+int cell_encode(struct cell *cell)
+{
+    if (!needs_encoding(&cell->now))
+        return KV_OK;
+    struct buf encoded = {0};
+    int rc = items_write(&cell->now.items, &encoded);
+    struct bytes copy = arena_copy(&cell->arena, buf_bytes(&encoded));
+    buf_deinit(&encoded);
+    if (copy.data)
+        cell->now.value = copy;
+    return rc == KV_OK && !copy.data ? KV_E_NO_MEMORY : rc;
+}
+
+int cell_result(struct cell *cell, struct kv_update *out, bool *until)
+{
+    int rc = cell_encode(cell);
+    const struct cell_state *now = &cell->now;
+    *until = now->until && !now->same_ttl;
+    *out = (struct kv_update){.what = now->there ? KV_SET : KV_REMOVE,
+                              .value = now->value.data,
+                              .value_len = now->value.len,
+                              .ttl_ms = now->same_ttl ? KV_TTL_KEEP : now->ttl_ms};
+    return rc;
+}
+
+/* ---- the savepoint: changes copy the memory that it refers to before they write ---- */
+
+void cell_save(struct cell *cell)
+{
+    arena_deinit(&cell->saved_arena);
+    cell->now.shared = cell->now.value.len;
+    cell->saved = cell->now;
+    cell->saved.items = items_snapshot(&cell->now.items);
+}
+
+void cell_rollback(struct cell *cell)
+{
+    if (cell->saved_arena.first) {
+        arena_deinit(&cell->arena);
+        cell->arena = cell->saved_arena;
+        cell->saved_arena = (struct arena){0};
+    }
+    cell->now = cell->saved;
+}
+
+void cell_discard(struct cell *cell)
+{
+    cell->now.changed = cell->saved.changed = false;
+}
+
+void cell_compact(struct cell *cell)
+{
+    struct cell_state *now = &cell->now;
+    size_t needed = now->value.len + now->room + items_footprint(&now->items);
+    if (cell->arena.used_bytes <= 2 * needed + GARBAGE_MIN_BYTES || cell_encode(cell) != KV_OK)
+        return;
+    struct arena fresh;
+    arena_init(&fresh, cell->arena.limit_bytes);
+    struct bytes copy = arena_copy(&fresh, now->value);
+    if (copy.len != now->value.len)
+        return;
+    if (cell->saved_arena.first)
+        arena_deinit(&cell->arena);
+    else
+        cell->saved_arena = cell->arena;
+    cell->arena = fresh;
+    forget_value(now, copy);
+}
+
+/* ---- changes in place ---- */
+
+uint8_t *cell_edit(struct cell *cell, size_t from, size_t len)
+{
+    struct cell_state *now = &cell->now;
+    size_t old_len = now->value.len;
+    len = len > old_len ? len : old_len;
+    if (!now->writable || from < now->shared || len > now->room) {
+        size_t room = len > old_len ? len + old_len / 2 : len;
+        uint8_t *copy = arena_alloc(&cell->arena, room);
+        if (!copy)
+            return NULL;
+        if (old_len)
+            memcpy(copy, now->value.data, old_len);
+        now->writable = copy;
+        now->room = room;
+        now->shared = 0;
+    }
+    memset(now->writable + old_len, 0, len - old_len);
+    now->value = bytes_of(now->writable, len);
+    return now->writable;
+}
+
+static void note_change(struct cell *cell, bool there)
+{
+    struct cell_state *now = &cell->now;
+    if (!there || !now->there) {
+        now->ttl_ms = 0;
+        now->same_ttl = false;
+    }
+    if (!there)
+        forget_value(now, (struct bytes){NULL, 0});
+    now->there = there;
+    now->changed = true;
+    cell->version++;
+}
+
+struct items cell_items(struct cell *cell)
+{
+    return cell->now.items.count ? cell->now.items : (struct items){.arena = &cell->arena};
+}
+
+int cell_keep_items(struct cell *cell, const struct items *items, bool changed)
+{
+    int rc = items_status(items);
+    if (rc != KV_OK)
+        return rc;
+    if (changed && items->count) {
+        uint8_t *header = arena_alloc(&cell->arena, COLLECTION_HEADER_BYTES);
+        if (!header)
+            return KV_E_NO_MEMORY;
+        collection_put_header(header, items->kind, items->count, items->bytes);
+        forget_value(&cell->now, bytes_of(header, COLLECTION_HEADER_BYTES));
+    }
+    if (items->count)
+        cell->now.items = *items;
+    if (changed)
+        note_change(cell, items->count > 0);
+    return KV_OK;
+}
+
+/* ---- the requests of libkv ---- */
+
+static struct kv_stamp stamp_of(const struct cell *cell)
+{
+    return (struct kv_stamp){cell->now.there ? cell->version + 1 : 0, 0};
+}
+
+static void describe(const struct cell *cell, bool until, uint64_t now_ms, struct kv_result *out)
+{
+    const struct cell_state *now = &cell->now;
+    uint64_t ttl = now->ttl_ms;
+    if (ttl && now->until != until)
         ttl = until ? ttl + now_ms : ttl > now_ms ? ttl - now_ms : 1;
-    out->value = cell->value.len ? cell->value.data : (const uint8_t *)"";
-    out->value_len = cell->there ? cell->value.len : 0;
+    out->value = now->value.len ? now->value.data : (const uint8_t *)"";
+    out->value_len = now->there ? now->value.len : 0;
     out->stamp = stamp_of(cell);
-    out->ttl_ms = cell->there ? ttl : 0;
+    out->ttl_ms = now->there ? ttl : 0;
 }
 
 static bool holds(const struct cell *cell, const struct kv_update *u)
 {
     switch (u->condition) {
-    case KV_IF_ABSENT: return !cell->there;
-    case KV_IF_PRESENT: return cell->there;
-    case KV_IF_STAMP: return cell->there && u->stamp.hlc == stamp_of(cell).hlc;
+    case KV_IF_ABSENT: return !cell->now.there;
+    case KV_IF_PRESENT: return cell->now.there;
+    case KV_IF_STAMP: return cell->now.there && u->stamp.hlc == stamp_of(cell).hlc;
     case KV_ALWAYS: break;
     }
     return true;
 }
 
-/* The value becomes two pieces, one behind the other. */
-static int join(struct cell *cell, struct bytes one, struct bytes other)
+static int append(struct cell *cell, struct bytes tail)
 {
-    size_t len = one.len + other.len;
-    uint8_t *whole = arena_alloc(cell->arena, len ? len : 1);
-    if (len > KV_VALUE_MAX_BYTES)
+    size_t len = cell->now.value.len;
+    if (collection_kind_of(cell->now.value) != COLLECTION_NONE)
+        return KV_E_INVALID;
+    if (len + tail.len > KV_VALUE_MAX_BYTES)
         return KV_E_TOO_LARGE;
-    if (!whole)
-        return KV_E_NO_MEMORY;
-    if (one.len)
-        memcpy(whole, one.data, one.len);
-    if (other.len)
-        memcpy(whole + one.len, other.data, other.len);
-    cell->value = bytes_of(whole, len);
-    return KV_OK;
+    uint8_t *value = cell_edit(cell, len, len + tail.len);
+    if (value && tail.len)
+        memcpy(value + len, tail.data, tail.len);
+    return value ? KV_OK : KV_E_NO_MEMORY;
 }
 
 static int add(struct cell *cell, int64_t number)
 {
     char text[24];
     int64_t sum = 0;
-    if ((cell->there && !word_integer(cell->value, &sum)) || __builtin_add_overflow(sum, number, &sum))
+    if ((cell->now.there && !word_integer(cell->now.value, &sum)) ||
+        __builtin_add_overflow(sum, number, &sum))
         return KV_E_INVALID;
     (void)snprintf(text, sizeof text, "%lld", (long long)sum);
-    return join(cell, bytes_str(text), (struct bytes){NULL, 0});
+    return replace(cell, bytes_str(text));
 }
 
 static int change(struct cell *cell, const struct kv_update *u, bool until)
 {
-    const struct bytes none = {NULL, 0}, given = bytes_of(u->value, u->value_len);
     int rc = KV_OK;
-    if (!cell->there) {
-        cell->value = none;
-        cell->ttl_ms = 0;
-        cell->same_ttl = false;
-    }
-    if (!cell->there && (u->what == KV_REMOVE || u->what == KV_EXPIRE || u->what == KV_READ))
+    if (!cell->now.there && (u->what == KV_REMOVE || u->what == KV_EXPIRE || u->what == KV_READ))
         return KV_E_NOT_FOUND;
     if (u->what == KV_SET)
-        rc = join(cell, given, none);
+        rc = replace(cell, bytes_of(u->value, u->value_len));
     else if (u->what == KV_APPEND)
-        rc = join(cell, cell->value, given);
+        rc = append(cell, bytes_of(u->value, u->value_len));
     else if (u->what == KV_ADD)
         rc = add(cell, u->number);
     if (rc != KV_OK || u->what == KV_READ)
         return rc;
+    note_change(cell, u->what != KV_REMOVE);
     if ((u->what == KV_SET || u->what == KV_EXPIRE) && u->ttl_ms != KV_TTL_KEEP) {
-        cell->ttl_ms = u->ttl_ms;
-        cell->until = until;
-        cell->same_ttl = false;
+        cell->now.ttl_ms = u->ttl_ms;
+        cell->now.until = until;
+        cell->now.same_ttl = false;
     }
-    cell->there = u->what != KV_REMOVE;
-    cell->changed = true;
-    cell->version++;
     return KV_OK;
 }
 
@@ -93,12 +264,12 @@ int cell_update(struct cell *cell, const struct kv_update *u, bool until, uint64
                 void *arg)
 {
     struct kv_result r = {.message = ""};
-    tell(cell, until, now_ms, &r);
+    describe(cell, until, now_ms, &r);
     r.status = holds(cell, u) ? change(cell, u, until) : KV_E_CONDITION;
     if (r.status != KV_OK)
         r.message = kv_error_text(r.status);
     if (!u->before)
-        tell(cell, until, now_ms, &r);
+        describe(cell, until, now_ms, &r);
     done(&r, arg);
     return KV_OK;
 }

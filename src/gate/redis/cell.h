@@ -1,27 +1,65 @@
-/* One key's value in memory, for commands that are worked out here and written as one step. It does what libkv does of a
- * key, by the same structs, but at once. */
+/* A working copy of one key's value. The commands of a transaction, a script or a combined round change the cell in place,
+ * and the result is encoded and written once. The cell answers the same requests as libkv, but synchronously. */
 #ifndef GATE_CELL_H
 #define GATE_CELL_H
 
 #include "base/arena.h"
+#include "gate/redis/types/items.h"
 #include "kv_update.h"
 
-struct cell {
-    struct arena *arena; /* of its values; none is freed before that */
-    struct bytes key;    /* data NULL: there is none */
-    bool resp2;          /* how a script wants its answers */
+/* Everything that a rollback restores. */
+struct cell_state {
     bool there;
-    struct bytes value;
-    uint64_t ttl_ms; /* 0: for ever */
-    bool until;      /* that is a time, not a span: KV_UNTIL */
-    bool same_ttl;   /* as in the store */
     bool changed;
+    struct bytes value; /* Only the header of a collection whose items are ahead of their encoding. */
+    uint8_t *writable;  /* The memory of `value` if it has `room` bytes to grow in; otherwise NULL. */
+    size_t room;
+    size_t shared;      /* The number of leading bytes of `writable` that the savepoint refers to. */
+    struct items items; /* The decoded collection; empty until a command needs it. */
+    uint64_t ttl_ms;    /* 0: no TTL */
+    bool until;         /* `ttl_ms` is a time, as with KV_UNTIL. */
+    bool same_ttl;      /* The TTL is the stored one. */
+};
+
+/* A cell points into itself, so it must not be moved. */
+struct cell {
+    struct bytes key; /* data NULL: a script without keys */
+    bool script;      /* A script has called the current command, */
+    bool resp2;       /* and wants the reply in RESP2. */
+    struct cell_state now, saved;
+    struct arena arena;
+    struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
     uint64_t version;
 };
 
-/* What happens to it: as kv_update, but `done` is called before this returns. `until`: how the caller gives and wants
- * times to live. */
+/* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until);
+void cell_deinit(struct cell *cell);
+size_t cell_bytes(const struct cell *cell); /* The memory in use. */
+
+/* Says what to write to the store: KV_SET or KV_REMOVE, without a condition. The value lies in the cell. */
+int cell_result(struct cell *cell, struct kv_update *out, bool *until);
+
+/* A cell has one savepoint, which cell_save replaces in constant time. */
+void cell_save(struct cell *cell);
+void cell_rollback(struct cell *cell);
+void cell_discard(struct cell *cell); /* Nothing that has been done so far is to be written. */
+
+/* Frees the garbage of earlier commands, in amortised constant time. It invalidates all pointers into the value. */
+void cell_compact(struct cell *cell);
+
+/* As kv_update, but `done` is called before this returns. `until` is the form of the caller's TTLs. A result may have only
+ * the header of a collection, unless cell_encode was called before. */
 int cell_update(struct cell *cell, const struct kv_update *u, bool until, uint64_t now_ms, kv_result_fn done,
                 void *arg);
+int cell_encode(struct cell *cell);
+
+/* Pads a string with zeros to at least `len` bytes and returns its first byte, or NULL without memory. The caller may change
+ * the bytes from `from` on, and then passes `now.value` to cell_update, which does not copy it. */
+uint8_t *cell_edit(struct cell *cell, size_t from, size_t len);
+
+/* Lends the decoded collection to a command, and takes it back. The items are empty if they are not decoded yet. */
+struct items cell_items(struct cell *cell);
+int cell_keep_items(struct cell *cell, const struct items *items, bool changed);
 
 #endif

@@ -12,11 +12,12 @@
  *     redis_types.c    hashes, lists, sets and sorted sets: types/
  *     redis_wait.c     BLPOP and its kin, which wait for an element
  *     redis_modify.c   read, work out, and write if nothing changed meanwhile
- *     redis_share.c    changes of one key by many clients go together
+ *     redis_share.c    the line of changes that wait for a key (step.h)
+ *     redis_round.c    several changes of one key in one compare-and-set
  *     redis_known.c    values that were written last: a key's next change need not ask first
  *     redis_bits.c     single bits
  *     redis_step.c     what commands ask of the cluster; several on one key as one step
- *     redis_multi.c    MULTI, EXEC, WATCH
+ *     redis_multi.c    MULTI; redis_exec.c and redis_watch.c have the rest (multi.h)
  *     redis_script.c   EVAL
  *     redis_walk.c     commands on all keys
  *     redis_db.c       the numbered databases
@@ -37,8 +38,10 @@
 #include "gate/redis/cell.h"
 #include "gate/gate.h"
 #include "gate/redis/redis_access.h"
+#include "gate/redis/multi.h"
 #include "gate/redis/reply.h"
 #include "gate/redis/resp.h"
+#include "gate/redis/step.h"
 #include "gate/redis/types/type.h"
 #include "gate/redis/walk.h"
 #include "kv_follow.h"
@@ -74,18 +77,13 @@ struct command_info {
     const char *flags, *group, *summary;
 };
 
-/* Commands that wait for EXEC: redis_multi.c. */
-struct multi {
-    bool on;
-    bool broken;  /* one was refused */
-    bool several; /* they are about more than one key */
-    bool depends; /* one of them done twice is not the same as once */
-    bool goes;    /* they are the next that the connection has to do */
-    uint32_t count;
-    struct buf commands;   /* as they came */
-    struct buf key;        /* the first */
-    struct buf watched;    /* a key; empty: none */
-    struct kv_stamp stamp; /* that it had */
+/* How a connection shares the loop and the memory with others: redis_queue.c. */
+struct conn_turn {
+    struct task task; /* Waits while the connection has used up its time. */
+    uint64_t loop_ms; /* The iteration of the loop in which it has used `used_us`. */
+    uint64_t used_us;
+    size_t charged_bytes; /* The sum of its charges: task.h. */
+    bool waited_for_key;  /* The next command has waited for an earlier command on its key. */
 };
 
 /* CLIENT TRACKING of a connection: redis_track.c. */
@@ -138,6 +136,7 @@ struct redis_conn {
     size_t held_bytes;    /* of answers whose turn has not come */
     size_t counted_bytes; /* in gate->waiting_bytes */
     size_t taken;         /* bytes of the whole command that waits for others; 0: there is none */
+    struct conn_turn turn;
     bool turning;
     bool waits;   /* what has come, for a command that has to end first */
     bool ended;   /* the client says no more; what it has said is done */
@@ -172,15 +171,17 @@ struct command {
     uint32_t database;  /* the connection's when it began: a SELECT may pass it */
     struct bytes *argv; /* until `run` returns, or as long as the command: command_keep */
     uint32_t argc;
-    struct bytes *words; /* of a script, whose argv are a step's */
-    uint32_t word_count;
     struct reply reply;
     size_t reply_from; /* in reply.to */
     struct buf own;    /* the answer, while earlier ones are due */
     struct buf scratch;
     struct arena arena;
-    void *state;              /* in the arena */
-    struct cell *cell;        /* of a step, which it is a part of; NULL: it is one by itself */
+    void *state;         /* in the arena */
+    struct cell *cell;   /* of a step, which it is a part of; NULL: it is one by itself */
+    struct task *resume; /* of a part that ends later: step.h */
+    struct in_line place;
+    struct charge charge;
+    bool follows;             /* It is pipelined behind another command on its key. */
     struct waiter *waiter;    /* it waits until a key has something */
     struct track_read *reads; /* the keys that its client may keep */
     uint32_t members;         /* so many commands that follow answer for it */
@@ -200,6 +201,7 @@ struct redis {
     uint64_t next_id;
     bool stopping;
     uint64_t warned_ms;
+    struct tasks tasks;
     struct map lines;   /* by their keys' hashes: redis_share.c */
     struct map scripts; /* by their digest: redis_script.c */
     size_t script_bytes;
@@ -250,6 +252,10 @@ struct reply *command_reply(struct command *c);
 bool command_keep(struct command *c);
 
 void *command_state(struct command *c, size_t size); /* zeroed; NULL after an answer */
+
+/* Counts the command's own memory and `extra_bytes` against --memory, until the next call or the command's end. Returns false
+ * if that is too much. */
+bool command_charge(struct command *c, size_t extra_bytes);
 
 /* How the connection wants its requests. */
 struct kv_request command_request(const struct command *c);
@@ -318,23 +324,10 @@ void modify_string(struct command *c, modify_fn work_out, void (*end)(struct com
 bool command_string(struct command *c, const struct kv_result *r);
 void command_wrong_type(struct command *c);
 
-/* c->scratch becomes the new value; rc: how filling it went. False after an answer. */
-bool command_scratch(struct command *c, int rc, struct kv_update *to);
-
-/* ---- redis_step.c ---- */
-
-/* Makes the commands of a step, by step_call. May be called again, with what is there then. False after an answer. */
-typedef bool (*step_fn)(struct command *c, struct cell *cell, const struct modified *now);
-void step_run(struct command *c, struct bytes key, step_fn work, void (*end)(struct command *c));
-
-/* One command, and its answer behind the others. It is about this key only, or about none. */
-void step_call(struct command *c, struct cell *cell, struct bytes *argv, uint32_t argc, struct buf *answers);
-
-/* Does a command of another client in this cell, once more from its words. */
-void step_again(struct command *c, struct cell *cell, struct buf *answers);
-
-/* Whether a command can be in a step on this key. */
-bool step_has(const struct command *c, struct bytes key);
+/* Makes the string writable from byte `from` on, padded with zeros to at least `len` bytes, and the new value in `to`. A
+ * cell is changed in place. Returns the first byte, or NULL after an answer. */
+uint8_t *command_edit(struct command *c, const struct modified *now, size_t from, size_t len,
+                      struct kv_update *to);
 
 /* ---- redis_known.c ---- */
 struct writing {
@@ -350,21 +343,6 @@ void known_written(struct writing w, const struct kv_result *r, bool until);
 bool known_value(const struct redis *redis, struct bytes key, bool until, struct arena *arena,
                  struct kv_result *out);
 void known_forget(struct redis *redis);
-
-/* ---- redis_share.c ---- */
-struct in_line {
-    struct list link;
-    struct command *command;
-    struct line *line; /* while it is its turn */
-    bool alone;
-};
-
-/* Whether a change of c->argv[1] may go now; if not, modify_go is called when it is its turn, or it is done together with
- * others. */
-bool line_enter(struct command *c, struct in_line *place);
-bool command_repeats(const struct command *c); /* it can be done once more from its words, in a cell */
-void line_leave(struct line *line);            /* its turn is over; NULL: it had none */
-bool modify_go(struct command *c);             /* false: the command has ended at once */
 
 /* ---- redis_parts.c ---- */
 

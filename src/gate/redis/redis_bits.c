@@ -23,21 +23,6 @@ static bool take_offset(struct command *c, struct bytes word, unsigned width, bo
     return true;
 }
 
-/* The value as it is, with zeros at its end so that there are `len` bytes, in c->scratch. */
-static int copy_value(struct command *c, struct bytes value, size_t len)
-{
-    len = len > value.len ? len : value.len;
-    buf_clear(&c->scratch);
-    if (buf_reserve(&c->scratch, len) != KV_OK)
-        return KV_E_NO_MEMORY;
-    if (value.len)
-        memcpy(c->scratch.data, value.data, value.len);
-    if (len > value.len)
-        memset(c->scratch.data + value.len, 0, len - value.len);
-    c->scratch.len = len;
-    return KV_OK;
-}
-
 /* ---- GETBIT, BITCOUNT, BITPOS ---- */
 
 struct bit_range {
@@ -157,11 +142,11 @@ void run_bitpos(struct command *c)
 static bool set_bit(struct command *c, const struct modified *now, struct kv_update *to)
 {
     struct bit_range *b = c->state;
-    int rc = copy_value(c, now->value, b->at / 8 + 1);
     b->from = (int64_t)bits_read(now->value, b->at, 1);
-    if (rc == KV_OK)
-        bits_write(c->scratch.data, b->at, 1, b->bit);
-    return command_scratch(c, rc, to);
+    uint8_t *value = command_edit(c, now, b->at / 8, b->at / 8 + 1, to);
+    if (value)
+        bits_write(value, b->at, 1, b->bit);
+    return value != NULL;
 }
 
 static void end_set_bit(struct command *c)
@@ -234,10 +219,10 @@ static void end_fields(struct command *c)
 static bool change_fields(struct command *c, const struct modified *now, struct kv_update *to)
 {
     struct fields *fs = c->state;
-    int rc = copy_value(c, now->value, fs->len);
-    for (uint32_t i = 0; rc == KV_OK && i < fs->count; i++)
-        run_field(&fs->all[i], buf_bytes(&c->scratch), c->scratch.data);
-    return command_scratch(c, rc, to);
+    uint8_t *value = command_edit(c, now, 0, fs->len, to);
+    for (uint32_t i = 0; value && i < fs->count; i++)
+        run_field(&fs->all[i], bytes_of(value, to->value_len), value);
+    return value != NULL;
 }
 
 static void on_fields(const struct kv_result *r, void *arg)

@@ -20,6 +20,7 @@ static struct redis_conn *conn_of(struct stream *stream)
 static void free_conn(struct redis_conn *conn)
 {
     stream_deinit(&conn->stream);
+    list_remove(&conn->turn.task.link);
     multi_deinit(&conn->multi);
     resp_deinit(&conn->resp);
     buf_deinit(&conn->in);
@@ -227,7 +228,7 @@ static void written(struct stream *stream, int status)
 /* All that will ever be said is in the stream. */
 static bool is_over(const struct redis_conn *conn)
 {
-    return conn->closing && list_empty(&conn->commands);
+    return conn->closing && list_empty(&conn->commands) && !conn->multi.unstarted;
 }
 
 static void flush(struct redis_conn *conn)
@@ -383,6 +384,7 @@ int redis_start(struct gate *g, struct redis **out)
     uv_timer_start(&r->timer, on_timer, TIMER_MS, TIMER_MS);
     uv_unref((uv_handle_t *)&r->prepare);
     uv_unref((uv_handle_t *)&r->timer);
+    tasks_init(&r->tasks, g->loop);
     waits_start(r);
     tracks_init(r);
     int rc = address_parse(g->o->redis, &at) == KV_OK ? 0 : UV_EINVAL;
@@ -417,6 +419,7 @@ bool redis_stopped(const struct redis *r)
 
 void redis_destroy(struct redis *r)
 {
+    tasks_drain(&r->tasks);
     for (struct list *it; (it = list_pop_front(&r->spare)) != NULL;)
         free(container_of(it, struct command, link));
     streams_deinit(&r->streams);

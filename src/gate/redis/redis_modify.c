@@ -16,23 +16,23 @@ struct modify {
     void *state; /* of the command */
     uint32_t tries;
     bool string; /* it has to be one */
-    struct in_line place;
 };
 
 static void on_answer(const struct kv_result *r, void *arg);
 
-/* Ends the command if that is refused: false. */
-static bool ask(struct command *c, const struct kv_update *u)
+/* Ends the command if that is refused. */
+static void ask(struct command *c, const struct kv_update *u)
 {
-    int rc = command_update(c, c->argv[1], u, on_answer, c);
-    command_sent(c, rc);
-    return rc == KV_OK;
+    if (!c->cell && !command_charge(c, u->value_len) && u->what == KV_SET)
+        command_error(c, "OVERLOADED the gateway has reached its --memory limit; nothing was changed");
+    else
+        command_sent(c, command_update(c, c->argv[1], u, on_answer, c));
 }
 
 static const struct kv_update read_it = {.what = KV_READ};
 
-/* `r` has what is there, or was when this gate wrote it. False: the command has ended, or waits for something else. */
-static bool try_again(struct command *c, struct modify *m, const struct kv_result *r, bool known)
+/* `r` has what is there, or was when this gate wrote it. */
+static void try_again(struct command *c, struct modify *m, const struct kv_result *r, bool known)
 {
     struct modified now = {.value = bytes_of(r->value, r->value_len),
                            .there = r->stamp.hlc && r->status != KV_E_NOT_FOUND,
@@ -43,34 +43,32 @@ static bool try_again(struct command *c, struct modify *m, const struct kv_resul
     struct kv_update to = {.what = KV_SET};
     if (m->tries++ == TRIES_MAX) {
         command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
-        return false;
+        return;
     }
     if (m->string && now.there && collection_kind_of(now.value) != COLLECTION_NONE) {
         command_wrong_type(c);
-        return false;
+        return;
     }
     c->state = m->state;
-    bool go = m->work_out(c, &now, &to);
-    if (!go)
-        return false;
+    if (!m->work_out(c, &now, &to))
+        return;
     c->state = m;
     if (to.what == KV_READ) {
         m->tries = 0;
-        return ask(c, &read_it);
+        ask(c, &read_it);
+        return;
     }
     to.condition = now.there ? KV_IF_STAMP : KV_IF_ABSENT;
     to.stamp = r->stamp;
-    return ask(c, &to);
+    ask(c, &to);
 }
 
 static void on_answer(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     struct modify *m = c->state;
-    struct line *line = m->place.line; /* the command may be gone in the end */
     if (m->tries == 0 ? r->status == KV_OK || r->status == KV_E_NOT_FOUND : r->status == KV_E_CONDITION) {
-        if (!try_again(c, m, r, false))
-            line_leave(line);
+        try_again(c, m, r, false);
         return;
     }
     command_wrote(c, r);
@@ -80,16 +78,21 @@ static void on_answer(const struct kv_result *r, void *arg)
     } else {
         command_fail(c, r);
     }
-    line_leave(line);
 }
 
-bool modify_go(struct command *c)
+/* Whether the command can be run again from its arguments, and handles a value from redis_known.c. */
+static bool repeats(const struct command *c)
+{
+    return c->info->run == run_type_change;
+}
+
+void modify_go(struct command *c)
 {
     struct kv_result known;
-    if (!c->cell && command_repeats(c) &&
-        known_value(c->conn->redis, c->argv[1], c->until, &c->arena, &known))
-        return try_again(c, c->state, &known, true);
-    return ask(c, &read_it);
+    if (!c->cell && repeats(c) && known_value(c->conn->redis, c->argv[1], c->until, &c->arena, &known))
+        try_again(c, c->state, &known, true);
+    else
+        ask(c, &read_it);
 }
 
 static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)
@@ -101,11 +104,8 @@ static void begin(struct command *c, modify_fn work_out, void (*end)(struct comm
     if (!m)
         return;
     *m = (struct modify){.work_out = work_out, .end = end, .state = state, .string = string};
-    if (!c->cell && !line_enter(c, &m->place))
-        return;
-    struct line *line = m->place.line;
-    if (!modify_go(c))
-        line_leave(line);
+    if (c->cell || line_enter(c, c->argv[1], TURN_MODIFY, repeats(c)))
+        modify_go(c);
 }
 
 void modify_run(struct command *c, modify_fn work_out, void (*end)(struct command *c))
@@ -120,7 +120,8 @@ void modify_string(struct command *c, modify_fn work_out, void (*end)(struct com
 
 /* ---- values in c->scratch ---- */
 
-bool command_scratch(struct command *c, int rc, struct kv_update *to)
+/* c->scratch becomes the new value; rc: how filling it went. False after an answer. */
+static bool command_scratch(struct command *c, int rc, struct kv_update *to)
 {
     if (rc != KV_OK) {
         command_fail_status(c, rc, false, kv_error_text(rc));
@@ -130,6 +131,27 @@ bool command_scratch(struct command *c, int rc, struct kv_update *to)
     to->value_len = c->scratch.len;
     to->ttl_ms = KV_TTL_KEEP;
     return true;
+}
+
+static uint8_t *padded_copy(struct buf *to, struct bytes value, size_t len)
+{
+    buf_clear(to);
+    if (buf_reserve(to, len ? len : 1) != KV_OK || buf_append(to, value) != KV_OK)
+        return NULL;
+    memset(to->data + value.len, 0, len - value.len);
+    to->len = len;
+    return to->data;
+}
+
+uint8_t *command_edit(struct command *c, const struct modified *now, size_t from, size_t len,
+                      struct kv_update *to)
+{
+    len = len > now->value.len ? len : now->value.len;
+    uint8_t *value = c->cell ? cell_edit(c->cell, from, len) : padded_copy(&c->scratch, now->value, len);
+    *to = (struct kv_update){.what = KV_SET, .value = value, .value_len = len, .ttl_ms = KV_TTL_KEEP};
+    if (!value)
+        command_error(c, "OVERLOADED out of memory; nothing was changed");
+    return value;
 }
 
 static void end_with_length(struct command *c)
@@ -197,17 +219,15 @@ static bool set_range(struct command *c, const struct modified *now, struct kv_u
         command_integer(c, (int64_t)len);
         return false;
     }
-    size_t whole = end > len ? end : len;
-    buf_clear(&c->scratch);
-    int rc = buf_reserve(&c->scratch, whole);
-    if (rc == KV_OK) {
-        memset(c->scratch.data, 0, whole);
-        if (len)
-            memcpy(c->scratch.data, now->value.data, len);
-        memcpy(c->scratch.data + from, part.data, part.len);
-        c->scratch.len = whole;
-    }
-    return command_scratch(c, rc, to);
+    uint8_t *value = command_edit(c, now, from, end, to);
+    if (value)
+        memcpy(value + from, part.data, part.len);
+    return value != NULL;
+}
+
+static void end_set_range(struct command *c)
+{
+    command_integer(c, (int64_t)(c->cell ? c->cell->now.value.len : c->scratch.len));
 }
 
 void run_setrange(struct command *c)
@@ -223,7 +243,7 @@ void run_setrange(struct command *c)
         refuse_large_value(c);
     } else if ((state = command_state(c, sizeof *state)) != NULL) {
         *state = offset;
-        modify_string(c, set_range, end_with_length);
+        modify_string(c, set_range, end_set_range);
     }
 }
 

@@ -1,6 +1,6 @@
 /* MULTI: commands wait for EXEC, and nothing is done that it does not answer for.
  *
- * On one key they are one step (redis_step.c). On several keys nothing is: then only commands are let in that can be
+ * On one key they are one step (redis_exec.c). On several keys nothing is: then only commands are let in that can be
  * done twice as well as once, and EXEC lets them go as if they had come without it. */
 #include "gate/redis/redis.h"
 #include "gate/word.h"
@@ -9,18 +9,13 @@ static void forget(struct multi *m)
 {
     buf_deinit(&m->commands);
     buf_deinit(&m->key);
-    *m = (struct multi){.watched = m->watched, .stamp = m->stamp};
+    *m = (struct multi){.watched = m->watched, .unstarted = m->unstarted};
 }
 
 void multi_deinit(struct multi *m)
 {
     forget(m);
-    buf_deinit(&m->watched);
-}
-
-static void unwatch(struct multi *m)
-{
-    buf_deinit(&m->watched);
+    watch_forget(&m->watched);
 }
 
 void multi_reset(struct redis_conn *conn)
@@ -49,16 +44,27 @@ void run_discard(struct command *c)
         return;
     }
     forget(m);
-    unwatch(m);
+    watch_forget(&m->watched);
     command_ok(c);
 }
 
 /* ---- waiting ---- */
 
+/* Returns the number of keys that a script declares, or 0 if that argument is invalid: EXEC then reports the error. */
+static uint32_t script_keys(const struct command *c)
+{
+    int64_t count;
+    bool valid = c->info->run == run_eval && word_integer(c->argv[2], &count) && count > 0 &&
+                 count <= (int64_t)c->argc - 3;
+    return valid ? (uint32_t)count : 0;
+}
+
 /* What it leaves behind is the same when it is done twice. */
 static bool can_repeat(const struct command *c)
 {
     void (*run)(struct command *) = c->info->run;
+    if (script_keys(c))
+        return strstr(c->info->flags, "readonly") != NULL;
     if (strstr(c->info->flags, "write") == NULL)
         return true;
     for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
@@ -68,11 +74,33 @@ static bool can_repeat(const struct command *c)
            run == run_flush || (run == run_expire && c->argc == 3);
 }
 
-/* Which keys it is about. */
+/* A key that the cluster would refuse is refused now, while the transaction has not changed anything. */
+static bool note_key(struct command *c, struct multi *m, struct bytes key)
+{
+    if (key.len == 0 || key.len > KV_KEY_MAX_BYTES) {
+        command_error(c, "UNSUPPORTED a key must have 1 to %u bytes, not %zu", KV_KEY_MAX_BYTES, key.len);
+        return false;
+    }
+    if (m->key.len == 0 && buf_set(&m->key, key) != KV_OK) {
+        command_error(c, "OVERLOADED out of memory");
+        return false;
+    }
+    m->several |= !bytes_eq(key, buf_bytes(&m->key));
+    return true;
+}
+
+/* Which keys it is about. False after an answer. */
 static bool note_keys(struct command *c, struct multi *m)
 {
-    if (m->key.len == 0 && command_key_end(c) && buf_set(&m->key, c->argv[c->info->first]) != KV_OK)
-        return false;
+    uint32_t declared = script_keys(c), end = declared ? 0 : command_key_end(c);
+    for (uint32_t i = 0; i < declared; i++) {
+        struct bytes key = c->argv[3 + i];
+        if (!command_place(c, &key) || !note_key(c, m, key))
+            return false;
+    }
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
+        if (!note_key(c, m, c->argv[i]))
+            return false;
     m->several |= !step_has(c, buf_bytes(&m->key));
     return true;
 }
@@ -93,7 +121,7 @@ bool multi_waits(struct command *c)
     if (!m->on || c->cell || run == run_multi || run == run_exec || run == run_discard || run == run_watch ||
         run == run_quit || run == run_reset)
         return false;
-    if (c->info->access == ACCESS_WALL) {
+    if (c->info->access == ACCESS_WALL && run != run_eval) {
         command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }
@@ -101,12 +129,10 @@ bool multi_waits(struct command *c)
         command_error(c, "OVERLOADED out of memory");
         return true;
     }
-    if (!command_place_keys(c) || !command_allowed(c))
+    if (!command_place_keys(c) || !command_allowed(c) || !note_keys(c, m))
         return true;
     m->depends |= !can_repeat(c);
-    if (!note_keys(c, m)) {
-        command_error(c, "OVERLOADED out of memory");
-    } else if (m->several && m->depends) {
+    if (m->several && m->depends) {
         command_error(
             c,
             "CROSSSLOT %s: atomic changes to several keys are not supported, because the keys are on "
@@ -123,55 +149,6 @@ bool multi_waits(struct command *c)
 
 /* ---- EXEC ---- */
 
-struct exec {
-    struct bytes commands;
-    uint32_t count;
-    bool watches;
-    struct kv_stamp stamp; /* that the key had when it was watched */
-};
-
-static void answer(struct command *c)
-{
-    struct reply *reply = command_reply(c);
-    reply_array(reply, ((const struct exec *)c->state)->count);
-    reply->failed |= buf_append(reply->to, buf_bytes(&c->scratch)) != KV_OK;
-    command_done(c);
-}
-
-static bool work_out(struct command *c, struct cell *cell, const struct modified *now)
-{
-    const struct exec *e = c->state;
-    struct bytes left = e->commands;
-    struct resp r = {0};
-    size_t used;
-    if (e->watches && (now->stamp.hlc != e->stamp.hlc || now->stamp.origin != e->stamp.origin)) {
-        reply_null_array(command_reply(c));
-        command_done(c);
-        return false;
-    }
-    buf_clear(&c->scratch);
-    while (left.len && resp_next(&r, left, SIZE_MAX, &used) == RESP_COMMAND) {
-        struct bytes *argv = arena_alloc(&c->arena, r.count * sizeof *argv);
-        if (!argv)
-            break;
-        for (uint32_t i = 0; i < r.count; i++)
-            argv[i] = resp_word(&r, left, i);
-        step_call(c, cell, argv, r.count, &c->scratch);
-        if (c->scratch.len > (size_t)c->gate->o->memory_mib << 20) {
-            resp_deinit(&r);
-            command_error(c, "OVERLOADED the replies exceed %u MiB; nothing was done",
-                          c->gate->o->memory_mib);
-            return false;
-        }
-        left = bytes_of(left.data + used, left.len - used);
-        resp_reset(&r);
-    }
-    resp_deinit(&r);
-    if (left.len)
-        command_error(c, "OVERLOADED out of memory; nothing was done");
-    return left.len == 0;
-}
-
 /* The commands are the next that the connection has to do, and their answers the members of this array. */
 static void let_go(struct command *c)
 {
@@ -180,14 +157,17 @@ static void let_go(struct command *c)
     c->members = conn->multi.count;
     conn->track.span += conn->track.span ? c->members : 0;
     conn->multi.on = false;
-    conn->multi.goes = true;
+    conn->multi.next = MULTI_RELEASE;
+    conn->multi.unstarted = c->members;
     command_done(c);
 }
 
 bool multi_goes(struct redis_conn *conn)
 {
     struct multi *m = &conn->multi;
-    if (!m->goes)
+    if (m->next == MULTI_FORGET)
+        multi_deinit(m);
+    if (m->next != MULTI_RELEASE)
         return true;
     if (buf_append(&m->commands, conn->rest) != KV_OK)
         return false;
@@ -200,70 +180,40 @@ bool multi_goes(struct redis_conn *conn)
     return true;
 }
 
+/* The queue and the watch stay until EXEC has ended. No other command of the connection begins before that. */
+static void run_as_step(struct command *c, struct bytes key)
+{
+    struct multi *m = &c->conn->multi;
+    m->on = false;
+    m->next = MULTI_FORGET;
+    if (command_keep(c))
+        step_run(c, key);
+}
+
+static void abort_exec(struct command *c, const char *error)
+{
+    multi_deinit(&c->conn->multi);
+    command_error(c, "%s", error);
+}
+
 void run_exec(struct command *c)
 {
     struct multi *m = &c->conn->multi;
-    bool watches = m->watched.len > 0,
-         elsewhere = m->several || !bytes_eq(buf_bytes(&m->key), buf_bytes(&m->watched));
-    struct exec *e;
-    if (!m->on) {
+    bool watches = m->watched.state != WATCH_OFF;
+    struct bytes key = buf_bytes(watches ? &m->watched.key : &m->key);
+    if (c->cell)
+        exec_on_cell(c);
+    else if (!m->on)
         command_error(c, "ERR EXEC without MULTI");
-    } else if (m->broken) {
-        command_error(c, "EXECABORT Transaction discarded because of previous errors.");
-    } else if (watches && m->count && elsewhere) {
-        command_error(
-            c, "EXECABORT after WATCH, the transaction may use only the watched key; nothing was done");
-    } else if (m->several || m->key.len == 0) {
+    else if (m->broken)
+        abort_exec(c, "EXECABORT Transaction discarded because of previous errors.");
+    else if (m->watched.state == WATCH_FAILED)
+        abort_exec(c, "EXECABORT a WATCH before this transaction has failed; nothing was done");
+    else if (watches && (m->several || (m->key.len && !bytes_eq(buf_bytes(&m->key), key))))
+        abort_exec(c,
+                   "EXECABORT after WATCH, the transaction may use only the watched key; nothing was done");
+    else if (m->several || key.len == 0)
         let_go(c);
-        unwatch(m);
-        return;
-    } else if ((e = command_state(c, sizeof *e)) != NULL) {
-        struct bytes key = arena_copy(&c->arena, buf_bytes(&m->key));
-        *e = (struct exec){arena_copy(&c->arena, buf_bytes(&m->commands)), m->count, watches, m->stamp};
-        if (key.data && e->commands.data)
-            step_run(c, key, work_out, answer);
-        else
-            command_error(c, "OVERLOADED out of memory; nothing was done");
-    }
-    forget(m);
-    unwatch(m);
-}
-
-/* ---- WATCH ---- */
-
-static void on_watched(const struct kv_result *r, void *arg)
-{
-    struct command *c = arg;
-    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
-        unwatch(&c->conn->multi);
-        command_fail(c, r);
-        return;
-    }
-    c->conn->multi.stamp = r->status == KV_OK ? r->stamp : (struct kv_stamp){0};
-    command_ok(c);
-}
-
-void run_watch(struct command *c)
-{
-    static const struct kv_update read = {.what = KV_READ};
-    struct multi *m = &c->conn->multi;
-    int rc;
-    if (m->on)
-        command_error(c, "ERR WATCH inside MULTI is not allowed");
-    else if (c->argc > 2 || (m->watched.len && !bytes_eq(buf_bytes(&m->watched), c->argv[1])))
-        command_error(c, "CROSSSLOT WATCH supports only one key, which the following transaction may change");
-    else if (m->watched.len)
-        command_ok(c);
-    else if (buf_set(&m->watched, c->argv[1]) != KV_OK)
-        command_error(c, "OVERLOADED out of memory");
-    else if ((rc = command_update(c, c->argv[1], &read, on_watched, c)) != KV_OK) {
-        unwatch(m);
-        command_sent(c, rc);
-    }
-}
-
-void run_unwatch(struct command *c)
-{
-    unwatch(&c->conn->multi);
-    command_ok(c);
+    else
+        run_as_step(c, key);
 }

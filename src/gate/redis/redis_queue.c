@@ -9,7 +9,12 @@
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
 
-#define SPARE_MAX 1024u
+#define SPARE_MAX        1024u
+#define TURN_US          1000u /* For one connection, in one iteration of the loop. */
+#define VALUES_PER_REPLY (CHARGED_MAX_BYTES / REDIS_OUTPUT_BYTES) /* Scales a written value to the window. */
+#define ARENA_MIN_BYTES  4096u /* An arena that is in use has at least this much memory. */
+#define CHARGED_MAX_BYTES \
+    (16u << 20) /* While a connection's commands hold this much, its next command waits. */
 
 /* ---- commands ---- */
 
@@ -34,6 +39,7 @@ static void release(struct command *c)
     struct redis *redis = c->conn->redis;
     list_remove(&c->link);
     c->conn->command_count--;
+    charge_clear(&c->charge);
     arena_deinit(&c->arena);
     buf_deinit(&c->own);
     buf_deinit(&c->scratch);
@@ -49,7 +55,7 @@ struct reply *command_reply(struct command *c)
 {
     bool first = c->conn->commands.next == &c->link && !c->conn->closed;
     c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
-                              .resp3 = c->conn->resp3 && !(c->cell && c->cell->resp2)};
+                              .resp3 = c->cell && c->cell->script ? !c->cell->resp2 : c->conn->resp3};
     c->reply_from = c->reply.to->len;
     return &c->reply;
 }
@@ -80,6 +86,12 @@ void *command_state(struct command *c, size_t size)
     return c->state;
 }
 
+bool command_charge(struct command *c, size_t extra_bytes)
+{
+    size_t arena_bytes = c->arena.used_bytes ? c->arena.used_bytes + ARENA_MIN_BYTES : 0;
+    return charge_set(&c->charge, c->conn, sizeof *c + arena_bytes + c->scratch.cap + extra_bytes);
+}
+
 /* A client that asks for many large values at once gets them a few at a time. */
 static void adjust_window(struct redis_conn *conn, size_t answer_bytes)
 {
@@ -97,12 +109,18 @@ void command_done(struct command *c)
     KV_ASSERT(!c->done);
     c->done = true;
     if (c->cell) {
-        conn->closed |= c->reply.failed;
+        if (c->resume)
+            task_defer(&conn->redis->tasks, c->resume);
         return;
     }
+    line_leave(c);
     if (c->waiter)
         wait_over(c);
-    adjust_window(conn, c->reply.to->len - c->reply_from);
+    size_t reply_bytes = c->reply.to->len - c->reply_from, value_bytes = c->scratch.len / VALUES_PER_REPLY;
+    adjust_window(conn, reply_bytes > value_bytes ? reply_bytes : value_bytes);
+    buf_deinit(&c->scratch);
+    if (c->charge.bytes)
+        (void)command_charge(c, 0);
     conn->held_bytes += c->own.cap;
     conn->closed |= c->reply.failed; /* an answer is cut short: no other can follow it */
     if (conn->closed || !redis_count_bytes(conn)) {
@@ -235,15 +253,42 @@ static bool may_pass(const struct command *earlier, enum access access, uint64_t
            (access == earlier->access && (access == ACCESS_READ || access == ACCESS_PUT));
 }
 
-static bool may_begin(const struct redis_conn *conn, enum access access, uint64_t key_hash)
+/* While memory is short, a connection has one command at a time. */
+static bool has_room(const struct redis_conn *conn)
 {
-    if (conn->command_count >= conn->window ||
-        stream_queued(&conn->stream) + conn->held_bytes >= REDIS_OUTPUT_BYTES)
-        return false;
-    list_each (it, &conn->commands)
-        if (!may_pass(container_of(it, struct command, link), access, key_hash))
-            return false;
-    return true;
+    const struct gate *g = conn->gate;
+    bool crowded =
+        conn->turn.charged_bytes >= CHARGED_MAX_BYTES || g->waiting_bytes > (size_t)g->o->memory_mib << 20;
+    return conn->command_count < conn->window && !(crowded && conn->command_count) &&
+           stream_queued(&conn->stream) + conn->held_bytes < REDIS_OUTPUT_BYTES;
+}
+
+enum start {
+    START_LATER,
+    START_NOW,
+    START_IN_LINE, /* Behind the connection's earlier commands on the key, with which it may share a round. */
+};
+
+/* A key's line keeps the order, so a command need not wait for commands that are in the line. A change that has had to wait
+ * for its key goes into the line too, which lets the rest of the pipeline follow it. */
+static enum start when_to_start(struct redis_conn *conn, enum access access, uint64_t key_hash)
+{
+    enum start start = conn->turn.waited_for_key && access == ACCESS_CHANGE ? START_IN_LINE : START_NOW;
+    if (!has_room(conn))
+        return START_LATER;
+    list_each (it, &conn->commands) {
+        const struct command *earlier = container_of(it, struct command, link);
+        if (may_pass(earlier, access, key_hash))
+            continue;
+        if (earlier->access >= ACCESS_ALL || (access != ACCESS_CHANGE && access != ACCESS_READ))
+            return START_LATER;
+        if (!earlier->place.line) {
+            conn->turn.waited_for_key = true;
+            return START_LATER;
+        }
+        start = START_IN_LINE;
+    }
+    return start;
 }
 
 static void drop(struct redis_conn *conn, size_t used)
@@ -298,7 +343,8 @@ static bool begin(struct redis_conn *conn)
     enum access access = access_of(conn, info);
     bool has_key = info && info->first && conn->resp.count > (uint32_t)info->first;
     uint64_t hash = has_key ? hash64(conn->argv[info->first]) : 0;
-    if (!may_begin(conn, access, hash))
+    enum start start = when_to_start(conn, access, hash);
+    if (start == START_LATER)
         return false;
     struct command *c = make_command(conn);
     if (!c) {
@@ -310,8 +356,13 @@ static bool begin(struct redis_conn *conn)
     c->key_hash = hash;
     c->argv = conn->argv;
     c->argc = conn->resp.count;
+    c->follows = start == START_IN_LINE && has_key;
     conn->last = info;
+    conn->turn.waited_for_key = false;
+    conn->multi.unstarted -= conn->multi.unstarted > 0;
     run_command(c);
+    if (!c->done) /* libkv may hold a copy of the arguments. */
+        (void)command_charge(c, conn->taken);
     drop(conn, conn->taken);
     resp_reset(&conn->resp);
     return true;
@@ -343,7 +394,7 @@ static bool go_on(struct redis_conn *conn)
 {
     size_t used, limit = (size_t)conn->gate->o->request_max_mib << 20;
     char detail[80];
-    if (conn->closing || conn->closed || conn->redis->stopping)
+    if (conn->closed || ((conn->closing || conn->redis->stopping) && !conn->multi.unstarted))
         return false;
     if (conn->taken)
         return begin(conn);
@@ -384,16 +435,44 @@ static bool go_on(struct redis_conn *conn)
     return true;
 }
 
+static void resume(struct task *task)
+{
+    struct redis_conn *conn = container_of(task, struct redis_conn, turn.task);
+    conn->turn.used_us = 0;
+    redis_advance(conn);
+}
+
+/* Begins commands until the connection has to wait or has used up its time. */
+static void take_turn(struct redis_conn *conn)
+{
+    struct conn_turn *turn = &conn->turn;
+    if (turn->loop_ms != uv_now(conn->gate->loop)) {
+        turn->loop_ms = uv_now(conn->gate->loop);
+        turn->used_us = 0;
+    }
+    for (uint64_t since_us = uv_hrtime() / 1000; go_on(conn);) {
+        send_answers(conn);
+        uint64_t now_us = uv_hrtime() / 1000;
+        turn->used_us += now_us - since_us;
+        since_us = now_us;
+        if (turn->used_us >= TURN_US) {
+            turn->task.run = resume;
+            task_defer(&conn->redis->tasks, &turn->task);
+            return;
+        }
+    }
+}
+
 void redis_advance(struct redis_conn *conn)
 {
     if (conn->turning)
         return;
     conn->turning = true;
-    do
-        send_answers(conn);
-    while (go_on(conn));
     send_answers(conn);
-    conn->waits = conn->taken || is_asked_who(conn);
+    if (!list_linked(&conn->turn.task.link))
+        take_turn(conn);
+    send_answers(conn);
+    conn->waits = conn->taken || is_asked_who(conn) || list_linked(&conn->turn.task.link);
     conn->turning = false;
     redis_touch(conn);
 }

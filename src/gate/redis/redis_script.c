@@ -109,12 +109,6 @@ void run_script(struct command *c)
 
 /* ---- EVAL ---- */
 
-struct eval {
-    struct script script;
-    struct cell *cell;
-    struct command *command;
-};
-
 static bool reads_only(const struct command *c)
 {
     return strstr(c->info->name, "_ro") != NULL;
@@ -122,38 +116,13 @@ static bool reads_only(const struct command *c)
 
 static void call(void *arg, struct bytes *words, uint32_t count, struct buf *answer)
 {
-    struct eval *e = arg;
+    struct command *c = arg;
     const struct command_info *info = command_find(words[0]);
-    if (info && strstr(info->flags, "write") && reads_only(e->command)) {
-        struct reply reply = {.to = answer};
+    struct reply reply = {.to = answer};
+    if (info && strstr(info->flags, "write") && reads_only(c))
         reply_error(&reply, "ERR Write commands are not allowed from read-only scripts.");
-    } else {
-        step_call(e->command, e->cell, words, count, answer);
-    }
-}
-
-/* What a script has done before it fails is not done. */
-static bool work_out(struct command *c, struct cell *cell, const struct modified *now)
-{
-    struct eval *e = c->state;
-    struct reply reply = {.to = &c->scratch, .resp3 = c->conn->resp3};
-    (void)now;
-    e->cell = cell;
-    e->command = c;
-    e->script.arg = e;
-    cell->resp2 = true;
-    buf_clear(&c->scratch);
-    if (!script_run(&e->script, &reply))
-        cell->changed = false;
-    return true;
-}
-
-static void answer(struct command *c)
-{
-    struct reply *reply = command_reply(c);
-    reply->failed |= buf_append(reply->to, buf_bytes(&c->scratch)) != KV_OK;
-    c->failed = c->scratch.len && c->scratch.data[0] == '-';
-    command_done(c);
+    else if (!step_call(c, words, count, false, answer))
+        reply_error(&reply, "%s", step_cell_of(c->cell)->refusal);
 }
 
 /* The words behind the script: how many keys, the keys, the arguments. False after an answer. */
@@ -189,21 +158,21 @@ void run_eval(struct command *c)
     if (!command_keep(c))
         return;
     k = by_digest ? find(redis, c->argv[1]) : learn(redis, c->argv[1]);
-    struct eval *e = k ? command_state(c, sizeof *e) : NULL;
+    struct script script = {.call = call, .arg = c};
     if (!k)
         command_error(c, by_digest ? "NOSCRIPT No matching script. Please use EVAL."
                                    : "OVERLOADED out of memory");
-    if (!e || !take_keys(c, &e->script))
+    if (!k || !take_keys(c, &script))
         return;
-    struct bytes key = e->script.key_count ? e->script.keys[0] : (struct bytes){NULL, 0};
-    e->script.source = arena_copy(&c->arena, bytes_of(k->source, k->len)); /* SCRIPT FLUSH may come */
-    e->script.digest = arena_copy(&c->arena, bytes_of(k->hex, HEX_BYTES));
-    e->script.call = call;
-    if (!key.data) {
-        struct cell none = {.arena = &c->arena};
-        (void)work_out(c, &none, NULL);
-        answer(c);
-    } else if (command_place(c, &key)) {
-        step_run(c, key, work_out, answer);
+    struct bytes key = script.key_count ? script.keys[0] : (struct bytes){NULL, 0};
+    if (!c->cell) {
+        if (!key.data || command_place(c, &key))
+            step_run(c, key);
+        return;
     }
+    script.source = bytes_of(k->source, k->len);
+    script.digest = bytes_of(k->hex, HEX_BYTES);
+    if (!script_run(&script, command_reply(c)))
+        cell_rollback(c->cell);
+    command_done(c);
 }

@@ -1,5 +1,6 @@
-/* What commands ask of the cluster; and several commands on one key as one step: they are worked out on a copy of its
- * value, which is written if nothing came in between. If something did, they are done once more on what is there now. */
+/* What commands ask of the cluster, or of their cell; and parts, which are commands that run on a cell (step.h). */
+#include <stdio.h>
+
 #include "base/assert.h"
 #include "gate/redis/cell.h"
 #include "gate/redis/redis.h"
@@ -81,59 +82,17 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
     return own_sent(own, kv_put(c->gate->kv, key.data, key.len, value.data, value.len, &request, done, arg));
 }
 
-/* ---- a step ---- */
-
-struct key_step {
-    step_fn work;
-    void (*end)(struct command *c);
-    void *state; /* of the command */
-    struct cell cell;
-};
-
-/* Runs the commands, and says what is to be written. */
-static bool work_out(struct command *c, const struct modified *now, struct kv_update *to)
-{
-    struct key_step *s = c->state;
-    s->cell = (struct cell){.arena = &c->arena,
-                            .key = c->argv[1],
-                            .there = now->there,
-                            .value = now->value,
-                            .ttl_ms = now->ttl_ms,
-                            .until = c->until,
-                            .same_ttl = true};
-    c->state = s->state;
-    track_ends(c, s->cell.key, now->ttl_ms);
-    if (!s->work(c, &s->cell, now))
-        return false; /* the command has ended, and `s` may be gone with it */
-    if (!s->cell.changed || !(now->there || s->cell.there)) {
-        if (!now->known)
-            s->end(c);
-        *to = (struct kv_update){.what = KV_READ};
-        return now->known;
-    }
-    c->state = s;
-    c->until = s->cell.until && !s->cell.same_ttl;
-    *to = (struct kv_update){.what = s->cell.there ? KV_SET : KV_REMOVE,
-                             .value = s->cell.value.data,
-                             .value_len = s->cell.value.len,
-                             .ttl_ms = s->cell.same_ttl ? KV_TTL_KEEP : s->cell.ttl_ms};
-    return true;
-}
-
-static void end(struct command *c)
-{
-    struct key_step *s = c->state;
-    c->state = s->state;
-    s->end(c);
-}
+/* ---- parts ---- */
 
 /* Others ask more than one key's copies, or change the connection. */
 bool step_has(const struct command *c, struct bytes key)
 {
-    static void (*const NOT[])(struct command *) = {run_select,  run_where,  run_info,   run_bitop,
-                                                    run_quit,    run_reset,  run_multi,  run_watch,
-                                                    run_discard, run_script, run_unwatch};
+    static void (*const NOT[])(struct command *) = {run_select,  run_where, run_info,  run_bitop,
+                                                    run_quit,    run_reset, run_multi, run_watch,
+                                                    run_discard, run_script};
     uint32_t end = command_key_end(c);
+    if (c->info->run == run_eval || c->info->run == run_unwatch)
+        return !(c->cell && c->cell->script);
     if (c->info->access == ACCESS_WALL || (end == 0 && c->info->access >= ACCESS_ALL))
         return false;
     for (size_t i = 0; i < sizeof NOT / sizeof *NOT; i++)
@@ -145,61 +104,94 @@ bool step_has(const struct command *c, struct bytes key)
     return true;
 }
 
-void step_run(struct command *c, struct bytes key, step_fn work, void (*then)(struct command *c))
+void step_run(struct command *c, struct bytes key)
 {
-    if (!track_reads_key(c, key))
-        return;
-    void *state = c->state;
-    struct bytes *argv = arena_alloc(&c->arena, 2 * sizeof *argv);
-    struct key_step *s = argv ? command_state(c, sizeof *s) : NULL;
-    if (!argv)
-        command_error(c, "OVERLOADED out of memory");
-    if (!s)
-        return;
-    *s = (struct key_step){.work = work, .end = then, .state = state};
-    argv[0] = c->argv[0];
-    argv[1] = key;
-    c->words = c->argv;
-    c->word_count = c->argc;
-    c->argv = argv;
-    c->argc = 2;
-    modify_run(c, work_out, end);
+    if (!key.data || track_reads_key(c, key))
+        (void)line_enter(c, key, TURN_STEP, c->info->run != run_exec);
 }
 
-static void do_part(struct command *one, void (*run)(struct command *c), struct buf *answers)
+void part_init(struct command *part, const struct command *c, struct cell *cell, struct bytes *argv,
+               uint32_t argc)
 {
-    arena_init(&one->arena, COMMAND_ARENA_BYTES);
-    run(one);
-    KV_ASSERT(one->done); /* which all are that step_has lets in */
-    if (one->reply.failed || buf_append(answers, buf_bytes(&one->own)) != KV_OK)
-        one->conn->closed = true;
-    arena_deinit(&one->arena);
-    buf_deinit(&one->own);
-    buf_deinit(&one->scratch);
+    *part = (struct command){.conn = c->conn,
+                             .gate = c->gate,
+                             .database = c->database,
+                             .info = argv == c->argv ? c->info : command_find(argv[0]),
+                             .argv = argv,
+                             .argc = argc,
+                             .cell = cell,
+                             .begun_us = c->begun_us};
+    arena_init(&part->arena, COMMAND_ARENA_BYTES);
 }
 
-void step_call(struct command *c, struct cell *cell, struct bytes *argv, uint32_t argc, struct buf *answers)
+bool part_run(struct command *part, void (*run)(struct command *c), struct task *resume)
 {
-    struct command one = {.conn = c->conn,
-                          .gate = c->gate,
-                          .database = c->database,
-                          .info = command_find(argv[0]),
-                          .argv = argv,
-                          .argc = argc,
-                          .cell = cell,
-                          .begun_us = c->begun_us};
-    do_part(&one, run_command, answers);
+    run(part);
+    part->resume = resume;
+    return part->done;
 }
 
-void step_again(struct command *c, struct cell *cell, struct buf *answers)
+bool step_move_reply(struct buf *to, struct buf *from)
 {
-    struct command one = {.conn = c->conn,
-                          .gate = c->gate,
-                          .database = c->database,
-                          .info = c->info,
-                          .argv = c->words ? c->words : c->argv,
-                          .argc = c->words ? c->word_count : c->argc,
-                          .cell = cell,
-                          .begun_us = c->begun_us};
-    do_part(&one, c->info->run, answers);
+    bool moved = true;
+    if (to->len == 0 && from->cap > to->cap) {
+        struct buf empty = *to;
+        *to = *from;
+        *from = empty;
+    } else {
+        moved = buf_append(to, buf_bytes(from)) == KV_OK;
+    }
+    buf_deinit(from);
+    return moved;
+}
+
+/* The first refusal counts. */
+static void refuse(struct step_cell *step, struct bytes text)
+{
+    if (!step->refusal[0])
+        (void)snprintf(step->refusal, sizeof step->refusal, "%.*s", (int)text.len, (const char *)text.data);
+}
+
+static bool is_refusal(struct bytes reply)
+{
+    return bytes_starts_with(reply, bytes_str("-OVERLOADED ")) ||
+           bytes_starts_with(reply, bytes_str("-UNSUPPORTED ")) ||
+           bytes_starts_with(reply, bytes_str("-CROSSSLOT "));
+}
+
+bool part_finish(struct command *part, struct buf *answers)
+{
+    struct step_cell *step = step_cell_of(part->cell);
+    struct bytes reply = buf_bytes(&part->own);
+    KV_ASSERT(part->done);
+    charge_clear(&part->charge);
+    if (part->reply.failed)
+        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
+    else if (is_refusal(reply))
+        refuse(step, bytes_of(reply.data + 1, reply.len - 3)); /* Without the dash and the end of the line. */
+    if (!step->refusal[0])
+        cell_compact(part->cell);
+    if (!charge_set(&step->charge, step->charge.conn, cell_bytes(part->cell)))
+        refuse(step, bytes_str("OVERLOADED the gateway has reached its --memory limit; nothing was changed"));
+    if (!step->refusal[0] && !step_move_reply(answers, &part->own))
+        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
+    arena_deinit(&part->arena);
+    buf_deinit(&part->own);
+    buf_deinit(&part->scratch);
+    part->done = false;
+    return !step->refusal[0];
+}
+
+bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer)
+{
+    struct cell *cell = c->cell;
+    struct command part;
+    if (step_cell_of(cell)->refusal[0])
+        return false;
+    cell->script = true;
+    cell->resp2 = !resp3;
+    part_init(&part, c, cell, argv, argc);
+    run_command(&part); /* step_has admits only commands that end at once. */
+    cell->script = cell->resp2 = false;
+    return part_finish(&part, answer);
 }

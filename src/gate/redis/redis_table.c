@@ -256,7 +256,7 @@ const struct command_info *command_table(uint32_t *count)
 /* A part of a step keeps to its key, and a script does not wait. */
 static bool may_join(struct command *c)
 {
-    bool script = c->cell && c->cell->resp2;
+    bool script = c->cell && c->cell->script;
     if (script && strstr(c->info->flags, "blocking"))
         command_error(c, "ERR This Redis command is not allowed from script");
     else if (c->cell && !step_has(c, c->cell->key) && command_key_end(c))
@@ -294,7 +294,7 @@ void run_command(struct command *c)
         command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
                          "lists and sets");
     else if (!notify_refuses(c) && !multi_waits(c) && command_place_keys(c) && command_allowed(c) &&
-             may_join(c) && track_reads(c))
+             may_join(c) && track_reads(c) && !line_follows(c))
         info->run(c);
     if (info)
         track_passed(c);

@@ -11,6 +11,7 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
 {
     size_t own = c->info->first == 1 ? database_prefix(c->database).len : 0;
     arena_init(arena, WORK_BYTES);
+    reply->limit = reply->to->len + TYPE_ANSWER_MAX_BYTES;
     return (struct type_call){.name = c->info->name,
                               .words = c->argv,
                               .count = c->argc,
@@ -21,16 +22,52 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
                               .items = {.arena = arena}};
 }
 
+/* Replaces what was written from `from` on by an error, if the command has exceeded a limit. `rc` is of its items. */
+static bool check_limits(struct type_call *t, size_t from, int rc)
+{
+    struct reply *reply = t->reply;
+    if (rc == KV_OK && !reply->failed)
+        return true;
+    reply->to->len = from;
+    reply->failed = false;
+    if (rc == KV_E_TOO_LARGE)
+        reply_error(reply, "OVERLOADED a %s is limited to %u MiB; nothing was changed",
+                    collection_name(t->items.kind), COLLECTION_MAX_BYTES >> 20);
+    else if (rc == KV_OK)
+        reply_error(reply, "OVERLOADED the reply would be too large");
+    else
+        reply_error(reply, "OVERLOADED out of memory; nothing was changed");
+    return false;
+}
+
 /* The command is answered; `from`: where in the reply. */
 static void end_read(struct command *c, struct type_call *t, size_t from)
 {
-    if (t->items.failed) {
-        t->reply->to->len = from;
-        reply_error(t->reply, "OVERLOADED out of memory");
-    }
+    (void)check_limits(t, from, items_status(&t->items));
     c->failed = t->reply->to->len > from && t->reply->to->data[from] == '-';
     arena_deinit(t->items.arena);
     command_done(c);
+}
+
+/* A part works on the cell's decoded items, so its cost does not depend on the size of the collection. */
+static void run_on_cell(struct command *c)
+{
+    struct arena unused;
+    struct type_call t = make_call(c, command_reply(c), &unused);
+    t.value = (struct type_value){c->cell->now.there, c->cell->now.value};
+    t.items = cell_items(c->cell);
+    type_find(c->info->name)(&t);
+    (void)check_limits(&t, c->reply_from, cell_keep_items(c->cell, &t.items, t.changed));
+    command_done(c);
+}
+
+/* For the few commands that need a cell's collection in its stored form. False after an answer. */
+static bool encode_cell(struct command *c)
+{
+    if (!c->cell || cell_encode(c->cell) == KV_OK)
+        return true;
+    command_error(c, "OVERLOADED out of memory");
+    return false;
 }
 
 /* ---- reading ---- */
@@ -52,7 +89,9 @@ static void on_read(const struct kv_result *r, void *arg)
 
 void run_type_read(struct command *c)
 {
-    if (command_keep(c))
+    if (c->cell)
+        run_on_cell(c);
+    else if (command_keep(c))
         command_sent(c, command_get(c, c->argv[1], on_read, c));
 }
 
@@ -71,7 +110,7 @@ void run_type_several(struct command *c)
     uint32_t first = (uint32_t)c->info->first, end = command_key_end(c);
     if (end == 0)
         on_all(c, NULL); /* which says what is wrong with their number */
-    else if (command_keep(c))
+    else if (encode_cell(c) && command_keep(c))
         command_get_all(c, c->argv + first, end - first, SIZE_MAX, on_all);
 }
 
@@ -95,7 +134,7 @@ static void answer(struct command *c)
 static int take_items(struct command *c, struct type_call *t, struct kv_update *to)
 {
     size_t from = c->scratch.len;
-    if (t->items.live == 0 && !t->items.failed) {
+    if (t->items.count == 0 && !t->items.failed) {
         *to = (struct kv_update){.what = KV_REMOVE};
         return KV_OK;
     }
@@ -114,35 +153,30 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
         return false;
     }
     struct changing *s = c->state;
-    struct reply reply = {.to = &c->scratch, .resp3 = c->conn->resp3 && !(c->cell && c->cell->resp2)};
+    struct reply reply = {.to = &c->scratch, .resp3 = c->conn->resp3};
     struct arena arena;
     struct type_call t = make_call(c, &reply, &arena);
     t.value = (struct type_value){now->there, now->value};
     buf_clear(&c->scratch);
     type_find(c->info->name)(&t);
     s->answer_len = c->scratch.len;
-    int rc = t.changed ? take_items(c, &t, to) : KV_OK;
-    bool failed = rc != KV_OK || reply.failed || t.items.failed;
+    bool changed =
+        check_limits(&t, 0, t.changed ? take_items(c, &t, to) : items_status(&t.items)) && t.changed;
     arena_deinit(&arena);
-    if (now->known && (failed || !t.changed)) {
-        *to = (struct kv_update){.what = KV_READ};
+    if (changed)
         return true;
-    }
-    if (rc == KV_E_TOO_LARGE)
-        command_error(c, "OVERLOADED a %s is limited to %u MiB; nothing was changed",
-                      collection_name(t.items.kind), COLLECTION_MAX_BYTES >> 20);
-    else if (failed)
-        command_error(c, "OVERLOADED out of memory; nothing was changed");
-    else if (t.changed)
-        return true;
-    else
+    s->answer_len = c->scratch.len;
+    *to = (struct kv_update){.what = KV_READ};
+    if (!now->known)
         answer(c);
-    return false;
+    return now->known;
 }
 
 void run_type_change(struct command *c)
 {
-    if (command_state(c, sizeof(struct changing)))
+    if (c->cell)
+        run_on_cell(c);
+    else if (command_state(c, sizeof(struct changing)))
         modify_run(c, work_out, answer);
 }
 
@@ -182,6 +216,8 @@ static void on_object(const struct kv_result *r, void *arg)
 
 void run_object(struct command *c)
 {
+    if (!encode_cell(c))
+        return;
     if (c->argc == 3 && word_is(c->argv[1], "encoding"))
         command_sent(c, command_get(c, c->argv[2], on_object, c));
     else

@@ -139,6 +139,7 @@ static bool begin_to_wait(struct waiter *w)
 void wait_for_more(struct command *c)
 {
     struct waiter *w = c->waiter;
+    line_leave(c);
     w->looks = false;
     if (w->at + 1 < w->count) {
         w->at++;

@@ -10,7 +10,8 @@
 
 static void put(struct reply *r, struct bytes bytes)
 {
-    r->failed |= buf_append(r->to, bytes) != KV_OK;
+    r->failed =
+        r->failed || (r->limit && r->to->len + bytes.len > r->limit) || buf_append(r->to, bytes) != KV_OK;
 }
 
 /* "$5\r\n" */

@@ -7,7 +7,8 @@
 struct reply {
     struct buf *to;
     bool resp3;
-    bool failed; /* out of memory: what is there makes no sense any more */
+    size_t limit; /* The reply fails if `to` would grow beyond this; 0: no limit. */
+    bool failed;  /* out of memory: what is there makes no sense any more */
 };
 
 void reply_simple(struct reply *r, const char *text); /* one line: OK */

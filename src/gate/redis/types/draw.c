@@ -1,6 +1,7 @@
 /* HRANDFIELD, SRANDMEMBER, ZRANDMEMBER: one member, so many different ones, or with a negative count so many of which some
  * may be the same. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
@@ -61,7 +62,7 @@ static void draw_any(struct type_call *t, const struct draw *d)
     }
     begin(t, d, count);
     for (uint64_t i = 0; i < count && t->reply->to->len < TYPE_ANSWER_MAX_BYTES; i++)
-        say(t, d, &t->items.at[prng_below(t->random, t->items.count)]);
+        say(t, d, items_at(&t->items, (uint32_t)prng_below(t->random, t->items.count)));
     if (t->reply->to->len >= TYPE_ANSWER_MAX_BYTES) {
         t->reply->to->len = from;
         reply_error(t->reply, "OVERLOADED the reply would exceed %u MiB; ask for fewer members",
@@ -69,28 +70,34 @@ static void draw_any(struct type_call *t, const struct draw *d)
     }
 }
 
+/* A partial Fisher-Yates shuffle of the places. A slot holds its distance from the identity, so calloc initialises it. */
+static void draw_distinct(struct type_call *t, const struct draw *d)
+{
+    uint32_t all = t->items.count, count = d->count < all ? (uint32_t)d->count : all;
+    uint32_t *moved = calloc((size_t)all + 1, sizeof *moved);
+    t->items.failed |= !moved;
+    begin(t, d, count);
+    for (uint32_t i = 0; moved && i < count; i++) {
+        uint32_t slot = i + (uint32_t)prng_below(t->random, all - i);
+        say(t, d, items_at(&t->items, slot ^ moved[slot]));
+        moved[slot] = i ^ moved[i] ^ slot;
+    }
+    free(moved);
+}
+
 void type_draw(struct type_call *t)
 {
     struct draw d = {0};
     if (!parse(t, &d) || !type_open(t, type_kind(t)))
         return;
-    struct collection_item *at = t->items.at;
     uint32_t all = t->items.count;
     if (!d.several && all == 0) {
         reply_null(t->reply);
     } else if (!d.several) {
-        say(t, &d, &at[prng_below(t->random, all)]);
+        say(t, &d, items_at(&t->items, (uint32_t)prng_below(t->random, all)));
     } else if (d.count < 0) {
         draw_any(t, &d);
     } else {
-        uint32_t count = d.count < all ? (uint32_t)d.count : all;
-        begin(t, &d, count);
-        for (uint32_t i = 0; i < count; i++) {
-            uint64_t place = i + prng_below(t->random, all - i);
-            struct collection_item drawn = at[place];
-            at[place] = at[i];
-            at[i] = drawn;
-            say(t, &d, &drawn);
-        }
+        draw_distinct(t, &d);
     }
 }

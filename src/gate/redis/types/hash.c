@@ -1,16 +1,13 @@
 /* Hashes. */
 #include <math.h>
+#include <stdio.h>
 
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
 static void put(struct type_call *t, struct bytes name, struct bytes value)
 {
-    struct collection_item *there = items_find(&t->items, name);
-    if (there)
-        there->value = value;
-    else
-        items_add(&t->items, (struct collection_item){.name = name, .value = value});
+    items_put(&t->items, (struct collection_item){.name = name, .value = value});
     t->changed = true;
 }
 
@@ -22,13 +19,13 @@ void type_hset(struct type_call *t)
     }
     if (!type_open(t, COLLECTION_HASH))
         return;
-    uint32_t before = t->items.live;
+    uint32_t before = t->items.count;
     for (uint32_t i = 2; i < t->count; i += 2)
         put(t, t->words[i], t->words[i + 1]);
     if (t->name[1] == 'm')
         reply_simple(t->reply, "OK");
     else
-        reply_integer(t->reply, t->items.live - before);
+        reply_integer(t->reply, t->items.count - before);
 }
 
 void type_hsetnx(struct type_call *t)
@@ -82,24 +79,16 @@ void type_hgetall(struct type_call *t)
         reply_array(t->reply, t->items.count);
     for (uint32_t i = 0; i < t->items.count; i++) {
         if (names)
-            reply_bytes(t->reply, t->items.at[i].name);
+            reply_bytes(t->reply, items_at(&t->items, i)->name);
         if (values)
-            reply_bytes(t->reply, t->items.at[i].value);
+            reply_bytes(t->reply, items_at(&t->items, i)->value);
     }
-}
-
-/* A text that lives as long as the items. */
-static bool keep(struct type_call *t, struct bytes text, struct bytes *out)
-{
-    *out = arena_copy(t->items.arena, text);
-    t->items.failed |= !out->data;
-    return out->data != NULL;
 }
 
 void type_hincrby(struct type_call *t)
 {
     int64_t more, sum = 0;
-    struct bytes text;
+    char digits[24];
     if (!type_number(t, 3, &more) || !type_open(t, COLLECTION_HASH))
         return;
     const struct collection_item *there = items_find(&t->items, t->words[2]);
@@ -107,8 +96,9 @@ void type_hincrby(struct type_call *t)
         reply_error(t->reply, "ERR hash value is not an integer");
     } else if (__builtin_add_overflow(sum, more, &sum)) {
         reply_error(t->reply, "ERR increment or decrement would overflow");
-    } else if (keep(t, bytes_str(arena_printf(t->items.arena, "%lld", (long long)sum)), &text)) {
-        put(t, t->words[2], text);
+    } else {
+        (void)snprintf(digits, sizeof digits, "%lld", (long long)sum);
+        put(t, t->words[2], bytes_str(digits));
         reply_integer(t->reply, sum);
     }
 }
@@ -117,7 +107,6 @@ void type_hincrbyfloat(struct type_call *t)
 {
     long double more, sum = 0;
     char digits[WORD_FRACTION_BYTES];
-    struct bytes text;
     if (!word_fraction(t->words[3], &more)) {
         reply_error(t->reply, "ERR value is not a valid float");
         return;
@@ -133,7 +122,8 @@ void type_hincrbyfloat(struct type_call *t)
         reply_error(t->reply, "ERR hash value is not a float");
     } else if (isnan(sum += more) || isinf(sum)) {
         reply_error(t->reply, "ERR increment would produce NaN or Infinity");
-    } else if (keep(t, word_print_fraction(sum, digits), &text)) {
+    } else {
+        struct bytes text = word_print_fraction(sum, digits);
         put(t, t->words[2], text);
         reply_bytes(t->reply, text);
     }

@@ -1,46 +1,67 @@
-/* The collection that a command works on: its items in memory, decoded for this one command. Names and values lie in the
- * value that was read, or in the command's words. */
+/* The working representation of a collection. It is decoded once, changed in place by any number of commands, and encoded
+ * once.
+ *
+ * The items are always in their stored order, in an array that is split into small blocks. An insertion moves only the items
+ * of one block. A name is found by binary search; a sorted set, which is ordered by score, builds a hash index for that.
+ *
+ * All memory comes from one arena. Names and values lie in that arena or in the encoded value, so they stay valid after a
+ * change. A pointer to an item is valid only until the next change. */
 #ifndef GATE_TYPES_ITEMS_H
 #define GATE_TYPES_ITEMS_H
 
 #include "base/arena.h"
 #include "collection/collection.h"
 
+struct items_block;
+
+/* An empty collection needs only `arena` and `kind`. */
 struct items {
     struct arena *arena;
     enum collection_kind kind;
-    uint32_t count;  /* with those that have been removed: they have no name.data, until items_write */
-    uint32_t live;   /* without them */
-    uint32_t sorted; /* the first so many are in order */
-    uint32_t room;
-    struct collection_item *at;
-    uint32_t *index; /* of names, by their hash: place + 1. NULL until there have been many searches */
+    uint32_t count;
+    size_t bytes; /* The encoded size, without the header. */
+    bool
+        failed; /* A change was dropped, because memory ran out or the collection grew far beyond its limit. */
+    bool is_view; /* The items are never stored, so they have no size limit and their bytes are not copied. */
+
+    struct items_block *blocks;
+    uint32_t block_count, block_room;
+    uint32_t numbered; /* The number of leading blocks that know the place of their first item. */
+    uint32_t cursor;   /* The block of the last access by place. */
+    uint32_t generation, blocks_generation; /* Memory of an earlier generation belongs to a snapshot. */
+    struct collection_item *spare;          /* The memory of the last block that became empty. */
+
+    struct collection_item *index; /* A sorted set's items by the hash of their names; NULL until it pays. */
     uint32_t index_mask, searches;
-    uint64_t seed; /* of the hash: clients choose the names */
-    bool failed;   /* no memory */
+    uint64_t seed; /* Clients choose the names, so the hash is seeded. */
 };
 
-/* Reads a value of `items->kind`. KV_E_CORRUPT, KV_E_NO_MEMORY. */
+/* Decodes a value of `items->kind` into an empty collection. Returns KV_OK, KV_E_CORRUPT or KV_E_NO_MEMORY. */
 int items_read(struct items *items, struct bytes value);
 
-/* NULL: there is none of this name. Not for lists. */
-struct collection_item *items_find(struct items *items, struct bytes name);
+/* Appends the encoded value. Returns KV_OK or the error of items_status. */
+int items_write(const struct items *items, struct buf *to);
 
-/* Adds one whose name is not there. */
-void items_add(struct items *items, struct collection_item item);
+/* Returns KV_E_TOO_LARGE or KV_E_NO_MEMORY if the collection cannot be stored, and otherwise KV_OK. */
+int items_status(const struct items *items);
 
-void items_remove(struct items *items, struct collection_item *item);
+/* Returns a copy that later changes to `items` do not affect, in constant time. Only one of the two may be changed. */
+struct items items_snapshot(struct items *items);
 
-/* Room for `more` items of a list, which become those from `place` on. NULL: no memory. */
-struct collection_item *items_open(struct items *items, uint32_t place, uint32_t more);
+/* Estimates the memory that the collection needs, without the garbage in its arena. */
+size_t items_footprint(const struct items *items);
 
-/* Takes `count` items of a list out. */
-void items_close(struct items *items, uint32_t place, uint32_t count);
+/* ---- by place ---- */
 
-/* Brings them into their order, without those that were removed. Not for lists. */
-void items_sort(struct items *items);
+const struct collection_item *items_at(struct items *items, uint32_t place);
+void items_insert(struct items *items, uint32_t place, struct collection_item item); /* Keep the order. */
+void items_delete(struct items *items, uint32_t place, uint32_t count);
 
-/* Appends the value that they make. KV_E_TOO_LARGE, KV_E_NO_MEMORY. */
-int items_write(struct items *items, struct buf *to);
+/* ---- by name: not for lists ---- */
+
+const struct collection_item *items_find(struct items *items, struct bytes name); /* NULL: no such item */
+uint32_t items_place(struct items *items, const struct collection_item *item);
+void items_put(struct items *items, struct collection_item item); /* Replaces an item of the same name. */
+bool items_remove(struct items *items, struct bytes name);        /* False: no such item */
 
 #endif

@@ -1,21 +1,20 @@
 /* Lists. */
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
+#include "kv_error.h"
 
 /* LPUSH, RPUSH, LPUSHX, RPUSHX */
 void type_push(struct type_call *t)
 {
     bool left = t->name[0] == 'l', only_there = t->name[5] == 'x';
-    uint32_t more = t->count - 2;
     if (!type_open(t, COLLECTION_LIST))
         return;
     if (only_there && !t->value.there) {
         reply_integer(t->reply, 0);
         return;
     }
-    struct collection_item *at = items_open(&t->items, left ? 0 : t->items.count, more);
-    for (uint32_t i = 0; at && i < more; i++)
-        at[left ? more - 1 - i : i] = (struct collection_item){.name = t->words[2 + i]};
+    for (uint32_t i = 2; i < t->count; i++)
+        items_insert(&t->items, left ? 0 : t->items.count, (struct collection_item){.name = t->words[i]});
     t->changed = true;
     reply_integer(t->reply, t->items.count);
 }
@@ -43,8 +42,8 @@ void type_pop(struct type_call *t)
     if (several)
         reply_array(t->reply, count);
     for (uint32_t i = 0; i < count; i++)
-        reply_bytes(t->reply, t->items.at[left ? i : all - 1 - i].name);
-    items_close(&t->items, left ? 0 : all - count, count);
+        reply_bytes(t->reply, items_at(&t->items, left ? i : all - 1 - i)->name);
+    items_delete(&t->items, left ? 0 : all - count, count);
     t->changed = count > 0;
 }
 
@@ -60,8 +59,8 @@ void type_blocking_pop(struct type_call *t)
     }
     reply_array(t->reply, 2);
     reply_bytes(t->reply, t->key);
-    reply_bytes(t->reply, t->items.at[place].name);
-    items_close(&t->items, place, 1);
+    reply_bytes(t->reply, items_at(&t->items, place)->name);
+    items_delete(&t->items, place, 1);
     t->changed = true;
 }
 
@@ -84,7 +83,7 @@ void type_lindex(struct type_call *t)
     else if (!type_number(t, 2, &number))
         return;
     else if (place_of(t, number, &place))
-        reply_bytes(t->reply, t->items.at[place].name);
+        reply_bytes(t->reply, items_at(&t->items, place)->name);
     else
         reply_null(t->reply);
 }
@@ -101,7 +100,7 @@ void type_lrange(struct type_call *t)
     }
     reply_array(t->reply, last - first + 1);
     for (uint32_t i = first; i <= last; i++)
-        reply_bytes(t->reply, t->items.at[i].name);
+        reply_bytes(t->reply, items_at(&t->items, i)->name);
 }
 
 void type_ltrim(struct type_call *t)
@@ -111,10 +110,10 @@ void type_ltrim(struct type_call *t)
     if (!type_number(t, 2, &from) || !type_number(t, 3, &to) || !type_open(t, COLLECTION_LIST))
         return;
     if (!type_range(from, to, t->items.count, &first, &last)) {
-        items_close(&t->items, 0, t->items.count);
+        items_delete(&t->items, 0, t->items.count);
     } else {
-        items_close(&t->items, last + 1, t->items.count - last - 1);
-        items_close(&t->items, 0, first);
+        items_delete(&t->items, last + 1, t->items.count - last - 1);
+        items_delete(&t->items, 0, first);
     }
     t->changed = t->value.there;
     reply_simple(t->reply, "OK");
@@ -134,7 +133,8 @@ void type_lset(struct type_call *t)
         reply_error(t->reply, "ERR index out of range");
         return;
     }
-    t->items.at[place].name = t->words[3];
+    items_delete(&t->items, place, 1);
+    items_insert(&t->items, place, (struct collection_item){.name = t->words[3]});
     t->changed = true;
     reply_simple(t->reply, "OK");
 }
@@ -149,15 +149,13 @@ void type_linsert(struct type_call *t)
     }
     if (!type_open(t, COLLECTION_LIST))
         return;
-    while (place < t->items.count && !bytes_eq(t->items.at[place].name, t->words[3]))
+    while (place < t->items.count && !bytes_eq(items_at(&t->items, place)->name, t->words[3]))
         place++;
     if (place == t->items.count) {
         reply_integer(t->reply, t->value.there ? -1 : 0);
         return;
     }
-    struct collection_item *at = items_open(&t->items, place + after, 1);
-    if (at)
-        *at = (struct collection_item){.name = t->words[4]};
+    items_insert(&t->items, place + after, (struct collection_item){.name = t->words[4]});
     t->changed = true;
     reply_integer(t->reply, t->items.count);
 }
@@ -166,28 +164,19 @@ void type_linsert(struct type_call *t)
 void type_lrem(struct type_call *t)
 {
     int64_t wanted;
-    uint32_t removed = 0, to = 0;
+    uint32_t removed = 0;
     if (!type_number(t, 2, &wanted) || !type_open(t, COLLECTION_LIST))
         return;
-    uint32_t all = t->items.count, matches = 0, skip = 0;
-    struct collection_item *at = t->items.at;
-    for (uint32_t i = 0; i < all; i++)
-        matches += bytes_eq(at[i].name, t->words[3]);
-    uint64_t most = wanted < 0 ? -(uint64_t)wanted : (uint64_t)wanted;
-    if (most == 0 || most > matches)
-        most = matches;
-    skip = wanted < 0 ? matches - (uint32_t)most : 0;
-    for (uint32_t i = 0; i < all; i++) {
-        bool match = removed < most && bytes_eq(at[i].name, t->words[3]);
-        if (match && skip)
-            skip--;
-        else if (match) {
-            removed++;
-            continue;
-        }
-        at[to++] = at[i];
+    bool back = wanted < 0;
+    uint64_t most = wanted ? (back ? -(uint64_t)wanted : (uint64_t)wanted) : UINT64_MAX;
+    for (uint32_t kept = 0; kept < t->items.count && removed < most && !t->items.failed; kept++) {
+        uint32_t all = t->items.count, run = 0;
+        while (kept + run < all && removed + run < most &&
+               bytes_eq(items_at(&t->items, back ? all - 1 - kept - run : kept + run)->name, t->words[3]))
+            run++;
+        items_delete(&t->items, back ? all - kept - run : kept, run);
+        removed += run;
     }
-    t->items.count = t->items.live = to;
     t->changed = removed > 0;
     reply_integer(t->reply, removed);
 }
@@ -236,24 +225,23 @@ void type_lpos(struct type_call *t)
     uint32_t all = t->items.count, found = 0, most = s.most && s.most < all ? (uint32_t)s.most : all;
     bool back = s.rank < 0;
     uint64_t skip = (back ? -(uint64_t)s.rank : (uint64_t)s.rank) - 1;
-    uint32_t *places = arena_alloc(t->items.arena, (all + 1) * sizeof *places);
-    if (!places) {
-        t->items.failed = true;
-        return;
-    }
+    struct buf places = {0};
+    struct reply matches = {.to = &places};
     for (uint32_t i = 0; i < most && (s.count == 0 || found < s.count); i++) {
         uint32_t place = back ? all - 1 - i : i;
-        if (!bytes_eq(t->items.at[place].name, t->words[2]))
+        if (!bytes_eq(items_at(&t->items, place)->name, t->words[2]))
             continue;
-        if (skip)
+        if (skip) {
             skip--;
-        else
-            places[found++] = place;
+        } else {
+            reply_integer(&matches, place);
+            found++;
+        }
     }
     if (s.several)
         reply_array(t->reply, found);
     else if (found == 0)
         reply_null(t->reply);
-    for (uint32_t i = 0; i < found; i++)
-        reply_integer(t->reply, places[i]);
+    t->items.failed |= matches.failed || buf_append(t->reply->to, buf_bytes(&places)) != KV_OK;
+    buf_deinit(&places);
 }

@@ -80,8 +80,26 @@ static bool before(const struct range *r, const struct collection_item *item)
     return b->excluded ? c < 0 : c <= 0;
 }
 
+/* Skips the items from `place` on that are below the range, or with `inside` those that are in it. Names are in order only
+ * among equal scores; a range by name over different scores therefore takes a linear search. */
+static uint32_t skip_items(struct items *items, const struct range *r, uint32_t place, bool inside)
+{
+    uint32_t end = items->count;
+    bool ordered =
+        r->by == BY_SCORE || end == 0 || items_at(items, 0)->score == items_at(items, end - 1)->score;
+    while (place < end) {
+        uint32_t probe = ordered ? place + (end - place) / 2 : place;
+        const struct collection_item *item = items_at(items, probe);
+        if (inside ? before(r, item) : !behind(r, item))
+            place = probe + 1;
+        else
+            end = probe;
+    }
+    return place;
+}
+
 /* The items that are in it: from *first, *count of them. */
-static void find(const struct items *items, const struct range *r, uint32_t *first, uint32_t *count)
+static void find(struct items *items, const struct range *r, uint32_t *first, uint32_t *count)
 {
     uint32_t last = 0, all = items->count;
     *first = *count = 0;
@@ -92,10 +110,8 @@ static void find(const struct items *items, const struct range *r, uint32_t *fir
             *first = all - 1 - last;
         return;
     }
-    while (*first < all && !behind(r, &items->at[*first]))
-        ++*first;
-    while (*first + *count < all && before(r, &items->at[*first + *count]))
-        ++*count;
+    *first = skip_items(items, r, 0, false);
+    *count = skip_items(items, r, *first, true) - *first;
 }
 
 /* ---- ZCOUNT, ZLEXCOUNT ---- */
@@ -149,7 +165,7 @@ static void say(struct type_call *t, const struct range *r, uint32_t first, uint
     bool pairs = r->scores && t->reply->resp3;
     reply_array(t->reply, r->scores && !pairs ? 2 * (size_t)count : count);
     for (uint32_t i = 0; i < count; i++) {
-        const struct collection_item *item = &t->items.at[r->back ? first + count - 1 - i : first + i];
+        const struct collection_item *item = items_at(&t->items, r->back ? first + count - 1 - i : first + i);
         if (pairs)
             reply_array(t->reply, 2);
         reply_bytes(t->reply, item->name);
@@ -188,8 +204,7 @@ void type_zrange(struct type_call *t)
         say(t, &r, first, count);
         return;
     }
-    for (uint32_t i = 0; i < count; i++)
-        items_remove(&t->items, &t->items.at[first + i]);
+    items_delete(&t->items, first, count);
     t->changed = count > 0;
     reply_integer(t->reply, count);
 }

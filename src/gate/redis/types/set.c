@@ -5,12 +5,12 @@ void type_sadd(struct type_call *t)
 {
     if (!type_open(t, COLLECTION_SET))
         return;
-    uint32_t before = t->items.live;
+    uint32_t before = t->items.count;
     for (uint32_t i = 2; i < t->count; i++)
         if (!items_find(&t->items, t->words[i]))
-            items_add(&t->items, (struct collection_item){.name = t->words[i]});
-    t->changed = t->items.live > before;
-    reply_integer(t->reply, t->items.live - before);
+            items_put(&t->items, (struct collection_item){.name = t->words[i]});
+    t->changed = t->items.count > before;
+    reply_integer(t->reply, t->items.count - before);
 }
 
 /* SISMEMBER, SMISMEMBER */
@@ -30,7 +30,7 @@ void type_smembers(struct type_call *t)
         return;
     reply_set(t->reply, t->items.count);
     for (uint32_t i = 0; i < t->items.count; i++)
-        reply_bytes(t->reply, t->items.at[i].name);
+        reply_bytes(t->reply, items_at(&t->items, i)->name);
 }
 
 void type_spop(struct type_call *t)
@@ -48,12 +48,9 @@ void type_spop(struct type_call *t)
     else if (all == 0)
         reply_null(t->reply);
     for (uint32_t i = 0; i < count; i++) {
-        struct collection_item *item;
-        do
-            item = &t->items.at[prng_below(t->random, all)];
-        while (!item->name.data);
-        reply_bytes(t->reply, item->name);
-        items_remove(&t->items, item);
+        uint32_t place = (uint32_t)prng_below(t->random, t->items.count);
+        reply_bytes(t->reply, items_at(&t->items, place)->name);
+        items_delete(&t->items, place, 1);
     }
     t->changed = count > 0;
 }

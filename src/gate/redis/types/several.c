@@ -57,8 +57,6 @@ static bool read_key(struct type_call *t, const struct combining *s, const struc
     if (!type_open(&one, s->sorted && kind == COLLECTION_SORTED ? COLLECTION_SORTED : COLLECTION_SET))
         return false;
     *in = one.items;
-    for (uint32_t i = 0; i < in->count && in->kind == COLLECTION_SET; i++)
-        in->at[i].score = 1;
     return true;
 }
 
@@ -119,7 +117,8 @@ static double number(double score)
 
 static double score_of(const struct combining *s, uint32_t k, const struct collection_item *item)
 {
-    return s->weights ? s->weights[k] * item->score : item->score;
+    double score = s->in[k].kind == COLLECTION_SET ? 1 : item->score;
+    return s->weights ? s->weights[k] * score : score;
 }
 
 static double together(enum aggregate how, double a, double b)
@@ -133,13 +132,13 @@ static void unite(struct items *out, const struct combining *s)
 {
     for (uint32_t k = 0; k < s->keys; k++)
         for (uint32_t i = 0; i < s->in[k].count; i++) {
-            const struct collection_item *item = &s->in[k].at[i];
-            struct collection_item *there = items_find(out, item->name);
+            const struct collection_item *item = items_at(&s->in[k], i);
+            const struct collection_item *there = items_find(out, item->name);
             double score = number(score_of(s, k, item));
             if (there)
-                there->score = together(s->aggregate, there->score, score);
-            else
-                items_add(out, (struct collection_item){.name = item->name, .score = score});
+                score = together(s->aggregate, there->score, score);
+            if (!there || s->sorted)
+                items_put(out, (struct collection_item){.name = item->name, .score = score});
         }
 }
 
@@ -147,7 +146,7 @@ static void unite(struct items *out, const struct combining *s)
 static void sift(struct items *out, const struct combining *s)
 {
     for (uint32_t i = 0; i < s->in[0].count; i++) {
-        struct collection_item item = s->in[0].at[i];
+        struct collection_item item = *items_at(&s->in[0], i);
         double score = number(score_of(s, 0, &item));
         bool stays = true;
         for (uint32_t k = 1; k < s->keys && stays; k++) {
@@ -158,7 +157,7 @@ static void sift(struct items *out, const struct combining *s)
         }
         item.score = score;
         if (stays)
-            items_add(out, item);
+            items_put(out, item);
     }
 }
 
@@ -196,6 +195,7 @@ static bool combine(struct type_call *t, struct combining *s)
         return false;
     t->items.kind = s->sorted ? COLLECTION_SORTED : COLLECTION_SET;
     t->items.seed = prng_u64(t->random);
+    t->items.is_view = true;
     if (t->items.failed)
         return true;
     if (s->how == INTER)
@@ -204,7 +204,6 @@ static bool combine(struct type_call *t, struct combining *s)
         unite(&t->items, s);
     else
         sift(&t->items, s);
-    items_sort(&t->items);
     return true;
 }
 
@@ -221,9 +220,9 @@ void type_combine(struct type_call *t)
     for (uint32_t i = 0; i < t->items.count; i++) {
         if (pairs)
             reply_array(t->reply, 2);
-        reply_bytes(t->reply, t->items.at[i].name);
+        reply_bytes(t->reply, items_at(&t->items, i)->name);
         if (s.scores)
-            reply_double(t->reply, t->items.at[i].score);
+            reply_double(t->reply, items_at(&t->items, i)->score);
     }
 }
 

@@ -59,7 +59,7 @@ void type_zadd(struct type_call *t)
         return;
     for (uint32_t i = a.from; i < t->count; i += 2) {
         struct bytes name = t->words[i + 1];
-        struct collection_item *there = items_find(&t->items, name);
+        const struct collection_item *there = items_find(&t->items, name);
         (void)word_double(t->words[i], &score);
         if (there ? a.nx : a.xx)
             continue;
@@ -72,9 +72,7 @@ void type_zadd(struct type_call *t)
         done = true;
         if (there && there->score == score)
             continue;
-        if (there)
-            items_remove(&t->items, there);
-        items_add(&t->items, (struct collection_item){.name = name, .score = score});
+        items_put(&t->items, (struct collection_item){.name = name, .score = score});
         *(there ? &updated : &added) += 1;
     }
     t->changed = added + updated > 0;
@@ -111,9 +109,9 @@ void type_zrank(struct type_call *t)
     if (!there)
         reply_null(t->reply);
     else if (t->name[2] == 'e')
-        reply_integer(t->reply, t->items.at + t->items.count - 1 - there);
+        reply_integer(t->reply, t->items.count - 1 - items_place(&t->items, there));
     else
-        reply_integer(t->reply, there - t->items.at);
+        reply_integer(t->reply, items_place(&t->items, there));
 }
 
 /* ZPOPMIN, ZPOPMAX */
@@ -131,13 +129,13 @@ void type_zpop(struct type_call *t)
     bool pairs = several && t->reply->resp3;
     reply_array(t->reply, pairs ? count : 2 * (size_t)count);
     for (uint32_t i = 0; i < count; i++) {
-        struct collection_item *item = &t->items.at[last ? all - 1 - i : i];
+        const struct collection_item *item = items_at(&t->items, last ? all - 1 - i : i);
         if (pairs)
             reply_array(t->reply, 2);
         reply_bytes(t->reply, item->name);
         reply_double(t->reply, item->score);
-        items_remove(&t->items, item);
     }
+    items_delete(&t->items, last ? all - count : 0, count);
     t->changed = count > 0;
 }
 
@@ -150,11 +148,12 @@ void type_blocking_zpop(struct type_call *t)
         reply_null_array(t->reply);
         return;
     }
-    struct collection_item *item = &t->items.at[strcmp(t->name, "bzpopmax") == 0 ? t->items.count - 1 : 0];
+    uint32_t place = strcmp(t->name, "bzpopmax") == 0 ? t->items.count - 1 : 0;
+    const struct collection_item *item = items_at(&t->items, place);
     reply_array(t->reply, 3);
     reply_bytes(t->reply, t->key);
     reply_bytes(t->reply, item->name);
     reply_double(t->reply, item->score);
-    items_remove(&t->items, item);
+    items_delete(&t->items, place, 1);
     t->changed = true;
 }

@@ -117,8 +117,12 @@ bool type_open(struct type_call *t, enum collection_kind kind)
 {
     if (!type_is(t, kind))
         return false;
+    if (t->items.count)
+        return true; /* An earlier command of the same step has decoded the value. */
     t->items.seed = prng_u64(t->random);
     int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
+    if (rc != KV_OK)
+        t->items = (struct items){.arena = t->items.arena, .kind = kind};
     if (rc == KV_E_CORRUPT)
         reply_error(t->reply, "FAILED the stored %s is corrupt", collection_name(kind));
     else if (rc != KV_OK)
@@ -129,6 +133,8 @@ bool type_open(struct type_call *t, enum collection_kind kind)
 uint32_t type_size(const struct type_call *t)
 {
     struct collection c;
+    if (t->items.count)
+        return t->items.count;
     return t->value.there && collection_open(t->value.bytes, &c) ? c.left : 0;
 }
 
@@ -208,12 +214,8 @@ void type_remove(struct type_call *t)
     int64_t removed = 0;
     if (!type_open(t, type_kind(t)))
         return;
-    for (uint32_t i = 2; i < t->count; i++) {
-        struct collection_item *item = items_find(&t->items, t->words[i]);
-        if (item)
-            items_remove(&t->items, item);
-        removed += item != NULL;
-    }
+    for (uint32_t i = 2; i < t->count; i++)
+        removed += items_remove(&t->items, t->words[i]);
     t->changed = removed > 0;
     reply_integer(t->reply, removed);
 }
@@ -242,7 +244,6 @@ void type_scan(struct type_call *t)
 {
     enum collection_kind kind = type_kind(t);
     struct bytes pattern = bytes_str("*");
-    uint32_t found = 0;
     char *end, cursor[24] = "";
     if (t->words[2].len < sizeof cursor)
         memcpy(cursor, t->words[2].data, t->words[2].len);
@@ -254,18 +255,21 @@ void type_scan(struct type_call *t)
     }
     if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern)))
         return;
+    struct items found = {.arena = t->items.arena, .kind = kind, .is_view = true};
     for (uint32_t i = 0; i < t->items.count; i++)
-        if (glob_matches(pattern, t->items.at[i].name))
-            t->items.at[found++] = t->items.at[i];
+        if (glob_matches(pattern, items_at(&t->items, i)->name))
+            items_insert(&found, found.count, *items_at(&t->items, i));
+    t->items.failed |= found.failed;
     reply_array(t->reply, 2);
     reply_text(t->reply, "0");
-    reply_array(t->reply, kind == COLLECTION_SET ? found : 2 * (size_t)found);
-    for (uint32_t i = 0; i < found; i++) {
-        reply_bytes(t->reply, t->items.at[i].name);
+    reply_array(t->reply, kind == COLLECTION_SET ? found.count : 2 * (size_t)found.count);
+    for (uint32_t i = 0; i < found.count; i++) {
+        const struct collection_item *item = items_at(&found, i);
+        reply_bytes(t->reply, item->name);
         if (kind == COLLECTION_HASH)
-            reply_bytes(t->reply, t->items.at[i].value);
+            reply_bytes(t->reply, item->value);
         else if (kind == COLLECTION_SORTED)
-            reply_score(t->reply, t->items.at[i].score);
+            reply_score(t->reply, item->score);
     }
 }
 

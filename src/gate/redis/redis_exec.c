@@ -1,0 +1,164 @@
+/* A transaction on one key: EXEC is a part that runs the queued commands on the cell, in slices. A command that fails as it
+ * would in Redis gets its error, and the others go on. A refusal that Redis would not give discards the whole transaction. */
+#include <stdlib.h>
+
+#include "gate/redis/redis.h"
+
+#define REPLY_MEMORY_SHARE \
+    4u /* The replies may take a quarter of --memory, since they may be copied once more. */
+
+struct exec {
+    struct command *command;
+    struct task task;
+    struct bytes left; /* The commands that have not begun. */
+    struct resp parser;
+    struct bytes *argv;
+    uint32_t begun;
+    struct command part;
+};
+
+static void free_exec(struct exec *e)
+{
+    resp_deinit(&e->parser);
+    free(e->argv);
+    free(e);
+}
+
+/* Drops the changes and the replies. The caller gives the one reply that remains. */
+static struct command *discard(struct exec *e)
+{
+    struct command *c = e->command;
+    cell_discard(c->cell);
+    buf_deinit(&c->own);
+    free_exec(e);
+    return c;
+}
+
+static void abort_for_watch(struct command *c)
+{
+    reply_null_array(command_reply(c));
+    command_done(c);
+}
+
+static void abort_for_refusal(struct exec *e)
+{
+    struct step_cell *step = step_cell_of(e->command->cell);
+    char refusal[sizeof step->refusal];
+    uint32_t number = e->begun;
+    memcpy(refusal, step->refusal, sizeof refusal);
+    step->refusal[0] = 0;
+    command_error(discard(e), "%.400s (command %u; the whole transaction was discarded)", refusal, number);
+}
+
+static void succeed(struct exec *e)
+{
+    struct command *c = e->command;
+    free_exec(e);
+    command_done(c);
+}
+
+static void on_watch_checked(const struct kv_result *r, void *arg)
+{
+    struct exec *e = arg;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+        command_fail_status(discard(e), r->status, false, "cannot check the watched key; nothing was done");
+    else if (watch_is_intact(e->command, r))
+        succeed(e);
+    else
+        abort_for_watch(discard(e));
+}
+
+/* An absent key is checked last, as close to the write as possible. */
+static void finish(struct exec *e)
+{
+    if (e->command->conn->multi.watched.state != WATCH_ABSENT) {
+        succeed(e);
+        return;
+    }
+    int rc = watch_check_absent(e->command, on_watch_checked, e);
+    if (rc != KV_OK)
+        command_sent(discard(e), rc);
+}
+
+/* The queue holds only whole commands, so parsing can fail only for lack of memory. */
+static bool parse_next(struct exec *e)
+{
+    size_t used;
+    resp_reset(&e->parser);
+    if (resp_next(&e->parser, e->left, SIZE_MAX, &used) != RESP_COMMAND)
+        return false;
+    struct bytes *argv = realloc(e->argv, e->parser.count * sizeof *argv);
+    if (!argv)
+        return false;
+    e->argv = argv;
+    for (uint32_t i = 0; i < e->parser.count; i++)
+        argv[i] = resp_word(&e->parser, e->left, i);
+    e->left = bytes_of(e->left.data + used, e->left.len - used);
+    return true;
+}
+
+/* Returns false if the transaction has ended. */
+static bool finish_part(struct exec *e)
+{
+    struct command *c = e->command;
+    uint32_t limit_mib = c->gate->o->memory_mib;
+    if (!part_finish(&e->part, &c->own))
+        abort_for_refusal(e);
+    else if (c->own.len > ((size_t)limit_mib << 20) / REPLY_MEMORY_SHARE || !command_charge(c, c->own.cap))
+        command_error(discard(e), "OVERLOADED the replies are too large for --memory %u; nothing was done",
+                      limit_mib);
+    else
+        return true;
+    return false;
+}
+
+static void run_commands_in_slice(struct task *task)
+{
+    struct exec *e = container_of(task, struct exec, task);
+    struct command *c = e->command;
+    struct tasks *tasks = &c->conn->redis->tasks;
+    while (!e->part.done || finish_part(e)) {
+        if (e->left.len == 0) {
+            finish(e);
+            return;
+        }
+        if (task_slice_over(tasks)) {
+            task_defer(tasks, task);
+            return;
+        }
+        if (!parse_next(e)) {
+            command_error(discard(e), "OVERLOADED out of memory; nothing was done");
+            return;
+        }
+        e->begun++;
+        part_init(&e->part, c, c->cell, e->argv, e->parser.count);
+        if (e->part.info->run == run_eval) /* A script that fails undoes only its own changes. */
+            cell_save(c->cell);
+        if (!part_run(&e->part, run_command, task))
+            return;
+    }
+}
+
+static bool watch_is_broken(const struct watched_key *watched, struct kv_stamp stored)
+{
+    if (watched->state == WATCH_PRESENT)
+        return stored.hlc != watched->stamp.hlc || stored.origin != watched->stamp.origin;
+    return watched->state == WATCH_ABSENT && stored.hlc != 0;
+}
+
+void exec_on_cell(struct command *c)
+{
+    const struct multi *m = &c->conn->multi;
+    if (watch_is_broken(&m->watched, step_cell_of(c->cell)->stamp)) {
+        abort_for_watch(c);
+        return;
+    }
+    struct exec *e = malloc(sizeof *e);
+    if (!e) {
+        command_error(c, "OVERLOADED out of memory; nothing was done");
+        return;
+    }
+    *e = (struct exec){.command = c, .task = {.run = run_commands_in_slice}, .left = buf_bytes(&m->commands)};
+    reply_array(command_reply(c), m->count);
+    run_commands_in_slice(&e->task);
+}
