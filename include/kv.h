@@ -83,8 +83,8 @@
  *
  * Calls return KV_OK, and then their callback is called exactly once, later, from the loop; or an error, and
  * then it is not called: KV_E_INVALID, KV_E_TOO_LARGE, KV_E_OVERLOADED (KV_REQUESTS_MAX or
- * KV_QUEUE_MAX_BYTES), KV_E_CLOSED, KV_E_NO_MEMORY; kv_reason says why. Keys, values and options are copied
- * before a call returns.
+ * KV_QUEUE_MAX_BYTES), KV_E_CLOSED, KV_E_NO_MEMORY, or KV_E_NOT_PERMITTED for a scan outside the certificate's
+ * prefix; kv_reason says why. Keys, values and options are copied before a call returns.
  *
  * Callbacks. What one is given is borrowed and gone when it returns. It may make any request, and close the
  * handle; it cannot wait (see "Blocking"), nor run the loop. One that is NULL is not called, and the request

@@ -99,7 +99,8 @@ struct kv_follower;
 
 /* Starts a watch on all keys that begin with `prefix`; an empty prefix matches every key. `told` receives the events until
  * kv_unfollow or kv_close, and the watch keeps the handle's loop alive until then. Returns KV_OK, KV_E_INVALID,
- * KV_E_TOO_LARGE, KV_E_CLOSED or KV_E_NO_MEMORY. */
+ * KV_E_TOO_LARGE, KV_E_CLOSED, KV_E_NO_MEMORY, or KV_E_NOT_PERMITTED if `prefix` reaches outside the prefix of the handle's
+ * certificate; kv_reason says why. */
 int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t flags, kv_event_fn told,
               void *arg, struct kv_follower **out);
 
@@ -113,6 +114,10 @@ void kv_unfollow(struct kv *kv, struct kv_follower *follower);
  * Returns KV_LAG_UNKNOWN while the watch is listing keys, lacks a replica, or has undelivered events. KV_EVENT_CUT_OFF
  * tolerates three seconds of that, so use this function before acting on the map as a whole. Since 0.4.0. */
 uint64_t kv_follow_lag_ms(struct kv *kv, const struct kv_follower *follower);
+
+/* Returns roughly how many bytes the library uses to remember the keys of this watch. The figure also grows during the
+ * listing of a KV_FROM_NOW watch, which delivers no events. Since 0.4.0. */
+size_t kv_follow_memory(const struct kv_follower *follower);
 
 #ifdef __GNUC__
 #pragma GCC visibility pop

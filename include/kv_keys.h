@@ -28,6 +28,10 @@ extern "C" {
  * files change. Call the function again to use a renewed certificate for new connections. */
 int kv_use_keys(struct kv *kv, const char *dir);
 
+/* Returns the key prefix to which the handle's certificate is limited, or "" if there is none. kv_scan and kv_follow return
+ * KV_E_NOT_PERMITTED for a prefix that does not begin with it. Since 0.4.0. */
+const char *kv_permitted_prefix(const struct kv *kv);
+
 #ifdef __GNUC__
 #pragma GCC visibility pop
 #endif

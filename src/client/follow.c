@@ -299,10 +299,14 @@ static const char *why(struct client *c, const struct kv_follower *f)
 {
     if (c->ready_count == 0)
         return no_node(c);
-    for (uint32_t i = 0; i < f->feed_count; i++)
-        if (f->feeds[i] && f->feeds[i]->full)
+    for (uint32_t i = 0; i < f->feed_count; i++) {
+        int refusal = f->feeds[i] ? f->feeds[i]->refusal : KV_OK;
+        if (refusal == KV_E_NOT_PERMITTED)
+            return "not_permitted: the key prefix in the TLS certificate does not permit this watch";
+        if (refusal)
             return "a node has reached its limit of 2,048 watchers; watch through a gateway (kvgate), whose "
                    "clients share watches";
+    }
     if (client_lost_hub(c))
         return "the hub is unreachable, and no other node hands out the current ring";
     for (uint32_t i = 0; i < c->node_count; i++)

@@ -50,7 +50,7 @@ struct feed {
         pinged_us; /* The last heartbeat. A busy feed sends them too: only their replies update `misses`. */
     uint64_t asked_us; /* whether it is there; 0: it has answered */
     uint64_t shun_us;  /* it has refused: not to be asked before */
-    bool full;         /* because it has as many followers as it takes */
+    int refusal;       /* KV_E_OVERLOADED or KV_E_NOT_PERMITTED, which a quick retry cannot cure; or KV_OK. */
     struct buf after;
     uint8_t *bits; /* partitions, then those to be listed */
 };
@@ -126,7 +126,7 @@ void client_follow_lost(struct client *c, struct client_node *p);
 void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 void client_follow_stood_still(struct client *c, uint64_t now_us);
 bool client_follow_all_tell(const struct client *c, const struct kv_follower *f); /* KV_EVERY_COPY */
-/* No node that is there takes one more follower. */
+/* Whether every reachable node has refused the watch; see `refusal`. */
 bool client_follow_all_full(const struct client *c, const struct kv_follower *f);
 
 /* follow_doubt.c */

@@ -171,9 +171,9 @@ bool client_follow_all_full(const struct client *c, const struct kv_follower *f)
         const struct client_node *p = c->nodes[i];
         const struct feed *feed = feed_of(f, p);
         bool opening = p->failures == 0 && (p->state == NODE_DIALLING || p->state == NODE_GREETED);
-        if (opening || (p->state == NODE_READY && p->in_ring && (!feed || !feed->full)))
+        if (opening || (p->state == NODE_READY && p->in_ring && (!feed || !feed->refusal)))
             return false;
-        any |= feed && feed->full;
+        any |= feed && feed->refusal;
     }
     return any;
 }
@@ -226,7 +226,8 @@ void client_follow_lost(struct client *c, struct client_node *p)
                 hand_over(f, i, 0);
         if (feed) {
             feed->state = FEED_NONE;
-            feed->begins = feed->full = feed->probes = false;
+            feed->begins = feed->probes = false;
+            feed->refusal = KV_OK;
         }
     }
     client_follow_look(c);
@@ -342,9 +343,9 @@ static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int 
     struct feed *feed = f->feeds[slot];
     feed->state = FEED_NONE;
     feed->probes = false;
-    feed->full = status == KV_E_OVERLOADED;
+    feed->refusal = status == KV_E_OVERLOADED || status == KV_E_NOT_PERMITTED ? status : KV_OK;
     if (status != KV_E_AGAIN)
-        feed->shun_us = c->follow.now_us + (feed->full ? FOLLOW_FULL_US : FOLLOW_SHUN_US);
+        feed->shun_us = c->follow.now_us + (feed->refusal ? FOLLOW_FULL_US : FOLLOW_SHUN_US);
     for (uint32_t p = 0; p < f->partitions; p++)
         if (f->tellers[p] == slot + 1)
             hand_over(f, p, 0);
@@ -397,7 +398,7 @@ void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p
     c->follow.now_us = feed->heard_us = now_us;
     feed->asked_us = 0;
     client_follow_due(c, feed->pinged_us + FOLLOW_PING_US);
-    feed->full = feed->full && m->status != KV_OK;
+    feed->refusal = KV_OK;
     /* Also of an earlier BEGIN: the next one did not ask for what the node left untold before it. */
     if (m->status == KV_OK)
         take(c, f, p->slot, message);

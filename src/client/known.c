@@ -6,6 +6,8 @@
 #include "kv_error.h"
 #include "model/key.h"
 
+#define INDEX_BYTES 112u /* What a key costs in the map, in the heap and in the allocator. */
+
 void known_init(struct known *k)
 {
     *k = (struct known){0};
@@ -61,6 +63,7 @@ static struct known_key *add(struct known *k, struct bytes key)
     memcpy(e->key, key.data, key.len);
     list_push_back(&k->all, &e->all);
     k->count++;
+    k->bytes += sizeof *e + key.len + INDEX_BYTES;
     return e;
 }
 
@@ -70,6 +73,7 @@ static void forget(struct known *k, struct known_key *e)
     list_remove(&e->all);
     list_remove(&e->link);
     drop_value(e);
+    k->bytes -= sizeof *e + e->key_len + INDEX_BYTES;
     free(e);
     k->count--;
 }

@@ -28,6 +28,17 @@ int kv_refuse(int status, const char *why)
     return status;
 }
 
+int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix)
+{
+    const struct identity *own = &kv->identity;
+    if ((prefix.len && !prefix.data) || bytes_starts_with(prefix, bytes_str(own->prefix)))
+        return KV_OK;
+    (void)snprintf(reason, sizeof reason,
+                   "the certificate of %s permits a %s only of keys that begin with '%.180s'", own->name, what,
+                   own->prefix);
+    return KV_E_NOT_PERMITTED;
+}
+
 uint64_t kv_now_us(void)
 {
     return uv_hrtime() / 1000;
@@ -113,6 +124,7 @@ static void call_back(const struct client_done *d)
 /* Tells the owners of finished requests. Returns whether more wait for the next turn. */
 static bool tell(struct kv *kv)
 {
+    uint64_t end_us = kv_now_us() + KV_TURN_US;
     for (uint32_t told = 0; told < DONE_MAX_PER_TURN; told++) {
         struct client_done *d = client_next_done(kv->core);
         if (!d)
@@ -124,6 +136,8 @@ static bool tell(struct kv *kv)
         if (d != kv->keep)
             client_done_release(kv->core, d);
         kv->keep = NULL;
+        if (kv_now_us() > end_us)
+            break;
     }
     return true;
 }
@@ -400,6 +414,8 @@ static int submit(struct kv *kv, const struct client_order *order)
         return kv_refuse(KV_E_INVALID, "the handle is NULL");
     if (kv_inherited(kv))
         return kv_refuse_inherited();
+    if (order->op == CLIENT_SCAN && kv_check_prefix(kv, "scan", order->key) != KV_OK)
+        return KV_E_NOT_PERMITTED;
     int rc = client_submit(kv->core, kv_now_us(), order);
     if (rc) {
         client_order_why(kv->core, order, rc, reason, sizeof reason);

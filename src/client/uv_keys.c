@@ -34,8 +34,14 @@ int kv_use_keys(struct kv *kv, const char *dir)
     if (rc != KV_OK)
         return kv_refuse(rc, error);
     kv->keys = keys;
+    kv->identity = *tls_keys_own(keys);
     kv->streams.tls = &tls_calls;
     if (tls_keys_end_soon(keys, time(NULL), error))
         kv_log_line(kv, "event=keys_end %s", error);
     return KV_OK;
+}
+
+const char *kv_permitted_prefix(const struct kv *kv)
+{
+    return kv ? kv->identity.prefix : "";
 }

@@ -108,6 +108,11 @@ static int begin(struct node *n, uint64_t conn, const struct message *m)
         return KV_E_INVALID;
     struct feed *f = feed_find(n, conn, q->follower);
     f = f ? f : feed_add(n, conn, q->follower);
+    if (!f && log_may(n, &n->follow.refused))
+        outbox_log(n->out, LOG_WARN,
+                   "event=watch_refused watchers=%u text=\"this node has reached its limit of watchers; clients that "
+                   "watch through a gateway share watches\"",
+                   n->follow.count);
     if (!f)
         return KV_E_OVERLOADED;
     if (buf_set(&f->prefix, q->prefix) || buf_set(&f->partitions, q->partitions) ||

@@ -48,6 +48,7 @@ struct follow {
     uint32_t first, end, room;
     bool unsure; /* rows that a full disk refused may turn up when it has room again */
     uint64_t changes, behind;
+    struct log_limit refused;
 };
 
 void follow_message(struct node *n, uint64_t conn, const struct message *m); /* FOLLOW */

@@ -53,6 +53,12 @@ static void answer(struct conn *c, const struct message *m, uint64_t cluster, co
     } else if (m->type == MSG_WRITE) {
         a.type = MSG_WRITE_ACK;
         a.write_ack = (struct msg_write_ack){.status = KV_E_NOT_PERMITTED};
+    } else if (m->type == MSG_FOLLOW) {
+        a.type = MSG_FOLLOWED;
+        a.followed = (struct msg_followed){.status = KV_E_NOT_PERMITTED, .follower = m->follow.follower};
+    } else if (m->type == MSG_SCAN) {
+        a.type = MSG_SCAN_PAGE;
+        a.scan_page = (struct msg_scan_page){.status = KV_E_NOT_PERMITTED};
     }
     conn_send(c, &a);
     if (a.type == MSG_REFUSED)

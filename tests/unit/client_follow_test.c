@@ -329,6 +329,24 @@ static void a_watch_that_waits_for_the_ring_is_not_cut_off(void **state)
     world_deinit(&p.w);
 }
 
+/* A node can refuse although the library has checked the prefix, because kv_use_keys may replace the certificate. */
+static void a_watch_that_is_not_permitted_says_so_and_does_not_retry_quickly(void **state)
+{
+    struct played p;
+    begin(&p, 0);
+    for (uint32_t i = 1; i <= NODES; i++)
+        say_followed(&p, i, p.id[i], (struct msg_followed){.status = KV_E_NOT_PERMITTED});
+    look(&p);
+    assert_int_equal(p.cut_off, 1);
+    assert_non_null(strstr(p.why, "not_permitted"));
+    uint64_t last = p.w.client->follow.last_id;
+    p.w.now_us += FOLLOW_FULL_US / 2;
+    look(&p);
+    look(&p);
+    assert_int_equal(p.w.client->follow.last_id, last);
+    world_deinit(&p.w);
+}
+
 static void answer_version(struct played *p, uint64_t hlc)
 {
     struct row row = {.kind = ROW_REGISTER, .stamp = {hlc, 1}};
@@ -428,6 +446,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_replica_without_partitions_is_asked_whether_it_has_caught_up),
         cmocka_unit_test(steady_changes_do_not_hide_that_nodes_have_caught_up),
+        cmocka_unit_test(a_watch_that_is_not_permitted_says_so_and_does_not_retry_quickly),
         cmocka_unit_test(a_watch_that_waits_for_the_ring_is_not_cut_off),
         cmocka_unit_test(a_lost_version_is_given_up_after_a_second_read),
         cmocka_unit_test(a_version_that_was_only_late_is_kept),

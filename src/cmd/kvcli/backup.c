@@ -165,6 +165,10 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
     cli_progress_clear(&b->progress);
     if (written != KV_OK)
         return EXIT_REFUSED;
+    if (rc == KV_E_NOT_PERMITTED) {
+        fprintf(stderr, "kvcli: not_permitted: %s; a backup reads all keys, so use dump PREFIX\n", s->message);
+        return cli_exit_of(rc);
+    }
     if (rc != KV_OK) {
         const char *why = rc == KV_E_CLOSED ? "interrupted" : *s->message ? s->message : kv_error_text(rc);
         fprintf(stderr, "kvcli: not finished: %s. %llu %s saved; run the same command to resume\n", why,

@@ -126,6 +126,8 @@ static int run(struct following *f, uv_loop_t *loop)
     uint32_t flags = f->cli->given & OPT_FROM_NOW ? KV_FROM_NOW : 0;
     int rc = kv_follow(f->kv, f->cli->key.data, f->cli->key.len, flags, runs ? on_exec_event : on_event, f,
                        &f->follower);
+    char why[320];
+    (void)snprintf(why, sizeof why, "%s", rc == KV_OK ? "" : kv_reason());
     if (rc == KV_OK && stop_watch(&f->stop, loop, on_stop, f) != 0)
         rc = KV_E_NO_MEMORY;
     if (rc == KV_OK) {
@@ -138,7 +140,7 @@ static int run(struct following *f, uv_loop_t *loop)
     }
     uv_run(loop, UV_RUN_DEFAULT);
     rc = rc == KV_OK ? f->status : rc;
-    return rc == KV_OK ? EXIT_OK : cli_fail_status(f->cli, rc, kv_error_text(rc));
+    return rc == KV_OK ? EXIT_OK : cli_fail_status(f->cli, rc, *why ? why : kv_error_text(rc));
 }
 
 int cmd_follow(struct cli *cli)
