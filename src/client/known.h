@@ -51,7 +51,7 @@ struct known {
     struct heap expiring;
     uint64_t round;
     uint64_t count;
-    size_t bytes; /* An estimate of the memory for the keys, without values that await delivery. */
+    size_t bytes;       /* An estimate of the memory for the keys, without values that await delivery. */
     uint64_t since_hlc; /* When the watch began; 0 until then. Keys that died earlier are not reported. */
     bool forgets;       /* what was told: each row is news */
 };

@@ -34,8 +34,8 @@ int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix)
     if ((prefix.len && !prefix.data) || bytes_starts_with(prefix, bytes_str(own->prefix)))
         return KV_OK;
     (void)snprintf(reason, sizeof reason,
-                   "the certificate of %s permits a %s only of keys that begin with '%.180s'", own->name, what,
-                   own->prefix);
+                   "the certificate of %s permits a %s only of keys that begin with '%.180s'", own->name,
+                   what, own->prefix);
     return KV_E_NOT_PERMITTED;
 }
 

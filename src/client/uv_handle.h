@@ -15,13 +15,14 @@
 #include "wire/wire.h"
 
 #define KV_RECEIVE_BYTES (64u << 10) /* the handle's one receive buffer */
-#define KV_TURN_US UINT64_C(5000) /* After callbacks have taken this long, the loop polls its sockets again. */
+#define KV_TURN_US \
+    UINT64_C(5000) /* After callbacks have taken this long, the loop polls its sockets again. */
 
 struct kv_conn;
 struct kv_blocking;
 
 struct kv {
-    struct tls_keys *keys; /* NULL: everything is said in the clear */
+    struct tls_keys *keys;    /* NULL: everything is said in the clear */
     struct identity identity; /* From the certificate. Without one, the prefix is empty. */
     struct streams streams;
     uv_loop_t *loop;
@@ -65,7 +66,7 @@ int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and r
 /* Refuses a scan or watch that the handle's certificate does not permit. Nodes before 0.4.0 would answer it by closing
  * the connection, which the handle's other requests share. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix);
-void kv_free(struct kv *kv);                /* one that is closed */
+void kv_free(struct kv *kv); /* one that is closed */
 void kv_log_line(struct kv *kv, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* uv_conn.c */

@@ -55,6 +55,7 @@ struct gate {
     uv_idle_t awake;
     uint64_t begun_us;
     size_t waiting_bytes; /* what options.memory_mib limits */
+    size_t watch_bytes;   /* The part of waiting_bytes that watches use; see watch_budget.h. */
     char own_node[256];   /* the first of options.nodes */
 };
 

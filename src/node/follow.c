@@ -110,7 +110,8 @@ static int begin(struct node *n, uint64_t conn, const struct message *m)
     f = f ? f : feed_add(n, conn, q->follower);
     if (!f && log_may(n, &n->follow.refused))
         outbox_log(n->out, LOG_WARN,
-                   "event=watch_refused watchers=%u text=\"this node has reached its limit of watchers; clients that "
+                   "event=watch_refused watchers=%u text=\"this node has reached its limit of watchers; "
+                   "clients that "
                    "watch through a gateway share watches\"",
                    n->follow.count);
     if (!f)

@@ -166,7 +166,8 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
     if (written != KV_OK)
         return EXIT_REFUSED;
     if (rc == KV_E_NOT_PERMITTED) {
-        fprintf(stderr, "kvcli: not_permitted: %s; a backup reads all keys, so use dump PREFIX\n", s->message);
+        fprintf(stderr, "kvcli: not_permitted: %s; a backup reads all keys, so use dump PREFIX\n",
+                s->message);
         return cli_exit_of(rc);
     }
     if (rc != KV_OK) {

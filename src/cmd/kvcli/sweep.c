@@ -154,7 +154,8 @@ static void look_for_missing(struct sweep *s, struct kv *kv)
     for (uint32_t i = 0; i < s->count && asked < LOOKS_MAX; i++) {
         struct sweep_row *row = &s->rows[i];
         struct kv_cursor before = {key_token(bytes_of(s->bytes.data + row->key_at, row->key_len)), NULL, 0};
-        if (row->status == KV_E_NOT_FOUND && kv_scan(kv, s->cli->key.data, s->cli->key.len, before, 1, &request, on_look, row) == KV_OK)
+        if (row->status == KV_E_NOT_FOUND &&
+            kv_scan(kv, s->cli->key.data, s->cli->key.len, before, 1, &request, on_look, row) == KV_OK)
             asked++;
     }
     kv_wait(kv);

@@ -8,6 +8,8 @@
 #include "base/list.h"
 #include "kv_error.h"
 
+#define MAP_ENTRY_BYTES 96u
+
 void feed_init(struct feed *f, uint64_t id)
 {
     *f = (struct feed){.id = id};
@@ -134,6 +136,11 @@ int feed_add(struct feed *f, const struct kv_event *e, uint64_t now_ms)
     f->bytes += size_of(c);
     f->live++;
     return KV_OK;
+}
+
+size_t feed_memory(const struct feed *f)
+{
+    return f->bytes + f->live * MAP_ENTRY_BYTES + f->cap * sizeof *f->order;
 }
 
 void feed_begin(const struct feed *f, struct feed_reader *r)

@@ -29,7 +29,7 @@ struct feed_place {
 };
 
 struct feed {
-    uint64_t id;        /* random: places in another one's order mean nothing here */
+    uint64_t id;        /* places in another one's order mean nothing here */
     uint64_t serial;    /* of the last change */
     uint64_t forgotten; /* the last delete that is not kept any more */
     struct map tokens;
@@ -48,6 +48,9 @@ void feed_deinit(struct feed *f);
 
 /* A put, delete or expiry. KV_E_NO_MEMORY. */
 int feed_add(struct feed *f, const struct kv_event *e, uint64_t now_ms);
+
+/* An estimate of all that the feed has allocated. */
+size_t feed_memory(const struct feed *f);
 
 void feed_begin(const struct feed *f, struct feed_reader *r); /* with all that there is */
 bool feed_resume(const struct feed *f, struct feed_reader *r, uint64_t id,

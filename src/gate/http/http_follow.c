@@ -1,155 +1,145 @@
 /* GET /follow: changes as server-sent events, which a browser's EventSource and curl -N read. Clients that follow the same
- * keys share a follower of the cluster (feed.h).
+ * keys share a follower of the cluster (feed_pool.h).
  *
  * An event's data is a line of kvcli follow --json, and its id a place in the feed: EventSource says the last one when it
  * connects anew. At a gate that has no such feed, or none so old, it begins with "begin": all that there is follows, and
  * keys that are not told until "ready" are gone. */
-#include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/shared/json.h"
-#include "gate/http/feed.h"
+#include "gate/http/event_id.h"
+#include "gate/http/feed_pool.h"
 #include "gate/http/http.h"
+#include "gate/watch_budget.h"
 
-#define LINGER_MS 300000u /* a feed without readers: they may come back */
-#define BEAT_MS   15000u  /* a line of no meaning, by which both sides notice that the other is gone */
-#define EVENT_MAX 64u     /* bytes around the data of one */
+#define BEAT_MS    15000u /* a line of no meaning, by which both sides notice that the other is gone */
+#define KEPT_BYTES 65536u /* A stream keeps an empty buffer up to this size. */
+#define SLICE_NS \
+    UINT64_C(5000000) /* All streams together format events for this long, then requests have a turn. */
+#define WAKES_PER_TURN 64u
+#define SKIPS_PER_LOOK 256u /* Changes that a stream passes over between two looks at the clock. */
 
-enum word { SAYS_NOTHING, SAYS_READY, SAYS_CUT_OFF };
-
-struct shared {
-    struct list link;
-    struct followers *all;
-    struct feed feed;
-    struct buf prefix;
-    struct kv_follower *follower;
-    struct list streams;
-    uint64_t idle_ms; /* since when nobody reads it */
-    size_t counted;   /* of feed.bytes, in gate_waits */
-    enum word says;
-    char message[200];
-    bool over; /* its memory is not there: streams end, and no others begin */
+enum stream_state {
+    STREAM_RUNNING,
+    STREAM_CAUGHT_UP, /* Suspended, and no later change is under its prefix. */
+    STREAM_QUEUED,    /* Suspended with work to do; it is in followers.queue. */
 };
 
 struct stream {
-    struct list link;
-    struct shared *from;
-    struct http *http;
+    struct feed_member member;
+    struct followers *all;
+    struct list link, in_queue;
     struct MHD_Connection *connection;
     struct buf prefix, out;
-    size_t sent;
+    size_t sent, counted;
     struct feed_reader reader;
-    enum word said;
-    bool begins, sleeps, beat;
+    enum stream_state state;
+    enum feed_state reported;
+    bool begins, beat;
 };
 
 struct followers {
     struct gate *gate;
     struct http *http;
-    struct list feeds;
-    uv_timer_t timer;
+    struct feed_pool *pool;
+    struct event_ids ids;
+    struct list streams, queue;
+    uint64_t spent_ns; /* Of the current slice. */
+    uv_timer_t beat;
+    uv_check_t turn;
     bool over;
 };
 
-static void wake(struct stream *s)
+/* ---- taking turns ---- */
+
+/* Runs once per iteration of the loop while streams have work. */
+static void on_turn(uv_check_t *turn)
 {
-    if (s->sleeps)
-        http_resume(s->http, s->connection);
-    s->sleeps = false;
-}
-
-static void wake_all(struct shared *f)
-{
-    list_each (it, &f->streams)
-        wake(container_of(it, struct stream, link));
-}
-
-/* ---- what the cluster tells ---- */
-
-static void end_feed(struct shared *f)
-{
-    log_line(&f->all->gate->log, LOG_WARN,
-             "event=follow_ended text=\"a watch was closed because its keys exceed the gateway's --memory "
-             "limit\"");
-    kv_unfollow(f->all->gate->kv, f->follower);
-    f->follower = NULL;
-    f->over = true;
-    f->idle_ms = uv_now(f->all->gate->loop);
-    (void)gate_waits(f->all->gate, f->counted, 0);
-    f->counted = 0;
-    feed_deinit(&f->feed);
-    feed_init(&f->feed, 0);
-}
-
-static void on_event(const struct kv_event *e, void *arg);
-
-static int watch(struct shared *f)
-{
-    return kv_follow(f->all->gate->kv, f->prefix.data, f->prefix.len, KV_REPORT_RESET, on_event, f,
-                     &f->follower);
-}
-
-/* The cluster has lost versions that clients know. The new feed id also makes clients start over that reconnect later. */
-static void start_over(struct shared *f)
-{
-    uint64_t id = f->feed.id + 1;
-    kv_unfollow(f->all->gate->kv, f->follower);
-    f->follower = NULL;
-    (void)gate_waits(f->all->gate, f->counted, 0);
-    f->counted = 0;
-    f->says = SAYS_NOTHING;
-    feed_deinit(&f->feed);
-    feed_init(&f->feed, id);
-    list_each (it, &f->streams)
-        container_of(it, struct stream, link)->begins = true;
-    if (watch(f) != KV_OK)
-        end_feed(f);
-}
-
-static void on_event(const struct kv_event *e, void *arg)
-{
-    struct shared *f = arg;
-    struct gate *g = f->all->gate;
-    if (e->kind == KV_EVENT_RESET) {
-        start_over(f);
-    } else if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF) {
-        f->says = e->kind == KV_EVENT_READY ? SAYS_READY : SAYS_CUT_OFF;
-        (void)snprintf(f->message, sizeof f->message, "%s", e->message);
-    } else {
-        int rc = feed_add(&f->feed, e, uv_now(g->loop));
-        size_t before = f->counted;
-        f->counted = f->feed.bytes;
-        if (rc != KV_OK || !gate_waits(g, before, f->counted))
-            end_feed(f);
+    struct followers *all = turn->data;
+    all->spent_ns = 0;
+    for (uint32_t i = 0; i < WAKES_PER_TURN && !list_empty(&all->queue); i++) {
+        struct stream *s = container_of(list_pop_front(&all->queue), struct stream, in_queue);
+        s->state = STREAM_RUNNING;
+        http_resume(all->http, s->connection);
     }
-    wake_all(f);
+    if (list_empty(&all->queue))
+        uv_check_stop(turn);
+    else
+        gate_stay_awake(all->gate);
 }
 
-/* ---- what a client is told ---- */
-
-/* Without memory it begins anew, so that nothing is missing. */
-static void append(struct stream *s, json_t *data, uint64_t serial)
+static void request_turn(struct followers *all)
 {
-    char *text = data ? json_dumps(data, JSON_COMPACT) : NULL;
-    size_t before = s->out.cap;
+    if (uv_is_closing((uv_handle_t *)&all->turn))
+        return;
+    uv_check_start(&all->turn, on_turn);
+    gate_stay_awake(all->gate);
+}
+
+static void enqueue(struct stream *s)
+{
+    s->state = STREAM_QUEUED;
+    list_remove(&s->in_queue);
+    list_push_back(&s->all->queue, &s->in_queue);
+    request_turn(s->all);
+}
+
+/* `unread` is the number of the feed's latest changes that concern the stream; the stream skips those before. */
+static void wake(struct stream *s, uint64_t unread)
+{
+    if (s->state != STREAM_CAUGHT_UP)
+        return;
+    s->reader.seen = s->member.from->feed.serial - unread;
+    enqueue(s);
+}
+
+static void on_news(struct feed_member *m, enum feed_news news)
+{
+    struct stream *s = container_of(m, struct stream, member);
+    s->begins |= news == FEED_NEWS_RESTART;
+    wake(s, news == FEED_NEWS_CHANGE);
+}
+
+static bool has_hung_up(const struct feed_member *m)
+{
+    struct MHD_Connection *connection = container_of(m, struct stream, member)->connection;
+    struct pollfd client = {
+        .fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
+        .events = POLLRDHUP};
+    return poll(&client, 1, 0) == 1;
+}
+
+/* ---- formatting events ---- */
+
+static int append_id(struct stream *s)
+{
+    char id[EVENT_ID_CHARS + 1];
+    event_id_write(&s->all->ids, (struct event_position){(uint32_t)s->member.from->feed.id, s->reader.seen},
+                   id);
+    return buf_printf(&s->out, "id: %s\n", id);
+}
+
+static int append_text(const char *text, size_t len, void *out)
+{
+    return buf_append(out, bytes_of(text, len)) == KV_OK ? 0 : -1;
+}
+
+/* Takes the reference to `data`. Returns false if memory runs out. */
+static bool append_event(struct stream *s, json_t *data)
+{
+    bool fine = data && append_id(s) == KV_OK && buf_append(&s->out, bytes_str("data: ")) == KV_OK &&
+                json_dump_callback(data, append_text, &s->out, JSON_COMPACT) == 0 &&
+                buf_append(&s->out, bytes_str("\n\n")) == KV_OK;
     json_decref(data);
-    if (text && buf_reserve(&s->out, strlen(text) + EVENT_MAX) == KV_OK) {
-        if (serial)
-            (void)buf_printf(&s->out, "id: %016" PRIx64 "-%" PRIu64 "\n", s->from->feed.id, serial);
-        (void)buf_append(&s->out, bytes_str("data: "));
-        (void)buf_append(&s->out, bytes_str(text));
-        (void)buf_append(&s->out, bytes_str("\n\n"));
-    } else {
-        s->begins = true;
-    }
-    free(text);
-    (void)gate_waits(s->from->all->gate, before, s->out.cap);
+    return fine;
 }
 
-static void append_change(struct stream *s, const struct feed_change *c, uint64_t now_ms)
+static bool append_change(struct stream *s, const struct feed_change *c)
 {
+    uint64_t now_ms = uv_now(s->all->gate->loop);
     const struct kv_event e = {.kind = c->kind,
                                .key = c->bytes,
                                .key_len = c->key_len,
@@ -157,208 +147,213 @@ static void append_change(struct stream *s, const struct feed_change *c, uint64_
                                .value_len = c->value_len,
                                .stamp = c->stamp,
                                .ttl_ms = c->ends_ms > now_ms ? c->ends_ms - now_ms : c->ends_ms != 0};
-    if (bytes_starts_with(bytes_of(e.key, e.key_len), buf_bytes(&s->prefix)))
-        append(s, json_event(&e), c->serial);
+    return append_event(s, json_event(&e));
 }
 
-static void append_word(struct stream *s)
+static bool append_begin(struct stream *s)
 {
-    const struct shared *f = s->from;
-    s->said = f->says;
-    append(s,
-           json_event(&(struct kv_event){.kind = s->said == SAYS_READY ? KV_EVENT_READY : KV_EVENT_CUT_OFF,
-                                         .message = f->message}),
-           0);
+    s->begins = false;
+    s->reported = FEED_LISTING;
+    feed_begin(&s->member.from->feed, &s->reader);
+    return append_event(s, json_pack("{s:s}", "event", "begin"));
 }
 
-/* More text, if there is anything to say. */
-static void fill(struct stream *s, size_t most)
+/* A heartbeat carries an id, so that a stream with no events for a long time can still be resumed. */
+static bool append_status(struct stream *s)
 {
-    struct shared *f = s->from;
-    uint64_t now_ms = uv_now(f->all->gate->loop);
-    const struct feed_change *c;
-    bool lost = false;
-    size_t before = s->out.cap;
-    buf_clear(&s->out);
-    s->sent = 0;
-    if (s->beat)
-        (void)buf_append(&s->out, bytes_str(":\n\n"));
-    (void)gate_waits(f->all->gate, before, s->out.cap);
+    const struct shared_feed *f = s->member.from;
+    const struct kv_event e = {.kind = f->state == FEED_READY ? KV_EVENT_READY : KV_EVENT_CUT_OFF,
+                               .message = f->message};
+    bool changed = s->reported != f->state, beat = s->beat;
+    s->reported = f->state;
     s->beat = false;
+    if (changed)
+        return append_event(s, json_event(&e));
+    return !beat || (append_id(s) == KV_OK && buf_append(&s->out, bytes_str(":\n\n")) == KV_OK);
+}
+
+enum fill_result { FILL_MORE, FILL_CAUGHT_UP, FILL_FAILED };
+
+static enum fill_result fill(struct stream *s, size_t most, uint64_t end_ns)
+{
+    uint32_t skipped = 0;
     while (s->out.len < most) {
-        if (s->begins) {
-            s->begins = false;
-            s->said = SAYS_NOTHING;
-            feed_begin(&f->feed, &s->reader);
-            append(s, json_pack("{s:s}", "event", "begin"), 0);
-        }
-        if (s->begins)
-            return; /* no memory: the next beat tries again */
-        c = feed_next(&f->feed, &s->reader, &lost);
-        if (c) {
-            append_change(s, c, now_ms);
-        } else if (lost) {
+        bool lost = false;
+        if (s->begins && !append_begin(s))
+            return FILL_FAILED;
+        const struct feed_change *c = feed_next(&s->member.from->feed, &s->reader, &lost);
+        if (lost)
             s->begins = true;
-        } else {
-            if (s->said != f->says)
-                append_word(s);
-            return;
-        }
+        else if (!c)
+            return append_status(s) ? FILL_CAUGHT_UP : FILL_FAILED;
+        else if (!bytes_starts_with(bytes_of(c->bytes, c->key_len), buf_bytes(&s->prefix)))
+            skipped++;
+        else if (!append_change(s, c))
+            return FILL_FAILED;
+        if (skipped % SKIPS_PER_LOOK == SKIPS_PER_LOOK - 1 && uv_hrtime() > end_ns)
+            break;
     }
+    return FILL_MORE;
+}
+
+/* A stream whose large event does not fit into --memory fails. Its client reconnects and resumes. */
+static enum fill_result refill(struct stream *s, size_t most)
+{
+    struct followers *all = s->all;
+    enum fill_result result = FILL_MORE;
+    s->sent = 0;
+    buf_clear(&s->out);
+    if (s->out.cap > KEPT_BYTES)
+        buf_deinit(&s->out);
+    if (all->spent_ns < SLICE_NS) {
+        uint64_t begun_ns = uv_hrtime();
+        result = fill(s, most, begun_ns + SLICE_NS);
+        all->spent_ns += uv_hrtime() - begun_ns;
+    }
+    size_t before = s->counted;
+    watch_charge(all->gate, &s->counted, s->out.cap);
+    return s->counted > before && s->counted > KEPT_BYTES && watch_memory_exceeded(all->gate) ? FILL_FAILED
+                                                                                              : result;
 }
 
 static ssize_t on_read(void *arg, uint64_t at, char *out, size_t most)
 {
     struct stream *s = arg;
+    enum fill_result result = FILL_MORE;
     (void)at;
+    if (s->sent == s->out.len && (s->member.from->state == FEED_ENDED || s->all->over))
+        return MHD_CONTENT_READER_END_OF_STREAM;
     if (s->sent == s->out.len)
-        fill(s, most);
+        result = refill(s, most);
+    if (result == FILL_FAILED)
+        return MHD_CONTENT_READER_END_WITH_ERROR;
     size_t len = s->out.len - s->sent < most ? s->out.len - s->sent : most;
     if (len) {
         memcpy(out, s->out.data + s->sent, len);
         s->sent += len;
         return (ssize_t)len;
     }
-    if (s->from->over || s->from->all->over)
-        return MHD_CONTENT_READER_END_OF_STREAM;
-    s->sleeps = true;
+    list_remove(&s->in_queue);
+    if (result == FILL_CAUGHT_UP)
+        s->state = STREAM_CAUGHT_UP;
+    else
+        enqueue(s);
     MHD_suspend_connection(s->connection);
     return 0;
 }
 
-static void on_gone(void *arg)
+static void free_stream(struct stream *s)
 {
-    struct stream *s = arg;
-    struct gate *g = s->from->all->gate;
-    list_remove(&s->link);
-    s->from->idle_ms = uv_now(g->loop);
-    (void)gate_waits(g, s->out.cap, 0);
+    watch_charge(s->all->gate, &s->counted, 0);
     buf_deinit(&s->out);
     buf_deinit(&s->prefix);
     free(s);
 }
 
-/* ---- feeds come and go ---- */
-
-static void shared_free(struct shared *f)
+static void on_gone(void *arg)
 {
-    if (f->follower && f->all->gate->kv)
-        kv_unfollow(f->all->gate->kv, f->follower);
-    (void)gate_waits(f->all->gate, f->counted, 0);
-    list_remove(&f->link);
-    feed_deinit(&f->feed);
-    buf_deinit(&f->prefix);
-    free(f);
+    struct stream *s = arg;
+    feed_pool_leave(&s->member);
+    list_remove(&s->link);
+    list_remove(&s->in_queue);
+    free_stream(s);
 }
 
-/* One that has all keys with this prefix, or a new one. NULL: kv_reason says why not. */
-static struct shared *shared_of(struct followers *all, struct bytes prefix)
-{
-    uint64_t id;
-    list_each (it, &all->feeds) {
-        struct shared *f = container_of(it, struct shared, link);
-        if (f->over ? bytes_eq(prefix, buf_bytes(&f->prefix))
-                    : bytes_starts_with(prefix, buf_bytes(&f->prefix)))
-            return f; /* a part of what was too much may be less */
-    }
-    struct shared *f = calloc(1, sizeof *f);
-    if (!f)
-        return NULL;
-    list_init(&f->streams);
-    list_push_back(&all->feeds, &f->link);
-    f->all = all;
-    f->idle_ms = uv_now(all->gate->loop);
-    if (uv_random(NULL, NULL, &id, sizeof id, 0, NULL) == 0 && buf_set(&f->prefix, prefix) == KV_OK) {
-        feed_init(&f->feed, id);
-        if (watch(f) == KV_OK)
-            return f;
-    }
-    shared_free(f);
-    return NULL;
-}
+/* ---- all streams ---- */
 
-static void on_timer(uv_timer_t *timer)
+static void on_beat(uv_timer_t *timer)
 {
     struct followers *all = timer->data;
-    uint64_t now_ms = uv_now(all->gate->loop);
-    if (all->over)
-        return;
-    list_each_safe (it, &all->feeds) {
-        struct shared *f = container_of(it, struct shared, link);
-        if (list_empty(&f->streams) && now_ms > f->idle_ms + LINGER_MS) {
-            shared_free(f);
-            continue;
-        }
-        list_each (at, &f->streams)
-            container_of(at, struct stream, link)->beat = true;
-        wake_all(f);
+    list_each (it, &all->streams) {
+        struct stream *s = container_of(it, struct stream, link);
+        s->beat = true;
+        wake(s, 0);
     }
 }
 
 struct followers *followers_make(struct gate *g, struct http *h)
 {
+    static const struct feed_pool_calls calls = {on_news, has_hung_up};
     struct followers *all = calloc(1, sizeof *all);
     if (!all)
         return NULL;
     all->gate = g;
     all->http = h;
-    list_init(&all->feeds);
-    uv_timer_init(g->loop, &all->timer);
-    all->timer.data = all;
-    uv_timer_start(&all->timer, on_timer, BEAT_MS, BEAT_MS);
-    uv_unref((uv_handle_t *)&all->timer);
+    list_init(&all->streams);
+    list_init(&all->queue);
+    if (!event_ids_init(&all->ids) || !(all->pool = feed_pool_create(g, &calls))) {
+        followers_free(all);
+        return NULL;
+    }
+    uv_timer_init(g->loop, &all->beat);
+    uv_check_init(g->loop, &all->turn);
+    all->beat.data = all->turn.data = all;
+    uv_timer_start(&all->beat, on_beat, BEAT_MS, BEAT_MS);
+    uv_unref((uv_handle_t *)&all->beat);
+    uv_unref((uv_handle_t *)&all->turn);
     return all;
 }
 
+/* Every stream is resumed at once, because libmicrohttpd must not be stopped while a connection is suspended. */
 void followers_stop(struct followers *all)
 {
     all->over = true;
-    list_each (it, &all->feeds)
-        wake_all(container_of(it, struct shared, link));
+    list_each (it, &all->streams) {
+        struct stream *s = container_of(it, struct stream, link);
+        if (s->state != STREAM_RUNNING)
+            http_resume(all->http, s->connection);
+        s->state = STREAM_RUNNING;
+        list_remove(&s->in_queue);
+    }
 }
 
 void followers_free(struct followers *all)
 {
     if (!all)
         return;
-    list_each_safe (it, &all->feeds)
-        shared_free(container_of(it, struct shared, link));
+    feed_pool_destroy(all->pool);
+    event_ids_deinit(&all->ids);
     free(all);
 }
 
 /* ---- GET /follow?prefix= ---- */
 
-static bool resumes(const struct http_request *q, const struct shared *f, struct feed_reader *r)
+static bool resumes(const struct http_request *q, struct stream *s)
 {
     const char *last = http_request_header(q, "Last-Event-ID");
-    uint64_t id, seen;
-    return last && sscanf(last, "%16" SCNx64 "-%" SCNu64, &id, &seen) == 2 &&
-           feed_resume(&f->feed, r, id, seen);
+    struct event_position at;
+    return last && event_id_read(&s->all->ids, last, &at) &&
+           feed_resume(&s->member.from->feed, &s->reader, at.feed, at.serial);
+}
+
+static const char *refusal_text(int status)
+{
+    if (status == KV_E_NOT_PERMITTED)
+        return "the prefix is outside the key prefix of the gateway's certificate";
+    if (status == KV_E_TOO_LARGE)
+        return "the prefix exceeds the limit of 4096 bytes";
+    return status == KV_E_OVERLOADED ? WATCH_TOO_LARGE : kv_error_text(status);
 }
 
 void http_follow(struct http_request *q)
 {
     struct followers *all = http_followers(q->http);
-    struct stream *s = calloc(1, sizeof *s);
+    struct stream *s = malloc(sizeof *s);
     if (!s) {
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
         return;
     }
+    *s = (struct stream){.all = all, .connection = q->connection};
     (void)http_argument(q, "prefix", &s->prefix);
-    struct shared *f = s->prefix.len <= KV_KEY_MAX_BYTES ? shared_of(all, buf_bytes(&s->prefix)) : NULL;
-    if (!f || f->over) {
-        buf_deinit(&s->prefix);
-        free(s);
-        http_fail(q, KV_E_OVERLOADED,
-                  f ? "the keys under this prefix exceed the gateway's memory limit; watch a longer prefix "
-                      "or raise --memory"
-                    : kv_reason(),
-                  NULL);
+    s->member.entry.prefix = buf_bytes(&s->prefix);
+    int rc = feed_pool_join(all->pool, &s->member);
+    if (rc != KV_OK) {
+        free_stream(s);
+        http_fail(q, rc, refusal_text(rc), NULL);
         return;
     }
-    *s = (struct stream){.from = f, .http = q->http, .connection = q->connection, .prefix = s->prefix};
-    s->begins = !resumes(q, f, &s->reader);
-    list_push_back(&f->streams, &s->link);
+    s->begins = !resumes(q, s);
+    list_push_back(&all->streams, &s->link);
     http_answer_stream(q, "text/event-stream", on_read, on_gone, s);
     http_header(q, "X-Accel-Buffering", "no"); /* nginx: pass each event on at once */
 }

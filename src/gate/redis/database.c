@@ -37,6 +37,12 @@ bool database_is_zone_key(struct bytes key)
     return tag[-1] == '/';
 }
 
+struct bytes database_name_of(struct bytes key)
+{
+    size_t own = database_prefix(database_of(key)).len;
+    return bytes_of(key.data + own, key.len - own);
+}
+
 bool database_is_inside(uint32_t number, struct bytes start, struct bytes prefix)
 {
     struct bytes own = database_prefix(number);

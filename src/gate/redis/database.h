@@ -18,6 +18,9 @@ uint32_t database_of(struct bytes key);
  * or flushes keys sees these, so an application that clears its cache leaves the zones alone. */
 bool database_is_zone_key(struct bytes key);
 
+/* Returns a stored key as its database's clients name it. */
+struct bytes database_name_of(struct bytes key);
+
 /* Whether all keys of a database that begin with `start` begin with `prefix`, as they are stored. */
 bool database_is_inside(uint32_t number, struct bytes start, struct bytes prefix);
 

@@ -1,5 +1,18 @@
 #include "gate/redis/glob.h"
 
+#include <stdlib.h>
+
+#define WORDS_MAX ((GLOB_TAIL_MAX_BYTES + 64) / 64)
+
+/* State i means that the first i elements after the prefix have matched. An element is anything but a star. */
+struct glob {
+    struct bytes prefix;
+    uint32_t elements;
+    uint32_t words;            /* The width of a state set; 0 for a simple pattern. */
+    uint64_t stars[WORDS_MAX]; /* The states that stay active on any byte. */
+    uint64_t accepts[];        /* For each byte value, the states that it advances. */
+};
+
 static bool is_special(uint8_t c)
 {
     return c == '*' || c == '?' || c == '[' || c == '\\';
@@ -13,58 +26,120 @@ size_t glob_prefix(struct bytes pattern)
     return i;
 }
 
-/* Whether `c` is in the set that begins behind '['; *end is behind its ']'. One that is not closed reaches to
- * the end of the pattern, as Redis has it. */
-static bool in_set(struct bytes p, size_t i, uint8_t c, size_t *end)
+bool glob_is_too_long(struct bytes pattern)
 {
-    bool not = i < p.len && p.data[i] == '^', found = false;
-    for (i += not ; i < p.len && p.data[i] != ']'; i++) {
-        uint8_t low = p.data[i], high;
-        if (low == '\\' && i + 1 < p.len)
-            low = p.data[++i];
-        high = low;
-        if (i + 2 < p.len && p.data[i + 1] == '-') {
-            high = p.data[i + 2];
+    return pattern.len - glob_prefix(pattern) > GLOB_TAIL_MAX_BYTES;
+}
+
+bool glob_is_simple(struct bytes pattern)
+{
+    size_t literal = glob_prefix(pattern);
+    return literal == pattern.len || (literal + 1 == pattern.len && pattern.data[literal] == '*');
+}
+
+static void mark_range(bool members[256], uint8_t a, uint8_t b)
+{
+    memset(members + (a < b ? a : b), true, (size_t)abs(a - b) + 1);
+}
+
+/* Reads the set that begins at `i`, behind its '[', and returns the position behind its ']'. As in Redis, a set that is
+ * not closed reaches to the end of the pattern. */
+static size_t read_set(struct bytes p, size_t i, bool members[256])
+{
+    bool negated = i < p.len && p.data[i] == '^';
+    for (i += negated; i < p.len && p.data[i] != ']'; i++) {
+        if (p.data[i] == '\\' && i + 1 < p.len)
+            i++;
+        uint8_t low = p.data[i];
+        if (i + 2 < p.len && p.data[i + 1] == '-')
             i += 2;
-        }
-        found |= (c >= low && c <= high) || (c >= high && c <= low);
+        mark_range(members, low, p.data[i]);
     }
-    *end = i < p.len ? i + 1 : i;
-    return found != not ;
+    for (unsigned c = 0; negated && c < 256; c++)
+        members[c] = !members[c];
+    return i < p.len ? i + 1 : i;
 }
 
-/* Whether the pattern's piece at `i` takes byte `c`; *end is behind the piece. */
-static bool takes(struct bytes p, size_t i, uint8_t c, size_t *end)
+static void accept_byte(struct glob *g, unsigned byte)
 {
-    *end = i + 1;
-    if (p.data[i] == '?')
-        return true;
-    if (p.data[i] == '[')
-        return in_set(p, i + 1, c, end);
-    if (p.data[i] == '\\' && i + 1 < p.len)
-        *end = ++i + 1;
-    return p.data[i] == c;
+    g->accepts[byte * g->words + g->elements / 64] |= UINT64_C(1) << g->elements % 64;
 }
 
-/* Only the last star is ever tried again, so the time is at most the product of both lengths. */
-bool glob_matches(struct bytes p, struct bytes text)
+/* Adds the element at `i`, and returns the position behind it. */
+static size_t add_element(struct glob *g, struct bytes p, size_t i)
 {
-    size_t i = 0, at = 0, star = SIZE_MAX, star_at = 0, end;
-    while (at < text.len) {
-        if (i < p.len && p.data[i] == '*') {
-            star = i++;
-            star_at = at;
-        } else if (i < p.len && takes(p, i, text.data[at], &end)) {
-            i = end;
-            at++;
-        } else if (star != SIZE_MAX) {
-            i = star + 1;
-            at = ++star_at;
+    uint8_t first = p.data[i++];
+    if (first == '?' || first == '[') {
+        bool members[256] = {false};
+        i = first == '[' ? read_set(p, i, members) : i;
+        for (unsigned c = 0; c < 256; c++)
+            if (first == '?' || members[c])
+                accept_byte(g, c);
+    } else {
+        accept_byte(g, first == '\\' && i < p.len ? p.data[i++] : first);
+    }
+    g->elements++;
+    return i;
+}
+
+static size_t size_for(uint32_t words)
+{
+    return sizeof(struct glob) + sizeof(uint64_t) * 256 * words;
+}
+
+struct glob *glob_compile(struct bytes pattern)
+{
+    size_t i = glob_prefix(pattern);
+    if (pattern.len - i > GLOB_TAIL_MAX_BYTES)
+        return NULL;
+    uint32_t words = glob_is_simple(pattern) ? 0 : (uint32_t)(pattern.len - i) / 64 + 1;
+    struct glob *g = calloc(1, size_for(words));
+    if (!g)
+        return NULL;
+    g->prefix = bytes_of(pattern.data, i);
+    g->words = words;
+    while (i < pattern.len) {
+        if (pattern.data[i] == '*') {
+            g->stars[g->elements / 64] |= UINT64_C(1) << g->elements % 64;
+            i++;
         } else {
-            return false;
+            i = add_element(g, pattern, i);
         }
     }
-    while (i < p.len && p.data[i] == '*')
-        i++;
-    return i == p.len;
+    return g;
+}
+
+size_t glob_bytes(const struct glob *g)
+{
+    return size_for(g->words);
+}
+
+bool glob_test(const struct glob *g, struct bytes text)
+{
+    uint64_t active[WORDS_MAX] = {1};
+    if (text.len < g->prefix.len + g->elements || !bytes_starts_with(text, g->prefix))
+        return false;
+    if (g->words == 0)
+        return g->stars[0] || text.len == g->prefix.len;
+    for (size_t at = g->prefix.len; at < text.len; at++) {
+        const uint64_t *accepts = &g->accepts[(size_t)text.data[at] * g->words];
+        uint64_t carry = 0, any = 0;
+        for (uint32_t w = 0; w < g->words; w++) {
+            uint64_t advancing = active[w] & accepts[w];
+            active[w] = advancing << 1 | carry | (active[w] & g->stars[w]);
+            carry = advancing >> 63;
+            any |= active[w];
+        }
+        if (!any)
+            return false;
+    }
+    return active[g->elements / 64] >> g->elements % 64 & 1;
+}
+
+bool glob_matches(struct bytes pattern, struct bytes text)
+{
+    struct glob *g = glob_compile(pattern);
+    bool matches = g && glob_test(g, text);
+    free(g);
+    return matches;
 }

@@ -24,6 +24,7 @@
  *     redis_server.c   commands about the connection and the gate
  *     redis_notify.c   SUBSCRIBE: what happens to keys
  *     redis_track.c    CLIENT TRACKING: what clients keep is old
+ *     redis_track_client.c   the subcommands that configure it
  *     redis_own.c      NOLOOP: but not by their own changes
  *     redis_who.c      AUTH, and what each may do
  *     redis_about.c    INFO, CLIENT, COMMAND: long answers about it all
@@ -35,6 +36,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "gate/redis/broadcast.h"
 #include "gate/redis/cell.h"
 #include "gate/gate.h"
 #include "gate/redis/redis_access.h"
@@ -91,16 +93,15 @@ struct track {
     bool on;
     bool all;                                    /* BCAST: of keys that it has not read, too */
     enum { TRACK_ALL, TRACK_IN, TRACK_OUT } opt; /* which reads: all; OPTIN, OPTOUT */
-    uint32_t span;         /* so many commands follow that CLIENT CACHING was said for */
-    uint32_t session;      /* it was turned on so often */
-    bool target;           /* others have redirected to this one */
-    uint64_t redirect;     /* id of the connection that is told instead; 0: none */
-    struct redis_conn *to; /* NULL: it is gone */
-    struct buf *prefixes;
-    uint32_t prefix_count;
-    struct own_changes *own; /* NOLOOP; NULL: it is told of those, too */
-    struct list link;        /* redis->track.conns */
-    struct list keys;        /* struct noted */
+    uint32_t span;               /* so many commands follow that CLIENT CACHING was said for */
+    uint32_t session;            /* it was turned on so often */
+    bool target;                 /* others have redirected to this one */
+    uint64_t redirect;           /* id of the connection that is told instead; 0: none */
+    struct redis_conn *to;       /* NULL: it is gone */
+    struct broadcast *broadcast; /* The prefixes of BCAST; see broadcast.h. */
+    struct own_changes *own;     /* NOLOOP; NULL: it is told of those, too */
+    struct list link;            /* redis->track.conns */
+    struct list keys;            /* struct noted */
 };
 
 /* Of all connections. */
@@ -108,6 +109,8 @@ struct tracks {
     struct list conns, keys;
     struct map tokens;
     uint32_t count; /* keys */
+    size_t bytes;   /* The memory of those keys. */
+    struct broadcasts broadcasts;
     struct heap ending;
     struct kv_follower *follower; /* NULL: no connection tracks keys */
     bool ready;                   /* all nodes tell */
@@ -149,9 +152,8 @@ struct redis_conn {
     bool resp3, strict;
     uint32_t database;
     struct multi multi;
-    struct subscription *subscribed; /* redis_notify.c */
+    struct subscriber *subscriber; /* redis_notify.c */
     uint32_t subscribed_count;
-    struct command *subscribing; /* waits until what it asks for is told */
     struct track track;
     uint8_t r, w;
     uint32_t copies; /* fewest of its writes, until WAIT has told them */
@@ -207,7 +209,8 @@ struct redis {
     size_t script_bytes;
     struct last_value *known; /* redis_known.c; NULL: nothing yet */
     size_t known_bytes;
-    struct source *sources; /* redis_notify.c */
+    struct key_watches *key_watches;
+    struct notifier *notifier; /* redis_notify.c */
     struct tracks track;
     struct anonymous_pool anonymous;
     struct prng random;
@@ -363,6 +366,8 @@ void waits_destroy(struct redis *redis);
 void scripts_forget(struct redis *redis);
 
 /* ---- redis_notify.c ---- */
+int notify_start(struct redis *redis);
+void notify_destroy(struct redis *redis);
 void notify_forget(struct redis_conn *conn); /* its subscriptions */
 bool notify_refuses(struct command *c);      /* it has subscribed, and this is not for then */
 bool notify_pong(struct command *c);         /* … and PING has another answer */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cmd/shared/descriptors.h"
+#include "gate/redis/key_watch.h"
 #include "gate/redis/redis.h"
 
 #define BACKLOG     511
@@ -387,6 +388,9 @@ int redis_start(struct gate *g, struct redis **out)
     tasks_init(&r->tasks, g->loop);
     waits_start(r);
     tracks_init(r);
+    r->key_watches = key_watches_create(g);
+    if (!r->key_watches || notify_start(r) != KV_OK)
+        return UV_ENOMEM;
     int rc = address_parse(g->o->redis, &at) == KV_OK ? 0 : UV_EINVAL;
     rc = rc ? rc : uv_tcp_bind(&r->listener, (struct sockaddr *)&at, 0);
     return rc ? rc : uv_listen((uv_stream_t *)&r->listener, BACKLOG, on_connection);
@@ -427,5 +431,7 @@ void redis_destroy(struct redis *r)
     known_forget(r);
     waits_destroy(r);
     tracks_deinit(r);
+    notify_destroy(r);
+    key_watches_destroy(r->key_watches);
     free(r);
 }

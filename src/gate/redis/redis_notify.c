@@ -1,35 +1,44 @@
 /* Redis's keyspace notifications: SUBSCRIBE and PSUBSCRIBE to __keyspace@0__:KEY and __keyevent@0__:EVENT, where events are
- * set, del and expired. Connections that want the same keys share a follower of the cluster (kv_follow.h). */
+ * set, del and expired. This file keeps the subscriptions of each connection; topic.h connects them to the cluster. */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gate/redis/database.h"
-#include "gate/redis/glob.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/topic.h"
+#include "gate/watch_budget.h"
 #include "gate/word.h"
-#include "kv_follow.h"
 
 #define UNREAD_MAX_BYTES (8u << 20) /* of a client that does not take its notifications */
 #define SENT             "g$xKE"    /* as notify-keyspace-events has it */
 
-struct source {
-    struct source *next;
-    struct redis *redis;
-    struct buf prefix;
-    uint32_t flags; /* of kv_follow */
-    struct kv_follower *follower;
-    bool ready; /* it is told what happens from now on, or will not be for a while */
-    struct list subscriptions;
+/* The limits of one connection. Patterns that are not simple have their own, because each change may be tested against
+ * all of them. */
+#define SUBSCRIPTIONS_MAX 16384u
+#define NAMES_MAX_BYTES   (4u << 20)
+#define AUTOMATONS_MAX    1024u
+
+struct notifier {
+    struct topics *topics;
+    struct list due; /* Subscribers whose SUBSCRIBE can be answered, or that have lost a topic. */
+};
+
+struct subscriber {
+    struct redis_conn *conn;
+    struct map by_topic;
+    struct list subscriptions; /* Oldest first, so the unconfirmed ones are at the end. */
+    size_t name_bytes, counted;
+    uint32_t automatons;
+    struct command *pending; /* A SUBSCRIBE that waits until its topics are ready. */
+    uint32_t awaited;        /* How many of those topics are not ready yet. */
+    bool lost_topic;
+    struct list due;
 };
 
 struct subscription {
-    struct subscription *next; /* of the connection */
-    struct list link;          /* source->subscriptions */
-    struct source *source;     /* NULL: it is about what the client keeps (redis_track.c) */
-    struct redis_conn *conn;
-    bool pattern;
+    struct list in_subscriber, in_topic;
+    struct subscriber *subscriber;
+    struct topic *topic;
     bool confirmed;
-    struct buf name;
 };
 
 static struct reply begin_push(const struct redis_conn *conn, struct buf *to, size_t count)
@@ -39,202 +48,96 @@ static struct reply begin_push(const struct redis_conn *conn, struct buf *to, si
     return r;
 }
 
-/* ---- what happens to keys ---- */
-
-static bool wants(const struct subscription *s, struct bytes channel)
+static bool is_pattern_command(const struct command *c)
 {
-    struct bytes name = buf_bytes(&s->name);
-    return s->pattern ? glob_matches(name, channel) : bytes_eq(name, channel);
-}
-
-static void tell(const struct subscription *s, struct bytes channel, struct bytes text)
-{
-    if (!wants(s, channel))
-        return;
-    struct reply r = begin_push(s->conn, redis_push(s->conn), s->pattern ? 4 : 3);
-    reply_text(&r, s->pattern ? "pmessage" : "message");
-    if (s->pattern)
-        reply_bytes(&r, buf_bytes(&s->name));
-    reply_bytes(&r, channel);
-    reply_bytes(&r, text);
-    if (r.failed || s->conn->stream.out.bytes.len > UNREAD_MAX_BYTES)
-        redis_disconnect(s->conn, "the client does not read its keyspace notifications");
-    redis_touch(s->conn);
-}
-
-static void confirm_all(struct redis_conn *conn);
-
-/* A command that waits for this one may be answered, and its connection's next one change the list. */
-static void begin(struct source *source)
-{
-    source->ready = true;
-    for (struct list *it = source->subscriptions.next; it != &source->subscriptions;) {
-        struct redis_conn *conn = container_of(it, struct subscription, link)->conn;
-        it = it->next;
-        while (it != &source->subscriptions && container_of(it, struct subscription, link)->conn == conn)
-            it = it->next;
-        confirm_all(conn);
-    }
-}
-
-static void on_event(const struct kv_event *e, void *arg)
-{
-    static const char *const NAMES[] = {
-        [KV_EVENT_PUT] = "set", [KV_EVENT_DELETED] = "del", [KV_EVENT_EXPIRED] = "expired"};
-    struct source *source = arg;
-    struct buf space = {0}, event = {0};
-    if (e->kind > KV_EVENT_EXPIRED) {
-        begin(source);
-        return;
-    }
-    struct bytes stored = bytes_of(e->key, e->key_len), name = bytes_str(NAMES[e->kind]);
-    uint32_t database = database_of(stored);
-    size_t own = database_prefix(database).len;
-    struct bytes key = bytes_of(stored.data + own, stored.len - own);
-    bool fine = buf_printf(&space, "__keyspace@%u__:", database) == KV_OK &&
-                buf_append(&space, key) == KV_OK &&
-                buf_printf(&event, "__keyevent@%u__:%s", database, NAMES[e->kind]) == KV_OK;
-    list_each (it, &source->subscriptions) {
-        const struct subscription *s = container_of(it, struct subscription, link);
-        if (!fine || !s->confirmed || s->conn->closed ||
-            (gate_asks_who(s->conn->gate) && !identity_may(&s->conn->who, false, stored)))
-            continue;
-        tell(s, buf_bytes(&space), name);
-        tell(s, buf_bytes(&event), key);
-    }
-    buf_deinit(&space);
-    buf_deinit(&event);
-}
-
-/* ---- whom to follow ---- */
-
-/* What all keys that a channel can be about begin with, as they are stored; and the flags for kv_follow. */
-static int prefix_of(struct bytes name, bool pattern, struct buf *out, uint32_t *flags)
-{
-    static const char SPACE[] = "__keyspace@";
-    size_t literal = pattern ? glob_prefix(name) : name.len, at = sizeof SPACE - 1;
-    uint32_t number = 0;
-    *flags = KV_FROM_NOW;
-    if (!bytes_starts_with(bytes_of(name.data, literal), bytes_str(SPACE)))
-        return KV_OK;
-    for (; at < literal && name.data[at] >= '0' && name.data[at] <= '9' && number < DATABASES; at++)
-        number = 10 * number + name.data[at] - '0';
-    if (number >= DATABASES || !bytes_starts_with(bytes_of(name.data + at, literal - at), bytes_str("__:")))
-        return KV_OK;
-    if (!pattern && at + 3 < literal)
-        *flags |= KV_ONE_KEY;
-    int rc = buf_append(out, database_prefix(number));
-    return rc ? rc : buf_append(out, bytes_of(name.data + at + 3, literal - at - 3));
-}
-
-static void source_free(struct source *source)
-{
-    struct source **at = &source->redis->sources;
-    while (*at && *at != source)
-        at = &(*at)->next;
-    if (*at)
-        *at = source->next;
-    if (source->follower && source->redis->gate->kv)
-        kv_unfollow(source->redis->gate->kv, source->follower);
-    buf_deinit(&source->prefix);
-    free(source);
-}
-
-static struct source *source_of(struct redis *redis, struct bytes prefix, uint32_t flags)
-{
-    for (struct source *s = redis->sources; s; s = s->next)
-        if (s->flags == flags && bytes_eq(buf_bytes(&s->prefix), prefix))
-            return s;
-    struct source *s = calloc(1, sizeof *s);
-    if (!s)
-        return NULL;
-    s->redis = redis;
-    s->flags = flags;
-    list_init(&s->subscriptions);
-    if (buf_set(&s->prefix, prefix) == KV_OK &&
-        kv_follow(redis->gate->kv, prefix.data, prefix.len, flags, on_event, s, &s->follower) == KV_OK) {
-        s->next = redis->sources;
-        return redis->sources = s;
-    }
-    source_free(s);
-    return NULL;
+    return c->info->name[0] == 'p';
 }
 
 /* ---- subscriptions ---- */
 
-static void drop(struct subscription **at)
+static struct subscription *find(const struct redis_conn *conn, struct bytes name, bool pattern)
 {
-    struct subscription *s = *at;
-    *at = s->next;
-    s->conn->subscribed_count--;
-    list_remove(&s->link);
-    if (s->source && list_empty(&s->source->subscriptions))
-        source_free(s->source);
-    buf_deinit(&s->name);
+    const struct topic *t = topic_find(conn->redis->notifier->topics, name, pattern);
+    return t && conn->subscriber ? map_get(&conn->subscriber->by_topic, (uintptr_t)t) : NULL;
+}
+
+static bool has_automaton(const struct topic *t)
+{
+    return t->pattern && !glob_is_simple(t->name);
+}
+
+static void recount(struct subscriber *who)
+{
+    size_t each =
+        2 * sizeof(struct subscription); /* The map's entry is about as large as the subscription. */
+    who->conn->subscribed_count = (uint32_t)map_count(&who->by_topic);
+    watch_charge(who->conn->gate, &who->counted, who->conn->subscribed_count * each);
+}
+
+static void drop(struct subscription *s)
+{
+    struct subscriber *who = s->subscriber;
+    map_remove(&who->by_topic, (uintptr_t)s->topic);
+    list_remove(&s->in_subscriber);
+    list_remove(&s->in_topic);
+    who->name_bytes -= s->topic->name.len;
+    who->automatons -= has_automaton(s->topic);
+    recount(who);
+    topic_close_if_unused(s->topic);
     free(s);
+}
+
+static int add(struct subscriber *who, struct bytes name, bool pattern)
+{
+    struct topic *t;
+    int rc = topic_open(who->conn->redis->notifier->topics, name, pattern, &t);
+    if (rc != KV_OK || map_get(&who->by_topic, (uintptr_t)t))
+        return rc;
+    struct subscription *s = malloc(sizeof *s);
+    if (!s || map_set(&who->by_topic, (uintptr_t)t, s) != KV_OK) {
+        free(s);
+        topic_close_if_unused(t);
+        return KV_E_NO_MEMORY;
+    }
+    *s = (struct subscription){.subscriber = who, .topic = t};
+    list_push_back(&who->subscriptions, &s->in_subscriber);
+    list_push_back(&t->subscriptions, &s->in_topic);
+    who->name_bytes += name.len;
+    who->automatons += has_automaton(t);
+    who->awaited += !t->ready;
+    recount(who);
+    return watch_memory_exceeded(who->conn->gate) ? KV_E_NO_MEMORY : KV_OK;
+}
+
+static struct subscription *newest(const struct subscriber *who)
+{
+    return list_empty(&who->subscriptions)
+               ? NULL
+               : container_of(who->subscriptions.prev, struct subscription, in_subscriber);
+}
+
+/* A SUBSCRIBE that fails leaves none of its subscriptions behind. */
+static void roll_back(struct subscriber *who)
+{
+    for (struct subscription *s; (s = newest(who)) && !s->confirmed;)
+        drop(s);
+    who->awaited = 0;
+    who->pending = NULL;
 }
 
 void notify_forget(struct redis_conn *conn)
 {
-    struct command *c = conn->subscribing;
-    while (conn->subscribed)
-        drop(&conn->subscribed);
-    conn->subscribing = NULL;
+    struct subscriber *who = conn->subscriber;
+    if (!who)
+        return;
+    struct command *c = who->pending;
+    list_each_safe (it, &who->subscriptions)
+        drop(container_of(it, struct subscription, in_subscriber));
+    list_remove(&who->due);
+    free(who);
+    conn->subscriber = NULL;
     if (c)
         command_error(c, "CLOSING the connection is closing");
-}
-
-static struct subscription **find(struct redis_conn *conn, struct bytes name, bool pattern)
-{
-    struct subscription **at = &conn->subscribed;
-    while (*at && !((*at)->pattern == pattern && bytes_eq(buf_bytes(&(*at)->name), name)))
-        at = &(*at)->next;
-    return at;
-}
-
-/* What connections that speak RESP2 subscribe to, so that others can redirect to them. */
-static bool is_of_tracking(struct bytes name, bool pattern)
-{
-    return !pattern && bytes_eq(name, bytes_str("__redis__:invalidate"));
-}
-
-/* False: no memory, or the handle is closed. */
-static bool add(struct redis_conn *conn, struct bytes name, bool pattern)
-{
-    struct buf prefix = {0};
-    uint32_t flags;
-    struct subscription **at = find(conn, name, pattern), *s;
-    if (*at)
-        return true;
-    s = calloc(1, sizeof *s);
-    bool named = s && buf_set(&s->name, name) == KV_OK, keeps = is_of_tracking(name, pattern);
-    struct source *source = named && !keeps && prefix_of(name, pattern, &prefix, &flags) == KV_OK
-                                ? source_of(conn->redis, buf_bytes(&prefix), flags)
-                                : NULL;
-    buf_deinit(&prefix);
-    if (!named || (!source && !keeps)) {
-        if (s)
-            buf_deinit(&s->name);
-        free(s);
-        return false;
-    }
-    s->source = source;
-    s->conn = conn;
-    s->pattern = pattern;
-    if (source)
-        list_push_back(&source->subscriptions, &s->link);
-    conn->subscribed_count++;
-    *at = s;
-    return true;
-}
-
-/* Whether anything could ever come there. */
-static bool is_told(struct bytes name, bool pattern)
-{
-    size_t literal = pattern ? glob_prefix(name) : name.len;
-    struct bytes front = bytes_of(name.data, literal < 11 ? literal : 11);
-    return (pattern || name.len > 11) && (bytes_starts_with(bytes_str("__keyspace@"), front) ||
-                                          bytes_starts_with(bytes_str("__keyevent@"), front));
 }
 
 static void confirm(struct command *c, const struct bytes *name, uint32_t count)
@@ -249,75 +152,254 @@ static void confirm(struct command *c, const struct bytes *name, uint32_t count)
     reply_integer(&r, count);
 }
 
-/* Answers the SUBSCRIBE that waits, if all that it asks for is told from now on. */
-static void confirm_all(struct redis_conn *conn)
+static void confirm_pending(struct subscriber *who)
 {
-    struct command *c = conn->subscribing;
-    bool pattern = c && c->info->name[0] == 'p';
-    for (uint32_t i = 1; c && i < c->argc; i++)
-        if ((*find(conn, c->argv[i], pattern))->source && !(*find(conn, c->argv[i], pattern))->source->ready)
-            return;
-    if (!c)
-        return;
-    uint32_t count = 0;
-    for (const struct subscription *s = conn->subscribed; s; s = s->next)
-        count += s->confirmed;
+    struct command *c = who->pending;
+    uint32_t count = c->conn->subscribed_count;
+    for (const struct list *it = who->subscriptions.prev;
+         it != &who->subscriptions && !container_of(it, struct subscription, in_subscriber)->confirmed;
+         it = it->prev)
+        count--;
     for (uint32_t i = 1; i < c->argc; i++) {
-        struct subscription *s = *find(conn, c->argv[i], pattern);
+        struct subscription *s = find(c->conn, c->argv[i], is_pattern_command(c));
         count += !s->confirmed;
         s->confirmed = true;
         confirm(c, &c->argv[i], count);
     }
-    conn->subscribing = NULL;
+    who->pending = NULL;
     command_done(c);
+}
+
+/* ---- what topics report ---- */
+
+static void on_message(struct topic *t, struct bytes stored_key, struct bytes channel, struct bytes payload)
+{
+    list_each (it, &t->subscriptions) {
+        const struct subscription *s = container_of(it, struct subscription, in_topic);
+        struct redis_conn *conn = s->subscriber->conn;
+        if (!s->confirmed || conn->closed ||
+            (gate_asks_who(conn->gate) && !identity_may(&conn->who, false, stored_key)))
+            continue;
+        struct reply r = begin_push(conn, redis_push(conn), t->pattern ? 4 : 3);
+        reply_text(&r, t->pattern ? "pmessage" : "message");
+        if (t->pattern)
+            reply_bytes(&r, t->name);
+        reply_bytes(&r, channel);
+        reply_bytes(&r, payload);
+        if (r.failed || r.to->len > UNREAD_MAX_BYTES)
+            redis_disconnect(conn, "the client does not read its keyspace notifications");
+        (void)redis_count_bytes(conn);
+        redis_touch(conn);
+    }
+}
+
+static void make_due(struct subscriber *who)
+{
+    if (!list_linked(&who->due))
+        list_push_back(&who->conn->redis->notifier->due, &who->due);
+}
+
+static void on_ready(struct topic *t)
+{
+    list_each (it, &t->subscriptions) {
+        struct subscriber *who = container_of(it, struct subscription, in_topic)->subscriber;
+        if (--who->awaited == 0)
+            make_due(who);
+    }
+}
+
+/* A subscription that was confirmed cannot be withdrawn, so its connection is closed. */
+static void on_failed(struct topic *t)
+{
+    list_each (it, &t->subscriptions) {
+        const struct subscription *s = container_of(it, struct subscription, in_topic);
+        if (s->confirmed)
+            redis_disconnect(s->subscriber->conn, WATCH_TOO_LARGE);
+        s->subscriber->lost_topic = true;
+        make_due(s->subscriber);
+    }
+}
+
+/* Drops the subscriptions to a failed topic before any reply lets a client subscribe to that topic again. */
+static void withdraw_lost(struct subscriber *who)
+{
+    struct command *c = who->pending;
+    roll_back(who);
+    who->pending = c;
+    if (who->conn->closed)
+        list_each_safe (it, &who->subscriptions)
+            drop(container_of(it, struct subscription, in_subscriber));
+}
+
+static void on_settle(void *arg)
+{
+    struct notifier *notifier = arg;
+    list_each (it, &notifier->due)
+        if (container_of(it, struct subscriber, due)->lost_topic)
+            withdraw_lost(container_of(it, struct subscriber, due));
+    for (struct list *it; (it = list_pop_front(&notifier->due));) {
+        struct subscriber *who = container_of(it, struct subscriber, due);
+        struct command *c = who->pending;
+        if (!who->lost_topic) {
+            confirm_pending(who);
+            continue;
+        }
+        who->lost_topic = false;
+        who->pending = NULL;
+        if (c)
+            command_error(c, "OVERLOADED " WATCH_TOO_LARGE);
+        else
+            redis_touch(who->conn);
+    }
+}
+
+int notify_start(struct redis *redis)
+{
+    static const struct topic_calls calls = {on_message, on_ready, on_failed, on_settle};
+    struct notifier *notifier = redis->notifier = calloc(1, sizeof *notifier);
+    if (!notifier)
+        return KV_E_NO_MEMORY;
+    list_init(&notifier->due);
+    notifier->topics = topics_create(redis->gate, redis->key_watches, &calls, notifier);
+    return notifier->topics ? KV_OK : KV_E_NO_MEMORY;
+}
+
+void notify_destroy(struct redis *redis)
+{
+    if (redis->notifier)
+        topics_destroy(redis->notifier->topics);
+    free(redis->notifier);
+}
+
+/* ---- the commands ---- */
+
+/* What connections that speak RESP2 subscribe to, so that others can redirect to them. */
+static bool is_of_tracking(struct bytes name, bool pattern)
+{
+    return !pattern && bytes_eq(name, bytes_str("__redis__:invalidate"));
+}
+
+/* A user may subscribe to more than their own prefix, and then receives only the events of their own keys. The gateway
+ * must be able to watch all of those. */
+static bool is_permitted(const struct redis_conn *conn, const struct topic_scope *scope)
+{
+    struct bytes keys = bytes_of(scope->bytes, scope->len), own = bytes_str(conn->who.prefix);
+    if (scope->kind == SCOPE_PREFIX && bytes_starts_with(own, keys))
+        keys = own;
+    return bytes_starts_with(keys, own) && bytes_starts_with(keys, watch_permitted_prefix(conn->gate));
+}
+
+/* Returns the error reply for a channel or pattern, or NULL if it is acceptable. */
+static const char *check_name(const struct redis_conn *conn, struct bytes name, bool pattern)
+{
+    struct topic_scope scope;
+    if (is_of_tracking(name, pattern))
+        return NULL;
+    if (topic_scope_of(name, pattern, &scope) != KV_OK)
+        return "UNSUPPORTED the key in a channel is limited to 4096 bytes";
+    if (scope.kind == SCOPE_NONE)
+        return "UNSUPPORTED only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY for "
+               "changes to a key, "
+               "or __keyevent@0__:expired for expirations";
+    if (pattern && glob_is_too_long(name))
+        return GLOB_TOO_LONG;
+    if (!is_permitted(conn, &scope))
+        return "NOPERM not_permitted: a channel is outside the key prefix of this user or of the gateway's "
+               "certificate";
+    return NULL;
+}
+
+static const char TOO_MANY[] =
+    "OVERLOADED a connection may have 16384 subscriptions with 4 MiB of names, including 1024 "
+    "patterns with wildcards other than a final *";
+
+static const char *check_command(const struct command *c)
+{
+    const char *why = c->argc - 1 > SUBSCRIPTIONS_MAX ? TOO_MANY : NULL;
+    size_t bytes = 0;
+    for (uint32_t i = 1; i < c->argc && !why; i++) {
+        bytes += c->argv[i].len;
+        why = bytes > NAMES_MAX_BYTES ? TOO_MANY : check_name(c->conn, c->argv[i], is_pattern_command(c));
+    }
+    return why;
+}
+
+static struct subscriber *subscriber_of(struct redis_conn *conn)
+{
+    if (!conn->subscriber && (conn->subscriber = calloc(1, sizeof *conn->subscriber))) {
+        conn->subscriber->conn = conn;
+        list_init(&conn->subscriber->subscriptions);
+    }
+    return conn->subscriber;
+}
+
+static const char *add_all(struct subscriber *who, const struct command *c)
+{
+    for (uint32_t i = 1; i < c->argc; i++) {
+        int rc = add(who, c->argv[i], is_pattern_command(c));
+        if (rc != KV_OK)
+            return rc == KV_E_CLOSED
+                       ? "CLOSING the gateway is stopping"
+                       : "OVERLOADED subscriptions and watches have used up their share of --memory";
+        if (c->conn->subscribed_count > SUBSCRIPTIONS_MAX || who->name_bytes > NAMES_MAX_BYTES ||
+            who->automatons > AUTOMATONS_MAX)
+            return TOO_MANY;
+    }
+    return NULL;
 }
 
 void run_subscribe(struct command *c)
 {
-    bool pattern = c->info->name[0] == 'p';
-    for (uint32_t i = 1; i < c->argc; i++)
-        if (!is_told(c->argv[i], pattern) && !is_of_tracking(c->argv[i], pattern)) {
-            command_error(
-                c, "UNSUPPORTED only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY "
-                   "for changes to a key, or __keyevent@0__:expired for expirations");
-            return;
-        }
+    const char *why = check_command(c);
+    if (why) {
+        command_error(c, "%s", why);
+        return;
+    }
     if (!command_keep(c))
         return;
-    for (uint32_t i = 1; i < c->argc; i++)
-        if (!add(c->conn, c->argv[i], pattern)) {
-            command_error(c, "OVERLOADED out of memory");
-            return;
-        }
-    c->conn->subscribing = c;
-    confirm_all(c->conn);
+    struct subscriber *who = subscriber_of(c->conn);
+    why = who ? add_all(who, c) : "OVERLOADED out of memory";
+    if (why) {
+        if (who)
+            roll_back(who);
+        command_error(c, "%s", why);
+        return;
+    }
+    who->pending = c;
+    if (who->awaited == 0)
+        confirm_pending(who);
+}
+
+/* Returns whether there was a subscription to end. */
+static bool unsubscribe_all(struct command *c, struct subscriber *who)
+{
+    bool any = false;
+    list_each_safe (it, &who->subscriptions) {
+        struct subscription *s = container_of(it, struct subscription, in_subscriber);
+        if ((s->topic->pattern != NULL) != is_pattern_command(c))
+            continue;
+        confirm(c, &s->topic->name, c->conn->subscribed_count - 1);
+        drop(s);
+        any = true;
+    }
+    return any;
 }
 
 void run_unsubscribe(struct command *c)
 {
-    bool pattern = c->info->name[0] == 'p';
-    struct subscription **at = &c->conn->subscribed;
-    bool any = c->argc > 1;
+    struct redis_conn *conn = c->conn;
+    if (c->argc - 1 > SUBSCRIPTIONS_MAX) {
+        command_error(c, "%s", TOO_MANY);
+        return;
+    }
     for (uint32_t i = 1; i < c->argc; i++) {
-        struct subscription **one = find(c->conn, c->argv[i], pattern);
-        if (*one)
-            drop(one);
-        confirm(c, &c->argv[i], c->conn->subscribed_count);
+        struct subscription *s = find(conn, c->argv[i], is_pattern_command(c));
+        if (s)
+            drop(s);
+        confirm(c, &c->argv[i], conn->subscribed_count);
     }
-    while (c->argc == 1 && *at) {
-        if ((*at)->pattern != pattern) {
-            at = &(*at)->next;
-            continue;
-        }
-        struct buf name = (*at)->name;
-        (*at)->name = (struct buf){0};
-        drop(at);
-        confirm(c, &(struct bytes){name.data, name.len}, c->conn->subscribed_count);
-        buf_deinit(&name);
-        any = true;
-    }
-    if (!any)
-        confirm(c, NULL, c->conn->subscribed_count);
+    if (c->argc == 1 && !(conn->subscriber && unsubscribe_all(c, conn->subscriber)))
+        confirm(c, NULL, conn->subscribed_count);
     command_done(c);
 }
 

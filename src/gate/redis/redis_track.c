@@ -12,13 +12,13 @@
 
 #include "base/hash.h"
 #include "gate/redis/database.h"
-#include "gate/redis/redis.h"
-#include "gate/word.h"
+#include "gate/redis/redis_track.h"
+#include "gate/watch_budget.h"
 
-#define CHANNEL      "__redis__:invalidate" /* what those who speak RESP2 subscribe to */
-#define KEYS_MAX     (1u << 18)             /* noted by a gate; then the oldest count as changed */
-#define PREFIXES_MAX 64u
-#define UNREAD_MAX   (8u << 20) /* of a client that does not take what it is told */
+#define KEYS_MAX   (1u << 18) /* noted by a gate; then the oldest count as changed */
+#define KEYS_SHARE 4u         /* Noted keys may use this fraction of --memory. */
+#define EVICT_MAX  64u        /* Keys that one new key may evict. */
+#define UNREAD_MAX (8u << 20) /* of a client that does not take what it is told */
 
 /* A key that a client may keep. */
 struct noted {
@@ -43,26 +43,33 @@ struct track_read {
 
 /* ---- telling ---- */
 
+/* Checked again for each message, because AUTH can change the user of a connection. */
+static bool may_read(const struct redis_conn *conn, struct bytes stored)
+{
+    return !gate_asks_who(conn->gate) || identity_may(&conn->who, false, stored);
+}
+
 /* No bytes: all keys. Clients do not say which database they mean. */
 static void tell(struct redis_conn *conn, struct bytes stored)
 {
     struct redis_conn *to = conn->track.redirect ? conn->track.to : conn;
-    if (!to || to->closed || (!to->resp3 && to->subscribed_count == 0))
+    if (!to || to->closed || (!to->resp3 && to->subscribed_count == 0) ||
+        (stored.data && !may_read(conn, stored)))
         return;
     struct reply r = {.to = redis_push(to), .resp3 = to->resp3};
-    size_t own = stored.data ? database_prefix(database_of(stored)).len : 0;
     reply_push(&r, to->resp3 ? 2 : 3);
     reply_text(&r, to->resp3 ? "invalidate" : "message");
     if (!to->resp3)
-        reply_text(&r, CHANNEL);
+        reply_text(&r, TRACK_CHANNEL);
     if (stored.data) {
         reply_array(&r, 1);
-        reply_bytes(&r, bytes_of(stored.data + own, stored.len - own));
+        reply_bytes(&r, database_name_of(stored));
     } else {
         reply_null(&r);
     }
     if (r.failed || r.to->len > UNREAD_MAX)
         redis_disconnect(to, "the client does not read its invalidation messages");
+    (void)redis_count_bytes(to);
     redis_touch(to);
 }
 
@@ -83,9 +90,16 @@ static struct noted *find(const struct redis_conn *conn, struct bytes key)
     return NULL;
 }
 
+/* The map and the heap need about as much for a key as the struct does. */
+static size_t cost_of(const struct noted *n)
+{
+    return 2 * sizeof *n + n->len;
+}
+
 static void drop(struct noted *n)
 {
     struct tracks *all = &n->conn->redis->track;
+    watch_charge(n->conn->gate, &all->bytes, all->bytes - cost_of(n));
     map_drop(&all->tokens, n->token, &n->same);
     heap_remove(&all->ending, &n->ends);
     list_remove(&n->all);
@@ -105,13 +119,28 @@ static void changed(struct noted *n, bool told)
         drop(n);
 }
 
+/* Invalidates the oldest keys. A key that is being read stays until the reply, so it moves to the back. Returns whether there
+ * is room for another key. */
+static bool make_room(struct redis *redis)
+{
+    struct tracks *all = &redis->track;
+    size_t most = ((size_t)redis->gate->o->memory_mib << 20) / KEYS_SHARE;
+    for (uint32_t i = 0; all->count >= KEYS_MAX || all->bytes > most; i++) {
+        if (i == EVICT_MAX)
+            return false;
+        struct noted *oldest = container_of(list_pop_front(&all->keys), struct noted, all);
+        list_push_back(&all->keys, &oldest->all);
+        if (oldest->reads == 0)
+            changed(oldest, false);
+    }
+    return true;
+}
+
 static struct noted *add(struct redis_conn *conn, struct bytes key)
 {
     struct tracks *all = &conn->redis->track;
     struct noted *n = calloc(1, sizeof *n + key.len);
     uint64_t token = hash64(key);
-    if (all->count >= KEYS_MAX)
-        changed(container_of(all->keys.next, struct noted, all), false);
     if (!n || heap_reserve(&all->ending, all->count + 1) != KV_OK ||
         map_push(&all->tokens, token, &n->same) != KV_OK) {
         free(n);
@@ -125,6 +154,7 @@ static struct noted *add(struct redis_conn *conn, struct bytes key)
     list_push_back(&all->keys, &n->all);
     list_push_back(&conn->track.keys, &n->link);
     all->count++;
+    watch_charge(conn->gate, &all->bytes, all->bytes + cost_of(n));
     return n;
 }
 
@@ -137,11 +167,12 @@ static bool is_wanted(const struct track *t)
 
 bool track_reads_key(struct command *c, struct bytes key)
 {
-    if (!is_wanted(&c->conn->track) || c->conn->closed)
+    if (!is_wanted(&c->conn->track) || c->conn->closed || key.len > KV_KEY_MAX_BYTES ||
+        !may_read(c->conn, key))
         return true;
     struct track_read *r = arena_alloc(&c->arena, sizeof *r + key.len);
     struct noted *n = find(c->conn, key);
-    n = n || !r ? n : add(c->conn, key);
+    n = n || !r || !make_room(c->conn->redis) ? n : add(c->conn, key);
     if (!r || !n) {
         command_error(c, "OVERLOADED out of memory");
         return false;
@@ -204,24 +235,26 @@ void track_passed(const struct command *c)
 
 /* ---- what nodes tell ---- */
 
-static bool wants(const struct redis_conn *conn, struct bytes stored)
-{
-    size_t own = database_prefix(database_of(stored)).len;
-    struct bytes key = bytes_of(stored.data + own, stored.len - own);
-    const struct track *t = &conn->track;
-    bool fits = t->prefix_count == 0;
-    for (uint32_t i = 0; i < t->prefix_count && !fits; i++)
-        fits = bytes_starts_with(key, buf_bytes(&t->prefixes[i]));
-    return t->all && fits && (!gate_asks_who(conn->gate) || identity_may(&conn->who, false, stored));
-}
-
 void track_tell(struct redis_conn *conn, struct bytes key)
 {
     struct noted *n = find(conn, key);
+    bool broadcast = conn->track.all && broadcast_matches(conn->track.broadcast, database_name_of(key));
     if (n)
         changed(n, conn->track.all);
-    if (wants(conn, key))
+    if (broadcast)
         tell(conn, key);
+}
+
+struct change {
+    struct bytes key;
+    struct kv_stamp stamp;
+};
+
+static void tell_broadcast(void *conn, void *arg)
+{
+    const struct change *change = arg;
+    if (!own_is(conn, change->key, change->stamp))
+        tell(conn, change->key);
 }
 
 static void key_changed(struct redis *redis, struct bytes key, struct kv_stamp stamp)
@@ -233,11 +266,8 @@ static void key_changed(struct redis *redis, struct bytes key, struct kv_stamp s
         if (bytes_eq(key_of(n), key) && !own_is(n->conn, key, stamp))
             changed(n, n->conn->track.all);
     }
-    list_each (it, &redis->track.conns) {
-        struct redis_conn *conn = container_of(it, struct redis_conn, track.link);
-        if (conn->track.all && wants(conn, key) && !own_is(conn, key, stamp))
-            tell(conn, key);
-    }
+    broadcasts_visit(&redis->track.broadcasts, database_name_of(key), tell_broadcast,
+                     &(struct change){key, stamp});
 }
 
 static void all_changed(struct redis *redis)
@@ -271,33 +301,34 @@ void track_tick(struct redis *redis)
 
 /* ---- connections ---- */
 
-static void free_prefixes(struct track *t)
+void track_free_prefixes(struct gate *g, struct broadcast *b)
 {
-    for (uint32_t i = 0; i < t->prefix_count; i++)
-        buf_deinit(&t->prefixes[i]);
-    free(t->prefixes);
+    size_t counted = b ? b->bytes : 0;
+    watch_charge(g, &counted, 0);
+    broadcast_destroy(b);
 }
 
-static void turn_off(struct redis_conn *conn)
+void track_stop(struct redis_conn *conn)
 {
     struct track *t = &conn->track;
     if (!t->on)
         return;
     list_each_safe (it, &t->keys)
         drop(container_of(it, struct noted, link));
-    free_prefixes(t);
+    track_free_prefixes(conn->gate, t->broadcast);
     own_free(t->own);
     list_remove(&t->link);
     *t = (struct track){.target = t->target, .session = t->session};
 }
 
 /* Nodes tell only while somebody wants to know. */
-static int follow_or_not(struct redis *redis)
+int track_update_watch(struct redis *redis)
 {
     struct tracks *all = &redis->track;
     struct kv *kv = redis->gate->kv;
+    struct bytes scope = watch_permitted_prefix(redis->gate);
     if (!list_empty(&all->conns) && !all->follower)
-        return kv_follow(kv, "", 0, KV_EVERY_COPY, on_event, redis, &all->follower);
+        return kv_follow(kv, scope.data, scope.len, KV_EVERY_COPY, on_event, redis, &all->follower);
     if (list_empty(&all->conns) && all->follower) {
         if (kv)
             kv_unfollow(kv, all->follower);
@@ -310,8 +341,8 @@ static int follow_or_not(struct redis *redis)
 /* Who has redirected to a connection that ends is told nothing more: so it may keep nothing. */
 void track_forget(struct redis_conn *conn)
 {
-    turn_off(conn);
-    (void)follow_or_not(conn->redis);
+    track_stop(conn);
+    (void)track_update_watch(conn->redis);
     if (!conn->track.target)
         return;
     list_each (it, &conn->redis->track.conns) {
@@ -344,168 +375,12 @@ void tracks_deinit(struct redis *redis)
     heap_deinit(&redis->track.ending);
 }
 
-/* ---- CLIENT TRACKING and its kin ---- */
-
-static struct redis_conn *conn_by_id(const struct redis *redis, int64_t id)
+void track_restart(struct redis_conn *conn, const struct track *t)
 {
-    list_each (it, &redis->conns) {
-        struct redis_conn *conn = container_of(it, struct redis_conn, link);
-        if (conn->id == (uint64_t)id && !conn->closed)
-            return conn;
-    }
-    return NULL;
-}
-
-static bool add_prefix(struct track *t, struct bytes prefix)
-{
-    struct buf *more = realloc(t->prefixes, (t->prefix_count + 1) * sizeof *more);
-    if (!more)
-        return false;
-    t->prefixes = more;
-    t->prefixes[t->prefix_count] = (struct buf){0};
-    return buf_set(&t->prefixes[t->prefix_count++], prefix) == KV_OK;
-}
-
-/* Why it cannot be, as an answer; NULL: it can. */
-static const char *parse(const struct command *c, struct track *t)
-{
-    int64_t id;
-    for (uint32_t i = 3; i < c->argc; i++) {
-        bool more = i + 1 < c->argc;
-        if (word_is(c->argv[i], "redirect") && more) {
-            if (!word_integer(c->argv[++i], &id))
-                return "ERR value is not an integer or out of range";
-            if (!(t->to = conn_by_id(c->conn->redis, id)) || !client_may_redirect(c->conn, t->to))
-                return "ERR The client ID you want redirect to does not exist";
-            t->redirect = (uint64_t)id;
-        } else if (word_is(c->argv[i], "prefix") && more) {
-            if (t->prefix_count == PREFIXES_MAX)
-                return "OVERLOADED a client can track at most 64 prefixes";
-            if (!add_prefix(t, c->argv[++i]))
-                return "OVERLOADED out of memory";
-        } else if (word_is(c->argv[i], "bcast")) {
-            t->all = true;
-        } else if (word_is(c->argv[i], "optin") && t->opt != TRACK_OUT) {
-            t->opt = TRACK_IN;
-        } else if (word_is(c->argv[i], "optout") && t->opt != TRACK_IN) {
-            t->opt = TRACK_OUT;
-        } else if (word_is(c->argv[i], "noloop")) {
-            t->own = t->own ? t->own : own_make();
-            if (!t->own)
-                return "OVERLOADED out of memory";
-        } else {
-            return "ERR syntax error";
-        }
-    }
-    if (t->prefix_count && !t->all)
-        return "ERR PREFIX option requires BCAST mode to be enabled";
-    if (t->all && t->opt != TRACK_ALL)
-        return "ERR OPTIN and OPTOUT are not compatible with BCAST";
-    if (!t->redirect && !c->conn->resp3)
-        return "UNSUPPORTED this connection uses RESP2, which has no push messages. Send HELLO 3, or "
-               "REDIRECT to a "
-               "connection that has subscribed to " CHANNEL;
-    return NULL;
-}
-
-/* What it kept under other options is told no more. */
-static void turn_on(struct command *c)
-{
-    struct redis_conn *conn = c->conn;
-    struct track t = {.on = true, .target = conn->track.target, .session = conn->track.session + 1};
-    const char *why = parse(c, &t);
-    if (why) {
-        free_prefixes(&t);
-        own_free(t.own);
-        command_error(c, "%s", why);
-        return;
-    }
     if (conn->track.on)
         tell(conn, (struct bytes){NULL, 0});
-    turn_off(conn);
-    conn->track = t;
+    track_stop(conn);
+    conn->track = *t;
     list_init(&conn->track.keys);
     list_push_back(&conn->redis->track.conns, &conn->track.link);
-    if (t.to)
-        t.to->track.target = true;
-    if (follow_or_not(conn->redis) == KV_OK) {
-        command_ok(c);
-        return;
-    }
-    turn_off(conn);
-    command_error(c, "OVERLOADED out of memory");
-}
-
-static void reply_tracking(struct command *c)
-{
-    const struct track *t = &c->conn->track;
-    const char *flags[6];
-    size_t count = 0;
-    flags[count++] = t->on ? "on" : "off";
-    if (t->all)
-        flags[count++] = "bcast";
-    if (t->opt != TRACK_ALL)
-        flags[count++] = t->opt == TRACK_IN ? "optin" : "optout";
-    if (t->span && t->opt != TRACK_ALL)
-        flags[count++] = t->opt == TRACK_IN ? "caching-yes" : "caching-no";
-    if (t->own)
-        flags[count++] = "noloop";
-    if (t->redirect && !t->to)
-        flags[count++] = "broken_redirect";
-    struct reply *reply = command_reply(c);
-    reply_map(reply, 3);
-    reply_text(reply, "flags");
-    reply_set(reply, count);
-    for (size_t i = 0; i < count; i++)
-        reply_text(reply, flags[i]);
-    reply_text(reply, "redirect");
-    reply_integer(reply, track_redirect(c->conn));
-    reply_text(reply, "prefixes");
-    reply_array(reply, t->prefix_count);
-    for (uint32_t i = 0; i < t->prefix_count; i++)
-        reply_bytes(reply, buf_bytes(&t->prefixes[i]));
-    command_done(c);
-}
-
-int64_t track_redirect(const struct redis_conn *conn)
-{
-    return conn->track.on ? (int64_t)conn->track.redirect : -1;
-}
-
-static void set_caching(struct command *c)
-{
-    struct track *t = &c->conn->track;
-    bool yes = word_is(c->argv[2], "yes");
-    if (!yes && !word_is(c->argv[2], "no")) {
-        command_syntax(c);
-    } else if (t->opt != (yes ? TRACK_IN : TRACK_OUT)) {
-        command_error(c, "ERR CLIENT CACHING %s is only valid when tracking is enabled in %s mode.",
-                      yes ? "YES" : "NO", yes ? "OPTIN" : "OPTOUT");
-    } else {
-        t->span = 1;
-        command_ok(c);
-    }
-}
-
-bool track_client(struct command *c)
-{
-    struct bytes word = c->argv[1];
-    if (word_is(word, "tracking") && c->argc > 2 && word_is(c->argv[2], "on")) {
-        turn_on(c);
-    } else if (word_is(word, "tracking") && c->argc == 3 && word_is(c->argv[2], "off")) {
-        turn_off(c->conn);
-        (void)follow_or_not(c->conn->redis);
-        command_ok(c);
-    } else if (word_is(word, "tracking") && c->argc > 2) {
-        command_syntax(c);
-    } else if (word_is(word, "trackinginfo") && c->argc == 2) {
-        reply_tracking(c);
-    } else if (word_is(word, "getredir") && c->argc == 2) {
-        command_integer(c, track_redirect(c->conn));
-    } else if (word_is(word, "caching") && c->argc == 3) {
-        set_caching(c);
-    } else {
-        return false;
-    }
-    return true;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gate/redis/glob.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/walk.h"
 #include "gate/word.h"
@@ -49,6 +50,14 @@ static void reply_keys(struct reply *reply, const struct walk *w)
     reply_array(reply, w->wanted);
     while (take_name(w, &keys, &name))
         reply_bytes(reply, name);
+}
+
+static void begin_matching(struct command *c, struct walk *w)
+{
+    if (glob_is_too_long(w->pattern))
+        command_error(c, GLOB_TOO_LONG);
+    else
+        walk_begin(w);
 }
 
 /* ---- SCAN ---- */
@@ -162,7 +171,7 @@ void run_scan(struct command *c)
     w->place = (uint64_t)place;
     w->most = SCAN_COUNT;
     if (parse_scan(c, w))
-        walk_begin(w);
+        begin_matching(c, w);
 }
 
 /* ---- KEYS ---- */
@@ -189,7 +198,7 @@ void run_keys(struct command *c)
         return;
     w->pattern = c->argv[1];
     w->wanted_most = KEYS_MAX;
-    walk_begin(w);
+    begin_matching(c, w);
 }
 
 /* ---- DBSIZE and INFO keyspace count all databases ---- */

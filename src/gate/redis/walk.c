@@ -1,5 +1,7 @@
 #include "gate/redis/walk.h"
 
+#include <stdlib.h>
+
 #include "base/hash.h"
 #include "gate/redis/glob.h"
 
@@ -12,10 +14,10 @@ static uint64_t place_of(const struct kv_scan_entry *e)
     return hash64(bytes_of(e->key, e->key_len)) >> WALK_PLACE_SHIFT;
 }
 
-static bool matches(const struct walk *w, struct bytes key)
+static bool matches(const struct walk *w, const struct glob *pattern, struct bytes key)
 {
     size_t own = database_prefix(w->database).len;
-    return !w->pattern.data || glob_matches(w->pattern, bytes_of(key.data + own, key.len - own));
+    return !pattern || glob_test(pattern, bytes_of(key.data + own, key.len - own));
 }
 
 static void count(struct walk_size *size, const struct kv_scan_entry *e)
@@ -25,7 +27,7 @@ static void count(struct walk_size *size, const struct kv_scan_entry *e)
     size->ttl_ms += (double)e->ttl_ms;
 }
 
-static void note(struct walk *w, const struct kv_scan_entry *e)
+static void note(struct walk *w, const struct glob *pattern, const struct kv_scan_entry *e)
 {
     struct bytes key = bytes_of(e->key, e->key_len);
     uint64_t place = place_of(e);
@@ -38,7 +40,7 @@ static void note(struct walk *w, const struct kv_scan_entry *e)
         w->last.keys_len = w->keys.len;
     }
     w->seen++;
-    if (!matches(w, key))
+    if (!matches(w, pattern, key))
         return;
     w->wanted++;
     if (w->sizes)
@@ -94,8 +96,14 @@ static void on_page(const struct kv_scan_page *page, void *arg)
                page->status ? page->message : "too few replicas are reachable, so keys might be missing");
         return;
     }
+    struct glob *pattern = w->pattern.data ? glob_compile(w->pattern) : NULL;
+    if (w->pattern.data && !pattern) {
+        w->end(w, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+        return;
+    }
     for (uint32_t i = 0; i < page->count; i++)
-        note(w, &page->entries[i]);
+        note(w, pattern, &page->entries[i]);
+    free(pattern);
     uint64_t place = page->next.token >> WALK_PLACE_SHIFT;
     bool full = w->seen > w->most || (w->most != UINT64_MAX && uv_hrtime() / 1000 - w->begun_us > PAUSE_US);
     if (w->wanted > w->wanted_most)

@@ -255,10 +255,16 @@ void type_scan(struct type_call *t)
     }
     if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern)))
         return;
+    struct glob *glob = glob_compile(pattern);
+    if (!glob) {
+        reply_error(t->reply, glob_is_too_long(pattern) ? GLOB_TOO_LONG : "OVERLOADED out of memory");
+        return;
+    }
     struct items found = {.arena = t->items.arena, .kind = kind, .is_view = true};
     for (uint32_t i = 0; i < t->items.count; i++)
-        if (glob_matches(pattern, items_at(&t->items, i)->name))
+        if (glob_test(glob, items_at(&t->items, i)->name))
             items_insert(&found, found.count, *items_at(&t->items, i));
+    free(glob);
     t->items.failed |= found.failed;
     reply_array(t->reply, 2);
     reply_text(t->reply, "0");
