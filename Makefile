@@ -175,7 +175,7 @@ $(OUT)/kvsim:   $(call main-obj,kvsim) $(LIBCMD) $(LIBSIM) $(LIBPURE) $(LIBWIRE)
 $(OUT)/kvsim:   LDLIBS := $(WIRE_LIBS)
 
 $(OUT)/kvdns:   $(call main-obj,kvdns) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvdns:   LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
+$(OUT)/kvdns:   LDLIBS := $(UV_LIBS) $(HTTP_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvgate:  $(call main-obj,kvgate) $(LIBGATE) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvgate:  LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 

@@ -48,6 +48,7 @@ TEST_PACKAGES=(
 )
 TEST_ALL_PACKAGES=(
     g++ # applications in C++
+    python3-dnspython # dynamic updates and zone transfers
     python3-django-redis python3-flask-limiter php-cli php-redis # more clients of the gateway
     haproxy # a load balancer that follows a registry of services
     tmux # a terminal for the dashboard
@@ -134,6 +135,7 @@ is_provided() {
     netbase) [ -r /etc/services ] ;;
     redis-tools) has redis-cli ;;
     bind9-dnsutils) has dig && has nsupdate ;;
+    python3-dnspython) has_module dns ;;
     python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
     php-cli) has php ;;
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;

@@ -57,7 +57,7 @@ OWNED=(
     "xxhash.h          base"
     "jansson.h         cmd gate"
     "ldns/*            cmd"
-    "microhttpd.h      gate"
+    "microhttpd.h      gate cmd"
     "lua*.h            gate"
     "lauxlib.h         gate"
     "confuse.h         cmd"

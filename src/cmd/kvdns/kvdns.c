@@ -46,19 +46,6 @@ uint64_t server_now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-bool server_may_update(const struct server *s, const struct sockaddr *from, const struct tsig *tsig)
-{
-    return tsig->key || (s->o->keys.count == 0 && !s->o->secure && address_is_loopback(from));
-}
-
-bool server_may_transfer(const struct server *s, const struct sockaddr *from, const struct tsig *tsig)
-{
-    bool may = tsig->key || (!s->o->secure && address_is_loopback(from));
-    for (uint32_t i = 0; i < s->o->secondary_count && !may; i++)
-        may = address_same_host((const struct sockaddr *)&s->o->secondaries[i], from);
-    return may;
-}
-
 struct doors {
     struct udp *udp[DNS_LISTEN_MAX];
     struct tcp *tcp[DNS_LISTEN_MAX];
@@ -92,9 +79,7 @@ static void on_stop(int times, void *arg)
 static void on_hangup(uv_signal_t *signal, int number)
 {
     (void)number;
-    log_line(
-        &((struct server *)signal->data)->log, LOG_INFO,
-        "event=sighup text=\"nothing was reloaded; restart kvdns to apply new settings or certificates\"");
+    access_reload(signal->data);
 }
 
 static void on_kv_closed(void *arg)
@@ -124,10 +109,12 @@ static void close_all(struct server *s, struct doors *doors, struct source *sour
     lab_close(lab);
     notify_close(s->notify);
     probes_close(s->probes);
+    metrics_close(s->metrics);
+    access_deinit(s->access);
     dns_zones_deinit(&s->zones);
 }
 
-static int run(const struct dns_options *o)
+static int run(const struct dns_options *o, struct dns_access *access)
 {
     static struct server server;
     struct server *s = &server;
@@ -136,7 +123,8 @@ static int run(const struct dns_options *o)
     struct lab *lab;
     struct stop stop;
     uv_signal_t hangup = {.data = s};
-    *s = (struct server){.o = o, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
+    *s = (struct server){
+        .o = o, .access = access, .loop = uv_default_loop(), .log = {o->log_level, events_write, NULL}};
     if (getrandom(s->guard.secret, sizeof s->guard.secret, 0) != sizeof s->guard.secret ||
         notify_open(s, &s->notify) != KV_OK || probes_open(s, &s->probes) != KV_OK)
         return 1;
@@ -144,7 +132,8 @@ static int run(const struct dns_options *o)
     uv_signal_init(s->loop, &hangup);
     uv_signal_start(&hangup, on_hangup, SIGHUP);
     struct kv_options options = {.nodes = o->nodes, .cluster = o->cluster, .log = log_node, .log_arg = s};
-    if (open_doors(s, &doors) != 0)
+    access_warn(s);
+    if (metrics_open(s, &s->metrics) != KV_OK || open_doors(s, &doors) != 0)
         return 1;
     if (keys_open(s->loop, &options, &s->kv) != KV_OK) {
         log_line(&s->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
@@ -163,11 +152,12 @@ static int run(const struct dns_options *o)
 int main(int argc, char **argv)
 {
     static struct dns_options options; /* what it points to lasts as long as the program */
+    static struct dns_access access;
     output_guard("kvdns", 1);
-    dns_options_parse(argc, argv, &options);
+    dns_options_parse(argc, argv, &options, &access);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGHUP, SIG_IGN); /* until its handler is installed */
     descriptors_raise_limit();
     stop_hold();
-    return run(&options);
+    return run(&options, &access);
 }

@@ -6,7 +6,8 @@
 #include <uv.h>
 
 #include "base/log.h"
-#include "cmd/kvdns/tsig.h"
+#include "cmd/kvdns/access.h"
+#include "cmd/kvdns/metrics.h"
 #include "dns/answer.h"
 #include "dns/guard.h"
 #include "kv.h"
@@ -21,7 +22,8 @@ struct dns_options {
     uint32_t listen_count;
     struct sockaddr_storage secondaries[DNS_SECONDARY_MAX];
     uint32_t secondary_count;
-    struct tsig_keys keys;
+    const char *update_keys, *update_policy; /* files, or NULL */
+    const char *metrics;                     /* [HOST:]PORT, or NULL */
     bool secure; /* the cluster asks for keys: being on this machine proves nothing */
     uint32_t connections_max;
     uint32_t rate; /* answers a second to a network of clients without cookies */
@@ -35,24 +37,21 @@ struct server {
     struct kv *kv;
     struct dns_zones zones;
     struct dns_guard guard;
+    struct dns_access *access;
+    struct dns_metrics *metrics;
     struct notify *notify;
     struct probes *probes;
     size_t tcp_bytes; /* of answers that wait to be written */
 };
 
 /* Parses, checks, and leaves with exit status 2 and a sentence when something is wrong. */
-void dns_options_parse(int argc, char **argv, struct dns_options *out);
+void dns_options_parse(int argc, char **argv, struct dns_options *out, struct dns_access *access);
 
 uint64_t server_now_ms(void); /* since 1970 */
 
 /* Who somebody is, to the guard. */
 void server_date(struct server *s); /* what the guard knows of the time is now */
 struct dns_client server_client(const struct sockaddr *from, bool tcp);
-
-/* A transfer needs the address of a secondary or a signature (TSIG), an update a signature. Clients on this machine need
- * neither, unless the cluster asks for keys; nor for updates, unless there are keys for those. */
-bool server_may_transfer(const struct server *s, const struct sockaddr *from, const struct tsig *tsig);
-bool server_may_update(const struct server *s, const struct sockaddr *from, const struct tsig *tsig);
 
 /* ---- udp.c ---- */
 struct udp;

@@ -16,6 +16,8 @@ enum {
     KEY_CONNECTIONS,
     KEY_SECONDARY,
     KEY_SIGN,
+    KEY_POLICY,
+    KEY_METRICS,
     KEY_LAB,
     KEY_RATE,
     KEY_LOG,
@@ -39,6 +41,13 @@ static const struct argp_option OPTIONS[] = {
      "Accept dynamic updates signed with a TSIG key in FILE (nsupdate -k FILE). Without this option and "
      "without TLS, clients on loopback may update zones",
      0},
+    {"update-policy", KEY_POLICY, "FILE", 0,
+     "Limit the TSIG keys to what FILE grants, in lines such as 'acme update example.lab _acme-challenge.* "
+     "TXT' "
+     "and 'backup transfer *' (default: every key may do everything)",
+     0},
+    {"metrics", KEY_METRICS, "[HOST:]PORT", 0,
+     "Serve Prometheus metrics over HTTP at this address, under /metrics", 0},
     {"lab-reach", KEY_LAB, "FILE", 0, "For experiments: connect only to the nodes listed in FILE", 0},
     {"rate", KEY_RATE, "N", 0,
      "Maximum UDP responses per second to each client network, for clients without DNS cookies; 0 means no "
@@ -86,7 +95,7 @@ static void add_addresses(struct argp_state *state, const char *arg, struct dns_
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct dns_options *o = state->input;
-    char why[400];
+    struct sockaddr_storage at;
     switch (key) {
     case 'l': add_addresses(state, arg, o); break;
     case 'n': o->nodes = flag_keep(arg); break;
@@ -99,9 +108,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         o->connections_max = (uint32_t)flag_number(state, "--connections", arg, 1, 1000000);
         break;
     case KEY_SECONDARY: add_secondaries(state, arg, o); break;
-    case KEY_SIGN:
-        if (tsig_keys_read(arg, &o->keys, why, sizeof why) != KV_OK)
-            argp_error(state, "--update-keys: %s", why);
+    case KEY_SIGN: o->update_keys = flag_keep(arg); break;
+    case KEY_POLICY: o->update_policy = flag_keep(arg); break;
+    case KEY_METRICS:
+        if (address_parse(arg, &at) != KV_OK)
+            argp_error(state, "--metrics '%s': expected PORT or HOST:PORT, where HOST is an IP address", arg);
+        o->metrics = flag_keep(arg);
         break;
     case KEY_LAB: o->lab_reach = flag_keep(arg); break;
     case KEY_RATE: o->rate = (uint32_t)flag_number(state, "--rate", arg, 0, 1000000); break;
@@ -124,22 +136,30 @@ static const char DOC[] = "Authoritative DNS server for the zones stored in a Gu
                           "The server keeps all zones in memory and sees changes within a second. If no\n"
                           "node is reachable, it serves each zone until the expire time of the zone's SOA\n"
                           "record has passed, and then returns SERVFAIL.\n\n"
-                          "SIGTERM stops the server. SIGHUP is logged and otherwise ignored.\n\n"
+                          "SIGTERM stops the server. SIGHUP reloads the TSIG keys and their policy.\n\n"
                           "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};
 
-void dns_options_parse(int argc, char **argv, struct dns_options *out)
+static _Noreturn void refuse(const char *text)
 {
+    fprintf(stderr, "kvdns: %s\nTry 'kvdns --help'.\n", text);
+    exit(2);
+}
+
+void dns_options_parse(int argc, char **argv, struct dns_options *out, struct dns_access *access)
+{
+    char why[LOG_LINE_MAX_BYTES];
     *out = (struct dns_options){.connections_max = 1000, .rate = 200, .log_level = LOG_INFO};
     argp_program_version = GUREUM_VERSION_TEXT("kvdns");
     argp_err_exit_status = 2;
     config_parse("kvdns", argc, argv, &PARSER, out);
-    if (out->listen_count == 0) {
-        fputs("kvdns: --listen [HOST:]PORT is required; the standard DNS port is 53\nTry 'kvdns --help'.\n",
-              stderr);
-        exit(2);
-    }
+    if (out->update_policy && !out->update_keys)
+        refuse("--update-policy limits TSIG keys, so it needs --update-keys FILE");
+    if (access_load(access, out, why, sizeof why) != KV_OK)
+        refuse(why);
+    if (out->listen_count == 0)
+        refuse("--listen [HOST:]PORT is required; the standard DNS port is 53");
     out->secure |= keys_dir() != NULL;
     if (!out->nodes)
         out->nodes = getenv("KV_NODES");

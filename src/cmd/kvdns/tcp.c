@@ -161,7 +161,7 @@ static int write_answer(struct conn *c, struct bytes in, struct dns_question *q,
 {
     struct server *s = c->door->server;
     if (dns_is_transfer(q)) {
-        if (!server_may_transfer(s, (const struct sockaddr *)&c->from, tsig))
+        if (!access_may_transfer(s, (const struct sockaddr *)&c->from, q, tsig))
             q->rcode = DNS_REFUSED;
         else if (s->tcp_bytes > TRANSFER_MAX)
             q->rcode = DNS_SERVFAIL; /* it comes again */
@@ -206,14 +206,17 @@ static int answer(struct conn *c, struct bytes in)
         return UV_EINVAL;
     (void)dns_guard_judge(&s->guard, &client, &q); /* for its cookie */
     notify_seen(s->notify, &q, from);
-    unsigned wrong = tsig_check(&s->o->keys, in, &q, server_now_ms() / 1000, &tsig);
+    unsigned wrong = access_check_signature(s, from, in, &q, &tsig);
     q.rcode = wrong ? (uint8_t)wrong : q.rcode;
     if (!q.rcode && q.opcode == DNS_OP_UPDATE) {
         c->users++;
         update_begin(s, from, in, &q, &tsig, on_later, c);
         return 0;
     }
-    int rc = write_answer(c, in, &q, &tsig, &out) == KV_OK ? send_all(c, &out) : UV_ENOMEM;
+    int rc = write_answer(c, in, &q, &tsig, &out);
+    if (rc == KV_OK)
+        metrics_count(s->metrics, &q, out.data + LENGTH_BYTES);
+    rc = rc == KV_OK ? send_all(c, &out) : UV_ENOMEM;
     buf_deinit(&out);
     return rc;
 }

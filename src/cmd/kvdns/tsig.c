@@ -1,119 +1,13 @@
 #include "cmd/kvdns/tsig.h"
 
-#include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <strings.h>
 
-#include "cmd/shared/file.h"
 #include "kv_error.h"
-#include "tls/readers.h"
 
-#define BADSIG        DNS_BADVERS
 #define FUDGE_S       300u
 #define ARCOUNT_AT    10u
 #define FIXED_BYTES   10u /* of a record: type, class, ttl, length */
 #define NUMBERS_BYTES 10u /* behind the algorithm: time (6), fudge, length of the MAC */
-
-static const struct tsig_algorithm {
-    const char *word, *name, *digest;
-} ALGORITHMS[] = {
-    {"hmac-sha256", "\13hmac-sha256", "sha256"}, {"hmac-sha512", "\13hmac-sha512", "sha512"},
-    {"hmac-sha384", "\13hmac-sha384", "sha384"}, {"hmac-sha224", "\13hmac-sha224", "sha224"},
-    {"hmac-sha1", "\11hmac-sha1", "sha1"},
-};
-
-static struct bytes name_of(const struct tsig_algorithm *a)
-{
-    return bytes_of(a->name, strlen(a->name) + 1);
-}
-
-/* ---- keys ---- */
-
-static int complain(char *why, size_t size, const char *path, const char *what)
-{
-    (void)snprintf(why, size, "%s: %s", path, what);
-    return KV_E_INVALID;
-}
-
-/* The next word, number or quoted text; ';' and braces are but separators here. */
-static char *next_word(char **rest)
-{
-    char *at = *rest;
-    for (;;) {
-        while (*at && (isspace((unsigned char)*at) || strchr("{};\"", *at)))
-            at++;
-        if (*at != '#' && strncmp(at, "//", 2) != 0)
-            break;
-        at += strcspn(at, "\n");
-    }
-    char *word = at;
-    at += strcspn(at, " \t\r\n{};\"");
-    if (*at)
-        *at++ = 0;
-    *rest = at;
-    return *word ? word : NULL;
-}
-
-static const char *take_key(struct tsig_key *k, char **rest)
-{
-    char *name = next_word(rest);
-    for (const char *at = name; at && *at;) {
-        size_t len = strcspn(at, ".");
-        if (len == 0 || len > 63 || k->name_len + len + 2 > DNS_NAME_MAX)
-            return "the name of a TSIG key is not a valid domain name";
-        k->name[k->name_len++] = (uint8_t)len;
-        memcpy(k->name + k->name_len, at, len);
-        k->name_len += len;
-        at += len + (at[len] == '.');
-    }
-    if (k->name_len++ == 0)
-        return "a TSIG key has no name";
-    dns_name_lower(k->name, k->name_len);
-    for (int i = 0; i < 2; i++) {
-        const char *what = next_word(rest), *word = next_word(rest);
-        if (what && word && strcmp(what, "algorithm") == 0) {
-            for (size_t a = 0; a < sizeof ALGORITHMS / sizeof *ALGORITHMS; a++)
-                if (strcasecmp(ALGORITHMS[a].word, word) == 0)
-                    k->algorithm = &ALGORITHMS[a];
-        } else if (!what || !word || strcmp(what, "secret") != 0 || hmac_secret(word, &k->secret) != KV_OK) {
-            return "a TSIG key must contain: algorithm hmac-sha256; secret \"BASE64\";";
-        }
-    }
-    return !k->algorithm        ? "unsupported TSIG algorithm; use hmac-sha256"
-           : k->secret.len == 0 ? "a TSIG key has no secret"
-                                : NULL;
-}
-
-int tsig_keys_read(const char *path, struct tsig_keys *out, char *why, size_t size)
-{
-    char who[80], *text = NULL, *word;
-    size_t cap = 0;
-    *out = (struct tsig_keys){0};
-    FILE *file = file_open(path);
-    if (!file)
-        return complain(why, size, path, "cannot be read");
-    ssize_t len = getdelim(&text, &cap, 0, file);
-    fclose(file);
-    const char *wrong = readers_others(path, who, sizeof who)
-                            ? "other users can read the file; restrict it with chmod 600"
-                            : NULL;
-    char *rest = len > 0 ? text : "";
-    while (!wrong && len > 0 && (word = next_word(&rest)) != NULL) {
-        if (strcmp(word, "key") != 0)
-            wrong = "the file must begin with: key \"NAME\" {";
-        else if (out->count == TSIG_KEYS_MAX)
-            wrong = "the file contains too many TSIG keys";
-        else
-            wrong = take_key(&out->keys[out->count++], &rest);
-    }
-    free(text);
-    if (!wrong && out->count == 0)
-        wrong = "the file contains no TSIG key";
-    return wrong ? complain(why, size, path, wrong) : KV_OK;
-}
-
-/* ---- signatures ---- */
 
 static void put16(uint8_t *p, unsigned v)
 {
@@ -142,23 +36,34 @@ static size_t sign(const struct tsig *t, struct bytes message, const uint8_t tim
         rc = buf_append(&text, message);
     if (rc == KV_OK && !t->follows && (rc = buf_append(&text, bytes_of(t->name, t->name_len))) == KV_OK &&
         (rc = buf_append(&text, bytes_of(class, sizeof class))) == KV_OK)
-        rc = buf_append(&text, name_of(t->key->algorithm));
+        rc = buf_append(&text, bytes_of(t->algorithm, t->algorithm_len));
     if (rc == KV_OK)
         rc = buf_append(&text, bytes_of(time, 8));
     if (rc == KV_OK && !t->follows && (rc = buf_append(&text, bytes_of(error, 4))) == KV_OK)
         rc = buf_append(&text, other);
-    size_t len =
-        rc ? 0 : hmac_of(t->key->algorithm->digest, buf_bytes(&t->key->secret), buf_bytes(&text), out);
+    size_t len = rc ? 0
+                    : hmac_of(t->key->algorithm->digest, bytes_of(t->key->secret, t->key->secret_len),
+                              buf_bytes(&text), out);
     buf_deinit(&text);
     return len;
 }
 
+/* Whether the message names its truncation in the algorithm, as in hmac-sha256-128 (RFC 8945, section 6). */
+static bool names_truncation(const struct tsig *t, const struct tsig_key *key)
+{
+    char name[32];
+    int len = snprintf(name + 1, sizeof name - 1, "%s-%zu", key->algorithm->word, key->mac_bytes_min * 8);
+    name[0] = (char)len;
+    return bytes_eq(bytes_of(name, (size_t)len + 2), bytes_of(t->algorithm, t->algorithm_len));
+}
+
 static const struct tsig_key *find_key(const struct tsig_keys *keys, const struct tsig *t)
 {
-    for (uint32_t i = 0; i < keys->count; i++) {
-        const struct tsig_key *k = &keys->keys[i];
+    for (const struct tsig_key *k = keys->active; k; k = k->next) {
+        const char *algorithm = k->algorithm->wire_name;
         if (bytes_eq(bytes_of(k->name, k->name_len), bytes_of(t->name, t->name_len)) &&
-            bytes_eq(name_of(k->algorithm), bytes_of(t->algorithm, t->algorithm_len)))
+            (bytes_eq(bytes_of(algorithm, strlen(algorithm) + 1), bytes_of(t->algorithm, t->algorithm_len)) ||
+             names_truncation(t, k)))
             return k;
     }
     return NULL;
@@ -190,6 +95,8 @@ unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct 
     t->error = t->key ? DNS_NOERROR : DNS_BADKEY;
     if (!t->key)
         return DNS_NOTAUTH;
+    if (mac_len > t->key->algorithm->mac_bytes || mac_len < tsig_shortest_mac(t->key->algorithm))
+        return DNS_FORMERR;
 
     /* The message as it was before it was signed: with its first id, and one record less. */
     uint8_t found[HMAC_BYTES_MAX];
@@ -201,14 +108,16 @@ unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct 
         len = sign(t, buf_bytes(&message), numbers, (struct bytes){0}, found);
     }
     buf_deinit(&message);
-    if (len == 0 || !hmac_is(bytes_of(found, len), bytes_of(mac, mac_len))) {
-        t->error = BADSIG;
+    if (len == 0 || !hmac_is(bytes_of(found, mac_len), bytes_of(mac, mac_len))) {
+        t->error = TSIG_BADSIG;
         t->key = NULL;
         return DNS_NOTAUTH;
     }
     memcpy(t->mac, mac, t->mac_len = mac_len);
     uint64_t apart = t->time_s > now_s ? t->time_s - now_s : now_s - t->time_s;
     t->error = apart > dns_be16(numbers + 6) ? DNS_BADTIME : DNS_NOERROR;
+    if (!t->error && mac_len < t->key->mac_bytes_min)
+        t->error = TSIG_BADTRUNC;
     return t->error ? DNS_NOTAUTH : DNS_NOERROR;
 }
 
@@ -226,6 +135,8 @@ size_t tsig_sign(struct tsig *t, uint8_t *answer, size_t len, uint64_t now_s)
         other = bytes_of(own, sizeof own);
     }
     size_t mac_len = t->key ? sign(t, bytes_of(answer, len), time, other, mac) : 0;
+    if (mac_len && names_truncation(t, t->key))
+        mac_len = t->key->mac_bytes_min;
     uint8_t *p = answer + len;
     memcpy(p, t->name, t->name_len);
     p += t->name_len;

@@ -2,27 +2,13 @@
 #ifndef CMD_KVDNS_TSIG_H
 #define CMD_KVDNS_TSIG_H
 
+#include "cmd/kvdns/tsig_keys.h"
 #include "dns/message.h"
 #include "tls/hmac.h"
 
-#define TSIG_KEYS_MAX 64u
+#define TSIG_BADSIG   16u
+#define TSIG_BADTRUNC 22u
 #define TSIG_ROOM     700u /* that a signature may take in an answer */
-
-struct tsig_key {
-    uint8_t name[DNS_NAME_MAX];
-    size_t name_len;
-    const struct tsig_algorithm *algorithm;
-    struct buf secret;
-};
-
-struct tsig_keys {
-    struct tsig_key keys[TSIG_KEYS_MAX];
-    uint32_t count;
-};
-
-/* Reads a file as BIND and nsupdate -k have it: key "NAME" { algorithm hmac-sha256; secret "BASE64"; }; `why` is a sentence
- * when it is none (KV_E_INVALID), or has secrets that others may read. */
-int tsig_keys_read(const char *path, struct tsig_keys *out, char *why, size_t why_size);
 
 /* What the answer to a message needs to be signed. */
 struct tsig {
@@ -31,7 +17,7 @@ struct tsig {
     size_t name_len;
     uint8_t algorithm[DNS_NAME_MAX];
     size_t algorithm_len;
-    unsigned error;              /* of the signature: DNS_NOERROR, BADSIG (16), DNS_BADKEY, DNS_BADTIME */
+    unsigned error; /* of the signature: DNS_NOERROR, TSIG_BADSIG, DNS_BADKEY, DNS_BADTIME, TSIG_BADTRUNC */
     uint8_t mac[HMAC_BYTES_MAX]; /* of the message before */
     size_t mac_len;
     uint64_t time_s; /* by the client's clock */

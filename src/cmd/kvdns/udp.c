@@ -97,7 +97,7 @@ static size_t answer_signed(struct udp *u, const struct msghdr *header, struct b
 {
     struct tsig tsig;
     uint64_t now_s = server_now_ms() / 1000;
-    unsigned wrong = tsig_check(&u->server->o->keys, in, q, now_s, &tsig);
+    unsigned wrong = access_check_signature(u->server, header->msg_name, in, q, &tsig);
     if (!wrong && !q->rcode && q->opcode == DNS_OP_UPDATE) {
         update(u, header, in, q, &tsig);
         return 0;
@@ -117,13 +117,16 @@ static size_t answer(struct udp *u, const struct msghdr *header, struct bytes in
     if (!dns_question_read(in, &q))
         return 0;
     notify_seen(s->notify, &q, from);
-    switch (dns_guard_judge(&s->guard, &client, &q)) {
-    case DNS_PASS:
-        return q.signature || q.opcode == DNS_OP_UPDATE ? answer_signed(u, header, in, &q, out)
-                                                        : dns_answer(&s->zones, in, &q, out);
-    case DNS_PASS_TCP: return dns_answer_by_tcp(in, &q, out);
-    default: return 0;
+    enum dns_pass verdict = dns_guard_judge(&s->guard, &client, &q);
+    if (verdict != DNS_PASS) {
+        metrics_count_rate_limited(s->metrics);
+        return verdict == DNS_PASS_TCP ? dns_answer_by_tcp(in, &q, out) : 0;
     }
+    size_t len = q.signature || q.opcode == DNS_OP_UPDATE ? answer_signed(u, header, in, &q, out)
+                                                          : dns_answer(&s->zones, in, &q, out);
+    if (len)
+        metrics_count(s->metrics, &q, out);
+    return len;
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)

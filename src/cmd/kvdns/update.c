@@ -18,6 +18,8 @@
 struct update {
     struct server *server;
     struct buf in;
+    struct sockaddr_storage from;
+    bool allowed;
     struct dns_question q;
     struct tsig tsig;
     struct dns_wish wish;
@@ -49,6 +51,10 @@ static void finish(struct update *u, unsigned rcode)
     q.size = DNS_UDP_LEAST;
     size_t len = dns_answer(&u->server->zones, buf_bytes(&u->in), &q, out);
     len = tsig_sign(&u->tsig, out, len, server_now_ms() / 1000);
+    metrics_count(u->server->metrics, &q, out);
+    if (u->allowed)
+        access_log_update(u->server, (const struct sockaddr *)&u->from, buf_bytes(&u->in), &q, &u->tsig,
+                          rcode);
     u->done(bytes_of(out, len), u->arg);
     uv_close((uv_handle_t *)&u->again, on_again_closed);
 }
@@ -210,7 +216,8 @@ static unsigned begin(struct update *u, const struct sockaddr *from)
 {
     struct server *s = u->server;
     char name[DNS_NAME_TEXT_MAX];
-    if (!server_may_update(s, from, &u->tsig))
+    u->allowed = access_may_update(s, from, buf_bytes(&u->in), &u->q, &u->tsig);
+    if (!u->allowed)
         return DNS_REFUSED;
     u->zone = dns_zones_get(&s->zones, dns_question_name(&u->q));
     if (!u->zone)
@@ -233,6 +240,8 @@ void update_begin(struct server *s, const struct sockaddr *from, struct bytes in
         return;
     }
     u->server = s;
+    memcpy(&u->from, from,
+           from->sa_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in));
     u->q = *q;
     u->tsig = *tsig;
     u->done = done;

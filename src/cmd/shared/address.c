@@ -46,3 +46,14 @@ bool address_same_host(const struct sockaddr *a, const struct sockaddr *b)
     return ((const struct sockaddr_in *)a)->sin_addr.s_addr ==
            ((const struct sockaddr_in *)b)->sin_addr.s_addr;
 }
+
+const char *address_text(const struct sockaddr *at, char out[ADDRESS_TEXT_MAX])
+{
+    char host[INET6_ADDRSTRLEN] = "";
+    bool v6 = at->sa_family == AF_INET6;
+    uint16_t port =
+        v6 ? ((const struct sockaddr_in6 *)at)->sin6_port : ((const struct sockaddr_in *)at)->sin_port;
+    (void)uv_ip_name(at, host, sizeof host);
+    (void)snprintf(out, ADDRESS_TEXT_MAX, v6 ? "[%s]:%u" : "%s:%u", host, (unsigned)ntohs(port));
+    return out;
+}

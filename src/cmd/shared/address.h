@@ -12,4 +12,8 @@ bool address_is_loopback(const struct sockaddr *at);
 /* Whatever the ports are. */
 bool address_same_host(const struct sockaddr *a, const struct sockaddr *b);
 
+/* Writes HOST:PORT, with an IPv6 address in brackets, and returns `out`. */
+#define ADDRESS_TEXT_MAX 64u
+const char *address_text(const struct sockaddr *at, char out[ADDRESS_TEXT_MAX]);
+
 #endif
