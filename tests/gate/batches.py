@@ -1,0 +1,167 @@
+#!/usr/bin/env python3
+"""Long transactions, scripts and pipelines on one key, and WATCH: all or nothing, with the replies of Redis.
+
+usage: batches.py REDIS_PORT GATE_PORT OTHER_GATE_PORT
+
+Prints TAP.
+"""
+import itertools
+import random
+import sys
+import threading
+import time
+
+from compare import Connection
+from wire import command
+
+LONG = 10000
+OK, NULL = ("+", b"OK"), ("_", b"")
+PUSH_LOOP = "for i = 1, ARGV[1] do redis.%s('RPUSH', KEYS[1], ARGV[2]) end return 'done'"
+
+# For each type: the commands of a random batch, and the command that reads the result.
+MIXES = {
+    "list": ("RPUSH k v|LPUSH k v v|RPUSH k v|LPOP k|RPOP k|LLEN k|LINDEX k n|LSET k n v|LREM k 1 v|LRANGE k 5 9", "LRANGE k 0 -1"),
+    "hash": ("HSET k v n|HSET k v v|HINCRBY k v n|HDEL k v|HGET k v|HLEN k|HSETNX k v n|TYPE k|GET k", "HLEN k"),
+    "set": ("SADD k v|SADD k v v|SREM k v|SISMEMBER k v|SCARD k|EXISTS k|APPEND k v", "SCARD k"),
+    "sorted set": ("ZADD k n v|ZADD k n v|ZINCRBY k n v|ZREM k v|ZRANK k v|ZCOUNT k n n|ZPOPMIN k|ZRANGE k 3 5", "ZRANGE k 0 -1 WITHSCORES"),
+    "string": ("APPEND k v|SETBIT k n 1|SETRANGE k n v|STRLEN k|GETRANGE k n 9|BITFIELD k INCRBY u8 n 3|PERSIST k", "GET k"),
+}
+
+
+def report(name, passed, found=""):
+    print("%sok - %s" % ("" if passed else "not ", name))
+    if not passed:
+        print("#     %.400s" % (found,))
+
+
+def pipeline(c, commands):
+    sender = threading.Thread(target=c.socket.sendall, args=(b"".join(command(*words) for words in commands),))
+    sender.start()
+    replies = [c.answer() for _ in commands]
+    sender.join()
+    return replies
+
+
+def ask(c, *words):
+    return pipeline(c, [words])[0]
+
+
+def transaction(c, commands):
+    return pipeline(c, [("MULTI",), *commands, ("EXEC",)])[-1]
+
+
+def is_error(reply, word):
+    return reply[0] == "-" and reply[1].startswith(word.encode() + b" ")
+
+
+def random_batch(r, mix, count):
+    draw = {"v": lambda: "v%d" % r.randrange(3000), "n": lambda: r.randrange(3000)}
+    return [[draw[w]() if w in draw else w for w in r.choice(mix.split("|")).split()] for _ in range(count)]
+
+
+def as_in_redis(redis, gate):
+    for name, (mix, read) in MIXES.items():
+        batch = random_batch(random.Random(name), mix, LONG)
+        batch[0] = [mix.split()[0], "k", *["1"] * (len(mix.split("|")[0].split()) - 2)]  # fixes the type
+        without_walls = [words for words in batch if words[0] != "EXISTS"][:LONG // 4]
+        for how, run in (("one transaction", lambda c: transaction(c, batch)), ("a pipeline", lambda c: pipeline(c, without_walls))):
+            wanted, found = ((ask(c, "DEL", "k") and run(c), c.ask(read), c.ask("DEL k")) for c in (redis, gate))
+            report("%s: reads and writes in %s" % (name, how), wanted == found, found)
+
+
+def all_or_nothing(gate):
+    value = "x" * 500
+    reply = transaction(gate, [("RPUSH", "fits", value)] * 600)
+    report("600 RPUSH of 500 bytes are stored", reply == ("*", [(":", b"%d" % i) for i in range(1, 601)]), reply[1][-1])
+    reply = ask(gate, "EVAL", "for i = 1, 4000 do redis.call('ZADD', KEYS[1], i, 'member' .. i) end return redis.call('ZCARD', KEYS[1])", 1, "z")
+    report("a script adds 4,000 members", reply == (":", b"4000"), reply)
+    large = "x" * 300000
+    for name, word, run in (
+        ("a transaction beyond 1 MiB", "OVERLOADED", lambda: transaction(gate, [("RPUSH", "fits", large)] * 3)),
+        ("a script beyond 1 MiB", "OVERLOADED", lambda: ask(gate, "EVAL", PUSH_LOOP % "call", 1, "fits", 3, large)),
+        ("a script that ignores the refusal", "OVERLOADED", lambda: ask(gate, "EVAL", PUSH_LOOP % "pcall", 1, "fits", 3, large)),
+        ("a refused script in a transaction", "OVERLOADED",
+         lambda: transaction(gate, [("LPOP", "fits"), ("EVAL", PUSH_LOOP % "pcall", 1, "fits", 3, large)])),
+        ("a transaction whose replies are too large", "OVERLOADED",
+         lambda: transaction(gate, [("LPOP", "fits")] + [("LRANGE", "fits", 0, -1)] * 300)),
+        ("a transaction with an oversized string", "UNSUPPORTED|OVERLOADED",
+         lambda: transaction(gate, [("DEL", "fits"), ("SETRANGE", "fits", 100 << 20, "x")])),
+        ("a transaction on several keys with an oversized key", "EXECABORT",
+         lambda: transaction(gate, [("DEL", "fits"), ("SET", "k" * 5000, "x")])),
+    ):
+        reply = run()
+        refused = any(is_error(reply, w) for w in word.split("|"))
+        report(name + " stores nothing", refused and gate.ask("LLEN fits") == (":", b"600"), reply)
+
+    failing = "redis.call('RPUSH', KEYS[1], 'script') error('on purpose')"
+    reply = transaction(gate, [("RPUSH", "l", "a"), ("EVAL", failing, 1, "l"), ("INCR", "l"), ("RPUSH", "l", "b")])
+    report("errors that Redis has too do not end a transaction",
+           [r[0] for r in reply[1]] == list(":--:") and gate.ask("LRANGE l 0 -1") == ("*", [("$", b"a"), ("$", b"b")]), reply)
+    replies = pipeline(gate, [("RPUSH", "p", v) for v in ("a", large, large, large, large, "b", large, "c")])
+    report("a refusal in a pipeline affects only its own command",
+           [r[1][:10] for r in replies] == [b"1", b"2", b"3", b"4", b"OVERLOADED", b"5", b"OVERLOADED", b"6"], replies)
+    replies = pipeline(gate, [("SET", "s", "x" * (7 << 20)), ("APPEND", "s", "a"), ("APPEND", "s", "b"),
+                              ("APPEND", "s", "x" * (2 << 20)), ("APPEND", "s", "c"), ("GETRANGE", "s", -4, -1)])
+    report("so does a refusal by the nodes", [r[0] for r in replies] == list("+::-:$") and replies[-1][1] == b"xabc", replies)
+
+
+def watches(gate, other):
+    def expire(key):
+        other.ask("SET %s x PX 1" % key)
+        while other.ask("EXISTS " + key) != (":", b"0"):
+            time.sleep(0.01)
+
+    def set_and_delete(key):
+        pipeline(other, [("SET", key, "x"), ("DEL", key)])
+
+    def nothing(key):
+        other.ask("DEL " + key)
+
+    keys = ("watched%d" % i for i in itertools.count())
+
+    def attempt(before, during, writes):
+        key = next(keys)
+        before(key)
+        gate.ask("WATCH " + key)
+        during(key)
+        return transaction(gate, [("SET", key, "mine")] * writes), int(gate.ask("EXISTS " + key)[1])
+
+    histories = (nothing, set_and_delete, expire)
+    for before, during, writes in itertools.product(histories, histories, (1, 0)):
+        name = "%s, WATCH, %s, EXEC of %d commands" % (before.__name__, during.__name__, writes)
+        if during is nothing:  # A slow replica can give the tombstone a new version, so clients retry.
+            report(name + " runs", any(attempt(before, during, writes) == (("*", [OK] * writes), writes) for _ in range(10)))
+        else:
+            report(name + " aborts", attempt(before, during, writes) == (NULL, 0))
+    replies = pipeline(gate, [("WATCH", "a", "b"), ("MULTI",), ("SET", "a", 1), ("EXEC",), ("EXISTS", "a")])
+    report("a transaction does not run after a refused WATCH", is_error(replies[3], "EXECABORT") and replies[4][1] == b"0", replies)
+
+
+def competing_pipelines(ports):
+    for name, words in (("INCR", ("INCR", "counter")), ("RPUSH", ("RPUSH", "queue", "x"))):
+        results = []
+        threads = [threading.Thread(target=lambda p=p: results.append(pipeline(Connection(p), [words] * 500))) for p in ports * 2]
+        for t in threads:
+            t.start()
+        for t in threads:
+            t.join()
+        # A command may be refused after too many conflicts, but then it has not been applied.
+        numbers = [[int(r[1]) for r in replies if not is_error(r, "OVERLOADED")] for replies in results]
+        every = sorted(n for some in numbers for n in some)
+        report("pipelined %s through two gateways keeps its order and loses nothing" % name,
+               len(results) == 4 and all(n == sorted(n) for n in numbers) and every == list(range(1, len(every) + 1)) and len(every) > 1000, every)
+
+
+def main():
+    if len(sys.argv) != 4:
+        sys.exit(__doc__)
+    ports = [int(port) for port in sys.argv[1:]]
+    redis, gate, other = (Connection(port) for port in ports)
+    as_in_redis(redis, gate)
+    all_or_nothing(gate)
+    watches(gate, other)
+    competing_pipelines(ports[1:])
+
+
+if __name__ == "__main__":
+    main()
