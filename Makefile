@@ -40,7 +40,7 @@ DEPS     := $(abspath .deps)
 DEPS_LIB := $(patsubst %/,%,$(wildcard $(DEPS)/usr/lib/*-linux-gnu*/)) $(DEPS)/usr/lib
 export PATH := $(DEPS)/run:$(PATH)
 DEPS_CPPFLAGS := $(addprefix -idirafter ,$(patsubst %/,%,$(wildcard $(DEPS)/usr/include/*-linux-gnu*/)) \
-                 $(DEPS)/usr/include $(DEPS)/usr/include/editline)
+                 $(DEPS)/usr/include $(DEPS)/usr/include/editline $(DEPS)/usr/include/lua5.1)
 DEPS_LDFLAGS  := $(foreach d,$(DEPS_LIB),-B$(d) -L$(d) -Wl,-rpath,$(d)) -Wl,--disable-new-dtags
 endif
 
@@ -50,6 +50,8 @@ pkg-libs   = $(shell pkg-config --libs $(1) 2>/dev/null || echo '$(2)')
 
 # Fedora calls the module lua-5.1.
 LUA := $(shell pkg-config --exists lua-5.1 2>/dev/null && echo lua-5.1 || echo lua5.1)
+# $(call lua-module,MODULE,LIBRARY): Debian packages a Lua module as a library. Other systems have only the module's file.
+lua-module = $(firstword $(wildcard $(foreach d,lib64 lib local/lib,/usr/$(d)/lua/5.1/$(1).so)) -llua5.1-$(2))
 
 UV_LIBS      := $(call pkg-libs,libuv,-luv -lpthread -ldl -lrt)
 ROCKSDB_LIBS := $(call pkg-libs,rocksdb,-lrocksdb)
@@ -60,7 +62,7 @@ CLI_LIBS     := $(call pkg-libs,jansson libedit,-ljansson -ledit)
 HTTP_LIBS    := $(call pkg-libs,libmicrohttpd gnutls,-lmicrohttpd -lgnutls)
 TLS_LIBS     := $(call pkg-libs,openssl,-lssl -lcrypto)
 CONFUSE_LIBS := $(call pkg-libs,libconfuse,-lconfuse)
-LUA_LIBS     := $(call pkg-libs,$(LUA),-llua5.1)
+LUA_LIBS     := $(call lua-module,cjson,cjson) $(call lua-module,bit,bitop) $(call pkg-libs,$(LUA),-llua5.1)
 LDNS_LIBS    := $(call pkg-libs,ldns,-lldns)
 CMOCKA_LIBS  := $(call pkg-libs,cmocka,-lcmocka)
 JEMALLOC_LIBS := $(call pkg-libs,jemalloc,-ljemalloc)
@@ -238,7 +240,7 @@ link = $(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^
 $(call obj-of,$(WIRE_SRC)): CPPFLAGS += -I$(GEN)
 $(call obj-of,$(WIRE_SRC)): | $(GEN_HDR)
 $(call obj-of,$(CMD_SRC)): CPPFLAGS += $(EDIT_CPPFLAGS)
-$(call obj-of,$(GATE_SRC)): CPPFLAGS += $(LUA_CPPFLAGS)
+$(call obj-of,$(GATE_SRC) tests/unit/gate_lua_test.c): CPPFLAGS += $(LUA_CPPFLAGS)
 $(call obj-of,src/store/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
 
 # The page's files are built into the gate.

@@ -36,7 +36,7 @@ BUILD_PACKAGES=(
     gcc libc6-dev make pkg-config
     librocksdb-dev libuv1-dev libprotobuf-c-dev protobuf-c-compiler liblz4-dev libxxhash-dev uthash-dev
     libcmocka-dev libedit-dev libjansson-dev libconfuse-dev libjemalloc-dev libmicrohttpd-dev
-    liblua5.1-0-dev # scripts of Redis clients
+    liblua5.1-0-dev lua-cjson-dev lua-bitop-dev # scripts of Redis clients
     libssl-dev openssl # openssl: scripts/keys.sh
     libldns-dev # zone files: kvcli dns
     util-linux procps iproute2 # setsid, flock, ps and ss: scripts/cluster.sh
@@ -105,6 +105,7 @@ UNPACKED=$DEPS/packages # one name a line: what --user has put there
 has() { command -v "$1" >/dev/null; }
 has_header() { echo "#include <$1>" | "${CC:-gcc}" -E -x c - >/dev/null 2>&1; }
 has_library() { pkg-config --exists "$1" 2>/dev/null || has_header "$2"; }
+has_lua_module() { compgen -G "/usr/lib*/lua/5.1/$1.so" >/dev/null || [ -e "/usr/local/lib/lua/5.1/$1.so" ]; }
 has_module() { python3 -c "import $1" 2>/dev/null; }
 
 # Other systems have other package names, so this looks for the files that the Debian package would provide.
@@ -125,6 +126,8 @@ is_provided() {
     libjemalloc-dev) has_library jemalloc jemalloc/jemalloc.h ;;
     libmicrohttpd-dev) has_library libmicrohttpd microhttpd.h ;;
     liblua5.1-0-dev) pkg-config --exists lua5.1 2>/dev/null || pkg-config --exists lua-5.1 2>/dev/null ;;
+    lua-cjson-dev) has_lua_module cjson ;;
+    lua-bitop-dev) has_lua_module bit ;;
     libssl-dev) has_library openssl openssl/ssl.h ;;
     libldns-dev) has_library ldns ldns/ldns.h ;;
     protobuf-c-compiler) has protoc-c ;;

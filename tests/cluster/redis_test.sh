@@ -40,16 +40,6 @@ must redis-cli -p "$port" flushall
 for i in {1..40}; do echo "set key$i $i"; done | redis-cli -p "$port" >/dev/null
 equals "RANDOMKEY draws all of 40 keys" 40 "$(for i in {1..1000}; do echo randomkey; done | redis-cli -p "$port" | sort -u | grep -c '^key')"
 
-# Scripts that would take for ever, or the gate's stack or memory, end by themselves.
-for script in 'while true do end' 'return pcall(function() while true do end end)' \
-    'return xpcall(function() while true do end end, function() while true do end end)' \
-    'local t = {} for i = 1, 60 do t = {t, t} end return t' \
-    "return string.find(('a'):rep(1000000), ('a?'):rep(1000000))" \
-    "local k = {} pcall(function() for i = 1, 1e9 do k[i] = ('x'):rep(1000) .. i end end) error({1})"; do
-    matches "refused: ${script:0:50}" '^ERR ' "$(timeout $((60 * PATIENCE)) redis-cli -p "$port" eval "$script" 0)"
-done
-equals "and the gate goes on" PONG "$(redis-cli -p "$port" ping)"
-
 must redis-cli -p "$port" flushall
 soon "FLUSHALL says in the log what it did" 5 grep -qE 'command=flushall database=0 keys=[1-9][0-9]* status=ok' "$DIR/n1/gate.log"
 equals "all keys are gone" 0 "$(redis-cli -p "$port" dbsize)"

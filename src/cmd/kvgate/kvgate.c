@@ -12,6 +12,8 @@
 #include "cmd/shared/stop.h"
 #include "gate/http/http.h"
 #include "cmd/kvgate/options.h"
+#include "gate/redis/lua/eval.h"
+#include "gate/redis/lua/worker.h"
 #include "gate/redis/redis.h"
 
 /* jemalloc's settings, which it looks for under this name. Values come and go in large buffers, whose pages cost more
@@ -80,6 +82,8 @@ static void on_kv_closed(void *arg)
 static void close_all(struct gate *g, struct closing *closing)
 {
     stop_unwatch(&closing->stop);
+    if (g->redis)
+        scripts_stop(g->redis->scripts);
     kv_close(g->kv, on_kv_closed, g);
     if (g->http)
         http_let_go(g->http);
@@ -153,6 +157,8 @@ static int run(const struct gate_options *o)
 int main(int argc, char **argv)
 {
     static struct gate_options options; /* what it points to lasts as long as the program */
+    if (script_worker_requested(argc, argv))
+        script_worker_main();
     output_guard("kvgate", 1);
     gate_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);

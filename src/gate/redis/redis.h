@@ -18,7 +18,7 @@
  *     redis_bits.c     single bits
  *     redis_step.c     what commands ask of the cluster; several on one key as one step
  *     redis_multi.c    MULTI; redis_exec.c and redis_watch.c have the rest (multi.h)
- *     redis_script.c   EVAL
+ *     lua/             EVAL and SCRIPT
  *     redis_walk.c     commands on all keys
  *     redis_db.c       the numbered databases
  *     redis_server.c   commands about the connection and the gate
@@ -204,9 +204,8 @@ struct redis {
     bool stopping;
     uint64_t warned_ms;
     struct tasks tasks;
-    struct map lines;   /* by their keys' hashes: redis_share.c */
-    struct map scripts; /* by their digest: redis_script.c */
-    size_t script_bytes;
+    struct map lines;         /* by their keys' hashes: redis_share.c */
+    struct scripts *scripts;  /* lua/eval.c */
     struct last_value *known; /* redis_known.c; NULL: nothing yet */
     size_t known_bytes;
     struct key_watches *key_watches;
@@ -361,9 +360,6 @@ void waits_start(struct redis *redis);
 void waits_tick(struct redis *redis); /* once a second */
 void waits_stop(struct redis *redis); /* before kv_close */
 void waits_destroy(struct redis *redis);
-
-/* ---- redis_script.c ---- */
-void scripts_forget(struct redis *redis);
 
 /* ---- redis_notify.c ---- */
 int notify_start(struct redis *redis);

@@ -3,6 +3,7 @@
 
 #include "cmd/shared/descriptors.h"
 #include "gate/redis/key_watch.h"
+#include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
 
 #define BACKLOG     511
@@ -389,7 +390,8 @@ int redis_start(struct gate *g, struct redis **out)
     waits_start(r);
     tracks_init(r);
     r->key_watches = key_watches_create(g);
-    if (!r->key_watches || notify_start(r) != KV_OK)
+    r->scripts = scripts_new(g);
+    if (!r->key_watches || !r->scripts || notify_start(r) != KV_OK)
         return UV_ENOMEM;
     int rc = address_parse(g->o->redis, &at) == KV_OK ? 0 : UV_EINVAL;
     rc = rc ? rc : uv_tcp_bind(&r->listener, (struct sockaddr *)&at, 0);
@@ -427,7 +429,7 @@ void redis_destroy(struct redis *r)
     for (struct list *it; (it = list_pop_front(&r->spare)) != NULL;)
         free(container_of(it, struct command, link));
     streams_deinit(&r->streams);
-    scripts_forget(r);
+    scripts_free(r->scripts);
     known_forget(r);
     waits_destroy(r);
     tracks_deinit(r);

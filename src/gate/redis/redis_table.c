@@ -135,7 +135,7 @@ static const struct command_info TABLE[] = {
     {"sadd", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "set", "Adds members"},
     {"scan", -2, 0, 0, 0, ACCESS_ALL, run_scan, "readonly", "generic", "Lists keys, page by page"},
     {"scard", 2, 1, 1, 1, ACCESS_READ, run_type_read, READ, "set", "Counts the members"},
-    {"script", -2, 0, 0, 0, ACCESS_NONE, run_script, "", "scripting", "Manages the script cache"},
+    {"script", -2, 0, 0, 0, ACCESS_CHANGE, run_script, "", "scripting", "Manages the script cache"},
     {"sdiff", -2, 1, -1, 1, ACCESS_ALL, run_type_several, "readonly", "set",
      "Returns the difference of sets"},
     {"select", 2, 0, 0, 0, ACCESS_NONE, run_select, ANY, "connection", "Chooses one of 16 databases"},

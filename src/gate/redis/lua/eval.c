@@ -1,0 +1,335 @@
+#include "gate/redis/lua/eval.h"
+
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "gate/redis/lua/cache.h"
+#include "gate/redis/lua/pool.h"
+#include "gate/redis/lua/shebang.h"
+#include "gate/redis/redis.h"
+#include "gate/redis/refusal.h"
+#include "gate/redis/step.h"
+#include "gate/word.h"
+
+#define CACHE_MAX_COUNT 4096u
+#define FIRST_KEY       3u /* EVAL SCRIPT COUNT KEY... ARG... */
+
+#define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
+#define NO_MEMORY "OVERLOADED the gateway is out of memory; nothing was changed"
+
+struct scripts {
+    struct script_cache sources;
+    struct script_pool *pool;
+};
+
+struct scripts *scripts_new(struct gate *gate)
+{
+    struct scripts *scripts = malloc(sizeof *scripts);
+    if (!scripts || !(scripts->pool = script_pool_new(gate))) {
+        free(scripts);
+        return NULL;
+    }
+    script_cache_init(&scripts->sources, CACHE_MAX_COUNT, SCRIPT_MESSAGE_BYTES);
+    return scripts;
+}
+
+void scripts_stop(struct scripts *scripts)
+{
+    script_pool_stop(scripts->pool);
+}
+
+void scripts_free(struct scripts *scripts)
+{
+    if (!scripts)
+        return;
+    script_cache_clear(&scripts->sources);
+    script_pool_free(scripts->pool);
+    free(scripts);
+}
+
+/* ---- the script cache ---- */
+
+static struct script_cache *cache_of(const struct command *c)
+{
+    return &c->conn->redis->scripts->sources;
+}
+
+/* Each key prefix has its own scope, so that a prefix-limited user cannot probe for the scripts of others. */
+static uint64_t scope_of(const struct command *c)
+{
+    const char *prefix = c->conn->who.prefix;
+    return prefix[0] ? hash64(bytes_str(prefix)) : 0;
+}
+
+static bool find_source(const struct command *c, struct bytes hex, struct script_digest *digest,
+                        struct bytes *source)
+{
+    if (!script_digest_parse(hex, digest))
+        return false;
+    digest->scope = scope_of(c);
+    return script_cache_get(cache_of(c), digest, source);
+}
+
+/* ---- a job for a worker ---- */
+
+/* The state of an EVAL or SCRIPT LOAD command. */
+struct eval {
+    struct script_job job;
+    struct command *command;
+    struct script_digest digest;
+    struct bytes source; /* data NULL: the script is in the cache, and is looked up when a worker is free */
+    uint32_t key_count;
+    bool read_only;
+};
+
+static struct eval *eval_of(struct script_job *job)
+{
+    return container_of(job, struct eval, job);
+}
+
+/* Returns false after an answer. */
+static bool check_size(struct command *c, size_t bytes)
+{
+    if (bytes > SCRIPT_MESSAGE_BYTES)
+        command_error(c, "UNSUPPORTED a script with its arguments is limited to %u MiB", SCRIPT_MESSAGE_MIB);
+    return bytes <= SCRIPT_MESSAGE_BYTES;
+}
+
+/* Checks a script that a client has sent, and computes its digest. Returns false after an answer. */
+static bool accept_source(struct eval *e, struct bytes source)
+{
+    struct command *c = e->command;
+    if (!check_size(c, source.len))
+        return false;
+    if (!script_digest_of(source, &e->digest)) {
+        command_error(c, NO_MEMORY);
+        return false;
+    }
+    e->digest.scope = scope_of(c);
+    e->source = source.len ? source : bytes_str("");
+    return true;
+}
+
+/* Applies the flags of the `#!lua` line. Returns false after an answer. */
+static bool apply_shebang(struct eval *e, struct bytes source)
+{
+    char error[SHEBANG_ERROR_BYTES];
+    enum shebang shebang = shebang_parse(source, error);
+    if (shebang == SHEBANG_INVALID) {
+        command_error(e->command, "%s", error);
+        return false;
+    }
+    if (shebang == SHEBANG_WRITES && e->read_only) {
+        command_error(e->command, "ERR Can not execute a script with write flag using *_ro command.");
+        return false;
+    }
+    e->read_only |= shebang == SHEBANG_NO_WRITES;
+    return true;
+}
+
+/* Appends the digest, the source and the command's words from `first` on. Returns false after an answer. */
+static bool write_request(struct eval *e, uint32_t first, struct buf *body)
+{
+    struct command *c = e->command;
+    struct bytes source = e->source;
+    if (!source.data && !script_cache_get(cache_of(c), &e->digest, &source)) {
+        command_error(c, NO_SCRIPT);
+        return false;
+    }
+    size_t bytes = source.len;
+    for (uint32_t i = first; i < c->argc; i++)
+        bytes += c->argv[i].len;
+    if (!check_size(c, bytes) || !apply_shebang(e, source))
+        return false;
+    bool ok =
+        script_word_put(body, bytes_str(e->digest.hex)) == KV_OK && script_word_put(body, source) == KV_OK;
+    for (uint32_t i = first; ok && i < c->argc; i++)
+        ok = script_word_put(body, c->argv[i]) == KV_OK;
+    if (!ok)
+        command_error(c, NO_MEMORY);
+    return ok;
+}
+
+static void forward_reply(struct command *c, struct bytes resp)
+{
+    struct reply *reply = command_reply(c);
+    reply->failed |= buf_append(reply->to, resp) != KV_OK;
+    c->failed = resp.len && resp.data[0] == '-';
+    command_done(c);
+}
+
+/* ---- EVAL ---- */
+
+static bool begin_eval(struct script_job *job, struct script_header *header, struct buf *body)
+{
+    struct eval *e = eval_of(job);
+    *header = (struct script_header){
+        .type = SCRIPT_RUN, .number = e->key_count, .flags = e->command->conn->resp3 ? SCRIPT_RESP3 : 0};
+    return write_request(e, FIRST_KEY, body);
+}
+
+/* Redis forbids the commands that manage the connection, transactions or scripts. A wrong number of arguments is
+ * reported first. */
+static bool is_forbidden(const struct command_info *info, uint32_t argc)
+{
+    static void (*const FORBIDDEN[])(struct command *) = {
+        run_auth,  run_hello, run_quit,    run_reset, run_client,  run_config, run_subscribe, run_unsubscribe,
+        run_multi, run_exec,  run_discard, run_watch, run_unwatch, run_eval,   run_script,    run_wait};
+    if (info->arity > 0 ? argc != (uint32_t)info->arity : argc < (uint32_t)-info->arity)
+        return false;
+    for (size_t i = 0; i < sizeof FORBIDDEN / sizeof *FORBIDDEN; i++)
+        if (info->run == FORBIDDEN[i])
+            return true;
+    return false;
+}
+
+static bool call_command(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3,
+                         struct buf *to)
+{
+    struct eval *e = eval_of(job);
+    const struct command_info *info = command_find(argv[0]);
+    struct reply reply = {.to = to};
+    if (info && is_forbidden(info, argc))
+        reply_error(&reply, "ERR This Redis command is not allowed from script");
+    else if (info && e->read_only && strstr(info->flags, "write"))
+        reply_error(&reply, "ERR Write commands are not allowed from read-only scripts.");
+    else
+        return step_call(e->command, argv, argc, resp3, to);
+    return !reply.failed;
+}
+
+static void end_eval(struct script_job *job, enum script_outcome outcome, struct bytes reply)
+{
+    struct eval *e = eval_of(job);
+    struct command *c = e->command;
+    if (e->source.data && (outcome == SCRIPT_RETURNED || outcome == SCRIPT_RAISED))
+        (void)script_cache_put(cache_of(c), &e->digest,
+                               e->source); /* On failure, EVALSHA answers NOSCRIPT. */
+    if (outcome != SCRIPT_RETURNED)
+        cell_rollback(c->cell);
+    if (reply.len)
+        forward_reply(c, reply);
+    else /* The script was aborted. If a command was refused, the step answers with that refusal instead. */
+        command_error(c, NO_MEMORY);
+}
+
+/* Returns false after an answer. */
+static bool count_keys(struct command *c, uint32_t *out)
+{
+    int64_t count;
+    if (!command_number(c, FIRST_KEY - 1, &count))
+        return false;
+    if (count < 0 || count > c->argc - FIRST_KEY) {
+        command_error(c, count < 0 ? "ERR Number of keys can't be negative"
+                                   : "ERR Number of keys can't be greater than number of args");
+        return false;
+    }
+    for (uint32_t i = 1; i < count; i++) {
+        if (!bytes_eq(c->argv[FIRST_KEY + i], c->argv[FIRST_KEY])) {
+            command_error(c,
+                          "CROSSSLOT a script may use only one key, because keys on different nodes cannot "
+                          "change atomically. Nothing was done");
+            return false;
+        }
+    }
+    *out = (uint32_t)count;
+    return true;
+}
+
+static void start_step(struct command *c, uint32_t key_count)
+{
+    if (!command_keep(c))
+        return;
+    struct bytes key = key_count ? c->argv[FIRST_KEY] : (struct bytes){0};
+    if (!key_count || command_place(c, &key))
+        step_run(c, key);
+}
+
+/* A client's command starts a step. The step reads the key and calls this function again with a cell, once per attempt. */
+void run_eval(struct command *c)
+{
+    struct eval eval = {.job = {.begin = begin_eval, .call = call_command, .end = end_eval},
+                        .command = c,
+                        .read_only = strstr(c->info->flags, "readonly") != NULL};
+    struct bytes cached;
+    bool by_digest = strncmp(c->info->name, "evalsha", strlen("evalsha")) == 0;
+    if (by_digest && c->argv[1].len != SCRIPT_DIGEST_LEN) { /* Redis checks this before the number of keys. */
+        command_error(c, NO_SCRIPT);
+    } else if (!count_keys(c, &eval.key_count)) {
+        return;
+    } else if (by_digest && !find_source(c, c->argv[1], &eval.digest, &cached)) {
+        command_error(c, NO_SCRIPT);
+    } else if (!c->cell) {
+        start_step(c, eval.key_count);
+    } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
+        struct eval *e = memcpy(c->state, &eval, sizeof eval);
+        script_pool_submit(c->conn->redis->scripts->pool, &e->job);
+    }
+}
+
+/* ---- SCRIPT ---- */
+
+static bool begin_load(struct script_job *job, struct script_header *header, struct buf *body)
+{
+    struct eval *e = eval_of(job);
+    header->type = SCRIPT_COMPILE;
+    return write_request(e, e->command->argc, body);
+}
+
+static void end_load(struct script_job *job, enum script_outcome outcome, struct bytes error)
+{
+    struct eval *e = eval_of(job);
+    struct command *c = e->command;
+    if (outcome != SCRIPT_RETURNED) {
+        forward_reply(c, error);
+    } else if (script_cache_put(cache_of(c), &e->digest, e->source)) {
+        reply_text(command_reply(c), e->digest.hex);
+        command_done(c);
+    } else {
+        command_error(c, NO_MEMORY);
+    }
+}
+
+/* Compiling can take long, so a worker does it. */
+static void load_script(struct command *c)
+{
+    struct eval *e = command_keep(c) ? command_state(c, sizeof *e) : NULL;
+    if (!e)
+        return;
+    *e = (struct eval){.job = {.begin = begin_load, .end = end_load}, .command = c};
+    if (accept_source(e, c->argv[2]))
+        script_pool_submit(c->conn->redis->scripts->pool, &e->job);
+}
+
+static void report_existing(struct command *c)
+{
+    struct reply *reply = command_reply(c);
+    struct script_digest digest;
+    struct bytes source;
+    reply_array(reply, c->argc - 2);
+    for (uint32_t i = 2; i < c->argc; i++)
+        reply_integer(reply, find_source(c, c->argv[i], &digest, &source));
+    command_done(c);
+}
+
+static void flush_scripts(struct command *c)
+{
+    if (c->argc > 3 || (c->argc == 3 && !word_is(c->argv[2], "sync") && !word_is(c->argv[2], "async"))) {
+        command_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+    } else if (command_require_admin(c, "script|flush")) {
+        script_cache_clear(cache_of(c));
+        command_ok(c);
+    }
+}
+
+void run_script(struct command *c)
+{
+    if (word_is(c->argv[1], "load") && c->argc == 3)
+        load_script(c);
+    else if (word_is(c->argv[1], "exists") && c->argc > 2)
+        report_existing(c);
+    else if (word_is(c->argv[1], "flush"))
+        flush_scripts(c);
+    else
+        refuse_subcommand(c, "LOAD, EXISTS, FLUSH");
+}

@@ -1,0 +1,15 @@
+/* The commands EVAL and SCRIPT. They run in the gateway, and hand the Lua code to a worker process (pool.h). */
+#ifndef GATE_LUA_EVAL_H
+#define GATE_LUA_EVAL_H
+
+struct gate;
+struct scripts;
+
+struct scripts *scripts_new(struct gate *gate); /* NULL: out of memory */
+
+/* Ends the scripts in progress with an error. Call this while the client library is still open. */
+void scripts_stop(struct scripts *scripts);
+
+void scripts_free(struct scripts *scripts);
+
+#endif

@@ -1,0 +1,30 @@
+/* The global environment of a script. Each function adds its part to the globals of a new Lua state. */
+#ifndef GATE_LUA_LIBRARIES_H
+#define GATE_LUA_LIBRARIES_H
+
+#include <lua.h>
+#include <setjmp.h>
+
+#include "base/buf.h"
+
+/* What the `redis` table needs from the worker. */
+struct script_host {
+    /* Runs the command in `words` (see script_word_put). The reply is valid until the next call. An empty
+     * reply aborts the script. */
+    struct bytes (*call)(const struct script_host *host, struct bytes words);
+    jmp_buf abort; /* A Lua error would not do, because pcall catches it. */
+    struct buf words;
+    bool resp3; /* set by redis.setresp */
+};
+
+/* The safe parts of Lua's standard library, with cjson and bit. */
+void lib_standard_open(lua_State *lua);
+
+void lib_redis_open(lua_State *lua, struct script_host *host);
+void lib_struct_open(lua_State *lua);
+void lib_msgpack_open(lua_State *lua);
+
+/* From now on, reading an undefined global or creating a global raises an error. */
+void lib_standard_seal(lua_State *lua);
+
+#endif

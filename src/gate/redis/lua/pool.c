@@ -1,0 +1,368 @@
+#include "gate/redis/lua/pool.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define READ_BYTES (64u << 10)
+#define KEPT_BYTES (256u << 10) /* A larger buffer is freed after use. */
+#define WORDS_MAX  8192u        /* of a script's command; Lua passes no more arguments to a function */
+
+#define STOPPING "CLOSING the gateway is stopping; the script changed nothing"
+
+enum worker_state {
+    WORKER_ABSENT,
+    WORKER_IDLE,
+    WORKER_BUSY,
+    WORKER_DYING, /* The exit status has not arrived yet. */
+    WORKER_CLOSING,
+};
+
+struct worker {
+    struct script_pool *pool;
+    enum worker_state state;
+    uv_process_t process;
+    uv_pipe_t socket;
+    unsigned open_handles;
+    struct script_job *job; /* A dying worker may still have one. */
+    struct buf input;
+};
+
+struct script_pool {
+    struct gate *gate;
+    struct worker workers[SCRIPT_WORKERS];
+    struct list queue;
+    enum { POOL_READY, POOL_DISPATCHING, POOL_STOPPED } state;
+    struct buf output; /* the message that is being built */
+    struct log_rate failures;
+    struct bytes argv[WORDS_MAX];
+};
+
+static void dispatch(struct script_pool *pool);
+
+static void fail_job(struct script_job *job, const char *error)
+{
+    char reply[256];
+    (void)snprintf(reply, sizeof reply, "-%.250s\r\n", error);
+    job->end(job, SCRIPT_STOPPED, bytes_str(reply));
+}
+
+static void log_failure(struct script_pool *pool, const char *reason)
+{
+    log_rated(&pool->gate->log, &pool->failures, uv_hrtime() / 1000, LOG_WARN,
+              "event=script_stopped reason=\"%s\"", reason);
+}
+
+/* ---- the end of a worker ---- */
+
+static void on_closed(uv_handle_t *handle)
+{
+    struct worker *w = handle->data;
+    if (--w->open_handles)
+        return;
+    buf_deinit(&w->input);
+    w->state = WORKER_ABSENT;
+    dispatch(w->pool);
+}
+
+/* Returns the job that the worker leaves unfinished, or NULL. */
+static struct script_job *close_worker(struct worker *w)
+{
+    struct script_job *job = w->job;
+    w->job = NULL;
+    w->state = WORKER_CLOSING;
+    uv_close((uv_handle_t *)&w->process, on_closed);
+    uv_close((uv_handle_t *)&w->socket, on_closed);
+    return job;
+}
+
+/* A process that is already exiting keeps its own exit status. */
+static void kill_worker(struct worker *w)
+{
+    if (w->state != WORKER_IDLE && w->state != WORKER_BUSY)
+        return;
+    w->state = WORKER_DYING;
+    (void)uv_read_stop((uv_stream_t *)&w->socket);
+    (void)uv_process_kill(&w->process, SIGKILL);
+}
+
+static void on_exit_status(uv_process_t *process, int64_t status, int signal)
+{
+    struct worker *w = process->data;
+    struct script_job *job = close_worker(w);
+    char reason[96], error[160];
+    if (!job)
+        return;
+    if (status == WORKER_EXIT_TIME)
+        (void)snprintf(reason, sizeof reason, "the script exceeded the limit of %u ms of CPU time",
+                       SCRIPT_CPU_MS);
+    else if (status == WORKER_EXIT_MEMORY)
+        (void)snprintf(reason, sizeof reason, "the script exceeded the limit of %u MiB of memory",
+                       SCRIPT_MEMORY_MIB);
+    else if (status == WORKER_EXIT_MESSAGE)
+        (void)snprintf(reason, sizeof reason, "the script's result or one of its commands exceeded %u MiB",
+                       SCRIPT_MESSAGE_MIB);
+    else if (signal == SIGSEGV)
+        (void)snprintf(reason, sizeof reason, "the script crashed its worker, probably by a stack overflow");
+    else
+        (void)snprintf(reason, sizeof reason, "the script's worker ended with %s %d",
+                       signal ? "signal" : "status", signal ? signal : (int)status);
+    log_failure(w->pool, reason);
+    (void)snprintf(error, sizeof error, "OVERLOADED %s; nothing was changed", reason);
+    fail_job(job, error);
+}
+
+/* ---- messages ---- */
+
+struct pending_write {
+    uv_write_t request;
+    struct buf bytes;
+};
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct pending_write *pending = container_of(request, struct pending_write, request);
+    (void)status; /* A broken socket also ends the reading. */
+    buf_deinit(&pending->bytes);
+    free(pending);
+}
+
+/* Leaves room for a header in the pool's output, so that the body can be appended in place. */
+static bool begin_message(struct script_pool *pool)
+{
+    static const struct script_header blank;
+    return buf_set(&pool->output, bytes_of(&blank, sizeof blank)) == KV_OK;
+}
+
+static bool send_message(struct worker *w, struct script_header header)
+{
+    struct buf *output = &w->pool->output;
+    uv_stream_t *socket = (uv_stream_t *)&w->socket;
+    header.len = (uint32_t)(output->len - sizeof header);
+    memcpy(output->data, &header, sizeof header);
+    uv_buf_t rest = uv_buf_init((char *)output->data, (unsigned)output->len);
+    int written = uv_try_write(socket, &rest, 1);
+    if (written > 0)
+        rest = uv_buf_init(rest.base + written, (unsigned)rest.len - (unsigned)written);
+    if (rest.len == 0)
+        return true;
+    struct pending_write *pending = malloc(sizeof *pending);
+    if (!pending || uv_write(&pending->request, socket, &rest, 1, on_written) != 0) {
+        free(pending);
+        return false;
+    }
+    pending->bytes = *output;
+    *output = (struct buf){0};
+    return true; // NOLINT(clang-analyzer-unix.Malloc): on_written frees it
+}
+
+static uint64_t cpu_time_us(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+static bool serve_call(struct worker *w, struct script_header call, struct bytes words)
+{
+    struct script_pool *pool = w->pool;
+    uint32_t argc = 0;
+    while (argc < WORDS_MAX && script_word_take(&words, &pool->argv[argc]))
+        argc++;
+    if (!w->job->call || argc == 0 || words.len || !begin_message(pool))
+        return false;
+    uint64_t start_us = cpu_time_us();
+    bool allowed = w->job->call(w->job, pool->argv, argc, call.flags & SCRIPT_RESP3, &pool->output);
+    return send_message(w, (struct script_header){.type = allowed ? SCRIPT_REPLY : SCRIPT_ABORT,
+                                                  .number = (uint32_t)(cpu_time_us() - start_us)});
+}
+
+static void finish_job(struct worker *w, struct script_header result, struct bytes reply)
+{
+    struct script_job *job = w->job;
+    w->job = NULL;
+    w->state = WORKER_IDLE;
+    if (result.flags & SCRIPT_RETIRING)
+        kill_worker(w);
+    job->end(job, (enum script_outcome)result.number, reply);
+    dispatch(w->pool);
+}
+
+/* Handles the worker's message if it is complete. Returns false if the worker must be killed. */
+static bool take_message(struct worker *w)
+{
+    struct script_header header;
+    if (w->input.len < sizeof header)
+        return true;
+    memcpy(&header, w->input.data, sizeof header);
+    struct bytes body = bytes_of(w->input.data + sizeof header, w->input.len - sizeof header);
+    if (w->state != WORKER_BUSY || header.len > SCRIPT_MESSAGE_BYTES || body.len > header.len)
+        return false;
+    if (body.len < header.len)
+        return buf_reserve(&w->input, header.len - body.len) == KV_OK;
+    buf_clear(&w->input);
+    if (header.type == SCRIPT_CALL)
+        return serve_call(w, header, body);
+    if (header.type != SCRIPT_RESULT || header.number > SCRIPT_STOPPED)
+        return false;
+    finish_job(w, header, body);
+    return true;
+}
+
+static void on_allocate(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+{
+    struct buf *input = &((struct worker *)handle->data)->input;
+    (void)suggested;
+    if (input->len == input->cap && buf_reserve(input, READ_BYTES) != KV_OK)
+        *out = uv_buf_init(NULL, 0);
+    else
+        *out = uv_buf_init((char *)input->data + input->len, (unsigned)(input->cap - input->len));
+}
+
+static void on_read(uv_stream_t *socket, ssize_t len, const uv_buf_t *buffer)
+{
+    struct worker *w = socket->data;
+    (void)buffer;
+    w->input.len += len > 0 ? (size_t)len : 0;
+    if (len < 0 || !take_message(w))
+        kill_worker(w);
+    if (w->input.len == 0 && w->input.cap > KEPT_BYTES)
+        buf_deinit(&w->input);
+    if (w->pool->output.cap > KEPT_BYTES)
+        buf_deinit(&w->pool->output);
+}
+
+/* ---- starting workers and jobs ---- */
+
+static const char *const INHERITED[] = {
+    "LD_LIBRARY_PATH=", "ASAN_OPTIONS=", "UBSAN_OPTIONS=", "TSAN_OPTIONS="};
+#define INHERITED_COUNT (sizeof INHERITED / sizeof *INHERITED)
+
+/* The gateway's environment may contain secrets, so a worker gets only the variables that it needs in order to start. */
+static void make_environment(char *env[INHERITED_COUNT + 2])
+{
+    size_t count = 0;
+    env[count++] =
+        "MALLOC_CONF=thp:never,dirty_decay_ms:0"; /* Resident memory then matches what the script uses. */
+    for (char **variable = environ; *variable && count <= INHERITED_COUNT; variable++)
+        for (size_t i = 0; i < INHERITED_COUNT; i++)
+            if (strncmp(*variable, INHERITED[i], strlen(INHERITED[i])) == 0)
+                env[count++] = *variable;
+    env[count] = NULL;
+}
+
+/* /proc/self/exe is the running executable even after an upgrade has replaced the file. */
+static int start_worker(struct worker *w)
+{
+    char *args[] = {"kvgate", WORKER_ARGUMENT, NULL}, *env[INHERITED_COUNT + 2];
+    uv_stdio_container_t stdio[] = {[WORKER_SOCKET] = {UV_CREATE_PIPE | UV_READABLE_PIPE | UV_WRITABLE_PIPE,
+                                                       .data.stream = (uv_stream_t *)&w->socket},
+                                    [STDOUT_FILENO] = {UV_IGNORE, .data.fd = -1},
+                                    [STDERR_FILENO] = {UV_INHERIT_FD, .data.fd = STDERR_FILENO}};
+    uv_process_options_t options = {.file = "/proc/self/exe",
+                                    .args = args,
+                                    .env = env,
+                                    .stdio = stdio,
+                                    .stdio_count = 3,
+                                    .exit_cb = on_exit_status};
+    make_environment(env);
+    (void)uv_pipe_init(w->pool->gate->loop, &w->socket, 0);
+    int rc = uv_spawn(w->pool->gate->loop, &w->process, &options);
+    w->process.data = w->socket.data = w;
+    w->open_handles = 2;
+    w->state = WORKER_IDLE;
+    if (rc != 0)
+        (void)close_worker(w);
+    else if ((rc = uv_read_start((uv_stream_t *)&w->socket, on_allocate, on_read)) != 0)
+        kill_worker(w);
+    return rc;
+}
+
+static struct worker *find_worker(struct script_pool *pool, enum worker_state state)
+{
+    for (size_t i = 0; i < SCRIPT_WORKERS; i++)
+        if (pool->workers[i].state == state)
+            return &pool->workers[i];
+    return NULL;
+}
+
+static void start_job(struct worker *w, struct script_job *job)
+{
+    struct script_header header = {0};
+    int rc = w->state == WORKER_ABSENT ? start_worker(w) : 0;
+    if (rc == 0 && !begin_message(w->pool))
+        rc = UV_ENOMEM;
+    if (rc != 0) {
+        char error[160];
+        (void)snprintf(error, sizeof error, "OVERLOADED cannot start a script worker: %s", uv_strerror(rc));
+        log_failure(w->pool, strchr(error, ' ') + 1);
+        fail_job(job, error);
+    } else if (job->begin(job, &header, &w->pool->output)) {
+        w->job = job;
+        w->state = WORKER_BUSY;
+        if (!send_message(w, header))
+            kill_worker(w);
+    }
+}
+
+/* A job that ends at once may submit the next job, which the loop that is already running then picks up. */
+static void dispatch(struct script_pool *pool)
+{
+    struct worker *w;
+    if (pool->state != POOL_READY)
+        return;
+    pool->state = POOL_DISPATCHING;
+    while (!list_empty(&pool->queue) &&
+           ((w = find_worker(pool, WORKER_IDLE)) || (w = find_worker(pool, WORKER_ABSENT))))
+        start_job(w, container_of(list_pop_front(&pool->queue), struct script_job, link));
+    pool->state = POOL_READY;
+}
+
+struct script_pool *script_pool_new(struct gate *gate)
+{
+    struct script_pool *pool = calloc(1, sizeof *pool);
+    if (!pool)
+        return NULL;
+    pool->gate = gate;
+    list_init(&pool->queue);
+    for (size_t i = 0; i < SCRIPT_WORKERS; i++)
+        pool->workers[i].pool = pool;
+    return pool;
+}
+
+void script_pool_submit(struct script_pool *pool, struct script_job *job)
+{
+    if (pool->state == POOL_STOPPED) {
+        fail_job(job, STOPPING);
+        return;
+    }
+    list_push_back(&pool->queue, &job->link);
+    dispatch(pool);
+}
+
+void script_pool_stop(struct script_pool *pool)
+{
+    pool->state = POOL_STOPPED;
+    for (size_t i = 0; i < SCRIPT_WORKERS; i++) {
+        struct worker *w = &pool->workers[i];
+        kill_worker(w);
+        if (w->state != WORKER_DYING)
+            continue;
+        (void)waitpid(w->process.pid, NULL, 0); /* The loop will not run long enough to reap the process. */
+        struct script_job *job = close_worker(w);
+        if (job)
+            fail_job(job, STOPPING);
+    }
+    for (struct list *it; (it = list_pop_front(&pool->queue)) != NULL;)
+        fail_job(container_of(it, struct script_job, link), STOPPING);
+}
+
+void script_pool_free(struct script_pool *pool)
+{
+    if (pool)
+        buf_deinit(&pool->output);
+    free(pool);
+}

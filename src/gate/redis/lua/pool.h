@@ -1,0 +1,38 @@
+/* The gateway's script workers, and the queue of scripts that wait for one.
+ *
+ * The queue is first in, first out. A connection has at most one script in progress, so connections take turns, and one
+ * connection occupies at most one worker. */
+#ifndef GATE_LUA_POOL_H
+#define GATE_LUA_POOL_H
+
+#include "base/list.h"
+#include "gate/gate.h"
+#include "gate/redis/lua/protocol.h"
+
+#define SCRIPT_WORKERS 4u
+
+struct script_job {
+    struct list link;
+    /* A worker is free: fills in a RUN or COMPILE message, and appends its body to `body`. Returns false if the job has
+     * ended instead. */
+    bool (*begin)(struct script_job *job, struct script_header *header, struct buf *body);
+    /* Runs a command of the script and appends its reply. Returns false to abort the script. NULL for COMPILE. */
+    bool (*call)(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3, struct buf *reply);
+    /* `reply` is the script's result or error in RESP, and is valid during the call. */
+    void (*end)(struct script_job *job, enum script_outcome outcome, struct bytes reply);
+};
+
+struct script_pool;
+
+struct script_pool *script_pool_new(struct gate *gate); /* NULL: out of memory */
+
+/* The job may end before this function returns. */
+void script_pool_submit(struct script_pool *pool, struct script_job *job);
+
+/* Kills the workers and ends all jobs, including those submitted later. */
+void script_pool_stop(struct script_pool *pool);
+
+/* Call this after script_pool_stop, once the loop has closed its handles. */
+void script_pool_free(struct script_pool *pool);
+
+#endif

@@ -1,0 +1,15 @@
+#include "gate/redis/lua/protocol.h"
+
+#include "kv_error.h"
+
+int script_word_put(struct buf *body, struct bytes word)
+{
+    int rc = buf_append_be32(body, (uint32_t)word.len);
+    return rc == KV_OK ? buf_append(body, word) : rc;
+}
+
+bool script_word_take(struct bytes *body, struct bytes *word)
+{
+    uint32_t len;
+    return bytes_take_be32(body, &len) == KV_OK && bytes_take(body, len, word) == KV_OK;
+}

@@ -1,0 +1,67 @@
+/* The messages between the gateway and a script worker, and the limits that both sides know.
+ *
+ *     gateway                   worker
+ *     RUN or COMPILE    -->
+ *                       <--     CALL        once per redis.call
+ *     REPLY or ABORT    -->
+ *                       <--     RESULT
+ *
+ * A worker that exceeds a limit exits instead, and its exit status names the limit. Both sides are the same executable,
+ * so the messages use the machine's byte order and have no version. */
+#ifndef GATE_LUA_PROTOCOL_H
+#define GATE_LUA_PROTOCOL_H
+
+#include "base/buf.h"
+
+#define SCRIPT_CPU_MS      500u /* in the worker, plus the gateway's time for the script's commands */
+#define SCRIPT_MEMORY_MIB  64u
+#define SCRIPT_MESSAGE_MIB 16u /* a script with its arguments, one of its commands, or its result */
+
+#define SCRIPT_MESSAGE_BYTES ((size_t)SCRIPT_MESSAGE_MIB << 20)
+#define SCRIPT_DIGEST_LEN    40u /* SHA-1 in hexadecimal */
+
+#define WORKER_ARGUMENT "--script-worker"
+#define WORKER_SOCKET   0 /* the worker's standard input */
+
+enum worker_exit {
+    WORKER_EXIT_DONE = 0,
+    WORKER_EXIT_BROKEN = 70, /* The worker could not start, or it received a malformed message. */
+    WORKER_EXIT_TIME,
+    WORKER_EXIT_MEMORY,
+    WORKER_EXIT_MESSAGE,
+};
+
+enum script_message_type {
+    SCRIPT_RUN,     /* words: digest, source, keys, arguments. `number` counts the keys. */
+    SCRIPT_COMPILE, /* words: digest, source */
+    SCRIPT_CALL,    /* words: a command */
+    SCRIPT_REPLY,   /* RESP. `number` is the CPU time that the command took, in microseconds. */
+    SCRIPT_ABORT,   /* The gateway refused the command, and the script must not continue. */
+    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. */
+};
+
+enum script_outcome {
+    SCRIPT_RETURNED,
+    SCRIPT_RAISED,
+    SCRIPT_INVALID, /* The source does not compile. */
+    SCRIPT_STOPPED, /* The script was aborted, hit a limit or lost its worker. */
+};
+
+enum script_message_flag {
+    SCRIPT_RESP3 = 1,    /* RUN, CALL: the sender wants its answer in RESP3. */
+    SCRIPT_RETIRING = 2, /* RESULT: the worker holds too much memory and asks to be replaced. */
+};
+
+struct script_header {
+    uint32_t len; /* of the body that follows */
+    uint32_t number;
+    uint16_t type, flags;
+};
+
+/* Appends a length-prefixed word to a body. */
+int script_word_put(struct buf *body, struct bytes word);
+
+/* Takes the next word from a body. Returns false if the body is empty or truncated. */
+bool script_word_take(struct bytes *body, struct bytes *word);
+
+#endif

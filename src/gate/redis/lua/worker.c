@@ -1,0 +1,132 @@
+#include "gate/redis/lua/worker.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#include "gate/redis/lua/interpreter.h"
+#include "gate/redis/lua/watchdog.h"
+#include "kv_error.h"
+
+#define BUFFER_BYTES (64u << 10) /* A buffer that has grown beyond this size is freed after the script. */
+
+static struct interpreter interpreter;
+static struct buf input, result;
+
+static _Noreturn void exit_out_of_memory(void)
+{
+    _exit(WORKER_EXIT_MEMORY);
+}
+
+static void send_message(struct script_header header, struct bytes body)
+{
+    if (body.len > SCRIPT_MESSAGE_BYTES)
+        _exit(WORKER_EXIT_MESSAGE);
+    header.len = (uint32_t)body.len;
+    struct iovec parts[] = {{&header, sizeof header}, {(void *)body.data, body.len}};
+    while (parts[0].iov_len || parts[1].iov_len) {
+        ssize_t written = writev(WORKER_SOCKET, parts, 2);
+        if (written < 0 && errno != EINTR)
+            _exit(WORKER_EXIT_DONE);
+        for (size_t i = 0, left = written > 0 ? (size_t)written : 0; i < 2; i++) {
+            size_t used = left < parts[i].iov_len ? left : parts[i].iov_len;
+            parts[i] = (struct iovec){(char *)parts[i].iov_base + used, parts[i].iov_len - used};
+            left -= used;
+        }
+    }
+}
+
+static void read_at_least(size_t len)
+{
+    if (input.len < len &&
+        buf_reserve(&input, (len > BUFFER_BYTES ? len : BUFFER_BYTES) - input.len) != KV_OK)
+        exit_out_of_memory();
+    while (input.len < len) {
+        ssize_t got = read(WORKER_SOCKET, input.data + input.len, input.cap - input.len);
+        if (got == 0 || (got < 0 && errno != EINTR))
+            _exit(WORKER_EXIT_DONE);
+        input.len += got > 0 ? (size_t)got : 0;
+    }
+}
+
+/* The body is valid until the next message. The two sides take turns, so a read never returns parts of two messages. */
+static struct bytes receive_message(struct script_header *header)
+{
+    buf_clear(&input);
+    read_at_least(sizeof *header);
+    memcpy(header, input.data, sizeof *header);
+    read_at_least(sizeof *header + header->len);
+    return bytes_of(input.data + sizeof *header, header->len);
+}
+
+static struct bytes call_gateway(const struct script_host *host, struct bytes words)
+{
+    struct script_header header = {.type = SCRIPT_CALL, .flags = host->resp3 ? SCRIPT_RESP3 : 0};
+    send_message(header, words);
+    struct bytes reply = receive_message(&header);
+    watchdog_charge(header.number);
+    return header.type == SCRIPT_REPLY ? reply : (struct bytes){0};
+}
+
+static void shrink(struct buf *buffer)
+{
+    if (buffer->cap > 2 * BUFFER_BYTES)
+        buf_deinit(buffer);
+    buf_clear(buffer);
+}
+
+static void serve_one_script(void)
+{
+    struct script_header header;
+    struct bytes digest;
+    struct invocation script = {.words = receive_message(&header)};
+    struct reply reply = {.to = &result, .resp3 = header.flags & SCRIPT_RESP3};
+    script.key_count = header.number;
+    script.compile_only = header.type == SCRIPT_COMPILE;
+    if (!script_word_take(&script.words, &digest) || !script_digest_parse(digest, &script.digest) ||
+        !script_word_take(&script.words, &script.source))
+        _exit(WORKER_EXIT_BROKEN);
+    watchdog_reset();
+    enum script_outcome outcome = interpreter_run(&interpreter, &script, &reply);
+    if (reply.failed)
+        exit_out_of_memory();
+    watchdog_reset();
+    shrink(&input);
+    shrink(&interpreter.host.words);
+    bool retiring = watchdog_is_bloated();
+    header = (struct script_header){
+        .type = SCRIPT_RESULT, .number = outcome, .flags = retiring ? SCRIPT_RETIRING : 0};
+    send_message(header, buf_bytes(&result));
+    shrink(&result);
+}
+
+static void prepare_process(void)
+{
+    /* A terminal and systemd signal all of the gateway's processes, but a stopping gateway still finishes its scripts. */
+    static const int IGNORED[] = {SIGINT, SIGTERM, SIGHUP, SIGPIPE};
+    for (size_t i = 0; i < sizeof IGNORED / sizeof *IGNORED; i++)
+        (void)signal(IGNORED[i], SIG_IGN);
+    /* A script can overflow the C stack in Lua's pattern matcher. That needs neither a report nor a core dump. */
+    (void)signal(SIGSEGV, SIG_DFL);
+    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)prctl(PR_SET_NAME, "kvgate-lua");
+    closefrom(STDERR_FILENO + 1);
+}
+
+bool script_worker_requested(int argc, char **argv)
+{
+    return argc == 2 && strcmp(argv[1], WORKER_ARGUMENT) == 0;
+}
+
+void script_worker_main(void)
+{
+    prepare_process();
+    if (!interpreter_init(&interpreter, call_gateway, exit_out_of_memory) || !watchdog_start())
+        _exit(WORKER_EXIT_BROKEN);
+    for (;;)
+        serve_one_script();
+}

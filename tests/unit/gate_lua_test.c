@@ -1,0 +1,166 @@
+/* The parts of Lua scripting that need no process: the heap, the cache, the shebang line and the interpreter. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "gate/redis/lua/interpreter.h"
+#include "gate/redis/lua/shebang.h"
+#include "kv_error.h"
+
+static struct interpreter interpreter;
+static struct buf result;
+static int exhaustions, calls;
+
+static void count_exhaustion(void)
+{
+    exhaustions++;
+}
+
+/* Answers the first command, and aborts the script at the second. */
+static struct bytes answer_once(const struct script_host *host, struct bytes words)
+{
+    return bytes_str(calls++ ? "" : ":7\r\n");
+}
+
+static int set_up(void **state)
+{
+    exhaustions = calls = 0;
+    return !interpreter_init(&interpreter, answer_once, count_exhaustion);
+}
+
+static int tear_down(void **state)
+{
+    interpreter_deinit(&interpreter);
+    buf_deinit(&result);
+    return 0;
+}
+
+static struct script_digest digest_of_text(const char *text)
+{
+    struct script_digest digest;
+    assert_true(script_digest_of(bytes_str(text), &digest));
+    return digest;
+}
+
+static void expect(const char *source, enum script_outcome outcome, const char *part)
+{
+    struct invocation script = {.digest = digest_of_text(source), .source = bytes_str(source)};
+    buf_clear(&result);
+    assert_int_equal(interpreter_run(&interpreter, &script, &(struct reply){.to = &result}), outcome);
+    assert_int_equal(buf_append_byte(&result, 0), KV_OK);
+    if (!strstr((const char *)result.data, part))
+        fail_msg("%s returned %s", source, (const char *)result.data);
+}
+
+static void extreme_arguments_do_not_corrupt_memory(void **state)
+{
+    expect("return unpack({1}, 0, 2^31 - 1)", SCRIPT_RAISED, "too many results");
+    expect("return unpack({1}, -2^31, 2^31 - 1)", SCRIPT_RAISED, "too many results");
+    expect("return select('#', unpack({1}, 2^31 - 1, 2^31 - 1))", SCRIPT_RETURNED, ":1\r\n");
+    expect("return bit.tohex(65535, -2^31)", SCRIPT_RETURNED, "0000FFFF");
+    expect("return struct.unpack('dc0', struct.pack('d', 0/0))", SCRIPT_RAISED, "too short");
+    expect("return struct.unpack('c2147483647', 'a', 2^62)", SCRIPT_RAISED, "too short");
+    expect("return #struct.pack('lLi0', 1e300, -1e300, 0/0)", SCRIPT_RETURNED, ":16\r\n");
+    expect("error({})", SCRIPT_RAISED, "-ERR unknown error");
+    expect("local t = {} t[1] = t return t", SCRIPT_RETURNED, "-ERR reached lua stack limit");
+}
+
+static void scripts_cannot_load_bytecode_or_files(void **state)
+{
+    expect("\033Lua", SCRIPT_INVALID, "not Lua source code");
+    expect("for _, name in ipairs{'load', 'loadstring', 'loadfile', 'dofile', 'require', 'io', 'os', "
+           "'debug'} do "
+           "assert(rawget(_G, name) == nil, name) end return 1",
+           SCRIPT_RETURNED, ":1\r\n");
+}
+
+static void every_run_starts_from_the_same_state(void **state)
+{
+    const char *source =
+        "local seen = rawget(_G, 'seen') or string.seen rawset(_G, 'seen', 1) string.seen = 1 "
+        "local t = {} for i = 1, 50000 do t[i] = {i} end collectgarbage() return type(seen)";
+    for (int i = 0; i < 3; i++)
+        expect(source, SCRIPT_RETURNED, "nil");
+    assert_int_equal(interpreter.heap.block_bytes, 0);
+    assert_int_equal(map_count(&interpreter.bytecode.entries), 1);
+}
+
+static void pcall_does_not_catch_an_abort(void **state)
+{
+    expect("assert(redis.call('a') == 7) coroutine.wrap(function() pcall(redis.pcall, 'b') end)() "
+           "redis.call('c')",
+           SCRIPT_STOPPED, "");
+    assert_int_equal(calls, 2);
+    expect("return {pcall(error, 'again', 0)}", SCRIPT_RETURNED, "again");
+}
+
+static void the_heap_counts_live_blocks_against_its_limit(void **state)
+{
+    const size_t size = (size_t)(SCRIPT_MEMORY_MIB / 2 + 1) << 20;
+    struct script_heap *heap = &interpreter.heap;
+    void *block = script_heap_allocate(heap, NULL, 0, size);
+    assert_non_null(block);
+    assert_null(script_heap_allocate(heap, NULL, 0, size));
+    assert_null(script_heap_allocate(heap, block, size, SIZE_MAX));
+    assert_int_equal(exhaustions, 2);
+    assert_null(script_heap_allocate(heap, block, size, 0));
+    assert_non_null(script_heap_allocate(heap, NULL, 0, size));
+}
+
+static bool is_cached(struct script_cache *cache, const char *text, uint64_t scope)
+{
+    struct script_digest digest = digest_of_text(text);
+    struct bytes code;
+    digest.scope = scope;
+    return script_cache_get(cache, &digest, &code) && bytes_eq(code, bytes_str(text));
+}
+
+static bool put(struct script_cache *cache, const char *text)
+{
+    struct script_digest digest = digest_of_text(text);
+    return script_cache_put(cache, &digest, bytes_str(text));
+}
+
+static void the_cache_evicts_the_least_recently_used_script(void **state)
+{
+    struct script_cache cache;
+    script_cache_init(&cache, 2, 8);
+    assert_true(put(&cache, "a") && put(&cache, "b") && is_cached(&cache, "a", 0) && put(&cache, "c"));
+    assert_false(is_cached(&cache, "b", 0));
+    assert_true(is_cached(&cache, "a", 0));
+    assert_false(is_cached(&cache, "a", 1));
+    assert_false(put(&cache, "too large"));
+    assert_true(is_cached(&cache, "c", 0));
+    assert_true(put(&cache, "all room"));
+    assert_int_equal(map_count(&cache.entries), 1);
+    script_cache_clear(&cache);
+    assert_int_equal(cache.bytes, 0);
+}
+
+static void the_shebang_line_is_parsed_and_skipped(void **state)
+{
+    char error[SHEBANG_ERROR_BYTES];
+    assert_int_equal(shebang_parse(bytes_str("return 1"), error), SHEBANG_NONE);
+    assert_int_equal(shebang_parse(bytes_str("#!lua\n flags=no-writes"), error), SHEBANG_WRITES);
+    assert_int_equal(shebang_parse(bytes_str("#!lua flags=allow-oom,no-writes\n"), error), SHEBANG_NO_WRITES);
+    assert_int_equal(shebang_parse(bytes_str("#!lua flags=no-write\n"), error), SHEBANG_INVALID);
+    assert_string_equal(error, "ERR Unexpected flag in script shebang: no-write");
+    assert_true(bytes_eq(shebang_skip(bytes_str("#!lua\nreturn")), bytes_str("\nreturn")));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(extreme_arguments_do_not_corrupt_memory, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(scripts_cannot_load_bytecode_or_files, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(every_run_starts_from_the_same_state, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(pcall_does_not_catch_an_abort, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_heap_counts_live_blocks_against_its_limit, set_up, tear_down),
+        cmocka_unit_test(the_cache_evicts_the_least_recently_used_script),
+        cmocka_unit_test(the_shebang_line_is_parsed_and_skipped),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
