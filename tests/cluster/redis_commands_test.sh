@@ -24,6 +24,10 @@ for flush in flushdb flushall; do
     equals "and the zone is unchanged" "$zone" "$(kvcli dns export example.test)"
 done
 
+# ---- field TTLs and blocking pops ----
+
+tap python3 "$TOP/tests/gate/newer_commands.py" "$port" "$(http_port 1)" "$KV_BIN/kvcli"
+
 # ---- refusals ----
 
 if command -v php >/dev/null && php -r 'exit(extension_loaded("redis") ? 0 : 1);'; then

@@ -4,9 +4,10 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 #include <string.h>
 
-#include "collection/collection.h"
+#include "collection/expiry.h"
 #include "cmd/shared/health.h"
 #include "cmd/shared/utf8.h"
 #include "cmd/shared/words.h"
@@ -61,6 +62,13 @@ static json_t *item_json(enum collection_kind kind, const struct collection_item
     return kind == COLLECTION_SORTED ? json_pack("[o, f]", name, item->score) : name;
 }
 
+static uint64_t unix_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
 json_t *json_value(struct bytes value)
 {
     struct collection c;
@@ -68,6 +76,7 @@ json_t *json_value(struct bytes value)
     enum collection_kind kind = collection_open(value, &c);
     if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
         return json_bytes(value.data, value.len);
+    expiry_skip_expired(&c, unix_ms());
     bool object = kind == COLLECTION_HASH && names_are_text(c);
     json_t *out = object ? json_object() : json_array();
     while (collection_next(&c, &item)) {

@@ -27,11 +27,15 @@ static int replace(struct cell *cell, struct bytes value)
     return KV_OK;
 }
 
-int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until)
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms)
 {
     bool there = read->stamp.hlc && read->status != KV_E_NOT_FOUND;
+    struct key_expiry expiry =
+        key_expiry_read(bytes_of(read->value, read->value_len), read->ttl_ms, until, now_ms);
     *cell = (struct cell){.key = key,
-                          .now = {.there = there, .ttl_ms = read->ttl_ms, .until = until, .same_ttl = true}};
+                          .now_ms = now_ms,
+                          .stored_expiry = expiry,
+                          .now = {.there = there, .ttl_ms = expiry.ttl_ms, .until = until, .same_ttl = true}};
     arena_init(&cell->arena, SIZE_MAX / 2);
     int rc = there ? replace(cell, bytes_of(read->value, read->value_len)) : KV_OK;
     cell->saved = cell->now;
@@ -67,7 +71,7 @@ int cell_encode(struct cell *cell)
     return rc == KV_OK && !copy.data ? KV_E_NO_MEMORY : rc;
 }
 
-int cell_result(struct cell *cell, struct kv_update *out, bool *until)
+int cell_result(struct cell *cell, struct kv_update *out, bool *until, uint64_t now_ms)
 {
     int rc = cell_encode(cell);
     const struct cell_state *now = &cell->now;
@@ -76,6 +80,14 @@ int cell_result(struct cell *cell, struct kv_update *out, bool *until)
                               .value = now->value.data,
                               .value_len = now->value.len,
                               .ttl_ms = now->same_ttl ? KV_TTL_KEEP : now->ttl_ms};
+    struct buf storage = {0};
+    if (rc == KV_OK)
+        rc = key_expiry_write(out, *until, now->value, cell->stored_expiry, now_ms, &storage);
+    if (storage.len) {
+        out->value = arena_copy(&cell->arena, buf_bytes(&storage)).data;
+        rc = out->value ? KV_OK : KV_E_NO_MEMORY;
+    }
+    buf_deinit(&storage);
     return rc;
 }
 

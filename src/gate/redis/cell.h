@@ -4,6 +4,7 @@
 #define GATE_CELL_H
 
 #include "base/arena.h"
+#include "gate/redis/key_expiry.h"
 #include "gate/redis/types/items.h"
 #include "kv_update.h"
 
@@ -30,15 +31,17 @@ struct cell {
     struct arena arena;
     struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
     uint64_t version;
+    uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
+    struct key_expiry stored_expiry;
 };
 
 /* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
-int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until);
+int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms);
 void cell_deinit(struct cell *cell);
 size_t cell_bytes(const struct cell *cell); /* The memory in use. */
 
 /* Says what to write to the store: KV_SET or KV_REMOVE, without a condition. The value lies in the cell. */
-int cell_result(struct cell *cell, struct kv_update *out, bool *until);
+int cell_result(struct cell *cell, struct kv_update *out, bool *until, uint64_t now_ms);
 
 /* A cell has one savepoint, which cell_save replaces in constant time. */
 void cell_save(struct cell *cell);

@@ -353,8 +353,10 @@ void command_get_all(struct command *c, const struct bytes *keys, uint32_t count
                      void (*then)(struct command *c, const struct type_value *values));
 
 /* ---- redis_wait.c ---- */
-void wait_for_more(struct command *c); /* its key has nothing */
-void wait_over(struct command *c);     /* it is answered */
+bool wait_passes_over(const struct command *c, const struct modified *now); /* the key has nothing to pop */
+uint32_t waits_blocked(const struct redis *redis);                          /* counts the blocked clients */
+void wait_for_more(struct command *c);                                      /* its key has nothing */
+void wait_over(struct command *c);                                          /* it is answered */
 void wait_leave(struct redis_conn *conn);
 void waits_start(struct redis *redis);
 void waits_tick(struct redis *redis); /* once a second */
@@ -443,6 +445,7 @@ void run_type_read(struct command *c);
 void run_type_change(struct command *c);
 void run_type_several(struct command *c);
 void run_blocking(struct command *c);
+void run_multi_pop(struct command *c);
 void run_scan(struct command *c);
 void run_keys(struct command *c);
 void run_dbsize(struct command *c);

@@ -23,8 +23,8 @@ static void say_server(const struct redis *redis, struct buf *out)
 
 static void say_clients(const struct redis *redis, struct buf *out)
 {
-    (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:0\r\n",
-                     redis->conn_count, redis->gate->o->connections_max);
+    (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
+                     redis->conn_count, redis->gate->o->connections_max, waits_blocked(redis));
 }
 
 static void say_memory(const struct redis *redis, struct buf *out)

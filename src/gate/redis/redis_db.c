@@ -32,6 +32,12 @@ bool command_place(struct command *c, struct bytes *key)
                       (const char *)database_prefix(other).data, other, other);
         return false;
     }
+    /* Checked here, so that a command on several keys is refused before it has written any of them. */
+    if (own.len + key->len == 0 || own.len + key->len > KV_KEY_MAX_BYTES) {
+        command_error(c, "UNSUPPORTED a key must have 1 to %zu bytes, and this one has %zu",
+                      KV_KEY_MAX_BYTES - own.len, key->len);
+        return false;
+    }
     if (own.len == 0)
         return true;
     uint8_t *placed = arena_alloc(&c->arena, own.len + key->len);

@@ -1,4 +1,6 @@
 /* Keys: whether they are there, and how long they live. */
+#include "collection/expiry.h"
+#include "gate/redis/key_expiry.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
@@ -23,9 +25,14 @@ bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *tt
     bool from_now = unit == TTL_S || unit == TTL_MS, past_too = c->info->run == run_expire;
     if (!command_number(c, i, &number))
         return false;
-    int64_t most = (from_now ? TTL_MAX_MS : UNTIL_MAX_MS) / factor;
-    if ((number <= 0 && !past_too) || number > most || number < INT64_MIN / factor) {
+    if ((number <= 0 && !past_too) || number > (INT64_MAX - (from_now ? now : 0)) / factor ||
+        number < INT64_MIN / factor) {
         command_error(c, "ERR invalid expire time in '%s' command", c->info->name);
+        return false;
+    }
+    if (number > (from_now ? TTL_MAX_MS : UNTIL_MAX_MS) / factor) {
+        command_error(c, "UNSUPPORTED a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
+                         "omit the TTL for a key that never expires");
         return false;
     }
     number *= factor;
@@ -34,18 +41,27 @@ bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *tt
     return true;
 }
 
+/* A cell has already translated the row's TTL into that of the key. */
+static uint64_t key_ttl_of(const struct command *c, const struct kv_result *r)
+{
+    if (c->cell)
+        return r->ttl_ms;
+    return key_expiry_read(bytes_of(r->value, r->value_len), r->ttl_ms, c->until, gate_now_ms()).ttl_ms;
+}
+
 static void on_ttl(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
     bool in_ms = c->info->name[0] == 'p';
+    uint64_t ttl_ms = key_ttl_of(c, r);
     if (r->status == KV_E_NOT_FOUND) {
         command_integer(c, -2);
     } else if (r->status != KV_OK) {
         command_fail(c, r);
-    } else if (r->ttl_ms == 0) {
+    } else if (ttl_ms == 0) {
         command_integer(c, -1);
     } else {
-        command_integer(c, (int64_t)(in_ms ? r->ttl_ms : (r->ttl_ms + 500) / 1000));
+        command_integer(c, (int64_t)(in_ms ? ttl_ms : (ttl_ms + 500) / 1000));
     }
 }
 
@@ -59,21 +75,60 @@ void run_ttl(struct command *c)
 
 struct expire {
     uint64_t ttl_ms;
-    bool nx, xx, gt, lt;
+    bool nx, xx, gt, lt, persist;
+    int64_t answer;
 };
 
 static void set_ttl(const struct expire *e, struct kv_update *to)
 {
-    *to = (struct kv_update){.what = e->ttl_ms ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
+    *to = (struct kv_update){.what = e->ttl_ms || e->persist ? KV_EXPIRE : KV_REMOVE, .ttl_ms = e->ttl_ms};
 }
 
+static void end_expire(struct command *c)
+{
+    command_integer(c, ((const struct expire *)c->state)->answer);
+}
+
+static bool has_field_ttls(struct bytes value)
+{
+    struct expiry_summary fields;
+    return expiry_summarize(value, 0, &fields);
+}
+
+static bool expire_hash(struct command *c, const struct modified *now, struct kv_update *to)
+{
+    if (!now->there || !has_field_ttls(now->value)) {
+        end_expire(c);
+        return false;
+    }
+    set_ttl(c->state, to);
+    return true;
+}
+
+/* The nodes have changed the row's TTL without looking at the value. For a hash whose fields expire, the change is
+ * repeated as a compare-and-set, which translates it (key_expiry.h). */
 static void on_expired(const struct kv_result *r, void *arg)
 {
-    command_wrote(arg, r);
-    if (r->status == KV_OK || r->status == KV_E_NOT_FOUND)
-        command_integer(arg, r->status == KV_OK);
+    struct command *c = arg;
+    struct expire *e = c->state;
+    command_wrote(c, r);
+    e->answer = r->status == KV_OK && (!e->persist || key_ttl_of(c, r) > 0);
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+        command_fail(c, r);
+    else if (r->status == KV_OK && !c->cell && has_field_ttls(bytes_of(r->value, r->value_len)))
+        modify_run(c, expire_hash, end_expire);
     else
-        command_fail(arg, r);
+        end_expire(c);
+}
+
+static void expire_always(struct command *c)
+{
+    const struct expire *e = c->state;
+    struct kv_update u;
+    set_ttl(e, &u);
+    u.before = e->persist;
+    if (command_keep(c))
+        command_sent(c, command_update(c, c->argv[1], &u, on_expired, c));
 }
 
 /* A key without a time to live has more of it than any other. */
@@ -88,11 +143,6 @@ static bool expire_if(struct command *c, const struct modified *now, struct kv_u
     else
         set_ttl(e, to);
     return wanted;
-}
-
-static void end_expire_if(struct command *c)
-{
-    command_integer(c, 1);
 }
 
 static bool parse_expire(struct command *c, struct expire *e)
@@ -121,36 +171,25 @@ static bool parse_expire(struct command *c, struct expire *e)
 
 void run_expire(struct command *c)
 {
-    struct expire e = {0}, *state;
-    struct kv_update u;
+    struct expire *e = command_state(c, sizeof *e);
     bool in_ms = c->info->name[0] == 'p', at = strstr(c->info->name, "at") != NULL;
     enum ttl_unit unit = at ? (in_ms ? TTL_AT_MS : TTL_AT_S) : (in_ms ? TTL_MS : TTL_S);
-    if (!parse_expire(c, &e) || !command_ttl(c, 2, unit, &e.ttl_ms))
+    if (!e || !parse_expire(c, e) || !command_ttl(c, 2, unit, &e->ttl_ms))
         return;
-    if (e.nx || e.xx || e.gt || e.lt) {
-        if ((state = command_state(c, sizeof e)) != NULL) {
-            *state = e;
-            modify_run(c, expire_if, end_expire_if);
-        }
-        return;
-    }
-    set_ttl(&e, &u);
-    command_sent(c, command_update(c, c->argv[1], &u, on_expired, c));
-}
-
-static void on_persisted(const struct kv_result *r, void *arg)
-{
-    command_wrote(arg, r);
-    if (r->status == KV_OK || r->status == KV_E_NOT_FOUND)
-        command_integer(arg, r->status == KV_OK && r->ttl_ms > 0);
+    e->answer = 1;
+    if (e->nx || e->xx || e->gt || e->lt)
+        modify_run(c, expire_if, end_expire);
     else
-        command_fail(arg, r);
+        expire_always(c);
 }
 
 void run_persist(struct command *c)
 {
-    struct kv_update u = {.what = KV_EXPIRE, .before = true};
-    command_sent(c, command_update(c, c->argv[1], &u, on_persisted, c));
+    struct expire *e = command_state(c, sizeof *e);
+    if (!e)
+        return;
+    e->persist = true;
+    expire_always(c);
 }
 
 /* ---- the rest ---- */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gate/redis/key_expiry.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
@@ -31,6 +32,17 @@ static void ask(struct command *c, const struct kv_update *u)
 
 static const struct kv_update read_it = {.what = KV_READ};
 
+/* A cell translates the TTL itself, when its result is written. */
+static void write_row(struct command *c, struct kv_update *u, struct bytes old_value, struct key_expiry old)
+{
+    struct buf storage = {0};
+    if (c->cell || key_expiry_write(u, c->until, old_value, old, gate_now_ms(), &storage) == KV_OK)
+        ask(c, u);
+    else
+        command_error(c, "OVERLOADED out of memory; nothing was changed");
+    buf_deinit(&storage);
+}
+
 /* `r` has what is there, or was when this gate wrote it. */
 static void try_again(struct command *c, struct modify *m, const struct kv_result *r, bool known)
 {
@@ -40,6 +52,9 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
                            .ttl_ms = r->ttl_ms};
     if (now.there)
         now.stamp = r->stamp;
+    struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, c->until, gate_now_ms());
+    if (!c->cell)
+        now.ttl_ms = expiry.ttl_ms;
     struct kv_update to = {.what = KV_SET};
     if (m->tries++ == TRIES_MAX) {
         command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
@@ -60,7 +75,7 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     }
     to.condition = now.there ? KV_IF_STAMP : KV_IF_ABSENT;
     to.stamp = r->stamp;
-    ask(c, &to);
+    write_row(c, &to, now.value, expiry);
 }
 
 static void on_answer(const struct kv_result *r, void *arg)

@@ -161,7 +161,7 @@ static void commit(struct round *round)
             read_value(round);
         else
             reply_to_all(round, &round->read);
-    } else if (cell_result(&step->cell, &u, &round->until) != KV_OK ||
+    } else if (cell_result(&step->cell, &u, &round->until, gate_now_ms()) != KV_OK ||
                !charge_set(&step->charge, round->first->conn, u.value_len)) {
         fail_for_memory(round);
     } else {
@@ -242,12 +242,13 @@ static void begin_attempt(struct round *round, const struct kv_result *r, bool c
     round->read = (struct kv_result){.status = r->status, .ttl_ms = r->ttl_ms, .acked = r->acked};
     if (round->until && r->ttl_ms)
         round->read.ttl_ms = r->ttl_ms > gate_now_ms() ? r->ttl_ms - gate_now_ms() : 1;
+    round->read.ttl_ms = key_expiry_next(bytes_of(r->value, r->value_len), round->read.ttl_ms, gate_now_ms());
     round->cached = cached;
     round->member_count = 0;
     round->reply_bytes = 0;
     round->begun_ms = uv_now(round->redis->gate->loop);
     if (!charge_set(&step->charge, round->first->conn, r->value_len) ||
-        cell_init(&step->cell, round->first->place.key, r, round->until) != KV_OK) {
+        cell_init(&step->cell, round->first->place.key, r, round->until, gate_now_ms()) != KV_OK) {
         fail_for_memory(round);
         return;
     }

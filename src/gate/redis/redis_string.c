@@ -107,6 +107,7 @@ struct exchange {
     struct kv_update to; /* without its value: that is word 2 */
     uint32_t equal;      /* IFEQ: the word that the old value must be; 0: none */
     bool was, done, get;
+    bool any_type; /* the old value need not be a string */
 };
 
 /* The old value is in c->scratch. */
@@ -156,7 +157,7 @@ static void run_exchange(struct command *c, struct exchange x)
     if (!state)
         return;
     *state = x;
-    modify_string(c, exchange, end_exchange);
+    (x.any_type ? modify_run : modify_string)(c, exchange, end_exchange);
 }
 
 void run_getset(struct command *c)
@@ -295,6 +296,10 @@ void run_set(struct command *c)
     }
     if (s.condition == KV_ALWAYS && !s.over && s.ttl_ms != KV_TTL_KEEP) {
         command_sent(c, command_put(c, c->argv[1], c->argv[2], s.ttl_ms, on_put, c));
+        return;
+    }
+    if (s.ttl_ms == KV_TTL_KEEP) { /* The TTL to keep may be saved in the old value: see key_expiry.h. */
+        run_exchange(c, (struct exchange){.to = u, .any_type = true});
         return;
     }
     u.value = c->argv[2].data;

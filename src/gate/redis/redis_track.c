@@ -12,6 +12,7 @@
 
 #include "base/hash.h"
 #include "gate/redis/database.h"
+#include "gate/redis/key_expiry.h"
 #include "gate/redis/redis_track.h"
 #include "gate/watch_budget.h"
 
@@ -198,8 +199,10 @@ bool track_reads(struct command *c)
 void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 {
     struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
-    if (n)
-        (void)heap_set(&c->conn->redis->track.ending, &n->ends, uv_now(c->gate->loop) + ttl_ms);
+    uint64_t at_ms = uv_now(c->gate->loop) + ttl_ms;
+    /* The client may still cache a hash field that expires earlier. */
+    if (n && (!heap_contains(&n->ends) || at_ms < n->ends.at))
+        (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
 }
 
 void track_got(const struct command *c, struct bytes key, const struct kv_result *r)
@@ -209,7 +212,7 @@ void track_got(const struct command *c, struct bytes key, const struct kv_result
     if (n)
         n->changes++;
     else
-        track_ends(c, key, r->ttl_ms);
+        track_ends(c, key, key_expiry_next(bytes_of(r->value, r->value_len), r->ttl_ms, gate_now_ms()));
 }
 
 /* With BCAST a client is told of every change, so its keys are remembered only while they have a time to live. */

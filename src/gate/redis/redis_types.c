@@ -9,7 +9,7 @@
 
 static struct type_call make_call(struct command *c, struct reply *reply, struct arena *arena)
 {
-    size_t own = c->info->first == 1 ? database_prefix(c->database).len : 0;
+    size_t own = c->info->run != run_type_several ? database_prefix(c->database).len : 0;
     arena_init(arena, WORK_BYTES);
     reply->limit = reply->to->len + TYPE_ANSWER_MAX_BYTES;
     return (struct type_call){.name = c->info->name,
@@ -19,6 +19,7 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
                                                  : (struct bytes){NULL, 0},
                               .reply = reply,
                               .random = &c->conn->redis->random,
+                              .now_ms = c->cell ? c->cell->now_ms : gate_now_ms(),
                               .items = {.arena = arena}};
 }
 
@@ -148,7 +149,7 @@ static int take_items(struct command *c, struct type_call *t, struct kv_update *
 
 static bool work_out(struct command *c, const struct modified *now, struct kv_update *to)
 {
-    if (c->waiter && !now->there) {
+    if (c->waiter && wait_passes_over(c, now)) {
         wait_for_more(c);
         return false;
     }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "gate/redis/redis.h"
+#include "gate/redis/types/multi_pop.h"
 #include "gate/word.h"
 
 #define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
@@ -34,8 +35,11 @@ struct waiter {
     struct command *command;
     struct heap_node ends;
     struct arena arena;
-    struct bytes *keys, words[2]; /* the name, the key that is looked at */
-    struct place *places;         /* NULL: it has not begun to wait */
+    struct bytes *keys;
+    struct bytes
+        words[2 + MULTI_POP_OPTIONS]; /* the command for one key: its name, the key and the options */
+    uint32_t word_count;
+    struct place *places; /* NULL: it has not begun to wait */
     uint32_t count, at;
     bool begun;       /* it has looked once more since it waits */
     bool looks;       /* an answer of the cluster is due */
@@ -70,7 +74,7 @@ static void look(struct waiter *w)
     w->words[1] = w->keys[w->at];
     arena_reset(&c->arena);
     c->argv = w->words;
-    c->argc = 2;
+    c->argc = w->word_count;
     run_type_change(c);
 }
 
@@ -136,6 +140,27 @@ static bool begin_to_wait(struct waiter *w)
     return places != NULL;
 }
 
+static enum collection_kind kind_popped_by(const struct command *c)
+{
+    return strcmp(c->info->group, "list") == 0 ? COLLECTION_LIST : COLLECTION_SORTED;
+}
+
+bool wait_passes_over(const struct command *c, const struct modified *now)
+{
+    /* As in Redis, a key of another type is an error only before the command blocks. */
+    return !now->there || (c->waiter->places && collection_kind_of(now->value) != kind_popped_by(c));
+}
+
+uint32_t waits_blocked(const struct redis *redis)
+{
+    uint32_t count = 0;
+    list_each (it, &redis->conns) {
+        const struct waiter *w = container_of(it, struct redis_conn, link)->waiter;
+        count += w && w->places;
+    }
+    return count;
+}
+
 void wait_for_more(struct command *c)
 {
     struct waiter *w = c->waiter;
@@ -186,10 +211,10 @@ void wait_leave(struct redis_conn *conn)
 /* ---- the commands ---- */
 
 /* Redis rounds up. False after an answer. */
-static bool parse_timeout(struct command *c, uint64_t *ends_ms)
+static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_ms)
 {
     long double seconds;
-    if (!word_fraction(c->argv[c->argc - 1], &seconds))
+    if (!word_fraction(word, &seconds))
         command_error(c, "ERR timeout is not a float or out of range");
     else if (seconds * 1000 > (long double)INT64_MAX)
         command_error(c, "ERR timeout is out of range");
@@ -202,40 +227,65 @@ static bool parse_timeout(struct command *c, uint64_t *ends_ms)
     return false;
 }
 
-static struct waiter *make_waiter(struct command *c)
+/* Fills in the command for the first key, and returns its number of words. */
+static uint32_t first_words(const struct command *c, const struct bytes *options, struct bytes *words)
+{
+    words[0] = bytes_str(c->info->name);
+    words[1] = c->argv[c->info->first];
+    if (!options)
+        return 2;
+    memcpy(words + 2, options, MULTI_POP_OPTIONS * sizeof *options);
+    return 2 + MULTI_POP_OPTIONS;
+}
+
+static bool keep_words(struct arena *arena, const struct bytes *from, uint32_t count, struct bytes *to)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        size_t len = from[i].len;
+        to[i] = arena_copy(arena, from[i]);
+        if (!to[i].data && len)
+            return false;
+    }
+    return true;
+}
+
+static struct waiter *make_waiter(struct command *c, const struct bytes *options)
 {
     struct waiter *w = calloc(1, sizeof *w);
     if (!w)
         return NULL;
     arena_init(&w->arena, COMMAND_ARENA_BYTES);
     w->command = c;
-    w->count = c->argc - 2;
-    w->words[0] = bytes_str(c->info->name);
+    w->count = command_key_end(c) - (uint32_t)c->info->first;
+    w->word_count = first_words(c, options, w->words);
     w->keys = arena_alloc(&w->arena, w->count * sizeof *w->keys);
-    for (uint32_t i = 0; w->keys && i < w->count; i++) {
-        w->keys[i] = arena_copy(&w->arena, c->argv[1 + i]);
-        if (!w->keys[i].data && c->argv[1 + i].len)
-            w->keys = NULL;
-    }
-    if (w->keys)
+    if (w->keys && keep_words(&w->arena, c->argv + c->info->first, w->count, w->keys) &&
+        keep_words(&w->arena, w->words, w->word_count, w->words))
         return w;
     arena_deinit(&w->arena);
     free(w);
     return NULL;
 }
 
-/* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX: the last word says how many seconds; 0: for ever. In a transaction nobody waits. */
-void run_blocking(struct command *c)
+/* A transaction or script has only one key, and never blocks. */
+static void pop_in_cell(struct command *c, const struct bytes *options)
+{
+    struct bytes words[2 + MULTI_POP_OPTIONS];
+    c->argc = first_words(c, options, words);
+    c->argv = words;
+    run_type_change(c);
+}
+
+/* Pops from the first of the command's keys that exists. A blocking command then waits until `ends_ms`, or for ever if
+ * that is 0. `options` are those of LMPOP and ZMPOP, or NULL. */
+static void pop_first(struct command *c, const struct bytes *options, uint64_t ends_ms)
 {
     struct redis *redis = c->conn->redis;
-    uint64_t ends_ms;
-    if (!parse_timeout(c, &ends_ms))
-        return;
     if (c->cell) {
-        run_type_change(c);
+        pop_in_cell(c, options);
         return;
     }
-    struct waiter *w = make_waiter(c);
+    struct waiter *w = make_waiter(c, options);
     if (!w || (ends_ms && heap_set(&redis->waits, &w->ends, ends_ms) != KV_OK)) {
         if (w)
             arena_deinit(&w->arena);
@@ -243,10 +293,31 @@ void run_blocking(struct command *c)
         command_error(c, "OVERLOADED out of memory");
         return;
     }
-    w->late = c->conn->ended;
+    w->late = c->conn->ended || !strstr(c->info->flags, "blocking");
     c->waiter = c->conn->waiter = w;
     arm(redis, UINT64_MAX);
     look_at_all(w);
+}
+
+/* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX */
+void run_blocking(struct command *c)
+{
+    uint64_t ends_ms;
+    if (parse_timeout(c, c->argv[c->argc - 1], &ends_ms))
+        pop_first(c, NULL, ends_ms);
+}
+
+/* LMPOP and ZMPOP; BLMPOP and BZMPOP, which have a timeout before the number of keys */
+void run_multi_pop(struct command *c)
+{
+    struct bytes options[MULTI_POP_OPTIONS];
+    uint64_t ends_ms = 0;
+    uint32_t count_at = (uint32_t)c->info->first - 1;
+    const char *error = multi_pop_parse(kind_popped_by(c), c->argv + count_at, c->argc - count_at, options);
+    if (error)
+        command_error(c, "%s", error);
+    else if (count_at == 1 || parse_timeout(c, c->argv[1], &ends_ms))
+        pop_first(c, options, ends_ms);
 }
 
 /* ---- the timer ---- */

@@ -18,7 +18,7 @@ static const struct {
      "atomic operations on several keys are not supported, because the keys are on different nodes. Write "
      "the keys one by one",
      " msetnx rename renamenx copy move swapdb lcs lmove blmove rpoplpush brpoplpush smove sinterstore "
-     "sunionstore sdiffstore zinterstore zunionstore zdiffstore zrangestore lmpop blmpop zmpop bzmpop "},
+     "sunionstore sdiffstore zinterstore zunionstore zdiffstore zrangestore "},
     {"UNSUPPORTED",
      "only strings, hashes, lists, sets and sorted sets are supported. Use a list for a stream, a hash for "
      "coordinates, and a set for a HyperLogLog",

@@ -16,6 +16,10 @@ static bool parse(struct type_call *t, struct draw *d)
     const char *option = t->name[0] == 'h' ? "withvalues" : t->name[0] == 'z' ? "withscores" : NULL;
     d->several = t->count > 2;
     d->values = t->count == 4 && option && word_is(t->words[3], option);
+    if (!option && t->count > 3) {
+        type_syntax(t);
+        return false;
+    }
     if (d->several && !type_number(t, 2, &d->count))
         return false;
     if (d->count == INT64_MIN) {

@@ -11,6 +11,14 @@ static void put(struct type_call *t, struct bytes name, struct bytes value)
     t->changed = true;
 }
 
+/* Unlike HSET, an increment keeps the field's TTL. */
+static void put_sum(struct type_call *t, const struct collection_item *old, struct bytes sum)
+{
+    items_put(&t->items, (struct collection_item){
+                             .name = t->words[2], .value = sum, .expires_ms = old ? old->expires_ms : 0});
+    t->changed = true;
+}
+
 void type_hset(struct type_call *t)
 {
     if (t->count % 2) {
@@ -98,7 +106,7 @@ void type_hincrby(struct type_call *t)
         reply_error(t->reply, "ERR increment or decrement would overflow");
     } else {
         (void)snprintf(digits, sizeof digits, "%lld", (long long)sum);
-        put(t, t->words[2], bytes_str(digits));
+        put_sum(t, there, bytes_str(digits));
         reply_integer(t->reply, sum);
     }
 }
@@ -124,7 +132,7 @@ void type_hincrbyfloat(struct type_call *t)
         reply_error(t->reply, "ERR increment would produce NaN or Infinity");
     } else {
         struct bytes text = word_print_fraction(sum, digits);
-        put(t, t->words[2], text);
+        put_sum(t, there, text);
         reply_bytes(t->reply, text);
     }
 }

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "collection/expiry.h"
 #include "kv_error.h"
 
 #define BLOCK_ITEMS     64u
@@ -353,6 +354,7 @@ int items_read(struct items *items, struct bytes value)
     struct items_block *block = NULL;
     if (collection_open(value, &c) != items->kind)
         return KV_E_CORRUPT;
+    expiry_skip_expired(&c, items->now_ms);
     while (collection_next(&c, &item)) {
         if (items->count % BLOCK_ITEMS == 0)
             block = add_block(items, items->block_count);
@@ -372,6 +374,15 @@ int items_status(const struct items *items)
     return items->failed ? KV_E_NO_MEMORY : KV_OK;
 }
 
+static int write_expiries(const struct items *items, struct buf *to, size_t start)
+{
+    int rc = expiry_begin_table(to, start);
+    for (uint32_t b = 0; b < items->block_count; b++)
+        for (uint32_t i = 0; rc == KV_OK && i < items->blocks[b].count; i++)
+            rc = buf_append_be64(to, items->blocks[b].at[i].expires_ms);
+    return rc;
+}
+
 int items_write(const struct items *items, struct buf *to)
 {
     int rc = items_status(items);
@@ -379,12 +390,17 @@ int items_write(const struct items *items, struct buf *to)
         rc = buf_reserve(to, COLLECTION_HEADER_BYTES + items->bytes);
     if (rc != KV_OK)
         return rc;
-    uint8_t *at = collection_put_header(to->data + to->len, items->kind, items->count, items->bytes);
-    for (uint32_t b = 0; b < items->block_count; b++)
-        for (uint32_t i = 0; i < items->blocks[b].count; i++)
+    size_t start = to->len;
+    bool expires = false;
+    uint8_t *at = collection_put_header(to->data + start, items->kind, items->count, items->bytes);
+    for (uint32_t b = 0; b < items->block_count; b++) {
+        for (uint32_t i = 0; i < items->blocks[b].count; i++) {
             at = collection_put_item(at, items->kind, &items->blocks[b].at[i]);
+            expires |= items->blocks[b].at[i].expires_ms != 0;
+        }
+    }
     to->len = (size_t)(at - to->data);
-    return KV_OK;
+    return expires ? write_expiries(items, to, start) : KV_OK;
 }
 
 struct items items_snapshot(struct items *items)

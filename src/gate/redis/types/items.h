@@ -18,6 +18,7 @@ struct items_block;
 struct items {
     struct arena *arena;
     enum collection_kind kind;
+    uint64_t now_ms; /* items_read omits the fields that have expired by this time. */
     uint32_t count;
     size_t bytes; /* The encoded size, without the header. */
     bool

@@ -139,11 +139,11 @@ static bool parse_options(struct type_call *t, bool any, struct range *r)
             if (!type_number(t, i + 1, &r->skip) || !type_number(t, i + 2, &r->most))
                 return false;
             i += 2;
-        } else if (any && word_is(word, "rev")) {
+        } else if (any && !r->back && word_is(word, "rev")) {
             r->back = true;
-        } else if (any && r->by != BY_SCORE && word_is(word, "bylex")) {
+        } else if (any && r->by == BY_PLACE && word_is(word, "bylex")) {
             r->by = BY_NAME;
-        } else if (any && r->by != BY_NAME && word_is(word, "byscore")) {
+        } else if (any && r->by == BY_PLACE && word_is(word, "byscore")) {
             r->by = BY_SCORE;
         } else {
             type_syntax(t);

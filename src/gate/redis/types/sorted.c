@@ -103,15 +103,24 @@ void type_zscore(struct type_call *t)
 /* ZRANK, ZREVRANK */
 void type_zrank(struct type_call *t)
 {
+    bool with_score = t->count == 4;
+    if (t->count > 4 || (with_score && !word_is(t->words[3], "withscore"))) {
+        type_arity(t);
+        return;
+    }
     if (!type_open(t, COLLECTION_SORTED))
         return;
     const struct collection_item *there = items_find(&t->items, t->words[2]);
-    if (!there)
-        reply_null(t->reply);
-    else if (t->name[2] == 'e')
-        reply_integer(t->reply, t->items.count - 1 - items_place(&t->items, there));
-    else
-        reply_integer(t->reply, items_place(&t->items, there));
+    if (!there) {
+        (with_score ? reply_null_array : reply_null)(t->reply);
+        return;
+    }
+    uint32_t place = items_place(&t->items, there);
+    if (with_score)
+        reply_array(t->reply, 2);
+    reply_integer(t->reply, t->name[2] == 'e' ? t->items.count - 1 - place : place);
+    if (with_score)
+        reply_double(t->reply, there->score);
 }
 
 /* ZPOPMIN, ZPOPMAX */

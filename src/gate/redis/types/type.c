@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "gate/redis/glob.h"
+#include "gate/redis/types/field_ttl.h"
+#include "gate/redis/types/multi_pop.h"
 #include "gate/word.h"
 #include "kv_error.h"
 
@@ -13,12 +15,17 @@ static const struct {
     const char *name;
     type_fn run;
 } TABLE[] = {
+    {"blmpop", type_multi_pop},
     {"blpop", type_blocking_pop},
     {"brpop", type_blocking_pop},
+    {"bzmpop", type_multi_pop},
     {"bzpopmax", type_blocking_zpop},
     {"bzpopmin", type_blocking_zpop},
     {"hdel", type_remove},
     {"hexists", type_hget},
+    {"hexpire", type_hexpire},
+    {"hexpireat", type_hexpire},
+    {"hexpiretime", type_httl},
     {"hget", type_hget},
     {"hgetall", type_hgetall},
     {"hincrby", type_hincrby},
@@ -27,15 +34,22 @@ static const struct {
     {"hlen", type_size_of},
     {"hmget", type_hmget},
     {"hmset", type_hset},
+    {"hpersist", type_hpersist},
+    {"hpexpire", type_hexpire},
+    {"hpexpireat", type_hexpire},
+    {"hpexpiretime", type_httl},
+    {"hpttl", type_httl},
     {"hrandfield", type_draw},
     {"hscan", type_scan},
     {"hset", type_hset},
     {"hsetnx", type_hsetnx},
     {"hstrlen", type_hget},
+    {"httl", type_httl},
     {"hvals", type_hgetall},
     {"lindex", type_lindex},
     {"linsert", type_linsert},
     {"llen", type_size_of},
+    {"lmpop", type_multi_pop},
     {"lpop", type_pop},
     {"lpos", type_lpos},
     {"lpush", type_push},
@@ -68,6 +82,7 @@ static const struct {
     {"zinter", type_combine},
     {"zintercard", type_count_common},
     {"zlexcount", type_zcount},
+    {"zmpop", type_multi_pop},
     {"zmscore", type_zscore},
     {"zpopmax", type_zpop},
     {"zpopmin", type_zpop},
@@ -120,6 +135,7 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     if (t->items.count)
         return true; /* An earlier command of the same step has decoded the value. */
     t->items.seed = prng_u64(t->random);
+    t->items.now_ms = t->now_ms;
     int rc = t->value.there ? items_read(&t->items, t->value.bytes) : KV_OK;
     if (rc != KV_OK)
         t->items = (struct items){.arena = t->items.arena, .kind = kind};
@@ -128,14 +144,6 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     else if (rc != KV_OK)
         reply_error(t->reply, "OVERLOADED out of memory");
     return rc == KV_OK;
-}
-
-uint32_t type_size(const struct type_call *t)
-{
-    struct collection c;
-    if (t->items.count)
-        return t->items.count;
-    return t->value.there && collection_open(t->value.bytes, &c) ? c.left : 0;
 }
 
 void type_size_of(struct type_call *t)
@@ -150,8 +158,14 @@ void type_size_of(struct type_call *t)
     size_t i = 0;
     while (strcmp(t->name, KINDS[i].name) != 0)
         i++;
-    if (type_is(t, KINDS[i].kind))
-        reply_integer(t->reply, type_size(t));
+    struct collection c;
+    (void)collection_open(t->value.bytes, &c);
+    if (t->items.count || c.expiries.len) { /* The header's count is outdated, or includes expired fields. */
+        if (type_open(t, KINDS[i].kind))
+            reply_integer(t->reply, t->items.count);
+    } else if (type_is(t, KINDS[i].kind)) {
+        reply_integer(t->reply, t->value.there ? c.left : 0);
+    }
 }
 
 /* ---- words ---- */
@@ -220,7 +234,7 @@ void type_remove(struct type_call *t)
     reply_integer(t->reply, removed);
 }
 
-static bool parse_scan(struct type_call *t, struct bytes *pattern)
+static bool parse_scan(struct type_call *t, struct bytes *pattern, bool *names_only)
 {
     for (uint32_t i = 3; i < t->count; i += 2) {
         int64_t count;
@@ -231,6 +245,10 @@ static bool parse_scan(struct type_call *t, struct bytes *pattern)
                 continue;
         } else if (i + 1 < t->count && word_is(t->words[i], "match")) {
             *pattern = t->words[i + 1];
+            continue;
+        } else if (word_is(t->words[i], "novalues") && type_kind(t) == COLLECTION_HASH) {
+            *names_only = true;
+            i--; /* This option has no argument. */
             continue;
         }
         type_syntax(t);
@@ -244,6 +262,7 @@ void type_scan(struct type_call *t)
 {
     enum collection_kind kind = type_kind(t);
     struct bytes pattern = bytes_str("*");
+    bool names_only = kind == COLLECTION_SET;
     char *end, cursor[24] = "";
     if (t->words[2].len < sizeof cursor)
         memcpy(cursor, t->words[2].data, t->words[2].len);
@@ -253,7 +272,7 @@ void type_scan(struct type_call *t)
         reply_error(t->reply, "ERR invalid cursor");
         return;
     }
-    if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern)))
+    if (!type_open(t, kind) || (t->value.there && !parse_scan(t, &pattern, &names_only)))
         return;
     struct glob *glob = glob_compile(pattern);
     if (!glob) {
@@ -268,11 +287,11 @@ void type_scan(struct type_call *t)
     t->items.failed |= found.failed;
     reply_array(t->reply, 2);
     reply_text(t->reply, "0");
-    reply_array(t->reply, kind == COLLECTION_SET ? found.count : 2 * (size_t)found.count);
+    reply_array(t->reply, names_only ? found.count : 2 * (size_t)found.count);
     for (uint32_t i = 0; i < found.count; i++) {
         const struct collection_item *item = items_at(&found, i);
         reply_bytes(t->reply, item->name);
-        if (kind == COLLECTION_HASH)
+        if (kind == COLLECTION_HASH && !names_only)
             reply_bytes(t->reply, item->value);
         else if (kind == COLLECTION_SORTED)
             reply_score(t->reply, item->score);
@@ -315,7 +334,10 @@ const char *type_encoding(struct bytes value)
         return word_integer(value, &number) ? "int" : value.len <= SMALL_STRING_BYTES ? "embstr" : "raw";
     case COLLECTION_LIST: return "quicklist";
     case COLLECTION_SET: return c.left <= SMALL_NUMBERS && all_numbers(c) ? "intset" : "hashtable";
-    case COLLECTION_HASH: return c.left <= SMALL_ITEMS && all_small(c) ? "listpack" : "hashtable";
+    case COLLECTION_HASH:
+        if (c.left > SMALL_ITEMS || !all_small(c))
+            return "hashtable";
+        return c.expiries.len ? "listpackex" : "listpack";
     case COLLECTION_SORTED: return c.left <= SMALL_ITEMS && all_small(c) ? "listpack" : "skiplist";
     case COLLECTION_UNKNOWN: break;
     }

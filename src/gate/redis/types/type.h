@@ -30,6 +30,7 @@ struct type_call {
     const struct type_value *others; /* of commands on several keys: all of them, in order */
     struct reply *reply;
     struct prng *random;
+    uint64_t now_ms; /* the Unix time against which hash fields expire */
     /* What it leaves behind: */
     bool changed;       /* the items are the new value; without any, the key goes */
     struct items items; /* the caller sets the arena */
@@ -55,7 +56,6 @@ bool type_double(struct type_call *t, uint32_t i, double *out);
 
 void type_syntax(struct type_call *t);
 void type_arity(struct type_call *t);
-uint32_t type_size(const struct type_call *t); /* how many items the key has; they need not be read */
 
 /* Of a command that hashes, sets and sorted sets have: its first letter says for which it is. */
 enum collection_kind type_kind(const struct type_call *t);

@@ -1,0 +1,28 @@
+/* Translates between the TTL that clients see on a key and the TTL of the stored row. The two differ only for a hash
+ * whose fields all expire before the key does: its row expires with the last field (collection/expiry.h).
+ *
+ * A TTL is in libkv's form: 0 means none, and `until` says whether it is a Unix time or a duration. */
+#ifndef GATE_KEY_EXPIRY_H
+#define GATE_KEY_EXPIRY_H
+
+#include "base/buf.h"
+#include "kv_update.h"
+
+/* The expiry of a key as it was read. */
+struct key_expiry {
+    uint64_t at_ms;    /* a Unix time, or EXPIRY_NEVER */
+    uint64_t ttl_ms;   /* the same as a TTL, in the form in which the row's TTL was read */
+    bool row_is_short; /* the row's TTL is that of the last field */
+};
+
+struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool until, uint64_t now_ms);
+
+/* Rewrites an update of `old_value`, whose TTL is meant for the key, into the update of the row. The new value may then
+ * lie in `storage`, which the caller frees. Returns KV_OK or KV_E_NO_MEMORY. */
+int key_expiry_write(struct kv_update *update, bool until, struct bytes old_value, struct key_expiry old,
+                     uint64_t now_ms, struct buf *storage);
+
+/* Returns the duration after which the row or its next field expires, and a cached reply becomes stale; 0 means never. */
+uint64_t key_expiry_next(struct bytes value, uint64_t row_ttl_ms, uint64_t now_ms);
+
+#endif

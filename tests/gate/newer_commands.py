@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+"""Checks what generated.py cannot: commands that Redis 7.0 lacks, fields that really expire, and clients that block.
+Prints TAP.
+
+usage: newer_commands.py GATE_PORT HTTP_PORT KVCLI
+"""
+import json
+import subprocess
+import sys
+import time
+import urllib.request
+
+from compare import Connection
+
+FAR = 4102444800  # the year 2100
+PORT, HTTP_PORT, KVCLI = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
+gate = Connection(PORT)
+
+
+def plain(reply):
+    kind, value = reply
+    if isinstance(value, list):
+        return [plain(item) for item in value]
+    return None if kind == "_" else int(value) if kind == ":" else value.decode()
+
+
+def ask(*commands):
+    """Returns the reply to the last command."""
+    return [plain(gate.ask(command)) for command in commands][-1]
+
+
+def check(name, expected, found):
+    print(f"ok - {name}" if found == expected else f"not ok - {name}\n#     expected {expected!r}\n#     found {found!r}")
+
+
+def soon(name, expected, read):
+    deadline = time.monotonic() + 60
+    while (found := read()) != expected and time.monotonic() < deadline:
+        time.sleep(0.01)
+    check(name, expected, found)
+
+
+def kvcli(*arguments, stdin=b""):
+    return subprocess.run([KVCLI, *arguments], input=stdin, stdout=subprocess.PIPE, check=False).stdout
+
+
+def stored(key):
+    with urllib.request.urlopen(f"http://127.0.0.1:{HTTP_PORT}/kv/{key}") as response:
+        return response.read()
+
+
+def field_commands():
+    ask("HSET h a 1 b 2 c 3")
+    released = stored("h")
+    check("HEXPIREAT", [1, -2], ask(f"HEXPIREAT h {FAR} FIELDS 2 a none"))
+    for condition, offset, expected in ("NX", 0, [0, 1]), ("XX", 0, [1, 0]), ("GT", 1, [1, 0]), ("GT", 0, [0, 0]), ("LT", 0, [0, 1]):
+        check(f"HEXPIREAT {offset:+} {condition}", expected, ask(f"HEXPIREAT h {FAR + offset} {condition} FIELDS 2 a b"))
+        ask("HPERSIST h FIELDS 1 b", f"HPEXPIREAT h {FAR * 1000} FIELDS 1 a")
+    check("HPEXPIRETIME", [FAR * 1000, -1, -2], ask("HPEXPIRETIME h FIELDS 3 a b none"))
+    check("HINCRBY keeps a field's TTL", [FAR], ask("HINCRBY h a 1", "HINCRBYFLOAT h a 1", "HEXPIRETIME h FIELDS 1 a"))
+    check("HSET removes it", [-1], ask("HSET h a 1", "HTTL h FIELDS 1 a"))
+    check("HTTL counts down", True, 9000 < ask("HEXPIRE h 10000 FIELDS 1 b", "HTTL h FIELDS 1 b")[0] <= 10000)
+    check("APPEND is refused", "WRONGTYPE", ask("APPEND h x").split()[0])
+    check("HPERSIST", [-1, 1, -2], ask("HPERSIST h FIELDS 3 a b none"))
+    check("a hash without TTLs is stored in the released format", released, stored("h"))
+    check("a TTL of 0 deletes the field", [2, -2], ask("HEXPIRE h 0 FIELDS 2 c c"))
+    check("HSCAN NOVALUES", ["0", ["a", "b"]], ask("HSCAN h 0 NOVALUES"))
+    check("ZRANK WITHSCORE", [1, "2.5"], ask("ZADD z 1 a 2.5 b", "ZRANK z b WITHSCORE"))
+
+
+def fields_expire():
+    ask("HSET e a 1 b 2", "HPEXPIRE e 1 FIELDS 1 a")
+    soon("a field expires", ["b", "2"], lambda: ask("HGETALL e"))
+    check("HLEN omits it", 1, ask("HLEN e"))
+    check("kvcli get omits it", {"b": "2"}, json.loads(kvcli("get", "e")))
+    dump = kvcli("dump", "e")
+    ask("DEL e")
+    kvcli("load", "-", stdin=dump)
+    check("kvcli dump and load do not revive it", ["b", "2"], ask("HGETALL e"))
+    with urllib.request.urlopen(f"http://127.0.0.1:{HTTP_PORT}/kv", b'["e"]') as response:
+        check("POST /kv omits it", True, b'"value":{"b":"2"}' in response.read())
+    check("it can be written anew", 1, ask("HINCRBY e a 1"))
+    ask("HPEXPIRE e 1 FIELDS 2 a b")
+    soon("the key expires with its last field", [0, []], lambda: [ask("EXISTS e"), ask("KEYS e")])
+
+
+def key_ttl(how, run):
+    """The TTL of the key stays apart from that of its row, which ends with the last field."""
+    def expiries():
+        """Returns both expiry times in units of 1,000 s after FAR, or None for no TTL."""
+        key, row = ask("EXPIRETIME k"), json.loads(kvcli("--json", "get", "k")).get("ttl_ms")
+        return [round((key - FAR) / 1000) if key > 0 else None, round((time.time() + row / 1000 - FAR) / 1000) if row else None]
+
+    ask("DEL k", "HSET k a 1")
+    for command, expected in [
+        (f"HEXPIREAT k {FAR + 2000} FIELDS 1 a", [None, 2]),
+        (f"EXPIREAT k {FAR + 5000} NX", [5, 2]),
+        (f"EXPIREAT k {FAR + 1000}", [1, 1]),
+        (f"EXPIREAT k {FAR + 4000}", [4, 2]),
+        ("HSET k b 1", [4, 4]),
+        ("HDEL k b", [4, 2]),
+        ("PERSIST k", [None, 2]),
+        ("HPERSIST k FIELDS 1 a", [None, None]),
+        (f"HEXPIREAT k {FAR + 2000} FIELDS 1 a", [None, 2]),
+        ("SET k text KEEPTTL", [None, None]),
+    ]:
+        run(command)
+        check(f"{how}, the expiries of key and row after {command}", expected, expiries())
+
+
+def tracking():
+    client = Connection(PORT)
+    client.ask("HELLO 3")
+    client.ask("CLIENT TRACKING ON")
+    ask("HSET t a 1 b 2", "HPEXPIRE t 1000 FIELDS 1 a")
+    value = "1"
+    while value is not None:  # A client reads again after each invalidation, and a lost one would time out here.
+        reply = client.ask("HGET t a")
+        while reply[0] == ">":
+            reply = client.answer()
+        value = plain(reply)
+        if value is not None and client.answer()[0] != ">":
+            break
+    check("a cached field is invalidated when it expires", None, value)
+
+
+def blocked_clients():
+    return int(ask("INFO clients").split("blocked_clients:")[1].split()[0])
+
+
+def blocking():
+    for command, push, expected in [
+        ("BLPOP q 0", "RPUSH q a", ["q", "a"]),
+        ("BLMPOP 0 2 other q RIGHT COUNT 2", "RPUSH q a b", ["q", ["b", "a"]]),
+        ("BZMPOP 0 1 q MAX", "ZADD q 1 a", ["q", [["a", "1"]]]),
+    ]:
+        worker, name = Connection(PORT), command.split()[0]
+        worker.socket.sendall(command.encode() + b"\r\n")
+        soon(f"{name} counts in blocked_clients", 1, blocked_clients)
+        ask("SET q text")
+        # The worker has seen the string once a later worker on another key has been woken and served.
+        later = Connection(PORT)
+        later.socket.sendall(b"BLPOP signal 0\r\n")
+        soon(f"{name} stays blocked when its key becomes a string", 2, blocked_clients)
+        ask("RPUSH signal x")
+        later.answer()
+        ask("DEL q", push)
+        check(f"{name} then pops", expected, plain(worker.answer()))
+        check("and no client is blocked", 0, blocked_clients())
+
+
+field_commands()
+fields_expire()
+key_ttl("plain", ask)
+key_ttl("inside MULTI", lambda command: ask("MULTI", command, "EXEC"))
+tracking()
+blocking()
