@@ -30,7 +30,10 @@ def ask(*commands):
 
 
 def check(name, expected, found):
-    print(f"ok - {name}" if found == expected else f"not ok - {name}\n#     expected {expected!r}\n#     found {found!r}")
+    if found == expected:
+        print(f"ok - {name}")
+    else:
+        print(f"not ok - {name}\n#     expected {expected!r}\n#     found {found!r}")
 
 
 def soon(name, expected, read):
@@ -53,8 +56,10 @@ def field_commands():
     ask("HSET h a 1 b 2 c 3")
     released = stored("h")
     check("HEXPIREAT", [1, -2], ask(f"HEXPIREAT h {FAR} FIELDS 2 a none"))
-    for condition, offset, expected in ("NX", 0, [0, 1]), ("XX", 0, [1, 0]), ("GT", 1, [1, 0]), ("GT", 0, [0, 0]), ("LT", 0, [0, 1]):
-        check(f"HEXPIREAT {offset:+} {condition}", expected, ask(f"HEXPIREAT h {FAR + offset} {condition} FIELDS 2 a b"))
+    cases = ("NX", 0, [0, 1]), ("XX", 0, [1, 0]), ("GT", 1, [1, 0]), ("GT", 0, [0, 0]), ("LT", 0, [0, 1])
+    for condition, offset, expected in cases:
+        found = ask(f"HEXPIREAT h {FAR + offset} {condition} FIELDS 2 a b")
+        check(f"HEXPIREAT {offset:+} {condition}", expected, found)
         ask("HPERSIST h FIELDS 1 b", f"HPEXPIREAT h {FAR * 1000} FIELDS 1 a")
     check("HPEXPIRETIME", [FAR * 1000, -1, -2], ask("HPEXPIRETIME h FIELDS 3 a b none"))
     check("HINCRBY keeps a field's TTL", [FAR], ask("HINCRBY h a 1", "HINCRBYFLOAT h a 1", "HEXPIRETIME h FIELDS 1 a"))
@@ -89,7 +94,8 @@ def key_ttl(how, run):
     def expiries():
         """Returns both expiry times in units of 1,000 s after FAR, or None for no TTL."""
         key, row = ask("EXPIRETIME k"), json.loads(kvcli("--json", "get", "k")).get("ttl_ms")
-        return [round((key - FAR) / 1000) if key > 0 else None, round((time.time() + row / 1000 - FAR) / 1000) if row else None]
+        times = [key if key > 0 else None, time.time() + row / 1000 if row else None]
+        return [at and round((at - FAR) / 1000) for at in times]
 
     ask("DEL k", "HSET k a 1")
     for command, expected in [
