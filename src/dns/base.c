@@ -86,6 +86,12 @@ int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget,
     return rc;
 }
 
+int dns_base_write_copy(struct bytes base, struct buf *out)
+{
+    const size_t header = sizeof MAGIC - 1 + 1 + 2 * sizeof(uint64_t);
+    return dns_part_write_copy(bytes_of(base.data + header, base.len - header), out);
+}
+
 enum dns_standing dns_base_judge(const struct dns_zone *z, const struct dns_part *part)
 {
     /* A lease is in no base while it lives, however old it is. Its key alone says whether it does. */

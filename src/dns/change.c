@@ -119,6 +119,15 @@ int dns_change_remove(struct dns_change *c, struct bytes owner, uint16_t type, s
     return KV_OK;
 }
 
+bool dns_change_accepts_serial(struct dns_change *c, uint32_t serial)
+{
+    if (dns_serial_greater(serial, dns_zone_serial(c->zone)))
+        return true;
+    c->ignored_soa = true;
+    c->ignored_serial = serial;
+    return false;
+}
+
 bool dns_change_is_any(const struct dns_change *c)
 {
     for (uint32_t i = 0; i < c->added_count; i++)

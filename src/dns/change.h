@@ -12,6 +12,8 @@ struct dns_change {
     uint32_t added_count;
     struct buf removed; /* those that are gone, as in a part */
     uint32_t removed_count;
+    bool ignored_soa;
+    uint32_t ignored_serial;
 };
 
 void dns_change_deinit(struct dns_change *c);
@@ -25,6 +27,9 @@ int dns_change_add(struct dns_change *c, const struct dns_part_record *r);
 
 /* All of `owner` that are of this type (0: any) and have this data ({0}: any). */
 int dns_change_remove(struct dns_change *c, struct bytes owner, uint16_t type, struct bytes data);
+
+/* Whether an SOA record with this serial may replace the zone's. If not, the change remembers the serial for a warning. */
+bool dns_change_accepts_serial(struct dns_change *c, uint32_t serial);
 
 /* Whether anything is different. */
 bool dns_change_is_any(const struct dns_change *c);

@@ -333,6 +333,7 @@ static int remove_records(struct dns_zone *z, const struct dns_part *part)
         struct dns_node *n = dns_zone_find(z, r.owner);
         if (r.tag.time_ms == 0) {
             raise_floor(z, r.tag.origin);
+            rc = KV_OK;
         } else if (ordinal == 0) {
             rc = buf_append(&z->early, bytes_of(rest.data, rest.len - removed.len));
             z->early_count++;

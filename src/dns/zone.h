@@ -63,7 +63,6 @@ struct dns_zone {
     uint64_t newest_ms; /* The latest time in `updates`. */
     struct dns_base_state base;
     struct dns_zone_observer observer;
-    uint32_t key_count; /* for the program that reads the cluster: keys that it is made of there */
     struct dns_node **touched;
     uint32_t touched_count, touched_cap;
 };

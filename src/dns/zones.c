@@ -30,36 +30,6 @@ int dns_zones_make(struct dns_zones *z, struct bytes name, struct dns_zone **out
     return map_set(&z->by_name, hash64(name), *out);
 }
 
-struct exchange {
-    struct dns_zones *other;
-    bool swaps; /* Otherwise the zone is only created on the other side. */
-    int status;
-};
-
-static void exchange_zone(uint64_t key, void *value, void *arg)
-{
-    struct exchange *x = arg;
-    struct dns_zone *zone = value, *other;
-    (void)key;
-    if (x->status != KV_OK)
-        return;
-    x->status = dns_zones_make(x->other, dns_node_name(zone->apex), &other);
-    if (x->status != KV_OK || !x->swaps)
-        return;
-    struct dns_zone kept = *zone;
-    *zone = *other;
-    *other = kept;
-}
-
-int dns_zones_exchange(struct dns_zones *a, struct dns_zones *b)
-{
-    struct exchange x = {.other = a};
-    map_each(&b->by_name, exchange_zone, &x);
-    x = (struct exchange){.other = b, .swaps = true, .status = x.status};
-    map_each(&a->by_name, exchange_zone, &x);
-    return x.status;
-}
-
 bool dns_zones_has(const struct dns_zones *z, struct bytes name)
 {
     return map_get(&z->by_name, hash64(name)) != NULL;

@@ -19,10 +19,6 @@ int dns_zones_apply(struct dns_zones *z, struct bytes part, struct dns_zone **zo
 /* The zone of this name, made if it is not there; it is served when it has an SOA record. KV_E_NO_MEMORY. */
 int dns_zones_make(struct dns_zones *z, struct bytes name, struct dns_zone **out);
 
-/* Exchanges the contents of all zones of `a` and `b`; a zone that one side lacks counts as empty there. Pointers to zones
- * stay valid and keep their names. KV_E_NO_MEMORY. */
-int dns_zones_exchange(struct dns_zones *a, struct dns_zones *b);
-
 /* Whether it was made, served or not. */
 bool dns_zones_has(const struct dns_zones *z, struct bytes name);
 

@@ -121,10 +121,11 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "restore",
      .arguments = "DIR",
      .summary = "Store the keys of a backup.",
-     .help = "The cluster may have any size. Existing keys keep their values unless --replace is given.",
+     .help = "The cluster may have any size. Existing keys keep their values unless --replace is given. A "
+             "DNS zone is restored name by name, and --prefix dns/ZONE/ selects one zone.",
      .least = 1,
      .most = 1,
-     .options = OPT_REPLACE | OPT_PARTIAL | OPT_NO_WAIT | OPT_QUORUM,
+     .options = OPT_PREFIX | OPT_REPLACE | OPT_PARTIAL | OPT_NO_WAIT | OPT_QUORUM,
      .run = cmd_restore},
 
     {.section = "Monitoring",

@@ -43,7 +43,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
     {"values", KEY(OPT_VALUES), 0, 0, "Print each value too, as KEY<TAB>VALUE or in the JSON.", 0},
     {"prefix", KEY(OPT_PREFIX), "PREFIX", 0,
-     "Renew every key that begins with PREFIX, which must not be empty.", 0},
+     "Act on every key that begins with PREFIX, which must not be empty.", 0},
     {"null", '0', 0, 0, "End each key with a NUL byte, for xargs -0.", 0},
     {"tsv", KEY(OPT_TSV), 0, 0, "Print tab-separated fields, for scripts.", 0},
     {"failed", KEY(OPT_FAILED), "FILE", 0, "Write the records that failed to FILE, ready to be loaded again.",

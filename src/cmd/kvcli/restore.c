@@ -11,6 +11,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/outage.h"
 #include "cmd/kvcli/progress.h"
+#include "cmd/kvcli/restore_dns.h"
 #include "cmd/shared/human.h"
 
 #define BATCH_ROWS    1000u       /* at once */
@@ -41,6 +42,8 @@ struct restore {
     struct outage outage; /* as of the current round */
     struct outage blamed; /* the last one that made a key count as absent */
     struct cli_progress progress;
+    struct buf prefix; /* Only keys that begin with it are restored. */
+    struct restore_dns zones;
     struct item items[BATCH_ROWS];
 };
 
@@ -128,15 +131,30 @@ static void begin(struct item *it)
         failed(it, rc, kv_error_text(rc));
 }
 
+/* Whether the row is to be put as it is. */
+static bool is_plain_row(struct restore *r, struct item *it)
+{
+    bool wanted = bytes_starts_with(it->row.key, buf_bytes(&r->prefix));
+    enum restore_dns_claim claim = restore_dns_take(&r->zones, &it->row, buf_bytes(&r->prefix));
+    if (claim == RESTORE_DNS_NO_MEMORY) {
+        r->zones.lacks_rows = true;
+        failed(it, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    } else if (claim == RESTORE_DNS_UNWANTED && wanted) {
+        failed(it, KV_E_INVALID, "a DNS zone is restored as a whole; select it with --prefix dns/ZONE/");
+    }
+    return wanted && claim == RESTORE_DNS_OTHER_KEY;
+}
+
 /* The next rows of the part. Returns how many. */
 static uint32_t take(struct restore *r)
 {
     uint32_t n = 0;
-    for (size_t bytes = 0; n < BATCH_ROWS && bytes < BATCH_BYTES; n++) {
+    for (size_t bytes = 0; n < BATCH_ROWS && bytes < BATCH_BYTES;) {
         r->items[n] = (struct item){.restore = r};
         if (!archive_next(&r->part, &r->items[n].row))
             break;
-        bytes += r->items[n].row.value.len;
+        if (is_plain_row(r, &r->items[n]))
+            bytes += r->items[n++].row.value.len;
     }
     return n;
 }
@@ -231,6 +249,18 @@ static int restore_parts(struct restore *r, uint32_t last, uint32_t *lost)
     return rc;
 }
 
+static void restore_zones(struct restore *r, uint32_t lost)
+{
+    r->zones.lacks_rows |= lost > 0 && !(r->cli->given & OPT_PARTIAL);
+    restore_dns_run(&r->zones, r->cli);
+    r->count[FATE_RESTORED] += r->zones.restored;
+    r->count[FATE_KEPT] += r->zones.kept;
+    r->count[FATE_FAILED] += r->zones.failed;
+    if (r->zones.skipped > 0 && r->count[FATE_OPEN] == 0)
+        snprintf(r->message, sizeof r->message, "too many replicas of the DNS zones are down");
+    r->count[FATE_OPEN] += r->zones.skipped;
+}
+
 /* The number of the last part; 0 after a message: there is nothing to restore, or the backup is not finished.
  */
 static uint32_t look(struct restore *r)
@@ -277,6 +307,11 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
                 r->message);
     }
     int status = rc != KV_OK ? cli_exit_of(rc) : lost || n[FATE_FAILED] ? EXIT_REFUSED : EXIT_OK;
+    uint64_t selected = n[FATE_RESTORED] + n[FATE_KEPT] + n[FATE_EXPIRED];
+    if (status == EXIT_OK && r->prefix.len > 0 && selected == 0) {
+        fprintf(stderr, "kvcli: %s has no key that begins with %s\n", r->path, r->cli->prefix);
+        status = EXIT_NOT_FOUND;
+    }
     if (r->cli->json)
         json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I}", "status",
                              status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
@@ -298,19 +333,30 @@ int cmd_restore(struct cli *cli)
     r.cli = cli;
     r.path = cli->argv[1];
     r.waits = !(cli->given & OPT_NO_WAIT);
+    int status = EXIT_USAGE;
+    if ((cli->given & OPT_PREFIX) && !cli_key(cli, cli->prefix, &status))
+        return status;
     r.kv = cli_kv(cli);
     if (!r.kv || (r.dir = backup_open(r.path, false)) < 0)
         return EXIT_USAGE;
-    int status = EXIT_USAGE;
+    if (cli->given & OPT_PREFIX) {
+        r.prefix = cli->key;
+        cli->key = (struct buf){0};
+    }
+    status = EXIT_USAGE;
     uint32_t last = look(&r), lost = 0;
     if (last > 0) {
         r.progress.shown = isatty(STDERR_FILENO) && !cli->json;
         uint64_t begun = cli_now_ms();
         stop_hold();
         int rc = restore_parts(&r, last, &lost);
+        if (rc == KV_OK)
+            restore_zones(&r, lost);
         status = report(&r, rc, lost, (double)(cli_now_ms() - begun) / 1000);
     }
     archive_part_deinit(&r.part);
+    restore_dns_deinit(&r.zones);
+    buf_deinit(&r.prefix);
     close(r.dir);
     cli_end_stopped();
     return status;

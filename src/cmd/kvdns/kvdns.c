@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "cmd/kvdns/source.h"
 #include "cmd/shared/address.h"
 #include "cmd/shared/descriptors.h"
 #include "cmd/shared/events.h"
@@ -100,6 +101,7 @@ static void close_all(struct server *s, struct doors *doors, struct source *sour
         udp_close(doors->udp[i]);
         tcp_close(doors->tcp[i]);
     }
+    source_stop(source);
     kv_close(s->kv, on_kv_closed, s);
     while (s->kv)
         uv_run(s->loop, UV_RUN_ONCE);

@@ -39,6 +39,7 @@ struct server {
     struct dns_guard guard;
     struct dns_access *access;
     struct dns_metrics *metrics;
+    struct source *source;
     struct notify *notify;
     struct probes *probes;
     size_t tcp_bytes; /* of answers that wait to be written */
@@ -94,6 +95,6 @@ struct source;
 int source_open(struct server *s, struct source **out);
 void source_apply(struct server *s,
                   struct bytes part);     /* that was stored from here, before the cluster tells */
-void source_close(struct source *source); /* before the handle of libkv */
+void source_close(struct source *source); /* when the loop is done */
 
 #endif

@@ -4,7 +4,7 @@
 #include <microhttpd.h>
 #include <stdlib.h>
 
-#include "cmd/kvdns/kvdns.h"
+#include "cmd/kvdns/source.h"
 #include "cmd/shared/address.h"
 #include "kv_error.h"
 
@@ -134,7 +134,7 @@ static void write_page(const struct dns_metrics *m, struct page *page)
     write_results(page, "transfers_total", "IXFR", m->incremental_transfers);
     write_single(page, "loaded", "gauge", "1 once the server has read all zones.", zones->complete);
     write_single(page, "data_age_seconds", "gauge", "Time since the zones were last known to be current.",
-                 zones->silent_s);
+                 source_age_ms(m->server) / 1000);
     write_heading(page, "zone_serial", "gauge", "The serial of each zone.");
     map_each(&zones->by_name, write_serial, page);
 }

@@ -9,11 +9,12 @@
 #include "kv_error.h"
 #include "kv_update.h"
 
-#define HEAD_PREFIX  DNS_PREFIX "/" /* no zone's name is empty */
-#define HEAD_TAGS    32u            /* the newest, of which the last one's part follows */
-#define TRIES_MAX    20u            /* when others replace it first, or what they did is not known here yet */
-#define AGAIN_MS     100u
-#define ANSWER_BYTES (DNS_UDP_LEAST + TSIG_ROOM)
+#define HEAD_PREFIX   DNS_PREFIX "/" /* no zone's name is empty */
+#define HEAD_TAGS     32u            /* the newest, of which the last one's part follows */
+#define TRIES_MAX     20u /* when others replace it first, or what they did is not known here yet */
+#define AGAIN_MS      100u
+#define HEAD_FRESH_NS UINT64_C(8000000000) /* less than the time between two compactions */
+#define ANSWER_BYTES  (DNS_UDP_LEAST + TSIG_ROOM)
 
 struct update {
     struct server *server;
@@ -28,6 +29,7 @@ struct update {
     void *arg;
     struct buf part, key, head_key, head;
     struct kv_stamp stamp; /* of the head that was seen; zero: there was none */
+    uint64_t head_asked_ns;
     unsigned tries;
     uv_timer_t again;
 };
@@ -84,12 +86,24 @@ static void store(struct update *u)
         finish(u, DNS_SERVFAIL);
 }
 
+static void log_ignored_serial(const struct update *u, uint32_t serial)
+{
+    char name[DNS_NAME_TEXT_MAX];
+    dns_name_print(dns_node_name(u->zone->apex), name);
+    log_line(&u->server->log, LOG_WARN,
+             "event=serial_ignored zone=%s serial=%u current=%u text=\"the SOA record of an update is "
+             "ignored, because its serial is not greater\"",
+             name, serial, dns_zone_serial(u->zone));
+}
+
 /* Makes the update out of the zone as it is now. KV_E_NOT_FOUND: it changes nothing. */
 static int make_part(struct update *u)
 {
     struct dns_change change = {.zone = u->zone};
     uint64_t origin;
     int rc = dns_wish_apply(&u->wish, &change);
+    if (change.ignored_soa)
+        log_ignored_serial(u, change.ignored_serial);
     if (rc == KV_OK && !dns_change_is_any(&change))
         rc = KV_E_NOT_FOUND;
     if (rc == KV_OK && getrandom(&origin, sizeof origin, 0) != sizeof origin)
@@ -163,10 +177,17 @@ static int write_head(struct update *u, struct bytes before)
     return buf_append(&u->head, buf_bytes(&u->part));
 }
 
+/* Any server may store the head's part. After a long pause, that part may have been compacted and forgotten, and storing it
+ * again would bring back records that were removed since. */
+static bool head_is_fresh(const struct update *u)
+{
+    return uv_hrtime() - u->head_asked_ns < HEAD_FRESH_NS;
+}
+
 static void on_head_replaced(const struct kv_result *r, void *arg)
 {
     struct update *u = arg;
-    if (r->status == KV_OK)
+    if (r->status == KV_OK && head_is_fresh(u))
         store(u);
     else if (r->status == KV_E_CONDITION)
         try_again(u);
@@ -182,7 +203,7 @@ static void on_head_read(const struct kv_result *r, void *arg)
         finish(u, DNS_SERVFAIL); /* no majority */
         return;
     }
-    if (!catch_up(u, head)) {
+    if (!head_is_fresh(u) || !catch_up(u, head)) {
         try_again(u);
         return;
     }
@@ -206,6 +227,7 @@ static void on_head_read(const struct kv_result *r, void *arg)
 static void replace_head(struct update *u)
 {
     static const struct kv_update READ = {.what = KV_READ};
+    u->head_asked_ns = uv_hrtime();
     if (kv_update(u->server->kv, u->head_key.data, u->head_key.len, &READ, NULL, on_head_read, u) != KV_OK)
         finish(u, DNS_SERVFAIL);
 }

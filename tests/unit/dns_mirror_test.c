@@ -1,0 +1,326 @@
+/* Writers change a zone in the model cluster (dns_model.h), while its servers compact the zone and end its leases. */
+#include "unit/dns_model.h"
+
+/* ---- writers ---- */
+
+/* Stores a change that was drafted against the zone of `s`, which may be far behind. The writer's clock may be wrong. */
+static struct key *store(struct server *s, struct dns_draft *draft)
+{
+    struct buf key = {0}, value = {0};
+    uint64_t clock_ms = mishap(10) ? draw(4 * world.now_ms) + 1 : world.now_ms;
+    struct dns_tag tag = {clock_ms, prng_u64(&world.random)};
+    if (s)
+        tag = dns_zone_next_tag(zone_of(s), tag.time_ms, tag.origin);
+    OK(dns_draft_tag(draft, tag));
+    OK(dns_draft_write(draft, LAB, &value));
+    OK(dns_part_key(LAB, tag, &key));
+    struct key *k = put(buf_bytes(&key), buf_bytes(&value), ++world.clock);
+    while (world.named_count > 0) {
+        uint64_t *settled_ms = &world.settled_ms[world.named[--world.named_count]],
+                 visible_ms = newest_row(k, true)->visible_ms;
+        *settled_ms = visible_ms > *settled_ms ? visible_ms : *settled_ms;
+    }
+    if (s && !draft->lease && (!world.stormy || draw(2)))
+        dns_mirror_stored(s->mirror, buf_bytes(&value));
+    dns_draft_deinit(draft);
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return k;
+}
+
+static void draft_add(struct dns_draft *draft, uint32_t id)
+{
+    uint8_t owner[DNS_NAME_MAX];
+    struct dns_part_record r = {.owner = owner_of(id, owner),
+                                .place = draft->record_count,
+                                .ttl = 5,
+                                .type = DNS_A,
+                                .data = bytes_of("\12\0\0\1", 4)};
+    OK(dns_draft_add(draft, &r));
+    world.named[world.named_count++] = id;
+}
+
+static void draft_remove(struct dns_draft *draft, const struct dns_zone *z, uint32_t id)
+{
+    const struct dns_node *n = find(z, id);
+    for (uint32_t i = 0; n && i < n->count; i++)
+        OK(dns_draft_remove(draft, &(struct dns_removed){z->updates[n->records[i]->update],
+                                                         n->records[i]->place, dns_node_name(n)}));
+    world.named[world.named_count++] = id;
+    if (n && world.fates[id] == ADDED)
+        world.fates[id] = REMOVED;
+}
+
+static struct key *add(struct server *s, bool lease)
+{
+    struct dns_draft draft = {.lease = lease};
+    assert_true(world.record_count < RECORDS_MAX);
+    world.fates[world.record_count] = lease ? LEASED : ADDED;
+    draft_add(&draft, world.record_count++);
+    return store(s, &draft);
+}
+
+static void expire(const struct key *lease)
+{
+    struct dns_part part;
+    const struct row *row = newest_row(lease, true);
+    if (!row->deleted && dns_part_read(buf_bytes(&row->value), &part) == KV_OK && part.lease)
+        write_row(buf_bytes(&lease->name), NULL, ++world.clock, 0);
+}
+
+static void upgrade(void)
+{
+    write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, ++world.clock, 0);
+}
+
+/* Release 0.3.0 reads only the parts, and must find the whole zone in them. */
+static void read_as_old(uint64_t id, void *key, void *zones)
+{
+    const struct key *k = key;
+    const struct row *row = newest_row(k, true);
+    struct dns_zone *zone;
+    bool news;
+    (void)id;
+    if (!row->deleted && dns_key_parse(buf_bytes(&k->name)).kind == DNS_KEY_PART)
+        OK(dns_zones_apply(zones, buf_bytes(&row->value), &zone, &news));
+}
+
+static void assert_has_acknowledged_changes(const struct dns_zone *z)
+{
+    assert_non_null(z);
+    for (uint32_t id = 0; id < world.record_count; id++)
+        if (world.fates[id] != LEASED && (find(z, id) != NULL) != (world.fates[id] == ADDED))
+            fail_msg("record %u is %s", id, world.fates[id] == ADDED ? "lost" : "still served");
+}
+
+/* ---- runs ---- */
+
+static void begin(uint64_t random, uint32_t server_count, uint32_t serial)
+{
+    uint8_t soa[2 + DNS_SOA_NUMBERS] = {0};
+    struct dns_draft draft = {0};
+    world = (struct world){.server_count = server_count, .now_ms = 1000000, .checks_content = true};
+    prng_init(&world.random, random);
+    be32_put(soa + 2, serial);
+    OK(dns_draft_add(
+        &draft, &(struct dns_part_record){.owner = LAB, .type = DNS_SOA, .data = bytes_of(soa, sizeof soa)}));
+    store(NULL, &draft);
+    for (uint32_t i = 0; i < server_count; i++)
+        start(&world.servers[i]);
+    pass(1);
+}
+
+static void end(void)
+{
+    for (uint32_t i = 0; i < world.server_count; i++) {
+        stop(&world.servers[i]);
+        free(world.servers[i].news.items);
+        free(world.servers[i].calls.items);
+    }
+    map_each(&world.keys, key_free, NULL);
+    free(world.leases.items);
+}
+
+static void disturb(struct server *s)
+{
+    uint64_t what = draw(4);
+    if (what == 0) {
+        stop(s);
+        start(s);
+        return;
+    }
+    /* With 1, the process is paused and notices nothing. */
+    s->away_until_ms = world.now_ms + draw(120000);
+    if (what >= 2) {
+        dns_mirror_cut_off(s->mirror);
+        s->needs_ready = true;
+    }
+    if (what == 3) {
+        dns_mirror_reset(s->mirror);
+        map_each(&world.keys, relist_key, s);
+    }
+}
+
+static void change(struct server *s)
+{
+    struct dns_draft draft = {0};
+    uint64_t what = draw(10);
+    if (what < 3) {
+        add(s, false);
+    } else if (what == 3) {
+        push(&world.leases, add(s, true));
+    } else if (what == 4 && world.leases.count > 0) {
+        expire(take(&world.leases, draw(world.leases.count)));
+    } else if (what == 5 && world.leases.count > 0) {
+        const struct key *lease = world.leases.items[draw(world.leases.count)];
+        put(buf_bytes(&lease->name), buf_bytes(&((struct row *)lease->rows.items[0])->value), ++world.clock);
+    } else {
+        for (int i = 0; i < 4 && world.record_count > 0; i++)
+            draft_remove(&draft, zone_of(s), (uint32_t)draw(world.record_count));
+        store(s, &draft);
+    }
+}
+
+static void storm(uint32_t seconds)
+{
+    world.stormy = true;
+    for (; seconds > 0; seconds--) {
+        for (uint64_t n = draw(6); n > 0; n--) {
+            struct server *s = &world.servers[draw(SERVERS)];
+            if (zone_of(s))
+                change(s);
+        }
+        if (draw(30) == 0)
+            disturb(&world.servers[draw(SERVERS)]);
+        pass(1);
+    }
+    while (world.leases.count > 0)
+        expire(take(&world.leases, 0));
+    pass(200);
+    world.stormy = false;
+    world.now_ms += 200000;
+    pass(90);
+}
+
+static void assert_servers_agree(void)
+{
+    struct server *restarted = &world.servers[0];
+    stop(restarted);
+    start(restarted);
+    pass(1);
+    for (uint32_t i = 0; i < SERVERS; i++) {
+        const struct dns_zone *z = zone_of(&world.servers[i]);
+        assert_has_acknowledged_changes(z);
+        for (uint32_t id = 0; id < world.record_count; id++)
+            assert_true(world.fates[id] != LEASED || !find(z, id));
+        assert_true(dns_zone_same(z, zone_of(restarted)));
+        assert_int_equal(dns_zone_serial(z), dns_zone_serial(zone_of(restarted)));
+    }
+}
+
+static void servers_converge_and_forget_only_what_is_safe(void **state)
+{
+    for (seed = first_seed; seed < first_seed + runs; seed++) {
+        struct dns_zones old = {0};
+        begin(seed, SERVERS, seed % 2 ? 1 : UINT32_MAX - 500);
+        storm(60);
+        assert_servers_agree();
+        map_each(&world.keys, read_as_old, &old);
+        assert_has_acknowledged_changes(dns_zones_get(&old, LAB));
+        assert_int_equal(dns_zone_serial(dns_zones_get(&old, LAB)), world.servers[0].serial);
+        dns_zones_deinit(&old);
+
+        upgrade();
+        storm(250);
+        assert_servers_agree();
+        const struct dns_zone *z = zone_of(&world.servers[0]);
+        assert_true(z->base.forgotten > 0);
+        assert_true(z->update_count < z->record_count + 120);
+        end();
+    }
+}
+
+static void collect_tombstone(uint64_t id, void *key, void *arg)
+{
+    if (!live_row(key) && !((struct key *)key)->queued[0])
+        key_free(id, key, arg);
+}
+
+static void add_size(uint64_t id, void *key, void *total)
+{
+    const struct row *row = live_row(key);
+    (void)id;
+    *(size_t *)total += row ? row->value.len : 0;
+}
+
+static void many_changes_leave_a_small_zone(void **state)
+{
+    enum { CLIENTS = 100, PER_SECOND = 100 };
+    const uint32_t changes = getenv("KV_LONG") ? 1000000 : 20000;
+    struct server *s = &world.servers[0];
+    size_t bytes = 0;
+    begin(1, 1, 1);
+    world.checks_content = false;
+    upgrade();
+    for (uint32_t i = 0; i < changes; i++) {
+        struct dns_draft draft = {0};
+        draft_remove(&draft, zone_of(s), i % CLIENTS);
+        draft_add(&draft, i % CLIENTS);
+        store(s, &draft);
+        if (i % PER_SECOND == 0)
+            pass(1);
+        if (i % (10 * PER_SECOND) == 0)
+            map_each(&world.keys, collect_tombstone, NULL);
+    }
+    pass(60);
+    map_each(&world.keys, add_size, &bytes);
+    print_message("%u changes of %d records leave %zu bytes\n", changes, CLIENTS, bytes);
+    assert_int_equal(zone_of(s)->record_count, CLIENTS + 1);
+    assert_int_equal(dns_zone_serial(zone_of(s)), 1 + changes);
+    assert_true(bytes < (size_t)100 * CLIENTS);
+    assert_int_equal(world.events[DNS_MIRROR_KEYS_LOST] + world.events[DNS_MIRROR_SERIAL_RAISED], 0);
+    end();
+}
+
+static void a_lease_that_expires_unnoticed_is_counted(void **state)
+{
+    struct server *s = &world.servers[0];
+    begin(1, 1, 7);
+    const struct key *lease = add(s, true);
+    pass(1);
+    assert_int_equal(s->serial, 8);
+    stop(s);
+    expire(lease);
+    start(s);
+    pass(1);
+    assert_int_equal(s->serial, 9);
+    assert_null(find(zone_of(s), 0));
+    end();
+}
+
+static void deleted_keys_are_reported_and_raise_the_serial(void **state)
+{
+    struct server *s = &world.servers[0];
+    begin(1, SERVERS, 7);
+    const struct key *part = add(s, false);
+    pass(1);
+    write_row(buf_bytes(&part->name), NULL, ++world.clock, 0);
+    world.fates[0] = REMOVED;
+    pass(10);
+    assert_int_equal(world.events[DNS_MIRROR_KEYS_LOST], SERVERS);
+    assert_servers_agree();
+    assert_true(s->serial > 8);
+    end();
+}
+
+static void a_greater_serial_is_set_exactly_also_when_it_wraps(void **state)
+{
+    static const uint32_t SERIALS[] = {8, 2000000000, 4000000000, 5, 2000000000, 2000000001};
+    struct server *s = &world.servers[1];
+    begin(1, SERVERS, 7);
+    for (size_t i = 0; i < sizeof SERIALS / sizeof *SERIALS; i++) {
+        struct dns_draft draft = {0};
+        assert_false(dns_serial_floor(zone_of(s), s->serial, 1, &draft.serial));
+        assert_false(dns_serial_floor(zone_of(s), s->serial - 1, 1, &draft.serial));
+        assert_false(dns_serial_floor(zone_of(s), s->serial + (UINT32_C(1) << 31), 1, &draft.serial));
+        assert_true(dns_serial_floor(zone_of(s), SERIALS[i], 1, &draft.serial));
+        store(s, &draft);
+        pass(1);
+        assert_servers_agree();
+        assert_int_equal(s->serial, SERIALS[i]);
+    }
+    end();
+}
+
+int main(int argc, char **argv)
+{
+    take_seeds(argc, argv, 10);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_lease_that_expires_unnoticed_is_counted),
+        cmocka_unit_test(deleted_keys_are_reported_and_raise_the_serial),
+        cmocka_unit_test(a_greater_serial_is_set_exactly_also_when_it_wraps),
+        cmocka_unit_test_teardown(servers_converge_and_forget_only_what_is_safe, tell_seed),
+        cmocka_unit_test(many_changes_leave_a_small_zone),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
