@@ -62,7 +62,14 @@ $KEYS/n2 OK OK mine other
 EOT
 for who in nothing anna bert; do
     matches "Redis, $who: FLUSHDB" '^NO(AUTH|PERM)' "$(redis "$who" flushdb)"
+    matches "Redis, $who: SCRIPT FLUSH" '^NO(AUTH|PERM)' "$(redis "$who" script flush)"
 done
+digest=$(redis admin script load 'return 1')
+equals "a prefix-limited user does not see the scripts of others" "1 0" \
+    "$(redis anna script exists "$digest") $(redis bert script exists "$digest")"
+equals "and may declare only keys within the prefix" "1 NOPERM" \
+    "$(redis bert eval 'return 1' 1 app/1) $(redis bert eval 'return 1' 1 other | first_word)"
+equals "an admin may flush scripts" "OK 0" "$(redis admin script flush) $(redis anna script exists "$digest")"
 equals "one has a database to itself" "OK one" "$(printf 'select 1\nset a one\nget a\n' | redis carl | tail -n +2 | xargs)"
 equals "and may clear it" "OK OK 0" "$(printf 'select 1\nflushdb\ndbsize\n' | redis carl | xargs)"
 equals "but no other" "NOPERM NOPERM NOPERM" "$(printf 'get other\nflushdb\nflushall\n' | redis carl | cut -d' ' -f1 | xargs)"

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "gate/redis/glob.h"
+#include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
@@ -179,6 +180,9 @@ bool command_may_count(const struct command *c)
 static bool may_use_keys(const struct command *c, const struct identity *who, bool writes)
 {
     const struct command_info *info = c->info;
+    struct bytes declared;
+    if (script_key(c, &declared)) /* A script occupies its key even if it runs no command. */
+        return database_is_inside(c->database, declared, bytes_str(who->prefix));
     uint32_t end = command_key_end(c);
     for (uint32_t i = (uint32_t)info->first; i < end; i += (uint32_t)info->step)
         if (!identity_may(who, writes, c->argv[i]))

@@ -236,12 +236,20 @@ static bool count_keys(struct command *c, uint32_t *out)
     return true;
 }
 
-static void start_step(struct command *c, uint32_t key_count)
+bool script_key(const struct command *c, struct bytes *key)
 {
-    if (!command_keep(c))
-        return;
-    struct bytes key = key_count ? c->argv[FIRST_KEY] : (struct bytes){0};
-    if (!key_count || command_place(c, &key))
+    int64_t count;
+    if (c->info->run != run_eval || c->argc <= FIRST_KEY || !word_integer(c->argv[FIRST_KEY - 1], &count) ||
+        count <= 0)
+        return false;
+    *key = c->argv[FIRST_KEY];
+    return true;
+}
+
+static void start_step(struct command *c)
+{
+    struct bytes key = {0};
+    if (command_keep(c) && (!script_key(c, &key) || command_place(c, &key)))
         step_run(c, key);
 }
 
@@ -260,7 +268,7 @@ void run_eval(struct command *c)
     } else if (by_digest && !find_source(c, c->argv[1], &eval.digest, &cached)) {
         command_error(c, NO_SCRIPT);
     } else if (!c->cell) {
-        start_step(c, eval.key_count);
+        start_step(c);
     } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
         struct eval *e = memcpy(c->state, &eval, sizeof eval);
         script_pool_submit(c->conn->redis->scripts->pool, &e->job);

@@ -2,6 +2,9 @@
 #ifndef GATE_LUA_EVAL_H
 #define GATE_LUA_EVAL_H
 
+#include "base/bytes.h"
+
+struct command;
 struct gate;
 struct scripts;
 
@@ -11,5 +14,8 @@ struct scripts *scripts_new(struct gate *gate); /* NULL: out of memory */
 void scripts_stop(struct scripts *scripts);
 
 void scripts_free(struct scripts *scripts);
+
+/* Yields the key that a command such as EVAL declares, without the prefix of its database. False: there is none. */
+bool script_key(const struct command *c, struct bytes *key);
 
 #endif
