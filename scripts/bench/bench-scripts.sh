@@ -31,18 +31,18 @@ nodes_up "$BIN" "$DIR" --nodes 1
 LIMITER="local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end
 return {n, redis.call('PTTL', KEYS[1])}"
 declare -A PORTS=([new]=$((NODE_BASE + 351)) [old]=$((NODE_BASE + 352))) PIDS
-"$BIN/kvgate" --redis "${PORTS[new]}" --nodes "$KV_NODES" --log-level error &
+"$BIN/kvgate" --redis "${PORTS[new]}" --nodes "$KV_NODES" 2>>"$RESULTS/.log" &
 PIDS[new]=$!
-"$BASELINE" --redis "${PORTS[old]}" --nodes "$KV_NODES" --log-level error &
+"$BASELINE" --redis "${PORTS[old]}" --nodes "$KV_NODES" 2>>"$RESULTS/.log" &
 PIDS[old]=$!
-trap 'kill "${PIDS[@]}"; scripts/cluster.sh clean --dir "$DIR" >/dev/null; rm -rf "$RESULTS"' EXIT
+trap 'kill "${PIDS[@]}" || true; scripts/cluster.sh clean --dir "$DIR" >/dev/null; rm -rf "$RESULTS"' EXIT
 
 for side in new old; do
     for _ in {1..100}; do
         digest=$(redis-cli -p "${PORTS[$side]}" script load "$LIMITER" 2>/dev/null) && continue 2
         sleep 0.1
     done
-    die "the $side gateway did not start"
+    die "the $side gateway did not start: $(cat "$RESULTS/.log")"
 done
 
 # shellcheck disable=SC2046 # a list of process IDs
