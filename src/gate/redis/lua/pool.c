@@ -245,8 +245,8 @@ static const char *const INHERITED[] = {
 static void make_environment(char *env[INHERITED_COUNT + 2])
 {
     size_t count = 0;
-    env[count++] =
-        "MALLOC_CONF=thp:never,dirty_decay_ms:0"; /* Resident memory then matches what the script uses. */
+    /* Resident memory must follow what the script uses. Without any delay, though, every large string costs page faults. */
+    env[count++] = "MALLOC_CONF=thp:never,dirty_decay_ms:20";
     for (char **variable = environ; *variable && count <= INHERITED_COUNT; variable++)
         for (size_t i = 0; i < INHERITED_COUNT; i++)
             if (strncmp(*variable, INHERITED[i], strlen(INHERITED[i])) == 0)
