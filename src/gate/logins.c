@@ -181,9 +181,11 @@ static void review_queue(struct logins *l, uint64_t source)
             list_push_back(&same, it);
         }
     }
-    for (struct list *it; (it = list_pop_front(&same)) != NULL;)
+    list_each_safe (it, &same) {
+        list_remove(it);
         if (!finish_without_hash(l, container_of(it, struct check, link), false))
             list_push_back(&l->queued, it);
+    }
 }
 
 /* The oldest check of a host that occupies no worker. */
@@ -223,7 +225,8 @@ static void on_hashed(uv_work_t *work, int status)
         conclude(l, w, c);
         review_queue(l, source);
     }
-    for (struct list *it; (it = list_pop_front(&w->unknown)) != NULL;) {
+    list_each_safe (it, &w->unknown) {
+        list_remove(it);
         c = container_of(it, struct check, link);
         if (users_find(l->users, name_of(c)))
             list_push_back(&l->queued, it); /* the user was added meanwhile */

@@ -24,7 +24,8 @@ PASSWORD = "s3cret-word"
 
 
 def equals(text, expected, found):
-    print("ok - " + text if expected == found else f"not ok - {text}\n# expected {expected!r}, found {found!r}", flush=True)
+    failure = f"not ok - {text}\n# expected {expected!r}, found {found!r}"
+    print("ok - " + text if expected == found else failure, flush=True)
 
 
 def soon(condition):
@@ -37,7 +38,8 @@ def soon(condition):
 
 
 def certs(*words, password=PASSWORD):
-    subprocess.run([SCRIPT, "certs", *words, "--dir", DIR], input=password.encode(), stdout=subprocess.DEVNULL, check=True)
+    subprocess.run([SCRIPT, "certs", *words, "--dir", DIR], input=password.encode(),
+                   stdout=subprocess.DEVNULL, check=True)
 
 
 def logged(**fields):
@@ -150,13 +152,15 @@ def changed_users_lose_their_connections(admin):
         request("eve", "PUT", "/kv/warm", "1", keep_alive)
         stream = begin_request("GET /follow?prefix=news", "Authorization: " + basic("eve"))
         read_until(stream, b'"ready"')
-        upload = begin_request("PUT /kv/late", "Authorization: " + basic("eve"), "Content-Length: 2", "Expect: 100-continue")
+        upload = begin_request("PUT /kv/late", "Authorization: " + basic("eve"),
+                               "Content-Length: 2", "Expect: 100-continue")
         read_until(upload, b"\r\n\r\n")
 
         certs("user", "eve", *words, password=password)
         for client in clients:
             read_until(client.socket)
-        equals(f"{change} closes all Redis connections of the user", [CLOSED] * 5, [client("PING") for client in clients])
+        equals(f"{change} closes all Redis connections of the user", [CLOSED] * 5,
+               [client("PING") for client in clients])
         equals(f"{change} ends /follow", False, b"data:" in read_until(stream))
         equals(f"{change} ends an upload", b"", read_until(upload))
         equals(f"{change} applies to a kept-alive connection", True,
@@ -220,16 +224,18 @@ def a_prefix_hides_everything_else(admin):
     app("MSET", *[word for key in own for word in (key, "x")])
     admin("DBSIZE")
     info = app("INFO") + app("INFO", "keyspace") + app("INFO", "everything")
-    equals("INFO has no counts for a prefix-limited user", [True],
-           ["redis_version" in info] + [w for w in ("db0", "keys", "connected_clients", "total_", "used_memory") if w in info])
+    fields = ("redis_version", "db0", "keys", "connected_clients", "total_", "used_memory")
+    equals("INFO has no counts for a prefix-limited user", ["redis_version"], [f for f in fields if f in info])
     equals("but has them for others", True, "db0:keys=" in admin("INFO"))
     equals("CLIENT LIST shows only the user's own connections", {"user=app"},
            {field for field in app("CLIENT", "LIST").split() if field.startswith("user=")})
     equals("commands on all keys are refused", ["NOPERM"] * 4,
            [app.word(*words) for words in (["DBSIZE"], ["RANDOMKEY"], ["SCAN", 0], ["KEYS", "*"])])
-    equals("REDIRECT does not tell another user's connection from none", app("CLIENT", "TRACKING", "on", "REDIRECT", 999999),
+    equals("REDIRECT does not tell another user's connection from none",
+           app("CLIENT", "TRACKING", "on", "REDIRECT", 999999),
            app("CLIENT", "TRACKING", "on", "REDIRECT", admin("CLIENT", "ID")))
-    equals("REDIRECT to an own connection works", "OK", app("CLIENT", "TRACKING", "on", "REDIRECT", second("CLIENT", "ID")))
+    equals("REDIRECT to an own connection works", "OK",
+           app("CLIENT", "TRACKING", "on", "REDIRECT", second("CLIENT", "ID")))
     equals("a prefix-limited admin cannot kill others", 0, Redis("appadmin")("CLIENT", "KILL", "USER", "root"))
     paths = ["/metrics", "/stats", "/view", "/load", "/lab"]
     equals("HTTP routes with counters are refused", [403] * 5, [request("appadmin", "GET", path)[0] for path in paths])
