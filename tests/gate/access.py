@@ -241,6 +241,8 @@ def a_prefix_hides_everything_else(admin):
     equals("HTTP routes with counters are refused", [403] * 5, [request("appadmin", "GET", path)[0] for path in paths])
     equals("a reader without a prefix gets /metrics", 200, request("victim", "GET", "/metrics")[0])
     audited("an HTTP denial is logged", event="not_permitted", user="appadmin", request="GET /metrics")
+    equals("POST /kv checks each key", 403, request("app", "POST", "/kv", '["app/1", "secret/1"]')[0])
+    audited("and its denial is logged", event="not_permitted", user="app", request="POST /kv")
     for values in ("", "&values=1"):
         keys, cursors, query = [], [], ""
         while query is not None:

@@ -61,6 +61,8 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
 {
     q->response = response;
     q->status = status;
+    if (status == MHD_HTTP_FORBIDDEN && q->route)
+        http_audit_denial(q);
     if (type)
         http_header(q, MHD_HTTP_HEADER_CONTENT_TYPE, type);
     for (size_t i = 0; i < sizeof SAFE_HEADERS / sizeof *SAFE_HEADERS; i++)

@@ -5,7 +5,7 @@
 #include "base/failure.h"
 #include "cmd/shared/cursor.h"
 #include "cmd/shared/json.h"
-#include "gate/http/http_access.h"
+#include "gate/http/http.h"
 #include "kv_many.h"
 
 #define ANSWER_MAX_BYTES (16u << 20) /* of values: what is left has a cursor */
@@ -249,8 +249,6 @@ static void ask_many(struct http_request *q, uint64_t ttl_ms)
         keys[i] = (struct kv_key){json_string_value(word), json_string_length(word)};
         allowed = allowed && may(q, ttl_ms > 0, &keys[i]);
     }
-    if (fine && !allowed)
-        http_audit_denial(q);
     if (!fine)
         http_fail(q, KV_E_INVALID, "the body must be a JSON array of keys: [\"app/1\", \"app/2\"]", NULL);
     else if (!allowed)

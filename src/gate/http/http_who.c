@@ -96,7 +96,6 @@ static bool authorise(struct http_request *q, bool has_body)
 {
     if (may(q, has_body))
         return true;
-    http_audit_denial(q);
     refuse(q, MHD_HTTP_FORBIDDEN, "this user lacks permission for this request");
     return false;
 }

@@ -149,6 +149,9 @@ void command_sent(struct command *c, int rc)
 
 void command_fail_status(struct command *c, int status, bool unknown, const char *message)
 {
+    if (status == KV_E_NOT_PERMITTED)
+        session_audit(c->conn, AUDIT_DENIED,
+                      audit_details("command=%s reason=gateway_certificate", c->info->name));
     const char *name = refusal_word(status);
     bool said = strstr(message, "the outcome is unknown") != NULL;
     command_error(c, "%s %s%s", name, message, unknown && !said ? "; it may have been applied" : "");
