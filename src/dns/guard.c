@@ -98,6 +98,8 @@ static bool check_cookie(const struct dns_guard *g, const struct dns_client *cli
 enum dns_pass dns_guard_judge(struct dns_guard *g, const struct dns_client *client, struct dns_question *q)
 {
     bool known = q->cookie_len && check_cookie(g, client, q);
+    if (!known && q->server_cookie && dns_is_cookie_query(q))
+        q->rcode = DNS_BADCOOKIE;
     if (known || client->tcp || client->near || g->per_second == 0)
         return DNS_PASS;
     struct bytes network = bytes_of(client->ip, client->ip_bytes == 4 ? V4_NETWORK : V6_NETWORK);

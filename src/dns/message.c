@@ -16,7 +16,7 @@ enum {
     FLAG_RD = 0x01,
     FLAG_CD = 0x10,
     OPCODE = 0x78,
-    FLAG_DO = 0x80
+    FLAG_DO = 0x8000
 };
 
 static void put16(uint8_t *p, unsigned v)
@@ -37,6 +37,7 @@ static int read_options(struct dns_question *q, struct bytes in)
             if (len != DNS_COOKIE_OWN && (len < COOKIE_LEAST || len > COOKIE_MOST))
                 return DNS_FORMERR;
             q->cookie_len = len == DNS_COOKIE_BYTES ? DNS_COOKIE_BYTES : DNS_COOKIE_OWN;
+            q->server_cookie = len > DNS_COOKIE_OWN;
             memcpy(q->cookie, in.data + OPTION_BYTES, q->cookie_len);
         }
         in = bytes_of(in.data + OPTION_BYTES + len, in.len - OPTION_BYTES - len);
@@ -96,9 +97,15 @@ static int read_question(struct bytes in, struct dns_question *q)
     q->opcode = (in.data[2] & OPCODE) >> 3;
     if (q->opcode != DNS_OP_QUERY && q->opcode != DNS_OP_UPDATE)
         return DNS_NOTIMP;
-    if (dns_be16(in.data + 4) != 1)
-        return DNS_FORMERR;
+    unsigned questions = dns_be16(in.data + 4), additional = dns_be16(in.data + 10);
+    unsigned records = dns_be16(in.data + 6) + dns_be16(in.data + 8) + additional;
     size_t at = DNS_HEADER_BYTES;
+    if (questions == 0 && q->opcode == DNS_OP_QUERY) {
+        int rcode = read_records(q, in, at, records, additional);
+        return rcode == DNS_NOERROR && q->cookie_len == 0 ? DNS_FORMERR : rcode;
+    }
+    if (questions != 1)
+        return DNS_FORMERR;
     size_t len = dns_name_read(in, &at, q->name);
     /* No name in front that it could point to. */
     if (len == 0 || at != DNS_HEADER_BYTES + len || at + 4 > in.len)
@@ -107,15 +114,15 @@ static int read_question(struct bytes in, struct dns_question *q)
     q->name_len = (uint8_t)len;
     q->type = dns_be16(in.data + at);
     q->class = dns_be16(in.data + at + 2);
-    unsigned additional = dns_be16(in.data + 10);
-    return read_records(q, in, at + 4, dns_be16(in.data + 6) + dns_be16(in.data + 8) + additional,
-                        additional);
+    return read_records(q, in, at + 4, records, additional);
 }
 
 bool dns_question_read(struct bytes in, struct dns_question *q)
 {
     q->name_len = q->cookie_len = 0;
-    q->edns = q->dnssec = false;
+    q->type = q->class = 0;
+    q->edns = q->dnssec = q->server_cookie = false;
+    q->rotation = 0;
     q->signature = 0;
     q->size = DNS_UDP_LEAST;
     if (in.len < DNS_HEADER_BYTES || in.data[2] & FLAG_QR)

@@ -29,6 +29,7 @@ enum dns_rcode {
     DNS_BADVERS = 16, /* and BADSIG */
     DNS_BADKEY = 17,
     DNS_BADTIME = 18,
+    DNS_BADCOOKIE = 23,
 };
 
 enum dns_opcode { DNS_OP_QUERY = 0, DNS_OP_NOTIFY = 4, DNS_OP_UPDATE = 5 };
@@ -45,6 +46,8 @@ struct dns_question {
     size_t signature;   /* where its TSIG record begins; 0: there is none */
     uint8_t cookie_len; /* 0: none; DNS_COOKIE_OWN: it has none of a server; DNS_COOKIE_BYTES */
     uint8_t cookie[DNS_COOKIE_BYTES];
+    bool server_cookie; /* The client sent a server cookie, valid or not. */
+    uint32_t rotation;  /* The server sets a random number, which selects the first address of each set. */
 };
 
 /* Reads what a client sent. False: it gets no answer. */
@@ -66,6 +69,12 @@ bool dns_wire_record_read(struct bytes in, size_t *at, struct dns_wire_record *o
 static inline struct bytes dns_question_name(const struct dns_question *q)
 {
     return bytes_of(q->name, q->name_len);
+}
+
+/* A query without a question asks only for a server cookie (RFC 7873, section 5.4). */
+static inline bool dns_is_cookie_query(const struct dns_question *q)
+{
+    return q->name_len == 0 && q->rcode == DNS_NOERROR;
 }
 
 #define DNS_PLACES_MAX 48u

@@ -1,5 +1,9 @@
 #include "dns/update.h"
 
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "dns/serial.h"
 #include "kv_error.h"
 
 /* ---- reading ---- */
@@ -95,27 +99,64 @@ static uint32_t count_of(const struct dns_node *n, uint16_t type)
     return count;
 }
 
-/* How many records of this name and type the conditions list. */
-static uint32_t count_listed(const struct dns_wish *w, const struct wished *like)
+/* The record of the zone that a prerequisite lists. */
+struct match {
+    struct dns_record *const *set, *const *record; /* Both point into the array of the record's node. */
+    uint32_t set_size;
+};
+
+static bool find_match(const struct dns_node *n, const struct wished *r, struct match *out)
+{
+    struct dns_record *const *set = n ? dns_node_set(n, r->wire.type, &out->set_size) : NULL;
+    for (uint32_t i = 0; set && i < out->set_size; i++)
+        if (dns_rdata_equal(r->wire.type, dns_record_data(set[i]), data_of(r))) {
+            out->set = set;
+            out->record = &set[i];
+            return true;
+        }
+    return false;
+}
+
+static int compare_matches(const void *a, const void *b)
+{
+    uintptr_t x = (uintptr_t)((const struct match *)a)->record;
+    uintptr_t y = (uintptr_t)((const struct match *)b)->record;
+    return (x > y) - (x < y);
+}
+
+/* Whether the matches list every record of each of their sets exactly once. */
+static bool are_whole_sets(struct match *matches, uint32_t count)
+{
+    qsort(matches, count, sizeof *matches, compare_matches);
+    for (uint32_t first = 0; first < count; first += matches[first].set_size) {
+        if (matches[first].set != matches[first].record || count - first < matches[first].set_size ||
+            (first > 0 && matches[first - 1].set == matches[first].set))
+            return false;
+        for (uint32_t i = 1; i < matches[first].set_size; i++)
+            if (matches[first + i].record != matches[first].set + i)
+                return false;
+    }
+    return true;
+}
+
+/* Prerequisites that list data are compared last, set by set (3.2.3). */
+static unsigned check_sets(const struct dns_wish *w, const struct dns_zone *zone)
 {
     struct wished r;
     size_t at = w->conditions;
     uint32_t count = 0;
-    for (unsigned i = 0; i < w->condition_count; i++) {
+    struct match *matches = calloc(w->condition_count + 1, sizeof *matches);
+    if (!matches)
+        return DNS_SERVFAIL;
+    bool holds = true;
+    for (unsigned i = 0; holds && i < w->condition_count; i++) {
         (void)take(w, &at, &r);
-        count += r.wire.class == DNS_CLASS_IN && r.wire.type == like->wire.type &&
-                 bytes_eq(owner_of(&r), owner_of(like));
+        if (r.wire.class == DNS_CLASS_IN)
+            holds = find_match(dns_zone_find(zone, owner_of(&r)), &r, &matches[count++]);
     }
-    return count;
-}
-
-static bool has(const struct dns_node *n, const struct wished *r)
-{
-    for (uint32_t i = 0; n && i < n->served; i++)
-        if (n->records[i]->type == r->wire.type &&
-            dns_rdata_equal(r->wire.type, dns_record_data(n->records[i]), data_of(r)))
-            return true;
-    return false;
+    holds = holds && are_whole_sets(matches, count);
+    free(matches);
+    return holds ? DNS_NOERROR : DNS_NXRRSET;
 }
 
 unsigned dns_wish_check(const struct dns_wish *w, const struct dns_zone *zone)
@@ -124,39 +165,73 @@ unsigned dns_wish_check(const struct dns_wish *w, const struct dns_zone *zone)
     size_t at = w->conditions;
     for (unsigned i = 0; i < w->condition_count; i++) {
         (void)take(w, &at, &r);
-        const struct dns_node *n = dns_zone_find(zone, owner_of(&r));
-        uint32_t count = count_of(n, r.wire.type);
+        uint32_t count = count_of(dns_zone_find(zone, owner_of(&r)), r.wire.type);
         bool whole = r.wire.type == DNS_ANY;
         if (r.wire.class == DNS_CLASS_ANY && count == 0)
             return whole ? DNS_NXDOMAIN : DNS_NXRRSET;
         if (r.wire.class == DNS_CLASS_NONE && count > 0)
             return whole ? DNS_YXDOMAIN : DNS_YXRRSET;
-        if (r.wire.class == DNS_CLASS_IN && (count != count_listed(w, &r) || !has(n, &r)))
-            return DNS_NXRRSET;
     }
-    return DNS_NOERROR;
+    return check_sets(w, zone);
 }
 
 /* ---- changes ---- */
 
-/* A record that cannot be there beside what is, is passed over (3.4.2.2); a newer SOA or CNAME record takes the old one's
- * place, and so does the same record with another time to live. */
+int dns_rrset_set_ttl(struct dns_change *c, struct bytes owner, uint16_t type, uint32_t ttl)
+{
+    struct dns_part_record here;
+    int rc = KV_OK;
+    for (uint32_t at = 0; rc == KV_OK && dns_change_next(c, owner, &at, &here) == 1;) {
+        if (here.type != type || here.ttl == ttl || here.leased)
+            continue;
+        here.ttl = ttl;
+        rc = dns_change_remove(c, owner, type, here.data);
+        if (rc == KV_OK)
+            rc = dns_change_add(c, &here);
+    }
+    return rc;
+}
+
+static uint32_t serial_of(struct bytes soa)
+{
+    return be32_get(soa.data + soa.len - DNS_SOA_NUMBERS);
+}
+
+/* An SOA record needs a greater serial than the zone's, and than an SOA record earlier in the same message. */
+static bool is_newer_soa(struct dns_change *c, const struct dns_part_record *soa)
+{
+    const struct dns_record *stored = dns_zone_soa(c->zone);
+    uint32_t serial = serial_of(soa->data);
+    struct dns_part_record here;
+    if (!bytes_eq(soa->owner, dns_node_name(c->zone->apex)) || !dns_change_accepts_serial(c, serial))
+        return false;
+    for (uint32_t at = 0; dns_change_next(c, soa->owner, &at, &here) == 1;)
+        if (here.type == DNS_SOA && (!stored || here.data.data != stored->data))
+            return dns_serial_greater(serial, serial_of(here.data));
+    return true;
+}
+
+/* Returns KV_E_CONDITION for a record that is ignored: one that conflicts with the name's other records (3.4.2.2; RFC
+ * 6672, 5.2), or a wildcard NS or DNAME record, whose meaning is undefined. An SOA, CNAME or DNAME record replaces the
+ * existing one. */
 static int add(struct dns_change *c, const struct wished *r)
 {
     struct dns_part_record add = {
         .owner = owner_of(r), .ttl = r->wire.ttl, .type = r->wire.type, .data = data_of(r)};
     struct dns_part_record here;
-    bool single = add.type == DNS_SOA || add.type == DNS_CNAME;
+    bool single = add.type == DNS_SOA || add.type == DNS_CNAME || add.type == DNS_DNAME;
+    bool wildcard = add.owner.data[0] == 1 && add.owner.data[1] == '*';
+    if ((add.type == DNS_SOA && !is_newer_soa(c, &add)) ||
+        (wildcard && (add.type == DNS_NS || add.type == DNS_DNAME)))
+        return KV_E_CONDITION;
     for (uint32_t at = 0; dns_change_next(c, add.owner, &at, &here) == 1;) {
         if ((here.type == DNS_CNAME) != (add.type == DNS_CNAME))
+            return KV_E_CONDITION;
+        if (here.type != add.type || !dns_rdata_equal(add.type, here.data, add.data))
+            continue;
+        if (here.ttl == add.ttl && add.type != DNS_SOA)
             return KV_OK;
-        if (here.type == add.type && here.ttl == add.ttl && dns_rdata_equal(add.type, here.data, add.data))
-            return KV_OK;
-    }
-    if (add.type == DNS_SOA) {
-        uint32_t serial = be32_get(add.data.data + add.data.len - DNS_SOA_NUMBERS);
-        if (!bytes_eq(add.owner, dns_node_name(c->zone->apex)) || serial <= dns_zone_serial(c->zone))
-            return KV_OK;
+        add.check = here.check;
     }
     int rc = dns_change_remove(c, add.owner, add.type, single ? (struct bytes){0} : add.data);
     return rc ? rc : dns_change_add(c, &add);
@@ -194,14 +269,44 @@ static int take_away(struct dns_change *c, const struct wished *r)
     return KV_OK;
 }
 
+/* The last record that the message adds to a set decides the set's TTL. Each set is rewritten once, however many
+ * different TTLs the message contains. `added` holds the offsets of the records that were not ignored. */
+static int set_ttls(const struct dns_wish *w, struct dns_change *c, const size_t *added, unsigned count)
+{
+    struct wished r;
+    struct map done = {0};
+    int rc = KV_OK;
+    while (rc == KV_OK && count > 0) {
+        size_t at = added[--count];
+        (void)take(w, &at, &r);
+        uint64_t set = hash64_seeded(owner_of(&r), r.wire.type);
+        if (map_get(&done, set))
+            continue;
+        rc = map_set(&done, set, c);
+        if (rc == KV_OK)
+            rc = dns_rrset_set_ttl(c, owner_of(&r), r.wire.type, r.wire.ttl);
+    }
+    map_deinit(&done);
+    return rc;
+}
+
 int dns_wish_apply(const struct dns_wish *w, struct dns_change *c)
 {
     struct wished r;
-    size_t at = w->changes;
-    int rc = KV_OK;
+    size_t at = w->changes, *added = calloc(w->change_count + 1, sizeof *added);
+    unsigned added_count = 0;
+    int rc = added ? KV_OK : KV_E_NO_MEMORY;
     for (unsigned i = 0; rc == KV_OK && i < w->change_count; i++) {
         (void)take(w, &at, &r);
-        rc = r.wire.class == DNS_CLASS_IN ? add(c, &r) : take_away(c, &r);
+        if (r.wire.class != DNS_CLASS_IN)
+            rc = take_away(c, &r);
+        else if ((rc = add(c, &r)) == KV_OK)
+            added[added_count++] = r.wire.begin;
+        else if (rc == KV_E_CONDITION)
+            rc = KV_OK;
     }
+    if (rc == KV_OK)
+        rc = set_ttls(w, c, added, added_count);
+    free(added);
     return rc;
 }

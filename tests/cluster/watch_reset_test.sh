@@ -35,7 +35,7 @@ map_of() {
         END { for (key in map) print key "\t" map[key]; exit state != "ready" }' | sort
 }
 matches_scan() { map_of "$1" >map && diff map scanned; }
-address_is() { [ "$(dig @127.0.0.1 -p "$DNS" +tries=1 +time=2 +short www.example.lab | xargs)" = "$1" ]; }
+address_is() { [ "$(dig @127.0.0.1 -p "$DNS" +tries=1 +time=2 +short www.example.lab | sort | xargs)" = "$1" ]; }
 gateway_has_ring() { [ "$(curl -s "http://127.0.0.1:$HTTP/ring")" = "$(kvcli --json ring)" ]; }
 
 # all_agree WHEN KEYS ADDRESS

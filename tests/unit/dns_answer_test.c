@@ -93,7 +93,7 @@ static void without_the_cluster_it_fails_rather_than_deny(void **state)
     zones->silent_s = 0;
     zones->complete = false;
     asks(zones, "? nothing.lab A\n= SERVFAIL\n? ns.lab MX\n= SERVFAIL\n? example.com A\n= SERVFAIL\n"
-                "? ns.lab A\n= NOERROR aa\nan ns.lab. 60 IN A 10.0.0.1\n");
+                "? lab SOA\n= SERVFAIL\n? ns.lab A\n= NOERROR aa\nan ns.lab. 60 IN A 10.0.0.1\n");
     zones->complete = true;
 }
 
@@ -153,6 +153,53 @@ static void another_version_of_edns_is_told_ours(void **state)
     assert_int_equal(RCODE(out), 0);
     assert_int_equal(out[len - 6], 1); /* 16: BADVERS */
     assert_int_equal(out[len - 5], 0);
+}
+
+static void only_the_do_bit_is_echoed(void **state)
+{
+    uint8_t in[DNS_UDP_LEAST], out[DNS_UDP_MOST];
+    size_t len = add_edns(in, question("ns.lab", "A", in), 1232, 0);
+    in[len - 3] = 0x80;
+    assert_int_equal(dns_be16(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0);
+    in[len - 4] = 0x80;
+    assert_int_equal(dns_be16(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0x8000);
+}
+
+/* Counts how often each of the addresses 10.0.1.0 to 10.0.1.3 comes first in 120 evenly spread rotations. */
+static void count_first(const struct dns_zones *zones, unsigned answered, unsigned first[4])
+{
+    uint8_t in[DNS_UDP_LEAST], out[DNS_UDP_MOST];
+    struct dns_question q;
+    struct bytes asked = bytes_of(in, question("many.lab", "A", in));
+    assert_true(dns_question_read(asked, &q));
+    memset(first, 0, 4 * sizeof *first);
+    for (uint32_t i = 0; i < 120; i++) {
+        q.rotation = UINT32_MAX / 120 * i + UINT32_MAX / 240;
+        assert_int_equal(dns_answer(zones, asked, &q, out), asked.len + (size_t)answered * 16);
+        first[out[asked.len + 15]]++;
+    }
+}
+
+static void healthy_addresses_come_first_equally_often(void **state)
+{
+    struct dns_zones zones = {0};
+    unsigned first[4];
+    (void)state;
+    zone_add(&zones, "lab",
+             "$TTL 60\n@ SOA ns root 1 7200 600 86400 60\n@ NS ns\n"
+             "many A 10.0.1.0\nmany A 10.0.1.1\nmany A 10.0.1.2\nmany A 10.0.1.3\n",
+             1);
+    count_first(&zones, 4, first);
+    assert_memory_equal(first, ((unsigned[]){30, 30, 30, 30}), sizeof first);
+    struct bytes name = bytes_of("\4many\3lab", 10);
+    struct dns_node *many = dns_zone_find(dns_zones_find(&zones, name), name);
+    many->records[1]->down = true;
+    count_first(&zones, 3, first);
+    assert_memory_equal(first, ((unsigned[]){40, 0, 40, 40}), sizeof first);
+    many->records[0]->down = many->records[2]->down = many->records[3]->down = true;
+    count_first(&zones, 4, first);
+    assert_memory_equal(first, ((unsigned[]){30, 30, 30, 30}), sizeof first);
+    dns_zones_deinit(&zones);
 }
 
 static void bad_messages_get_what_they_earn(void **state)
@@ -234,6 +281,8 @@ int main(void)
         cmocka_unit_test(the_case_of_a_question_comes_back),
         cmocka_unit_test(long_answers_are_cut_as_the_client_says),
         cmocka_unit_test(another_version_of_edns_is_told_ours),
+        cmocka_unit_test(only_the_do_bit_is_echoed),
+        cmocka_unit_test(healthy_addresses_come_first_equally_often),
         cmocka_unit_test(bad_messages_get_what_they_earn),
         cmocka_unit_test(a_whole_zone_goes_out_as_it_is),
     };

@@ -144,6 +144,14 @@ static void conditions_say_what_does_not_hold(void **state)
         /* All of a set, or it is another one. */
         {"prereq yxrrset www.lab A 10.0.0.7", DNS_NXRRSET},
         {"prereq yxrrset www.lab A 10.0.0.7\nprereq yxrrset www.lab A 10.0.0.8", DNS_NOERROR},
+        {"prereq yxrrset www.lab A 10.0.0.7\nprereq yxrrset www.lab A 10.0.0.7", DNS_NXRRSET},
+        {"prereq yxrrset www.lab A 10.0.0.8\nprereq yxrrset www.lab TXT hello\nprereq yxrrset www.lab A "
+         "10.0.0.7",
+         DNS_NOERROR},
+        {"prereq yxrrset www.lab A 10.0.0.8\nprereq yxrrset www.lab TXT hello", DNS_NXRRSET},
+        {"prereq yxrrset www.lab TXT hello\nprereq yxrrset www.lab TXT hello", DNS_NXRRSET},
+        /* Data is compared after all other prerequisites. */
+        {"prereq yxrrset www.lab TXT hallo\nprereq nxdomain www.lab", DNS_YXDOMAIN},
         {"prereq yxdomain example.com", DNS_NOTZONE},
     };
     for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
@@ -191,12 +199,66 @@ static void nonsense_is_refused(void **state)
     assert_int_equal(update(*state, "add www.example.com 60 A 10.0.0.1"), DNS_NOTZONE);
 }
 
+static void the_last_added_record_sets_the_ttl_of_its_set(void **state)
+{
+    assert_int_equal(update(*state, "add www.lab 3600 A 10.0.0.9"), DNS_NOERROR);
+    asks(*state, "? www.lab A\n= NOERROR aa\nan www.lab. 3600 IN A 10.0.0.7\nan www.lab. 3600 IN A 10.0.0.8\n"
+                 "an www.lab. 3600 IN A 10.0.0.9\n"
+                 "? www.lab TXT\n= NOERROR aa\nan www.lab. 60 IN TXT hello\n");
+    assert_int_equal(update(*state, "add www.lab 5 A 10.0.0.7\nadd www.lab 90 A 10.0.0.8\n"
+                                    "delete www.lab A 10.0.0.9"),
+                     DNS_NOERROR);
+    asks(*state, "? www.lab A\n= NOERROR aa\nan www.lab. 90 IN A 10.0.0.7\nan www.lab. 90 IN A 10.0.0.8\n");
+    /* An ignored record sets no TTL. */
+    assert_int_equal(update(*state, "add lab 7 SOA ns.lab. root.lab. 5 1 1 1 1"), DNS_NOERROR);
+    asks(*state, "? lab SOA\n= NOERROR aa\nan lab. 60 IN SOA ns.lab. root.lab. 12 7200 600 86400 60\n");
+}
+
+static void serials_are_compared_as_in_rfc_1982(void **state)
+{
+    static const struct {
+        const char *lines;
+        uint32_t serial;
+    } STEPS[] = {
+        {"add lab 60 SOA ns.lab. root.lab. 4000000000 1 1 1 1", 10},
+        {"add lab 60 SOA ns.lab. root.lab. 2026122601 1 1 1 1", 2026122601},
+        {"add lab 60 SOA ns.lab. root.lab. 4000000000 1 1 1 1", 4000000000},
+        {"add lab 60 SOA ns.lab. root.lab. 5 1 1 1 1", 5},
+        {"add lab 60 SOA ns.lab. root.lab. 50 1 1 1 1\nadd lab 60 SOA ns.lab. root.lab. 40 1 1 1 1", 50},
+    };
+    for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i++) {
+        assert_int_equal(update(*state, STEPS[i].lines), DNS_NOERROR);
+        assert_int_equal(dns_zone_serial(dns_zones_get(*state, bytes_of("\3lab", 5))), STEPS[i].serial);
+    }
+}
+
+/* RFC 6672, 5.2. */
+static void a_dname_replaces_a_dname_and_excludes_a_cname(void **state)
+{
+    assert_int_equal(update(*state, "add www.lab 60 DNAME one.example.\nadd www.lab 60 DNAME two.example.\n"
+                                    "add shop.lab 60 DNAME one.example.\nadd old.lab 60 DNAME one.example.\n"
+                                    "add old.lab 60 CNAME ns.lab.\nadd x.old.lab 60 A 10.0.0.3"),
+                     DNS_NOERROR);
+    asks(*state, "? www.lab DNAME\n= NOERROR aa\nan www.lab. 60 IN DNAME two.example.\n"
+                 "? shop.lab ANY\n= NOERROR aa\nan shop.lab. 60 IN CNAME www.lab.\n"
+                 "? x.old.lab A\n= NOERROR aa\nan old.lab. 60 IN DNAME one.example.\n"
+                 "an x.old.lab. 60 IN CNAME x.one.example.\n");
+    assert_int_equal(update(*state, "add *.w.lab 60 DNAME one.example.\nadd *.w.lab 60 NS ns.lab."),
+                     DNS_NOERROR);
+    assert_int_equal(update(*state, "prereq nxdomain *.w.lab"), DNS_NOERROR);
+    assert_int_equal(update(*state, "delete old.lab DNAME"), DNS_NOERROR);
+    asks(*state, "? x.old.lab A\n= NOERROR aa\nan x.old.lab. 60 IN A 10.0.0.3\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(conditions_say_what_does_not_hold, make_lab, lab_free),
         cmocka_unit_test_setup_teardown(changes_come_in_their_order, make_lab, lab_free),
         cmocka_unit_test_setup_teardown(what_would_break_the_zone_is_passed_over, make_lab, lab_free),
+        cmocka_unit_test_setup_teardown(the_last_added_record_sets_the_ttl_of_its_set, make_lab, lab_free),
+        cmocka_unit_test_setup_teardown(serials_are_compared_as_in_rfc_1982, make_lab, lab_free),
+        cmocka_unit_test_setup_teardown(a_dname_replaces_a_dname_and_excludes_a_cname, make_lab, lab_free),
         cmocka_unit_test_setup_teardown(nonsense_is_refused, make_lab, lab_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

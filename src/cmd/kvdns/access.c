@@ -211,10 +211,7 @@ bool access_may_transfer(struct server *s, const struct sockaddr *from, const st
     struct requester who = requester_of(from, q, tsig);
     uint64_t now_us = uv_now(s->loop) * 1000;
     bool allowed = tsig->key ? key_may(s, tsig, DNS_ACTION_TRANSFER, q) : is_trusted_address(s, from);
-    if (allowed)
-        log_rated(&s->log, &s->access->transfers, now_us, LOG_INFO, "event=transfer " REQUESTER " type=%s",
-                  who.client, who.key, who.zone, q->type == DNS_AXFR ? "AXFR" : "IXFR");
-    else
+    if (!allowed)
         log_rated(&s->log, &s->access->refused_transfers, now_us, LOG_WARN,
                   "event=transfer_refused " REQUESTER " reason=\"%s\"", who.client, who.key, who.zone,
                   tsig->key ? "the policy does not let this key transfer this zone"

@@ -14,7 +14,7 @@ struct dns_options;
 struct dns_access {
     struct tsig_keys keys;
     struct dns_policy policy; /* applies only with --update-policy */
-    struct log_rate bad_signatures, refused_updates, refused_transfers, transfers;
+    struct log_rate bad_signatures, refused_updates, refused_transfers;
 };
 
 /* Reads the key file and the policy file. If either has a mistake, nothing changes, and `why` explains it. */

@@ -113,6 +113,7 @@ static void close_all(struct server *s, struct doors *doors, struct source *sour
     probes_close(s->probes);
     metrics_close(s->metrics);
     access_deinit(s->access);
+    dns_journal_clear(&s->journal);
     dns_zones_deinit(&s->zones);
 }
 
@@ -131,6 +132,8 @@ static int run(const struct dns_options *o, struct dns_access *access)
         notify_open(s, &s->notify) != KV_OK || probes_open(s, &s->probes) != KV_OK)
         return 1;
     s->guard.per_second = o->rate;
+    dns_journal_init(&s->journal, DNS_JOURNAL_BYTES);
+    s->zones.observer = (struct dns_zone_observer){dns_journal_before_change, &s->journal};
     uv_signal_init(s->loop, &hangup);
     uv_signal_start(&hangup, on_hangup, SIGHUP);
     struct kv_options options = {.nodes = o->nodes, .cluster = o->cluster, .log = log_node, .log_arg = s};

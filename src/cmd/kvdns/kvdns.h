@@ -10,6 +10,7 @@
 #include "cmd/kvdns/metrics.h"
 #include "dns/answer.h"
 #include "dns/guard.h"
+#include "dns/journal.h"
 #include "kv.h"
 
 #define DNS_LISTEN_MAX    16u
@@ -36,6 +37,7 @@ struct server {
     struct log log;
     struct kv *kv;
     struct dns_zones zones;
+    struct dns_journal journal;
     struct dns_guard guard;
     struct dns_access *access;
     struct dns_metrics *metrics;
@@ -76,9 +78,6 @@ void update_begin(struct server *s, const struct sockaddr *from, struct bytes in
 int notify_open(struct server *s, struct notify **out);
 void notify_close(struct notify *n);
 void notify_changed(struct notify *n, const struct dns_zone *zone);
-
-/* That somebody has asked for the zone's SOA record or all of it: it knows of the newest one then. */
-void notify_seen(struct notify *n, const struct dns_question *q, const struct sockaddr *from);
 
 /* ---- probe.c: addresses that are told only while they answer ---- */
 struct probes;

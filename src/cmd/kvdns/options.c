@@ -34,7 +34,7 @@ static const struct argp_option OPTIONS[] = {
      "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"secondary", KEY_SECONDARY, "HOST:PORT,...", 0,
-     "Secondary servers, which receive NOTIFY and may transfer zones (AXFR). Without TLS, clients on "
+     "Secondary servers, which receive NOTIFY and may transfer zones (AXFR, IXFR). Without TLS, clients on "
      "loopback may also transfer zones",
      0},
     {"update-keys", KEY_SIGN, "FILE", 0,

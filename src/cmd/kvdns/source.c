@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
+#include "cmd/kvdns/transfers.h"
 #include "dns/mirror.h"
 #include "kv_error.h"
 #include "kv_follow.h"
@@ -142,6 +143,7 @@ static void on_event(const struct kv_event *e, void *arg)
     struct bytes key = bytes_of(e->key, e->key_len);
     switch (e->kind) {
     case KV_EVENT_PUT:
+        transfers_note_arrival(s, e->stamp);
         dns_mirror_put(source->mirror, key, bytes_of(e->value, e->value_len), version_of(e->stamp));
         break;
     case KV_EVENT_DELETED:

@@ -1,18 +1,26 @@
 /* Questions over TCP (RFC 7766): each behind its length, any number on a connection. */
+#include <linux/sockios.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 
 #include "base/buf.h"
+#include "base/hash.h"
 #include "base/list.h"
 #include "cmd/kvdns/kvdns.h"
+#include "cmd/kvdns/transfers.h"
 #include "cmd/shared/descriptors.h"
 #include "kv_error.h"
 
 #define LENGTH_BYTES 2u
 #define READ_BYTES   4096u
 #define IDLE_MS      10000u     /* then a connection is closed */
+#define STALLED_MS   60000u     /* A transfer ends when the client has accepted no byte for this long. */
 #define UNREAD_MAX   (1u << 20) /* answers that a client does not read; until it does, no question of it is */
 #define BACKLOG      256
 #define TRANSFER_MAX (64u << 20) /* bytes of whole zones on their way, of all clients together */
+
+_Static_assert(DNS_TRANSFER_MESSAGE_MAX + TSIG_ROOM <= DNS_MESSAGE_MAX,
+               "a signature fits behind every message");
 
 struct tcp {
     uv_tcp_t listener;
@@ -20,6 +28,14 @@ struct tcp {
     struct list conns; /* open ones, the oldest first */
     uint32_t count;    /* of them */
     uint32_t users;    /* they, those that are being closed, and the listener */
+    uint64_t queries;  /* Seeds the rotation of addresses. */
+};
+
+enum conn_state {
+    CONN_READING,
+    CONN_PAUSED,   /* The client has too many unread answers. */
+    CONN_DRAINING, /* The client has closed its side, and gets its remaining answers. */
+    CONN_CLOSING,
 };
 
 struct conn {
@@ -29,8 +45,12 @@ struct conn {
     struct tcp *door;
     struct buf in;
     struct sockaddr_storage from;
-    bool paused, closing;
-    uint32_t users; /* handles that are not closed yet, and answers that are not there yet */
+    enum conn_state state;
+    uint32_t updates;              /* Their answers are not there yet. */
+    uint64_t queued, acknowledged; /* Bytes of answers: all, and those that the client had at `active_ms`. */
+    uint64_t active_ms;
+    struct transfer_receipt receipt; /* Of the last transfer, until the client has acknowledged all of it. */
+    uint32_t users;                  /* handles that are not closed yet, and answers that are not there yet */
 };
 
 /* What could not be written at once. */
@@ -61,18 +81,60 @@ static void on_handle_closed(uv_handle_t *handle)
 
 static void conn_close(struct conn *c)
 {
-    if (c->closing)
+    if (c->state == CONN_CLOSING)
         return;
-    c->closing = true;
+    c->state = CONN_CLOSING;
     list_remove(&c->link);
     c->door->count--;
     uv_close((uv_handle_t *)&c->tcp, on_handle_closed);
     uv_close((uv_handle_t *)&c->idle, on_handle_closed);
 }
 
+/* The bytes that the client has not acknowledged, in libuv's queue and in the kernel's. */
+static uint64_t unacknowledged(const struct conn *c)
+{
+    uv_os_fd_t fd;
+    int in_kernel = 0;
+    if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0)
+        (void)ioctl(fd, SIOCOUTQ, &in_kernel);
+    return c->tcp.write_queue_size + (uint64_t)in_kernel;
+}
+
+/* Called when the client goes on in an orderly way. A client that abandons a transfer resets the connection instead. */
+static void confirm_transfer(struct conn *c)
+{
+    if (c->receipt.checkpoint == 0 || unacknowledged(c) > 0)
+        return;
+    dns_journal_confirm(&c->door->server->journal, c->receipt.checkpoint, c->receipt.peer);
+    c->receipt.checkpoint = 0;
+}
+
+static void close_if_drained(struct conn *c)
+{
+    if (c->state == CONN_DRAINING && c->updates == 0 && c->tcp.write_queue_size == 0)
+        conn_close(c);
+}
+
+/* One write can hold a whole zone, so progress is measured in acknowledged bytes and not in completed writes. */
 static void on_idle(uv_timer_t *timer)
 {
-    conn_close(timer->data);
+    struct conn *c = timer->data;
+    uint64_t now = uv_now(timer->loop), waiting = unacknowledged(c), acknowledged = c->queued - waiting;
+    if (c->updates > 0 || (waiting > 0 && acknowledged != c->acknowledged))
+        c->active_ms = now;
+    c->acknowledged = acknowledged;
+    if (now - c->active_ms < (waiting > 0 && c->receipt.checkpoint ? STALLED_MS : IDLE_MS)) {
+        uv_timer_start(timer, on_idle, IDLE_MS, 0);
+        return;
+    }
+    confirm_transfer(c);
+    conn_close(c);
+}
+
+static void mark_active(struct conn *c)
+{
+    c->active_ms = uv_now(c->tcp.loop);
+    uv_timer_start(&c->idle, on_idle, IDLE_MS, 0);
 }
 
 static void on_data(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf);
@@ -104,10 +166,11 @@ static void on_written(uv_write_t *write, int status)
     reply_free(c, write->data);
     if (status < 0)
         conn_close(c);
-    if (!c->closing)
-        uv_timer_start(&c->idle, on_idle, IDLE_MS, 0); /* a whole zone takes its time */
-    if (!c->closing && c->paused && c->tcp.write_queue_size < UNREAD_MAX / 2) {
-        c->paused = false;
+    close_if_drained(c);
+    if (c->state != CONN_CLOSING)
+        mark_active(c);
+    if (c->state == CONN_PAUSED && c->tcp.write_queue_size < UNREAD_MAX / 2) {
+        c->state = CONN_READING;
         uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_data);
     }
 }
@@ -118,6 +181,7 @@ static int send_all(struct conn *c, struct buf *out)
     uv_buf_t whole = uv_buf_init((char *)out->data, (unsigned)out->len);
     int sent = c->tcp.write_queue_size ? 0 : uv_try_write((uv_stream_t *)&c->tcp, &whole, 1);
     sent = sent < 0 ? 0 : sent;
+    c->queued += out->len;
     if ((size_t)sent == out->len)
         return 0;
     struct reply *r = calloc(1, sizeof *r);
@@ -165,7 +229,8 @@ static int write_answer(struct conn *c, struct bytes in, struct dns_question *q,
             q->rcode = DNS_REFUSED;
         else if (s->tcp_bytes > TRANSFER_MAX)
             q->rcode = DNS_SERVFAIL; /* it comes again */
-        else if (dns_transfer(&s->zones, in, q, out) != KV_OK)
+        else if (transfers_answer(s, (const struct sockaddr *)&c->from, in, q, tsig, out, &c->receipt) !=
+                 KV_OK)
             return KV_E_NO_MEMORY;
         else
             return tsig->key ? sign_all(tsig, out) : KV_OK;
@@ -187,10 +252,12 @@ static void on_later(struct bytes answer, void *arg)
     struct buf out = {0};
     uint8_t length[LENGTH_BYTES];
     put_length(length, answer.len);
-    if (!c->closing && (answer.len == 0 || buf_append(&out, bytes_of(length, LENGTH_BYTES)) ||
-                        buf_append(&out, answer) || send_all(c, &out)))
+    if (c->state != CONN_CLOSING && (answer.len == 0 || buf_append(&out, bytes_of(length, LENGTH_BYTES)) ||
+                                     buf_append(&out, answer) || send_all(c, &out)))
         conn_close(c);
     buf_deinit(&out);
+    c->updates--;
+    close_if_drained(c);
     conn_leave(c);
 }
 
@@ -205,11 +272,12 @@ static int answer(struct conn *c, struct bytes in)
     if (!dns_question_read(in, &q))
         return UV_EINVAL;
     (void)dns_guard_judge(&s->guard, &client, &q); /* for its cookie */
-    notify_seen(s->notify, &q, from);
+    q.rotation = (uint32_t)hash64_mix(++c->door->queries);
     unsigned wrong = access_check_signature(s, from, in, &q, &tsig);
     q.rcode = wrong ? (uint8_t)wrong : q.rcode;
     if (!q.rcode && q.opcode == DNS_OP_UPDATE) {
         c->users++;
+        c->updates++;
         update_begin(s, from, in, &q, &tsig, on_later, c);
         return 0;
     }
@@ -226,7 +294,7 @@ static int answer_all(struct conn *c)
 {
     size_t at = 0;
     int rc = 0;
-    while (rc == 0 && c->in.len - at >= LENGTH_BYTES) {
+    while (rc == 0 && c->state != CONN_CLOSING && c->in.len - at >= LENGTH_BYTES) {
         size_t len = dns_be16(c->in.data + at);
         if (c->in.len - at < LENGTH_BYTES + len)
             break;
@@ -243,16 +311,34 @@ static void on_data(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     struct conn *c = stream->data;
     (void)buf;
     server_date(c->door->server);
+    if (n > 0 || n == UV_EOF)
+        confirm_transfer(c);
     if (n > 0) {
         c->in.len += (size_t)n;
-        uv_timer_start(&c->idle, on_idle, IDLE_MS, 0);
+        mark_active(c);
     }
-    if (n < 0 || answer_all(c) != 0) {
+    if (n == UV_EOF) {
+        c->state = CONN_DRAINING;
+        close_if_drained(c);
+    } else if (n < 0 || answer_all(c) != 0) {
         conn_close(c);
-    } else if (c->tcp.write_queue_size > UNREAD_MAX) {
-        c->paused = true;
+    } else if (c->state == CONN_READING && c->tcp.write_queue_size > UNREAD_MAX) {
+        c->state = CONN_PAUSED;
         uv_read_stop(stream);
     }
+}
+
+/* The oldest connection has been answered, or is slow. A transfer is spared while there is another choice. */
+static void evict(struct tcp *door, const struct conn *newest)
+{
+    list_each (at, &door->conns) {
+        struct conn *c = container_of(at, struct conn, link);
+        if (c != newest && (c->receipt.checkpoint == 0 || c->tcp.write_queue_size == 0)) {
+            conn_close(c);
+            return;
+        }
+    }
+    conn_close(container_of(door->conns.next, struct conn, link));
 }
 
 static void on_client(uv_stream_t *listener, int status)
@@ -268,10 +354,9 @@ static void on_client(uv_stream_t *listener, int status)
     uv_timer_init(door->server->loop, &c->idle);
     list_push_back(&door->conns, &c->link);
     door->users++;
-    /* Of too many the one that came first goes: it has been answered, or is slow. */
     if (++door->count > door->server->o->connections_max ||
         (door->count > 1 && descriptors_are_low(&door->server->log)))
-        conn_close(container_of(door->conns.next, struct conn, link));
+        evict(door, c);
     if (uv_accept(listener, (uv_stream_t *)&c->tcp) != 0) {
         conn_close(c);
         return;
@@ -279,7 +364,7 @@ static void on_client(uv_stream_t *listener, int status)
     int len = sizeof c->from;
     uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&c->from, &len);
     uv_tcp_nodelay(&c->tcp, 1);
-    uv_timer_start(&c->idle, on_idle, IDLE_MS, 0);
+    mark_active(c);
     uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_data);
 }
 

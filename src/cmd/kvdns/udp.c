@@ -4,23 +4,32 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "cmd/kvdns/kvdns.h"
+#include "cmd/kvdns/transfers.h"
+#include "kv_error.h"
 
 #define BATCH         64u
 #define ROUNDS_MAX    16u       /* then TCP and the cluster have their turn */
 #define BUFFER_BYTES  (4 << 20) /* of the socket: a burst waits there */
 #define CONTROL_BYTES 64u       /* the address that a question came to */
+#define LENGTH_BYTES  2u
+
+/* A buffer holds any datagram, because clients send large updates whatever EDNS size we announce. Only the pages that a
+ * datagram fills become resident. The odd size keeps the buffers from competing for the same cache lines. */
+#define DATAGRAM_BYTES (65536u + 192u)
 
 struct udp {
     uv_poll_t poll;
     struct server *server;
-    int fd;         /* -1: closed */
-    uint32_t users; /* the socket, and answers that are not there yet */
+    int fd;           /* -1: closed */
+    uint32_t users;   /* the socket, and answers that are not there yet */
+    uint64_t queries; /* Seeds the rotation of addresses. */
     struct mmsghdr in[BATCH], out[BATCH];
     struct iovec in_data[BATCH], out_data[BATCH];
     struct sockaddr_storage from[BATCH];
     _Alignas(struct cmsghdr) uint8_t control[BATCH][CONTROL_BYTES];
-    uint8_t questions[BATCH][DNS_UDP_MOST];
+    uint8_t questions[BATCH][DATAGRAM_BYTES];
     uint8_t answers[BATCH][DNS_UDP_MOST];
 };
 
@@ -33,7 +42,7 @@ static void leave(struct udp *u)
 static int receive(struct udp *u)
 {
     for (unsigned i = 0; i < BATCH; i++) {
-        u->in_data[i] = (struct iovec){u->questions[i], DNS_UDP_MOST};
+        u->in_data[i] = (struct iovec){u->questions[i], DATAGRAM_BYTES};
         u->in[i].msg_hdr = (struct msghdr){.msg_name = &u->from[i],
                                            .msg_namelen = sizeof u->from[i],
                                            .msg_iov = &u->in_data[i],
@@ -91,7 +100,24 @@ static void update(struct udp *u, const struct msghdr *header, struct bytes in, 
     update_begin(u->server, (const struct sockaddr *)&l->from, in, q, tsig, on_later, l);
 }
 
-/* One that is signed, or changes a zone. */
+static size_t answer_ixfr(struct server *s, const struct sockaddr *from, struct bytes in,
+                          struct dns_question *q, const struct tsig *tsig, uint8_t out[DNS_UDP_MOST])
+{
+    struct buf message = {0};
+    size_t len = 0;
+    if (!access_may_transfer(s, from, q, tsig)) {
+        q->rcode = DNS_REFUSED;
+    } else if (transfers_answer(s, from, in, q, tsig, &message, NULL) != KV_OK) {
+        q->rcode = DNS_SERVFAIL;
+    } else {
+        len = message.len - LENGTH_BYTES;
+        memcpy(out, message.data + LENGTH_BYTES, len);
+    }
+    buf_deinit(&message);
+    return len ? len : dns_answer(&s->zones, in, q, out);
+}
+
+/* A request that is signed or needs authorisation. */
 static size_t answer_signed(struct udp *u, const struct msghdr *header, struct bytes in,
                             struct dns_question *q, uint8_t out[DNS_UDP_MOST])
 {
@@ -103,8 +129,11 @@ static size_t answer_signed(struct udp *u, const struct msghdr *header, struct b
         return 0;
     }
     q->rcode = wrong ? (uint8_t)wrong : q->rcode;
-    q->size = DNS_UDP_LEAST;
-    return tsig_sign(&tsig, out, dns_answer(&u->server->zones, in, q, out), now_s);
+    q->size = q->signature ? DNS_UDP_LEAST : q->size;
+    size_t len = dns_is_transfer(q) && q->type == DNS_IXFR
+                     ? answer_ixfr(u->server, header->msg_name, in, q, &tsig, out)
+                     : dns_answer(&u->server->zones, in, q, out);
+    return tsig_sign(&tsig, out, len, now_s);
 }
 
 /* The length of the answer; 0: there is none, or not yet. */
@@ -116,14 +145,15 @@ static size_t answer(struct udp *u, const struct msghdr *header, struct bytes in
     struct dns_question q;
     if (!dns_question_read(in, &q))
         return 0;
-    notify_seen(s->notify, &q, from);
+    q.rotation = (uint32_t)hash64_mix(++u->queries);
     enum dns_pass verdict = dns_guard_judge(&s->guard, &client, &q);
     if (verdict != DNS_PASS) {
         metrics_count_rate_limited(s->metrics);
         return verdict == DNS_PASS_TCP ? dns_answer_by_tcp(in, &q, out) : 0;
     }
-    size_t len = q.signature || q.opcode == DNS_OP_UPDATE ? answer_signed(u, header, in, &q, out)
-                                                          : dns_answer(&s->zones, in, &q, out);
+    size_t len = q.signature || q.opcode == DNS_OP_UPDATE || q.type == DNS_IXFR
+                     ? answer_signed(u, header, in, &q, out)
+                     : dns_answer(&s->zones, in, &q, out);
     if (len)
         metrics_count(s->metrics, &q, out);
     return len;
