@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container] [--user] [--list]
+usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -21,6 +21,9 @@ exits with status 0 if nothing is missing.
   --web        install only a browser and, if npm is available, the npm modules of the gateway tests (in build/node)
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
+  --dns-servers
+               only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
+               root, and starts no service
   --user       work without root: download the missing packages and their dependencies, and unpack them in the
                project's .deps/ directory, where the Makefile finds them. Nothing outside the project changes
   --list       print the package names and exit
@@ -66,12 +69,15 @@ WEB_PACKAGES=(
 CONTRAST_PACKAGES=(
     gnuplot-nox # plots
 )
+DNS_SERVER_PACKAGES=(
+    bind9 knot # never installed, because that would start them on port 53
+)
 CONTAINER_PACKAGES=(
     podman crun runc mmdebstrap
 )
 
 packages=("${BUILD_PACKAGES[@]}")
-user=no list=no web=no
+user=no list=no web=no private=no
 for word; do
     case $word in
     --test) packages+=("${TEST_PACKAGES[@]}") ;;
@@ -81,6 +87,7 @@ for word; do
     --web) packages=("${WEB_PACKAGES[@]}"); web=yes ;;
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
+    --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=yes ;;
     --user) user=yes ;;
     --list) list=yes ;;
     --help | -h) usage; exit 0 ;;
@@ -100,6 +107,7 @@ if [ "$web" = yes ] && command -v npm >/dev/null && ! cmp -s tests/gate/package.
 fi
 
 DEPS=.deps
+[ "$private" = no ] || DEPS=build/dns-servers
 UNPACKED=$DEPS/packages # one name a line: what --user has put there
 
 has() { command -v "$1" >/dev/null; }
@@ -138,6 +146,8 @@ is_provided() {
     netbase) [ -r /etc/services ] ;;
     redis-tools) has redis-cli ;;
     bind9-dnsutils) has dig && has nsupdate ;;
+    bind9) has named || [ -x /usr/sbin/named ] ;;
+    knot) has knotd || [ -x /usr/sbin/knotd ] ;;
     python3-dnspython) has_module dns ;;
     python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
     php-cli) has php ;;
@@ -167,8 +177,9 @@ fi
 # Who began with --user has no root later either (`make test` calls without it).
 [ "$(id -u)" = 0 ] || [ ! -e "$UNPACKED" ] || user=yes
 
+# The tests need a private copy of an installed DNS server too, because the system's copy may read only its own directories.
 is_there() {
-    [ "$(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null)" = installed ] ||
+    [[ $private = no && $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) = installed ]] ||
         grep -qxF "$1" "$UNPACKED" 2>/dev/null
 }
 
@@ -206,8 +217,10 @@ install_with_root() {
 
 # Prints the missing packages and those they need that are not installed, as apt would install them.
 new_packages() {
-    LC_ALL=C apt-get "${apt_options[@]}" install --simulate -q --no-install-recommends "${missing[@]}" |
-        sed -n 's/^Inst \([^ ]*\) (.*/\1/p' # an upgrade has [old version] between the two
+    local after='(' reinstall=() # an upgrade has [old version] after the name
+    [ "$private" = no ] || after='' reinstall=(--reinstall)
+    LC_ALL=C apt-get "${apt_options[@]}" install --simulate -q --no-install-recommends "${reinstall[@]}" "${missing[@]}" |
+        sed -n "s/^Inst \([^ ]*\) $after.*/\1/p"
 }
 
 # A -dev package points its libfoo.so at the library beside it. When that library is installed in the system, the
@@ -225,7 +238,7 @@ mend_links() {
             fi
         done
     done
-    { grep -lIE '^(GROUP|INPUT) ?\(' "$DEPS"/usr/lib/*/*.so || true; } | while read -r link; do
+    { grep -slIE '^(GROUP|INPUT) ?\(' "$DEPS"/usr/lib/*/*.so || true; } | while read -r link; do
         mapfile -t paths < <(tr ' ()' '\n' <"$link" | sed -n '/^[/]./p' | sort -u)
         for path in "${paths[@]}"; do
             if [ ! -e "$path" ] && [ -e "$here$path" ]; then
@@ -239,7 +252,7 @@ mend_links() {
 write_wrappers() {
     local program name
     mkdir -p "$DEPS/run"
-    for program in "$DEPS"/usr/bin/*; do
+    for program in "$DEPS"/usr/{bin,sbin}/*; do
         [ -x "$program" ] || continue
         name=${program##*/}
         cat >"$DEPS/run/$name" <<WRAPPER
@@ -247,7 +260,7 @@ write_wrappers() {
 deps=\$(cd "\$(dirname "\$0")/.." && pwd)
 LD_LIBRARY_PATH=\$deps/usr/lib/$triplet:\$deps/usr/lib\${LD_LIBRARY_PATH:+:\$LD_LIBRARY_PATH}
 export LD_LIBRARY_PATH
-exec "\$deps/usr/bin/$name" "\$@"
+exec "\$deps/${program#"$DEPS"/}" "\$@"
 WRAPPER
         chmod +x "$DEPS/run/$name"
     done
@@ -285,7 +298,7 @@ install_for_user() {
         >"$UNPACKED.new"
     mv "$UNPACKED.new" "$UNPACKED"
     rm -rf "$DEPS/archives"
-    echo "deps.sh: the packages are unpacked in $DEPS/, where the Makefile finds them"
+    echo "deps.sh: the packages are unpacked in $DEPS/, where the Makefile and the tests find them"
     command -v make >/dev/null ||
         echo "deps.sh: make was unpacked too; run it with: PATH=\"$PWD/$DEPS/run:\$PATH\" make"
 }

@@ -1,18 +1,13 @@
 #!/usr/bin/env bash
-# Beside Knot DNS, where that is installed: it follows a zone as a secondary, by NOTIFY and AXFR, and then both are asked
+# Beside Knot DNS: it follows a zone as a secondary, by NOTIFY and IXFR, and then both are asked
 # the same random questions.
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=dns_servers.sh
+. "$(dirname "$0")/dns_servers.sh"
 
-KNOTD=$(command -v knotd || ls /usr/sbin/knotd 2>/dev/null)
-if [ -z "$KNOTD" ]; then
-    skip "the same answers as Knot's" "no knotd here"
-    echo "1..$CASES"
-    ENDED=yes
-    exit 0
-fi
-
+need_dns_servers knotd
 up knot --nodes 1
 port=$(($(addr_of 1 | cut -d: -f2) + 250)) theirs=$(($(addr_of 1 | cut -d: -f2) + 251))
 
@@ -40,6 +35,8 @@ awk 'function any(n) { return 1 + int(rand() * n) }
             print "k" i, "NS", i % 3 ? "ns.k" i : "ns.example.net."
             if (i % 3) print "ns.k" i, "A 10.3.0." i
             if (i % 4 == 0) print "k" i, "DS 1 8 2", "0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF0123456789ABCDEF"
+            if (i % 2) print "d" i, "DNAME", i % 3 ? "w" i : "example.net."
+            if (i % 4 == 1) print "d" i, "TXT beside"
             for (j = 0; j < i * 4; j++) print "many" i, "A", "10.4." i "." j
         }
     }' >"$TMP/zone"
@@ -66,7 +63,7 @@ zone:
     master: ours
     acl: ours
 CONF
-start_job "$KNOTD" -c "$TMP/knot.conf" >"$TMP/knot.log" 2>&1
+start_job "$(dns_server knotd)" -c "$TMP/knot.conf" >"$TMP/knot.log" 2>&1
 asked() { dig "@127.0.0.1" -p "$1" +tries=1 +time=$((2 * PATIENCE)) +short "$2" "$3"; }
 has() { [ "$(asked "$theirs" "$1" "$2")" = "$3" ]; }
 soon "Knot has read the zone" 20 has h1.example.lab A 10.1.0.1
