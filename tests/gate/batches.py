@@ -103,6 +103,19 @@ def all_or_nothing(gate):
     replies = pipeline(gate, [("SET", "s", "x" * (7 << 20)), ("APPEND", "s", "a"), ("APPEND", "s", "b"),
                               ("APPEND", "s", "x" * (2 << 20)), ("APPEND", "s", "c"), ("GETRANGE", "s", -4, -1)])
     report("so does a refusal by the nodes", [r[0] for r in replies] == list("+::-:$") and replies[-1][1] == b"xabc", replies)
+    reply = transaction(gate, [("DEL", "fits")] + [("SET", "fits", "x" * (1 << 20))] * 130)
+    report("a transaction beyond half of --memory stores nothing", is_error(reply, "EXECABORT") and gate.ask("LLEN fits") == (":", b"600"), reply)
+
+
+def large_collections(redis, gate):
+    """The gateway runs these commands on another thread."""
+    members = ["m%d" % i for i in range(20000)]
+    inner = [("ZADD", "big", *(x for m in members for x in (len(m), m))), ("ZRANGE", "big", 0, -1), ("ZREM", "big", *members[::7]),
+             ("ZPOPMAX", "big", 9), ("ZRANK", "big", "m8"), ("ZUNION", 2, "big", "big"), ("ZCARD", "big")]
+    commands = [*inner, ("DEL", "big"), ("MULTI",), *inner, ("EXEC",), ("ZRANK", "big", "m8"), ("DEL", "big")]
+    report("commands on a large collection", pipeline(redis, commands) == pipeline(gate, commands))
+    commands = [("MULTI",), *(("SET", "key%d" % (i % 9), "%d" % i * 3000) for i in range(200)), ("GET", "key0"), ("EXEC",), ("GET", "key1")]
+    report("a long transaction on several keys", pipeline(redis, commands) == pipeline(gate, commands))
 
 
 def watches(gate, other):
@@ -158,6 +171,7 @@ def main():
     ports = [int(port) for port in sys.argv[1:]]
     redis, gate, other = (Connection(port) for port in ports)
     as_in_redis(redis, gate)
+    large_collections(redis, gate)
     all_or_nothing(gate)
     watches(gate, other)
     competing_pipelines(ports[1:])

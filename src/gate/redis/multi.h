@@ -4,6 +4,7 @@
 #define GATE_REDIS_MULTI_H
 
 #include "base/buf.h"
+#include "gate/redis/task.h"
 #include "kv.h"
 
 struct command;
@@ -30,6 +31,14 @@ enum multi_next {
     MULTI_RELEASE, /* They use several keys, and go through the connection's queue one by one. */
 };
 
+/* The queue is kept in pieces, so that a long transaction is never copied as a whole. */
+struct multi_chunk {
+    struct multi_chunk *next;
+    struct buf commands; /* In RESP. */
+    uint32_t count;
+    struct charge charge;
+};
+
 struct multi {
     bool on;
     bool broken;  /* one was refused */
@@ -39,8 +48,10 @@ struct multi {
     uint32_t count;
     uint32_t
         unstarted; /* Released commands that have not begun. A gateway that is stopping still runs them. */
-    struct buf commands; /* as they came */
-    struct buf key;      /* the first */
+    uint32_t unreleased; /* Those of them that are still in chunks. */
+    struct multi_chunk *first, *last;
+    size_t bytes;   /* Of all chunks. */
+    struct buf key; /* the first */
     struct watched_key watched;
 };
 

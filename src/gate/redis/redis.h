@@ -44,6 +44,7 @@
 #include "gate/redis/reply.h"
 #include "gate/redis/resp.h"
 #include "gate/redis/step.h"
+#include "gate/redis/type_job.h"
 #include "gate/redis/types/type.h"
 #include "gate/redis/walk.h"
 #include "kv_follow.h"
@@ -204,6 +205,7 @@ struct redis {
     bool stopping;
     uint64_t warned_ms;
     struct tasks tasks;
+    struct type_jobs type_jobs;
     struct map lines;         /* by their keys' hashes: redis_share.c */
     struct scripts *scripts;  /* lua/eval.c */
     struct last_value *known; /* redis_known.c; NULL: nothing yet */
@@ -231,6 +233,10 @@ void redis_destroy(struct redis *r);
 
 /* Lets a connection's commands begin and its answers go, as far as they may. */
 void redis_advance(struct redis_conn *conn);
+
+/* Counts time that the loop has spent on the connection in this iteration. */
+void redis_turn_spend(struct redis_conn *conn, uint64_t us);
+bool redis_turn_is_over(const struct redis_conn *conn);
 
 /* It has been given its turn: writes, reads on or not, or closes, before the loop sleeps (redis_conn.c). */
 void redis_touch(struct redis_conn *conn);
@@ -311,7 +317,6 @@ void command_login(struct command *c, struct bytes name, struct bytes password,
 struct modified {
     struct bytes value; /* what is there now */
     bool there;
-    bool known; /* no node was asked (redis_known.c): a step that would change nothing says KV_READ in `to` */
     struct kv_stamp stamp;
     uint64_t ttl_ms;
 };
@@ -326,10 +331,9 @@ void modify_string(struct command *c, modify_fn work_out, void (*end)(struct com
 bool command_string(struct command *c, const struct kv_result *r);
 void command_wrong_type(struct command *c);
 
-/* Makes the string writable from byte `from` on, padded with zeros to at least `len` bytes, and the new value in `to`. A
- * cell is changed in place. Returns the first byte, or NULL after an answer. */
-uint8_t *command_edit(struct command *c, const struct modified *now, size_t from, size_t len,
-                      struct kv_update *to);
+/* Makes the cell's string writable from byte `from` on, padded with zeros to at least `len` bytes, and the new value in
+ * `to`. Returns the first byte, or NULL after an answer. */
+uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to);
 
 /* ---- redis_known.c ---- */
 struct writing {

@@ -143,7 +143,7 @@ static bool set_bit(struct command *c, const struct modified *now, struct kv_upd
 {
     struct bit_range *b = c->state;
     b->from = (int64_t)bits_read(now->value, b->at, 1);
-    uint8_t *value = command_edit(c, now, b->at / 8, b->at / 8 + 1, to);
+    uint8_t *value = command_edit(c, b->at / 8, b->at / 8 + 1, to);
     if (value)
         bits_write(value, b->at, 1, b->bit);
     return value != NULL;
@@ -219,7 +219,8 @@ static void end_fields(struct command *c)
 static bool change_fields(struct command *c, const struct modified *now, struct kv_update *to)
 {
     struct fields *fs = c->state;
-    uint8_t *value = command_edit(c, now, 0, fs->len, to);
+    (void)now;
+    uint8_t *value = command_edit(c, 0, fs->len, to);
     for (uint32_t i = 0; value && i < fs->count; i++)
         run_field(&fs->all[i], bytes_of(value, to->value_len), value);
     return value != NULL;

@@ -67,8 +67,8 @@ static void close_conn(struct redis_conn *conn)
 /* Above the gate's limit the one that wants more goes. */
 bool redis_count_bytes(struct redis_conn *conn)
 {
-    size_t now = conn->in.cap + conn->stream.out.bytes.cap + conn->multi.commands.cap +
-                 conn->stream.writing.bytes.cap + conn->pushed.cap + conn->held_bytes,
+    size_t now = conn->in.cap + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
+                 conn->pushed.cap + conn->held_bytes,
            before = conn->counted_bytes;
     if (conn->closed)
         return false;

@@ -10,7 +10,8 @@
 struct exec {
     struct command *command;
     struct task task;
-    struct bytes left; /* The commands that have not begun. */
+    struct bytes left; /* The current chunk's commands that have not begun. */
+    const struct multi_chunk *next;
     struct resp parser;
     struct bytes *argv;
     uint32_t begun;
@@ -118,6 +119,10 @@ static void run_commands_in_slice(struct task *task)
     struct command *c = e->command;
     struct tasks *tasks = &c->conn->redis->tasks;
     while (!e->part.done || finish_part(e)) {
+        if (e->left.len == 0 && e->next) {
+            e->left = buf_bytes(&e->next->commands);
+            e->next = e->next->next;
+        }
         if (e->left.len == 0) {
             finish(e);
             return;
@@ -158,7 +163,7 @@ void exec_on_cell(struct command *c)
         command_error(c, "OVERLOADED out of memory; nothing was done");
         return;
     }
-    *e = (struct exec){.command = c, .task = {.run = run_commands_in_slice}, .left = buf_bytes(&m->commands)};
+    *e = (struct exec){.command = c, .task = {.run = run_commands_in_slice}, .next = m->first};
     reply_array(command_reply(c), m->count);
     run_commands_in_slice(&e->task);
 }

@@ -43,12 +43,11 @@ static void write_row(struct command *c, struct kv_update *u, struct bytes old_v
     buf_deinit(&storage);
 }
 
-/* `r` has what is there, or was when this gate wrote it. */
-static void try_again(struct command *c, struct modify *m, const struct kv_result *r, bool known)
+/* `r` has what is there. */
+static void try_again(struct command *c, struct modify *m, const struct kv_result *r)
 {
     struct modified now = {.value = bytes_of(r->value, r->value_len),
                            .there = r->stamp.hlc && r->status != KV_E_NOT_FOUND,
-                           .known = known,
                            .ttl_ms = r->ttl_ms};
     if (now.there)
         now.stamp = r->stamp;
@@ -68,11 +67,6 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!m->work_out(c, &now, &to))
         return;
     c->state = m;
-    if (to.what == KV_READ) {
-        m->tries = 0;
-        ask(c, &read_it);
-        return;
-    }
     to.condition = now.there ? KV_IF_STAMP : KV_IF_ABSENT;
     to.stamp = r->stamp;
     write_row(c, &to, now.value, expiry);
@@ -83,7 +77,7 @@ static void on_answer(const struct kv_result *r, void *arg)
     struct command *c = arg;
     struct modify *m = c->state;
     if (m->tries == 0 ? r->status == KV_OK || r->status == KV_E_NOT_FOUND : r->status == KV_E_CONDITION) {
-        try_again(c, m, r, false);
+        try_again(c, m, r);
         return;
     }
     command_wrote(c, r);
@@ -95,31 +89,31 @@ static void on_answer(const struct kv_result *r, void *arg)
     }
 }
 
-/* Whether the command can be run again from its arguments, and handles a value from redis_known.c. */
-static bool repeats(const struct command *c)
-{
-    return c->info->run == run_type_change;
-}
-
 void modify_go(struct command *c)
 {
-    struct kv_result known;
-    if (!c->cell && repeats(c) && known_value(c->conn->redis, c->argv[1], c->until, &c->arena, &known))
-        try_again(c, c->state, &known, true);
-    else
-        ask(c, &read_it);
+    ask(c, &read_it);
+}
+
+/* These commands edit a cell in place, so they need a round. */
+static bool edits(const struct command *c)
+{
+    return c->info->run == run_setrange || c->info->run == run_setbit || c->info->run == run_bitfield;
 }
 
 static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)
 {
     void *state = c->state;
+    if (!c->cell && edits(c)) {
+        step_change(c);
+        return;
+    }
     if (!command_keep(c))
         return;
     struct modify *m = command_state(c, sizeof *m);
     if (!m)
         return;
     *m = (struct modify){.work_out = work_out, .end = end, .state = state, .string = string};
-    if (c->cell || line_enter(c, c->argv[1], TURN_MODIFY, repeats(c)))
+    if (c->cell || line_enter(c, c->argv[1], TURN_MODIFY, false))
         modify_go(c);
 }
 
@@ -148,24 +142,17 @@ static bool command_scratch(struct command *c, int rc, struct kv_update *to)
     return true;
 }
 
-static uint8_t *padded_copy(struct buf *to, struct bytes value, size_t len)
+uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to)
 {
-    buf_clear(to);
-    if (buf_reserve(to, len ? len : 1) != KV_OK || buf_append(to, value) != KV_OK)
-        return NULL;
-    memset(to->data + value.len, 0, len - value.len);
-    to->len = len;
-    return to->data;
-}
-
-uint8_t *command_edit(struct command *c, const struct modified *now, size_t from, size_t len,
-                      struct kv_update *to)
-{
-    len = len > now->value.len ? len : now->value.len;
-    uint8_t *value = c->cell ? cell_edit(c->cell, from, len) : padded_copy(&c->scratch, now->value, len);
-    *to = (struct kv_update){.what = KV_SET, .value = value, .value_len = len, .ttl_ms = KV_TTL_KEEP};
+    struct charge *charge = &step_cell_of(c->cell)->charge;
+    size_t old_len = c->cell->now.value.len, padding = len > old_len ? len - old_len : 0;
+    /* A short command can ask for megabytes of padding, so it is charged in advance. */
+    bool fits = charge_set(charge, charge->conn, charge->bytes + padding);
+    uint8_t *value = fits ? cell_edit(c->cell, from, len) : NULL;
+    *to = (struct kv_update){
+        .what = KV_SET, .value = value, .value_len = c->cell->now.value.len, .ttl_ms = KV_TTL_KEEP};
     if (!value)
-        command_error(c, "OVERLOADED out of memory; nothing was changed");
+        command_error(c, "OVERLOADED the gateway has reached its --memory limit; nothing was changed");
     return value;
 }
 
@@ -234,7 +221,7 @@ static bool set_range(struct command *c, const struct modified *now, struct kv_u
         command_integer(c, (int64_t)len);
         return false;
     }
-    uint8_t *value = command_edit(c, now, from, end, to);
+    uint8_t *value = command_edit(c, from, end, to);
     if (value)
         memcpy(value + from, part.data, part.len);
     return value != NULL;
@@ -242,7 +229,7 @@ static bool set_range(struct command *c, const struct modified *now, struct kv_u
 
 static void end_set_range(struct command *c)
 {
-    command_integer(c, (int64_t)(c->cell ? c->cell->now.value.len : c->scratch.len));
+    command_integer(c, (int64_t)c->cell->now.value.len);
 }
 
 void run_setrange(struct command *c)

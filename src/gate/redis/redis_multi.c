@@ -2,12 +2,27 @@
  *
  * On one key they are one step (redis_exec.c). On several keys nothing is: then only commands are let in that can be
  * done twice as well as once, and EXEC lets them go as if they had come without it. */
+#include <stdlib.h>
+
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
+#define QUEUE_MEMORY_SHARE 2u           /* One transaction may take half of --memory. */
+#define CHUNK_BYTES        (256u << 10) /* A chunk of this size takes no further command. */
+
+static void free_first_chunk(struct multi *m)
+{
+    struct multi_chunk *chunk = m->first;
+    m->first = chunk->next;
+    charge_clear(&chunk->charge);
+    buf_deinit(&chunk->commands);
+    free(chunk);
+}
+
 static void forget(struct multi *m)
 {
-    buf_deinit(&m->commands);
+    while (m->first)
+        free_first_chunk(m);
     buf_deinit(&m->key);
     *m = (struct multi){.watched = m->watched, .unstarted = m->unstarted};
 }
@@ -105,13 +120,38 @@ static bool note_keys(struct command *c, struct multi *m)
     return true;
 }
 
-static bool keep(struct command *c, struct buf *to)
+static struct multi_chunk *chunk_with_room(struct multi *m)
 {
-    struct reply words = {.to = to}; /* a command is an array of strings, as some answers are */
+    if (m->last && m->last->commands.len < CHUNK_BYTES)
+        return m->last;
+    struct multi_chunk *chunk = calloc(1, sizeof *chunk);
+    if (chunk) {
+        *(m->last ? &m->last->next : &m->first) = chunk;
+        m->last = chunk;
+    }
+    return chunk;
+}
+
+/* A transaction that will be discarded needs no commands. Returns false if memory has run out. */
+static bool keep(struct command *c, struct multi *m)
+{
+    enum { FRAMING_BYTES = 16 }; /* At most, for each argument. */
+    if (m->broken)
+        return true;
+    size_t bytes = FRAMING_BYTES;
+    for (uint32_t i = 0; i < c->argc; i++)
+        bytes += c->argv[i].len + FRAMING_BYTES;
+    bool fits = m->bytes + bytes <= ((size_t)c->gate->o->memory_mib << 20) / QUEUE_MEMORY_SHARE;
+    struct multi_chunk *chunk = fits ? chunk_with_room(m) : NULL;
+    if (!chunk || buf_reserve(&chunk->commands, bytes) != KV_OK)
+        return false;
+    struct reply words = {.to = &chunk->commands}; /* a command is an array of strings, as some answers are */
     reply_array(&words, c->argc);
     for (uint32_t i = 0; i < c->argc; i++)
         reply_bytes(&words, c->argv[i]);
-    return !words.failed;
+    chunk->count++;
+    m->bytes += chunk->commands.cap - chunk->charge.bytes;
+    return charge_set(&chunk->charge, c->conn, chunk->commands.cap);
 }
 
 bool multi_waits(struct command *c)
@@ -125,8 +165,11 @@ bool multi_waits(struct command *c)
         command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }
-    if (!keep(c, &m->commands)) {
-        command_error(c, "OVERLOADED out of memory");
+    if (!keep(c, m)) {
+        forget(m); /* Other clients need the memory now. */
+        m->on = true;
+        command_error(c, "OVERLOADED the transaction is too large for --memory %u; split it",
+                      c->gate->o->memory_mib);
         return true;
     }
     if (!command_place_keys(c) || !command_allowed(c) || !note_keys(c, m))
@@ -158,7 +201,7 @@ static void let_go(struct command *c)
     conn->track.span += conn->track.span ? c->members : 0;
     conn->multi.on = false;
     conn->multi.next = MULTI_RELEASE;
-    conn->multi.unstarted = c->members;
+    conn->multi.unstarted = conn->multi.unreleased = c->members;
     command_done(c);
 }
 
@@ -167,16 +210,22 @@ bool multi_goes(struct redis_conn *conn)
     struct multi *m = &conn->multi;
     if (m->next == MULTI_FORGET)
         multi_deinit(m);
-    if (m->next != MULTI_RELEASE)
+    if (m->next != MULTI_RELEASE || m->unstarted > m->unreleased)
         return true;
-    if (buf_append(&m->commands, conn->rest) != KV_OK)
-        return false;
-    buf_deinit(&conn->in);
-    conn->in = m->commands;
-    conn->in_at = 0;
-    conn->rest = buf_bytes(&conn->in);
-    m->commands = (struct buf){0};
-    forget(m);
+    if (m->first) { /* The chunk goes in front of the client's further input. */
+        struct buf *commands = &m->first->commands;
+        if (buf_append(commands, conn->rest) != KV_OK)
+            return false;
+        buf_deinit(&conn->in);
+        conn->in = *commands;
+        conn->in_at = 0;
+        conn->rest = buf_bytes(&conn->in);
+        *commands = (struct buf){0};
+        m->unreleased -= m->first->count;
+        free_first_chunk(m);
+    }
+    if (!m->first)
+        forget(m);
     return true;
 }
 

@@ -445,20 +445,29 @@ static void resume(struct task *task)
     redis_advance(conn);
 }
 
+void redis_turn_spend(struct redis_conn *conn, uint64_t us)
+{
+    struct conn_turn *turn = &conn->turn;
+    uint64_t loop_ms = uv_now(conn->gate->loop);
+    turn->used_us = (turn->loop_ms == loop_ms ? turn->used_us : 0) + us;
+    turn->loop_ms = loop_ms;
+}
+
+bool redis_turn_is_over(const struct redis_conn *conn)
+{
+    return conn->turn.used_us >= TURN_US && conn->turn.loop_ms == uv_now(conn->gate->loop);
+}
+
 /* Begins commands until the connection has to wait or has used up its time. */
 static void take_turn(struct redis_conn *conn)
 {
     struct conn_turn *turn = &conn->turn;
-    if (turn->loop_ms != uv_now(conn->gate->loop)) {
-        turn->loop_ms = uv_now(conn->gate->loop);
-        turn->used_us = 0;
-    }
     for (uint64_t since_us = uv_hrtime() / 1000; go_on(conn);) {
         send_answers(conn);
         uint64_t now_us = uv_hrtime() / 1000;
-        turn->used_us += now_us - since_us;
+        redis_turn_spend(conn, now_us - since_us);
         since_us = now_us;
-        if (turn->used_us >= TURN_US) {
+        if (redis_turn_is_over(conn)) {
             turn->task.run = resume;
             task_defer(&conn->redis->tasks, &turn->task);
             return;

@@ -196,17 +196,29 @@ static bool start_member(struct round *round, struct command *c)
     return part_run(&round->part, c->info->run, &round->task);
 }
 
+/* The command may have been refused for the memory that it took, so that memory is freed at once. */
+static void undo_member(struct round *round)
+{
+    struct step_cell *step = &round->step;
+    cell_rollback(&step->cell);
+    cell_compact(&step->cell);
+    cell_save(&step->cell);
+    (void)charge_set(&step->charge, step->charge.conn, cell_bytes(&step->cell));
+}
+
 static void finish_member(struct round *round)
 {
     struct command *c = member_of(round->members.prev);
     if (!part_finish(&round->part, &c->scratch)) {
         struct reply reply = {.to = &c->scratch};
-        cell_rollback(&round->step.cell);
+        undo_member(round);
         reply_error(&reply, "%s", round->step.refusal);
         c->conn->closed |= reply.failed;
         round->step.refusal[0] = 0;
     }
     round->reply_bytes += c->scratch.len;
+    if (c == round->first) /* Decoding the value must not use up the time of those who could share it. */
+        round->begun_ms = uv_now(round->redis->gate->loop);
     (void)command_charge(c, 0);
 }
 
@@ -246,7 +258,6 @@ static void begin_attempt(struct round *round, const struct kv_result *r, bool c
     round->cached = cached;
     round->member_count = 0;
     round->reply_bytes = 0;
-    round->begun_ms = uv_now(round->redis->gate->loop);
     if (!charge_set(&step->charge, round->first->conn, r->value_len) ||
         cell_init(&step->cell, round->first->place.key, r, round->until, gate_now_ms()) != KV_OK) {
         fail_for_memory(round);

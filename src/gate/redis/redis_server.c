@@ -173,8 +173,8 @@ static void say_client(const struct redis_conn *conn, struct buf *out)
                      "qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%u "
                      "omem=%zu tot-mem=%zu ",
                      conn->rest.len, conn->in.cap - conn->in.len, conn->argv_cap * sizeof *conn->argv,
-                     conn->multi.commands.cap, conn->stream.out.bytes.cap, conn->stream.out.bytes.len,
-                     waiting, conn->command_count, waiting, sizeof *conn + conn->counted_bytes);
+                     conn->multi.bytes, conn->stream.out.bytes.cap, conn->stream.out.bytes.len, waiting,
+                     conn->command_count, waiting, sizeof *conn + conn->counted_bytes);
     (void)buf_printf(out, "events=%s cmd=%s user=%s redir=%lld resp=%d lib-name=%s lib-ver=%s\n",
                      stream_busy(&conn->stream) ? "rw" : "r", conn->last ? conn->last->name : "NULL",
                      conn->who.name[0] ? conn->who.name : "default", (long long)track_redirect(conn),

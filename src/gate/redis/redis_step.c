@@ -110,6 +110,14 @@ void step_run(struct command *c, struct bytes key)
         (void)line_enter(c, key, TURN_STEP, c->info->run != run_exec);
 }
 
+void step_change(struct command *c)
+{
+    if (c->place.line) /* It has waited in line as part of a pipeline, and has the turn. */
+        round_start(c->place.line, c);
+    else if (command_keep(c))
+        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
+}
+
 void part_init(struct command *part, const struct command *c, struct cell *cell, struct bytes *argv,
                uint32_t argc)
 {

@@ -11,7 +11,6 @@ static struct type_call make_call(struct command *c, struct reply *reply, struct
 {
     size_t own = c->info->run != run_type_several ? database_prefix(c->database).len : 0;
     arena_init(arena, WORK_BYTES);
-    reply->limit = reply->to->len + TYPE_ANSWER_MAX_BYTES;
     return (struct type_call){.name = c->info->name,
                               .words = c->argv,
                               .count = c->argc,
@@ -41,25 +40,72 @@ static bool check_limits(struct type_call *t, size_t from, int rc)
     return false;
 }
 
-/* The command is answered; `from`: where in the reply. */
-static void end_read(struct command *c, struct type_call *t, size_t from)
+static void end_job(struct type_job *job)
 {
-    (void)check_limits(t, from, items_status(&t->items));
-    c->failed = t->reply->to->len > from && t->reply->to->data[from] == '-';
-    arena_deinit(t->items.arena);
+    struct command *c = job->command;
+    struct type_call *t = &job->call;
+    bool on_cell = t->items.arena != &job->arena, aside = job->reply.to == &c->scratch;
+    size_t from = aside ? 0 : c->reply_from;
+    (void)check_limits(t, from,
+                       on_cell ? cell_keep_items(c->cell, &t->items, t->changed) : items_status(&t->items));
+    c->failed = job->reply.to->len > from && job->reply.to->data[from] == '-';
+    arena_deinit(&job->arena);
+    if (aside)
+        job->reply.failed |= !step_move_reply(command_reply(c)->to, &c->scratch);
+    c->reply.failed = job->reply.failed;
     command_done(c);
+}
+
+/* Returns NULL after an answer. */
+static struct type_job *make_job(struct command *c)
+{
+    struct type_job *job = command_state(c, sizeof *job);
+    if (job) {
+        *job = (struct type_job){.command = c, .reply = *command_reply(c), .then = end_job};
+        job->call = make_call(c, &job->reply, &job->arena);
+    }
+    return job;
+}
+
+/* A heavy job writes its reply aside, since the connection's output belongs to the loop. */
+static void start_job(struct type_job *job, bool heavy)
+{
+    if (heavy)
+        job->reply.to = &job->command->scratch;
+    job->reply.limit = job->reply.to->len + TYPE_ANSWER_MAX_BYTES;
+    if (heavy)
+        type_job_submit(job);
+    else
+        type_job_run(job);
 }
 
 /* A part works on the cell's decoded items, so its cost does not depend on the size of the collection. */
 static void run_on_cell(struct command *c)
 {
-    struct arena unused;
-    struct type_call t = make_call(c, command_reply(c), &unused);
-    t.value = (struct type_value){c->cell->now.there, c->cell->now.value};
-    t.items = cell_items(c->cell);
-    type_find(c->info->name)(&t);
-    (void)check_limits(&t, c->reply_from, cell_keep_items(c->cell, &t.items, t.changed));
-    command_done(c);
+    struct type_job *job = make_job(c);
+    if (!job)
+        return;
+    job->call.value = (struct type_value){c->cell->now.there, c->cell->now.value};
+    job->call.items = cell_items(c->cell);
+    start_job(job, type_job_is_heavy(job));
+}
+
+/* Values that were read are valid only during the callback, so a heavy job needs copies. Returns NULL if they would take more
+ * than their share of --memory. The job then runs on the loop, which also keeps further values from being received. */
+static const struct type_value *keep_values(struct command *c, const struct type_value *values,
+                                            uint32_t count)
+{
+    size_t bytes = 0, share = ((size_t)c->gate->o->memory_mib << 20) / 2;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += values[i].bytes.len;
+    bool fits = c->conn->turn.charged_bytes + bytes <= share && command_charge(c, bytes);
+    struct type_value *kept = fits ? arena_alloc(&c->arena, count * sizeof *kept) : NULL;
+    for (uint32_t i = 0; kept && i < count; i++) {
+        kept[i] = (struct type_value){values[i].there, arena_copy(&c->arena, values[i].bytes)};
+        if (kept[i].bytes.len != values[i].bytes.len)
+            kept = NULL;
+    }
+    return kept;
 }
 
 /* For the few commands that need a cell's collection in its stored form. False after an answer. */
@@ -76,16 +122,18 @@ static bool encode_cell(struct command *c)
 static void on_read(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
-    struct arena arena;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
         command_fail(c, r);
         return;
     }
-    struct type_call t = make_call(c, command_reply(c), &arena);
-    size_t from = t.reply->to->len;
-    t.value = (struct type_value){r->status == KV_OK, bytes_of(r->value, r->value_len)};
-    type_find(c->info->name)(&t);
-    end_read(c, &t, from);
+    struct type_job *job = make_job(c);
+    if (!job)
+        return;
+    job->call.value = (struct type_value){r->status == KV_OK, bytes_of(r->value, r->value_len)};
+    const struct type_value *kept = type_job_is_heavy(job) ? keep_values(c, &job->call.value, 1) : NULL;
+    if (kept)
+        job->call.value = *kept;
+    start_job(job, kept != NULL);
 }
 
 void run_type_read(struct command *c)
@@ -98,12 +146,15 @@ void run_type_read(struct command *c)
 
 static void on_all(struct command *c, const struct type_value *values)
 {
-    struct arena arena;
-    struct type_call t = make_call(c, command_reply(c), &arena);
-    size_t from = t.reply->to->len;
-    t.others = values;
-    type_find(c->info->name)(&t);
-    end_read(c, &t, from);
+    struct type_job *job = make_job(c);
+    if (!job)
+        return;
+    job->call.others = values;
+    uint32_t count = values ? command_key_end(c) - (uint32_t)c->info->first : 0;
+    const struct type_value *kept = count && type_job_is_heavy(job) ? keep_values(c, values, count) : NULL;
+    if (kept)
+        job->call.others = kept;
+    start_job(job, kept != NULL);
 }
 
 void run_type_several(struct command *c)
@@ -115,7 +166,7 @@ void run_type_several(struct command *c)
         command_get_all(c, c->argv + first, end - first, SIZE_MAX, on_all);
 }
 
-/* ---- changing ---- */
+/* ---- changing: in a round, except for a pop that may have to wait ---- */
 
 /* c->scratch has the answer, and behind it the new value. */
 struct changing {
@@ -167,16 +218,16 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
     if (changed)
         return true;
     s->answer_len = c->scratch.len;
-    *to = (struct kv_update){.what = KV_READ};
-    if (!now->known)
-        answer(c);
-    return now->known;
+    answer(c);
+    return false;
 }
 
 void run_type_change(struct command *c)
 {
     if (c->cell)
         run_on_cell(c);
+    else if (!c->waiter)
+        step_change(c);
     else if (command_state(c, sizeof(struct changing)))
         modify_run(c, work_out, answer);
 }

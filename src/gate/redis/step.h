@@ -52,6 +52,9 @@ static inline struct step_cell *step_cell_of(struct cell *cell)
  * stay valid until the command ends. `key.data` is NULL for a script without keys. */
 void step_run(struct command *c, struct bytes key);
 
+/* The same for a command whose one key is in its arguments, which are copied. */
+void step_change(struct command *c);
+
 /* Runs one command for the script `c`, and appends the reply to `answer`. The entries of `argv` may be overwritten. Returns
  * false after a refusal: the script must end, and its reply is replaced by the refusal. */
 bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer);
@@ -74,7 +77,7 @@ bool step_move_reply(struct buf *to, struct buf *from);
 
 /* ---- redis_share.c ---- */
 
-/* Puts the command in the line of `key`. Returns true if a TURN_MODIFY command has the turn at once. */
+/* Puts the command in the line of `key`. Returns true if it has the turn and is to go on at once. */
 bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool combines);
 void line_leave(struct command *c); /* Ends the command's turn, if it has one. */
 
