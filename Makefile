@@ -169,7 +169,7 @@ LIBKVKEYS := $(OUT)/libkvkeys.a
 $(OUT)/kvd:     $(call main-obj,kvd) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvd:     LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 $(OUT)/kvcli:   $(call main-obj,kvcli) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
-$(OUT)/kvcli:   LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(LDNS_LIBS) $(TLS_LIBS)
+$(OUT)/kvcli:   LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)
 # kvbench judges what it recorded by the simulator's checkers.
 $(OUT)/kvbench: $(call main-obj,kvbench) $(call obj-of,$(CHECK_SRC)) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvbench: LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(TLS_LIBS)

@@ -41,18 +41,19 @@ BUILD_PACKAGES=(
     libcmocka-dev libedit-dev libjansson-dev libconfuse-dev libjemalloc-dev libmicrohttpd-dev
     liblua5.1-0-dev lua-cjson-dev lua-bitop-dev # scripts of Redis clients
     libssl-dev openssl # openssl: scripts/keys.sh
-    libldns-dev # zone files: kvcli dns
     util-linux procps iproute2 # setsid, flock, ps and ss: scripts/cluster.sh
 )
 TEST_PACKAGES=(
     wamerican netbase # a word list and /etc/services: the tests' real input
     curl redis-tools python3-redis # clients of the gateway, and Redis to compare with
     bind9-dnsutils # dig and nsupdate
+    libldns-dev # an independent reader of DNS messages
 )
 TEST_ALL_PACKAGES=(
     g++ # applications in C++
     python3-dnspython # dynamic updates and zone transfers
     python3-django-redis python3-flask-limiter php-cli php-redis # more clients of the gateway
+    bind9-utils # named-compilezone, to compare zone files with; it has no service
     haproxy # a load balancer that follows a registry of services
     tmux # a terminal for the dashboard
     shellcheck clang-format-14 clang libclang-rt-14-dev
@@ -148,6 +149,7 @@ is_provided() {
     bind9-dnsutils) has dig && has nsupdate ;;
     bind9) has named || [ -x /usr/sbin/named ] ;;
     knot) has knotd || [ -x /usr/sbin/knotd ] ;;
+    bind9-utils) has named-compilezone ;;
     python3-dnspython) has_module dns ;;
     python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
     php-cli) has php ;;

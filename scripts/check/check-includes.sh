@@ -56,7 +56,6 @@ OWNED=(
     "*.pb-c.h          wire"
     "xxhash.h          base"
     "jansson.h         cmd gate"
-    "ldns/*            cmd"
     "microhttpd.h      gate cmd"
     "lua*.h            gate"
     "lauxlib.h         gate"

@@ -27,6 +27,8 @@ enum dns_type {
     DNS_DNSKEY = 48,
     DNS_NSEC3 = 50,
     DNS_NSEC3PARAM = 51,
+    DNS_SVCB = 64,
+    DNS_HTTPS = 65,
     DNS_SPF = 99,
     DNS_TYPE_META = 128, /* from here to 255: questions and signatures, never data of a zone */
     DNS_TSIG = 250,

@@ -106,7 +106,11 @@ static enum element take_element(struct pattern *p, enum element previous)
         p->groups++;
         p->open_groups++;
         return GROUP_START;
-    case ')': p->open_groups -= p->open_groups > 0; return previous == ALTERNATION ? INVALID : ATOM;
+    case ')':
+        if (p->open_groups == 0)
+            return ATOM;
+        p->open_groups--;
+        return previous == ALTERNATION ? INVALID : ATOM;
     case '|': return previous == GROUP_START || previous == ALTERNATION ? INVALID : ALTERNATION;
     case '^':
     case '$': return UNREPEATABLE;

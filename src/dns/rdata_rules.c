@@ -30,18 +30,26 @@ const char *dns_rule_x25(struct bytes data)
     return address.len >= 4 && consists_of(address, isdigit) ? NULL : "the address must be at least 4 digits";
 }
 
+const char *dns_rule_dnskey(struct bytes data)
+{
+    const uint8_t private_dns = 253; /* RFC 4034, appendix A.1.1 */
+    return data.data[3] != private_dns || dns_name_length(bytes_of(data.data + 4, data.len - 4)) > 0
+               ? NULL
+               : "a key of algorithm 253 must begin with a domain name";
+}
+
 const char *dns_rule_key(struct bytes data)
 {
     const unsigned no_key = 0xc000;
     bool has_key = data.len > 4;
     if ((dns_be16(data.data) & no_key) == no_key)
         return has_key ? "the flags say that there is no key, but a key follows" : NULL;
-    return has_key ? NULL : "the key is missing";
+    return has_key ? dns_rule_dnskey(data) : "the key is missing";
 }
 
 const char *dns_rule_rkey(struct bytes data)
 {
-    return dns_be16(data.data) == 0 ? NULL : "the flags must be 0";
+    return dns_be16(data.data) == 0 ? dns_rule_dnskey(data) : "the flags must be 0";
 }
 
 const char *dns_rule_naptr(struct bytes data)
@@ -137,20 +145,61 @@ static bool is_protocol_list(struct bytes value)
     return at > 0 && at == value.len;
 }
 
+static bool take_char(struct bytes *text, const char *allowed)
+{
+    uint8_t taken;
+    return text->len > 0 && text->data[0] && strchr(allowed, text->data[0]) && !bytes_take_byte(text, &taken);
+}
+
+static bool take_percent_encoded(struct bytes *text)
+{
+    struct bytes taken;
+    return text->len >= 3 && text->data[0] == '%' && isxdigit(text->data[1]) && isxdigit(text->data[2]) &&
+           !bytes_take(text, 3, &taken);
+}
+
+/* One variable of a URI template, with its modifier. Returns its name, which is empty if the variable is malformed. */
+static struct bytes take_variable(struct bytes *text)
+{
+    struct bytes name = *text;
+    while (take_char(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") ||
+           take_percent_encoded(text))
+        continue;
+    name.len -= text->len;
+    if (take_char(text, "*") || !take_char(text, ":"))
+        return name;
+    if (!take_char(text, "123456789"))
+        name.len = 0;
+    for (int digits = 1; digits < 4 && take_char(text, "0123456789");)
+        digits++;
+    return name;
+}
+
 /* RFC 9461, section 5: a relative URI template (RFC 6570) that has the variable "dns". */
 static bool is_doh_path(struct bytes value)
 {
-    bool in_braces = false, has_dns = false;
-    for (size_t i = 0; i < value.len; i++) {
-        uint8_t c = value.data[i];
-        if (c == '{' && in_braces)
+    bool has_dns = false;
+    if (!take_char(&value, "/"))
+        return false;
+    while (value.len > 0) {
+        uint8_t literal;
+        if (!take_char(&value, "{")) {
+            if (!take_percent_encoded(&value) &&
+                (bytes_take_byte(&value, &literal) || literal == '%' || literal > '~'))
+                return false;
+            continue;
+        }
+        (void)take_char(&value, "+#./;?&");
+        do {
+            struct bytes name = take_variable(&value);
+            if (name.len == 0)
+                return false;
+            has_dns |= bytes_eq(name, bytes_str("dns"));
+        } while (take_char(&value, ","));
+        if (!take_char(&value, "}"))
             return false;
-        in_braces = c == '{' || (in_braces && c != '}');
-        if (in_braces && c && strchr("{+#./;?&,", c) && value.len - i > 4 && value.data[i + 4] &&
-            memcmp(value.data + i + 1, "dns", 3) == 0 && strchr("},:*", value.data[i + 4]))
-            has_dns = true;
     }
-    return has_dns && !in_braces && value.data[0] == '/';
+    return has_dns;
 }
 
 static const char *check_svc_value(uint16_t key, struct bytes value)

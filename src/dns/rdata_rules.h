@@ -26,6 +26,7 @@ enum dns_svc_key {
 
 /* Rules for a record's whole data, whose fields are well formed. */
 const char *dns_rule_x25(struct bytes data);
+const char *dns_rule_dnskey(struct bytes data);
 const char *dns_rule_key(struct bytes data);
 const char *dns_rule_rkey(struct bytes data);
 const char *dns_rule_naptr(struct bytes data);

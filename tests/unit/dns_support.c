@@ -35,19 +35,28 @@ static void apply(struct dns_zones *zones, struct dns_draft *draft, const char *
     }
 }
 
+/* The tests' records have a TTL of 3600 unless they give one. */
+static FILE *open_lines(const char *lines)
+{
+    FILE *file = fmemopen(NULL, strlen(lines) + 16, "w+");
+    assert_true(fprintf(file, "$TTL 3600\n%s", lines) > 0);
+    rewind(file);
+    return file;
+}
+
 static void add_lines(struct dns_draft *draft, const char *origin, const char *lines)
 {
     struct dns_text t;
     struct dns_part_record r;
     int rc;
-    FILE *file = fmemopen((void *)(uintptr_t)lines, strlen(lines), "r");
+    FILE *file = open_lines(lines);
     assert_int_equal(dns_text_init(&t, file, origin), KV_OK);
     while ((rc = dns_text_next(&t, &r)) == 1) {
         r.place = draft->record_count;
         assert_int_equal(dns_draft_add(draft, &r), KV_OK);
     }
     if (rc)
-        fail_msg("line %d: %s", (int)t.line, t.why);
+        fail_msg("line %d: %s", (int)t.line - 1, t.why);
     dns_text_deinit(&t);
     fclose(file);
 }
@@ -82,7 +91,7 @@ static void remove_seen(struct dns_zones *zones, struct dns_draft *draft, const 
     struct dns_text t;
     struct dns_part_record r;
     const struct dns_zone *zone = dns_zones_get(zones, name_of(name, wire));
-    FILE *file = fmemopen((void *)(uintptr_t)line, strlen(line), "r");
+    FILE *file = open_lines(line);
     assert_int_equal(dns_text_init(&t, file, name), KV_OK);
     assert_int_equal(dns_text_next(&t, &r), 1);
     const struct dns_node *n = dns_zone_find(zone, r.owner);

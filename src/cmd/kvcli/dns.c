@@ -1,8 +1,8 @@
 /* dns: zones that the cluster keeps, and kvdns answers for. */
 #include "cmd/kvcli/dns.h"
+#include "cmd/kvcli/dns_edit.h"
 #include "cmd/shared/human.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,11 +51,16 @@ static int zone_add(struct dns_work *w, const char *zone, struct bytes name, int
     return exit == EXIT_OK ? dns_work_store(w) : exit;
 }
 
+struct removal {
+    struct dns_work *work;
+    int rc;
+};
+
 static void remove_all(const struct dns_node *n, void *arg)
 {
-    struct dns_work *w = arg;
-    for (uint32_t i = 0; i < n->count; i++)
-        (void)dns_work_remove(w, n, n->records[i]);
+    struct removal *removal = arg;
+    for (uint32_t i = 0; i < n->count && removal->rc == KV_OK; i++)
+        removal->rc = dns_work_remove(removal->work, n, n->records[i]);
 }
 
 static int zone_del(struct dns_work *w, struct bytes name)
@@ -65,8 +70,9 @@ static int zone_del(struct dns_work *w, struct bytes name)
         return exit;
     if (!dns_zone_soa(w->zone))
         return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such zone");
-    dns_zone_each(w->zone, remove_all, w);
-    return dns_work_store(w);
+    struct removal removal = {w, KV_OK};
+    dns_zone_each(w->zone, remove_all, &removal);
+    return removal.rc ? memory(w, removal.rc) : dns_work_store(w);
 }
 
 static int zone_command(struct dns_work *w)
@@ -81,135 +87,6 @@ static int zone_command(struct dns_work *w)
         return refuse(w);
     return *words[0] == 'a' ? zone_add(w, words[1], bytes_of(name, len), count - 2, words + 2)
                             : zone_del(w, bytes_of(name, len));
-}
-
-/* ---- records ---- */
-
-/* The zone that a name lies in; there has to be one. */
-static int find_zone(struct dns_work *w, const char *word, uint8_t name[DNS_NAME_MAX], size_t *len)
-{
-    char why[DNS_NAME_TEXT_MAX + 80];
-    *len = dns_text_name(&w->text, word, name);
-    if (!*len)
-        return refuse(w);
-    int exit = dns_work_find(w, bytes_of(name, *len));
-    if (exit != EXIT_OK || w->zone)
-        return exit;
-    if (w->incomplete)
-        return cli_fail_status(
-            w->cli, KV_E_UNAVAILABLE,
-            "the zone's replicas may be down; a running kvdns still serves the zone and accepts nsupdate");
-    snprintf(why, sizeof why, "%.200s is not in any zone; kvcli dns zone add creates one", word);
-    return cli_fail_status(w->cli, KV_E_NOT_FOUND, why);
-}
-
-/* Whether two records cannot both be served. */
-static bool excludes(const struct dns_record *here, const struct dns_part_record *r)
-{
-    return (here->type == DNS_CNAME) != (r->type == DNS_CNAME) ||
-           (r->type == DNS_CNAME || r->type == DNS_SOA);
-}
-
-/* What a new record takes the place of: with `set`, all of its type and all that excludes it; else itself, with another
- * time to live. */
-static int replace(struct dns_work *w, const struct dns_part_record *r, bool set)
-{
-    const struct dns_node *n = dns_zone_find(w->zone, r->owner);
-    for (uint32_t i = 0; n && i < n->count; i++) {
-        const struct dns_record *here = n->records[i];
-        bool same = here->type == r->type && bytes_eq(dns_record_data(here), r->data);
-        if (!set && !same && !here->hidden && excludes(here, r))
-            return cli_fail_status(
-                w->cli, KV_E_CONDITION,
-                here->type == r->type
-                    ? "the name already has a record of this type; kvcli dns set replaces it"
-                    : "a CNAME cannot coexist with other records; kvcli dns set replaces them");
-        if (same && w->cli->expires_s && w->zone->leases[here->update])
-            continue;
-        if (same || (set && (here->type == r->type || excludes(here, r))))
-            (void)dns_work_remove(w, n, here);
-    }
-    return EXIT_OK;
-}
-
-/* The same record from before. */
-static const struct dns_record *find_same(const struct dns_work *w, const struct dns_part_record *r)
-{
-    const struct dns_node *n = dns_zone_find(w->zone, r->owner);
-    for (uint32_t i = 0; n && i < n->count; i++)
-        if (n->records[i]->type == r->type && bytes_eq(dns_record_data(n->records[i]), r->data))
-            return n->records[i];
-    return NULL;
-}
-
-/* As those beside it have; else as the zone's SOA record. */
-static uint32_t usual_ttl(const struct dns_work *w, const struct dns_part_record *r)
-{
-    const struct dns_node *n = dns_zone_find(w->zone, r->owner);
-    uint32_t count = 0;
-    struct dns_record *const *beside = n ? dns_node_set(n, r->type, &count) : NULL;
-    return count ? (*beside)->served_ttl : dns_zone_soa(w->zone)->served_ttl;
-}
-
-static int change(struct dns_work *w, bool set)
-{
-    uint8_t name[DNS_NAME_MAX];
-    size_t len;
-    struct dns_part_record r;
-    int exit;
-    uint32_t expires_s = w->cli->expires_s;
-    bool ttl_given = isdigit((unsigned char)*w->cli->argv[3]);
-    if (dns_text_words(&w->text, w->cli->argv[2], w->cli->argc - 3, w->cli->argv + 3, &r) != 1)
-        return refuse(w);
-    r.check = w->cli->check_port;
-    if (r.check && r.type != DNS_A && r.type != DNS_AAAA)
-        return cli_usage(w->cli, "--check applies only to A and AAAA records");
-    if (expires_s && !set && dns_work_heartbeat(w, &r, ttl_given, &exit))
-        return exit;
-    exit = find_zone(w, w->cli->argv[2], name, &len);
-    if (exit != EXIT_OK)
-        return exit;
-    const struct dns_record *lease = expires_s ? find_same(w, &r) : NULL;
-    if (lease && !w->zone->leases[lease->update])
-        return cli_fail_status(w->cli, KV_E_CONDITION,
-                               "the record already exists without expiry; kvcli dns del removes it");
-    if (!ttl_given)
-        r.ttl = lease ? lease->ttl : usual_ttl(w, &r);
-    if (lease && !r.check)
-        r.check = lease->check;
-    if (r.type == DNS_SOA)
-        dns_work_want_serial(w, be32_get(r.data.data + r.data.len - DNS_SOA_NUMBERS));
-    exit = replace(w, &r, set);
-    if (exit == EXIT_OK)
-        exit = expires_s ? dns_work_lease(w, &r, expires_s) : memory(w, dns_work_add(w, &r));
-    return exit == EXIT_OK ? dns_work_store(w) : exit;
-}
-
-/* NAME alone, NAME TYPE, or one record. */
-static int del(struct dns_work *w)
-{
-    char *const *words = w->cli->argv + 3;
-    int count = w->cli->argc - 3;
-    uint8_t name[DNS_NAME_MAX];
-    size_t len;
-    struct dns_part_record r = {0};
-    int exit = find_zone(w, w->cli->argv[2], name, &len);
-    if (exit != EXIT_OK)
-        return exit;
-    if (count == 1 && !(r.type = dns_text_type(words[0])))
-        return cli_usage(w->cli, "'%s' is not a record type", words[0]);
-    if (count > 1 && dns_text_words(&w->text, w->cli->argv[2], count, words, &r) != 1)
-        return refuse(w);
-    const struct dns_node *n = dns_zone_find(w->zone, bytes_of(name, len));
-    for (uint32_t i = 0; n && i < n->count; i++) {
-        const struct dns_record *here = n->records[i];
-        if ((!r.type || here->type == r.type) && (!r.data.data || bytes_eq(dns_record_data(here), r.data)) &&
-            (here->type != DNS_SOA || r.type == DNS_SOA))
-            (void)dns_work_remove(w, n, here);
-    }
-    if (w->draft.removed_count == 0)
-        return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such record");
-    return dns_work_store(w);
 }
 
 /* ---- looking ---- */
@@ -228,10 +105,10 @@ static void show_zone(struct dns_work *w, const char *name)
 static int show(struct dns_work *w)
 {
     uint8_t name[DNS_NAME_MAX];
-    size_t len;
     if (w->cli->argc == 2)
         return dns_work_each_zone(w, show_zone);
-    int exit = find_zone(w, w->cli->argv[2], name, &len);
+    size_t len = dns_text_name(&w->text, w->cli->argv[2], name);
+    int exit = len ? dns_edit_find_zone(w, bytes_of(name, len)) : refuse(w);
     if (exit != EXIT_OK)
         return exit;
     if (bytes_eq(bytes_of(name, len), dns_node_name(w->zone->apex)))
@@ -242,25 +119,15 @@ static int show(struct dns_work *w)
 
 /* ---- the command ---- */
 
-static int add(struct dns_work *w)
-{
-    return change(w, false);
-}
-
-static int set(struct dns_work *w)
-{
-    return change(w, true);
-}
-
 static const struct verb {
     const char *word;
     int least, most;
     int (*run)(struct dns_work *w);
 } VERBS[] = {
     {"zone", 2, CLI_ARGS_MAX, zone_command},
-    {"add", 3, CLI_ARGS_MAX, add},
-    {"set", 3, CLI_ARGS_MAX, set},
-    {"del", 1, CLI_ARGS_MAX, del},
+    {"add", 3, CLI_ARGS_MAX, dns_edit_add},
+    {"set", 3, CLI_ARGS_MAX, dns_edit_set},
+    {"del", 1, CLI_ARGS_MAX, dns_edit_del},
     {"show", 0, 1, show},
     {"import", 1, 2, dns_import},
     {"export", 1, 1, dns_export},
@@ -280,6 +147,8 @@ int cmd_dns(struct cli *cli)
     if (cli->argc - 2 < v->least || cli->argc - 2 > v->most)
         return cli_usage(cli, "dns %s: %s", v->word,
                          cli->argc - 2 < v->least ? "an argument is missing" : "too many arguments");
+    if ((cli->expires_s || cli->check_port) && v->run != dns_edit_add && v->run != dns_edit_set)
+        return cli_usage(cli, "--expires and --check apply only to dns add and dns set");
     struct dns_work w;
     int exit = dns_work_begin(&w, cli);
     if (exit == EXIT_OK)

@@ -94,8 +94,10 @@ bool dns_work_heartbeat(struct dns_work *w, const struct dns_part_record *r, boo
 /* Returns the seconds that a record of w->zone has left, or 0 if it is not a lease. */
 uint32_t dns_work_lease_left_s(const struct dns_work *w, const struct dns_record *r);
 
-/* dns_file.c */
+/* dns_import.c */
 int dns_import(struct dns_work *w);
+
+/* dns_file.c */
 int dns_export(struct dns_work *w);
 
 /* All served records below `top` (the zone, or one name), sorted. */

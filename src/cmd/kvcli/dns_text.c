@@ -1,326 +1,444 @@
+/* The zone file reader: directives, and the owner names and TTLs that a record inherits from earlier lines. */
 #include "cmd/kvcli/dns_text.h"
 
-#include <ctype.h>
-#include <ldns/ldns.h>
-#include <stdarg.h>
+#include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
-#include <strings.h>
 
+#include "cmd/kvcli/zonefile/generate.h"
+#include "cmd/kvcli/zonefile/record.h"
+#include "cmd/kvcli/zonefile/statement.h"
+#include "cmd/shared/file.h"
+#include "cmd/shared/utf8.h"
 #include "kv_error.h"
 
-#define TTL_UNSAID \
-    UINT32_C(0x7ffffffe) /* given to ldns as the default: what comes back so was not in the line */
-#define STRING_MAX  255u /* of a TXT record; longer ones become several */
-#define SHOWN_MAX   120
-#define FIXED_BYTES 10u /* type, class, ttl, length */
+#define INCLUDE_DEPTH_MAX 16u
 
-__attribute__((format(printf, 2, 3))) static int refuse(struct dns_text *t, const char *format, ...)
+#define SIGNED_ZONE                                                                                     \
+    "the zone is signed, and kvdns does not support DNSSEC; to import it unsigned, have its DS record " \
+    "removed from the parent zone and then run: named-compilezone -q -o - ZONE FILE | "                 \
+    "awk '$4 !~ /^(RRSIG|NSEC|NSEC3|NSEC3PARAM|DNSKEY|CDS|CDNSKEY)$/' | kvcli dns import -"
+
+struct name {
+    uint8_t bytes[DNS_NAME_MAX];
+    size_t len; /* 0: there is none yet */
+};
+
+/* An included file has its own origin and owner, so both are as before when it ends (RFC 1035, section 5.1). */
+struct source {
+    struct source *parent; /* the file that includes this one */
+    struct source *older;  /* All sources are kept until the end, because records point to their paths. */
+    struct text text;
+    struct name origin, owner;
+    unsigned depth;
+    char path[];
+};
+
+/* Where a record without a TTL gets one. */
+enum ttl_rule {
+    TTL_UNKNOWN,
+    TTL_PREVIOUS, /* from the previous record (RFC 1035, section 5.1) */
+    TTL_DEFAULT, /* from $TTL (RFC 2308, section 4), or from the minimum of a first SOA record that has no TTL */
+};
+
+struct set_ttl {
+    uint16_t type;
+    uint32_t ttl;
+};
+
+struct dns_reader {
+    struct source *outermost, *newest;
+    struct source *source; /* NULL after the end */
+    struct dns_statement statement;
+    struct dns_generator generator;
+    struct buf generated;
+    enum ttl_rule ttl_rule;
+    uint32_t ttl;
+    struct buf set_ttls; /* struct set_ttl, for the consecutive records of the current owner */
+};
+
+static struct bytes name_bytes(const struct name *name)
 {
-    va_list args;
-    va_start(args, format);
-    vsnprintf(t->why, sizeof t->why, format, args);
-    va_end(args);
-    return KV_E_MALFORMED;
-}
-
-/* "www" below "example." is "www.example."; a whole name has its last dot. NULL: it is no name. */
-static ldns_rdf *name_below(const char *word, const ldns_rdf *origin)
-{
-    size_t len = strlen(word);
-    ldns_rdf *name = len ? ldns_dname_new_frm_str(word) : NULL;
-    bool whole = len && word[len - 1] == '.' && (len < 2 || word[len - 2] != '\\');
-    if (name && !whole && origin && ldns_dname_cat(name, origin) != LDNS_STATUS_OK) {
-        ldns_rdf_deep_free(name);
-        return NULL;
-    }
-    return name;
-}
-
-int dns_text_init(struct dns_text *t, FILE *file, const char *origin)
-{
-    *t = (struct dns_text){.last_ttl = DNS_TEXT_TTL, .has_origin = *origin != 0};
-    t->origin = name_below(*origin ? origin : ".", NULL);
-    t->wire = ldns_buffer_new(LDNS_MAX_PACKETLEN);
-    int rc = text_init(&t->text, file, NULL);
-    return t->origin ? rc : KV_E_INVALID;
-}
-
-void dns_text_deinit(struct dns_text *t)
-{
-    text_deinit(&t->text);
-    ldns_rdf_deep_free(t->origin);
-    ldns_rdf_deep_free(t->owner);
-    ldns_buffer_free(t->wire);
-    buf_deinit(&t->data);
-    buf_deinit(&t->statement);
-}
-
-/* ---- one record ---- */
-
-static bool is_ascii(struct bytes name)
-{
-    for (size_t i = 0; i < name.len; i++)
-        if (name.data[i] > 0x7f)
-            return false;
-    return true;
-}
-
-static int take(struct dns_text *t, const ldns_rr *rr, struct dns_part_record *out)
-{
-    ldns_buffer *wire = t->wire;
-    ldns_buffer_clear(wire);
-    if (ldns_rr2buffer_wire(wire, rr, LDNS_SECTION_ANSWER) != LDNS_STATUS_OK)
-        return refuse(t, "the record is too long");
-    if (buf_set(&t->data, bytes_of(ldns_buffer_begin(wire), ldns_buffer_position(wire))))
-        return refuse(t, "%s", kv_error_text(KV_E_NO_MEMORY));
-    size_t owner = dns_name_length(buf_bytes(&t->data)), skip = owner + FIXED_BYTES;
-    dns_name_lower(t->data.data, owner);
-    *out = (struct dns_part_record){.owner = bytes_of(t->data.data, owner),
-                                    .ttl = ldns_rr_ttl(rr),
-                                    .type = (uint16_t)ldns_rr_get_type(rr),
-                                    .data = bytes_of(t->data.data + skip, t->data.len - skip)};
-    if (ldns_rr_get_class(rr) != LDNS_RR_CLASS_IN)
-        return refuse(t, "only class IN is served");
-    if (!dns_rdata_served(out->type))
-        return refuse(t, "records of this type are not served");
-    if (!is_ascii(out->owner))
-        return refuse(t, "names must be ASCII; write international names in Punycode (xn--...)");
-    if (!dns_rdata_valid(out->type, out->data))
-        return refuse(t, "the data does not match the record's type");
-    return 1;
-}
-
-/* What was typed, for a message. */
-static int refuse_line(struct dns_text *t, const char *line, ldns_status status)
-{
-    const char *why = ldns_get_errorstr_by_id(status), *comma = strchr(why, ',');
-    while (isspace((unsigned char)*line))
-        line++;
-    return refuse(t, "%s: %.*s%s", comma ? comma + 2 : why, SHOWN_MAX, line,
-                  strlen(line) > SHOWN_MAX ? "..." : "");
-}
-
-static int read_record(struct dns_text *t, const char *line, struct dns_part_record *out)
-{
-    ldns_rr *rr = NULL;
-    ldns_rdf *owner = t->owner;
-    ldns_status status = ldns_rr_new_frm_str(&rr, line, TTL_UNSAID, t->origin, &owner);
-    t->owner = owner;
-    if (status != LDNS_STATUS_OK)
-        return refuse_line(t, line, status);
-    int rc = take(t, rr, out);
-    ldns_rr_free(rr);
-    if (rc != 1)
-        return rc;
-    /* Without a word of it: as $TTL says (RFC 2308, 4), or as the record before (RFC 1035, 5.1). */
-    bool said = out->ttl != TTL_UNSAID;
-    if (!said)
-        out->ttl = t->has_ttl ? t->ttl : t->last_ttl;
-    if (out->ttl > DNS_TTL_MAX)
-        return refuse(t, "a TTL must be at most %d seconds", DNS_TTL_MAX);
-    t->last_ttl = out->ttl;
-    return 1;
+    return bytes_of(name->bytes, name->len);
 }
 
 /* ---- files ---- */
 
-/* Appends a line without its comment; what stands in parentheses goes on in the next one. */
-static int join(struct dns_text *t, struct bytes line, unsigned *depth)
+static int push_source(struct dns_reader *r, FILE *file, const char *path)
 {
-    bool quoted = false;
-    int rc = KV_OK;
-    for (size_t i = 0; i < line.len && rc == KV_OK; i++) {
-        uint8_t c = line.data[i];
-        if (c == 0)
-            return refuse(t, "the text contains a NUL byte");
-        if (c == '\\' && i + 1 < line.len) {
-            rc = buf_append(&t->statement, bytes_of(line.data + i++, 2));
-            continue;
-        }
-        quoted ^= c == '"';
-        if (c == ';' && !quoted)
-            break;
-        if (c == ')' && !quoted && *depth == 0)
-            return refuse(t, "')' without '('");
-        if (!quoted && (c == '(' || c == ')')) {
-            *depth += c == '(' ? 1u : -1u;
-            c = ' ';
-        }
-        rc = buf_append_byte(&t->statement, c);
+    size_t path_size = strlen(path) + 1;
+    struct source *source = calloc(1, sizeof *source + path_size);
+    if (!source)
+        return KV_E_NO_MEMORY;
+    if (r->source) {
+        source->origin = r->source->origin;
+        source->owner = r->source->owner;
+        source->depth = r->source->depth + 1;
     }
-    if (quoted)
-        return refuse(t, "a quotation mark is not closed");
-    return rc ? refuse(t, "%s", kv_error_text(rc)) : KV_OK;
+    memcpy(source->path, path, path_size);
+    (void)text_init(&source->text, file, NULL); /* It fails only for a named encoding. */
+    source->parent = r->source;
+    source->older = r->newest;
+    r->source = r->newest = source;
+    buf_clear(&r->set_ttls);
+    return KV_OK;
 }
 
-static bool is_blank(const struct buf *b)
+static void pop_source(struct dns_reader *r)
 {
-    for (size_t i = 0; i < b->len; i++)
-        if (!isspace(b->data[i]))
-            return false;
+    if (r->source->parent) /* The outermost file belongs to the caller. */
+        (void)fclose(r->source->text.file);
+    text_deinit(&r->source->text);
+    r->source = r->source->parent;
+    buf_clear(&r->set_ttls);
+}
+
+/* Ends the input after an error that would be repeated on every later line. Returns false. */
+static bool give_up(struct dns_reader *r)
+{
+    while (r->source)
+        pop_source(r);
+    return false;
+}
+
+int dns_text_open(struct dns_text *t, FILE *file, const char *path, const char *origin)
+{
+    *t = (struct dns_text){.path = path, .data = malloc(DNS_DATA_MAX)};
+    if (!t->data || !file)
+        return t->data ? KV_OK : KV_E_NO_MEMORY;
+    struct dns_reader *r = t->reader = calloc(1, sizeof *r);
+    if (!r || push_source(r, file, path))
+        return KV_E_NO_MEMORY;
+    r->outermost = r->source;
+    if (*origin)
+        r->source->origin.len = dns_text_name(t, origin, r->source->origin.bytes);
+    return *origin && r->source->origin.len == 0 ? KV_E_INVALID : KV_OK;
+}
+
+int dns_text_init(struct dns_text *t, FILE *file, const char *origin)
+{
+    return dns_text_open(t, file, "", origin);
+}
+
+void dns_text_deinit(struct dns_text *t)
+{
+    struct dns_reader *r = t->reader;
+    free(t->data);
+    if (!r)
+        return;
+    give_up(r);
+    while (r->newest) {
+        struct source *older = r->newest->older;
+        free(r->newest);
+        r->newest = older;
+    }
+    dns_statement_deinit(&r->statement);
+    buf_deinit(&r->generated);
+    buf_deinit(&r->set_ttls);
+    free(r);
+}
+
+uint64_t dns_text_offset(const struct dns_text *t)
+{
+    return t->reader->outermost->text.bytes;
+}
+
+/* Until a file has an origin, names are relative to the root. */
+static struct bytes origin_of(const struct source *source)
+{
+    return source->origin.len ? name_bytes(&source->origin) : bytes_of("", 1);
+}
+
+/* ---- directives ---- */
+
+static bool scan_origin(struct dns_scan *s, struct name *origin)
+{
+    struct dns_word word;
+    s->field = "origin";
+    origin->len = dns_scan_word(s, &word) ? dns_scan_name(s, word.text, origin->bytes) : 0;
+    return origin->len > 0;
+}
+
+static bool set_origin(struct dns_reader *r, struct dns_scan *s)
+{
+    struct name origin;
+    if (!scan_origin(s, &origin) || !dns_scan_end(s))
+        return false;
+    r->source->origin = origin;
     return true;
 }
 
-/* The next line that says something, with those that belong to it. */
-static int next_statement(struct dns_text *t)
+static bool set_default_ttl(struct dns_reader *r, struct dns_scan *s)
 {
-    struct bytes line;
-    unsigned depth = 0;
-    buf_clear(&t->statement);
-    for (;;) {
-        int rc = text_next(&t->text, &line);
-        if (depth == 0)
-            t->line = t->text.number;
-        if (rc == 0 && depth)
-            return refuse(t, "'(' without ')'");
-        if (rc < 0)
-            return refuse(t, "%s", rc == KV_E_IO ? strerror(errno) : "the text is not UTF-8");
-        if (rc == 0 || (rc = join(t, line, &depth)) < 0)
-            return rc;
-        if (depth == 0 && !is_blank(&t->statement))
-            return buf_append_byte(&t->statement, 0) ? refuse(t, "%s", kv_error_text(KV_E_NO_MEMORY)) : 1;
-        if (depth == 0)
-            buf_clear(&t->statement);
-        else if (buf_append_byte(&t->statement, ' '))
-            return refuse(t, "%s", kv_error_text(KV_E_NO_MEMORY));
-    }
+    struct bytes text;
+    s->field = "value";
+    r->ttl_rule = TTL_DEFAULT; /* even after an error, which would otherwise be followed by "no TTL" */
+    return dns_scan_unquoted(s, &text) && dns_scan_period(s, text, DNS_TTL_MAX, &r->ttl) && dns_scan_end(s);
 }
 
-static int direct(struct dns_text *t, char *line)
+/* BIND looks for a relative path in the working directory. If it is not there, the including file's directory is
+ * tried, because an import is rarely run from the server's directory. */
+static FILE *open_included(const char *including, struct bytes name, char path[PATH_MAX])
 {
-    char *rest, *word = strtok_r(line, " \t", &rest), *value = strtok_r(NULL, " \t", &rest);
-    const char *end;
-    if (strcasecmp(word, "$TTL") == 0 && value) {
-        uint32_t ttl = ldns_str2period(value, &end);
-        if (*end || end == value || ttl > DNS_TTL_MAX)
-            return refuse(t, "$TTL %s: invalid TTL", value);
-        t->ttl = ttl;
-        t->has_ttl = true;
-        return KV_OK;
+    const char *slash = strrchr(including, '/');
+    int directory = slash ? (int)(slash - including) + 1 : 0;
+    errno = ENAMETOOLONG;
+    if ((size_t)directory + name.len >= PATH_MAX)
+        return NULL;
+    snprintf(path, PATH_MAX, "%.*s", (int)name.len, (const char *)name.data);
+    FILE *file = file_open(path);
+    if (file || errno != ENOENT || path[0] == '/')
+        return file;
+    snprintf(path, PATH_MAX, "%.*s%.*s", directory, including, (int)name.len, (const char *)name.data);
+    return file_open(path);
+}
+
+static bool include(struct dns_reader *r, struct dns_scan *s)
+{
+    struct dns_word name;
+    struct name origin = r->source->origin;
+    char path[PATH_MAX];
+    s->field = "file";
+    if (!dns_scan_word(s, &name) || (dns_scan_more(s) && !scan_origin(s, &origin)) || !dns_scan_end(s))
+        return false;
+    s->field = "file";
+    if (r->source->path[0] == 0)
+        return dns_scan_reject(s, name.text, "cannot be included from here");
+    if (r->source->depth == INCLUDE_DEPTH_MAX) {
+        dns_scan_reject(s, name.text, "is nested more than %u deep; does it include itself?",
+                        INCLUDE_DEPTH_MAX);
+        return give_up(r);
     }
-    if (strcasecmp(word, "$ORIGIN") == 0 && value) {
-        ldns_rdf *origin = name_below(value, t->origin);
-        if (!origin)
-            return refuse(t, "$ORIGIN %s: invalid name", value);
-        ldns_rdf_deep_free(t->origin);
-        t->origin = origin;
-        t->has_origin = true;
-        return KV_OK;
+    FILE *file = open_included(r->source->path, name.text, path);
+    if (!file)
+        return dns_scan_reject(s, name.text, "cannot be read: %s", strerror(errno));
+    if (push_source(r, file, path)) {
+        (void)fclose(file);
+        return dns_scan_fail(s, "%s", kv_error_text(KV_E_NO_MEMORY));
     }
-    return refuse(t, "%s is not supported; only $ORIGIN NAME and $TTL TIME are", word);
+    r->source->origin = origin;
+    return true;
+}
+
+static bool begin_generating(struct dns_reader *r, struct dns_scan *s)
+{
+    return dns_generator_begin(&r->generator, s);
+}
+
+/* BIND writes $DATE into the dumps of its zones. */
+static bool ignore_date(struct dns_reader *r, struct dns_scan *s)
+{
+    struct bytes text;
+    (void)r;
+    s->field = "value";
+    return dns_scan_unquoted(s, &text) && dns_scan_end(s);
+}
+
+static bool run_directive(struct dns_reader *r, struct dns_scan *s)
+{
+    static const struct {
+        const char *name;
+        bool (*run)(struct dns_reader *, struct dns_scan *);
+    } DIRECTIVES[] = {{"$ORIGIN", set_origin},
+                      {"$TTL", set_default_ttl},
+                      {"$INCLUDE", include},
+                      {"$GENERATE", begin_generating},
+                      {"$DATE", ignore_date}};
+    struct bytes word;
+    s->field = "directive";
+    if (!dns_scan_unquoted(s, &word))
+        return false;
+    for (size_t i = 0; i < sizeof DIRECTIVES / sizeof *DIRECTIVES; i++)
+        if (dns_word_is(word, DIRECTIVES[i].name)) {
+            s->subject = DIRECTIVES[i].name;
+            return DIRECTIVES[i].run(r, s);
+        }
+    return dns_scan_reject(s, word, "is not $ORIGIN, $TTL, $INCLUDE or $GENERATE");
+}
+
+/* ---- records ---- */
+
+static bool scan_annotation(struct dns_text *t, struct dns_part_record *out)
+{
+    struct dns_scan s = {
+        .rest = buf_bytes(&t->reader->statement.comment), .field = "annotation", .why = t->why};
+    struct bytes word, key;
+    uint32_t port = 0;
+    if (!dns_scan_more(&s) || !bytes_starts_with(s.rest, bytes_str(DNS_ANNOTATION)))
+        return true;
+    (void)bytes_take(&s.rest, strlen(DNS_ANNOTATION), &word);
+    while (dns_scan_more(&s)) {
+        if (!dns_scan_unquoted(&s, &word))
+            return false;
+        struct bytes value = word;
+        bool valid = dns_word_split(&value, '=', &key);
+        if (dns_word_is(key, "expires"))
+            valid = dns_scan_number(&s, value, DNS_EXPIRES_MAX_S, &t->expires_s) && t->expires_s > 0;
+        else
+            valid = valid && dns_word_is(key, "check") && dns_word_split(&value, ':', &key) &&
+                    dns_word_is(key, "tcp") && dns_scan_number(&s, value, UINT16_MAX, &port) && port > 0;
+        if (!valid)
+            return dns_scan_reject(&s, word, "is not expires=SECONDS or check=tcp:PORT");
+    }
+    out->check = (uint16_t)port;
+    return port == 0 || out->type == DNS_A || out->type == DNS_AAAA ||
+           dns_scan_fail(&s, "a health check applies only to A and AAAA records");
+}
+
+static bool inherit_ttl(struct dns_text *t, struct dns_scan *s, struct dns_part_record *out)
+{
+    struct dns_reader *r = t->reader;
+    if (t->has_ttl) {
+        r->ttl_rule = r->ttl_rule == TTL_DEFAULT ? TTL_DEFAULT : TTL_PREVIOUS;
+        return true;
+    }
+    if (r->ttl_rule == TTL_UNKNOWN) {
+        if (out->type != DNS_SOA) {
+            dns_scan_fail(s, "the record has no TTL; put a line such as '$TTL 1h' at the top of the file");
+            return give_up(r);
+        }
+        r->ttl_rule = TTL_DEFAULT;
+        r->ttl = be32_get(out->data.data + out->data.len - 4);
+        if (r->ttl > DNS_TTL_MAX)
+            return dns_scan_fail(s, "without $TTL, the SOA minimum '%u' is the TTL and must be at most %d",
+                                 r->ttl, DNS_TTL_MAX);
+        snprintf(t->warning, sizeof t->warning,
+                 "there is no $TTL, so records without a TTL get the SOA minimum, %u seconds", r->ttl);
+    }
+    out->ttl = r->ttl;
+    return true;
+}
+
+/* A set of records has one TTL (RFC 2181, section 5.2). Among consecutive lines, the first one decides. */
+static bool unify_ttl(struct dns_text *t, struct dns_scan *s, struct dns_part_record *out)
+{
+    struct buf *sets = &t->reader->set_ttls;
+    struct set_ttl set;
+    for (size_t at = 0; at < sets->len; at += sizeof set) {
+        memcpy(&set, sets->data + at, sizeof set);
+        if (set.type != out->type)
+            continue;
+        if (set.ttl != out->ttl)
+            snprintf(t->warning, sizeof t->warning,
+                     "TTL %u is replaced by %u, the TTL of the previous record of this name and type",
+                     out->ttl, set.ttl);
+        out->ttl = set.ttl;
+        return true;
+    }
+    set = (struct set_ttl){out->type, out->ttl};
+    return buf_append(sets, bytes_of(&set, sizeof set)) == KV_OK ||
+           dns_scan_fail(s, "%s", kv_error_text(KV_E_NO_MEMORY));
+}
+
+static bool scan_owner(struct dns_text *t, struct dns_scan *s, struct name *owner)
+{
+    struct dns_word word;
+    s->subject = NULL;
+    s->field = "name";
+    if (!dns_scan_word(s, &word))
+        return false;
+    if (t->reader->source->origin.len == 0 && dns_word_is(word.text, "@")) {
+        dns_scan_fail(s, "the zone has no name; give it after the file name, or in an $ORIGIN line");
+        return give_up(t->reader);
+    }
+    owner->len = dns_scan_name(s, word.text, owner->bytes);
+    if (owner->len > 0 && !word.quoted && dns_name_looks_mistyped(word.text, name_bytes(owner))) {
+        dns_scan_reject(s, word.text,
+                        "is not ASCII; clients look up international names in Punycode (xn--...)");
+        memcpy(t->warning, t->why, sizeof t->warning);
+    }
+    return owner->len > 0;
+}
+
+static bool scan_record(struct dns_text *t, struct dns_scan *s, const struct name *owner,
+                        struct dns_part_record *out)
+{
+    struct source *source = t->reader->source;
+    memcpy(t->owner, owner->bytes, owner->len);
+    dns_name_lower(t->owner, owner->len);
+    *out = (struct dns_part_record){.owner = bytes_of(t->owner, owner->len)};
+    if (!dns_scan_header(s, out, &t->has_ttl))
+        return false;
+    if (dns_rdata_is_signing(out->type)) {
+        dns_scan_fail(s, "%s", SIGNED_ZONE);
+        return give_up(t->reader);
+    }
+    if (out->type == DNS_SOA && source->origin.len == 0) {
+        source->origin = *owner;
+        s->origin = origin_of(source);
+    }
+    if (!dns_scan_data(s, out, true) || !scan_annotation(t, out) || !inherit_ttl(t, s, out))
+        return false;
+    if (dns_spf_is_split(out))
+        snprintf(t->warning, sizeof t->warning,
+                 "SPF joins these strings without spaces; put the whole policy in one pair of quotes");
+    return true;
+}
+
+static bool read_record(struct dns_text *t, struct dns_scan *s, struct dns_part_record *out)
+{
+    struct dns_reader *r = t->reader;
+    struct name owner = r->source->owner;
+    if (r->statement.indented && owner.len == 0)
+        return dns_scan_fail(s, "the line begins with a blank, but there is no previous name to inherit");
+    if (!r->statement.indented && !scan_owner(t, s, &owner))
+        return false;
+    if (!bytes_eq(name_bytes(&owner), name_bytes(&r->source->owner)))
+        buf_clear(&r->set_ttls);
+    r->source->owner = owner;
+    if (!utf8_ok(s->rest))
+        snprintf(t->warning, sizeof t->warning, "the line is not UTF-8; its bytes are stored unchanged");
+    return scan_record(t, s, &owner, out) && (t->expires_s > 0 || unify_ttl(t, s, out));
+}
+
+/* A generated record leaves the owner that the next line inherits as it is. */
+static bool generate_record(struct dns_text *t, struct dns_scan *s, struct dns_part_record *out)
+{
+    struct dns_reader *r = t->reader;
+    struct name owner;
+    bool ok = dns_generator_next(&r->generator, s, &r->generated);
+    s->rest = buf_bytes(&r->generated);
+    ok = ok && scan_owner(t, s, &owner) && scan_record(t, s, &owner, out);
+    if (!ok)
+        r->generator.remaining = 0;
+    return ok;
+}
+
+static int finish_record(struct dns_reader *r, bool ok, const struct dns_part_record *record)
+{
+    if (ok && r->ttl_rule == TTL_PREVIOUS)
+        r->ttl = record->ttl;
+    return ok ? 1 : KV_E_MALFORMED;
 }
 
 int dns_text_next(struct dns_text *t, struct dns_part_record *out)
 {
-    int rc;
-    while ((rc = next_statement(t)) == 1) {
-        char *line = (char *)t->statement.data;
-        if (*line != '$')
-            return read_record(t, line, out);
-        rc = direct(t, line);
-        if (rc)
-            return rc;
+    struct dns_reader *r = t->reader;
+    t->warning[0] = 0;
+    t->expires_s = 0;
+    while (r->source) {
+        struct dns_scan s = {.origin = origin_of(r->source), .why = t->why, .data = t->data};
+        if (r->generator.remaining > 0)
+            return finish_record(r, generate_record(t, &s, out), out);
+        const char *problem = NULL;
+        int rc = dns_statement_read(&r->statement, &r->source->text, &problem);
+        if (rc == 0) {
+            pop_source(r);
+            continue;
+        }
+        t->path = r->source->path;
+        t->line = r->statement.line;
+        if (rc < 0) {
+            dns_scan_fail(&s, "%s", problem);
+            if (rc == KV_E_IO)
+                give_up(r);
+            return KV_E_MALFORMED;
+        }
+        s.rest = buf_bytes(&r->statement.text);
+        if (s.rest.data[0] != '$')
+            return finish_record(r, read_record(t, &s, out), out);
+        if (!run_directive(r, &s))
+            return KV_E_MALFORMED;
     }
-    return rc;
-}
-
-/* ---- words ---- */
-
-size_t dns_text_name(struct dns_text *t, const char *word, uint8_t out[DNS_NAME_MAX])
-{
-    ldns_rdf *name = name_below(word, NULL);
-    size_t len = name ? ldns_rdf_size(name) : 0;
-    if (len && len <= DNS_NAME_MAX && is_ascii(bytes_of(ldns_rdf_data(name), len))) {
-        memcpy(out, ldns_rdf_data(name), len);
-        dns_name_lower(out, len);
-    } else {
-        refuse(t, len ? "'%s': write it in ASCII, as xn--..." : "'%s' is not a valid DNS name", word);
-        len = 0;
-    }
-    ldns_rdf_deep_free(name);
-    return len;
-}
-
-uint16_t dns_text_type(const char *word)
-{
-    return (uint16_t)ldns_get_rr_type_by_name(word);
-}
-
-static int append(struct dns_text *t, const char *word)
-{
-    int rc = t->statement.len ? buf_append_byte(&t->statement, ' ') : KV_OK;
-    return rc ? rc : buf_append(&t->statement, bytes_str(word));
-}
-
-/* As strings, of which each may have 255 bytes. */
-static int append_text(struct dns_text *t, const char *word)
-{
-    size_t n = 0;
-    int rc = buf_printf(&t->statement, " \"");
-    for (; *word && rc == KV_OK; word++, n++) {
-        if (n > 0 && n % STRING_MAX == 0)
-            rc = buf_printf(&t->statement, "\" \"");
-        if (rc == KV_OK)
-            rc = buf_printf(&t->statement, "\\%03u", (uint8_t)*word);
-    }
-    return rc ? rc : buf_append_byte(&t->statement, '"');
-}
-
-/* Whether the last word names a host, and is but one label: "mail" hardly means the top-level domain. */
-static bool is_short_name(uint16_t type, const char *word)
-{
-    return (dns_rdata_names(type).count == 1 || type == DNS_SRV) && !strchr(word, '.');
-}
-
-int dns_text_words(struct dns_text *t, const char *name, int count, char *const *words,
-                   struct dns_part_record *out)
-{
-    int at = 0, rc;
-    buf_clear(&t->statement);
-    rc = append(t, name);
-    if (rc == KV_OK && name[strlen(name) - 1] != '.')
-        rc = buf_append_byte(&t->statement, '.');
-    if (at < count && isdigit((unsigned char)*words[at]))
-        rc = rc ? rc : append(t, words[at++]);
-    if (at < count && strcasecmp(words[at], "IN") == 0)
-        at++;
-    uint16_t type = at < count ? dns_text_type(words[at]) : 0;
-    if (!type)
-        return refuse(t, at < count ? "'%s' is not a record type" : "%s",
-                      at < count ? words[at] : "the type is missing");
-    rc = rc ? rc : append(t, words[at++]);
-    if (at == count)
-        return refuse(t, "the record's data is missing");
-    if (is_short_name(type, words[count - 1]))
-        return refuse(t, "'%s': write the fully qualified name, or '%s.' for a top-level name",
-                      words[count - 1], words[count - 1]);
-    for (; at < count && rc == KV_OK; at++)
-        rc = type == DNS_TXT && *words[at] != '"' ? append_text(t, words[at]) : append(t, words[at]);
-    if (rc || buf_append_byte(&t->statement, 0))
-        return refuse(t, "%s", kv_error_text(KV_E_NO_MEMORY));
-    return read_record(t, (char *)t->statement.data, out);
-}
-
-/* ---- writing ---- */
-
-int dns_text_print(struct bytes owner, uint32_t ttl, uint16_t type, struct bytes data, struct buf *out)
-{
-    struct buf wire = {0};
-    uint8_t fixed[FIXED_BYTES] = {(uint8_t)(type >> 8), (uint8_t)type, 0, LDNS_RR_CLASS_IN};
-    be32_put(fixed + 4, ttl);
-    fixed[8] = (uint8_t)(data.len >> 8);
-    fixed[9] = (uint8_t)data.len;
-    ldns_rr *rr = NULL;
-    size_t at = 0;
-    int rc = KV_E_NO_MEMORY;
-    if (buf_append(&wire, owner) == KV_OK && buf_append(&wire, bytes_of(fixed, sizeof fixed)) == KV_OK &&
-        buf_append(&wire, data) == KV_OK &&
-        ldns_wire2rr(&rr, wire.data, wire.len, &at, LDNS_SECTION_ANSWER) == LDNS_STATUS_OK) {
-        char *text = ldns_rr2str(rr);
-        rc = text ? buf_append(out, bytes_of(text, strcspn(text, "\n"))) : KV_E_NO_MEMORY;
-        free(text);
-    }
-    ldns_rr_free(rr);
-    buf_deinit(&wire);
-    return rc;
+    return 0;
 }
