@@ -6,11 +6,11 @@ usage: lua_workers.py PORT GATEWAY_PID
 The last check stops the gateway. No check measures time: a test that needs a script to stay in progress pauses the
 script's worker.
 """
+import contextlib
 import hashlib
 import os
 import select
 import signal
-import socket
 import sys
 import time
 
@@ -77,26 +77,31 @@ def read_proc(pid, name):
 
 
 def workers():
-    """Maps each worker's process ID to the fields of its stat file that follow the name."""
-    stats = {int(pid): read_proc(pid, "stat").partition("(kvgate-lua) ")[2].split()
-             for pid in os.listdir("/proc") if pid.isdigit()}
-    return {pid: stat for pid, stat in stats.items() if stat and int(stat[1]) == GATEWAY}
+    parents = {int(pid): read_proc(pid, "stat").rpartition(") ")[2].split()[1:2]
+               for pid in os.listdir("/proc") if pid.isdigit()}
+    return [pid for pid, parent in parents.items() if parent == [str(GATEWAY)]]
+
+
+def kill_workers():
+    """Returns whether there was a worker to kill."""
+    pids = workers()
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+    return bool(pids)
 
 
 def wait_for(condition):
     deadline = time.monotonic() + 60
-    while not (result := condition()):
+    while not condition():
         if time.monotonic() > deadline:
             sys.exit("not ok - a condition did not come true within a minute")
         time.sleep(0.005)
-    return result
 
 
 def only_worker(client):
     """Replaces all workers by one idle worker, which will get the next script."""
-    for pid in workers():
-        os.kill(pid, signal.SIGKILL)
-    wait_for(lambda: not workers())
+    wait_for(lambda: not kill_workers())
     client.call("PING")  # The gateway has closed the dead workers by the time it answers.
     client.call("EVAL", "return 1", 0)
     [pid] = workers()
@@ -125,6 +130,8 @@ def limits(client):
     equal("a script that raises an error undoes only its own writes", b"before!", client.call("GET", "k"))
     script = "for i = 1, 5000 do redis.call('zadd', KEYS[1], i, 'member' .. i) end return redis.call('zcard', KEYS[1])"
     equal("a script may run thousands of commands", b"5000", client.call("EVAL", script, 1, "large"))
+    reply = client.call("EVAL", "return unpack({1}, 0, 2^31 - 1)", 0)
+    check("unpack refuses a range that overflows", b"too many results to unpack" in reply, reply)
 
 
 def isolation(client):
@@ -156,6 +163,7 @@ def fairness(client):
     careless.send("PING")
     for _ in range(10):
         careless.send("EVAL", ENDLESS, 0)
+    careless.send("QUIT")
     careless.answer()
     client.call("PING")
     equal("GET is served beside ten pipelined endless scripts", b"before!", client.call("GET", "k"))
@@ -164,8 +172,8 @@ def fairness(client):
     os.kill(pid, signal.SIGKILL)
     reply = careless.answer()[1]
     check("a script whose worker is killed gets an error", is_refusal(reply, b"signal 9"), reply)
-    careless.socket.shutdown(socket.SHUT_RDWR)
-    wait_for(lambda: b"cmd=eval" not in client.call("CLIENT", "LIST") and all(s[0] == "S" for s in workers().values()))
+    while not careless.has_answer() or careless.socket.recv(4096):  # QUIT follows the other nine scripts.
+        kill_workers()
 
 
 def contention():

@@ -20,7 +20,7 @@ uint32_t command_key_end(const struct command *c)
                     count <= (int64_t)c->argc - info->first;
         return fits ? (uint32_t)info->first + (uint32_t)count : 0;
     }
-    return info->first && last >= info->first ? (uint32_t)last + 1 : 0;
+    return info->first && last >= info->first && last < c->argc ? (uint32_t)last + 1 : 0;
 }
 
 bool command_place(struct command *c, struct bytes *key)
