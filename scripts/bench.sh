@@ -34,15 +34,17 @@ Other benchmarks, which run instead of the default one:
                   deleted, so that the disk needs three times the size of its data instead of six
   --cold          gets of one program while only a tenth of the data fits in memory, compared with fio on the same disk.
                   The defaults of --value-size (1000) and --records (1500000) need several GiB
+  --careless      runs careless clients in turn beside a well-behaved one, and reports that client's longest wait for a GET
+                  and the gateway's peak resident memory. It uses three nodes, and --only selects the clients
 
 "server us" is the CPU time of all nodes per operation, and "client us" is that of kvbench. The latency of a single
 client depends on whether it shares a core with the node, so check the spread between rounds.
 TEXT
 }
 
-ROUNDS=5 SECONDS_EACH='' RECORDS='' SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' VALUE_SIZE='' JSON='' DIR=build/bench BIN='' RATE=1000
+ROUNDS=5 SECONDS_EACH='' RECORDS='' SYNC=always ONLY='' MILLION='' GOSSIP='' ENTROPY='' KEYS='' COPIES='' HEAVY='' COLD='' CARELESS='' VALUE_SIZE='' JSON='' DIR=build/bench BIN='' RATE=1000
 declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORDS [--sync]=SYNC [--only]=ONLY [--value-size]=VALUE_SIZE [--dir]=DIR)
-declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--cold]=COLD [--json]=JSON)
+declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--keys]=KEYS [--copies]=COPIES [--heavy]=HEAVY [--cold]=COLD [--careless]=CARELESS [--json]=JSON)
 # shellcheck source-path=SCRIPTDIR source=bench/bench-lib.sh
 . scripts/bench/bench-lib.sh
 # shellcheck source-path=SCRIPTDIR source=bench/bench-gossip.sh
@@ -55,6 +57,8 @@ declare -A FLAGS=([--million]=MILLION [--gossip]=GOSSIP [--entropy]=ENTROPY [--k
 . scripts/bench/bench-copies.sh
 # shellcheck source-path=SCRIPTDIR source=bench/bench-cold.sh
 . scripts/bench/bench-cold.sh
+# shellcheck source-path=SCRIPTDIR source=bench/bench-careless.sh
+. scripts/bench/bench-careless.sh
 take_options "$@"
 [ -z "$COLD" ] || RECORDS=${RECORDS:-1500000} VALUE_SIZE=${VALUE_SIZE:-1000}
 RECORDS=${RECORDS:-10000} VALUE_SIZE=${VALUE_SIZE:-100}
@@ -168,7 +172,7 @@ report() {
         return
     fi
     echo "$(machine_line); --sync $SYNC"
-    [ -n "$GOSSIP$COPIES" ] || table_head
+    [ -n "$GOSSIP$COPIES$CARELESS" ] || table_head
     for m in "${MEASUREMENTS[@]}"; do [ ! -e "$RESULTS/${m%%|*}" ] || table_row "${m%%|*}"; done
     for f in "${FACTS[@]}"; do
         IFS='|' read -r name unit value <<<"$f"
@@ -199,6 +203,9 @@ if [ -n "$ENTROPY" ]; then
 elif [ -n "$KEYS" ]; then
     SECONDS_EACH=${SECONDS_EACH:-5}
     measure_keys
+elif [ -n "$CARELESS" ]; then
+    SECONDS_EACH=0
+    measure_careless
 else
     nodes_up "$BIN" "$DIR" --sync "$SYNC"
     if [ -n "$GOSSIP" ]; then

@@ -9,6 +9,7 @@
 #include "cmd/shared/address.h"
 #include "gate/access.h"
 #include "gate/metrics.h"
+#include "gate/reads.h"
 #include "kv.h"
 #include "tls/tls.h"
 
@@ -50,6 +51,7 @@ struct gate {
     struct users *users;
     struct gate_access access;
     struct metrics metrics;
+    struct reads reads;
     struct redis *redis;
     struct http *http;
     uv_idle_t awake;

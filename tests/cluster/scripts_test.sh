@@ -25,6 +25,7 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
+begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
@@ -49,6 +50,7 @@ declare -A SAYS=(
     [entropy]='put 50, default +[1-9]'
     [keys]='put 50: with keys over without +[0-9]'
     [copies]='again +[1-9].*p99 of each read'
+    [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'

@@ -88,6 +88,14 @@ def many_channels(port, writer, node):
         writer.call(words[0], "k/%d" % i, *words[1:])
         others = {message[1] for message in until(conn, [channels[i], event])}
         check("channel %d reports %s" % (i, event.decode()), others - {b"set"}, set())
+
+    worker = Redis(port)
+    worker.send("BLPOP", *("queue/%d" % i for i in range(1000)), 0)
+    while b"blocked_clients:1" not in writer.call("INFO", "clients"):
+        pass
+    writer.call("RPUSH", "queue/999", "job")
+    check("BLPOP waits for 1,000 further keys", worker.read(), [b"queue/999", b"job"])
+    check("which need no further watches", watchers(node) <= WATCHES_MAX, True)
     conn.close()
 
 
@@ -104,7 +112,7 @@ def many_patterns(port, writer, node):
     conn.close()
 
     conn = Redis(port)
-    hard = [b"__keyspace@0__:p/*%d" % i for i in range(1025)]
+    hard = [b"__keyspace@0__:p/*%d" % i for i in range(513)]
     check("too many patterns with inner wildcards are refused",
           first_word(conn.call("PSUBSCRIBE", *hard)), "OVERLOADED")
     check("and none of them stays", conn.call("PUNSUBSCRIBE"), [b"punsubscribe", None, 0])

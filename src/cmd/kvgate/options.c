@@ -62,8 +62,8 @@ static const struct argp_option OPTIONS[] = {
     {"connections", KEY_CONNECTIONS, "N", 0, "Maximum number of clients per listener (default: 10000)", 0},
     {"request-max", KEY_REQUEST, "MIB", 0, "Maximum size of a Redis command or HTTP body (default: 64)", 0},
     {"memory", KEY_MEMORY, "MIB", 0,
-     "Memory limit for unfinished requests and unread replies of all clients. A client that exceeds it is "
-     "disconnected (default: 256)",
+     "Memory limit for the requests, replies and watches of all clients. Beyond it, the client that holds "
+     "the most is disconnected (default: 256)",
      0},
     {"idle", KEY_IDLE, "SECONDS", 0,
      "Close connections that are idle for this long; 0 means never (default: 0 for Redis, 120 for HTTP)", 0},

@@ -12,10 +12,11 @@
 #include "gate/http/http_access.h"
 #include "gate/lab/load.h"
 
-#define HTTP_IDLE_S        120u /* clients open another connection when they need one */
-#define KEEPALIVE_S        60
-#define ACCEPT_RETRY_MS    50u
-#define STREAM_BLOCK_BYTES (16u << 10) /* written at once */
+#define HTTP_IDLE_S          120u   /* clients open another connection when they need one */
+#define SMALL_RESPONSE_BYTES 65536u /* A response up to this size is never refused. */
+#define KEEPALIVE_S          60
+#define ACCEPT_RETRY_MS      50u
+#define STREAM_BLOCK_BYTES   (16u << 10) /* written at once */
 
 /* TLS 1.2 and newer, as at the other ports. */
 static const char TLS_PRIORITIES[] = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
@@ -70,6 +71,19 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
     http_header(q, "Content-Security-Policy",
                 q->route && q->route->run == http_page ? PAGE_POLICY : VALUE_POLICY);
     http_continue(q);
+}
+
+/* Responses leave an eighth of --memory free, since a client that does not read keeps its share until it times out. */
+bool http_reserve_response(struct http_request *q, size_t bytes)
+{
+    if (bytes > SMALL_RESPONSE_BYTES &&
+        q->gate->waiting_bytes > ((size_t)q->gate->o->memory_mib << 20) / 8 * 7) {
+        http_fail(q, KV_E_OVERLOADED, "the gateway has reached its --memory limit; retry later", NULL);
+        return false;
+    }
+    (void)gate_waits(q->gate, q->response_bytes, bytes);
+    q->response_bytes = bytes;
+    return true;
 }
 
 void http_answer(struct http_request *q, unsigned status, const char *type, struct bytes body)
@@ -345,7 +359,7 @@ static void on_over(void *arg, struct MHD_Connection *connection, void **state,
                 uv_hrtime() / 1000 - q->begun_us, q->status >= 500 || !q->queued);
     if (q->response)
         MHD_destroy_response(q->response);
-    (void)gate_waits(q->gate, q->body.cap, 0);
+    (void)gate_waits(q->gate, q->body.cap + q->response_bytes, 0);
     buf_deinit(&q->rest);
     buf_deinit(&q->body);
     buf_deinit(&q->match);

@@ -66,6 +66,7 @@ struct http_request {
     struct buf rest; /* of the path, behind the route's, without its escapes */
     struct buf body;
     struct MHD_Response *response;
+    size_t response_bytes; /* Counted against --memory until the request is over. */
     unsigned status;
     struct list waits; /* in http_view.c */
     bool explain;      /* answer with the request's story */
@@ -95,6 +96,9 @@ void http_expect_tls(void *arg, struct MHD_Connection *connection, void **own,
 
 /* After a call of libkv: a refusal is answered there and then. */
 void http_sent(struct http_request *q, int rc);
+
+/* Counts a response of about this size against --memory. If there is no room, it answers 503 and returns false. */
+bool http_reserve_response(struct http_request *q, size_t bytes);
 
 void http_answer(struct http_request *q, unsigned status, const char *type, struct bytes body);
 void http_answer_unchanged(struct http_request *q, uint64_t len); /* 304, of a value that has so many bytes */

@@ -79,6 +79,8 @@ static void on_value(const struct kv_result *r, void *arg)
     struct http_request *q = arg;
     struct bytes value = bytes_of(r->value, r->value_len);
     char ttl[32];
+    if (!http_reserve_response(q, value.len))
+        return;
     if (q->explain) {
         tell(q, r);
         return;
@@ -105,7 +107,7 @@ void http_get(struct http_request *q)
 {
     struct kv_request request;
     if (take_request(q, &request) && take_condition(q))
-        http_sent(q, kv_get(q->gate->kv, q->rest.data, q->rest.len, &request, on_value, q));
+        http_sent(q, gate_get(q->gate, buf_bytes(&q->rest), &request, NULL, on_value, q));
 }
 
 /* ---- PUT and DELETE ---- */
@@ -169,6 +171,7 @@ static void write_key(struct http_request *q, struct kv_update u)
     struct bytes key = buf_bytes(&q->rest);
     if (!take_request(q, &request) || !take_condition(q))
         return;
+    reads_note_size(q->gate, key, u.value_len);
     if (q->match.len || q->none_match.len) {
         q->update = u;
         q->request = request;
@@ -214,6 +217,14 @@ static void on_page(const struct kv_scan_page *page, void *arg)
         http_fail(q, page->status, page->message, NULL);
         return;
     }
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct kv_scan_entry *e = &page->entries[i];
+        bytes += e->key_len;
+        reads_note_size(q->gate, bytes_of(e->key, e->key_len), e->value_len);
+    }
+    if (!http_reserve_response(q, bytes))
+        return;
     if (!page->done && cursor_write(&page->next, &cursor) != KV_OK) {
         buf_deinit(&cursor);
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);

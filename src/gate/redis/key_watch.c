@@ -8,7 +8,7 @@
 #include "base/map.h"
 #include "gate/watch_budget.h"
 
-#define READS_MAX      16u /* In flight at once. The values may be large. */
+#define READS_MAX      32u /* In flight at once. */
 #define STEPS_PER_TURN 1024u
 #define RETRY_MS       1000u
 
@@ -165,7 +165,7 @@ static void advance(struct key_watches *all)
         struct key_watch *w = container_of(list_pop_front(&all->unread), struct key_watch, link);
         w->stamp_at_read = w->stamp;
         w->gaps_at_read = all->gaps;
-        if (all->state == SHARED_READY && kv_get(all->gate->kv, w->key, w->len, NULL, on_read, w) == KV_OK) {
+        if (all->state == SHARED_READY && gate_get(all->gate, key_of(w), NULL, NULL, on_read, w) == KV_OK) {
             all->reads++;
         } else {
             fail_read(w);

@@ -188,6 +188,7 @@ struct command {
     struct waiter *waiter;    /* it waits until a key has something */
     struct track_read *reads; /* the keys that its client may keep */
     uint32_t members;         /* so many commands that follow answer for it */
+    size_t read_bytes;        /* The size of the largest value that it reads; see gate_get. */
     bool done, failed;
     bool until; /* its times to live are times, not spans: KV_UNTIL */
     uint64_t begun_us;
@@ -203,7 +204,8 @@ struct redis {
     uint32_t conn_count, spare_count;
     uint64_t next_id;
     bool stopping;
-    uint64_t warned_ms;
+    uint64_t warned_ms, shed_ms;
+    struct log_limit shed_log;
     struct tasks tasks;
     struct type_jobs type_jobs;
     struct map lines;         /* by their keys' hashes: redis_share.c */
@@ -218,7 +220,9 @@ struct redis {
     struct walk_size sizes[DATABASES]; /* when they were last counted */
     uint64_t counted_ms;               /* 0: never */
     struct list waited;                /* keys that commands wait for */
-    struct heap waits;                 /* when they stop to */
+    struct map waited_by_key;
+    struct list changed_keys;
+    struct heap waits; /* when they stop to */
     uv_timer_t wait_timer;
     uint8_t received[65536];
 };
@@ -352,7 +356,8 @@ void known_forget(struct redis *redis);
 
 /* ---- redis_parts.c ---- */
 
-/* Reads so many keys, which stay where they are until the end, and at most so many bytes of each value. */
+/* Reads so many keys, which stay where they are until the end, and at most so many bytes of each value. The values
+ * lie in the command's arena. */
 void command_get_all(struct command *c, const struct bytes *keys, uint32_t count, size_t most,
                      void (*then)(struct command *c, const struct type_value *values));
 

@@ -133,6 +133,8 @@ void command_tell(struct command *c)
 
 /* ---- CONFIG GET: the gate's limits, by Redis's names where it has them ---- */
 
+#define CONFIG_PATTERNS_MAX 64u
+
 void run_config(struct command *c)
 {
     const struct gate_options *o = c->gate->o;
@@ -153,6 +155,10 @@ void run_config(struct command *c)
         command_error(
             c, "UNSUPPORTED only CONFIG GET is supported; configure the gateway with options or a file, "
                "see kvgate --help");
+        return;
+    }
+    if (c->argc - 2 > CONFIG_PATTERNS_MAX) {
+        command_error(c, "UNSUPPORTED CONFIG GET takes at most %u patterns", CONFIG_PATTERNS_MAX);
         return;
     }
     for (uint32_t s = 0; s < COUNT; s++) {

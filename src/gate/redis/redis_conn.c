@@ -6,11 +6,14 @@
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
 
-#define BACKLOG     511
-#define KEEPALIVE_S 300u
-#define KEPT_BYTES  65536u /* of an empty buffer, between commands */
-#define TIMER_MS    1000u
-#define WARN_MS     60000u /* between lines about clients that are turned out */
+#define BACKLOG         511
+#define KEEPALIVE_S     300u
+#define KEPT_BYTES      65536u /* of an empty buffer, between commands */
+#define STUCK_MS        1000u
+#define STUCK_MIN_BYTES 16384u
+#define SHEDS_AT_ONCE   16u /* Each needs a pass over all connections. */
+#define TIMER_MS        1000u
+#define WARN_MS         60000u /* between lines about clients that are turned out */
 
 static struct redis_conn *conn_of(struct stream *stream)
 {
@@ -64,21 +67,88 @@ static void close_conn(struct redis_conn *conn)
 
 /* ---- limits ---- */
 
-/* Above the gate's limit the one that wants more goes. */
+static bool is_short_of_memory(const struct gate *g)
+{
+    return g->waiting_bytes > (size_t)g->o->memory_mib << 20;
+}
+
+/* Besides the connection that asks for more, only one with unread replies or an unfinished command is closed, and only if it
+ * holds more than the asker's commands do. One that holds little is spared unless its client has fallen silent. */
+static bool may_shed(const struct redis_conn *conn, const struct redis_conn *asker)
+{
+    bool unfinished = stream_busy(&conn->stream) || conn->rest.len;
+    bool stuck = unfinished && uv_now(conn->gate->loop) - conn->heard_ms > STUCK_MS;
+    if (conn != asker && (!unfinished || conn->counted_bytes < asker->turn.charged_bytes))
+        return false;
+    return !conn->closed && conn->counted_bytes >= (stuck ? STUCK_MIN_BYTES : KEPT_BYTES * 2);
+}
+
+/* The connection may be in the middle of a command, so it is only marked here, and `serve` closes it. */
+static void shed(struct redis_conn *conn)
+{
+    struct redis *redis = conn->redis;
+    if (log_allowed(uv_hrtime() / 1000, &redis->shed_log.last_us, &redis->shed_log.suppressed)) {
+        log_line(&conn->gate->log, LOG_WARN,
+                 "event=client_closed id=%llu reason=memory bytes=%zu limit_mib=%u suppressed=%llu",
+                 (unsigned long long)conn->id, conn->counted_bytes, conn->gate->o->memory_mib,
+                 (unsigned long long)redis->shed_log.suppressed);
+        redis->shed_log.suppressed = 0;
+    }
+    conn->closed = conn->deaf = true;
+    (void)gate_waits(conn->gate, conn->counted_bytes, 0);
+    conn->counted_bytes = 0;
+    if (!list_linked(&conn->dirty))
+        list_push_back(&redis->dirty, &conn->dirty);
+}
+
+/* Closes the connections that hold the most, so that a client is not punished for what others have left unread. */
+static void shed_largest(struct redis_conn *asker)
+{
+    struct redis *redis = asker->redis;
+    for (uint32_t i = 0; i < SHEDS_AT_ONCE && !asker->closed && is_short_of_memory(redis->gate); i++) {
+        struct redis_conn *largest = NULL;
+        list_each (it, &redis->conns) {
+            struct redis_conn *conn = container_of(it, struct redis_conn, link);
+            if (may_shed(conn, asker) && (!largest || conn->counted_bytes > largest->counted_bytes))
+                largest = conn;
+        }
+        if (!largest)
+            return;
+        shed(largest);
+    }
+}
+
 bool redis_count_bytes(struct redis_conn *conn)
 {
     size_t now = conn->in.cap + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
-                 conn->pushed.cap + conn->held_bytes,
+                 conn->stream.sealed.cap + conn->pushed.cap + conn->held_bytes +
+                 conn->argv_cap * sizeof *conn->argv + conn->resp.cap * sizeof *conn->resp.words,
            before = conn->counted_bytes;
     if (conn->closed)
         return false;
     conn->counted_bytes = now = session_charge(conn, now);
-    if (gate_waits(conn->gate, before, now) || now < KEPT_BYTES * 2)
-        return true;
-    log_line(&conn->gate->log, LOG_WARN, "event=client_closed id=%llu reason=memory bytes=%zu limit_mib=%u",
-             (unsigned long long)conn->id, now, conn->gate->o->memory_mib);
-    conn->closed = true;
-    return false;
+    if (!gate_waits(conn->gate, before, now) &&
+        (now >= KEPT_BYTES * 2 || conn->redis->shed_ms != uv_now(conn->gate->loop))) {
+        conn->redis->shed_ms =
+            uv_now(conn->gate->loop); /* Small connections pay for the search once a millisecond. */
+        shed_largest(conn);
+    }
+    return !conn->closed;
+}
+
+/* Empty buffers are kept for the next command only while memory is plentiful. */
+static void trim(struct redis_conn *conn)
+{
+    if (conn->argv_cap * sizeof *conn->argv > KEPT_BYTES && list_empty(&conn->commands)) {
+        free(conn->argv);
+        conn->argv = NULL;
+        conn->argv_cap = 0;
+    }
+    if (conn->gate->waiting_bytes < ((size_t)conn->gate->o->memory_mib << 20) / 8)
+        return;
+    stream_trim(&conn->stream, STUCK_MIN_BYTES / 4);
+    if (conn->rest.len == 0)
+        buf_deinit(&conn->in);
 }
 
 /* ---- reading ---- */
@@ -269,6 +339,7 @@ static void serve(struct redis_conn *conn)
         return;
     }
     read_or_not(conn);
+    trim(conn);
     if (!redis_count_bytes(conn))
         close_conn(conn);
     else if (full && conn->stream.out.bytes.len == 0) {

@@ -15,7 +15,7 @@
  * all of them. */
 #define SUBSCRIPTIONS_MAX 16384u
 #define NAMES_MAX_BYTES   (4u << 20)
-#define AUTOMATONS_MAX    1024u
+#define AUTOMATONS_MAX    512u
 
 struct notifier {
     struct topics *topics;
@@ -310,7 +310,7 @@ static const char *check_name(const struct redis_conn *conn, struct bytes name, 
 }
 
 static const char TOO_MANY[] =
-    "OVERLOADED a connection may have 16384 subscriptions with 4 MiB of names, including 1024 "
+    "OVERLOADED a connection may have 16384 subscriptions with 4 MiB of names, including 512 "
     "patterns with wildcards other than a final *";
 
 static const char *check_command(const struct command *c)

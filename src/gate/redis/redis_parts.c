@@ -7,14 +7,23 @@
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
-#define AT_ONCE       128u /* changes, and reads before it is known how large the values are */
-#define READS_MAX     1024u
-#define READING_BYTES (16u << 20) /* of the values that are expected at a time */
+#define FIRST_READS      32u /* Reads in flight before any value's size is known. */
+#define READS_MAX        1024u
+#define CHANGES_MAX      128u
+#define IN_FLIGHT_BYTES  (2u << 20) /* Of the values that are written or expected at a time. */
+#define CELL_READ_BYTES  (2u << 20) /* Inside a transaction or script, whose commands run on the loop. */
+#define STARTS_PER_TURN  4096u
+#define BULK_FRAME_BYTES 14u /* At most, around a value in a reply. */
+
+#define TOO_MUCH                                                                                             \
+    "OVERLOADED the values exceed the 64 MiB that one command may read (2 MiB in a transaction or script), " \
+    "or the gateway's --memory"
 
 struct part {
     struct command *command;
     int status;
-    struct buf value;
+    uint32_t weight;    /* Its share of parts.in_flight_bytes. */
+    struct bytes value; /* In the command's arena. */
 };
 
 struct parts {
@@ -24,13 +33,15 @@ struct parts {
     bool changes;  /* keys are written */
     size_t keep;   /* so many bytes of each value */
     bool starting; /* answers may come at once */
+    bool too_much; /* The values do not fit, so no further reads are started. */
     uint32_t answered;
     uint64_t value_bytes; /* of those */
+    size_t in_flight_bytes, kept_bytes;
+    struct task resume;
     /* command_get_all */
     const struct bytes *keys;
     void (*then)(struct command *c, const struct type_value *values);
     void *state; /* of the command */
-    size_t bytes;
     struct part *all;
 };
 
@@ -58,57 +69,73 @@ static void fail(struct command *c, const struct parts *p, uint32_t first)
 /* Ends the command, and frees what is not in its arena. */
 static void finish(struct command *c)
 {
-    struct gate *g = c->gate;
-    struct parts p = *(struct parts *)c->state;
+    struct parts *running = c->state;
+    list_remove(&running->resume.link);
+    struct parts p = *running;
     uint32_t first = 0;
     while (first < p.count && is_answer(p.all[first].status))
         first++;
     c->state = p.state;
-    if (first < p.count)
+    if (p.too_much)
+        command_error(c, TOO_MUCH);
+    else if (first < p.count)
         fail(c, &p, first);
     else
         p.end(c, &p);
-    for (uint32_t i = 0; i < p.count; i++)
-        buf_deinit(&p.all[i].value);
     free(p.all);
-    (void)gate_waits(g, p.bytes, 0);
 }
 
 /* Small values are asked for together: each node then gets one packet and not many. */
-static uint32_t at_once(const struct parts *p)
+static bool has_room(const struct parts *p)
 {
+    if (p->in_flight_bytes >= IN_FLIGHT_BYTES)
+        return false;
     if (p->changes || !p->answered)
-        return AT_ONCE;
-    uint64_t fit = READING_BYTES / (p->value_bytes / p->answered + 1);
-    return fit < AT_ONCE ? AT_ONCE : fit < READS_MAX ? (uint32_t)fit : READS_MAX;
+        return p->in_flight < (p->changes ? CHANGES_MAX : FIRST_READS);
+    return p->in_flight < READS_MAX && p->in_flight * (p->value_bytes / p->answered) < IN_FLIGHT_BYTES;
 }
 
 static void go_on(struct command *c)
 {
     struct parts *p = c->state;
+    uint32_t started = 0, most = c->cell && c->cell->script ? UINT32_MAX : STARTS_PER_TURN;
     if (p->starting)
         return;
     p->starting = true;
-    while (p->next < p->count && p->in_flight < at_once(p)) {
+    for (; p->next < p->count && !p->too_much && has_room(p) && started < most; started++) {
         struct part *part = &p->all[p->next];
+        part->command = c;
         p->in_flight++;
-        int rc = p->start(c, part, p->next++);
+        int rc = c->gate->kv ? p->start(c, part, p->next) : KV_E_CLOSED;
+        p->next++;
         if (rc != KV_OK) {
             part->status = rc;
             p->in_flight--;
+            p->in_flight_bytes -= part->weight;
         }
     }
     p->starting = false;
-    if (p->in_flight == 0)
+    if (p->in_flight == 0 && (p->next == p->count || p->too_much))
         finish(c);
+    else if (p->in_flight == 0)
+        task_defer(&c->conn->redis->tasks, &p->resume);
 }
 
-static int keep_value(struct command *c, struct parts *p, struct part *part, struct bytes value)
+/* Only keys that are answered or refused at once lead here, since no result comes that would continue the command. */
+static void resume(struct task *task)
 {
-    int rc = buf_append(&part->value, value);
-    size_t before = p->bytes;
-    p->bytes += part->value.cap;
-    return gate_waits(c->gate, before, p->bytes) ? rc : KV_E_OVERLOADED;
+    go_on(container_of(task, struct parts, resume)->all[0].command);
+}
+
+/* A reply needs as much memory again as the values, so both are charged. */
+static void keep_value(struct command *c, struct parts *p, struct part *part, struct bytes value)
+{
+    p->kept_bytes += value.len;
+    if (!p->too_much)
+        part->value = arena_copy(&c->arena, value);
+    p->too_much |= part->value.len < value.len ||
+                   (c->cell ? p->kept_bytes > CELL_READ_BYTES && p->count > 1
+                            : !command_charge(c, p->kept_bytes + p->count * sizeof *part));
 }
 
 static void on_part(const struct kv_result *r, void *arg)
@@ -120,12 +147,24 @@ static void on_part(const struct kv_result *r, void *arg)
     p->answered++;
     p->value_bytes += r->value_len;
     if (p->keep && r->status == KV_OK)
-        part->status =
-            keep_value(c, p, part, bytes_of(r->value, r->value_len < p->keep ? r->value_len : p->keep));
+        keep_value(c, p, part, bytes_of(r->value, r->value_len < p->keep ? r->value_len : p->keep));
     if (!p->keep && r->status == KV_OK)
         command_wrote(c, r);
     p->in_flight--;
+    p->in_flight_bytes -= part->weight;
     go_on(c);
+}
+
+static void weigh(struct command *c, struct part *part, size_t bytes)
+{
+    part->weight = (uint32_t)bytes;
+    ((struct parts *)c->state)->in_flight_bytes += part->weight;
+}
+
+static int start_read(struct command *c, struct part *part, struct bytes key)
+{
+    weigh(c, part, reads_expected_size(c->gate, key));
+    return command_get(c, key, on_part, part);
 }
 
 static void run_parts(struct command *c, struct parts parts)
@@ -136,13 +175,12 @@ static void run_parts(struct command *c, struct parts parts)
         return;
     *p = parts;
     p->state = state;
+    p->resume.run = resume;
     p->all = calloc(p->count, sizeof *p->all);
     if (!p->all) {
         command_error(c, "OVERLOADED out of memory");
         return;
     }
-    for (uint32_t i = 0; i < p->count; i++)
-        p->all[i].command = c;
     go_on(c);
 }
 
@@ -165,10 +203,12 @@ static void end_with_ok(struct command *c, const struct parts *p)
 static void end_with_values(struct command *c, const struct parts *p)
 {
     struct reply *reply = command_reply(c);
+    reply->failed |=
+        buf_reserve(reply->to, p->kept_bytes + (p->count + (size_t)1) * BULK_FRAME_BYTES) != KV_OK;
     reply_array(reply, p->count);
     for (uint32_t i = 0; i < p->count; i++)
-        if (p->all[i].status == KV_OK && collection_kind_of(buf_bytes(&p->all[i].value)) == COLLECTION_NONE)
-            reply_bytes(reply, buf_bytes(&p->all[i].value));
+        if (p->all[i].status == KV_OK && collection_kind_of(p->all[i].value) == COLLECTION_NONE)
+            reply_bytes(reply, p->all[i].value);
         else
             reply_null(reply);
     command_done(c);
@@ -176,7 +216,7 @@ static void end_with_values(struct command *c, const struct parts *p)
 
 static int start_get(struct command *c, struct part *p, uint32_t i)
 {
-    return command_get(c, c->argv[1 + i], on_part, p);
+    return start_read(c, p, c->argv[1 + i]);
 }
 
 /* An update, because it tells whether the key was there. */
@@ -188,6 +228,7 @@ static int start_del(struct command *c, struct part *p, uint32_t i)
 
 static int start_set(struct command *c, struct part *p, uint32_t i)
 {
+    weigh(c, p, c->argv[2 + 2 * i].len);
     return command_put(c, c->argv[1 + 2 * i], c->argv[2 + 2 * i], 0, on_part, p);
 }
 
@@ -221,7 +262,7 @@ void run_mset(struct command *c)
 
 static int start_key(struct command *c, struct part *p, uint32_t i)
 {
-    return command_get(c, ((const struct parts *)c->state)->keys[i], on_part, p);
+    return start_read(c, p, ((const struct parts *)c->state)->keys[i]);
 }
 
 static void end_with_all(struct command *c, const struct parts *p)
@@ -232,7 +273,7 @@ static void end_with_all(struct command *c, const struct parts *p)
         return;
     }
     for (uint32_t i = 0; i < p->count; i++)
-        values[i] = (struct type_value){p->all[i].status == KV_OK, buf_bytes(&p->all[i].value)};
+        values[i] = (struct type_value){p->all[i].status == KV_OK, p->all[i].value};
     p->then(c, values);
 }
 
@@ -262,15 +303,26 @@ static enum bitop bitop_of(struct bytes word)
 
 static int start_source(struct command *c, struct part *p, uint32_t i)
 {
-    return command_get(c, c->argv[3 + i], on_part, p);
+    return start_read(c, p, c->argv[3 + i]);
 }
 
-static void combine(enum bitop op, uint8_t *to, size_t len, struct bytes more)
+static uint64_t apply_bitop(enum bitop op, uint64_t a, uint64_t b)
 {
-    for (size_t i = 0; i < len; i++) {
-        uint8_t byte = i < more.len ? more.data[i] : 0;
-        to[i] = (uint8_t)(op == BITOP_AND ? to[i] & byte : op == BITOP_OR ? to[i] | byte : to[i] ^ byte);
+    return op == BITOP_AND ? a & b : op == BITOP_OR ? a | b : a ^ b;
+}
+
+/* Touches only the bytes that `more` has, so many short values cost little beside a long one. */
+static void combine(enum bitop op, uint8_t *to, struct bytes more)
+{
+    size_t i = 0;
+    for (uint64_t a, b; i + sizeof a <= more.len; i += sizeof a) {
+        memcpy(&a, to + i, sizeof a);
+        memcpy(&b, more.data + i, sizeof b);
+        a = apply_bitop(op, a, b);
+        memcpy(to + i, &a, sizeof a);
     }
+    for (; i < more.len; i++)
+        to[i] = (uint8_t)apply_bitop(op, to[i], more.data[i]);
 }
 
 static void on_combined(const struct kv_result *r, void *arg)
@@ -287,23 +339,27 @@ static void end_with_bits(struct command *c, const struct parts *p)
 {
     enum bitop op = bitop_of(c->argv[1]);
     struct kv_update u = {.what = KV_REMOVE};
-    size_t len = 0;
+    size_t len = 0, shortest = SIZE_MAX;
     for (uint32_t i = 0; i < p->count; i++)
-        if (collection_kind_of(buf_bytes(&p->all[i].value)) != COLLECTION_NONE) {
+        if (collection_kind_of(p->all[i].value) != COLLECTION_NONE) {
             command_wrong_type(c);
             return;
         }
-    for (uint32_t i = 0; i < p->count; i++)
+    for (uint32_t i = 0; i < p->count; i++) {
         len = p->all[i].value.len > len ? p->all[i].value.len : len;
+        shortest = p->all[i].value.len < shortest ? p->all[i].value.len : shortest;
+    }
     buf_clear(&c->scratch);
     if (buf_reserve(&c->scratch, len ? len : 1) != KV_OK) {
         command_error(c, "OVERLOADED out of memory");
         return;
     }
     memset(c->scratch.data, op == BITOP_NOT ? 255 : 0, len);
-    combine(op == BITOP_NOT ? BITOP_XOR : BITOP_OR, c->scratch.data, len, buf_bytes(&p->all[0].value));
+    combine(op == BITOP_NOT ? BITOP_XOR : BITOP_OR, c->scratch.data, p->all[0].value);
     for (uint32_t i = 1; i < p->count; i++)
-        combine(op, c->scratch.data, len, buf_bytes(&p->all[i].value));
+        combine(op, c->scratch.data, p->all[i].value);
+    if (op == BITOP_AND)
+        memset(c->scratch.data + shortest, 0, len - shortest);
     c->scratch.len = len;
     if (len)
         u = (struct kv_update){.what = KV_SET, .value = c->scratch.data, .value_len = len};

@@ -117,6 +117,7 @@ void command_done(struct command *c)
     if (c->waiter)
         wait_over(c);
     size_t reply_bytes = c->reply.to->len - c->reply_from, value_bytes = c->scratch.len / VALUES_PER_REPLY;
+    value_bytes = value_bytes > c->read_bytes ? value_bytes : c->read_bytes;
     adjust_window(conn, reply_bytes > value_bytes ? reply_bytes : value_bytes);
     buf_deinit(&c->scratch);
     if (c->charge.bytes)
@@ -366,6 +367,8 @@ static bool begin(struct redis_conn *conn)
     run_command(c);
     if (!c->done) /* libkv may hold a copy of the arguments. */
         (void)command_charge(c, conn->taken);
+    if (!c->done && c->read_bytes)
+        adjust_window(conn, c->read_bytes);
     drop(conn, conn->taken);
     resp_reset(&conn->resp);
     return true;

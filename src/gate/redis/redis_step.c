@@ -66,7 +66,7 @@ int command_get(struct command *c, struct bytes key, kv_result_fn done, void *ar
         arg = k;
     }
     return c->cell ? command_update(c, key, &read, done, arg)
-                   : kv_get(c->gate->kv, key.data, key.len, &request, done, arg);
+                   : gate_get(c->gate, key, &request, &c->read_bytes, done, arg);
 }
 
 /* On a strict connection a put is an update: they come one after the other. */
@@ -78,6 +78,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
     if (c->cell || c->conn->strict)
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
+    reads_note_size(c->gate, key, value.len);
     struct own *own = own_begins(c, key, false, &done, &arg);
     return own_sent(own, kv_put(c->gate->kv, key.data, key.len, value.data, value.len, &request, done, arg));
 }

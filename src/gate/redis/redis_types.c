@@ -150,11 +150,7 @@ static void on_all(struct command *c, const struct type_value *values)
     if (!job)
         return;
     job->call.others = values;
-    uint32_t count = values ? command_key_end(c) - (uint32_t)c->info->first : 0;
-    const struct type_value *kept = count && type_job_is_heavy(job) ? keep_values(c, values, count) : NULL;
-    if (kept)
-        job->call.others = kept;
-    start_job(job, kept != NULL);
+    start_job(job, values && type_job_is_heavy(job));
 }
 
 void run_type_several(struct command *c)

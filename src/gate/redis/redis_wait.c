@@ -1,26 +1,30 @@
 /* BLPOP and its kin: commands that wait until one of their keys has something.
  *
- * Each key that is waited for is followed (kv_follow.h), once for all who wait for it. A change wakes who came first: it
+ * Each key that is waited for is followed (key_watch.h), once for all who wait for it. A change wakes who came first: it
  * takes an element, if there still is one, which is a change again and wakes the next. Nobody relies on having seen all
  * changes: who begins to wait looks once more after that, and again when the key is followed by then. */
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
+#include "gate/redis/key_watch.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/types/multi_pop.h"
 #include "gate/word.h"
 
 #define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
+#define KEYS_MAX  16384u /* Of one command. */
 
 /* A key that is waited for. */
 struct waited {
     struct list link; /* redis->waited */
     struct redis *redis;
-    struct kv_follower *follower;
-    struct list places; /* of those who wait, in the order in which they came */
-    bool followed;      /* else who waits looks once a second */
-    bool changed;       /* the first of them is to be woken */
-    uint64_t idle_ms;   /* since when nobody waits */
+    struct map_link same_hash;
+    struct key_watch *watch;
+    struct list places;  /* of those who wait, in the order in which they came */
+    bool followed;       /* else who waits looks once a second */
+    struct list changed; /* In redis->changed_keys if the first of them is to be woken. */
+    uint64_t idle_ms;    /* since when nobody waits */
     size_t len;
     uint8_t key[];
 };
@@ -51,18 +55,19 @@ struct waiter {
 
 static void on_due(uv_timer_t *timer);
 
-static void arm(struct redis *redis, uint64_t at_ms)
+static void arm(struct redis *redis)
 {
-    uint64_t now = uv_now(redis->gate->loop), first = heap_deadline(&redis->waits);
-    at_ms = at_ms < first ? at_ms : first;
+    uint64_t now = uv_now(redis->gate->loop),
+             at_ms = list_empty(&redis->changed_keys) ? heap_deadline(&redis->waits) : 0;
     if (at_ms != UINT64_MAX)
         uv_timer_start(&redis->wait_timer, on_due, at_ms > now ? at_ms - now : 0, 0);
 }
 
 static void mark(struct waited *key)
 {
-    key->changed = true;
-    arm(key->redis, 0);
+    if (!list_linked(&key->changed))
+        list_push_back(&key->redis->changed_keys, &key->changed);
+    arm(key->redis);
 }
 
 /* ---- one who waits ---- */
@@ -103,8 +108,9 @@ static void told(const struct kv_event *e, void *arg)
 
 static struct waited *find(struct redis *redis, struct bytes name)
 {
-    list_each (it, &redis->waited) {
-        struct waited *key = container_of(it, struct waited, link);
+    uint64_t hash = hash64(name);
+    for (struct map_link *it = map_get(&redis->waited_by_key, hash); it; it = it->next) {
+        struct waited *key = container_of(it, struct waited, same_hash);
         if (bytes_eq(bytes_of(key->key, key->len), name))
             return key;
     }
@@ -114,8 +120,9 @@ static struct waited *find(struct redis *redis, struct bytes name)
     *key = (struct waited){.redis = redis, .len = name.len};
     if (name.len)
         memcpy(key->key, name.data, name.len);
-    if (kv_follow(redis->gate->kv, key->key, key->len, KV_FROM_NOW | KV_ONE_KEY, told, key, &key->follower) !=
-        KV_OK) {
+    if (key_watch_start(redis->key_watches, name, told, key, &key->watch) != KV_OK ||
+        map_push(&redis->waited_by_key, hash, &key->same_hash) != KV_OK) {
+        key_watch_stop(key->watch);
         free(key);
         return NULL;
     }
@@ -285,6 +292,10 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
         pop_in_cell(c, options);
         return;
     }
+    if (command_key_end(c) - (uint32_t)c->info->first > KEYS_MAX) {
+        command_error(c, "OVERLOADED a command can pop from at most %u keys", KEYS_MAX);
+        return;
+    }
     struct waiter *w = make_waiter(c, options);
     if (!w || (ends_ms && heap_set(&redis->waits, &w->ends, ends_ms) != KV_OK)) {
         if (w)
@@ -295,7 +306,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
     }
     w->late = c->conn->ended || !strstr(c->info->flags, "blocking");
     c->waiter = c->conn->waiter = w;
-    arm(redis, UINT64_MAX);
+    arm(redis);
     look_at_all(w);
 }
 
@@ -340,25 +351,24 @@ static void on_due(uv_timer_t *timer)
 {
     struct redis *redis = timer->data;
     uint64_t now = uv_now(redis->gate->loop);
-    list_each (it, &redis->waited) {
-        struct waited *key = container_of(it, struct waited, link);
-        bool changed = key->changed;
-        key->changed = false;
-        if (changed)
-            wake(key);
-    }
+    struct list changed; /* Keys that are marked during this pass wait for the next one. */
+    list_init(&changed);
+    list_splice(&changed, &redis->changed_keys);
+    for (struct list *it; (it = list_pop_front(&changed));)
+        wake(container_of(it, struct waited, changed));
     while (heap_deadline(&redis->waits) <= now) {
         struct waiter *w = container_of(heap_first(&redis->waits), struct waiter, ends);
         heap_remove(&redis->waits, &w->ends);
         wait_leave(w->command->conn);
     }
-    arm(redis, UINT64_MAX);
+    arm(redis);
 }
 
 static void forget(struct waited *key)
 {
-    if (key->follower)
-        kv_unfollow(key->redis->gate->kv, key->follower);
+    key_watch_stop(key->watch);
+    map_drop(&key->redis->waited_by_key, hash64(bytes_of(key->key, key->len)), &key->same_hash);
+    list_remove(&key->changed);
     list_remove(&key->link);
     free(key);
 }
@@ -378,6 +388,7 @@ void waits_tick(struct redis *redis)
 void waits_start(struct redis *redis)
 {
     list_init(&redis->waited);
+    list_init(&redis->changed_keys);
     heap_init(&redis->waits);
     uv_timer_init(redis->gate->loop, &redis->wait_timer);
     redis->wait_timer.data = redis;
@@ -389,9 +400,8 @@ void waits_stop(struct redis *redis)
 {
     list_each (it, &redis->waited) {
         struct waited *key = container_of(it, struct waited, link);
-        if (key->follower)
-            kv_unfollow(redis->gate->kv, key->follower);
-        key->follower = NULL;
+        key_watch_stop(key->watch);
+        key->watch = NULL;
     }
 }
 

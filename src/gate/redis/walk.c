@@ -43,6 +43,7 @@ static void note(struct walk *w, const struct glob *pattern, const struct kv_sca
     if (!matches(w, pattern, key))
         return;
     w->wanted++;
+    reads_note_size(w->gate, key, e->value_len);
     if (w->sizes)
         count(&w->sizes[database_of(key)], e);
     else if (buf_append_be32(&w->keys, (uint32_t)key.len) || buf_append(&w->keys, key))

@@ -6,6 +6,8 @@
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
+#define DRAWS_MAX 100000u /* For a negative count, which the size of the collection does not limit. */
+
 struct draw {
     int64_t count;
     bool several, values;
@@ -58,20 +60,13 @@ static void begin(struct type_call *t, const struct draw *d, uint64_t count)
 static void draw_any(struct type_call *t, const struct draw *d)
 {
     uint64_t count = t->items.count ? -(uint64_t)d->count : 0;
-    size_t from = t->reply->to->len;
-    if (count > TYPE_ANSWER_MAX_BYTES) {
-        reply_error(t->reply, "OVERLOADED the reply would exceed %u MiB; ask for fewer members",
-                    TYPE_ANSWER_MAX_BYTES >> 20);
+    if (count > DRAWS_MAX) {
+        reply_error(t->reply, "OVERLOADED a negative count is limited to %u members", DRAWS_MAX);
         return;
     }
     begin(t, d, count);
-    for (uint64_t i = 0; i < count && t->reply->to->len < TYPE_ANSWER_MAX_BYTES; i++)
+    for (uint64_t i = 0; i < count && !t->reply->failed; i++)
         say(t, d, items_at(&t->items, (uint32_t)prng_below(t->random, t->items.count)));
-    if (t->reply->to->len >= TYPE_ANSWER_MAX_BYTES) {
-        t->reply->to->len = from;
-        reply_error(t->reply, "OVERLOADED the reply would exceed %u MiB; ask for fewer members",
-                    TYPE_ANSWER_MAX_BYTES >> 20);
-    }
 }
 
 /* A partial Fisher-Yates shuffle of the places. A slot holds its distance from the identity, so calloc initialises it. */

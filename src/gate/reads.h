@@ -1,0 +1,40 @@
+/* Paces the reads of large values.
+ *
+ * All clients share the gateway's connections to the nodes, so a small read waits behind every byte that was requested
+ * before it. The gateway therefore remembers which keys had large values, and has only READS_LARGE_BYTES of those values in
+ * flight. Their other reads wait in a queue, which reads of small or unknown values bypass. */
+#ifndef GATE_READS_H
+#define GATE_READS_H
+
+#include "base/bytes.h"
+#include "base/list.h"
+#include "kv.h"
+
+#define READS_LARGE_BYTES (4u << 20)
+#define READS_SIZE_SLOTS  16384u
+
+struct gate;
+
+struct reads {
+    struct list queue;
+    size_t in_flight_bytes;
+    struct {
+        uint32_t tag, bytes;
+    } sizes
+        [READS_SIZE_SLOTS]; /* Indexed by the key's hash; a collision only makes the gateway forget a size. */
+};
+
+void reads_init(struct reads *reads);
+
+/* Records the size of a value that was written or listed. gate_get does so for its own results. */
+void reads_note_size(struct gate *g, struct bytes key, size_t bytes);
+
+/* Returns the size that the value last had, or 0 if the value is small or unknown. */
+size_t reads_expected_size(const struct gate *g, struct bytes key);
+
+/* Works like kv_get. `request->via` must stay valid until the callback. Unless `largest` is NULL, `*largest` is raised to the
+ * expected size at once, and to the actual size before the callback. */
+int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
+             kv_result_fn done, void *arg);
+
+#endif
