@@ -146,6 +146,9 @@ def watches(gate, other):
             report(name + " runs", any(attempt(before, during, writes) == (("*", [OK] * writes), writes) for _ in range(10)))
         else:
             report(name + " aborts", attempt(before, during, writes) == (NULL, 0))
+    # In some of these attempts, the tombstone has not reached every replica yet.
+    missed = [r for r in (attempt(nothing, set_and_delete, 1) for _ in range(200)) if r != (NULL, 0)]
+    report("EXEC notices a delete that has only just been decided", not missed, missed)
     replies = pipeline(gate, [("WATCH", "a", "b"), ("MULTI",), ("SET", "a", 1), ("EXEC",), ("EXISTS", "a")])
     report("a transaction does not run after a refused WATCH", is_error(replies[3], "EXECABORT") and replies[4][1] == b"0", replies)
 

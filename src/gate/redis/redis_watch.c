@@ -5,6 +5,9 @@
 /* The nodes keep a tombstone for at least a minute. After that, its absence proves nothing. */
 #define TOMBSTONE_MIN_MS 60000u
 
+/* Without versions after this many reads, EXEC aborts. */
+#define READS_MAX 4u
+
 void watch_forget(struct watched_key *watched)
 {
     buf_deinit(&watched->key);
@@ -26,17 +29,58 @@ static struct kv_stamp newest_version(const struct kv_result *r)
     return newest;
 }
 
+/* A read that meets an unfinished conditional write completes that write, and then has no trace of the replicas. */
+static bool has_versions(const struct kv_result *r)
+{
+    uint32_t answers = 0;
+    bool decided = false;
+    for (uint32_t i = 0; i < r->trace_count; i++) {
+        answers += r->trace[i].kind == KV_TRACE_ANSWER;
+        decided |= r->trace[i].kind == KV_TRACE_DECIDE;
+    }
+    return decided && answers >= r->needed;
+}
+
+struct check {
+    struct gate *gate;
+    struct bytes key;
+    uint32_t reads;
+    kv_result_fn done;
+    void *arg;
+};
+
+static void on_checked(const struct kv_result *r, void *arg);
+
+static int read_versions(struct check *check)
+{
+    struct kv *kv = check->gate->kv;
+    struct kv_request request = {.flags = KV_STRICT | KV_EXPLAIN};
+    check->reads++;
+    return kv ? kv_get(kv, check->key.data, check->key.len, &request, on_checked, check) : KV_E_CLOSED;
+}
+
+static void on_checked(const struct kv_result *r, void *arg)
+{
+    struct check *check = arg;
+    bool again = r->status == KV_E_NOT_FOUND && !has_versions(r) && check->reads < READS_MAX;
+    if (!again || read_versions(check) != KV_OK)
+        check->done(r, check->arg);
+}
+
 int watch_check_absent(struct command *c, kv_result_fn done, void *arg)
 {
-    const struct buf *key = &c->conn->multi.watched.key;
-    struct kv_request request = {.flags = KV_STRICT | KV_EXPLAIN};
-    return c->gate->kv ? kv_get(c->gate->kv, key->data, key->len, &request, done, arg) : KV_E_CLOSED;
+    struct check *check = arena_alloc(&c->arena, sizeof *check);
+    struct bytes key = arena_copy(&c->arena, buf_bytes(&c->conn->multi.watched.key));
+    if (!check || !key.data)
+        return KV_E_NO_MEMORY;
+    *check = (struct check){.gate = c->gate, .key = key, .done = done, .arg = arg};
+    return read_versions(check);
 }
 
 bool watch_is_intact(const struct command *c, const struct kv_result *r)
 {
     const struct watched_key *watched = &c->conn->multi.watched;
-    return r->status == KV_E_NOT_FOUND && !is_newer(newest_version(r), watched->stamp) &&
+    return r->status == KV_E_NOT_FOUND && has_versions(r) && !is_newer(newest_version(r), watched->stamp) &&
            uv_now(c->gate->loop) - watched->begun_ms < TOMBSTONE_MIN_MS;
 }
 
