@@ -1,4 +1,5 @@
 /* kvcli: the command line of a Gureum cluster. Runs a command and reports how it ended. */
+#include "cmd/shared/json.h"
 #include "cmd/shared/keys.h"
 #include "cmd/kvcli/kvcli.h"
 
@@ -196,10 +197,17 @@ int cli_run_line(struct cli *cli, int argc, char **argv)
     return run_command(cli);
 }
 
+static void exit_without_memory(void)
+{
+    fputs("kvcli: out of memory; the output is incomplete\n", stderr);
+    exit(EXIT_REFUSED);
+}
+
 int main(int argc, char **argv)
 {
     struct cli cli = {.percent = 100};
     output_guard("kvcli", EXIT_REFUSED);
+    json_watch_memory(exit_without_memory);
     argp_program_version = GUREUM_VERSION_TEXT("kvcli");
     argp_err_exit_status = EXIT_USAGE;
     int status = cli_run_line(&cli, argc, argv);

@@ -6,6 +6,7 @@
 #include "cmd/shared/lines.h"
 #include "cmd/shared/utf8.h"
 #include "kv_error.h"
+#include "model/key.h"
 
 #define TOKEN_DIGITS 16u
 
@@ -35,4 +36,9 @@ int cursor_read(struct bytes text, struct buf *key, struct kv_cursor *out)
     out->key = key->data;
     out->key_len = key->len;
     return rc;
+}
+
+struct kv_cursor cursor_after(struct bytes key)
+{
+    return (struct kv_cursor){key_token(key), key.data, key.len};
 }

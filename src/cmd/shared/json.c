@@ -1,93 +1,85 @@
 #include "cmd/shared/json.h"
 
 #include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 #include <string.h>
+#include <time.h>
 
-#include "collection/expiry.h"
 #include "cmd/shared/health.h"
-#include "cmd/shared/utf8.h"
+#include "cmd/shared/json_text.h"
 #include "cmd/shared/words.h"
 
-static char *base64(const uint8_t *data, size_t len)
+static bool memory_lost;
+static void (*on_memory_lost)(void);
+
+static void lose_memory(void)
 {
-    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char *out = malloc((len + 2) / 3 * 4 + 1), *p = out;
-    if (!out)
-        return NULL;
-    for (size_t i = 0; i < len; i += 3) {
-        unsigned v = (unsigned)data[i] << 16;
-        v |= i + 1 < len ? (unsigned)data[i + 1] << 8 : 0;
-        v |= i + 2 < len ? data[i + 2] : 0;
-        *p++ = DIGITS[v >> 18 & 63];
-        *p++ = DIGITS[v >> 12 & 63];
-        *p++ = i + 1 < len ? DIGITS[v >> 6 & 63] : '=';
-        *p++ = i + 2 < len ? DIGITS[v & 63] : '=';
-    }
-    *p = 0;
-    return out;
+    memory_lost = true;
+    if (on_memory_lost)
+        on_memory_lost();
+}
+
+static void *allocate(size_t bytes)
+{
+    void *memory = malloc(bytes);
+    if (!memory)
+        lose_memory();
+    return memory;
+}
+
+void json_watch_memory(void (*handler)(void))
+{
+    on_memory_lost = handler;
+    json_set_alloc_funcs(allocate, free);
+}
+
+bool json_lost_memory(void)
+{
+    bool lost = memory_lost;
+    memory_lost = false;
+    return lost;
+}
+
+/* Frees `text`. `status` is the outcome of writing it. */
+static json_t *parse_text(struct buf *text, int status)
+{
+    json_t *parsed =
+        status ? NULL
+               : json_loadb((const char *)text->data, text->len, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    buf_deinit(text);
+    if (!parsed)
+        lose_memory();
+    return parsed;
 }
 
 json_t *json_bytes(const void *data, size_t len)
 {
-    json_t *s = json_stringn(data, len);
-    if (s)
-        return s;
-    char *text = base64(data, len);
-    json_t *o = text ? json_pack("{s:s}", "base64", text) : json_null();
-    free(text);
-    return o;
-}
-
-/* Whether all names of a hash can be those of an object. */
-static bool names_are_text(struct collection c)
-{
-    struct collection_item item;
-    while (collection_next(&c, &item))
-        if (!utf8_ok(item.name) || memchr(item.name.data, 0, item.name.len))
-            return false;
-    return true;
-}
-
-static json_t *item_json(enum collection_kind kind, const struct collection_item *item)
-{
-    json_t *name = json_bytes(item->name.data, item->name.len);
-    if (kind == COLLECTION_HASH)
-        return json_pack("[o, o]", name, json_bytes(item->value.data, item->value.len));
-    if (kind == COLLECTION_SORTED && isinf(item->score)) /* JSON has no such number */
-        return json_pack("[o, s]", name, item->score > 0 ? "inf" : "-inf");
-    return kind == COLLECTION_SORTED ? json_pack("[o, f]", name, item->score) : name;
-}
-
-static uint64_t unix_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    struct buf text = {0};
+    json_t *string = json_stringn(len ? data : "", len);
+    if (string)
+        return string;
+    int rc = json_text_base64(&text, bytes_of(data, len));
+    string = rc ? NULL : json_pack("{s:s%}", "base64", (const char *)text.data, text.len);
+    buf_deinit(&text);
+    if (!string)
+        lose_memory();
+    return string;
 }
 
 json_t *json_value(struct bytes value)
 {
-    struct collection c;
-    struct collection_item item;
-    enum collection_kind kind = collection_open(value, &c);
-    if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
+    struct json_text writer;
+    struct buf text = {0};
+    struct timespec now;
+    if (collection_kind_of(value) == COLLECTION_NONE)
         return json_bytes(value.data, value.len);
-    expiry_skip_expired(&c, unix_ms());
-    bool object = kind == COLLECTION_HASH && names_are_text(c);
-    json_t *out = object ? json_object() : json_array();
-    while (collection_next(&c, &item)) {
-        char *name = object ? strndup((const char *)item.name.data, item.name.len) : NULL;
-        if (name)
-            json_object_set_new(out, name, json_bytes(item.value.data, item.value.len));
-        else
-            json_array_append_new(out, item_json(kind, &item));
-        free(name);
-    }
-    return out;
+    clock_gettime(CLOCK_REALTIME, &now);
+    int rc =
+        json_text_begin(&writer, value, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, &text);
+    while (rc == KV_OK && writer.state != JSON_TEXT_DONE)
+        rc = json_text_continue(&writer, &text);
+    return parse_text(&text, rc);
 }
 
 void json_print(json_t *object)

@@ -29,4 +29,9 @@ json_t *json_stats(const struct kv_stats *s);
 const char *stamp_text(struct kv_stamp s, char out[40]);
 bool stamp_parse(const char *text, struct kv_stamp *out);
 
+/* When an allocation fails, jansson omits the member and carries on. After json_watch_memory, such a failure calls `handler`,
+ * unless that is NULL, and makes the next call of json_lost_memory return true. */
+void json_watch_memory(void (*handler)(void));
+bool json_lost_memory(void);
+
 #endif

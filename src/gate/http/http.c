@@ -74,10 +74,14 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
 }
 
 /* Responses leave an eighth of --memory free, since a client that does not read keeps its share until it times out. */
+bool http_has_room_for_responses(const struct gate *g)
+{
+    return g->waiting_bytes <= ((size_t)g->o->memory_mib << 20) / 8 * 7;
+}
+
 bool http_reserve_response(struct http_request *q, size_t bytes)
 {
-    if (bytes > SMALL_RESPONSE_BYTES &&
-        q->gate->waiting_bytes > ((size_t)q->gate->o->memory_mib << 20) / 8 * 7) {
+    if (bytes > SMALL_RESPONSE_BYTES && !http_has_room_for_responses(q->gate)) {
         http_fail(q, KV_E_OVERLOADED, "the gateway has reached its --memory limit; retry later", NULL);
         return false;
     }
@@ -126,16 +130,15 @@ void http_header(struct http_request *q, const char *name, const char *value)
 
 void http_answer_json(struct http_request *q, unsigned status, json_t *body)
 {
+    static const char NO_MEMORY[] = "{\"status\":\"no_memory\",\"message\":\"" HTTP_NO_MEMORY "\"}\n";
     char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
     json_decref(body);
-    if (text) {
-        struct buf line = {0};
-        (void)buf_append(&line, bytes_str(text));
-        (void)buf_append_byte(&line, '\n');
-        http_answer(q, status, "application/json", buf_bytes(&line));
-        buf_deinit(&line);
+    if (json_lost_memory() || !text) {
+        http_answer(q, MHD_HTTP_SERVICE_UNAVAILABLE, "application/json", bytes_str(NO_MEMORY));
     } else {
-        http_answer(q, MHD_HTTP_INTERNAL_SERVER_ERROR, "text/plain", bytes_str("out of memory\n"));
+        size_t len = strlen(text);
+        text[len] = '\n';
+        http_answer(q, status, "application/json", bytes_of(text, len + 1));
     }
     free(text);
 }
@@ -388,10 +391,14 @@ static void run(struct http *h)
     }
     if (!uv_is_active((uv_handle_t *)&h->poll))
         uv_poll_start(&h->poll, UV_READABLE, on_news);
-    if (MHD_get_timeout(h->daemon, &ms) == MHD_YES)
+    uv_timer_stop(&h->timer);
+    if (MHD_get_timeout(h->daemon, &ms) != MHD_YES)
+        return;
+    /* libuv repeats a timer of 0 without polling, so one fast download would keep all other clients waiting. */
+    if (ms)
         uv_timer_start(&h->timer, on_timer, ms, 0);
     else
-        uv_timer_stop(&h->timer);
+        h->resumed = true;
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -409,10 +416,10 @@ static void on_news(uv_poll_t *poll, int status, int events)
 static void on_prepare(uv_prepare_t *prepare)
 {
     struct http *h = prepare->data;
-    if (h->resumed)
-        gate_stay_awake(h->gate);
-    while (h->resumed)
-        run(h);
+    if (!h->resumed)
+        return;
+    gate_stay_awake(h->gate);
+    run(h);
 }
 
 static enum MHD_Result may_connect(void *arg, const struct sockaddr *from, socklen_t len)
@@ -439,6 +446,7 @@ int http_start(struct gate *g, struct http **out, const char **why)
         return UV_ENOMEM;
     *out = h;
     h->gate = g;
+    json_watch_memory(NULL);
     list_init(&h->requests);
     uint64_t random[2];
     h->viewer = viewer_make(g);

@@ -8,7 +8,8 @@
  *     http_ask.c       what a request says, and which pages may make a browser ask
  *     http_kv.c        /kv: values by their keys
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
- *     http_many.c      many keys at once: /kv with values, /renew
+ *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
+ *     http_many.c      /renew
  *     http_follow.c    /follow: changes, as they happen
  *     http_cluster.c   /status, /ring, /where, /stats, /healthz, /metrics
  *     http_ready.c     /readyz
@@ -38,6 +39,8 @@
 
 /* The message of a get that found nothing, while too few homes have said so. */
 #define HTTP_UNPROVEN "not found on the replicas that answered; a replica that is down may have the key"
+
+#define HTTP_NO_MEMORY "the gateway has run out of memory (kvgate --memory); retry later"
 
 struct http_request;
 
@@ -99,6 +102,7 @@ void http_sent(struct http_request *q, int rc);
 
 /* Counts a response of about this size against --memory. If there is no room, it answers 503 and returns false. */
 bool http_reserve_response(struct http_request *q, size_t bytes);
+bool http_has_room_for_responses(const struct gate *g);
 
 void http_answer(struct http_request *q, unsigned status, const char *type, struct bytes body);
 void http_answer_unchanged(struct http_request *q, uint64_t len); /* 304, of a value that has so many bytes */

@@ -130,7 +130,8 @@ static int append_text(const char *text, size_t len, void *out)
 /* Takes the reference to `data`. Returns false if memory runs out. */
 static bool append_event(struct stream *s, json_t *data)
 {
-    bool fine = data && append_id(s) == KV_OK && buf_append(&s->out, bytes_str("data: ")) == KV_OK &&
+    bool fine = !json_lost_memory() && data && append_id(s) == KV_OK &&
+                buf_append(&s->out, bytes_str("data: ")) == KV_OK &&
                 json_dump_callback(data, append_text, &s->out, JSON_COMPACT) == 0 &&
                 buf_append(&s->out, bytes_str("\n\n")) == KV_OK;
     json_decref(data);

@@ -1,30 +1,14 @@
-/* Many keys by one request: GET /kv?values=1, POST /kv and PUT /renew with a list of keys, PUT /renew?prefix=. */
+/* Many keys by one request: PUT /renew with a list of keys, and PUT /renew?prefix=. */
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/failure.h"
-#include "cmd/shared/cursor.h"
 #include "cmd/shared/json.h"
-#include "gate/http/http.h"
+#include "gate/http/key_list.h"
 #include "kv_many.h"
 
-#define ANSWER_MAX_BYTES (16u << 20) /* of values: what is left has a cursor */
-#define TTL_MAX_S        (UINT64_C(3600) * 24 * 365 * 100)
-
-static json_t *json_found(const struct kv_key *key, const struct kv_result *r)
-{
-    char stamp[40];
-    json_t *o = json_pack("{s:o}", "key", json_bytes(key->data, key->len));
-    if (r->status != KV_OK) {
-        json_object_set_new(o, "status", json_string(kv_error_word(r->status)));
-        return o;
-    }
-    json_object_set_new(o, "value", json_value(bytes_of(r->value, r->value_len)));
-    json_object_set_new(o, "stamp", json_string(stamp_text(r->stamp, stamp)));
-    if (r->ttl_ms)
-        json_object_set_new(o, "ttl_ms", json_integer((json_int_t)r->ttl_ms));
-    return o;
-}
+#define BATCH_KEYS 1024U /* renewed at once; more would fill the handle that all clients share */
+#define TTL_MAX_S  (UINT64_C(3600) * 24 * 365 * 100)
 
 /* The outcome of a renewal. One key that fails does not keep the others from being renewed. */
 struct tally {
@@ -70,8 +54,7 @@ struct walk {
     struct http_request *q;
     struct buf prefix, key;
     struct kv_cursor after;
-    json_t *keys; /* NULL: they are renewed */
-    uint64_t left, bytes, ttl_ms;
+    uint64_t ttl_ms;
     struct tally tally;
     bool complete;
 };
@@ -80,18 +63,7 @@ static void walk_free(struct walk *w)
 {
     buf_deinit(&w->prefix);
     buf_deinit(&w->key);
-    json_decref(w->keys);
     free(w);
-}
-
-static void answer_values(struct walk *w, bool done)
-{
-    struct buf cursor = {0};
-    json_t *o = json_pack("{s:O, s:b}", "keys", w->keys, "complete", w->complete);
-    if (!done && cursor_write(&w->after, &cursor) == KV_OK)
-        json_object_set_new(o, "cursor", json_stringn((const char *)cursor.data, cursor.len));
-    buf_deinit(&cursor);
-    http_answer_json(w->q, MHD_HTTP_OK, o);
 }
 
 static void answer_renewed(struct walk *w)
@@ -130,17 +102,10 @@ static void next_page(struct walk *w);
 static void on_page(const struct kv_many *page, void *arg)
 {
     struct walk *w = arg;
-    for (uint32_t i = 0; i < page->count; i++) {
-        const struct kv_result *r = page->results[i];
-        w->bytes += w->keys ? r->value_len : 0;
-        if (w->keys)
-            json_array_append_new(w->keys, json_found(&page->keys[i], r));
-        else
-            (void)tally_add(&w->tally, r);
-    }
+    for (uint32_t i = 0; i < page->count; i++)
+        (void)tally_add(&w->tally, page->results[i]);
     w->complete = w->complete && page->complete;
-    w->left -= page->count < w->left ? page->count : w->left;
-    if (page->status != KV_OK && (w->keys || page->count == 0)) {
+    if (page->status != KV_OK && page->count == 0) {
         walk_fail(w, page->status, page->message);
         return;
     }
@@ -149,14 +114,11 @@ static void on_page(const struct kv_many *page, void *arg)
         return;
     }
     w->after = (struct kv_cursor){page->next.token, w->key.data, w->key.len};
-    if (!page->done && w->left && w->bytes < ANSWER_MAX_BYTES) {
+    if (!page->done) {
         next_page(w);
         return;
     }
-    if (w->keys)
-        answer_values(w, page->done);
-    else
-        answer_renewed(w);
+    answer_renewed(w);
     walk_free(w);
 }
 
@@ -164,9 +126,7 @@ static void next_page(struct walk *w)
 {
     struct kv *kv = w->q->gate->kv;
     struct bytes prefix = buf_bytes(&w->prefix);
-    uint32_t limit = w->left < UINT32_MAX ? (uint32_t)w->left : 0;
-    int rc = w->keys ? kv_scan_values(kv, prefix.data, prefix.len, w->after, limit, NULL, on_page, w)
-                     : kv_scan_renew(kv, prefix.data, prefix.len, w->after, 0, w->ttl_ms, NULL, on_page, w);
+    int rc = kv_scan_renew(kv, prefix.data, prefix.len, w->after, 0, w->ttl_ms, NULL, on_page, w);
     if (rc != KV_OK)
         walk_fail(w, rc, kv_reason());
 }
@@ -178,92 +138,87 @@ static struct walk *walk_make(struct http_request *q)
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
         return NULL;
     }
-    *w = (struct walk){.q = q, .complete = true, .left = UINT64_MAX};
+    *w = (struct walk){.q = q, .complete = true};
     (void)http_argument(q, "prefix", &w->prefix);
     return w;
 }
 
-void http_list_values(struct http_request *q, struct kv_cursor after, uint64_t limit)
-{
-    struct walk *w = walk_make(q);
-    if (!w)
-        return;
-    (void)buf_set(&w->key, bytes_of(after.key, after.key_len));
-    w->after = (struct kv_cursor){after.token, w->key.data, w->key.len};
-    w->left = limit;
-    w->keys = json_array();
-    if (w->keys) {
-        next_page(w);
-        return;
-    }
-    walk_free(w);
-    http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);
-}
-
 /* ---- a list of keys ---- */
 
-static void on_values(const struct kv_many *many, void *arg)
+struct renewal {
+    struct http_request *q;
+    struct key_list keys;
+    size_t next;
+    uint64_t ttl_ms;
+    struct tally tally;
+    json_t *gone, *failed;
+    int lists_status; /* KV_E_NO_MEMORY if `gone` or `failed` lacks a key */
+};
+
+static void finish_renewal(struct renewal *r)
 {
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < many->count; i++)
-        json_array_append_new(list, json_found(&many->keys[i], many->results[i]));
-    http_answer_json(arg, MHD_HTTP_OK, json_pack("{s:o}", "keys", list));
+    if (r->lists_status != KV_OK)
+        http_fail(r->q, r->lists_status, HTTP_NO_MEMORY, NULL);
+    else if (r->tally.status == KV_OK)
+        http_answer_json(r->q, r->tally.renewed ? MHD_HTTP_OK : MHD_HTTP_NOT_FOUND,
+                         json_pack("{s:I, s:O}", "renewed", (json_int_t)r->tally.renewed, "gone", r->gone));
+    else
+        fail_renewal(r->q, &r->tally, true,
+                     json_pack("{s:O, s:O}", "gone", r->gone, "failed_keys", r->failed));
+    json_decref(r->failed);
+    json_decref(r->gone);
+    key_list_deinit(&r->keys, r->q->gate);
+    free(r);
 }
+
+static void record_result(struct renewal *r, const struct kv_result *result)
+{
+    struct bytes key = key_list_at(&r->keys, r->next++);
+    bool fails = tally_add(&r->tally, result);
+    if (result->status != KV_OK &&
+        json_array_append_new(fails ? r->failed : r->gone, json_bytes(key.data, key.len)) != 0)
+        r->lists_status = KV_E_NO_MEMORY;
+}
+
+static void renew_batch(struct renewal *r);
 
 static void on_renewed(const struct kv_many *many, void *arg)
 {
-    json_t *gone = json_array(), *failed = json_array();
-    struct tally tally = {0};
-    for (uint32_t i = 0; i < many->count; i++) {
-        bool fails = tally_add(&tally, many->results[i]);
-        if (fails || many->results[i]->status == KV_E_NOT_FOUND)
-            json_array_append_new(fails ? failed : gone, json_bytes(many->keys[i].data, many->keys[i].len));
+    for (uint32_t i = 0; i < many->count; i++)
+        record_result(arg, many->results[i]);
+    renew_batch(arg);
+}
+
+static void renew_batch(struct renewal *r)
+{
+    struct kv_key batch[BATCH_KEYS];
+    while (r->next < key_list_count(&r->keys)) {
+        uint32_t count = 0;
+        for (; count < BATCH_KEYS && r->next + count < key_list_count(&r->keys); count++) {
+            struct bytes key = key_list_at(&r->keys, r->next + count);
+            batch[count] = (struct kv_key){key.data, key.len};
+        }
+        int rc = kv_renew(r->q->gate->kv, batch, count, r->ttl_ms, NULL, on_renewed, r);
+        if (rc == KV_OK)
+            return;
+        const struct kv_result refused = {.status = rc, .message = kv_reason()};
+        while (count--)
+            record_result(r, &refused);
     }
-    size_t count = json_array_size(gone);
-    if (many->status == KV_OK)
-        http_answer_json(arg, count == many->count ? MHD_HTTP_NOT_FOUND : MHD_HTTP_OK,
-                         json_pack("{s:I, s:O}", "renewed", (json_int_t)(many->count - count), "gone", gone));
-    else
-        fail_renewal(arg, &tally, true, json_pack("{s:O, s:O}", "gone", gone, "failed_keys", failed));
-    json_decref(failed);
-    json_decref(gone);
+    finish_renewal(r);
 }
 
-static bool may(const struct http_request *q, bool writes, const struct kv_key *key)
+static void renew_keys(struct http_request *q, struct key_list keys, uint64_t ttl_ms)
 {
-    return !gate_asks_who(q->gate) || identity_may(&q->who, writes, bytes_of(key->data, key->len));
-}
-
-/* Asks for the keys that the body lists: to have them renewed, if they are to live for so long. */
-static void ask_many(struct http_request *q, uint64_t ttl_ms)
-{
-    json_t *list = json_loadb((const char *)q->body.data, q->body.len, JSON_ALLOW_NUL, NULL), *word;
-    size_t count = json_array_size(list), i;
-    struct kv_key *keys = calloc(count + 1, sizeof *keys);
-    bool fine = keys && count && count <= KV_MANY_MAX, allowed = true;
-    json_array_foreach(list, i, word)
-    {
-        fine = fine && json_is_string(word);
-        if (!fine)
-            break;
-        keys[i] = (struct kv_key){json_string_value(word), json_string_length(word)};
-        allowed = allowed && may(q, ttl_ms > 0, &keys[i]);
+    struct renewal *r = malloc(sizeof *r);
+    if (!r) {
+        key_list_deinit(&keys, q->gate);
+        http_fail(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY, NULL);
+        return;
     }
-    if (!fine)
-        http_fail(q, KV_E_INVALID, "the body must be a JSON array of keys: [\"app/1\", \"app/2\"]", NULL);
-    else if (!allowed)
-        http_fail(q, KV_E_NOT_PERMITTED, "this user lacks permission for at least one of these keys", NULL);
-    else if (ttl_ms)
-        http_sent(q, kv_renew(q->gate->kv, keys, (uint32_t)count, ttl_ms, NULL, on_renewed, q));
-    else
-        http_sent(q, kv_get_many(q->gate->kv, keys, (uint32_t)count, NULL, on_values, q));
-    free(keys);
-    json_decref(list);
-}
-
-void http_get_many(struct http_request *q)
-{
-    ask_many(q, 0);
+    *r = (struct renewal){
+        .q = q, .keys = keys, .ttl_ms = ttl_ms, .gone = json_array(), .failed = json_array()};
+    renew_batch(r);
 }
 
 /* 404: the program's keys are gone, and it has to put them anew. */
@@ -284,7 +239,7 @@ void http_renew(struct http_request *q)
     if (w)
         walk_free(w);
     if (ttl_s && list && !prefix)
-        ask_many(q, ttl_s * 1000);
+        key_list_parse(q, true, renew_keys, ttl_s * 1000);
     else
         http_fail(
             q, KV_E_INVALID,

@@ -1,0 +1,109 @@
+"""POST /kv, GET /kv?values=1 and PUT /renew with many or large values. Prints TAP."""
+import base64
+import http.client
+import json
+import random
+import socket
+import sys
+import time
+import urllib.parse
+
+import redis
+
+HTTP, REDIS, PID = map(int, sys.argv[1:4])
+SANITIZED = sys.argv[4] == "asan"
+MIB = 1 << 20
+store = redis.Redis(port=REDIS)
+
+
+def expect(text, wanted, found):
+    print(f"ok - {text}" if wanted == found else f"not ok - {text}\n# {str(wanted)[:300]} != {str(found)[:300]}")
+
+
+def request(method, path, body=None):
+    connection = http.client.HTTPConnection("127.0.0.1", HTTP, timeout=120)
+    connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body))
+    return connection.getresponse()
+
+
+def decoded(value):
+    return base64.b64decode(value["base64"]) if isinstance(value, dict) else value.encode()
+
+
+def peak_mib():
+    with open(f"/proc/{PID}/status") as status:
+        return next(int(line.split()[1]) for line in status if line.startswith("VmHWM")) // 1024
+
+
+def counted_bytes():
+    lines = request("GET", "/metrics").read().decode().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("gureum_gate_waiting_bytes"))
+
+
+store.set("large", b"x" * MIB)
+before = peak_mib()
+response = request("POST", "/kv", ["large"] * 200)
+size = sum(map(len, iter(lambda: response.read(MIB), b"")))
+expect("200 values of 1 MiB arrive, although --memory is 32", (200, 200), (response.status, size // MIB))
+if not SANITIZED:
+    expect("the gateway does not hold them all", True, peak_mib() - before < 64)
+
+generator = random.Random(1)
+values = {f"v/{i}": b"%d" % i for i in range(1500)}
+for i in range(12):
+    values[f"v/text{i}"] = ('\0"\\\n구름' * generator.randrange(60000)).encode()
+    values[f"v/binary{i}"] = b"\xff" + generator.randbytes(generator.randrange(MIB))
+values["v/empty"] = b""
+for key, value in values.items():
+    store.set(key, value)
+keys = generator.sample([*values, "v/absent"], len(values) + 1)
+entries = json.load(request("POST", "/kv", keys))["keys"]
+expect("a streamed response has every key in order, with its exact value", [(key, values.get(key)) for key in keys],
+       [(entry["key"], decoded(entry["value"]) if "value" in entry else None) for entry in entries])
+
+values.update({f"v/more{i}": b"y" * MIB for i in range(20)})
+for i in range(20):
+    store.set(f"v/more{i}", b"y" * MIB)
+listed, pages, cursor = [], 0, ""
+while cursor is not None:
+    page = json.load(request("GET", "/kv?prefix=v/&values=1&limit=10000" + (cursor and "&cursor=" + urllib.parse.quote(cursor))))
+    listed += [(entry["key"], decoded(entry["value"])) for entry in page["keys"]]
+    cursor, pages = page.get("cursor"), pages + 1
+expect("a listing ends a page at 16 MiB, and its cursor loses no key", (2, sorted(values.items())), (pages, sorted(listed)))
+
+store.hset("hash", mapping={"a": "1", "b": b"\xff"})
+store.zadd("sorted", {"a": 1, "b": 2.5, "c": float("inf")})
+store.rpush("list", "a", "")
+expect("collections are objects and arrays",
+       [{"a": "1", "b": {"base64": "/w=="}}, [["a", 1.0], ["b", 2.5], ["c", "inf"]], ["a", ""]],
+       [entry["value"] for entry in json.load(request("POST", "/kv", b' [ "hash","sorted" ,\n"\\u006cist"]\r\n'))["keys"]])
+
+bodies = [b"", b"[]", b'["a",]', b'["a" "b"]', b'["a"', b'["a"] x', b"[1]", b'[["a"]]', b'["\xff"]', [""] * 65537]
+expect("a malformed list is refused", [400] * len(bodies), [request("POST", "/kv", body).status for body in bodies])
+
+renewed = json.load(request("PUT", "/renew?ttl=1000", [f"v/{i}" for i in range(1501)]))
+expect("a renewal covers several batches", {"renewed": 1500, "gone": ["v/1500"]}, renewed)
+
+body = json.dumps(["large"] * 100).encode()
+stalled = [socket.create_connection(("127.0.0.1", HTTP)) for _ in range(40)]
+for client in stalled:
+    client.sendall(b"POST /kv HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+outcomes = set()
+for client in stalled:
+    client.recv(1, socket.MSG_PEEK)
+for client in stalled:
+    response = http.client.HTTPResponse(client)
+    response.begin()
+    try:
+        text = response.read(4 * MIB)
+        outcomes.add(response.status if response.status != 200 else "null" if b"null" in text else "values")
+    except (http.client.IncompleteRead, ConnectionError):
+        outcomes.add("broken off")
+    response.close()
+    client.close()
+expect("when memory runs out, a request fails and never reports null", (True, False),
+       (bool(outcomes & {503, "broken off"}), "null" in outcomes))
+deadline = time.monotonic() + 60
+while counted_bytes() > MIB and time.monotonic() < deadline:
+    time.sleep(0.05)
+expect("clients that leave give their memory back", True, counted_bytes() <= MIB)
