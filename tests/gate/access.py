@@ -237,6 +237,11 @@ def a_prefix_hides_everything_else(admin):
     equals("REDIRECT to an own connection works", "OK",
            app("CLIENT", "TRACKING", "on", "REDIRECT", second("CLIENT", "ID")))
     equals("a prefix-limited admin cannot kill others", 0, Redis("appadmin")("CLIENT", "KILL", "USER", "root"))
+    digest = admin("SCRIPT", "LOAD", "return 42")
+    equals("the scripts of others are invisible", [[0], "NOSCRIPT"],
+           [app("SCRIPT", "EXISTS", digest), str(app("EVALSHA", digest, 0)).split()[0]])
+    equals("SCRIPT FLUSH needs the admin role", ["NOPERM", "OK"], [c.word("SCRIPT", "FLUSH") for c in (app, admin)])
+    audited("and is logged", event="admin_action", user="root", command="script|flush")
     paths = ["/metrics", "/stats", "/view", "/load", "/lab"]
     equals("HTTP routes with counters are refused", [403] * 5, [request("appadmin", "GET", path)[0] for path in paths])
     equals("a reader without a prefix gets /metrics", 200, request("victim", "GET", "/metrics")[0])

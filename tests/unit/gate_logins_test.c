@@ -92,7 +92,7 @@ static void invented_names_share_their_hashes(void **state)
 {
     static struct attempt flood[FLOOD];
     struct attempt real;
-    char name[16];
+    char name[32];
     for (int i = 0; i < FLOOD; i++) {
         (void)snprintf(name, sizeof name, "guess%d", i);
         try_login(&flood[i], "host", name, "x");
@@ -109,7 +109,7 @@ static void invented_names_share_their_hashes(void **state)
 static void parallel_guesses_cost_one_hash(void **state)
 {
     static struct attempt flood[FLOOD];
-    char password[16];
+    char password[32];
     for (int i = 0; i < FLOOD; i++) {
         (void)snprintf(password, sizeof password, "guess%d", i);
         try_login(&flood[i], "host", "a", i == FLOOD - 1 ? "right" : password);
@@ -123,7 +123,7 @@ static void parallel_guesses_cost_one_hash(void **state)
 static void many_hosts_with_the_right_password_share_a_hash(void **state)
 {
     static struct attempt all[FLOOD];
-    char host[16];
+    char host[32];
     for (int i = 0; i < FLOOD; i++) {
         (void)snprintf(host, sizeof host, "host%d", i / 2);
         try_login(&all[i], host, "a", "right");
