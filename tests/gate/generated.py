@@ -32,6 +32,8 @@ REFUSALS = [
 OTHER_REPLIES = [
     # The gateway checks the arguments before it reads the key.
     ("BITCOUNT|BITPOS|GETEX", "ERR ", ":0$|:-1$|_|-"),
+    # Only cursors that a gateway could have returned are valid.
+    ("SCAN", "ERR invalid cursor", r"\*"),
     # In Redis 7.0, a huge timeout overflows.
     ("B.*POP.*", "ERR timeout is out of range", "-ERR timeout is negative"),
 ]
@@ -198,9 +200,10 @@ class Comparison:
             tolerance = 500 * (1000 if name.startswith(("P", "HP")) else 1)
             is_time = name.endswith(("TTL", "EXPIRETIME")) and min(int(theirs[1]), int(ours[1])) > 0
             return is_time and abs(int(theirs[1]) - int(ours[1])) < tolerance
-        if not isinstance(ours[1], list):  # From 7.2 on, Redis prints a score with fewer digits.
+        if not isinstance(ours[1], list):  # Redis 7.2 prints scores with fewer digits; large sets keep -0.
             scores = [re.fullmatch(rb"-?[0-9.]+(e[-+]?[0-9]+)?", reply[1]) for reply in (theirs, ours)]
-            return self.version > (7, 0) and "Z" in name and all(scores) and float(theirs[1]) == float(ours[1])
+            is_equal = "Z" in name and all(scores) and float(theirs[1]) == float(ours[1])
+            return is_equal and (self.version > (7, 0) or theirs[1] == b"-0")
         if len(theirs[1]) != len(ours[1]):
             return False
         if name.endswith("SCAN"):
@@ -226,6 +229,8 @@ class Comparison:
                 if not is_deliberate([words] if run is run_plain else commands, error):
                     self.differences[run].append((words, "no refusal", reply))
                 if run is not run_plain:
+                    if SLOW.match(error):
+                        print(f"# {len(commands)} commands were not compared: {error}")
                     return
             elif words[0] == "SPOP" and (reply[0] == "$" or (reply[0] in "*~" and reply[1])):
                 # Redis would pop other members, so it removes those that the gateway has popped.
@@ -282,7 +287,7 @@ class Comparison:
             ours = self.try_on(lambda: self.run_gate(run, [words], "string0", gate))
             if self.is_comparable(run, words) and not REFUSAL.match(error_of(ours)):
                 theirs = self.try_on(lambda: run(redis, [words], "string0"))
-                if (theirs[0] == "-") != (ours[0] == "-"):
+                if (theirs[0] == "-") != (ours[0] == "-") and not is_known_difference(words[0], theirs, ours):
                     self.differences[run].append((words, theirs, ours))
             for connection in gate, redis:
                 connection.file.close()

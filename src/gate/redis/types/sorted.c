@@ -72,7 +72,8 @@ void type_zadd(struct type_call *t)
         done = true;
         if (there && there->score == score)
             continue;
-        items_put(&t->items, (struct collection_item){.name = name, .score = score});
+        /* The stored format has no -0. */
+        items_put(&t->items, (struct collection_item){.name = name, .score = score == 0 ? 0 : score});
         *(there ? &updated : &added) += 1;
     }
     t->changed = added + updated > 0;

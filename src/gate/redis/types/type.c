@@ -268,7 +268,7 @@ void type_scan(struct type_call *t)
         memcpy(cursor, t->words[2].data, t->words[2].len);
     errno = 0;
     (void)strtoul(cursor, &end, 10);
-    if (!cursor[0] || word_is_space((uint8_t)cursor[0]) || *end || errno == ERANGE) {
+    if ((!cursor[0] && t->words[2].len) || word_is_space((uint8_t)cursor[0]) || *end || errno == ERANGE) {
         reply_error(t->reply, "ERR invalid cursor");
         return;
     }
