@@ -62,13 +62,15 @@ kvcli dns export lab >"$TMP/zone"
 grep -v 192.0.2.9 "$TMP/zone" >"$TMP/without"
 exits "an import keeps a lease that the file omits" 0 '0 of them new, 0 removed; kept 1 other lease' \
     kvcli dns import "$TMP/without"
+sed 's/expires=[0-9]*/expires=3700/' "$TMP/zone" >"$TMP/longer"
+exits "a lease that is only extended is not new" 0 ' 0 of them new, 0 removed' kvcli dns import "$TMP/longer"
 must kvcli dns zone del lab
 must kvcli dns import "$TMP/zone"
 equals "an import restores leases" "$both" "$(records h.lab)"
 equals "and health checks" "60 A 192.0.2.1 ; gureum: check=tcp:80|60 A 192.0.2.2|" "$(records w.lab)"
 must kvcli dns add h.lab 5 A 192.0.2.9 --expires 7200
 must kvcli dns import "$TMP/zone"
-between "an import does not shorten a renewed lease" 3601 "$(kvcli --json dns show h.lab | grep -o '"expires_s": *[0-9]*' | tr -dc 0-9)" 7201
+between "an import does not shorten a renewed lease" 3701 "$(kvcli --json dns show h.lab | grep -o '"expires_s": *[0-9]*' | tr -dc 0-9)" 7201
 must kvcli dns del h.lab A 192.0.2.9
 equals "the lease's TTL was not passed on to the permanent record" "300 A 192.0.2.1|" "$(records h.lab)"
 echo 'brief.lab. 5 A 192.0.2.3 ; gureum: expires=1' | cat "$TMP/without" - >"$TMP/brief"
@@ -78,12 +80,16 @@ sed 's/^a\.lab\..*/a.lab. 5 CNAME w.lab./' "$TMP/without" >"$TMP/alias"
 must kvcli dns import "$TMP/alias"
 equals "a CNAME in the file replaces a lease" "5 CNAME w.lab.|" "$(records a.lab)"
 
-# ---- includes ----
+# ---- errors and warnings in included files ----
 
 mkdir "$TMP/files"
 printf '$TTL 60\n@ SOA a.lab. b 1 1 1 1 1\n@ NS a.lab.\n$INCLUDE hosts\n' >"$TMP/files/main"
 printf 'a A 192.0.2.1\nb A 192.0.2\n' >"$TMP/files/hosts"
 exits "an error names the included file" 6 "files/hosts:2: A address '192.0.2'" kvcli dns import "$TMP/files/main" inc.lab
+echo '@ NS ns' >"$TMP/files/hosts"
+exits "a name server needs an address" 0 'hosts:1: warning: .* no A or AAAA' kvcli dns import "$TMP/files/main" inc.lab
+printf '@ NS ns.d\nns.d A 192.0.2.1\nd DNAME lab.\n' >"$TMP/files/hosts"
+exits "that no DNAME hides" 0 'hosts:1: warning: .* below a DNAME' kvcli dns import "$TMP/files/main" inc.lab
 
 # ---- a malformed record that release 0.3.0 stored ----
 

@@ -50,8 +50,9 @@ static bool keep_lease(struct import *im, struct bytes owner, const struct dns_r
     }
     /* The service has probably renewed its lease since the export, and an import must not cut that short. */
     uint32_t left_s = dns_work_lease_left_s(im->work, here);
-    e->stored = is_identical(here, &e->record) && left_s >= e->expires_s;
-    e->expires_s = left_s > e->expires_s ? left_s : e->expires_s;
+    e->stored = is_identical(here, &e->record);
+    if (left_s >= e->expires_s)
+        e->expires_s = e->stored ? 0 : left_s; /* 0: there is nothing to write */
     return true;
 }
 
@@ -87,12 +88,10 @@ static int add_missing(struct import *im)
         struct dns_part_record r = e->record;
         if (r.type == DNS_SOA)
             dns_work_want_serial(im->work, be32_get(r.data.data + r.data.len - DNS_SOA_NUMBERS));
-        if (e->stored)
-            continue;
-        im->added++;
+        im->added += !e->stored;
         if (e->expires_s)
             exit = dns_work_lease(im->work, &r, e->expires_s);
-        else if (dns_work_add(im->work, &r))
+        else if (!e->stored && dns_work_add(im->work, &r))
             exit = dns_work_no_memory(im->work);
     }
     return exit;

@@ -17,7 +17,7 @@
 #define SIGNED_ZONE                                                                                     \
     "the zone is signed, and kvdns does not support DNSSEC; to import it unsigned, have its DS record " \
     "removed from the parent zone and then run: named-compilezone -q -o - ZONE FILE | "                 \
-    "awk '$4 !~ /^(RRSIG|NSEC|NSEC3|NSEC3PARAM|DNSKEY|CDS|CDNSKEY)$/' | kvcli dns import -"
+    "awk '$4 !~ /^(RRSIG|NSEC|NSEC3|NSEC3PARAM|SIG|NXT|DNSKEY|CDS|CDNSKEY)$/' | kvcli dns import -"
 
 struct name {
     uint8_t bytes[DNS_NAME_MAX];

@@ -248,6 +248,16 @@ static bool has_address(const struct dns_contents *c, struct bytes name)
     return dns_contents_first(c, name, DNS_A) || dns_contents_first(c, name, DNS_AAAA);
 }
 
+static bool is_below_dname(const struct dns_contents *c, struct bytes name)
+{
+    while (name.len > c->zone_len) {
+        name = dns_name_parent(name);
+        if (dns_contents_first(c, name, DNS_DNAME))
+            return true;
+    }
+    return false;
+}
+
 static void check_server(struct dns_contents *c, const struct dns_entry *ns)
 {
     uint8_t lower[DNS_NAME_MAX];
@@ -256,7 +266,11 @@ static void check_server(struct dns_contents *c, const struct dns_entry *ns)
         bytes_of(memcpy(lower, ns->record.data.data, ns->record.data.len), ns->record.data.len);
     dns_name_lower(lower, server.len);
     dns_name_print(server, text);
-    if (dns_name_within(server, zone_of(c)) && !has_address(c, server))
+    if (!dns_name_within(server, zone_of(c)))
+        return;
+    if (is_below_dname(c, server))
+        dns_contents_warn(c, ns, "the name server %s is below a DNAME, which hides its address", text);
+    else if (!has_address(c, server))
         dns_contents_warn(c, ns, "the name server %s has no A or AAAA record in this file", text);
 }
 
