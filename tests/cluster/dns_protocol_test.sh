@@ -26,5 +26,5 @@ tap "$python" "$TOP/tests/cluster/dns_protocol.py" "$port" $((port + 1))
 check "a refused NOTIFY is logged" grep -q 'event=notify_failed secondary=127.0.0.4.* zone="example.lab"' "$TMP/kvdns.log"
 check "so is an ignored SOA record" grep -q 'event=serial_ignored zone=example.lab' "$TMP/kvdns.log"
 kill "$job" && wait "$job"
-equals "the server stops cleanly" 0 $?
+equals "the server stops cleanly" "0 " "$? $(grep -v level= "$TMP/kvdns.log")"
 done_testing

@@ -67,7 +67,7 @@ static const struct argp_option OPTIONS[] = {
 
 static void add_secondaries(struct argp_state *state, const char *arg, struct dns_options *o)
 {
-    char *rest = flag_keep(arg);
+    char *copy = flag_keep(arg), *rest = copy;
     o->secondary_count = 0;
     for (char *one; (one = strsep(&rest, ",")) != NULL;) {
         if (o->secondary_count == DNS_SECONDARY_MAX)
@@ -75,6 +75,7 @@ static void add_secondaries(struct argp_state *state, const char *arg, struct dn
         else if (address_parse(one, &o->secondaries[o->secondary_count++]) != KV_OK)
             argp_error(state, "--secondary '%s': expected HOST:PORT, where HOST is an IP address", one);
     }
+    free(copy);
 }
 
 static void add_addresses(struct argp_state *state, const char *arg, struct dns_options *o)
