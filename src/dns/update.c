@@ -177,7 +177,8 @@ unsigned dns_wish_check(const struct dns_wish *w, const struct dns_zone *zone)
 
 /* ---- changes ---- */
 
-int dns_rrset_set_ttl(struct dns_change *c, struct bytes owner, uint16_t type, uint32_t ttl)
+/* All records of a set have one TTL (RFC 2181, 5.2). A lease is left alone, because a copy of it would be permanent. */
+static int set_ttl(struct dns_change *c, struct bytes owner, uint16_t type, uint32_t ttl)
 {
     struct dns_part_record here;
     int rc = KV_OK;
@@ -211,18 +212,23 @@ static bool is_newer_soa(struct dns_change *c, const struct dns_part_record *soa
     return true;
 }
 
-/* Returns KV_E_CONDITION for a record that is ignored: one that conflicts with the name's other records (3.4.2.2; RFC
- * 6672, 5.2), or a wildcard NS or DNAME record, whose meaning is undefined. An SOA, CNAME or DNAME record replaces the
- * existing one. */
+/* The meaning of a wildcard NS or DNAME record is undefined, and the DS record of an apex belongs to the parent zone. */
+static bool is_misplaced(const struct dns_zone *zone, const struct dns_part_record *r)
+{
+    if (r->type == DNS_NS || r->type == DNS_DNAME)
+        return r->owner.data[0] == 1 && r->owner.data[1] == '*';
+    return r->type == DNS_DS && bytes_eq(r->owner, dns_node_name(zone->apex));
+}
+
+/* Returns KV_E_CONDITION for a record that is ignored, because it is misplaced or conflicts with the name's other records
+ * (3.4.2.2; RFC 6672, 5.2). An SOA, CNAME or DNAME record replaces the existing one. */
 static int add(struct dns_change *c, const struct wished *r)
 {
     struct dns_part_record add = {
         .owner = owner_of(r), .ttl = r->wire.ttl, .type = r->wire.type, .data = data_of(r)};
     struct dns_part_record here;
     bool single = add.type == DNS_SOA || add.type == DNS_CNAME || add.type == DNS_DNAME;
-    bool wildcard = add.owner.data[0] == 1 && add.owner.data[1] == '*';
-    if ((add.type == DNS_SOA && !is_newer_soa(c, &add)) ||
-        (wildcard && (add.type == DNS_NS || add.type == DNS_DNAME)))
+    if (is_misplaced(c->zone, &add) || (add.type == DNS_SOA && !is_newer_soa(c, &add)))
         return KV_E_CONDITION;
     for (uint32_t at = 0; dns_change_next(c, add.owner, &at, &here) == 1;) {
         if ((here.type == DNS_CNAME) != (add.type == DNS_CNAME))
@@ -284,7 +290,7 @@ static int set_ttls(const struct dns_wish *w, struct dns_change *c, const size_t
             continue;
         rc = map_set(&done, set, c);
         if (rc == KV_OK)
-            rc = dns_rrset_set_ttl(c, owner_of(&r), r.wire.type, r.wire.ttl);
+            rc = set_ttl(c, owner_of(&r), r.wire.type, r.wire.ttl);
     }
     map_deinit(&done);
     return rc;

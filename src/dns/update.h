@@ -21,8 +21,4 @@ unsigned dns_wish_check(const struct dns_wish *w, const struct dns_zone *zone);
 /* Puts its changes into `c` (3.4.2). KV_E_NO_MEMORY. */
 int dns_wish_apply(const struct dns_wish *w, struct dns_change *c);
 
-/* Gives all records of one name and type this TTL (RFC 2181, 5.2). A lease keeps the TTL that its heartbeat writes.
- * KV_E_NO_MEMORY. */
-int dns_rrset_set_ttl(struct dns_change *c, struct bytes owner, uint16_t type, uint32_t ttl);
-
 #endif

@@ -188,6 +188,9 @@ static void what_would_break_the_zone_is_passed_over(void **state)
                  "? lab NS\n= NOERROR aa\nan lab. 60 IN NS ns2.lab.\n"
                  "? lab SOA\n= NOERROR aa\nan lab. 60 IN SOA ns.lab. root.lab. 11 7200 600 86400 60\n"
                  "? lab MX\n= NOERROR aa\nns lab. 60 IN SOA ns.lab. root.lab. 11 7200 600 86400 60\n");
+    assert_int_equal(update(*state, "add lab 60 DS 1 8 1 0123456789abcdef0123456789abcdef01234567"),
+                     DNS_NOERROR);
+    assert_int_equal(update(*state, "prereq nxrrset lab DS"), DNS_NOERROR);
     assert_int_equal(update(*state, "add shop.lab 60 CNAME ns.lab."), DNS_NOERROR);
     asks(*state, "? shop.lab CNAME\n= NOERROR aa\nan shop.lab. 60 IN CNAME ns.lab.\n");
     assert_int_equal(update(*state, "add lab 60 SOA ns.lab. root.lab. 99 7200 600 86400 30"), DNS_NOERROR);
