@@ -23,6 +23,7 @@ static const struct {
     {"\3two", DNS_CNAME, 10, "\1x\2no" LAB},
     {"\3kid", DNS_NS, 12, "\2ns\3kid" LAB},
     {"\2ns\3kid", DNS_A, 4, "\12\0\0\2"},
+    {"\1d", DNS_DNAME, 9, "\1x\1d" LAB},
     {"\1m", DNS_MX, 10, "\0\1\2ns" LAB},
     {"\1s", DNS_SRV, 14, "\0\0\0\0\0\1\2ns" LAB},
 };
