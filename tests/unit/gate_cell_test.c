@@ -45,7 +45,8 @@ static uint32_t below(struct prng *random, uint32_t limit)
 
 static void open_empty(struct cell *cell)
 {
-    assert_int_equal(cell_init(cell, bytes_str("k"), &(struct kv_result){.status = KV_E_NOT_FOUND}, false), KV_OK);
+    assert_int_equal(cell_init(cell, bytes_str("k"), &(struct kv_result){.status = KV_E_NOT_FOUND}, false, 0),
+                     KV_OK);
 }
 
 /* As a command gets them: decoded only if the cell has not kept them. */
@@ -139,7 +140,7 @@ static void check_encoding(struct trial *t)
     struct buf wanted = {0};
     struct kv_update u;
     bool until;
-    assert_int_equal(cell_result(&t->cell, &u, &until), KV_OK);
+    assert_int_equal(cell_result(&t->cell, &u, &until, 0), KV_OK);
     assert_int_equal(u.what, t->now.count ? KV_SET : KV_REMOVE);
     if (t->now.count) {
         assert_int_equal(collection_write(&wanted, t->kind, t->now.at, t->now.count), KV_OK);
@@ -268,8 +269,8 @@ static size_t bytes_for_adding(enum collection_kind kind, uint32_t count)
 static void memory_is_linear_in_the_batch(void **state)
 {
     for (const char *kind = "lhsz"; *kind; kind++)
-        assert_true(bytes_for_adding((enum collection_kind)*kind, 32000) <
-                    24 * bytes_for_adding((enum collection_kind)*kind, 2000));
+        assert_true(bytes_for_adding((enum collection_kind) * kind, 32000) <
+                    24 * bytes_for_adding((enum collection_kind) * kind, 2000));
 }
 
 static void overwritten_values_are_freed(void **state)

@@ -175,8 +175,6 @@ static void commit(struct round *round)
 
 static struct command *next_member(struct round *round)
 {
-    if (round->member_count == 0)
-        return round->first;
     if (round->member_count == MEMBERS_MAX || round->reply_bytes >= REPLY_MAX_BYTES ||
         uv_now(round->redis->gate->loop) - round->begun_ms >= GATHER_MAX_MS)
         return NULL;
@@ -232,8 +230,9 @@ static void run_members(struct task *task)
             task_defer(&round->redis->tasks, task);
             return;
         }
-        struct command *c = next_member(round);
-        if (!c)
+        bool begun = round->member_count > 0;
+        struct command *c = begun ? next_member(round) : round->first;
+        if (begun && !c)
             break;
         if (!start_member(round, c))
             return;
