@@ -102,7 +102,8 @@ def all_or_nothing(gate):
     failing = "redis.call('RPUSH', KEYS[1], 'script') error('on purpose')"
     reply = transaction(gate, [("RPUSH", "l", "a"), ("EVAL", failing, 1, "l"), ("INCR", "l"), ("RPUSH", "l", "b")])
     report("errors that Redis has too do not end a transaction",
-           [r[0] for r in reply[1]] == list(":--:") and gate.ask("LRANGE l 0 -1")[1] == [("$", b"a"), ("$", b"b")], reply)
+           [r[0] for r in reply[1]] == list(":--:")
+           and gate.ask("LRANGE l 0 -1")[1] == [("$", b"a"), ("$", b"b")], reply)
     replies = pipeline(gate, [("RPUSH", "p", v) for v in ("a", large, large, large, large, "b", large, "c")])
     report("a refusal in a pipeline affects only its own command",
            [r[1][:10] for r in replies] == [b"1", b"2", b"3", b"4", b"OVERLOADED", b"5", b"OVERLOADED", b"6"], replies)
