@@ -108,7 +108,8 @@ expect("the hmac-md5 key causes a warning", ["old"], [line["key"] for line in ev
 expect("a MAC may be as short as its key allows", ("NOERROR", 0), truncated("short", 16))
 expect("the algorithm may name the truncation", "NOERROR", update("short", CHALLENGE, algorithm="hmac-sha256-128"))
 expect("a shorter MAC than the key allows gets BADTRUNC", ("NOTAUTH", 22), truncated("acme", 16))
-expect("a MAC of an impossible length is malformed", [("FORMERR", None)] * 3, [truncated("short", n) for n in (0, 15, 33)])
+expect("a MAC of an impossible length is malformed", [("FORMERR", None)] * 3,
+       [truncated("short", n) for n in (0, 15, 33)])
 
 expect("a mistake in the policy is reported with its line", True,
        "line 2: 'TXY'" in reload("policy", "TXT", "TXY", "reload_failed"))
@@ -120,7 +121,8 @@ expect("a removed key stops working, although the policy names it", "PeerBadKey"
        update("old", CHALLENGE, algorithm=dns.tsig.HMAC_MD5))
 
 dns.query.udp(dns.message.make_query("none.example.lab", "AAAA"), "127.0.0.1", WAIT_S, PORT)
-page = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{METRICS}/metrics").read().decode()
+opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+page = opener.open(f"http://127.0.0.1:{METRICS}/metrics").read().decode()
 series = dict(line.removeprefix("gureum_dns_").split() for line in page.splitlines() if line[0] != "#")
 for name, value in {'queries_total{type="AAAA",result="NXDOMAIN"}': 1, 'updates_total{result="REFUSED"}': 8,
                     'updates_total{result="NOERROR"}': 5, 'transfers_total{type="AXFR",result="REFUSED"}': 2,
@@ -128,4 +130,5 @@ for name, value in {'queries_total{type="AAAA",result="NXDOMAIN"}': 1, 'updates_
     expect(f"the metrics count {name}", str(value), series.get(name))
 with open(sys.argv[5]) as manual:
     text = manual.read()
-expect("the manual lists every series", [], [name for name in series if f"`gureum_dns_{name.split('{')[0]}`" not in text])
+expect("the manual lists every series", [],
+       [name for name in series if f"`gureum_dns_{name.split('{')[0]}`" not in text])

@@ -66,17 +66,20 @@ for i in range(20):
     store.set(f"v/more{i}", b"y" * MIB)
 listed, pages, cursor = [], 0, ""
 while cursor is not None:
-    page = json.load(request("GET", "/kv?prefix=v/&values=1&limit=10000" + (cursor and "&cursor=" + urllib.parse.quote(cursor))))
+    query = "prefix=v/&values=1&limit=10000" + (cursor and "&cursor=" + urllib.parse.quote(cursor))
+    page = json.load(request("GET", "/kv?" + query))
     listed += [(entry["key"], decoded(entry["value"])) for entry in page["keys"]]
     cursor, pages = page.get("cursor"), pages + 1
-expect("a listing ends a page at 16 MiB, and its cursor loses no key", (2, sorted(values.items())), (pages, sorted(listed)))
+expect("a listing ends a page at 16 MiB, and its cursor loses no key",
+       (2, sorted(values.items())), (pages, sorted(listed)))
 
 store.hset("hash", mapping={"a": "1", "b": b"\xff"})
 store.zadd("sorted", {"a": 1, "b": 2.5, "c": float("inf")})
 store.rpush("list", "a", "")
+entries = json.load(request("POST", "/kv", b' [ "hash","sorted" ,\n"\\u006cist"]\r\n'))["keys"]
 expect("collections are objects and arrays",
        [{"a": "1", "b": {"base64": "/w=="}}, [["a", 1.0], ["b", 2.5], ["c", "inf"]], ["a", ""]],
-       [entry["value"] for entry in json.load(request("POST", "/kv", b' [ "hash","sorted" ,\n"\\u006cist"]\r\n'))["keys"]])
+       [entry["value"] for entry in entries])
 
 bodies = [b"", b"[]", b'["a",]', b'["a" "b"]', b'["a"', b'["a"] x', b"[1]", b'[["a"]]', b'["\xff"]', [""] * 65537]
 expect("a malformed list is refused", [400] * len(bodies), [request("POST", "/kv", body).status for body in bodies])

@@ -141,10 +141,12 @@ static void write_page(const struct dns_metrics *m, struct page *page)
 
 /* ---- HTTP ---- */
 
-static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, struct bytes body)
+static enum MHD_Result respond(struct MHD_Connection *connection, unsigned status, const char *text)
 {
+    char *copy = strdup(text);
     struct MHD_Response *response =
-        MHD_create_response_from_buffer(body.len, (void *)(uintptr_t)body.data, MHD_RESPMEM_MUST_COPY);
+        copy ? MHD_create_response_from_buffer(strlen(copy), copy, MHD_RESPMEM_MUST_COPY) : NULL;
+    free(copy);
     if (!response)
         return MHD_NO;
     (void)MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE,
@@ -161,12 +163,12 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
     (void)version, (void)body, (void)state;
     *body_size = 0;
     if (strcmp(path, "/metrics") != 0 || (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0))
-        return respond(connection, MHD_HTTP_NOT_FOUND, bytes_str("This port serves only GET /metrics.\n"));
+        return respond(connection, MHD_HTTP_NOT_FOUND, "This port serves only GET /metrics.\n");
     struct page page = {0};
     write_page(arg, &page);
-    enum MHD_Result result = page.status == KV_OK ? respond(connection, MHD_HTTP_OK, buf_bytes(&page.text))
-                                                  : respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                                            bytes_str("out of memory\n"));
+    enum MHD_Result result = page.status == KV_OK
+                                 ? respond(connection, MHD_HTTP_OK, (const char *)page.text.data)
+                                 : respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "out of memory\n");
     buf_deinit(&page.text);
     return result;
 }
