@@ -5,7 +5,7 @@
 #include "base/hash.h"
 
 #define HEAD_PREFIX      DNS_PREFIX "/"
-#define BASE_PREFIX      HEAD_PREFIX ".base."
+#define FINAL_PREFIX     HEAD_PREFIX ".final."
 #define WILL_PREFIX      HEAD_PREFIX ".will."
 #define HEARTBEAT_PREFIX HEAD_PREFIX ".heartbeat."
 
@@ -47,8 +47,10 @@ struct dns_key dns_key_parse(struct bytes key)
 {
     if (bytes_eq(key, bytes_str(DNS_UPGRADED_KEY)))
         return (struct dns_key){.kind = DNS_KEY_UPGRADED};
-    if (take_prefix(&key, BASE_PREFIX))
+    if (take_prefix(&key, DNS_BASE_PREFIX))
         return (struct dns_key){.kind = DNS_KEY_BASE, .zone = key};
+    if (take_prefix(&key, FINAL_PREFIX))
+        return (struct dns_key){.kind = DNS_KEY_FINAL_BASE};
     if (take_prefix(&key, WILL_PREFIX))
         return parse_tagged(DNS_KEY_WILL, key, '.');
     if (take_prefix(&key, HEARTBEAT_PREFIX))
@@ -69,7 +71,13 @@ static int append_named(const char *prefix, struct bytes zone, struct buf *out)
 
 int dns_base_key(struct bytes zone, struct buf *out)
 {
-    return append_named(BASE_PREFIX, zone, out);
+    return append_named(DNS_BASE_PREFIX, zone, out);
+}
+
+int dns_final_base_key(struct bytes zone_text, struct buf *out)
+{
+    int rc = buf_append(out, bytes_str(FINAL_PREFIX));
+    return rc ? rc : buf_append(out, zone_text);
 }
 
 int dns_head_key(struct bytes zone, struct buf *out)

@@ -179,10 +179,10 @@ static void entry_free(struct dns_entry *e)
 
 void dns_entry_destroy(struct dns_entry *e)
 {
+    map_remove(&e->track->mirror->entries, hash64(buf_bytes(&e->key)));
     struct map *index = index_of(e);
     if (index && map_get(index, dns_tag_hash(e->tag)) == e)
         map_remove(index, dns_tag_hash(e->tag));
-    map_remove(&e->track->mirror->entries, hash64(buf_bytes(&e->key)));
     list_remove(&e->link);
     entry_free(e);
 }
@@ -293,6 +293,7 @@ void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, 
     case DNS_KEY_PART:
     case DNS_KEY_WILL:
     case DNS_KEY_FOREIGN: valid = put_entry(m, key, value); break;
+    case DNS_KEY_FINAL_BASE:
     case DNS_KEY_HEARTBEAT:
     case DNS_KEY_HEAD: break;
     }

@@ -14,11 +14,14 @@
 #include "cmd/shared/stop.h"
 #include "cmd/kvcli/archive.h"
 #include "cmd/kvcli/backup.h"
+#include "cmd/kvcli/backup_dns.h"
 #include "cmd/kvcli/progress.h"
 #include "cmd/kvcli/sweep.h"
 
-#define PATIENCE_MS 60000u /* with a page that cannot be read */
-#define PART_MS     10000u /* a part is closed after this: a crash loses no more */
+#define PATIENCE_MS   60000u /* with a page that cannot be read */
+#define PART_MS       10000u /* a part is closed after this: a crash loses no more */
+#define RETRY_WAIT_US 200000u
+
 struct backup {
     struct cli *cli;
     const char *path;
@@ -145,6 +148,19 @@ static int report_coverage(const struct backup *b, const struct sweep *s)
     return EXIT_UNAVAILABLE;
 }
 
+static int add_final_bases(struct backup *b, const struct sweep *s)
+{
+    uint64_t begun = cli_now_ms();
+    for (;;) {
+        int rc = backup_dns_add_final_bases(b->cli, &b->part);
+        if (rc == KV_OK || s->coverage == COVERAGE_GAPS)
+            return KV_OK;
+        if (stop_signal() || !s->waits || cli_now_ms() - begun >= PATIENCE_MS)
+            return stop_signal() ? KV_E_CLOSED : rc;
+        usleep(RETRY_WAIT_US);
+    }
+}
+
 /* Page by page. Whatever ends it, what was read is written first. */
 static int copy(struct backup *b, struct sweep *s, struct kv *kv)
 {
@@ -152,6 +168,8 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
     int rc = KV_OK, written = KV_OK;
     while (rc == KV_OK && written == KV_OK && !s->done) {
         rc = stop_signal() ? KV_E_CLOSED : sweep_next(s, kv);
+        if (rc == KV_OK && s->done)
+            rc = add_final_bases(b, s);
         int added = rc == KV_OK ? add_page(b, s) : KV_OK;
         rc = rc ? rc : added;
         bool full = b->part.rows.len >= ARCHIVE_PART_BYTES || b->part.count >= ARCHIVE_PART_ROWS ||

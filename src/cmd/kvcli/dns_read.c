@@ -136,6 +136,7 @@ static int read_part(struct reading *r, struct bytes key, struct dns_tag tag)
     if (rc != KV_OK || !part.lease)
         return rc;
     uint64_t left_s = result.ttl_ms ? (result.ttl_ms + 999) / 1000 : 1;
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the map holds numbers
     return map_set(&r->work->leases.left_s, dns_tag_hash(tag), (void *)(uintptr_t)left_s);
 }
 

@@ -14,6 +14,7 @@ struct saved_zone {
     char name[DNS_NAME_TEXT_MAX];
     uint64_t key_count;
     struct buf base;
+    bool base_is_final;      /* The base was read after all parts. */
     struct buf parts, wills; /* Each is its expiry time, its length and its value. */
 };
 
@@ -37,9 +38,10 @@ static bool zone_of_row(const struct archive_row *row, const struct dns_key *key
         return false;
     if (key->kind == DNS_KEY_HEAD && bytes_take(&value, 1 + dns_head_tags(value).len, &skipped))
         return false;
-    if (key->kind == DNS_KEY_BASE ? dns_base_read(value, &base) : dns_part_read(value, &part))
+    bool is_base = key->kind == DNS_KEY_BASE || key->kind == DNS_KEY_FINAL_BASE;
+    if (is_base ? dns_base_read(value, &base) : dns_part_read(value, &part))
         return false;
-    dns_name_print(key->kind == DNS_KEY_BASE ? base.sum.zone : part.zone, name);
+    dns_name_print(is_base ? base.sum.zone : part.zone, name);
     return true;
 }
 
@@ -80,7 +82,8 @@ enum restore_dns_claim restore_dns_take(struct restore_dns *d, const struct arch
     }
     saved->key_count++;
     int rc = KV_OK;
-    if (key.kind == DNS_KEY_BASE)
+    saved->base_is_final |= key.kind == DNS_KEY_FINAL_BASE;
+    if (key.kind == (saved->base_is_final ? DNS_KEY_FINAL_BASE : DNS_KEY_BASE))
         rc = buf_set(&saved->base, row->value);
     else if (key.kind == DNS_KEY_PART || key.kind == DNS_KEY_WILL)
         rc = append_row(key.kind == DNS_KEY_PART ? &saved->parts : &saved->wills, row);
@@ -101,16 +104,19 @@ struct restoring {
     int exit;
 };
 
-static int apply_part(struct restoring *r, const struct dns_part *part)
+/* A doubtful part is late, unless the zone was compacted after the part was read. */
+static int apply_part(struct restoring *r, const struct saved_zone *saved, const struct dns_part *part)
 {
     bool news;
     int rc = dns_zones_make(&r->built, part->zone, &r->backup);
-    if (rc != KV_OK || dns_base_judge(r->backup, part) == DNS_PART_REDUNDANT)
+    if (rc != KV_OK)
         return rc;
+    enum dns_standing standing = dns_base_judge(r->backup, part);
+    if (standing == DNS_PART_REDUNDANT || (standing == DNS_PART_DOUBTFUL && saved->base_is_final))
+        return KV_OK;
     return dns_zone_apply(r->backup, part, &news);
 }
 
-/* A doubtful part counts, because its key existed when the backup read it. */
 static int build(struct restoring *r, const struct saved_zone *saved)
 {
     struct dns_base base;
@@ -123,16 +129,17 @@ static int build(struct restoring *r, const struct saved_zone *saved)
             rc = dns_base_apply(r->backup, &base);
     }
     for (struct bytes rows = buf_bytes(&saved->parts); rc == KV_OK && next_row(&rows, &part, &expires_ms);) {
-        rc = apply_part(r, &part);
+        rc = apply_part(r, saved, &part);
         r->lease_count += part.lease;
-        if (rc == KV_OK && part.lease && expires_ms > now_ms)
-            rc = map_set(&r->left_s, dns_tag_hash(dns_part_tag(&part, 0)),
-                         (void *)(uintptr_t)((expires_ms - now_ms + 999) / 1000));
+        uintptr_t left_s = part.lease && expires_ms > now_ms ? (expires_ms - now_ms + 999) / 1000 : 0;
+        if (rc == KV_OK && left_s > 0)
+            // NOLINTNEXTLINE(performance-no-int-to-ptr): the map holds numbers
+            rc = map_set(&r->left_s, dns_tag_hash(dns_part_tag(&part, 0)), (void *)left_s);
     }
     for (struct bytes rows = buf_bytes(&saved->wills);
          rc == KV_OK && r->backup && next_row(&rows, &part, &expires_ms);)
         if (part.update_count == 2 && !dns_zone_ordinal(r->backup, dns_part_tag(&part, 1)))
-            rc = apply_part(r, &part);
+            rc = apply_part(r, saved, &part);
     return rc;
 }
 
