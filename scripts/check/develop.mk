@@ -16,6 +16,7 @@ test-long: all $(TOOLS) ## run the tests that take hours: malformed input, upgra
 	@$(MAKE) MODE=asan all tests
 	@scripts/run-tests.sh --build $(BUILD) --mode asan --match cli cluster
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan unit
+	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan --match redis_generated cluster
 	@FUZZ_SECONDS=600 scripts/run-tests.sh --build $(BUILD) fuzz
 
 unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD selects tests by name

@@ -25,7 +25,7 @@ REFUSALS = [
     (".*", "UNSUPPORTED a key must have"),
     ("SETRANGE|SETBIT|BITFIELD", "UNSUPPORTED string exceeds maximum allowed size"),
     ("P?EXPIRE(AT)?|P?SETEX|SET|GETEX", "UNSUPPORTED a TTL is limited"),
-    ("[SZ]RANDMEMBER|HRANDFIELD", "OVERLOADED the reply would exceed"),
+    ("[SZ]RANDMEMBER|HRANDFIELD", "OVERLOADED (a negative count is limited|the reply would)"),
     ("BITOP", "CROSSSLOT|UNSUPPORTED"),
 ]
 # Then the commands that may get another reply, with the gateway's error and Redis's reply.
