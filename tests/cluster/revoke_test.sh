@@ -58,7 +58,6 @@ exits "a client does not trust a revoked node" 7 "certificate is revoked" \
     env KV_TLS_CRL="$TMP/ca/crl.pem" kvcli --nodes "$(addr_of 3)" --timeout 1000 stats
 cp "$TMP/ca/crl.pem" "$KEYS/n1/"
 cp "$TMP/ca/crl.pem" "$KEYS/n2/"
-# n3 keeps sending gossip with its old datagram keys, and would refute the suspicion if the others still had them.
 soon "the other nodes declare the revoked node dead" 60 grep -q 'event=member_dead.* name=n3' "$(log_of 1)"
 soon "the cluster serves requests without it" 30 kvcli --nodes "$(addr_of 1)" put news/4 four
 cp "$TMP/ca/crl.pem" "$KEYS/n3/"

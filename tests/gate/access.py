@@ -158,7 +158,8 @@ def changed_users_lose_their_connections(admin):
 
         certs("user", "eve", *words, password=password)
         for client in clients:
-            read_until(client.socket)
+            while client() != CLOSED:  # invalidations may come first
+                pass
         equals(f"{change} closes all Redis connections of the user", [CLOSED] * 5,
                [client("PING") for client in clients])
         equals(f"{change} ends /follow", False, b"data:" in read_until(stream))

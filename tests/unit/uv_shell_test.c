@@ -220,6 +220,56 @@ static void test_while_a_cluster_gets_its_keys(void **state)
     assert_int_equal(system(text), 0);
 }
 
+/* The chain that the holder of `keys` presents to its peers. */
+static struct tls_chain chain_of(struct tls_keys *keys)
+{
+    struct tls *client = tls_create(keys, false), *server = tls_create(keys, true);
+    struct buf plain = {0}, hello = {0}, reply = {0};
+    assert_int_equal(tls_receive(client, bytes_str(""), &plain, &hello), KV_OK);
+    assert_int_equal(tls_receive(server, buf_bytes(&hello), &plain, &reply), KV_OK);
+    assert_int_equal(tls_receive(client, buf_bytes(&reply), &plain, &hello), KV_OK);
+    struct tls_chain chain = *tls_peer_chain(client);
+    tls_destroy(client);
+    tls_destroy(server);
+    buf_deinit(&plain);
+    buf_deinit(&hello);
+    buf_deinit(&reply);
+    return chain;
+}
+
+static void test_a_revoked_peer_loses_its_datagram_keys(void **state)
+{
+    static const uint8_t secret[TLS_SECRET_BYTES] = {1};
+    static const struct addr revoked = {"127.0.0.1", 1}, other = {"127.0.0.1", 2};
+    char dir[] = "/tmp/gureum-keys-XXXXXX", text[300], error[TLS_ERROR_MAX] = "";
+    struct sealers *seals = &world.shell.seals;
+    struct tls_keys *keys = NULL;
+    assert_non_null(mkdtemp(dir));
+    snprintf(text, sizeof text,
+             "(scripts/keys.sh init --dir %s && scripts/keys.sh node n1 --dir %s) >/dev/null", dir, dir);
+    assert_int_equal(system(text), 0);
+    snprintf(text, sizeof text, "%s/n1", dir);
+    assert_int_equal(tls_keys_load(text, &keys, error), KV_OK);
+    world.shell.options.keys = keys;
+    struct tls_chain chain = chain_of(keys);
+    udp_key(&world.shell, &revoked, secret, &chain);
+    udp_key(&world.shell, NULL, secret, &chain);
+    udp_key(&world.shell, &other, secret, &(struct tls_chain){.ids = {1}, .count = 1});
+    uint64_t id = sealers_to(seals, &revoked, 1)->id;
+    assert_non_null(sealers_of(seals, id, 1));
+
+    snprintf(text, sizeof text, "scripts/keys.sh revoke n1 --dir %s >/dev/null", dir);
+    assert_int_equal(system(text), 0);
+    keys_look(&world.shell, 1);
+    assert_null(sealers_to(seals, &revoked, 1));
+    assert_null(sealers_of(seals, id, 1));
+    assert_non_null(sealers_to(seals, &other, 1));
+    world.shell.options.keys = NULL;
+    tls_keys_free(keys);
+    snprintf(text, sizeof text, "rm -r %s", dir);
+    assert_int_equal(system(text), 0);
+}
+
 /* ---- what a fault holds back ---- */
 
 static void test_a_message_held_back_comes_later(void **state)
@@ -285,6 +335,7 @@ int main(void)
         test(test_a_name_that_is_none_stays_unknown),
         test(test_dialling_slows_down),
         test(test_while_a_cluster_gets_its_keys),
+        test(test_a_revoked_peer_loses_its_datagram_keys),
         test(test_a_message_held_back_comes_later),
         test(test_it_goes_with_its_connection),
     };

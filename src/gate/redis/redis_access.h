@@ -49,6 +49,9 @@ void session_audit(const struct redis_conn *conn, enum audit_event event, struct
 bool session_is_admin(const struct redis_conn *conn);
 bool session_same_user(const struct redis_conn *a, const struct redis_conn *b);
 
+/* Answers NOAUTH and returns false if the command needs a login. This comes before any check of its arguments. */
+bool command_authenticated(struct command *c);
+
 /* Logs an administrative command such as "script|flush". For other roles, answers NOPERM and returns false. */
 bool command_require_admin(struct command *c, const char *name);
 

@@ -315,6 +315,8 @@ void run_command(struct command *c)
         command_error(c, "ERR Wrong number of args calling Redis command from script");
     else if (!fits)
         command_error(c, "ERR wrong number of arguments for '%s' command", info->name);
+    else if (!command_authenticated(c))
+        return;
     else if (looks_like_collection(c))
         command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
                          "lists and sets");

@@ -208,17 +208,28 @@ bool command_require_admin(struct command *c, const char *name)
     return true;
 }
 
+static bool is_open_to_all(const struct command *c)
+{
+    return !gate_asks_who(c->gate) || c->info->run == run_auth || c->info->run == run_hello ||
+           c->info->run == run_quit || c->info->run == run_reset;
+}
+
+bool command_authenticated(struct command *c)
+{
+    if (c->conn->who.role != IDENTITY_NONE || is_open_to_all(c))
+        return true;
+    session_audit(c->conn, AUDIT_UNAUTHENTICATED, audit_details("command=%s", c->info->name));
+    command_error(c, "NOAUTH Authentication required.");
+    return false;
+}
+
 bool command_allowed(struct command *c)
 {
     const struct identity *who = &c->conn->who;
     bool writes = strstr(c->info->flags, "write") != NULL;
-    if (!gate_asks_who(c->gate) || c->info->run == run_auth || c->info->run == run_hello ||
-        c->info->run == run_quit || c->info->run == run_reset)
+    if (is_open_to_all(c))
         return true;
-    if (who->role == IDENTITY_NONE) {
-        session_audit(c->conn, AUDIT_UNAUTHENTICATED, audit_details("command=%s", c->info->name));
-        command_error(c, "NOAUTH Authentication required.");
-    } else if (writes && who->role < IDENTITY_WRITER) {
+    if (who->role < (writes ? IDENTITY_WRITER : IDENTITY_READER)) {
         deny_command(c, c->info->name);
     } else if (!may_use_keys(c, who, writes)) {
         session_audit(c->conn, AUDIT_DENIED, audit_details("command=%s reason=prefix", c->info->name));
