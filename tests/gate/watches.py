@@ -159,6 +159,15 @@ def resume(port, writer):
     check("an unknown id starts over", next(follow(port, "r/", "0" * 32)[1]).data["event"], "begin")
 
 
+def large_events(port, writer):
+    value = 'a "quoted" line\n' * 20_000
+    writer.require([("SET", "big/text", value, "EX", 1000), ("SADD", "big/set", *range(10_000, 15_000))])
+    found = {event.data.get("key"): event.data for event, _ in zip(follow(port, "big/")[1], range(4))}
+    text = found["big/text"]
+    check("a large value arrives whole", (text["value"], list(text)), (value, "event key value stamp ttl_ms".split()))
+    check("and so does a large collection", found["big/set"]["value"], [str(n) for n in range(10_000, 15_000)])
+
+
 def many_feeds(port, writer, node):
     for i in range(2100):
         follow(port, "gone/%d/" % i)[0].close()
@@ -178,6 +187,7 @@ def many(redis_port, http_port, node):
     many_channels(int(redis_port), writer, node)
     many_patterns(int(redis_port), writer, node)
     resume(int(http_port), writer)
+    large_events(int(http_port), writer)
     many_feeds(int(http_port), writer, node)
 
 

@@ -275,7 +275,7 @@ def many_never_read_http(t: Target) -> None:
 
 @client("unfinished commands of 30 MB")
 def unfinished_commands(t: Target) -> None:
-    for _ in t.times(16, 8):
+    for _ in t.times(16, 14):
         with contextlib.suppress(ConnectionError):
             t.redis().socket.sendall(encode("SET", "key", bytes(30 * MB))[:-10])
 

@@ -4,12 +4,15 @@
  * An event's data is a line of kvcli follow --json, and its id a place in the feed: EventSource says the last one when it
  * connects anew. At a gate that has no such feed, or none so old, it begins with "begin": all that there is follows, and
  * keys that are not told until "ready" are gone. */
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cmd/shared/json.h"
+#include "cmd/shared/json_text.h"
+#include "cmd/shared/words.h"
 #include "gate/http/event_id.h"
 #include "gate/http/feed_pool.h"
 #include "gate/http/http.h"
@@ -28,6 +31,13 @@ enum stream_state {
     STREAM_QUEUED,    /* Suspended with work to do; it is in followers.queue. */
 };
 
+/* The value of the event that is being written. */
+struct event_value {
+    struct buf copy; /* Empty unless the value is large and unfinished. */
+    struct json_text text;
+    char ending[96];
+};
+
 struct stream {
     struct feed_member member;
     struct followers *all;
@@ -35,6 +45,7 @@ struct stream {
     struct MHD_Connection *connection;
     struct buf prefix, out;
     size_t sent, counted;
+    struct event_value value;
     struct feed_reader reader;
     enum stream_state state;
     enum feed_state reported;
@@ -47,7 +58,8 @@ struct followers {
     struct feed_pool *pool;
     struct event_ids ids;
     struct list streams, queue;
-    uint64_t spent_ns; /* Of the current slice. */
+    uint64_t spent_ns;   /* Of the current slice. */
+    size_t copied_bytes; /* In the event_value of all streams. */
     uv_timer_t beat;
     uv_check_t turn;
     bool over;
@@ -138,17 +150,53 @@ static bool append_event(struct stream *s, json_t *data)
     return fine;
 }
 
+/* Appends pieces of the current value until `out` has `most` bytes, and the end of the event after the last piece. */
+static bool continue_value(struct stream *s, size_t most)
+{
+    struct event_value *v = &s->value;
+    int rc = KV_OK;
+    while (rc == KV_OK && v->text.state != JSON_TEXT_DONE && s->out.len < most)
+        rc = json_text_continue(&v->text, &s->out);
+    if (rc != KV_OK || v->text.state != JSON_TEXT_DONE)
+        return rc == KV_OK;
+    s->all->copied_bytes -= v->copy.cap;
+    buf_deinit(&v->copy);
+    return buf_append(&s->out, bytes_str(v->ending)) == KV_OK;
+}
+
+/* A large value is written over several turns, during which the feed may replace it, so the stream needs a copy. Slow
+ * readers hold their copies for long; a limit on all copies keeps them from displacing the feeds. */
+static bool begin_value(struct stream *s, struct bytes value)
+{
+    struct followers *all = s->all;
+    bool large = value.len > KEPT_BYTES / 8;
+    if (large && (all->copied_bytes > ((size_t)all->gate->o->memory_mib << 20) / 8 ||
+                  buf_set(&s->value.copy, value) != KV_OK))
+        return false;
+    all->copied_bytes += s->value.copy.cap;
+    return buf_append(&s->out, bytes_str(",\"value\":")) == KV_OK &&
+           json_text_begin(&s->value.text, large ? buf_bytes(&s->value.copy) : value, gate_now_ms(),
+                           &s->out) == KV_OK &&
+           continue_value(s, large ? 0 : SIZE_MAX);
+}
+
+/* Writes the same members as json_event, but without a tree. */
 static bool append_change(struct stream *s, const struct feed_change *c)
 {
+    char stamp[40], ttl[40] = "";
     uint64_t now_ms = uv_now(s->all->gate->loop);
-    const struct kv_event e = {.kind = c->kind,
-                               .key = c->bytes,
-                               .key_len = c->key_len,
-                               .value = c->bytes + c->key_len,
-                               .value_len = c->value_len,
-                               .stamp = c->stamp,
-                               .ttl_ms = c->ends_ms > now_ms ? c->ends_ms - now_ms : c->ends_ms != 0};
-    return append_event(s, json_event(&e));
+    if (c->ends_ms)
+        (void)snprintf(ttl, sizeof ttl, ",\"ttl_ms\":%" PRIu64,
+                       c->ends_ms > now_ms ? c->ends_ms - now_ms : 1);
+    (void)snprintf(s->value.ending, sizeof s->value.ending, ",\"stamp\":\"%s\"%s}\n\n",
+                   stamp_text(c->stamp, stamp), ttl);
+    if (append_id(s) != KV_OK ||
+        buf_printf(&s->out, "data: {\"event\":\"%s\",\"key\":", event_word(c->kind)) != KV_OK ||
+        json_text_bytes(&s->out, bytes_of(c->bytes, c->key_len)) != KV_OK)
+        return false;
+    if (c->kind == KV_EVENT_PUT)
+        return begin_value(s, bytes_of(c->bytes + c->key_len, c->value_len));
+    return buf_append(&s->out, bytes_str(s->value.ending)) == KV_OK;
 }
 
 static bool append_begin(struct stream *s)
@@ -180,6 +228,11 @@ static enum fill_result fill(struct stream *s, size_t most, uint64_t end_ns)
     uint32_t skipped = 0;
     while (s->out.len < most) {
         bool lost = false;
+        if (s->value.copy.len) {
+            if (!continue_value(s, most))
+                return FILL_FAILED;
+            continue;
+        }
         if (s->begins && !append_begin(s))
             return FILL_FAILED;
         const struct feed_change *c = feed_next(&s->member.from->feed, &s->reader, &lost);
@@ -197,7 +250,7 @@ static enum fill_result fill(struct stream *s, size_t most, uint64_t end_ns)
     return FILL_MORE;
 }
 
-/* A stream whose large event does not fit into --memory fails. Its client reconnects and resumes. */
+/* A stream that fails is closed. Its client reconnects and resumes. */
 static enum fill_result refill(struct stream *s, size_t most)
 {
     struct followers *all = s->all;
@@ -211,10 +264,8 @@ static enum fill_result refill(struct stream *s, size_t most)
         result = fill(s, most, begun_ns + SLICE_NS);
         all->spent_ns += uv_hrtime() - begun_ns;
     }
-    size_t before = s->counted;
-    watch_charge(all->gate, &s->counted, s->out.cap);
-    return s->counted > before && s->counted > KEPT_BYTES && watch_memory_exceeded(all->gate) ? FILL_FAILED
-                                                                                              : result;
+    watch_charge(all->gate, &s->counted, s->out.cap + s->value.copy.cap);
+    return result;
 }
 
 static ssize_t on_read(void *arg, uint64_t at, char *out, size_t most)
@@ -246,6 +297,8 @@ static ssize_t on_read(void *arg, uint64_t at, char *out, size_t most)
 static void free_stream(struct stream *s)
 {
     watch_charge(s->all->gate, &s->counted, 0);
+    s->all->copied_bytes -= s->value.copy.cap;
+    buf_deinit(&s->value.copy);
     buf_deinit(&s->out);
     buf_deinit(&s->prefix);
     free(s);

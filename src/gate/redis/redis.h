@@ -178,6 +178,8 @@ struct command {
     size_t reply_from; /* in reply.to */
     struct buf own;    /* the answer, while earlier ones are due */
     struct buf scratch;
+    struct buf input; /* The bytes and words of a huge command, which then need no copy. */
+    struct bytes *input_argv;
     struct arena arena;
     void *state;         /* in the arena */
     struct cell *cell;   /* of a step, which it is a part of; NULL: it is one by itself */
@@ -188,7 +190,7 @@ struct command {
     struct waiter *waiter;    /* it waits until a key has something */
     struct track_read *reads; /* the keys that its client may keep */
     uint32_t members;         /* so many commands that follow answer for it */
-    size_t read_bytes;        /* The size of the largest value that it reads; see gate_get. */
+    size_t value_weight;      /* Its largest value, which narrows the connection's window. */
     bool done, failed;
     bool until; /* its times to live are times, not spans: KV_UNTIL */
     uint64_t begun_us;

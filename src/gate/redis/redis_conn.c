@@ -9,6 +9,7 @@
 #define BACKLOG         511
 #define KEEPALIVE_S     300u
 #define KEPT_BYTES      65536u /* of an empty buffer, between commands */
+#define GROW_MAX_BYTES  (10u << 20)
 #define STUCK_MS        1000u
 #define STUCK_MIN_BYTES 16384u
 #define SHEDS_AT_ONCE   16u /* Each needs a pass over all connections. */
@@ -46,7 +47,8 @@ static void on_closed(uv_handle_t *handle)
     struct redis_conn *conn = handle->data;
     conn->redis->conn_count--;
     conn->gate->metrics.open--;
-    handle->data = NULL;
+    conn->stream.tcp.data =
+        NULL; /* Not through `handle`: its type differs, so the compiler may miss the store. */
     free_when_over(conn);
 }
 
@@ -120,7 +122,9 @@ static void shed_largest(struct redis_conn *asker)
 
 bool redis_count_bytes(struct redis_conn *conn)
 {
-    size_t now = conn->in.cap + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
+    size_t untouched =
+        conn->in.cap > GROW_MAX_BYTES ? conn->in.cap - conn->in.len : 0; /* See reserve_input. */
+    size_t now = conn->in.cap - untouched + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
                  conn->stream.sealed.cap + conn->pushed.cap + conn->held_bytes +
                  conn->argv_cap * sizeof *conn->argv + conn->resp.cap * sizeof *conn->resp.words,
            before = conn->counted_bytes;
@@ -153,6 +157,16 @@ static void trim(struct redis_conn *conn)
 
 /* ---- reading ---- */
 
+/* Doubling a large buffer would hold up the loop with the copy. Such a buffer therefore gets the address space for the largest
+ * command at once, and its pages are used only as bytes arrive. */
+static int reserve_input(struct redis_conn *conn, size_t bytes)
+{
+    struct buf *in = &conn->in;
+    bool huge = bytes > in->cap - in->len && in->len + bytes > GROW_MAX_BYTES;
+    size_t largest = (size_t)conn->gate->o->request_max_mib << 20;
+    return buf_reserve(in, huge && largest > bytes ? largest : bytes);
+}
+
 static uv_buf_t place(struct stream *stream)
 {
     struct redis_conn *conn = conn_of(stream);
@@ -162,7 +176,7 @@ static uv_buf_t place(struct stream *stream)
     /* A length that a client says makes room only as fast as bytes come. */
     size_t missing = resp_missing(&conn->resp, conn->rest.len), most = conn->in.len + sizeof redis->received;
     missing = missing < sizeof redis->received ? sizeof redis->received : missing < most ? missing : most;
-    if (buf_reserve(&conn->in, missing) != KV_OK)
+    if (reserve_input(conn, missing) != KV_OK)
         return uv_buf_init(NULL, 0);
     conn->rest.data = conn->in.data + conn->in_at; /* it may have moved, and nothing may come */
     size_t room = conn->in.cap - conn->in.len;
@@ -210,7 +224,7 @@ static void received(struct stream *stream, struct bytes plain)
         return;
     }
     if (conn->rest.len && stream->tls)
-        conn->closed |= buf_append(&conn->in, plain) != KV_OK;
+        conn->closed |= reserve_input(conn, plain.len) != KV_OK || buf_append(&conn->in, plain) != KV_OK;
     else if (conn->rest.len)
         conn->in.len += plain.len; /* it is in place */
     conn->rest = conn->rest.len ? bytes_of(conn->in.data + conn->in_at, conn->in.len - conn->in_at) : plain;

@@ -5,13 +5,15 @@
 
 #include "base/failure.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/step.h"
 #include "gate/word.h"
 
 #define FIRST_READS      32u /* Reads in flight before any value's size is known. */
 #define READS_MAX        1024u
 #define CHANGES_MAX      128u
-#define IN_FLIGHT_BYTES  (2u << 20) /* Of the values that are written or expected at a time. */
-#define CELL_READ_BYTES  (2u << 20) /* Inside a transaction or script, whose commands run on the loop. */
+#define IN_FLIGHT_BYTES  (2u << 20)   /* Of the values that are written or expected at a time. */
+#define CELL_READ_BYTES  (2u << 20)   /* Inside a transaction or script, whose commands run on the loop. */
+#define ASSEMBLY_BYTES   (256u << 10) /* Of a reply, in one slice. */
 #define STARTS_PER_TURN  4096u
 #define BULK_FRAME_BYTES 14u /* At most, around a value in a reply. */
 
@@ -29,6 +31,9 @@ struct part {
 struct parts {
     uint32_t count, next, in_flight;
     int (*start)(struct command *c, struct part *p, uint32_t i);
+    bool (*assemble)(struct command *c,
+                     struct parts *p); /* Optional work before `end`, repeated until it is done. */
+    uint32_t assembled;
     void (*end)(struct command *c, const struct parts *p);
     bool changes;  /* keys are written */
     size_t keep;   /* so many bytes of each value */
@@ -115,13 +120,15 @@ static void go_on(struct command *c)
         }
     }
     p->starting = false;
-    if (p->in_flight == 0 && (p->next == p->count || p->too_much))
+    if (p->in_flight)
+        return;
+    if (p->too_much || (p->next == p->count && (!p->assemble || p->assemble(c, p))))
         finish(c);
-    else if (p->in_flight == 0)
+    else
         task_defer(&c->conn->redis->tasks, &p->resume);
 }
 
-/* Only keys that are answered or refused at once lead here, since no result comes that would continue the command. */
+/* Continues a command that has work left but no request in flight. */
 static void resume(struct task *task)
 {
     go_on(container_of(task, struct parts, resume)->all[0].command);
@@ -200,17 +207,32 @@ static void end_with_ok(struct command *c, const struct parts *p)
     command_ok(c);
 }
 
+/* Appends the next slice of MGET's reply to the scratch buffer, and returns whether the reply is complete. */
+static bool assemble_values(struct command *c, struct parts *p)
+{
+    struct reply reply = {.to = &c->scratch, .resp3 = command_reply(c)->resp3};
+    size_t end = c->cell ? SIZE_MAX : c->scratch.len + ASSEMBLY_BYTES;
+    if (p->assembled == 0) {
+        reply.failed =
+            buf_reserve(reply.to, p->kept_bytes + (p->count + (size_t)1) * BULK_FRAME_BYTES) != KV_OK;
+        reply_array(&reply, p->count);
+    }
+    for (; p->assembled < p->count && c->scratch.len < end; p->assembled++) {
+        const struct part *part = &p->all[p->assembled];
+        if (part->status == KV_OK && collection_kind_of(part->value) == COLLECTION_NONE)
+            reply_bytes(&reply, part->value);
+        else
+            reply_null(&reply);
+    }
+    p->too_much = reply.failed;
+    return p->assembled == p->count || reply.failed;
+}
+
 static void end_with_values(struct command *c, const struct parts *p)
 {
     struct reply *reply = command_reply(c);
-    reply->failed |=
-        buf_reserve(reply->to, p->kept_bytes + (p->count + (size_t)1) * BULK_FRAME_BYTES) != KV_OK;
-    reply_array(reply, p->count);
-    for (uint32_t i = 0; i < p->count; i++)
-        if (p->all[i].status == KV_OK && collection_kind_of(p->all[i].value) == COLLECTION_NONE)
-            reply_bytes(reply, p->all[i].value);
-        else
-            reply_null(reply);
+    (void)p;
+    reply->failed |= !step_move_reply(reply->to, &c->scratch);
     command_done(c);
 }
 
@@ -245,8 +267,11 @@ void run_exists(struct command *c)
 
 void run_mget(struct command *c)
 {
-    run_parts(c, (struct parts){
-                     .count = c->argc - 1, .start = start_get, .end = end_with_values, .keep = SIZE_MAX});
+    run_parts(c, (struct parts){.count = c->argc - 1,
+                                .start = start_get,
+                                .assemble = assemble_values,
+                                .end = end_with_values,
+                                .keep = SIZE_MAX});
 }
 
 void run_mset(struct command *c)

@@ -12,6 +12,7 @@
 #define SPARE_MAX        1024u
 #define TURN_US          1000u /* For one connection, in one iteration of the loop. */
 #define VALUES_PER_REPLY (CHARGED_MAX_BYTES / REDIS_OUTPUT_BYTES) /* Scales a written value to the window. */
+#define ADOPT_MIN_BYTES  (10u << 20)
 #define ARENA_MIN_BYTES  4096u /* An arena that is in use has at least this much memory. */
 #define CHARGED_MAX_BYTES \
     (16u << 20) /* While a connection's commands hold this much, its next command waits. */
@@ -43,6 +44,8 @@ static void release(struct command *c)
     arena_deinit(&c->arena);
     buf_deinit(&c->own);
     buf_deinit(&c->scratch);
+    buf_deinit(&c->input);
+    free(c->input_argv);
     if (redis->spare_count >= SPARE_MAX) {
         free(c);
         return;
@@ -62,6 +65,8 @@ struct reply *command_reply(struct command *c)
 
 bool command_keep(struct command *c)
 {
+    if (c->argv == c->input_argv)
+        return true;
     struct bytes *argv = arena_alloc(&c->arena, c->argc * sizeof *argv);
     for (uint32_t i = 0; argv && i < c->argc; i++) {
         argv[i] = c->argv[i].len ? arena_copy(&c->arena, c->argv[i]) : bytes_of("", 0);
@@ -89,7 +94,9 @@ void *command_state(struct command *c, size_t size)
 bool command_charge(struct command *c, size_t extra_bytes)
 {
     size_t arena_bytes = c->arena.used_bytes ? c->arena.used_bytes + ARENA_MIN_BYTES : 0;
-    return charge_set(&c->charge, c->conn, sizeof *c + arena_bytes + c->scratch.cap + extra_bytes);
+    size_t input_bytes = c->input_argv ? c->input.len + c->argc * sizeof *c->argv : 0;
+    return charge_set(&c->charge, c->conn,
+                      sizeof *c + arena_bytes + c->scratch.cap + input_bytes + extra_bytes);
 }
 
 /* A client that asks for many large values at once gets them a few at a time. */
@@ -117,7 +124,7 @@ void command_done(struct command *c)
     if (c->waiter)
         wait_over(c);
     size_t reply_bytes = c->reply.to->len - c->reply_from, value_bytes = c->scratch.len / VALUES_PER_REPLY;
-    value_bytes = value_bytes > c->read_bytes ? value_bytes : c->read_bytes;
+    value_bytes = value_bytes > c->value_weight ? value_bytes : c->value_weight;
     adjust_window(conn, reply_bytes > value_bytes ? reply_bytes : value_bytes);
     buf_deinit(&c->scratch);
     if (c->charge.bytes)
@@ -315,6 +322,24 @@ static bool point_at_words(struct redis_conn *conn)
     return true;
 }
 
+/* A huge command takes over the connection's buffers, since copying its arguments would hold up the loop. What follows the
+ * command is copied instead, provided that it is shorter. */
+static void adopt_input(struct command *c)
+{
+    struct redis_conn *conn = c->conn;
+    struct buf following = {0};
+    if (conn->taken < ADOPT_MIN_BYTES || conn->rest.len - conn->taken > conn->taken ||
+        buf_set(&following, bytes_of(conn->rest.data + conn->taken, conn->rest.len - conn->taken)) != KV_OK)
+        return;
+    c->input = conn->in;
+    c->input_argv = conn->argv;
+    conn->in = following;
+    conn->in_at = conn->taken = 0;
+    conn->rest = buf_bytes(&conn->in);
+    conn->argv = NULL;
+    conn->argv_cap = 0;
+}
+
 /* What a strict connection puts goes the way of updates, so that all its requests of a key mix; and so does a SET that
  * depends on what is there, or may. */
 static enum access access_of(const struct redis_conn *conn, const struct command_info *info)
@@ -364,12 +389,14 @@ static bool begin(struct redis_conn *conn)
     conn->last = info;
     conn->turn.waited_for_key = false;
     conn->multi.unstarted -= conn->multi.unstarted > 0;
+    adopt_input(c);
     run_command(c);
     if (!c->done) /* libkv may hold a copy of the arguments. */
         (void)command_charge(c, conn->taken);
-    if (!c->done && c->read_bytes)
-        adjust_window(conn, c->read_bytes);
-    drop(conn, conn->taken);
+    if (!c->done && c->value_weight)
+        adjust_window(conn, c->value_weight);
+    if (conn->taken)
+        drop(conn, conn->taken);
     resp_reset(&conn->resp);
     return true;
 }

@@ -5,6 +5,9 @@
 #include "gate/redis/cell.h"
 #include "gate/redis/redis.h"
 
+#define PUTS_PER_REPLY \
+    4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
+
 /* An update whose value may be known afterwards. */
 struct written {
     struct writing writing;
@@ -66,7 +69,7 @@ int command_get(struct command *c, struct bytes key, kv_result_fn done, void *ar
         arg = k;
     }
     return c->cell ? command_update(c, key, &read, done, arg)
-                   : gate_get(c->gate, key, &request, &c->read_bytes, done, arg);
+                   : gate_get(c->gate, key, &request, &c->value_weight, done, arg);
 }
 
 /* On a strict connection a put is an update: they come one after the other. */
@@ -79,6 +82,7 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
         return command_update(c, key, &set, done, arg);
     request.ttl_ms = ttl_ms;
     reads_note_size(c->gate, key, value.len);
+    c->value_weight = value.len / PUTS_PER_REPLY;
     struct own *own = own_begins(c, key, false, &done, &arg);
     return own_sent(own, kv_put(c->gate->kv, key.data, key.len, value.data, value.len, &request, done, arg));
 }
