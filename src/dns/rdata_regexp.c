@@ -76,7 +76,8 @@ static bool take_member(struct cursor *c)
         return true;
     uint8_t last = peek(c, 1);
     c->at += 2;
-    return first <= last && peek(c, 0) != '-';
+    /* A range that ends in '[' is read differently by different servers. */
+    return first <= last && last != '[' && peek(c, 0) != '-';
 }
 
 static bool take_bracket(struct cursor *c)

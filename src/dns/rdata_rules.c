@@ -11,12 +11,20 @@
 #define SHA384_BYTES 48u
 #define SHA512_BYTES 64u
 
-static bool consists_of(struct bytes text, int (*is_allowed)(int))
+#define DIGITS       "0123456789"
+#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS
+
+static bool take_char(struct bytes *text, const char *allowed)
 {
-    for (size_t i = 0; i < text.len; i++)
-        if (text.data[i] > 0x7f || !is_allowed(text.data[i]))
-            return false;
-    return true;
+    uint8_t taken;
+    return text->len > 0 && text->data[0] && strchr(allowed, text->data[0]) && !bytes_take_byte(text, &taken);
+}
+
+static bool consists_of(struct bytes text, const char *allowed)
+{
+    while (take_char(&text, allowed))
+        continue;
+    return text.len == 0;
 }
 
 static struct bytes without_first_byte(struct bytes field)
@@ -27,7 +35,7 @@ static struct bytes without_first_byte(struct bytes field)
 const char *dns_rule_x25(struct bytes data)
 {
     struct bytes address = without_first_byte(data);
-    return address.len >= 4 && consists_of(address, isdigit) ? NULL : "the address must be at least 4 digits";
+    return address.len >= 4 && consists_of(address, DIGITS) ? NULL : "the address must be at least 4 digits";
 }
 
 const char *dns_rule_dnskey(struct bytes data)
@@ -98,7 +106,7 @@ const char *dns_rule_zonemd(struct bytes data)
 
 const char *dns_rule_tag(struct bytes field)
 {
-    return field.len > 1 && consists_of(without_first_byte(field), isalnum)
+    return field.len > 1 && consists_of(without_first_byte(field), ALPHANUMERIC)
                ? NULL
                : "the tag must consist of letters and digits";
 }
@@ -145,12 +153,6 @@ static bool is_protocol_list(struct bytes value)
     return at > 0 && at == value.len;
 }
 
-static bool take_char(struct bytes *text, const char *allowed)
-{
-    uint8_t taken;
-    return text->len > 0 && text->data[0] && strchr(allowed, text->data[0]) && !bytes_take_byte(text, &taken);
-}
-
 static bool take_percent_encoded(struct bytes *text)
 {
     struct bytes taken;
@@ -162,15 +164,14 @@ static bool take_percent_encoded(struct bytes *text)
 static struct bytes take_variable(struct bytes *text)
 {
     struct bytes name = *text;
-    while (take_char(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") ||
-           take_percent_encoded(text))
+    while (take_char(text, ALPHANUMERIC "_") || take_percent_encoded(text))
         continue;
     name.len -= text->len;
     if (take_char(text, "*") || !take_char(text, ":"))
         return name;
     if (!take_char(text, "123456789"))
         name.len = 0;
-    for (int digits = 1; digits < 4 && take_char(text, "0123456789");)
+    for (int digits = 1; digits < 4 && take_char(text, DIGITS);)
         digits++;
     return name;
 }
@@ -287,8 +288,7 @@ const char *dns_rule_location(struct bytes field)
 
 const char *dns_rule_atma(struct bytes field)
 {
-    return field.len > 1 &&
-                   (field.data[0] != DNS_ATMA_E164 || consists_of(without_first_byte(field), isdigit))
+    return field.len > 1 && (field.data[0] != DNS_ATMA_E164 || consists_of(without_first_byte(field), DIGITS))
                ? NULL
                : "the address is malformed";
 }

@@ -26,6 +26,7 @@ exits "the SOA record cannot become a lease" 5 'cannot expire' kvcli dns set lab
 exits "an SOA record belongs at the apex" 5 'at its apex' kvcli dns add x.lab SOA a.lab b.lab 2000000000 1 1 1 1
 exits "a DS record does not" 5 'parent zone' kvcli dns add lab DS 1 8 200 00
 exits "a wildcard cannot be delegated" 5 'wildcard' kvcli dns add '*.lab' NS a.example.net
+exits "or redirected" 5 'wildcard' kvcli dns add '*.lab' DNAME example.net
 exits "a port is range-checked" 6 "SRV port '80800'" kvcli dns add _s._tcp.lab SRV 0 0 80800 a.lab
 exits "generic data is validated" 6 'TXT data .* is invalid' kvcli dns add t.lab TXT '\#' 3 056162
 exits "an option that would be ignored is refused" 2 'only to dns add and dns set' kvcli dns zone add other --expires 60

@@ -83,9 +83,10 @@ static void naptr_expressions_are_checked(void **state)
 {
     const char *good[] = {"!^.*$!sip:a@b!", "/^\\+1([0-9]{3,4})(a|b)?$/\\2\\1/i", "![]a[:digit:]-]\\!!!",
                           "!()!!"};
-    const char *bad[] = {"x",           "!a!b",      "!a!b!x",    "!!b!",      "1a1b1",  "!^+1!b!",
-                         "!a**!b!",     "!(a!b!",    "!(a|)!!",   "!(a)!\\2!", "![a!b!", "![z-a]!b!",
-                         "![[:no:]]!!", "!a{3,2}!!", "!a{256}!!", "!a!\\0!",   "!a!b\\"};
+    const char *bad[] = {"x",         "!a!b",      "!a!b!x",       "!!b!",        "1a1b1",
+                         "!^+1!b!",   "!a**!b!",   "!(a!b!",       "!(a|)!!",     "!(a)!\\2!",
+                         "![a!b!",    "![z-a]!b!", "![+-[=a=]]!!", "![[:no:]]!!", "!a{3,2}!!",
+                         "!a{256}!!", "!a!\\0!",   "!a!b\\"};
     for (size_t i = 0; i < sizeof good / sizeof *good; i++)
         if (!dns_regexp_valid(bytes_str(good[i])))
             fail_msg("%s is refused", good[i]);

@@ -146,6 +146,7 @@ static void mistaken_arguments_are_refused(void **state)
     takes("lab||A|192.0.2.1", "type '' is empty");
     takes("lab|A|", "the A address is missing");
     takes("lab|A|192.0.2.1;x", "is not an IPv4 address");
+    takes("lab|A|192.0.2.1\302\240", "no-break space");
     takes("lab|MX||mail.lab", "MX preference '' is empty");
     takes("lab|MX|10|mail", "MX exchange 'mail' is not fully qualified");
     takes("lab|HTTPS|1|pool|port=1", "HTTPS target 'pool' is not fully qualified");

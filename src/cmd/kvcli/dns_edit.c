@@ -154,6 +154,9 @@ static int check_placement(struct dns_work *w, const struct dns_part_record *r, 
     const char *problem = dns_placement_problem(r, dns_node_name(w->zone->apex), lease);
     if (!problem && lease && mode == REPLACE_SET && r->type == DNS_NS && is_apex(w, r->owner))
         problem = "a zone must keep an NS record that does not expire";
+    /* RFC 6672, section 3.3. A zone file may have one, because BIND loads it. */
+    if (!problem && r->type == DNS_DNAME && bytes_starts_with(r->owner, bytes_str("\1*")))
+        problem = "a wildcard name cannot have a DNAME record";
     return problem ? refuse_conflict(w, problem) : EXIT_OK;
 }
 
