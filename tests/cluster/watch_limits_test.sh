@@ -17,6 +17,7 @@ must "$TOP/scripts/keys.sh" user app --role write --prefix app/ --dir "$KEYS" <<
 must "$TOP/scripts/keys.sh" client web --role write --prefix app/ localhost --dir "$KEYS"
 redis=$(($(http_port 1) + 50)) http=$(($(http_port 1) + 51))
 start_job kvgate --redis "$redis" --http "$http" --tls-dir "$KEYS/web" --users "$KEYS/users" --timeout "$DEADLINE_MS" 2>"$TMP/web.log"
+gateway=$job
 web() { curl -s --max-time $((20 * PATIENCE)) --cacert "$KEYS/authority.pem" -u "admin:$PASSWORD" "https://localhost:$http$1" "${@:2}"; }
 within 10 web /readyz -f || die "a gateway with a limited certificate starts" "$(cat "$TMP/web.log")"
 
@@ -31,7 +32,12 @@ for words in "follow secret/" follow scan dump "backup $TMP/backup"; do
     exits "kvcli ${words%% /*} names the permitted prefix" 6 "not_permitted: .*begin with 'app/'" limited $words
 done
 exits "kvcli dump works within the prefix" 0 'app/1' limited dump app/
+start_job env KV_TLS_DIR="$KEYS/web" kvbench follow --key-prefix app/ --clients 1 --pipeline 2060 --rate 1 >/dev/null 2>&1
+soon "a node without room for a watcher logs it" 30 grep -q event=watch_refused "$(log_of 1)"
 kill "$job"
-wait "$job"
+equals "once" 1 "$(grep -c event=watch_refused "$(log_of 1)")"
+
+kill "$gateway"
+wait "$gateway"
 equals "the gateway stops cleanly" 0 $?
 done_testing

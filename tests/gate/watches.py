@@ -6,6 +6,7 @@ usage: watches.py many REDIS_PORT HTTP_PORT NODE
 
 In the second form, the second gateway's certificate and the user `app` are limited to app/.
 """
+import itertools
 import os
 import subprocess
 import sys
@@ -162,7 +163,7 @@ def resume(port, writer):
 def large_events(port, writer):
     value = 'a "quoted" line\n' * 20_000
     writer.require([("SET", "big/text", value, "EX", 1000), ("SADD", "big/set", *range(10_000, 15_000))])
-    found = {event.data.get("key"): event.data for event, _ in zip(follow(port, "big/")[1], range(4))}
+    found = {event.data.get("key"): event.data for event in itertools.islice(follow(port, "big/")[1], 4)}
     text = found["big/text"]
     check("a large value arrives whole", (text["value"], list(text)), (value, "event key value stamp ttl_ms".split()))
     check("and so does a large collection", found["big/set"]["value"], [str(n) for n in range(10_000, 15_000)])
