@@ -76,6 +76,9 @@ LUA_CPPFLAGS  := $(call pkg-cflags,$(LUA))
 # -fPIC: libkv.a goes into plugins and shared libraries, too.
 BASE_CFLAGS := -std=gnu11 -fPIC -fvisibility=hidden -fno-omit-frame-pointer -fno-optimize-sibling-calls
 
+# libuv casts between its handle types, so the optimiser must not assume that their fields are distinct.
+BASE_CFLAGS += -fno-strict-aliasing
+
 # A backtrace has functions and lines in every build; a debugger sees variables in a debug build, which takes longer.
 BASE_CFLAGS += $(if $(filter debug,$(MODE)),-g,-g1)
 
