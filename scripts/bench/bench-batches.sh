@@ -26,7 +26,7 @@ need_nodes kvd kvcli kvgate
 nodes_up "$BIN" "$DIR" --nodes 3
 
 PORT=$((NODE_BASE + 351))
-"$BIN/kvgate" --redis "$PORT" --nodes "$KV_NODES" --log-level error &
+"$BIN/kvgate" --redis "$PORT" --nodes "$KV_NODES" --log error &
 GATEWAY=$!
 trap 'kill "$GATEWAY"; scripts/cluster.sh clean --dir "$DIR" >/dev/null; rm -rf "$RESULTS"' EXIT
 for _ in {1..100}; do
