@@ -16,17 +16,12 @@ struct read {
     uint64_t hash;
     size_t expected_bytes;
     /* The remaining fields are used only for a large value. */
-    struct list link;
+    struct read *next;
     struct kv_request request;
     uint64_t queued_ms;
     size_t key_len;
     uint8_t key[];
 };
-
-void reads_init(struct reads *reads)
-{
-    list_init(&reads->queue);
-}
 
 static size_t size_of(const struct reads *reads, uint64_t hash)
 {
@@ -73,8 +68,9 @@ static int submit(struct read *r, struct bytes key, const struct kv_request *req
 static void drain(struct gate *g)
 {
     struct reads *reads = &g->reads;
-    while (reads->in_flight_bytes < READS_LARGE_BYTES && !list_empty(&reads->queue)) {
-        struct read *r = container_of(list_pop_front(&reads->queue), struct read, link);
+    while (reads->in_flight_bytes < READS_LARGE_BYTES && reads->first) {
+        struct read *r = reads->first;
+        reads->first = r->next;
         bool late = uv_now(g->loop) - r->queued_ms > QUEUED_MAX_MS;
         int rc = late ? KV_E_OVERLOADED : submit(r, bytes_of(r->key, r->key_len), &r->request);
         if (rc == KV_OK)
@@ -106,7 +102,7 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
     struct reads *reads = &g->reads;
     uint64_t hash = hash64(key);
     size_t expected = size_of(reads, hash);
-    bool waits = expected && (reads->in_flight_bytes >= READS_LARGE_BYTES || !list_empty(&reads->queue));
+    bool waits = expected && (reads->in_flight_bytes >= READS_LARGE_BYTES || reads->first);
     struct read *r = malloc(sizeof *r + (waits ? key.len : 0));
     if (!r)
         return KV_E_NO_MEMORY;
@@ -119,7 +115,8 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
         r->key_len = key.len;
         if (key.len)
             memcpy(r->key, key.data, key.len);
-        list_push_back(&reads->queue, &r->link);
+        *(reads->first ? &reads->last->next : &reads->first) = r;
+        reads->last = r;
         return KV_OK;
     }
     int rc = submit(r, key, request);

@@ -7,7 +7,6 @@
 #define GATE_READS_H
 
 #include "base/bytes.h"
-#include "base/list.h"
 #include "kv.h"
 
 #define READS_LARGE_BYTES (4u << 20)
@@ -15,16 +14,15 @@
 
 struct gate;
 
+/* {0} is the initial state. */
 struct reads {
-    struct list queue;
+    struct read *first, *last; /* The queue; `last` is valid only if `first` is set. */
     size_t in_flight_bytes;
     struct {
         uint32_t tag, bytes;
     } sizes
         [READS_SIZE_SLOTS]; /* Indexed by the key's hash; a collision only makes the gateway forget a size. */
 };
-
-void reads_init(struct reads *reads);
 
 /* Records the size of a value that was written or listed. gate_get does so for its own results. */
 void reads_note_size(struct gate *g, struct bytes key, size_t bytes);

@@ -75,7 +75,7 @@ def store_data(conn: Redis) -> None:
         conn.require([("SET", large(i), noise.randbytes(MB))])
     for i in range(LARGE_SETS):
         conn.require([("SADD", f"set/{i}", *(f"{i}{n:05}" for n in range(80_000)))])
-    conn.require([("ZADD", "sorted", *(word for n in range(50_000) for word in (f"{n}.1", n))),
+    conn.require([("ZADD", "sorted", *(word for n in range(50_000) for word in (f"{n}.1", str(n)))),
                   ("HSET", "hash", "field", b"a" * MB)])
     conn.require(("SET", f"long/{'a' * 3990}{i}", 1) for i in range(300))
     conn.require(("SET", f"small/{i}", 1) for i in range(1000))
@@ -193,7 +193,7 @@ def mget(t: Target) -> None:
 @client("MSET of 1 MB values")
 def mset(t: Target) -> None:
     value = random.Random(3).randbytes(MB)
-    t.run("MSET", *(word for i in t.times(60, 10) for word in (large(i), value)))
+    t.run("MSET", *(word for i in t.times(60, 10) for word in (large(i).encode(), value)))
 
 
 @client("commands with very many arguments")

@@ -131,7 +131,6 @@ static int run(const struct gate_options *o)
     if (access_start(g) != KV_OK)
         return 1;
     uv_idle_init(g->loop, &g->awake);
-    reads_init(&g->reads);
     if (open_doors(g) != 0)
         return 1;
     if (keys_open(g->loop, &options, &g->kv) != KV_OK) {

@@ -236,7 +236,7 @@ void feed_pool_destroy(struct feed_pool *pool)
 {
     if (!pool)
         return;
-    while (pool->count)
-        end_feed(pool->feeds[0]);
+    for (uint32_t i = pool->count; i-- > 0;)
+        end_feed(pool->feeds[i]);
     free(pool);
 }
