@@ -81,7 +81,7 @@ int dns_base_write(const struct dns_zone *z, bool upgraded, struct bytes forget,
     if (rc == KV_OK)
         rc = buf_append_be64(out, state.horizon_ms);
     if (rc == KV_OK)
-        rc = dns_zone_sum_without(z, omit, out);
+        rc = dns_zone_sum(z, omit, out);
     free(omit);
     return rc;
 }

@@ -360,13 +360,25 @@ void dns_mirror_reset(struct dns_mirror *m)
     map_each(&m->tracks, track_clear, NULL);
 }
 
+/* The put that finishes a lease can lose against a later delete or heartbeat of its key, and then only this server counts
+ * the part. Such a part names no record, so it is safe to repeat the put until the watch reports it. */
+static void save_again_if_unreported(struct dns_entry *e)
+{
+    const struct dns_mirror *m = e->track->mirror;
+    if (m->phase == DNS_CURRENT && e->presence == DNS_SAVED && e->use == DNS_APPLIED &&
+        e->part.record_count + e->part.removed_count == 0 && m->now_ms - e->since_ms >= DNS_SETTLE_MS)
+        set_presence(e, DNS_UNSAVED);
+}
+
 static void track_tick(uint64_t id, void *track, void *arg)
 {
     struct dns_track *t = track;
     (void)id;
     (void)arg;
-    list_each (at, &t->parts)
+    list_each (at, &t->parts) {
+        save_again_if_unreported(dns_entry_of(at));
         dns_entry_save(dns_entry_of(at));
+    }
     dns_track_review(t);
     if (t->mirror->phase != DNS_CURRENT)
         return;

@@ -246,6 +246,14 @@ void dns_track_settle(struct dns_track *t)
             ask(dns_entry_of(at));
 }
 
+/* A stub normally follows the change that removes its lease. No such change comes if a paused heartbeat has revived a
+ * lease that was forgotten here, and another server has finished it again. */
+static bool is_stub_of_live_lease(const struct dns_entry *e)
+{
+    return !e->part.lease && e->use == DNS_APPLIED && dns_lease_is_live(e->track->zone, e->tag) &&
+           e->track->mirror->now_ms - e->since_ms >= DNS_SETTLE_MS;
+}
+
 void dns_track_review(struct dns_track *t)
 {
     const struct dns_mirror *m = t->mirror;
@@ -256,6 +264,7 @@ void dns_track_review(struct dns_track *t)
         struct dns_entry *e = dns_entry_of(at);
         if (e->verdict == DNS_UNDECIDED)
             e->verdict = DNS_UNASKED;
+        t->stale |= is_stub_of_live_lease(e);
         if (m->phase == DNS_CURRENT && e->presence == DNS_DELETED && !e->part.lease &&
             e->verdict == DNS_UNASKED && m->now_ms - e->since_ms >= DNS_SETTLE_MS) {
             e->verdict = DNS_ASKING;

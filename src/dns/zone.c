@@ -127,6 +127,7 @@ void dns_zone_destroy(struct dns_zone *z)
             free(n);
         }
     map_deinit(&z->ordinals);
+    map_deinit(&z->checked);
     buf_deinit(&z->early);
     free(z->buckets);
     free(z->updates);
@@ -140,6 +141,23 @@ void dns_zone_each(const struct dns_zone *z, void (*visit)(const struct dns_node
     for (uint32_t i = 0; i < z->bucket_count; i++)
         for (const struct dns_node *n = z->buckets[i]; n; n = n->next)
             visit(n, arg);
+}
+
+struct visitor {
+    void (*visit)(const struct dns_node *n, void *arg);
+    void *arg;
+};
+
+static void visit_checked(uint64_t id, void *node, void *arg)
+{
+    const struct visitor *v = arg;
+    (void)id;
+    v->visit(node, v->arg);
+}
+
+void dns_zone_each_checked(struct dns_zone *z, void (*visit)(const struct dns_node *n, void *arg), void *arg)
+{
+    map_each(&z->checked, visit_checked, &(struct visitor){visit, arg});
 }
 
 /* ---- updates ---- */
@@ -234,7 +252,6 @@ static int record_add(struct dns_zone *z, const struct dns_part_record *from, ui
     memcpy(r->data, from->data.data, from->data.len);
     n->records[n->count++] = r;
     z->record_count++;
-    z->check_count += r->check != 0;
     return KV_OK;
 }
 
@@ -252,7 +269,6 @@ static struct dns_record *record_of(const struct dns_node *n, uint32_t update, u
 static int record_remove(struct dns_zone *z, struct dns_node *n, uint32_t at)
 {
     int rc = touch(z, n);
-    z->check_count -= n->records[at]->check != 0;
     free(n->records[at]);
     n->records[at] = n->records[--n->count];
     z->record_count--;
@@ -347,17 +363,31 @@ static int remove_records(struct dns_zone *z, const struct dns_part *part)
     return rc;
 }
 
-static void settle(struct dns_zone *z)
+static int index_checks(struct dns_zone *z, struct dns_node *n)
 {
+    for (uint32_t i = 0; i < n->count; i++)
+        if (n->records[i]->check)
+            return map_set(&z->checked, hash64(dns_node_name(n)), n);
+    if (map_count(&z->checked) > 0)
+        map_remove(&z->checked, hash64(dns_node_name(n)));
+    return KV_OK;
+}
+
+static int settle(struct dns_zone *z)
+{
+    int rc = KV_OK;
     for (uint32_t i = 0; i < z->touched_count; i++)
         dns_node_order(z->touched[i], z->updates, z->touched[i] == z->apex);
     /* A name that goes takes those above it along, but for those that are still to come here. */
     for (uint32_t i = 0; i < z->touched_count; i++) {
         struct dns_node *n = z->touched[i];
         n->touched = false;
+        if (index_checks(z, n) != KV_OK)
+            rc = KV_E_NO_MEMORY;
         node_prune(z, n);
     }
     z->touched_count = 0;
+    return rc;
 }
 
 int dns_zone_apply(struct dns_zone *z, const struct dns_part *part, bool *news)
@@ -384,7 +414,8 @@ int dns_zone_apply(struct dns_zone *z, const struct dns_part *part, bool *news)
             rc = drop_missing(z, part, ours, first_new);
         if (rc == KV_OK)
             rc = remove_records(z, part);
-        settle(z);
+        int settled = settle(z);
+        rc = rc ? rc : settled;
     }
     free(ours);
     return rc;
@@ -414,12 +445,7 @@ static void sum_node(const struct dns_node *n, void *arg)
     }
 }
 
-int dns_zone_sum(const struct dns_zone *z, struct buf *out)
-{
-    return dns_zone_sum_without(z, NULL, out);
-}
-
-int dns_zone_sum_without(const struct dns_zone *z, const bool *omit, struct buf *out)
+int dns_zone_sum(const struct dns_zone *z, const bool *omit, struct buf *out)
 {
     struct summing s = {.zone = z, .places = calloc(z->update_count, sizeof *s.places)};
     if (!s.places)

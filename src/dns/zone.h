@@ -55,9 +55,9 @@ struct dns_zone {
     struct dns_tag *updates;
     bool *leases; /* of each update: whether it is one that has not ended */
     uint32_t update_count, update_cap;
-    uint32_t check_count; /* records that have one */
-    struct map ordinals;  /* of a tag: 1 + where it is in `updates` */
-    struct buf early;     /* removals whose updates have not come yet, as in a part */
+    struct map checked;  /* The names that have a record with a health check, by hash64. */
+    struct map ordinals; /* of a tag: 1 + where it is in `updates` */
+    struct buf early;    /* removals whose updates have not come yet, as in a part */
     uint32_t early_count;
     uint64_t serial_floor;
     uint64_t newest_ms; /* The latest time in `updates`. */
@@ -88,11 +88,9 @@ int dns_zone_apply(struct dns_zone *z, const struct dns_part *part, bool *news);
 /* Whether all updates of a part are known: nothing is lost with it once a sum of this zone is stored. */
 bool dns_zone_covers(const struct dns_zone *z, const struct dns_part *part);
 
-/* The zone as one part, without its leases. */
-int dns_zone_sum(const struct dns_zone *z, struct buf *out);
-
-/* As dns_zone_sum, and without each update i for which omit[i] is set. Such an update must have no record. */
-int dns_zone_sum_without(const struct dns_zone *z, const bool *omit, struct buf *out);
+/* Appends the zone as one part, without its leases and without each update i for which omit[i] is set. Such an update
+ * must have no record. `omit` may be NULL. */
+int dns_zone_sum(const struct dns_zone *z, const bool *omit, struct buf *out);
 
 /* Returns 1 + the tag's index in `updates`, or 0 if the tag is unknown. */
 uint32_t dns_zone_ordinal(const struct dns_zone *z, struct dns_tag tag);
@@ -120,6 +118,9 @@ uint32_t dns_zone_serial(const struct dns_zone *z);
 
 /* All names, in no order. */
 void dns_zone_each(const struct dns_zone *z, void (*visit)(const struct dns_node *n, void *arg), void *arg);
+
+/* The names that have a record with a health check. */
+void dns_zone_each_checked(struct dns_zone *z, void (*visit)(const struct dns_node *n, void *arg), void *arg);
 
 /* A tag for the next update of what is known here. */
 struct dns_tag dns_zone_next_tag(const struct dns_zone *z, uint64_t now_ms, uint64_t origin);

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         KV_ASSERT(news);
         KV_ASSERT(dns_zones_apply(&zones, bytes_of(data, size), &zone, &news) == 0 && !news);
         bool leased = zone->leases[0] && zone->update_count == 1; /* no sum has it */
-        KV_ASSERT(dns_zone_sum(zone, &sum) == 0);
+        KV_ASSERT(dns_zone_sum(zone, NULL, &sum) == 0);
         KV_ASSERT((dns_zones_apply(&again, buf_bytes(&sum), &other, &news) == 0) == !leased);
         KV_ASSERT(leased || other->record_count == zone->record_count);
         KV_ASSERT(leased || other->node_count == zone->node_count);

@@ -262,6 +262,66 @@ static void many_changes_leave_a_small_zone(void **state)
     end();
 }
 
+static void find_copy(uint64_t id, void *key, void *copy)
+{
+    const struct row *row = live_row(key);
+    struct dns_part part;
+    (void)id;
+    if (row && dns_part_read(buf_bytes(&row->value), &part) == KV_OK && part.copy)
+        OK(buf_set(copy, buf_bytes(&row->value)));
+}
+
+static void add_and_compact(struct server *s)
+{
+    for (int i = 0; i < 50; i++)
+        add(s, false);
+    pass(20);
+}
+
+static void remove_all_and_forget(struct server *s)
+{
+    upgrade();
+    for (uint32_t id = 0; id < world.record_count; id++) {
+        struct dns_draft draft = {0};
+        draft_remove(&draft, zone_of(s), id);
+        store(s, &draft);
+    }
+    pass(90);
+    assert_true(zone_of(s)->base.forgotten >= world.record_count);
+}
+
+static void a_copy_from_a_paused_server_brings_nothing_back(void **state)
+{
+    struct buf key = {0}, copy = {0};
+    begin(1, SERVERS, 1);
+    add_and_compact(&world.servers[0]);
+    map_each(&world.keys, find_copy, &copy);
+    assert_true(copy.len > 0);
+    remove_all_and_forget(&world.servers[0]);
+    OK(dns_part_key(LAB, (struct dns_tag){1, 1}, &key));
+    put(buf_bytes(&key), buf_bytes(&copy), ++world.clock);
+    pass(1);
+    assert_servers_agree();
+    buf_deinit(&key);
+    buf_deinit(&copy);
+    end();
+}
+
+/* A sweep's delete may have reached only the replica that the watch listens to. */
+static void a_key_is_deleted_by_a_majority_before_its_tag_is_forgotten(void **state)
+{
+    begin(1, 1, 1);
+    struct key *part = add(&world.servers[0], false);
+    add_and_compact(&world.servers[0]);
+    assert_null(live_row(part));
+    for (size_t i = 1; i < part->rows.count; i++)
+        ((struct row *)part->rows.items[i])->visible_ms = UINT64_MAX;
+    assert_non_null(live_row(part));
+    remove_all_and_forget(&world.servers[0]);
+    assert_null(live_row(part));
+    end();
+}
+
 static void a_lease_that_expires_unnoticed_is_counted(void **state)
 {
     struct server *s = &world.servers[0];
@@ -319,6 +379,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_lease_that_expires_unnoticed_is_counted),
         cmocka_unit_test(deleted_keys_are_reported_and_raise_the_serial),
         cmocka_unit_test(a_greater_serial_is_set_exactly_also_when_it_wraps),
+        cmocka_unit_test(a_copy_from_a_paused_server_brings_nothing_back),
+        cmocka_unit_test(a_key_is_deleted_by_a_majority_before_its_tag_is_forgotten),
         cmocka_unit_test_teardown(servers_converge_and_forget_only_what_is_safe, tell_seed),
         cmocka_unit_test(many_changes_leave_a_small_zone),
     };

@@ -116,7 +116,7 @@ static void a_lease_ends_for_good(void **state)
     asks(&left, "? www.lab A\n= NOERROR aa\nan www.lab. 60 IN A 10.0.0.2\n");
 
     /* A sum is without it, so it still can end. */
-    assert_int_equal(dns_zone_sum(dns_zones_find(&left, lab), &sum), KV_OK);
+    assert_int_equal(dns_zone_sum(dns_zones_find(&left, lab), NULL, &sum), KV_OK);
     put(&right, &sum);
     asks(&right, "? www.lab A\n= NXDOMAIN aa\nns lab. 60 IN SOA ns.lab. root.lab. 100 7200 600 86400 60\n");
 
@@ -211,7 +211,7 @@ static void run_one(uint64_t random)
             zone_change(here, "lab", step, line, &parts[count++]);
         } else if (what == 6) {
             const struct dns_zone *zone = dns_zones_find(here, bytes_of("\3lab", 5));
-            assert_int_equal(dns_zone_sum(zone, &parts[count++]), KV_OK);
+            assert_int_equal(dns_zone_sum(zone, NULL, &parts[count++]), KV_OK);
         } else if (count) {
             put(here, &parts[draw(&random, count)]);
         }
@@ -233,7 +233,7 @@ static void run_one(uint64_t random)
     }
     /* A sum alone says it all. */
     struct buf sum = {0};
-    assert_int_equal(dns_zone_sum(dns_zones_find(&at[1], bytes_of("\3lab", 5)), &sum), KV_OK);
+    assert_int_equal(dns_zone_sum(dns_zones_find(&at[1], bytes_of("\3lab", 5)), NULL, &sum), KV_OK);
     put(&late, &sum);
     struct buf all = all_served(&late);
     assert_true(bytes_eq(buf_bytes(&first), buf_bytes(&all)));

@@ -114,8 +114,7 @@ static void look_at_node(const struct dns_node *n, void *arg)
 static void look_at_zone(uint64_t key, void *zone, void *arg)
 {
     (void)key;
-    if (((struct dns_zone *)zone)->check_count)
-        dns_zone_each(zone, look_at_node, arg);
+    dns_zone_each_checked(zone, look_at_node, arg);
 }
 
 static void on_look(uv_timer_t *timer)
