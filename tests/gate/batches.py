@@ -177,6 +177,29 @@ def competing_pipelines(ports):
                all(n == sorted(n) for n in numbers) and every and every == list(range(1, len(every) + 1)), every)
 
 
+def fresh_reads(port, other):
+    """A change that finds nothing to do must still see every write that completed before it began."""
+    stop = threading.Event()
+
+    def keep_rounds_going():
+        c = Connection(port)
+        while not stop.is_set():
+            c.ask("HINCRBY fresh text 1")
+
+    c, stale = Connection(port), []
+    other.ask("HSET fresh text x")  # so that HINCRBY fails, and changes nothing
+    with ThreadPoolExecutor() as pool:
+        for _ in range(2):
+            pool.submit(keep_rounds_going)
+        try:
+            for i in range(300):
+                if other.ask("HSET fresh f%d 1" % i) == (":", b"1") and c.ask("HDEL fresh f%d" % i) == (":", b"0"):
+                    stale.append(i)
+        finally:
+            stop.set()
+    report("a command does not join a round whose read is older than the command", not stale, stale)
+
+
 def main():
     if len(sys.argv) != 4:
         sys.exit(__doc__)
@@ -187,6 +210,7 @@ def main():
     all_or_nothing(gate)
     watches(gate, other)
     competing_pipelines(ports[1:])
+    fresh_reads(ports[1], other)
 
 
 if __name__ == "__main__":

@@ -26,6 +26,7 @@ struct round {
     enum round_phase phase;
     uint32_t conflicts;
     struct task task;
+    uint64_t ticket_limit; /* The commands below it were waiting when the last request was sent. */
     struct writing writing;
     bool until; /* The form of the TTL in the request that is in flight. */
 
@@ -134,6 +135,7 @@ static void send_request(struct round *round, const struct kv_update *u)
     struct kv_request request = command_request(first);
     request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | (round->until ? KV_UNTIL : 0);
     round->phase = u->what == KV_READ ? ROUND_READING : ROUND_WRITING;
+    round->ticket_limit = line_next_ticket(round->line);
     round->writing = known_writing(round->redis, key, u);
     kv_result_fn done = on_result;
     void *arg = round;
@@ -178,7 +180,10 @@ static struct command *next_member(struct round *round)
     if (round->member_count == MEMBERS_MAX || round->reply_bytes >= REPLY_MAX_BYTES ||
         uv_now(round->redis->gate->loop) - round->begun_ms >= GATHER_MAX_MS)
         return NULL;
-    struct command *c = line_take(round->line, round->first);
+    /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write
+     * that had completed before it began. A cached value is always confirmed by a later request. */
+    struct command *c =
+        line_take(round->line, round->first, round->cached ? UINT64_MAX : round->ticket_limit);
     if (c)
         list_push_back(&round->members, &c->place.link);
     return c;

@@ -10,6 +10,7 @@ struct line {
     struct redis *redis;
     uint64_t hash;
     struct list waiting; /* struct command, by place.link */
+    uint64_t next_ticket;
     struct task task;
 };
 
@@ -25,9 +26,14 @@ static bool next_can_join(const struct line *line, const struct command *first)
            bytes_eq(first->place.key, next->place.key);
 }
 
-struct command *line_take(struct line *line, const struct command *first)
+uint64_t line_next_ticket(const struct line *line)
 {
-    struct command *c = next_can_join(line, first) ? front(line) : NULL;
+    return line->next_ticket;
+}
+
+struct command *line_take(struct line *line, const struct command *first, uint64_t limit)
+{
+    struct command *c = next_can_join(line, first) && front(line)->place.ticket < limit ? front(line) : NULL;
     if (c)
         list_remove(&c->place.link);
     return c;
@@ -98,7 +104,8 @@ bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool c
         command_error(c, "OVERLOADED out of memory; nothing was done");
         return false;
     }
-    c->place = (struct in_line){.line = line, .key = key, .kind = kind, .combines = combines};
+    c->place = (struct in_line){
+        .line = line, .key = key, .ticket = line->next_ticket++, .kind = kind, .combines = combines};
     if (!busy && kind == TURN_MODIFY)
         return true;
     list_push_back(&line->waiting, &c->place.link);

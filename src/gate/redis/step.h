@@ -29,6 +29,7 @@ struct in_line {
     struct list link;
     struct line *line; /* NULL: the command neither waits nor has the turn. */
     struct bytes key;
+    uint64_t ticket; /* Counts the commands that entered the line before it. */
     enum turn_kind kind;
     bool combines; /* It may share a round with other commands. */
 };
@@ -84,8 +85,10 @@ void line_leave(struct command *c); /* Ends the command's turn, if it has one. *
 /* Puts a pipelined command in line behind the connection's earlier commands on its key. False: it is to run now. */
 bool line_follows(struct command *c);
 
-/* For rounds: takes the next command if it can join `first`; puts commands back at the front; ends the round's turn. */
-struct command *line_take(struct line *line, const struct command *first);
+/* For rounds: takes the next command if it can join `first` and has a ticket below `limit`; puts commands back at the front;
+ * ends the round's turn. */
+uint64_t line_next_ticket(const struct line *line);
+struct command *line_take(struct line *line, const struct command *first, uint64_t limit);
 void line_put_back(struct line *line, struct list *commands);
 void line_release(struct line *line);
 
