@@ -7,6 +7,11 @@
 
 #define LARGE_MIN_BYTES 16384u
 #define QUEUED_MAX_MS   30000u /* Bounds the wait when every read ahead in the queue times out. */
+#define WINDOW_FIRST    32u
+#define WINDOW_MIN      8u
+#define WINDOW_IDLE_MS  10000u /* A window that has not been full for this long starts over. */
+
+enum size_class { SIZE_UNKNOWN, SIZE_SMALL, SIZE_LARGE };
 
 struct read {
     struct gate *gate;
@@ -14,8 +19,9 @@ struct read {
     void *arg;
     size_t *largest;
     uint64_t hash;
-    size_t expected_bytes;
-    /* The remaining fields are used only for a large value. */
+    enum size_class size_class;
+    size_t expected_bytes; /* 0 unless the class is SIZE_LARGE. */
+    /* The remaining fields are used only while the read is queued. */
     struct read *next;
     struct kv_request request;
     uint64_t queued_ms;
@@ -23,31 +29,88 @@ struct read {
     uint8_t key[];
 };
 
+/* ---- sizes ---- */
+
+/* Returns 0 if the size is unknown. An empty or absent value counts as one byte. */
 static size_t size_of(const struct reads *reads, uint64_t hash)
 {
     size_t slot = hash % READS_SIZE_SLOTS;
     return reads->sizes[slot].tag == hash >> 32 ? reads->sizes[slot].bytes : 0;
 }
 
+/* A small value does not displace another key's large one, which is the more useful to know. */
 static void note(struct reads *reads, uint64_t hash, size_t bytes)
 {
     size_t slot = hash % READS_SIZE_SLOTS;
-    if (bytes < LARGE_MIN_BYTES && reads->sizes[slot].tag != hash >> 32)
+    if (bytes < LARGE_MIN_BYTES && reads->sizes[slot].bytes >= LARGE_MIN_BYTES &&
+        reads->sizes[slot].tag != hash >> 32)
         return;
     reads->sizes[slot].tag = (uint32_t)(hash >> 32);
-    reads->sizes[slot].bytes = bytes < LARGE_MIN_BYTES ? 0 : (uint32_t)bytes;
+    reads->sizes[slot].bytes = bytes ? (uint32_t)bytes : 1;
 }
 
 void reads_note_size(struct gate *g, struct bytes key, size_t bytes)
 {
-    if (bytes >= LARGE_MIN_BYTES && bytes <= KV_VALUE_MAX_BYTES)
+    if (bytes <= KV_VALUE_MAX_BYTES)
         note(&g->reads, hash64(key), bytes);
 }
 
 size_t reads_expected_size(const struct gate *g, struct bytes key)
 {
-    return size_of(&g->reads, hash64(key));
+    size_t bytes = size_of(&g->reads, hash64(key));
+    return bytes < LARGE_MIN_BYTES ? 0 : bytes;
 }
+
+static void classify(struct read *r)
+{
+    size_t bytes = size_of(&r->gate->reads, r->hash);
+    r->size_class = bytes >= LARGE_MIN_BYTES ? SIZE_LARGE : bytes ? SIZE_SMALL : SIZE_UNKNOWN;
+    r->expected_bytes = r->size_class == SIZE_LARGE ? bytes : 0;
+}
+
+/* ---- queues ---- */
+
+static void push(struct read_queue *q, struct read *r)
+{
+    r->next = NULL;
+    *(q->first ? &q->last->next : &q->first) = r;
+    q->last = r;
+}
+
+static struct read *pop(struct read_queue *q)
+{
+    struct read *r = q->first;
+    q->first = r->next;
+    return r;
+}
+
+/* Returns the queue that a new read must join, or NULL if the read may start. */
+static struct read_queue *queue_for(struct gate *g, enum size_class size_class)
+{
+    struct reads *reads = &g->reads;
+    if (size_class == SIZE_LARGE)
+        return reads->large.first || reads->in_flight_bytes >= READS_LARGE_BYTES ? &reads->large : NULL;
+    if (size_class == SIZE_SMALL)
+        return NULL;
+    if (!reads->window || uv_now(g->loop) - reads->window_full_ms > WINDOW_IDLE_MS) {
+        reads->window = WINDOW_FIRST;
+        reads->window_full_ms = uv_now(g->loop);
+    }
+    return reads->unknown.first || reads->unknown_in_flight >= reads->window ? &reads->unknown : NULL;
+}
+
+static void adapt_window(struct gate *g, size_t value_bytes)
+{
+    struct reads *reads = &g->reads;
+    size_t fit = value_bytes < LARGE_MIN_BYTES ? KV_REQUESTS_MAX : READS_LARGE_BYTES / value_bytes;
+    if (reads->unknown.first || reads->unknown_in_flight > reads->window / 2)
+        reads->window_full_ms = uv_now(g->loop);
+    reads->window += reads->unknown.first != NULL;
+    if (reads->window > fit)
+        reads->window = fit > WINDOW_MIN ? (uint32_t)fit : WINDOW_MIN;
+}
+
+/* ---- requests ---- */
 
 static void raise_to(size_t *largest, size_t bytes)
 {
@@ -60,63 +123,75 @@ static void on_result(const struct kv_result *result, void *arg);
 static int submit(struct read *r, struct bytes key, const struct kv_request *request)
 {
     int rc = kv_get(r->gate->kv, key.data, key.len, request, on_result, r);
-    if (rc == KV_OK)
+    if (rc == KV_OK) {
         r->gate->reads.in_flight_bytes += r->expected_bytes;
+        r->gate->reads.unknown_in_flight += r->size_class == SIZE_UNKNOWN;
+    }
     return rc;
 }
 
-static void drain(struct gate *g)
+static void submit_queued(struct read *r)
 {
-    struct reads *reads = &g->reads;
-    while (reads->in_flight_bytes < READS_LARGE_BYTES && reads->first) {
-        struct read *r = reads->first;
-        reads->first = r->next;
-        bool late = uv_now(g->loop) - r->queued_ms > QUEUED_MAX_MS;
-        int rc = late ? KV_E_OVERLOADED : submit(r, bytes_of(r->key, r->key_len), &r->request);
-        if (rc == KV_OK)
-            continue;
-        const struct kv_result failure = {
-            .status = rc,
-            .message = late ? "too many reads of large values are waiting; retry later" : kv_reason()};
-        r->done(&failure, r->arg);
-        free(r);
+    bool late = uv_now(r->gate->loop) - r->queued_ms > QUEUED_MAX_MS;
+    int rc = late ? KV_E_OVERLOADED : submit(r, bytes_of(r->key, r->key_len), &r->request);
+    if (rc == KV_OK)
+        return;
+    const struct kv_result failure = {
+        .status = rc, .message = late ? "too many reads are waiting; retry later" : kv_reason()};
+    r->done(&failure, r->arg);
+    free(r);
+}
+
+/* A key's size may have become known while its read was waiting. */
+static void drain(struct reads *reads)
+{
+    while (reads->unknown.first && reads->unknown_in_flight < reads->window) {
+        struct read *r = pop(&reads->unknown);
+        classify(r);
+        if (r->size_class == SIZE_LARGE)
+            push(&reads->large, r);
+        else
+            submit_queued(r);
     }
+    while (reads->large.first && reads->in_flight_bytes < READS_LARGE_BYTES)
+        submit_queued(pop(&reads->large));
 }
 
 static void on_result(const struct kv_result *result, void *arg)
 {
     struct read *r = arg;
-    struct gate *g = r->gate;
-    g->reads.in_flight_bytes -= r->expected_bytes;
+    struct reads *reads = &r->gate->reads;
+    reads->in_flight_bytes -= r->expected_bytes;
+    if (r->size_class == SIZE_UNKNOWN) {
+        adapt_window(r->gate, result->value_len);
+        reads->unknown_in_flight--;
+    }
     if (result->status == KV_OK || result->status == KV_E_NOT_FOUND)
-        note(&g->reads, r->hash, result->value_len);
+        note(reads, r->hash, result->value_len);
     raise_to(r->largest, result->value_len);
     r->done(result, r->arg);
     free(r);
-    drain(g);
+    drain(reads);
 }
 
 int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
              kv_result_fn done, void *arg)
 {
-    struct reads *reads = &g->reads;
-    uint64_t hash = hash64(key);
-    size_t expected = size_of(reads, hash);
-    bool waits = expected && (reads->in_flight_bytes >= READS_LARGE_BYTES || reads->first);
-    struct read *r = malloc(sizeof *r + (waits ? key.len : 0));
+    struct read first = {.gate = g, .done = done, .arg = arg, .largest = largest, .hash = hash64(key)};
+    classify(&first);
+    struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(g, first.size_class) : NULL;
+    struct read *r = malloc(sizeof *r + (queue ? key.len : 0));
     if (!r)
         return KV_E_NO_MEMORY;
-    *r = (struct read){
-        .gate = g, .done = done, .arg = arg, .largest = largest, .hash = hash, .expected_bytes = expected};
-    raise_to(largest, expected);
-    if (waits) {
+    *r = first;
+    raise_to(largest, r->expected_bytes);
+    if (queue) {
         r->request = request ? *request : (struct kv_request){0};
         r->queued_ms = uv_now(g->loop);
         r->key_len = key.len;
         if (key.len)
             memcpy(r->key, key.data, key.len);
-        *(reads->first ? &reads->last->next : &reads->first) = r;
-        reads->last = r;
+        push(queue, r);
         return KV_OK;
     }
     int rc = submit(r, key, request);

@@ -2,7 +2,8 @@
  *
  * All clients share the gateway's connections to the nodes, so a small read waits behind every byte that was requested
  * before it. The gateway therefore remembers which keys had large values, and has only READS_LARGE_BYTES of those values in
- * flight. Their other reads wait in a queue, which reads of small or unknown values bypass. */
+ * flight. Reads of keys whose size is unknown have a window that works like TCP's slow start: it doubles while it is full and
+ * the values are small, and shrinks when a value is large. Reads of values that are known to be small never wait. */
 #ifndef GATE_READS_H
 #define GATE_READS_H
 
@@ -14,10 +15,16 @@
 
 struct gate;
 
+struct read_queue {
+    struct read *first, *last; /* `last` is valid only if `first` is set. */
+};
+
 /* {0} is the initial state. */
 struct reads {
-    struct read *first, *last; /* The queue; `last` is valid only if `first` is set. */
+    struct read_queue large, unknown;
     size_t in_flight_bytes;
+    uint32_t unknown_in_flight, window;
+    uint64_t window_full_ms; /* When the window was last full. */
     struct {
         uint32_t tag, bytes;
     } sizes

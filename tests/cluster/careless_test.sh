@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 
 MEMORY_MIB=64
-BOUND_MIB=$((MEMORY_MIB + 320)) # docs/limits.md
+BOUND_MIB=$((MEMORY_MIB + 320)) # Below the bound in docs/limits.md, since the clients run one at a time.
 SIZE=(--small)
 [ -z "${KV_LONG:-}" ] || SIZE=()
 
