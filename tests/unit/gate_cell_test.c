@@ -308,12 +308,29 @@ static void the_size_limit_is_exact(void **state)
     cell_deinit(&cell);
 }
 
+static void a_sorted_set_without_room_for_its_index_fails(void **state)
+{
+    struct arena arena;
+    arena_init(&arena, SIZE_MAX / 2);
+    struct items items = {.arena = &arena, .kind = COLLECTION_SORTED, .is_view = true};
+    for (uint32_t i = 0; i < NAMES; i++)
+        items_put_new(&items, (struct collection_item){.name = bytes_str(names[i])});
+    arena.limit_bytes = arena.used_bytes;
+    for (uint32_t i = 0; i < NAMES; i++)
+        (void)items_find(&items, bytes_str(names[i]));
+    assert_int_equal(items_status(&items), KV_E_NO_MEMORY);
+    arena_deinit(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(collections_match_the_model),   cmocka_unit_test(strings_match_the_model),
-        cmocka_unit_test(memory_is_linear_in_the_batch), cmocka_unit_test(overwritten_values_are_freed),
+        cmocka_unit_test(collections_match_the_model),
+        cmocka_unit_test(strings_match_the_model),
+        cmocka_unit_test(memory_is_linear_in_the_batch),
+        cmocka_unit_test(overwritten_values_are_freed),
         cmocka_unit_test(the_size_limit_is_exact),
+        cmocka_unit_test(a_sorted_set_without_room_for_its_index_fails),
     };
     return cmocka_run_group_tests(tests, make_names, NULL);
 }

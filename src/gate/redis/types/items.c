@@ -190,13 +190,13 @@ static struct collection_item *index_slot(const struct items *items, struct byte
     return &items->index[i];
 }
 
-/* Without memory there is no index, and searches stay linear. */
+/* Without memory the collection fails, since linear searches would make a long command quadratic. */
 static void build_index(struct items *items)
 {
     uint32_t size = 64;
     while (size <= 2 * (uint64_t)items->count)
         size *= 2;
-    items->index = arena_alloc(items->arena, size * sizeof *items->index);
+    items->index = allocate(items, size * sizeof *items->index);
     items->index_mask = size - 1;
     if (!items->index)
         return;
@@ -223,6 +223,8 @@ static const struct collection_item *find_scored(struct items *items, struct byt
 {
     if (!items->index && items->searches++ >= LINEAR_SEARCHES)
         build_index(items);
+    if (items->failed)
+        return NULL;
     if (items->index) {
         const struct collection_item *slot = index_slot(items, name);
         return slot->name.data ? slot : NULL;
@@ -343,6 +345,13 @@ void items_put(struct items *items, struct collection_item item)
         build_index(items);
     else if (items->index && !items->failed)
         *index_slot(items, item.name) = item;
+}
+
+void items_put_new(struct items *items, struct collection_item item)
+{
+    KV_ASSERT(!items->index);
+    if (adopt(items, &item))
+        insert_at(items, search(items, &item), &item);
 }
 
 /* ---- the whole collection ---- */

@@ -65,4 +65,7 @@ uint32_t items_place(struct items *items, const struct collection_item *item);
 void items_put(struct items *items, struct collection_item item); /* Replaces an item of the same name. */
 bool items_remove(struct items *items, struct bytes name);        /* False: no such item */
 
+/* Adds an item whose name is known to be absent, to a collection that has never been searched by name. */
+void items_put_new(struct items *items, struct collection_item item);
+
 #endif

@@ -5,6 +5,8 @@
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 
+#define SUMS_MAX_BYTES (32u << 20) /* Enough for 400,000 members. */
+
 enum how { UNION, INTER, DIFF };
 enum aggregate { SUM, MIN, MAX };
 
@@ -131,7 +133,7 @@ static double together(enum aggregate how, double a, double b)
 static void unite(struct items *out, const struct combining *s)
 {
     for (uint32_t k = 0; k < s->keys; k++)
-        for (uint32_t i = 0; i < s->in[k].count; i++) {
+        for (uint32_t i = 0; i < s->in[k].count && !out->failed; i++) {
             const struct collection_item *item = items_at(&s->in[k], i);
             const struct collection_item *there = items_find(out, item->name);
             double score = number(score_of(s, k, item));
@@ -142,22 +144,36 @@ static void unite(struct items *out, const struct combining *s)
         }
 }
 
+/* The scores are summed in the order of the names and sorted afterwards, which needs no hash index. */
+static void unite_by_score(struct items *out, const struct combining *s)
+{
+    struct arena arena;
+    arena_init(&arena, SUMS_MAX_BYTES);
+    struct items by_name = {.arena = &arena, .kind = COLLECTION_SET, .is_view = true};
+    unite(&by_name, s);
+    out->failed |= by_name.failed;
+    for (uint32_t i = 0; i < by_name.count && !out->failed; i++)
+        items_put_new(out, *items_at(&by_name, i));
+    arena_deinit(&arena);
+}
+
 /* Items of the first that all others have, or that none has. */
 static void sift(struct items *out, const struct combining *s)
 {
-    for (uint32_t i = 0; i < s->in[0].count; i++) {
+    for (uint32_t i = 0; i < s->in[0].count && !out->failed; i++) {
         struct collection_item item = *items_at(&s->in[0], i);
         double score = number(score_of(s, 0, &item));
         bool stays = true;
         for (uint32_t k = 1; k < s->keys && stays; k++) {
             const struct collection_item *there = items_find(&s->in[k], item.name);
+            out->failed |= s->in[k].failed;
             stays = (there != NULL) == (s->how == INTER);
             if (there && stays)
                 score = together(s->aggregate, score, score_of(s, k, there));
         }
         item.score = score;
         if (stays)
-            items_put(out, item);
+            items_put_new(out, item);
     }
 }
 
@@ -200,7 +216,9 @@ static bool combine(struct type_call *t, struct combining *s)
         return true;
     if (s->how == INTER)
         begin_with_smallest(s);
-    if (s->how == UNION)
+    if (s->how == UNION && s->sorted)
+        unite_by_score(&t->items, s);
+    else if (s->how == UNION)
         unite(&t->items, s);
     else
         sift(&t->items, s);
