@@ -71,6 +71,8 @@ while [ $# -gt 0 ]; do
     --dir | --days | --role | --prefix | --serial)
         [ $# -ge 2 ] || wrong "$1 needs a value"
         case $1 in --dir) DIR=$2 ;; --days) DAYS=$2 ;; --role) ROLE=$2 ;; --prefix) PREFIX=$2 ;; --serial) SERIAL=$2 ;; esac
+        [[ $1 != --prefix || -n $2 ]] || wrong "--prefix must not be empty; is a variable unset? To allow all keys, leave the option out"
+        [[ $1 != --dir || -n $2 ]] || wrong "--dir must not be empty; is a variable unset?"
         [[ $1 != --serial || $2 =~ ^[0-9A-Fa-f]{1,40}$ ]] || wrong "--serial '$2': expected 1 to 40 hexadecimal digits"
         shift
         ;;
@@ -299,6 +301,8 @@ client | user)
         new_user "${WORDS[1]}"
         exit
     fi
+    [[ $ROLE != admin || -z $PREFIX ]] ||
+        echo "$ME: warning: the prefix limits only keys; this admin can still change the ring, start repairs and inject faults" >&2
     make "${WORDS[1]}" "gureum:client:$ROLE:$PREFIX" ${WORDS[2]:+localhost 127.0.0.1} "${WORDS[@]:2}"
     ;;
 revoke)

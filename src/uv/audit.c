@@ -38,7 +38,7 @@ void audit_message(struct shell *s, const struct conn *c, const struct message *
     if (!action || !c->accepted || c->member)
         return;
     log_rated(&s->options.log, &s->admin_rate, shell_now_us(), LOG_INFO,
-              "event=admin_action host=%s user=\"%s\" action=%s node=\"%s\"", tcp_remote_host(c, host),
+              "event=admin_action host=%s user=\"%s\" action=%s target=\"%s\"", tcp_remote_host(c, host),
               user_of(c), action, m->type == MSG_CHANGE ? m->change.change.name : "");
 }
 

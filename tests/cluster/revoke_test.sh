@@ -20,6 +20,8 @@ start_job kvcli --tls-dir "$TMP/stolen" follow news/ >"$TMP/watched" 2>/dev/null
 soon "a client watches keys" 20 grep -q news/1 "$TMP/watched"
 exits "an unknown name cannot be revoked" 1 "no record of a certificate for 'typo'" certs revoke typo
 exits "nor can a serial that is no number" 2 'hexadecimal' certs revoke --serial ''
+exits "an empty prefix does not grant all keys" 2 'must not be empty' certs client team --role write --prefix ''
+exits "an admin's prefix comes with a warning" 0 'can still change the ring' certs client chief --role admin --prefix a/
 equals "revoke covers the earlier certificates of a name" 2 "$(certs revoke app | grep -c '^revoked')"
 check "OpenSSL accepts the list" openssl crl -in "$KEYS/crl.pem" -CAfile "$KEYS/authority.pem" -noout
 matches "list marks the certificate" 'app .*\(revoked\)' "$(certs list | grep '^app')"
@@ -47,7 +49,7 @@ check "and the revocation stays" refused_by_n1
 
 # The node's audit log.
 must kvcli repair
-check "a repair is logged with its user" grep -q 'event=admin_action host=127.0.0.1 user="admin" action=repair' "$DIR"/n*/log
+check "a repair is logged with its user" grep -q 'event=admin_action host=127.0.0.1 user="admin" action=repair target=""$' "$DIR"/n*/log
 run kvcli --tls-dir "$KEYS/app" repair
 check "and so is a denied one" grep -q 'event=not_permitted host=127.0.0.1 user="app"' "$DIR"/n*/log
 
