@@ -135,8 +135,8 @@ is_provided() {
     libjemalloc-dev) has_library jemalloc jemalloc/jemalloc.h ;;
     libmicrohttpd-dev) has_library libmicrohttpd microhttpd.h ;;
     liblua5.1-0-dev) pkg-config --exists lua5.1 2>/dev/null || pkg-config --exists lua-5.1 2>/dev/null ;;
-    lua-cjson-dev) has_lua_module cjson ;;
-    lua-bitop-dev) has_lua_module bit ;;
+    lua-cjson-dev) has_lua_module cjson || pkg-config --exists lua5.1-cjson ;;
+    lua-bitop-dev) has_lua_module bit || pkg-config --exists lua5.1-bitop ;;
     libssl-dev) has_library openssl openssl/ssl.h ;;
     libldns-dev) has_library ldns ldns/ldns.h ;;
     protobuf-c-compiler) has protoc-c ;;
