@@ -7,8 +7,8 @@
 
 #define LARGE_MIN_BYTES 16384u
 #define QUEUED_MAX_MS   30000u /* Bounds the wait when every read ahead in the queue times out. */
-#define WINDOW_FIRST    32u
-#define WINDOW_MIN      8u
+#define WINDOW_FIRST    8u
+#define WINDOW_MIN      2u
 #define WINDOW_IDLE_MS  10000u /* A window that has not been full for this long starts over. */
 
 enum size_class { SIZE_UNKNOWN, SIZE_SMALL, SIZE_LARGE };
@@ -20,7 +20,9 @@ struct read {
     size_t *largest;
     uint64_t hash;
     enum size_class size_class;
-    size_t expected_bytes; /* 0 unless the class is SIZE_LARGE. */
+    size_t expected_bytes;       /* 0 unless the class is SIZE_LARGE. */
+    struct read_queue followers; /* Reads of the same key, which wait until this one has found the size. */
+    bool has_followed;           /* A read waits for another only once, in case that one has timed out. */
     /* The remaining fields are used only while the read is queued. */
     struct read *next;
     struct kv_request request;
@@ -84,10 +86,28 @@ static struct read *pop(struct read_queue *q)
     return r;
 }
 
-/* Returns the queue that a new read must join, or NULL if the read may start. */
-static struct read_queue *queue_for(struct gate *g, enum size_class size_class)
+static struct read **probe_slot(const struct read *r)
 {
+    return &r->gate->reads.probes[r->hash % READS_PROBE_SLOTS];
+}
+
+/* Returns the followers of the read that is finding out this key's size, or NULL if there is none to wait for. */
+static struct read_queue *followers_to_join(const struct read *r)
+{
+    struct read *probe = *probe_slot(r);
+    return r->size_class == SIZE_UNKNOWN && !r->has_followed && probe && probe->hash == r->hash
+               ? &probe->followers
+               : NULL;
+}
+
+/* Returns the queue that a new read must join, or NULL if the read may start. */
+static struct read_queue *queue_for(const struct read *r)
+{
+    struct gate *g = r->gate;
     struct reads *reads = &g->reads;
+    enum size_class size_class = r->size_class;
+    if (followers_to_join(r))
+        return followers_to_join(r);
     if (size_class == SIZE_LARGE)
         return reads->large.first || reads->in_flight_bytes >= READS_LARGE_BYTES ? &reads->large : NULL;
     if (size_class == SIZE_SMALL)
@@ -126,6 +146,8 @@ static int submit(struct read *r, struct bytes key, const struct kv_request *req
     if (rc == KV_OK) {
         r->gate->reads.in_flight_bytes += r->expected_bytes;
         r->gate->reads.unknown_in_flight += r->size_class == SIZE_UNKNOWN;
+        if (r->size_class == SIZE_UNKNOWN && !*probe_slot(r))
+            *probe_slot(r) = r;
     }
     return rc;
 }
@@ -150,6 +172,8 @@ static void drain(struct reads *reads)
         classify(r);
         if (r->size_class == SIZE_LARGE)
             push(&reads->large, r);
+        else if (followers_to_join(r))
+            push(followers_to_join(r), r);
         else
             submit_queued(r);
     }
@@ -168,6 +192,13 @@ static void on_result(const struct kv_result *result, void *arg)
     }
     if (result->status == KV_OK || result->status == KV_E_NOT_FOUND)
         note(reads, r->hash, result->value_len);
+    if (*probe_slot(r) == r)
+        *probe_slot(r) = NULL;
+    while (r->followers.first) {
+        struct read *follower = pop(&r->followers);
+        follower->has_followed = true;
+        push(&reads->unknown, follower);
+    }
     raise_to(r->largest, result->value_len);
     r->done(result, r->arg);
     free(r);
@@ -179,7 +210,7 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
 {
     struct read first = {.gate = g, .done = done, .arg = arg, .largest = largest, .hash = hash64(key)};
     classify(&first);
-    struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(g, first.size_class) : NULL;
+    struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(&first) : NULL;
     struct read *r = malloc(sizeof *r + (queue ? key.len : 0));
     if (!r)
         return KV_E_NO_MEMORY;

@@ -12,6 +12,7 @@
 
 #define READS_LARGE_BYTES (4u << 20)
 #define READS_SIZE_SLOTS  16384u
+#define READS_PROBE_SLOTS 1024u
 
 struct gate;
 
@@ -24,7 +25,8 @@ struct reads {
     struct read_queue large, unknown;
     size_t in_flight_bytes;
     uint32_t unknown_in_flight, window;
-    uint64_t window_full_ms; /* When the window was last full. */
+    struct read *probes[READS_PROBE_SLOTS]; /* Reads of unknown size that are in flight, by the key's hash. */
+    uint64_t window_full_ms;                /* When the window was last full. */
     struct {
         uint32_t tag, bytes;
     } sizes

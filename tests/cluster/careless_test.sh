@@ -30,6 +30,7 @@ must cluster down
 if command -v openssl >/dev/null; then
     up secure --nodes 1 --secure
     must "$TOP/scripts/keys.sh" client limited --role write --prefix app/ --dir "$DIR/keys"
+    tap python3 "$TOP/tests/gate/large_commands.py" "$(redis_port 1)" "$DIR/keys/authority.pem" "$(cat "$DIR/keys/password")"
     run_clients --certificate "$DIR/keys/limited"
 else
     skip "a gateway with a limited certificate" "openssl is not installed"

@@ -73,6 +73,7 @@ def store_data(conn: Redis) -> None:
     noise = random.Random(1)
     for i in range(LARGE_VALUES):
         conn.require([("SET", large(i), noise.randbytes(MB))])
+    conn.require([("SET", "largest", noise.randbytes(8 * MB)), ("HSET", "one-field", "field", "v" * 150)])
     for i in range(LARGE_SETS):
         conn.require([("SADD", f"set/{i}", *(f"{i}{n:05}" for n in range(80_000)))])
     conn.require([("ZADD", "sorted", *(word for n in range(50_000) for word in (f"{n}.1", str(n)))),
@@ -223,6 +224,13 @@ def huge_replies(t: Target) -> None:
                 encode("HRANDFIELD", "hash", -5000, "WITHVALUES"), encode("HMGET", "hash", *["field"] * 5000)])
 
 
+@client("pipelined HRANDFIELD, never read")
+def pipelined_draws(t: Target) -> None:
+    for _ in range(4):
+        t.redis().socket.sendall(encode("HRANDFIELD", "one-field", -100_000, "WITHVALUES") * 200)
+    await_first_bytes(t.connections)
+
+
 @client("KEYS, SCAN and HSCAN with hard patterns")
 def hard_patterns(t: Target) -> None:
     for pattern in ("*" + "a" * 250 + "b", "*" + "a" * 2000 + "b", "*[" + "b" * 100_000 + "]"):
@@ -263,6 +271,13 @@ def await_first_bytes(conns: list[Connection]) -> None:
 def many_never_read(t: Target) -> None:
     for i in t.times(500, 20):
         t.redis().socket.sendall(encode("GET", large(i)) * 8)
+    await_first_bytes(t.connections)
+
+
+@client("connections that ask for one key of 8 MB")
+def many_read_largest(t: Target) -> None:
+    for conn in [t.redis() for _ in t.times(100, 8)]:
+        conn.socket.sendall(encode("GET", "largest") * 500)
     await_first_bytes(t.connections)
 
 

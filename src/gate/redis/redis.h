@@ -36,6 +36,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "gate/redis/backlog.h"
 #include "gate/redis/broadcast.h"
 #include "gate/redis/cell.h"
 #include "gate/gate.h"
@@ -155,6 +156,7 @@ struct redis_conn {
     struct multi multi;
     struct subscriber *subscriber; /* redis_notify.c */
     uint32_t subscribed_count;
+    struct backlog backlog;
     struct track track;
     uint8_t r, w;
     uint32_t copies; /* fewest of its writes, until WAIT has told them */

@@ -26,6 +26,8 @@ static struct redis_conn *conn_of(struct stream *stream)
 static void free_conn(struct redis_conn *conn)
 {
     stream_deinit(&conn->stream);
+    backlog_discard(&conn->backlog);
+    list_remove(&conn->backlog.resume.link);
     list_remove(&conn->turn.task.link);
     multi_deinit(&conn->multi);
     resp_deinit(&conn->resp);
@@ -78,7 +80,7 @@ static bool is_short_of_memory(const struct gate *g)
  * holds more than the asker's commands do. One that holds little is spared unless its client has fallen silent. */
 static bool may_shed(const struct redis_conn *conn, const struct redis_conn *asker)
 {
-    bool unfinished = stream_busy(&conn->stream) || conn->rest.len;
+    bool unfinished = stream_busy(&conn->stream) || conn->backlog.plain.len || conn->rest.len;
     bool stuck = unfinished && uv_now(conn->gate->loop) - conn->heard_ms > STUCK_MS;
     if (conn != asker && (!unfinished || conn->counted_bytes < asker->turn.charged_bytes))
         return false;
@@ -125,7 +127,7 @@ bool redis_count_bytes(struct redis_conn *conn)
     size_t untouched =
         conn->in.cap > GROW_MAX_BYTES ? conn->in.cap - conn->in.len : 0; /* See reserve_input. */
     size_t now = conn->in.cap - untouched + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
-                 conn->stream.sealed.cap + conn->pushed.cap + conn->held_bytes +
+                 conn->stream.sealed.cap + conn->backlog.plain.cap + conn->pushed.cap + conn->held_bytes +
                  conn->argv_cap * sizeof *conn->argv + conn->resp.cap * sizeof *conn->resp.words,
            before = conn->counted_bytes;
     if (conn->closed)
@@ -317,16 +319,26 @@ static bool is_over(const struct redis_conn *conn)
     return conn->closing && list_empty(&conn->commands) && !conn->multi.unstarted;
 }
 
+static void resume_flush(struct task *task)
+{
+    redis_advance(container_of(task, struct redis_conn, backlog.resume));
+}
+
 static void flush(struct redis_conn *conn)
 {
     if (conn->deaf) {
         stream_discard(&conn->stream);
+        backlog_discard(&conn->backlog);
         return;
     }
     conn->stream.last = is_over(conn);
-    if (stream_flush(&conn->stream) != 0) {
+    bool sliced = conn->backlog.plain.len > 0;
+    if (backlog_flush(&conn->backlog, &conn->stream) != 0) {
         gate_stay_awake(conn->gate);
         end_input(conn, true);
+    } else if ((sliced || conn->backlog.plain.len) && !stream_busy(&conn->stream)) {
+        conn->backlog.resume.run = resume_flush;
+        task_defer(&conn->redis->tasks, &conn->backlog.resume);
     }
 }
 
@@ -348,7 +360,7 @@ static void serve(struct redis_conn *conn)
     if (conn->ended || conn->closing)
         wait_leave(conn);
     flush(conn);
-    if (conn->closed || (is_over(conn) && stream_queued(&conn->stream) == 0)) {
+    if (conn->closed || (is_over(conn) && stream_queued(&conn->stream) + conn->backlog.plain.len == 0)) {
         close_conn(conn);
         return;
     }

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
+#include "gate/redis/step.h"
 #include "gate/word.h"
 
 #define SPARE_MAX        1024u
@@ -242,7 +243,7 @@ static void send_answers(struct redis_conn *conn)
             break;
         conn->held_bytes -= c->own.cap;
         if (c->own.len && !conn->closed)
-            conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&c->own)) != KV_OK;
+            conn->closed |= !step_move_reply(&conn->stream.out.bytes, &c->own);
         count_members(conn, c);
         track_answered(c);
         release(c);
@@ -271,7 +272,7 @@ static bool has_room(const struct redis_conn *conn)
     bool crowded =
         conn->turn.charged_bytes >= CHARGED_MAX_BYTES || g->waiting_bytes > (size_t)g->o->memory_mib << 20;
     return conn->command_count < conn->window && !(crowded && conn->command_count) &&
-           stream_queued(&conn->stream) + conn->held_bytes < REDIS_OUTPUT_BYTES;
+           stream_queued(&conn->stream) + conn->backlog.plain.len + conn->held_bytes < REDIS_OUTPUT_BYTES;
 }
 
 enum start {

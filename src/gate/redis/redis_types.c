@@ -72,7 +72,7 @@ static void start_job(struct type_job *job, bool heavy)
 {
     if (heavy)
         job->reply.to = &job->command->scratch;
-    job->reply.limit = job->reply.to->len + TYPE_ANSWER_MAX_BYTES;
+    job->reply.limit = job->reply.to->len + (job->call.others ? TYPE_UNION_MAX_BYTES : TYPE_ANSWER_MAX_BYTES);
     if (heavy)
         type_job_submit(job);
     else

@@ -45,7 +45,8 @@ const char *type_encoding(struct bytes value);
 
 /* ---- for the commands ---- */
 
-#define TYPE_ANSWER_MAX_BYTES (64u << 20) /* of members that may be drawn again and again */
+#define TYPE_ANSWER_MAX_BYTES (16u << 20) /* of members that may be drawn again and again */
+#define TYPE_UNION_MAX_BYTES  (64u << 20) /* The reply of a command on several keys. */
 
 /* These answer with an error where they return false. The key may be missing: then there are no items. */
 bool type_is(struct type_call *t, enum collection_kind kind);   /* or there is no such key */
