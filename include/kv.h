@@ -296,7 +296,7 @@ struct kv_result {
     uint32_t attempts;       /* how often it was sent: more than once are retries and hedges */
     uint32_t trace_count;    /* KV_EXPLAIN */
     const struct kv_trace *trace;
-    bool from_homes; /* get: libkv asked the key's replicas itself, so a cache may keep it (kv_follow.h) */
+    bool from_homes; /* get: a connected replica of the key answered, so a cache may keep it (kv_follow.h) */
 };
 
 typedef void (*kv_result_fn)(const struct kv_result *result, void *arg);

@@ -109,6 +109,24 @@ int client_result_value(struct client_request *r, const struct row *row)
     return value_unpack(row, VALUE_MAX_CEILING_BYTES, &r->value);
 }
 
+/* The result of a get is at least as new as the row of each replica that answered. If this client is connected to such a
+ * replica, a KV_EVERY_COPY watch therefore learns of every later version. */
+static bool is_connected_home(struct client *c, const struct client_request *r, uint32_t member)
+{
+    const struct client_node *p = member ? map_get(&c->members, member) : NULL;
+    if (!p || p->member != member || p->state != NODE_READY || c->ring_stale)
+        return false;
+    const struct ring *ring = client_ring(c);
+    if (!ring || ring->value.epoch != c->ring_value.epoch || ring->value.phase != RING_STABLE)
+        return false;
+    uint32_t ids[REPLICAS_MAX];
+    uint32_t count = ring_homes(ring, ring_partition(ring, key_token(blob_bytes(r->key))), ids);
+    for (uint32_t i = 0; i < count; i++)
+        if (ids[i] == member)
+            return true;
+    return false;
+}
+
 void client_result_response(struct client *c, struct client_request *r, const struct try *t,
                             const struct client_node *p, const struct msg_response *m, uint64_t now_us)
 {
@@ -124,6 +142,7 @@ void client_result_response(struct client *c, struct client_request *r, const st
     out->hinted = m->hinted;
     out->reachable = m->reachable;
     out->proven = m->proven;
+    out->from_homes = r->done.op == CLIENT_GET && is_connected_home(c, r, m->read_home);
     out->coordinator = m->coordinator && m->coordinator != p->member
                            ? client_member_name(c, m->coordinator, &r->arena)
                            : client_node_name(p);

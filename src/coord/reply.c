@@ -69,6 +69,18 @@ void reply_name_full(struct arena *arena, struct msg_response *out, uint32_t mem
     out->trace = lines;
 }
 
+/* A replica whose answer was part of a get. The coordinator itself is preferred, because the client is connected to it. */
+static uint32_t read_home(const struct coord *c, const struct request *r)
+{
+    uint32_t member = 0;
+    for (uint32_t p = 0; r->op == OP_GET && p < r->shape.homes; p++) {
+        const struct target *g = &r->targets[p];
+        if (g->ok && !g->was_away && (!member || g->peer->member == c->config.self))
+            member = g->peer->member;
+    }
+    return member;
+}
+
 void request_reply(struct coord *c, const struct step *t, struct request *r, int status, bool proven,
                    struct row owned)
 {
@@ -84,6 +96,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->hinted = r->op == OP_PUT ? hinted(r) : 0;
     a->reachable = (uint8_t)request_reachable(r);
     a->proven = proven;
+    a->read_home = read_home(c, r);
     a->coordinator = c->config.self;
     a->us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
     a->row = owned;

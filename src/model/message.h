@@ -168,8 +168,9 @@ struct msg_response {
     uint8_t reachable; /* replicas that could have been asked, for `unavailable` */
     uint8_t proven;    /* not_found: absence is proven, not only likely */
     uint32_t coordinator;
-    uint32_t us;    /* spent in the coordinator */
-    struct row row; /* get: the live row; stamp: the newest stamp, no payload */
+    uint32_t read_home; /* A get: the member id of a replica that answered; 0: none. */
+    uint32_t us;        /* spent in the coordinator */
+    struct row row;     /* get: the live row; stamp: the newest stamp, no payload */
     uint8_t trace_count;
     const struct trace_line *trace;
 };

@@ -112,6 +112,7 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.needed = response->needed;
     body.hinted = response->hinted;
     body.reachable = response->reachable;
+    body.read_home = response->read_home;
     body.proven = response->proven;
     body.coordinator = response->coordinator;
     body.us = response->us;
@@ -137,6 +138,7 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .needed = wire_take_u8(d, b->needed, UINT8_MAX),
         .hinted = wire_take_u8(d, b->hinted, UINT8_MAX),
         .reachable = wire_take_u8(d, b->reachable, UINT8_MAX),
+        .read_home = b->read_home,
         .proven = b->proven != 0,
         .coordinator = b->coordinator,
         .us = b->us,

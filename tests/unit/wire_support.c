@@ -376,6 +376,7 @@ static void random_request(struct maker *k, struct message *m)
         .reachable = any_u8(p, UINT8_MAX),
         .proven = any_u8(p, 1),
         .coordinator = any_u32(p),
+        .read_home = any_u32(p),
         .us = any_u32(p),
         .row = answer_row(p, k->value_max),
     };

@@ -176,6 +176,8 @@ static void say_request(struct buf *out, const struct message *m)
     say_status(out, r->status);
     SAY(out, {"asked", r->asked}, {"acked", r->acked}, {"needed", r->needed}, {"hinted", r->hinted},
         {"reachable", r->reachable}, {"proven", r->proven}, {"coordinator", r->coordinator}, {"us", r->us});
+    if (r->read_home)
+        say_u64(out, "read_home", r->read_home);
     say_row(out, &r->row);
     say_u64(out, "trace", r->trace_count);
     for (uint32_t i = 0; i < r->trace_count; i++) {

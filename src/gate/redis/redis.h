@@ -116,6 +116,8 @@ struct tracks {
     struct heap ending;
     struct kv_follower *follower; /* NULL: no connection tracks keys */
     bool ready;                   /* all nodes tell */
+    bool suspended;               /* event=tracking_suspended was logged, and its end was not yet. */
+    uint64_t uncached_us, uncached_suppressed; /* The rate limit of event=tracking_uncached. */
 };
 
 struct redis_conn {

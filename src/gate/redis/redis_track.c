@@ -205,8 +205,26 @@ void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
         (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
 }
 
+static void log_uncached(struct redis *redis, const struct kv_result *r)
+{
+    struct tracks *all = &redis->track;
+    if (!all->ready || (r->status != KV_OK && r->status != KV_E_NOT_FOUND) ||
+        !log_allowed(uv_hrtime() / 1000, &all->uncached_us, &all->uncached_suppressed))
+        return;
+    log_line(
+        &redis->gate->log, LOG_WARN,
+        "event=tracking_uncached node=%s suppressed=%llu text=\"a value was invalidated right after its "
+        "read, "
+        "because no replica that this gateway watches is known to have answered; replicas are unreachable or "
+        "catching up, the ring is changing, or the node is older than 0.4.0\"",
+        r->coordinator, (unsigned long long)all->uncached_suppressed);
+    all->uncached_suppressed = 0;
+}
+
 void track_got(const struct command *c, struct bytes key, const struct kv_result *r)
 {
+    if (!r->from_homes)
+        log_uncached(c->conn->redis, r);
     bool old = !r->from_homes || own_is_later(c->conn, key, r);
     struct noted *n = old ? find(c->conn, key) : NULL;
     if (n)
@@ -284,6 +302,18 @@ static void all_changed(struct redis *redis)
     }
 }
 
+static void log_state(struct redis *redis, const struct kv_event *e)
+{
+    bool suspended = e->kind != KV_EVENT_READY;
+    if (suspended)
+        log_line(&redis->gate->log, LOG_WARN,
+                 "event=tracking_suspended text=\"every value is invalidated right after its read: %s\"",
+                 e->message);
+    else if (redis->track.suspended)
+        log_line(&redis->gate->log, LOG_INFO, "event=tracking_resumed");
+    redis->track.suspended = suspended;
+}
+
 static void on_event(const struct kv_event *e, void *arg)
 {
     struct redis *redis = arg;
@@ -291,6 +321,7 @@ static void on_event(const struct kv_event *e, void *arg)
         key_changed(redis, bytes_of(e->key, e->key_len), e->stamp);
         return;
     }
+    log_state(redis, e);
     redis->track.ready = e->kind == KV_EVENT_READY;
     all_changed(redis);
 }
