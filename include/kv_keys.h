@@ -32,6 +32,10 @@ int kv_use_keys(struct kv *kv, const char *dir);
  * KV_E_NOT_PERMITTED for a prefix that does not begin with it. Since 0.4.0. */
 const char *kv_permitted_prefix(const struct kv *kv);
 
+/* Returns whether a node has rejected the handle's certificate as revoked. Retrying cannot help then, and a watch stays cut
+ * off, until kv_use_keys loads another certificate. An expired certificate does not count. Since 0.4.0. */
+bool kv_certificate_revoked(const struct kv *kv);
+
 #ifdef __GNUC__
 #pragma GCC visibility pop
 #endif

@@ -45,3 +45,8 @@ const char *kv_permitted_prefix(const struct kv *kv)
 {
     return kv ? kv->identity.prefix : "";
 }
+
+bool kv_certificate_revoked(const struct kv *kv)
+{
+    return kv && kv->keys && tls_own_is_rejected(kv->keys);
+}

@@ -87,6 +87,8 @@ static void on_poll(uv_timer_t *timer)
         (void)reload_users(g);
     if (g->keys && tls_revocations_poll(g->keys, &g->log))
         close_invalid_sessions(g);
+    if (g->redis && kv_certificate_revoked(g->kv))
+        redis_end_subscriptions(g->redis);
     if (uv_now(g->loop) - g->access.expiry_logged_ms >= DAY_MS)
         log_expiry(g);
 }

@@ -28,6 +28,7 @@ struct revocations {
     bool expired;
     struct log on_use; /* see tls_revocations_poll_on_use; without a sink, the owner polls */
     time_t polled_s;
+    X509 *rejected; /* An own certificate that a node has rejected as revoked, or NULL. */
 };
 
 struct tls_keys {
@@ -56,6 +57,9 @@ struct tls {
 
 /* Of a certificate: its common name, and our URI among its alternative names. */
 int tls_read_identity(X509 *cert, struct identity *out);
+
+/* revocation.c. The peer has sent the alert certificate_revoked. */
+void tls_note_own_revoked(const struct tls *t);
 
 /* revocation.c. The first reading of the files, which fails if one of them is unusable. */
 int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX]);

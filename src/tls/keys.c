@@ -269,6 +269,7 @@ void tls_keys_free(struct tls_keys *k)
     if (!k || --k->references > 0)
         return;
     map_deinit(&k->revocations.revoked);
+    X509_free(k->revocations.rejected);
     SSL_CTX_free(k->context);
     free(k);
 }

@@ -161,6 +161,22 @@ int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX])
 
 /* ---- changes ---- */
 
+/* Only an authenticated node is believed: anybody can send an alert before the handshake is complete. */
+void tls_note_own_revoked(const struct tls *t)
+{
+    X509 *own = SSL_get_certificate(t->ssl);
+    if (!t->ready || t->peer.role != IDENTITY_MEMBER || !own || X509_up_ref(own) != 1)
+        return;
+    X509_free(t->keys->revocations.rejected);
+    t->keys->revocations.rejected = own;
+}
+
+bool tls_own_is_rejected(const struct tls_keys *k)
+{
+    const X509 *rejected = k->revocations.rejected;
+    return rejected && X509_cmp(rejected, SSL_CTX_get0_certificate(k->context)) == 0;
+}
+
 static bool own_is_revoked(const struct tls_keys *k)
 {
     STACK_OF(X509) *intermediates = NULL;

@@ -29,6 +29,9 @@ void tls_revocations_poll_on_use(struct tls_keys *k, struct log log);
 /* Logs how many certificates are revoked, unless none is. */
 void tls_revocations_report(const struct tls_keys *k, const struct log *log);
 
+/* Whether a node has rejected the certificate that is now in use as revoked. */
+bool tls_own_is_rejected(const struct tls_keys *k);
+
 bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain);
 
 /* Empty until the peer's certificate has been verified. */

@@ -114,6 +114,8 @@ static int failed(struct tls *t)
     char when[TLS_TIME_BYTES];
     const X509 *own = SSL_get_certificate(t->ssl);
     int code = ERR_GET_REASON(ERR_peek_last_error());
+    if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED)
+        tls_note_own_revoked(t);
     if (SSL_get_verify_result(t->ssl) != X509_V_OK && t->why[0])
         ERR_clear_error();
     else if (code == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED)

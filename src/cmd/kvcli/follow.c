@@ -11,6 +11,7 @@
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
 #include "kv_follow.h"
+#include "kv_keys.h"
 
 #define LOOK_MS 500u /* whether there is a reader: a pipe says it only when something is written */
 #define EXEC_MS 50u  /* With --exec: how often the listing is examined. */
@@ -52,10 +53,19 @@ static void on_stop(int times, void *arg)
     end(arg);
 }
 
+/* A revocation is permanent, so the watch can go on only if the directory holds a new certificate by now. */
+static bool is_revoked(struct following *f)
+{
+    return kv_certificate_revoked(f->kv) &&
+           (kv_use_keys(f->kv, keys_dir()) != KV_OK || kv_certificate_revoked(f->kv));
+}
+
 static void on_look(uv_timer_t *timer)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};
-    if (poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLHUP)))
+    if (is_revoked(timer->data))
+        fail(timer->data, KV_E_NOT_PERMITTED);
+    else if (poll(&out, 1, 0) == 1 && (out.revents & (POLLERR | POLLHUP)))
         end(timer->data);
 }
 
@@ -63,6 +73,10 @@ static void on_look(uv_timer_t *timer)
 static void on_exec_time(uv_timer_t *timer)
 {
     struct following *f = timer->data;
+    if (is_revoked(f)) {
+        fail(f, KV_E_NOT_PERMITTED);
+        return;
+    }
     uint64_t lag_ms = kv_follow_lag_ms(f->kv, f->follower);
     if (lag_ms == KV_LAG_UNKNOWN)
         return;
@@ -139,6 +153,9 @@ static int run(struct following *f, uv_loop_t *loop)
         kv_close(f->kv, NULL, NULL);
     }
     uv_run(loop, UV_RUN_DEFAULT);
+    if (f->status == KV_E_NOT_PERMITTED)
+        return cli_fail_status(f->cli, f->status,
+                               "the TLS certificate is revoked; install a new certificate");
     rc = rc == KV_OK ? f->status : rc;
     return rc == KV_OK ? EXIT_OK : cli_fail_status(f->cli, rc, *why ? why : kv_error_text(rc));
 }

@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/shared/descriptors.h"
 #include "cmd/shared/file.h"
 #include "cmd/shared/json.h"
 #include "gate/http/http_access.h"
+#include "gate/http/http_slots.h"
 #include "gate/lab/load.h"
 
 #define HTTP_IDLE_S          120u   /* clients open another connection when they need one */
@@ -28,6 +28,7 @@ struct http {
     uv_timer_t timer;
     uv_prepare_t prepare;
     struct list requests;
+    struct http_slots slots;
     char token[33];
     struct viewer *viewer;
     struct load *load, *beside[2];
@@ -425,7 +426,21 @@ static void on_prepare(uv_prepare_t *prepare)
 static enum MHD_Result may_connect(void *arg, const struct sockaddr *from, socklen_t len)
 {
     (void)from, (void)len;
-    return descriptors_are_low(&((struct gate *)arg)->log) ? MHD_NO : MHD_YES;
+    return http_slots_make_room(arg) ? MHD_YES : MHD_NO;
+}
+
+static void on_connection(void *arg, struct MHD_Connection *connection, void **context,
+                          enum MHD_ConnectionNotificationCode what)
+{
+    struct http *h = arg;
+    if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
+        http_slot_close(&h->slots, context);
+        h->resumed = true; /* At its limit, libmicrohttpd polls the listener again only in its next run. */
+        return;
+    }
+    http_slot_open(&h->slots, connection, context);
+    if (h->gate->o->keys)
+        http_expect_tls(NULL, connection, context, what);
 }
 
 /* Connections have what their listener has. */
@@ -448,6 +463,7 @@ int http_start(struct gate *g, struct http **out, const char **why)
     h->gate = g;
     json_watch_memory(NULL);
     list_init(&h->requests);
+    http_slots_init(&h->slots, g);
     uint64_t random[2];
     h->viewer = viewer_make(g);
     h->load = load_make(g, g->o->nodes, g->o->lab_dir);
@@ -477,16 +493,16 @@ int http_start(struct gate *g, struct http **out, const char **why)
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (g->o->keys ? MHD_USE_TLS : 0u) |
                      (at.ss_family == AF_INET6 ? MHD_USE_DUAL_STACK : 0u);
     struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)http_certificate},
-                                   {MHD_OPTION_NOTIFY_CONNECTION, (intptr_t)http_expect_tls, NULL},
                                    {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)(uintptr_t)TLS_PRIORITIES},
                                    {MHD_OPTION_END, 0, NULL}};
     errno = 0;
-    h->daemon = MHD_start_daemon(
-        flags, 0, may_connect, g, on_request, h, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&at,
-        MHD_OPTION_NOTIFY_COMPLETED, on_over, h, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
-        MHD_OPTION_CONNECTION_LIMIT, (unsigned)g->o->connections_max, MHD_OPTION_CONNECTION_TIMEOUT,
-        (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,
-        g->o->keys ? tls : &tls[3], MHD_OPTION_END);
+    h->daemon = MHD_start_daemon(flags, 0, may_connect, &h->slots, on_request, h, MHD_OPTION_SOCK_ADDR,
+                                 (struct sockaddr *)&at, MHD_OPTION_NOTIFY_COMPLETED, on_over, h,
+                                 MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
+                                 MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_CONNECTION_LIMIT,
+                                 http_slots_daemon_limit(&h->slots), MHD_OPTION_CONNECTION_TIMEOUT,
+                                 (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,
+                                 g->o->keys ? tls : &tls[2], MHD_OPTION_END);
     if (!h->daemon) {
         *why = errno ? strerror(errno) : "the address cannot be used";
         return UV_EADDRINUSE;

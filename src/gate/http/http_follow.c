@@ -17,6 +17,7 @@
 #include "gate/http/feed_pool.h"
 #include "gate/http/http.h"
 #include "gate/watch_budget.h"
+#include "kv_keys.h"
 
 #define BEAT_MS    15000u /* a line of no meaning, by which both sides notice that the other is gone */
 #define KEPT_BYTES 65536u /* A stream keeps an empty buffer up to this size. */
@@ -392,6 +393,10 @@ static const char *refusal_text(int status)
 void http_follow(struct http_request *q)
 {
     struct followers *all = http_followers(q->http);
+    if (kv_certificate_revoked(q->gate->kv)) {
+        http_fail(q, KV_E_NOT_PERMITTED, WATCH_REVOKED, NULL);
+        return;
+    }
     struct stream *s = malloc(sizeof *s);
     if (!s) {
         http_fail(q, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), NULL);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "gate/http/http_access.h"
+#include "gate/http/http_slots.h"
 #include "gate/word.h"
 
 static int digit_of(uint8_t c)
@@ -110,6 +111,7 @@ static void on_checked(const struct login_result *r, void *arg)
         return;
     }
     q->who = r->user->who;
+    http_slot_logged_in(q->connection);
     if (!authorise(q, true))
         return;
     q->session = (struct http_session){SESSION_ADMITTED, r->user->credential};

@@ -19,11 +19,13 @@ struct redis_session {
     struct audit_address address;
     struct list pool_link;
     size_t pool_bytes;
+    struct list anonymous_link;
 };
 
 struct anonymous_pool {
     struct list conns; /* the oldest first */
     size_t bytes;
+    struct list all; /* Every connection without a login, even if it holds no bytes; the oldest first. */
 };
 
 /* ---- redis_who.c ---- */
@@ -37,6 +39,10 @@ void session_reset(struct redis_conn *conn);
 /* A connection holds `bytes` now. Returns how many of them count against --memory: none before it has authenticated.
  * If the pool of those connections overflows, the oldest are closed. A closed connection must report 0. */
 size_t session_charge(struct redis_conn *conn, size_t bytes);
+
+/* Chooses the oldest connection without a login to make room for a new one, and logs that. The caller closes it. Returns
+ * NULL if there is none. */
+struct redis_conn *session_displace(struct redis *redis);
 
 /* Closes the connections whose user has changed, or whose certificate is revoked. */
 void redis_close_invalid_sessions(struct redis *redis);
@@ -54,6 +60,11 @@ bool command_authenticated(struct command *c);
 
 /* Logs an administrative command such as "script|flush". For other roles, answers NOPERM and returns false. */
 bool command_require_admin(struct command *c, const char *name);
+
+/* ---- redis_notify.c ---- */
+
+/* For a gateway whose certificate is revoked: closes the subscribers, and fails the subscriptions that are still starting. */
+void redis_end_subscriptions(struct redis *redis);
 
 /* ---- redis_clients.c ---- */
 

@@ -403,14 +403,24 @@ static void turn_away(struct redis *redis, uv_stream_t *listener)
     uv_close((uv_handle_t *)tcp, refuse);
 }
 
+/* Clients that never log in must not lock out those that do. */
+static bool make_room(struct redis *redis)
+{
+    if (redis->conn_count < redis->gate->o->connections_max && !descriptors_are_low(&redis->gate->log))
+        return true;
+    struct redis_conn *oldest = session_displace(redis);
+    if (oldest)
+        close_conn(oldest);
+    return oldest != NULL;
+}
+
 static void on_connection(uv_stream_t *listener, int status)
 {
     struct redis *redis = listener->data;
     const struct gate_options *o = redis->gate->o;
     if (status < 0)
         return;
-    bool room = redis->conn_count < o->connections_max && !descriptors_are_low(&redis->gate->log);
-    struct redis_conn *conn = room ? calloc(1, sizeof *conn) : NULL;
+    struct redis_conn *conn = make_room(redis) ? calloc(1, sizeof *conn) : NULL;
     if (!conn) {
         turn_away(redis, listener);
         return;
@@ -475,6 +485,7 @@ int redis_start(struct gate *g, struct redis **out)
     list_init(&r->dirty);
     list_init(&r->spare);
     list_init(&r->anonymous.conns);
+    list_init(&r->anonymous.all);
     uv_tcp_init(g->loop, &r->listener);
     uv_prepare_init(g->loop, &r->prepare);
     uv_timer_init(g->loop, &r->timer);

@@ -7,6 +7,7 @@
 #include "gate/redis/topic.h"
 #include "gate/watch_budget.h"
 #include "gate/word.h"
+#include "kv_keys.h"
 
 #define UNREAD_MAX_BYTES (8u << 20) /* of a client that does not take its notifications */
 #define SENT             "g$xKE"    /* as notify-keyspace-events has it */
@@ -16,6 +17,8 @@
 #define SUBSCRIPTIONS_MAX 16384u
 #define NAMES_MAX_BYTES   (4u << 20)
 #define AUTOMATONS_MAX    512u
+
+static const char REVOKED[] = "NOPERM not_permitted: " WATCH_REVOKED;
 
 struct notifier {
     struct topics *topics;
@@ -253,6 +256,24 @@ static void on_settle(void *arg)
     }
 }
 
+void redis_end_subscriptions(struct redis *redis)
+{
+    list_each (it, &redis->conns) {
+        struct redis_conn *conn = container_of(it, struct redis_conn, link);
+        struct subscriber *who = conn->subscriber;
+        if (!who || conn->closed)
+            continue;
+        struct command *c = who->pending;
+        roll_back(who);
+        if (conn->subscribed_count) {
+            redis_disconnect(conn, WATCH_REVOKED);
+            redis_touch(conn);
+        }
+        if (c)
+            command_error(c, "%s", REVOKED);
+    }
+}
+
 int notify_start(struct redis *redis)
 {
     static const struct topic_calls calls = {on_message, on_ready, on_failed, on_settle};
@@ -350,7 +371,7 @@ static const char *add_all(struct subscriber *who, const struct command *c)
 
 void run_subscribe(struct command *c)
 {
-    const char *why = check_command(c);
+    const char *why = kv_certificate_revoked(c->gate->kv) ? REVOKED : check_command(c);
     if (why) {
         command_error(c, "%s", why);
         return;

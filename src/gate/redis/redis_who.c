@@ -8,12 +8,27 @@
 
 /* ---- sessions ---- */
 
+static bool is_anonymous(const struct redis_conn *conn)
+{
+    return gate_asks_who(conn->gate) && conn->who.role == IDENTITY_NONE;
+}
+
+static void update_anonymous_list(struct redis_conn *conn)
+{
+    struct list *link = &conn->session.anonymous_link;
+    if (conn->closed || !is_anonymous(conn))
+        list_remove(link);
+    else if (!list_linked(link))
+        list_push_back(&conn->redis->anonymous.all, link);
+}
+
 void session_begin(struct redis_conn *conn)
 {
     struct sockaddr_storage peer;
     int len = sizeof peer;
     bool known = uv_tcp_getpeername(&conn->stream.tcp, (struct sockaddr *)&peer, &len) == 0;
     conn->session.address = audit_address(known ? (struct sockaddr *)&peer : NULL);
+    update_anonymous_list(conn);
 }
 
 void session_reset(struct redis_conn *conn)
@@ -93,7 +108,8 @@ static void set_pool_bytes(struct redis_conn *conn, size_t bytes)
 size_t session_charge(struct redis_conn *conn, size_t bytes)
 {
     struct anonymous_pool *pool = &conn->redis->anonymous;
-    bool anonymous = gate_asks_who(conn->gate) && conn->who.role == IDENTITY_NONE;
+    bool anonymous = is_anonymous(conn);
+    update_anonymous_list(conn);
     set_pool_bytes(conn, anonymous && bytes > ANONYMOUS_FREE_BYTES ? bytes : 0);
     while (pool->bytes > ANONYMOUS_POOL_BYTES) {
         struct redis_conn *oldest = container_of(pool->conns.next, struct redis_conn, session.pool_link);
@@ -104,6 +120,18 @@ size_t session_charge(struct redis_conn *conn, size_t bytes)
         session_kill(oldest);
     }
     return anonymous ? 0 : bytes;
+}
+
+struct redis_conn *session_displace(struct redis *redis)
+{
+    for (struct list *it; (it = list_pop_front(&redis->anonymous.all));) {
+        struct redis_conn *conn = container_of(it, struct redis_conn, session.anonymous_link);
+        if (!is_anonymous(conn)) /* It has logged in during this turn of the loop. */
+            continue;
+        session_audit(conn, AUDIT_UNAUTHENTICATED, audit_details("text=\"%s\"", AUDIT_DISPLACED));
+        return conn;
+    }
+    return NULL;
 }
 
 /* ---- AUTH ---- */
