@@ -29,10 +29,10 @@
  *
  * When the cluster loses data
  * A version that was already reported can disappear: the cluster is rebuilt, its disks are restored from snapshots, or the
- * only replica that held a write fails. A key that no longer exists is reported as deleted. If a quorum of replicas keeps
- * returning an older version for two seconds, the watch reports KV_EVENT_CUT_OFF, then the older version, then
- * KV_EVENT_READY. A map needs no special handling. A program that derives state which it cannot undo should pass
- * KV_REPORT_RESET, and start over on KV_EVENT_RESET.
+ * only replica that held a write fails. A key that no longer exists is reported as deleted. If no node has the version
+ * and the replicas return an older one, the watch reports KV_EVENT_CUT_OFF, then the older version, then KV_EVENT_READY.
+ * The watch waits up to 30 seconds for unreachable nodes before it gives a version up. A map needs no special handling. A
+ * program that derives state which it cannot undo should pass KV_REPORT_RESET, and start over on KV_EVENT_RESET.
  *
  * Costs and limits
  * Each key is watched at one of its replicas. When that node fails, the next replica lists its keys, and the library

@@ -77,6 +77,7 @@ int client_follow(struct client *c, uint64_t now_us, const struct client_followi
     list_init(&f->doubts);
     list_init(&f->asked);
     list_init(&f->suspects);
+    list_init(&f->held);
     map_init(&f->doubted);
     list_push_back(&c->follow.followers, &f->link);
     c->follow.now_us = now_us;

@@ -6,7 +6,7 @@
  *     the node has, and what that lacks comes there sooner or later and is told then;
  *   - a node that is lost, falls silent, or found this side too slow is followed no more, and who follows it lists all
  *     anew;
- *   - a key that was known and is not listed is asked for, as by a get: only what its homes deny is gone;
+ *   - a key that was known and is not listed is asked for, as by a get: only what no node has is gone;
  *   - a key that is listed in an older version is read too, and returns to that version if the newer one is lost.
  *
  * With KV_EVERY_COPY each node is followed, and tells of all that it takes; nothing is listed. A node that begins to tell,
@@ -22,15 +22,17 @@
 #include "client/client.h"
 #include "client/known.h"
 
-#define FOLLOW_PING_US    UINT64_C(1000000)  /* Between two heartbeats to a watched node. */
-#define FOLLOW_SILENT_US  UINT64_C(2000000)  /* … and given up when it has not answered for so long */
-#define FOLLOW_SHUN_US    UINT64_C(1000000)  /* one that refuses is asked again then */
-#define FOLLOW_FULL_US    UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
-#define FOLLOW_SAY_US     UINT64_C(3000000)  /* so long something may be missing before that is said */
-#define FOLLOW_DOUBT_US   UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
-#define FOLLOW_LOST_US    UINT64_C(2000000) /* A version that quorum reads miss for this long is lost. */
-#define FOLLOW_DOUBTS_MAX 256u              /* keys asked for at the same time */
-#define FOLLOW_ACK_BYTES  (1u << 20)        /* taken, and not said yet */
+#define FOLLOW_PING_US        UINT64_C(1000000)  /* Between two heartbeats to a watched node. */
+#define FOLLOW_SILENT_US      UINT64_C(2000000)  /* … and given up when it has not answered for so long */
+#define FOLLOW_SHUN_US        UINT64_C(1000000)  /* one that refuses is asked again then */
+#define FOLLOW_FULL_US        UINT64_C(10000000) /* … and one that has as many followers as it takes, then */
+#define FOLLOW_SAY_US         UINT64_C(3000000)  /* so long something may be missing before that is said */
+#define FOLLOW_DOUBT_US       UINT64_C(1000000) /* a key whose homes say nothing certain is asked for again then */
+#define FOLLOW_LOST_US        UINT64_C(2000000) /* A missing version is searched for after this time. */
+#define FOLLOW_HELD_US        UINT64_C(10000000) /* Between two searches for a version that another node holds. */
+#define FOLLOW_UNREACHABLE_US UINT64_C(30000000) /* How long a search waits for unreachable nodes. */
+#define FOLLOW_DOUBTS_MAX     256u               /* keys asked for at the same time */
+#define FOLLOW_ACK_BYTES      (1u << 20)         /* taken, and not said yet */
 
 struct client;
 struct client_node;
@@ -81,8 +83,9 @@ struct kv_follower {
     uint8_t *listed;     /* of each partition */
     uint64_t *rounds;    /* For each partition from `first`: known.round when its last listing began. */
     struct list doubts, asked;
-    struct list suspects; /* Doubts whose version seems lost, in the order of their second read. */
-    struct map doubted;   /* all three, by the tokens of their keys */
+    struct list suspects; /* Doubts whose version seems lost, in the order of their search. */
+    struct list held;     /* Doubts whose version another node holds. They do not delay KV_EVENT_READY. */
+    struct map doubted;   /* all four, by the tokens of their keys */
     uint32_t asked_count;
     uint64_t doubt_us; /* not before */
     bool unsettled;    /* whether all is told has to be looked at again */

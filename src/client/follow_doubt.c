@@ -1,8 +1,29 @@
 /* Keys that a follower asks for, as by a get: those it knows and a node does not list, which are gone only if their homes
- * say so; old rows of keys that it does not know, which may have been deleted long ago; and those whose delete is disputed. */
+ * say so; old rows of keys that it does not know, which may have been deleted long ago; and those whose delete is disputed.
+ *
+ * A quorum read cannot prove that a version is lost: a sloppy quorum may have left the version on fallbacks only, and a
+ * failed write on a single replica. The watcher therefore searches every node of the key's preference list before it gives
+ * a version up. Hints move from fallbacks to replicas, so the search runs from the end of the list to its start, and cannot
+ * miss a row that is handed over meanwhile. */
 #include <stdlib.h>
 
 #include "client/state.h"
+
+enum doubt_step {
+    STEP_READ,    /* An ordinary read. */
+    STEP_SEARCH,  /* The read missed the known version. Each node is asked for its own row. */
+    STEP_HELD,    /* A node has the version. The doubt waits in `held` for the next search. */
+    STEP_CONFIRM, /* No node had the version. A last read decides what replaces it. */
+};
+
+struct search {
+    bool older;           /* The read returned an older value, as opposed to none. */
+    bool incomplete;      /* A node did not answer. */
+    uint32_t asked;       /* Positions of the preference list that are done, counted from its end. */
+    uint64_t epoch;       /* The epoch of the ring that `asked` refers to. */
+    uint64_t due_us;      /* When the search starts, while the doubt is in `suspects` or `held`. */
+    uint64_t patience_us; /* Until then, an incomplete search is repeated; 0 before the first search. */
+};
 
 /* There is one of a key, however often it is doubted: while its homes cannot answer, each listing misses it again. */
 struct doubt {
@@ -11,10 +32,10 @@ struct doubt {
     struct kv_follower *follower; /* NULL: it is gone */
     struct blob *key;
     struct stamp stamp; /* that was known of it when it was asked for */
-    uint64_t
-        lost_us; /* When `stamp` counts as lost if a quorum still lacks it; 0 while it is not suspected. */
-    bool again;  /* it was doubted since then, and the answer may be older than that */
-    bool told;   /* since then the node that is followed has told of it, and it will tell if that changes */
+    enum doubt_step step;
+    struct search search;
+    bool again; /* it was doubted since then, and the answer may be older than that */
+    bool told;  /* since then the node that is followed has told of it, and it will tell if that changes */
 };
 
 static struct doubt *find(const struct kv_follower *f, struct bytes key)
@@ -41,6 +62,13 @@ static void forget(struct kv_follower *f, struct doubt *d)
     f->unsettled = true; /* it may have been the last thing that was missing */
 }
 
+static void ask_again(struct kv_follower *f, struct doubt *d, enum doubt_step step)
+{
+    d->step = step;
+    list_remove(&d->link);
+    list_push_back(&f->doubts, &d->link);
+}
+
 static void free_all(struct list *doubts)
 {
     list_each_safe (it, doubts)
@@ -54,6 +82,11 @@ void client_follow_doubt(struct client *c, struct kv_follower *f, struct bytes k
     if (d) {
         d->again = true;
         d->told = false;
+        if (d->step == STEP_HELD) {
+            ask_again(f, d, STEP_READ);
+            f->unsettled = true;
+            client_follow_due(c, f->doubt_us);
+        }
         return;
     }
     d = calloc(1, sizeof *d);
@@ -90,39 +123,94 @@ static void on_got(const struct kv_result *result, void *arg)
     (void)arg;
 }
 
-static void recall_suspects(struct client *c, struct kv_follower *f)
+static void recall(struct client *c, struct kv_follower *f, struct list *waiting)
 {
-    while (!list_empty(&f->suspects)) {
-        struct doubt *d = container_of(f->suspects.next, struct doubt, link);
-        if (d->lost_us > c->follow.now_us) {
-            client_follow_due(c, d->lost_us);
+    while (!list_empty(waiting)) {
+        struct doubt *d = container_of(waiting->next, struct doubt, link);
+        if (d->search.due_us > c->follow.now_us) {
+            client_follow_due(c, d->search.due_us);
             return;
         }
-        list_remove(&d->link);
-        list_push_back(&f->doubts, &d->link);
+        ask_again(f, d, STEP_SEARCH);
     }
+}
+
+/* Moves the doubt to `waiting`, from which a new search starts after `delay_us`. */
+static void search_later(struct client *c, struct doubt *d, struct list *waiting, uint64_t delay_us)
+{
+    d->search.asked = 0;
+    d->search.incomplete = false;
+    d->search.due_us = c->follow.now_us + delay_us;
+    list_remove(&d->link);
+    list_push_back(waiting, &d->link);
+    client_follow_due(c, d->search.due_us);
+}
+
+/* Returns the next reachable node to search, or NULL at the end of the search. */
+static const struct client_node *next_to_search(struct client *c, struct doubt *d)
+{
+    struct search *s = &d->search;
+    const struct ring *ring = client_ring(c);
+    if (!ring) {
+        s->incomplete = true;
+        return NULL;
+    }
+    if (s->epoch != ring->value.epoch)
+        s->asked = 0;
+    s->epoch = ring->value.epoch;
+    uint32_t members[PREFERENCE_MAX];
+    uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(d->key))), members);
+    for (; s->asked < count; s->asked++) {
+        uint32_t member = members[count - 1 - s->asked];
+        const struct client_node *p = map_get(&c->members, member);
+        if (p && p->member == member && p->state == NODE_READY && !p->silent)
+            return p;
+        s->incomplete = true;
+    }
+    return NULL;
+}
+
+/* Whether a search that found nothing justifies giving the version up. If not, the doubt starts over with a read, so that
+ * the wait for unreachable nodes counts only while a quorum answers. */
+static bool is_conclusive(const struct search *s, uint64_t now_us)
+{
+    return !s->incomplete || (s->patience_us && now_us >= s->patience_us);
+}
+
+/* Submits the read of the doubt's step. `searched` is the node to ask in STEP_SEARCH. */
+static int submit(struct client *c, struct doubt *d, const struct client_node *searched)
+{
+    const struct kv_request local = {.flags = KV_LOCAL, .via = searched ? client_node_name(searched) : NULL};
+    const struct kv_request quorum = {.flags = KV_STRICT,
+                                      .r = (uint8_t)(c->ring ? c->ring->homes / 2 + 1 : 0)};
+    struct client_order order = {
+        .op = CLIENT_GET, .key = blob_bytes(d->key), .callback.result = on_got, .arg = d};
+    if (searched)
+        order.request = &local;
+    else if (d->step == STEP_CONFIRM && d->search.older)
+        order.request = &quorum;
+    return client_submit(c, c->follow.now_us, &order);
 }
 
 void client_follow_ask(struct client *c, struct kv_follower *f)
 {
     uint64_t now_us = c->follow.now_us;
-    const struct kv_request quorum = {.flags = KV_STRICT,
-                                      .r = (uint8_t)(c->ring ? c->ring->homes / 2 + 1 : 0)};
-    recall_suspects(c, f);
+    recall(c, f, &f->suspects);
+    recall(c, f, &f->held);
     while (!list_empty(&f->doubts) && f->asked_count < FOLLOW_DOUBTS_MAX && f->doubt_us <= now_us) {
         struct doubt *d = container_of(f->doubts.next, struct doubt, link);
         if (d->told) {
             forget(f, d);
             continue;
         }
-        if (stamp_cmp(known_stamp(f, blob_bytes(d->key)), d->stamp) != 0)
-            d->lost_us = 0;
-        struct client_order order = {.op = CLIENT_GET,
-                                     .request = d->lost_us ? &quorum : NULL,
-                                     .key = blob_bytes(d->key),
-                                     .callback.result = on_got,
-                                     .arg = d};
-        if (client_submit(c, now_us, &order) != KV_OK) {
+        if (stamp_cmp(known_stamp(f, blob_bytes(d->key)), d->stamp) != 0) {
+            d->step = STEP_READ;
+            d->search.patience_us = 0;
+        }
+        const struct client_node *searched = d->step == STEP_SEARCH ? next_to_search(c, d) : NULL;
+        if (d->step == STEP_SEARCH && !searched)
+            d->step = is_conclusive(&d->search, now_us) ? STEP_CONFIRM : STEP_READ;
+        if (submit(c, d, searched) != KV_OK) {
             f->doubt_us = now_us + FOLLOW_DOUBT_US;
             break;
         }
@@ -160,7 +248,13 @@ static int take_value(struct client *c, struct kv_follower *f, struct bytes key,
     return rc;
 }
 
-enum doubt_outcome { DOUBT_OPEN, DOUBT_SUSPECT, DOUBT_SETTLED };
+enum doubt_outcome {
+    DOUBT_OPEN,      /* The read was inconclusive, and is repeated. */
+    DOUBT_SUSPECT,   /* The read missed the known version. */
+    DOUBT_SEARCHING, /* The search goes on with the next node. */
+    DOUBT_HELD,      /* A node has the known version or a newer one, which will reach the watched node. */
+    DOUBT_SETTLED,
+};
 
 static void reset(struct kv_follower *f)
 {
@@ -176,7 +270,6 @@ static bool is_regression(const struct kv_follower *f, const struct doubt *d, co
            e->round < f->rounds[token_partition(e->token, f->partitions) - f->first];
 }
 
-/* The newer version may still be on its way to the replicas, so only a second read, of a strict quorum, gives it up. */
 static enum doubt_outcome take_found(struct client *c, struct kv_follower *f, const struct doubt *d,
                                      const struct kv_result *r)
 {
@@ -185,12 +278,33 @@ static enum doubt_outcome take_found(struct client *c, struct kv_follower *f, co
         return DOUBT_OPEN;
     if (!is_regression(f, d, r))
         return DOUBT_SETTLED;
-    if (!d->lost_us || stamp_cmp(known_stamp(f, key), d->stamp) != 0)
+    if (d->step != STEP_CONFIRM || !d->search.older || stamp_cmp(known_stamp(f, key), d->stamp) != 0)
         return DOUBT_SUSPECT;
     if (take_value(c, f, key, r, true) != KV_OK)
         return DOUBT_OPEN;
     reset(f);
     return DOUBT_SETTLED;
+}
+
+static enum doubt_outcome take_searched(struct client *c, struct kv_follower *f, struct doubt *d,
+                                        const struct kv_result *r)
+{
+    struct known_key *e = known_find(&f->known, blob_bytes(d->key));
+    if (!e || d->told || stamp_cmp(e->stamp, d->stamp) != 0)
+        return DOUBT_OPEN;
+    if (!e->live && !d->search.older)
+        return DOUBT_SETTLED; /* The key has expired meanwhile. */
+    d->search.asked++;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND) {
+        d->search.incomplete = true;
+        return DOUBT_SEARCHING;
+    }
+    int order = stamp_cmp((struct stamp){r->stamp.hlc, r->stamp.origin}, e->stamp);
+    if (order > 0 && r->status == KV_E_NOT_FOUND && !d->search.older) {
+        known_gone(&f->known, e, client_follow_hlc(c)); /* A delete explains the absence: nothing is lost. */
+        return DOUBT_SETTLED;
+    }
+    return order < 0 ? DOUBT_SEARCHING : DOUBT_HELD;
 }
 
 /* That there is none says nothing of a row that was told since the question. */
@@ -203,11 +317,13 @@ static enum doubt_outcome take_answer(struct client *c, struct kv_follower *f, c
     if (r->status != KV_E_NOT_FOUND || !r->proven || d->told || stamp_cmp(known_stamp(f, key), d->stamp) != 0)
         return DOUBT_OPEN;
     struct known_key *e = known_find(&f->known, key);
-    if (e && e->live) {
-        known_gone(&f->known, e, client_follow_hlc(c));
-        if (f->flags & KV_REPORT_RESET)
-            reset(f);
-    }
+    if (!e || !e->live)
+        return DOUBT_SETTLED;
+    if (d->step != STEP_CONFIRM)
+        return DOUBT_SUSPECT;
+    known_gone(&f->known, e, client_follow_hlc(c));
+    if (f->flags & KV_REPORT_RESET)
+        reset(f);
     return DOUBT_SETTLED;
 }
 
@@ -223,17 +339,34 @@ bool client_follow_got(struct client *c, const struct client_done *done)
     }
     f->asked_count--;
     f->unsettled = true;
-    enum doubt_outcome outcome = take_answer(c, f, d, &done->result);
+    const struct kv_result *r = &done->result;
+    enum doubt_outcome outcome = d->step == STEP_SEARCH ? take_searched(c, f, d, r) : take_answer(c, f, d, r);
     outcome = d->told ? DOUBT_SETTLED : outcome;
-    if (outcome == DOUBT_OPEN)
+    if (outcome != DOUBT_SUSPECT && outcome != DOUBT_SEARCHING)
+        d->search.patience_us = 0;
+    switch (outcome) {
+    case DOUBT_OPEN:
         f->doubt_us = c->follow.now_us + FOLLOW_DOUBT_US;
-    if (outcome != DOUBT_OPEN)
-        d->lost_us = outcome == DOUBT_SUSPECT ? c->follow.now_us + FOLLOW_LOST_US : 0;
-    if (outcome == DOUBT_SETTLED && !d->again) {
-        forget(f, d);
-    } else {
-        list_remove(&d->link);
-        list_push_back(outcome == DOUBT_SUSPECT ? &f->suspects : &f->doubts, &d->link);
+        ask_again(f, d, STEP_READ);
+        break;
+    case DOUBT_SUSPECT:
+        d->search.older = r->status == KV_OK;
+        d->step = STEP_SEARCH;
+        if (!d->search.patience_us)
+            d->search.patience_us = c->follow.now_us + FOLLOW_UNREACHABLE_US;
+        search_later(c, d, &f->suspects, FOLLOW_LOST_US);
+        break;
+    case DOUBT_SEARCHING: ask_again(f, d, STEP_SEARCH); break;
+    case DOUBT_HELD:
+        d->step = STEP_HELD;
+        search_later(c, d, &f->held, FOLLOW_HELD_US);
+        break;
+    case DOUBT_SETTLED:
+        if (d->again)
+            ask_again(f, d, STEP_READ);
+        else
+            forget(f, d);
+        break;
     }
     client_follow_due(c, 0);
     return true;
@@ -246,6 +379,7 @@ void client_follow_orphan(struct client *c, struct kv_follower *f)
     map_deinit(&f->doubted);
     free_all(&f->doubts);
     free_all(&f->suspects);
+    free_all(&f->held);
     while ((link = list_pop_front(&f->asked))) {
         container_of(link, struct doubt, link)->follower = NULL;
         list_push_back(&c->follow.orphans, link);

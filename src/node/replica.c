@@ -307,6 +307,8 @@ static void reply_local(struct node *n, struct endpoint to, uint64_t id, int sta
     };
     if (status == KV_OK)
         m->response.row = row_ref(row);
+    else if (answered && !row_is_absent(row)) /* A watcher must tell a deleted key from a lost one. */
+        m->response.row = (struct row){.kind = row->kind, .flags = ROW_TOMBSTONE, .stamp = row->stamp};
     m->response.row.flags &= (uint8_t)~ROW_UPDATED;
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "client/follow.h"
 #include "sim/cached.h"
 #include "sim/internal.h"
 #include "sim/look.h"
@@ -18,7 +19,8 @@ struct follower {
     const char *prefix;
     struct table seen; /* by key: stamp as it was told last; a row while it is there */
     bool ready;
-    bool rewinds; /* The watch has announced that versions may go back, and is not ready yet. */
+    uint64_t cut_off_us; /* When the watch last stopped being ready. */
+    bool rewinds;        /* The watch has announced that versions may go back, and is not ready yet. */
 };
 
 struct followed {
@@ -39,13 +41,31 @@ static void wrong(struct followed *f, const char *what, const struct kv_event *e
     sim_say(f->sim, 0, "%s", f->wrong);
 }
 
+/* A watch may give up a reported version only if no disk has that version, or after it has waited for
+ * unreachable nodes. KV_EVENT_CUT_OFF comes FOLLOW_SAY_US into that wait. */
+static bool may_give_up(const struct follower *f, struct bytes key, struct stamp stamp)
+{
+    struct sim *s = f->all->sim;
+    if (!f->ready && s->now_us - f->cut_off_us >= FOLLOW_UNREACHABLE_US - FOLLOW_SAY_US)
+        return true;
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct row *row =
+            sim_node(s, i) && sim_member(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
+        if (row && stamp_cmp(row->stamp, stamp) == 0)
+            return table_find(&f->all->lost, 0, key) != NULL;
+    }
+    return true;
+}
+
 static void on_event(const struct kv_event *e, void *arg)
 {
     struct follower *f = arg;
     sim_note(f->all->sim, e->kind, e->stamp.hlc);
-    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF) {
+    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF || e->kind == KV_EVENT_RESET) {
+        if (f->ready)
+            f->cut_off_us = f->all->sim->now_us;
         f->ready = e->kind == KV_EVENT_READY;
-        f->rewinds = !f->ready && (f->rewinds || strstr(e->message, "older versions"));
+        f->rewinds = !f->ready && (f->rewinds || e->kind == KV_EVENT_RESET);
         sim_say(f->all->sim, 0, "follower of '%s': %s %s", f->prefix, f->ready ? "ready" : "cut off",
                 e->message);
         return;
@@ -64,6 +84,9 @@ static void on_event(const struct kv_event *e, void *arg)
         wrong(f->all, "of an older version", e, before);
     if (!put && !there && order <= 0)
         wrong(f->all, "twice that a key is gone", e, before);
+    bool undone = order < 0 || (e->kind == KV_EVENT_DELETED && order == 0);
+    if (undone && f->rewinds && !may_give_up(f, bytes_of(e->key, e->key_len), before))
+        wrong(f->all, "that a version is lost which a node still has", e, before);
     r->stamp = stamp;
     row_release(&r->row);
     if (put) {
@@ -76,7 +99,7 @@ static void fire_begin(struct sim *s, struct sim_timer *t)
 {
     struct follower *f = container_of(t, struct follower, timer);
     f->kv = sim_kv_create(s);
-    sim_kv_follow(f->kv, &(struct client_following){bytes_str(f->prefix), 0, on_event, f});
+    sim_kv_follow(f->kv, &(struct client_following){bytes_str(f->prefix), KV_REPORT_RESET, on_event, f});
 }
 
 struct followed *followed_create(struct sim *s, uint64_t us)

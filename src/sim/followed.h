@@ -1,6 +1,8 @@
 /* Clients that follow (kv_follow.h), and whether what they were told keeps the promise: no key goes back to an older
  * version; none is deleted that was not there; and in the end they know exactly the rows that a scan would show.
  *
+ * A reset must not undo a version that a running node still has.
+ *
  * A client that keeps what it reads (cached.h) has no old value in the end.
  *
  * One is there from the beginning and follows all keys; another comes in the middle, for some of them. */

@@ -58,6 +58,8 @@
     X(torn_source)                   \
     X(watched_key_lost)              \
     X(watched_version_lost)          \
+    X(watched_hints_late)            \
+    X(watched_holder_dies)           \
     X(watched_node_hangs)            \
     X(torn_leaver)                   \
     X(tombstones_purged)             \

@@ -96,6 +96,76 @@ const struct scenario scenario_watched_version_lost = {
     "watched_version_lost", "disk damage destroys the only copy of the version that a watcher knows", 3,
     watched_version_lost};
 
+/* Partitions the clients and the key's two fallbacks from its three replicas, so that only hints hold further writes. */
+static void isolate_fallbacks(struct run *r, const uint32_t at[PREFERENCE_MAX])
+{
+    split(r, 1u | 1u << at[3] | 1u << at[4]);
+    rest(r, 15000);
+}
+
+/* The clients reach the replicas long before the hints do. With `value` NULL, the write is a delete. */
+static void write_and_heal_slowly(struct run *r, struct watcher *w, const char *value)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    isolate_fallbacks(r, at);
+    expect(r, (value ? put(r, KEY, value, false) : del(r, KEY, false)) == KV_OK,
+           "a sloppy quorum takes the write");
+    rest(r, 1000);
+    struct watcher before = *w;
+    expect(r, strcmp(w->value, value ? value : "") == 0, "the watcher reports the write");
+    clients_reach(r, 1u << at[0] | 1u << at[1] | 1u << at[2]);
+    rest(r, 15000);
+    clients_reach(r, UINT32_MAX);
+    rest(r, 60000);
+    heal(r);
+    rest(r, 20000);
+    expect(r, w->counts[KV_EVENT_RESET] == 0, "the watcher reports no reset");
+    expect(r,
+           w->counts[KV_EVENT_PUT] == before.counts[KV_EVENT_PUT] &&
+               w->counts[KV_EVENT_DELETED] == before.counts[KV_EVENT_DELETED],
+           "the watcher does not undo the write");
+    expect_watched(r, w, before.value);
+}
+
+static void watched_hints_late(struct run *r)
+{
+    struct watcher w;
+    watch(r, &w);
+    write_and_heal_slowly(r, &w, "created");
+    write_and_heal_slowly(r, &w, "replaced");
+    write_and_heal_slowly(r, &w, NULL);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_hints_late = {
+    "watched_hints_late", "a watcher returns to a key's replicas before the hints for them do", 5,
+    watched_hints_late};
+
+static void watched_holder_dies(struct run *r)
+{
+    struct watcher w;
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    watch(r, &w);
+    isolate_fallbacks(r, at);
+    expect_put(r, KEY, "hinted", false);
+    rest(r, 1000);
+    expect(r, strcmp(w.value, "hinted") == 0, "the watcher reports the write");
+    crash(r, at[3]);
+    crash(r, at[4]);
+    heal(r);
+    expect_watched(r, &w, "");
+    expect(r, w.counts[KV_EVENT_RESET] == 1,
+           "the watcher stops waiting for the nodes, and announces the loss");
+    start(r, at[3]);
+    start(r, at[4]);
+    expect_watched(r, &w, "hinted");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_holder_dies = {
+    "watched_holder_dies", "the only nodes that hold a version which a watcher knows stay down", 5,
+    watched_holder_dies};
+
 static void watched_node_hangs(struct run *r)
 {
     struct watcher w;

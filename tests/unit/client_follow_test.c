@@ -19,6 +19,7 @@ struct played {
     uint64_t get_id;           /* of the last get, and whom it went to */
     uint32_t get_node;
     uint32_t gets;
+    bool get_local;          /* Whether the last get asked for the node's own row. */
     enum kv_event_kind told; /* of the last event */
     uint32_t events;
     uint32_t ready; /* KV_EVENT_READY: so often */
@@ -64,6 +65,7 @@ static void look(struct played *p)
         } else if (e.type == CLIENT_SEND && e.message.type == MSG_REQUEST) {
             p->get_id = e.message.id;
             p->get_node = node;
+            p->get_local = e.message.request.flags & REQ_LOCAL;
             p->gets++;
         }
     }
@@ -161,6 +163,31 @@ static void answer_get(struct played *p, uint64_t id, int status)
                          .response = {.status = status, .proven = status == KV_E_NOT_FOUND}});
 }
 
+static void wait_for(struct played *p, uint64_t us)
+{
+    /* The nodes answer their heartbeats meanwhile. */
+    for (uint64_t end_us = p->w.now_us + us; p->w.now_us < end_us;) {
+        p->w.now_us += FOLLOW_PING_US / 2;
+        for (uint32_t i = 1; i <= NODES; i++)
+            say_followed(p, i, p->id[i], (struct msg_followed){.step = FOLLOW_TAKEN});
+    }
+}
+
+/* Answers the search that follows a read which missed the known version: no node has the key. */
+static void search_in_vain(struct played *p)
+{
+    uint32_t asked = 0;
+    wait_for(p, FOLLOW_LOST_US);
+    for (uint32_t i = 1; i <= NODES; i++) {
+        assert_true(p->get_local);
+        asked |= 1u << (p->get_node - 1);
+        answer_get(p, p->get_id, KV_E_NOT_FOUND);
+        look(p);
+    }
+    assert_int_equal(asked, (1u << NODES) - 1);
+    assert_false(p->get_local);
+}
+
 /* That homes have no such key was true when they were asked. */
 static void a_put_during_the_question_whether_a_key_is_gone_stays(void **state)
 {
@@ -215,6 +242,9 @@ static void a_key_of_which_an_older_delete_is_listed_is_asked_for(void **state)
     }
     assert_int_equal(p.gets, 1);
     answer_get(&p, p.get_id, KV_E_NOT_FOUND);
+    search_in_vain(&p);
+    assert_int_equal(p.told, KV_EVENT_PUT);
+    answer_get(&p, p.get_id, KV_E_NOT_FOUND);
     look(&p);
     assert_int_equal(p.told, KV_EVENT_DELETED);
     world_deinit(&p.w);
@@ -230,13 +260,11 @@ static void a_key_in_doubt_is_asked_for_once_at_a_time(void **state)
     for (uint32_t i = 0; i < 10; i++)
         list_nothing(&p);
     assert_int_equal(p.gets, 1);
-    /* The homes were asked before it was missed the last time: they are asked once more. */
+    answer_get(&p, p.get_id, KV_E_NOT_FOUND);
+    search_in_vain(&p);
     answer_get(&p, p.get_id, KV_E_NOT_FOUND);
     look(&p);
-    assert_int_equal(p.gets, 2);
-    answer_get(&p, p.get_id, KV_E_NOT_FOUND);
-    look(&p);
-    assert_int_equal(p.gets, 2);
+    assert_int_equal(p.gets, NODES + 2);
     assert_int_equal(p.told, KV_EVENT_DELETED);
     world_deinit(&p.w);
 }
@@ -373,14 +401,50 @@ static void a_lost_version_is_given_up_after_a_second_read(void **state)
 {
     struct played p;
     begin_regression(&p);
-    p.w.now_us += FOLLOW_LOST_US;
-    look(&p);
-    assert_int_equal(p.gets, 2);
+    search_in_vain(&p);
     answer_version(&p, p.w.nodes[1].hlc + (1u << 16));
     assert_int_equal(p.events, 2);
     assert_int_equal(p.cut_off, 1);
     assert_non_null(strstr(p.why, "older versions"));
     assert_int_equal(p.ready, 2);
+    world_deinit(&p.w);
+}
+
+static void a_version_that_another_node_holds_is_kept_until_that_node_loses_it(void **state)
+{
+    struct played p;
+    begin_regression(&p);
+    wait_for(&p, FOLLOW_LOST_US);
+    assert_true(p.get_local);
+    answer_version(&p, p.w.nodes[1].hlc + (2u << 16));
+    assert_int_not_equal(client_follow_lag_ms(p.w.client, p.w.now_us, p.follower), KV_LAG_UNKNOWN);
+    wait_for(&p, FOLLOW_HELD_US - FOLLOW_LOST_US);
+    assert_int_equal(p.gets, 2);
+    assert_int_equal(p.events, 1);
+    assert_int_equal(p.cut_off, 0);
+    search_in_vain(&p);
+    answer_version(&p, p.w.nodes[1].hlc + (1u << 16));
+    assert_int_equal(p.events, 2);
+    assert_non_null(strstr(p.why, "older versions"));
+    world_deinit(&p.w);
+}
+
+static void a_missed_delete_is_no_reset(void **state)
+{
+    struct played p;
+    begin(&p, KV_REPORT_RESET);
+    list(&p, 1, row_of(&p, "key", 1));
+    list(&p, 2, NULL);
+    list_nothing(&p);
+    answer_get(&p, p.get_id, KV_E_NOT_FOUND);
+    wait_for(&p, FOLLOW_LOST_US);
+    struct row tombstone = {
+        .kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {p.w.nodes[1].hlc + (2u << 16), 1}};
+    say(&p, p.get_node,
+        (struct message){
+            .type = MSG_RESPONSE, .id = p.get_id, .response = {.status = KV_E_NOT_FOUND, .row = tombstone}});
+    assert_int_equal(p.told, KV_EVENT_DELETED);
+    assert_int_equal(p.events, 2);
     world_deinit(&p.w);
 }
 
@@ -449,6 +513,8 @@ int main(void)
         cmocka_unit_test(a_watch_that_is_not_permitted_says_so_and_does_not_retry_quickly),
         cmocka_unit_test(a_watch_that_waits_for_the_ring_is_not_cut_off),
         cmocka_unit_test(a_lost_version_is_given_up_after_a_second_read),
+        cmocka_unit_test(a_version_that_another_node_holds_is_kept_until_that_node_loses_it),
+        cmocka_unit_test(a_missed_delete_is_no_reset),
         cmocka_unit_test(a_version_that_was_only_late_is_kept),
         cmocka_unit_test(a_key_in_doubt_is_asked_for_once_at_a_time),
         cmocka_unit_test(a_key_that_is_listed_again_is_there),
