@@ -21,3 +21,22 @@ int dns_lease_write_final(const struct dns_zone *z, struct dns_tag lease, struct
     dns_draft_deinit(&stub);
     return rc;
 }
+
+struct dns_tag dns_lease_sequel_tag(struct dns_tag lease, uint64_t renewed_ms)
+{
+    return (struct dns_tag){renewed_ms + (renewed_ms == lease.time_ms), lease.origin};
+}
+
+int dns_lease_write_sequel(const struct dns_part *lease, struct dns_tag sequel, struct buf *out)
+{
+    struct dns_draft draft = {.lease = true, .sequel = true};
+    struct dns_part_record record = {0};
+    struct bytes records = lease->records;
+    int rc = dns_part_next(lease, &records, &record) == 1 ? dns_draft_tag(&draft, sequel) : KV_E_MALFORMED;
+    if (rc == KV_OK)
+        rc = dns_draft_add(&draft, &record);
+    if (rc == KV_OK)
+        rc = dns_draft_write(&draft, lease->zone, out);
+    dns_draft_deinit(&draft);
+    return rc;
+}

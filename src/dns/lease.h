@@ -13,4 +13,9 @@ bool dns_lease_is_live(const struct dns_zone *z, struct dns_tag lease);
  * which has only the lease's tag and so replaces the lease's key. */
 int dns_lease_write_final(const struct dns_zone *z, struct dns_tag lease, struct buf *out);
 
+/* The end of a lease is final, so a renewal that the end has missed needs a new lease: a *sequel*. Its tag has the time
+ * of the renewal and the origin of the lease. All leases with one origin are a *series*, and hold the same record. */
+struct dns_tag dns_lease_sequel_tag(struct dns_tag lease, uint64_t renewed_ms);
+int dns_lease_write_sequel(const struct dns_part *lease, struct dns_tag sequel, struct buf *out);
+
 #endif

@@ -4,6 +4,8 @@
 #include "base/hash.h"
 #include "dns/mirror_private.h"
 
+#define HLC_COUNTER_BITS 16u /* The bits above them are milliseconds. */
+
 bool dns_mirror_ok(struct dns_mirror *m, int rc)
 {
     if (rc != KV_OK)
@@ -18,11 +20,16 @@ void dns_track_report(struct dns_track *t, enum dns_mirror_event event, const ch
     t->mirror->io.report(event, t->zone, bytes_str(text), t->mirror->io.arg);
 }
 
-static struct dns_track *track_ensure(struct dns_mirror *m, struct bytes name)
+static uint64_t track_id(struct bytes name)
 {
     char text[DNS_NAME_TEXT_MAX];
     dns_name_print(name, text);
-    uint64_t id = hash64(bytes_str(text));
+    return hash64(bytes_str(text));
+}
+
+static struct dns_track *track_ensure(struct dns_mirror *m, struct bytes name)
+{
+    uint64_t id = track_id(name);
     struct dns_track *t = map_get(&m->tracks, id);
     if (t)
         return t;
@@ -39,10 +46,8 @@ static struct dns_track *track_ensure(struct dns_mirror *m, struct bytes name)
     return t;
 }
 
-static void set_base(struct dns_track *t, struct bytes value)
+void dns_track_invalidate(struct dns_track *t)
 {
-    if (!dns_mirror_ok(t->mirror, buf_set(&t->base, value)))
-        return;
     t->epoch++;
     t->base_since_ms = t->mirror->now_ms;
     t->stale = true;
@@ -50,16 +55,13 @@ static void set_base(struct dns_track *t, struct bytes value)
         dns_entry_of(at)->verdict = DNS_UNASKED;
 }
 
-static bool is_older(struct dns_version a, struct dns_version b)
-{
-    return a.hlc != b.hlc ? a.hlc < b.hlc : a.origin < b.origin;
-}
-
 void dns_track_offer_base(struct dns_track *t, struct bytes value, struct dns_version version)
 {
     struct dns_base base;
-    if (is_older(version, t->base_version))
+    if (dns_version_is_older(version, t->base_version))
         return;
+    if (t->reload.step == DNS_RELOAD_BASE_UNLISTED)
+        t->reload.step = DNS_RELOAD_WAITING;
     t->base_version = version;
     if (bytes_eq(value, buf_bytes(&t->base)))
         return;
@@ -70,11 +72,13 @@ void dns_track_offer_base(struct dns_track *t, struct bytes value, struct dns_ve
         dns_track_report(t, DNS_MIRROR_KEYS_LOST, "");
         value = bytes_str("");
     }
-    set_base(t, value);
+    if (!dns_mirror_ok(t->mirror, buf_set(&t->base, value)))
+        return;
+    dns_track_invalidate(t);
     dns_track_settle(t);
 }
 
-static void track_clear(uint64_t id, void *track, void *arg)
+static void track_destroy(uint64_t id, void *track, void *arg)
 {
     struct dns_track *t = track;
     (void)id;
@@ -83,14 +87,7 @@ static void track_clear(uint64_t id, void *track, void *arg)
         dns_entry_destroy(dns_entry_of(at));
     list_each_safe (at, &t->wills)
         dns_entry_destroy(dns_entry_of(at));
-    t->base_version = (struct dns_version){0};
-    set_base(t, bytes_str(""));
-}
-
-static void track_destroy(uint64_t id, void *track, void *arg)
-{
-    struct dns_track *t = track;
-    track_clear(id, t, arg);
+    map_deinit(&t->removed_ms);
     map_deinit(&t->lease_by_tag);
     map_deinit(&t->will_by_tag);
     buf_deinit(&t->base);
@@ -115,7 +112,10 @@ int dns_track_request(struct dns_track *t, enum dns_request_kind kind, struct by
     if (!request)
         return KV_E_NO_MEMORY;
     *request = (struct dns_request){.kind = kind, .track = t, .epoch = t->epoch, .done = done};
-    if (kind == DNS_REQUEST_SWAP && t->base.len > 0)
+    const struct dns_entry *sequel = kind == DNS_REQUEST_SWAP ? dns_entry_find(m, key) : NULL;
+    if (sequel)
+        request->ttl_ms = sequel->expires_ms - m->now_ms;
+    else if (kind == DNS_REQUEST_SWAP && t->base.len > 0)
         request->expected = t->base_version;
     int rc = buf_set(&request->key, key);
     if (rc == KV_OK)
@@ -244,15 +244,18 @@ static void on_saved(const struct dns_request *request, const struct dns_outcome
     if (!e)
         return;
     e->busy = false;
-    if (outcome->status == KV_OK && e->presence == DNS_UNSAVED)
+    if ((outcome->status == KV_OK || outcome->status == KV_E_CONDITION) && e->presence == DNS_UNSAVED)
         set_presence(e, DNS_SAVED);
 }
 
 void dns_entry_save(struct dns_entry *e)
 {
-    if (e->presence == DNS_UNSAVED && !e->busy)
-        e->busy = dns_track_request(e->track, DNS_REQUEST_PUT, buf_bytes(&e->key), buf_bytes(&e->value),
-                                    on_saved) == KV_OK;
+    if (e->presence != DNS_UNSAVED || e->busy ||
+        (e->part.sequel && e->expires_ms <= e->track->mirror->now_ms))
+        return;
+    /* A sequel must not overwrite a heartbeat that has renewed it already. */
+    enum dns_request_kind kind = e->part.sequel ? DNS_REQUEST_SWAP : DNS_REQUEST_PUT;
+    e->busy = dns_track_request(e->track, kind, buf_bytes(&e->key), buf_bytes(&e->value), on_saved) == KV_OK;
 }
 
 /* ---- events ---- */
@@ -270,20 +273,37 @@ static bool put_base(struct dns_mirror *m, struct bytes zone_text, struct bytes 
     return valid && t;
 }
 
-static bool put_entry(struct dns_mirror *m, struct bytes key, struct bytes value)
+static bool put_entry(struct dns_mirror *m, struct bytes key, struct bytes value, struct dns_version version,
+                      uint64_t ttl_ms)
 {
     struct dns_entry *e = dns_entry_find(m, key);
-    if (e && bytes_eq(buf_bytes(&e->value), value) && (e->presence != DNS_DELETED || e->part.lease)) {
-        set_presence(e, DNS_WATCHED);
+    bool known = e && bytes_eq(buf_bytes(&e->value), value) && (e->presence != DNS_DELETED || e->part.lease);
+    if (known && e->presence == DNS_UNLISTED)
+        dns_reload_extend(e->track);
+    if (!known)
+        e = dns_entry_create(m, key, value, DNS_WATCHED);
+    if (!e)
+        return false;
+    set_presence(e, DNS_WATCHED);
+    e->written_ms = version.hlc >> HLC_COUNTER_BITS;
+    e->expires_ms = m->now_ms + ttl_ms;
+    dns_leases_note_removals(e);
+    if (e->is_will || m->phase == DNS_RELOADING)
         return true;
-    }
-    e = dns_entry_create(m, key, value, DNS_WATCHED);
-    if (e && !e->is_will && m->phase != DNS_RELOADING)
+    if (!known)
         dns_track_admit(e);
-    return e != NULL;
+    else if (e->part.lease)
+        dns_lease_attend(e);
+    return true;
 }
 
-void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, struct dns_version version)
+void dns_mirror_set_time(struct dns_mirror *m, uint64_t now_ms)
+{
+    m->now_ms = now_ms;
+}
+
+void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, struct dns_version version,
+                    uint64_t ttl_ms)
 {
     struct dns_key parsed = dns_key_parse(key);
     bool valid = true;
@@ -292,7 +312,7 @@ void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, 
     case DNS_KEY_BASE: valid = put_base(m, parsed.zone, value, version); break;
     case DNS_KEY_PART:
     case DNS_KEY_WILL:
-    case DNS_KEY_FOREIGN: valid = put_entry(m, key, value); break;
+    case DNS_KEY_FOREIGN: valid = put_entry(m, key, value, version, ttl_ms); break;
     case DNS_KEY_FINAL_BASE:
     case DNS_KEY_HEARTBEAT:
     case DNS_KEY_HEAD: break;
@@ -326,14 +346,28 @@ void dns_mirror_gone(struct dns_mirror *m, struct bytes key, struct dns_version 
 void dns_mirror_stored(struct dns_mirror *m, struct bytes part)
 {
     struct dns_entry *e = dns_entry_create_own(m, part, DNS_SAVED);
-    if (e)
-        dns_track_admit(e);
+    if (!e)
+        return;
+    dns_leases_note_removals(e);
+    dns_track_admit(e);
+}
+
+bool dns_mirror_is_unsettled(const struct dns_mirror *m, const struct dns_zone *zone)
+{
+    if (!m->zones->complete || m->phase == DNS_RELOADING)
+        return true;
+    const struct dns_track *t = zone ? map_get(&m->tracks, track_id(dns_node_name(zone->apex))) : NULL;
+    /* A server that is cut off cannot finish its reads, and goes on with the zone of its side. */
+    return t &&
+           (t->reload.step != DNS_RELOAD_DONE || (m->phase == DNS_CURRENT && (t->stale || t->reads > 0)));
 }
 
 static void track_catch_up(uint64_t id, void *track, void *arg)
 {
     (void)id;
     (void)arg;
+    dns_reload_extend(track);
+    dns_reload_advance(track);
     dns_track_settle(track);
     dns_leases_attend_all(track);
 }
@@ -353,11 +387,18 @@ void dns_mirror_cut_off(struct dns_mirror *m)
         m->phase = m->zones->complete ? DNS_CUT_OFF : DNS_LOADING;
 }
 
+static void track_reload(uint64_t id, void *track, void *arg)
+{
+    (void)id;
+    (void)arg;
+    dns_reload_begin(track);
+}
+
 void dns_mirror_reset(struct dns_mirror *m)
 {
     m->phase = DNS_RELOADING;
     m->upgraded = false;
-    map_each(&m->tracks, track_clear, NULL);
+    map_each(&m->tracks, track_reload, NULL);
 }
 
 /* The put that finishes a lease can lose against a later delete or heartbeat of its key, and then only this server counts
@@ -379,11 +420,13 @@ static void track_tick(uint64_t id, void *track, void *arg)
         save_again_if_unreported(dns_entry_of(at));
         dns_entry_save(dns_entry_of(at));
     }
+    dns_reload_advance(t);
     dns_track_review(t);
     if (t->mirror->phase != DNS_CURRENT)
         return;
     dns_leases_attend_all(t);
-    dns_compaction_tick(t);
+    if (t->reload.step == DNS_RELOAD_DONE)
+        dns_compaction_tick(t);
 }
 
 void dns_mirror_tick(struct dns_mirror *m, uint64_t now_ms)

@@ -6,7 +6,7 @@
 
 #include "dns/zones.h"
 
-/* The version of a key. All zero stands for a key that does not exist. */
+/* The version of a key, as in struct kv_stamp. All zero stands for a key that does not exist. */
 struct dns_version {
     uint64_t hlc, origin;
 };
@@ -29,6 +29,7 @@ struct dns_request {
     enum dns_request_kind kind;
     struct buf key, value;
     struct dns_version expected;
+    uint64_t ttl_ms; /* For a swap; 0 if the key does not expire. */
     /* Private. */
     struct dns_track *track;
     uint64_t epoch;
@@ -64,8 +65,12 @@ struct dns_mirror *dns_mirror_create(struct dns_zones *zones, const struct dns_m
 /* Every request must have been completed or discarded. */
 void dns_mirror_destroy(struct dns_mirror *m);
 
+/* Call it before each event, because a TTL counts from the mirror's time. */
+void dns_mirror_set_time(struct dns_mirror *m, uint64_t now_ms);
+
 /* The events of the watch (kv_follow.h). After a reset, the caller starts a new watch. */
-void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, struct dns_version version);
+void dns_mirror_put(struct dns_mirror *m, struct bytes key, struct bytes value, struct dns_version version,
+                    uint64_t ttl_ms);
 void dns_mirror_gone(struct dns_mirror *m, struct bytes key, struct dns_version version);
 void dns_mirror_ready(struct dns_mirror *m);
 void dns_mirror_cut_off(struct dns_mirror *m);
@@ -73,6 +78,10 @@ void dns_mirror_reset(struct dns_mirror *m);
 
 /* Applies a part that this server has stored, before the watch reports it. */
 void dns_mirror_stored(struct dns_mirror *m, struct bytes part);
+
+/* Whether the mirror knows that a zone lacks changes, or has changes that the cluster may have lost. An update that is
+ * computed from such a zone could report success without having its effect. `zone` may be NULL. */
+bool dns_mirror_is_unsettled(const struct dns_mirror *m, const struct dns_zone *zone);
 
 /* Call it about once per second. */
 void dns_mirror_tick(struct dns_mirror *m, uint64_t now_ms);

@@ -202,8 +202,8 @@ static bool drop_spent_entries(struct dns_track *t, const struct dns_zone *fresh
         struct dns_entry *e = dns_entry_of(at);
         if (e->verdict == DNS_GONE)
             lost |= e->use == DNS_APPLIED && !dns_zone_covers(fresh, &e->part);
-        if (e->verdict == DNS_GONE ||
-            (e->use != DNS_APPLIED && (e->presence == DNS_DELETED || e->presence == DNS_SAVED)))
+        bool unreported = e->presence != DNS_WATCHED && e->presence != DNS_UNSAVED;
+        if (e->verdict == DNS_GONE || (e->use != DNS_APPLIED && unreported))
             dns_entry_destroy(e);
     }
     return lost;
@@ -233,6 +233,7 @@ static void rebuild(struct dns_track *t)
     if (records_changed || serial_changed)
         dns_track_publish(t, records_changed);
     dns_leases_attend_all(t);
+    dns_leases_reindex(t);
 }
 
 void dns_track_settle(struct dns_track *t)

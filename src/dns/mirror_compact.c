@@ -190,9 +190,14 @@ static int choose_tags(struct dns_track *t, struct bytes head)
     struct map kept = {0};
     struct buf key = {0};
     int rc = keep_tags(&kept, dns_head_tags(head));
-    list_each (at, &t->parts)
-        if (rc == KV_OK && dns_entry_of(at)->presence != DNS_DELETED)
-            rc = keep_tags(&kept, dns_entry_of(at)->part.updates);
+    list_each (at, &t->parts) {
+        const struct dns_entry *e = dns_entry_of(at);
+        if (rc == KV_OK && e->presence != DNS_DELETED)
+            rc = keep_tags(&kept, e->part.updates);
+        /* Without its end, a lease that is still being renewed would look deleted. */
+        if (rc == KV_OK && e->part.lease)
+            rc = map_set(&kept, dns_tag_hash(dns_lease_end(e->tag)), &kept);
+    }
     for (size_t at = 0; rc == KV_OK && at < c->spent.len; at += DNS_TAG_BYTES) {
         struct dns_tag tag = dns_tag_get(c->spent.data + at);
         if (map_get(&kept, dns_tag_hash(tag)))

@@ -16,7 +16,8 @@ enum dns_presence {
     DNS_UNSAVED, /* This server has yet to put the key. */
     DNS_SAVED,   /* This server has put the key, and the watch has not reported it yet. */
     DNS_WATCHED,
-    DNS_DELETED, /* The key has been deleted, or has expired. */
+    DNS_UNLISTED, /* The key was known before a reload, and the new watch has not reported it yet. */
+    DNS_DELETED,  /* The key has been deleted, or has expired. */
 };
 
 enum dns_use {
@@ -45,6 +46,9 @@ struct dns_entry {
     enum dns_use use;
     enum dns_verdict verdict;
     uint64_t since_ms; /* When `presence` was last set. */
+    uint64_t
+        written_ms; /* The time in the key's version, by the cluster's clock; 0 until the watch reports it. */
+    uint64_t expires_ms; /* When a lease runs out, by the mirror's clock. */
     bool is_will;
     bool busy; /* A put or a delete of the key is under way. */
 };
@@ -64,13 +68,22 @@ struct dns_compaction {
     bool warned; /* DNS_MIRROR_NOT_UPGRADED has been reported. */
 };
 
+enum dns_reload_step { DNS_RELOAD_DONE, DNS_RELOAD_BASE_UNLISTED, DNS_RELOAD_WAITING };
+
+struct dns_reload {
+    enum dns_reload_step step;
+    uint64_t until_ms; /* The end of the grace period for unlisted keys. */
+};
+
 /* Everything that the mirror knows about one zone. */
 struct dns_track {
     struct dns_mirror *mirror;
     struct dns_zone *zone;
     struct list parts, wills;
     struct map lease_by_tag, will_by_tag; /* Their keys are dns_tag_hash. */
-    struct buf base;                      /* The newest base; empty if there is none. */
+    struct map
+        removed_ms; /* By a tag's origin: the latest `written_ms` of a part that removes a record of that tag. */
+    struct buf base; /* The newest base; empty if there is none. */
     struct dns_version base_version;
     uint64_t epoch;         /* It grows whenever `base` changes. */
     uint64_t base_since_ms; /* When it last did. */
@@ -79,6 +92,7 @@ struct dns_track {
     bool served;            /* Whether `served_serial` is set. */
     uint64_t served_serial; /* The latest serial that clients may have seen, as dns_serial_wide returns it. */
     struct dns_compaction compaction;
+    struct dns_reload reload;
 };
 
 enum dns_mirror_phase {
@@ -111,6 +125,16 @@ static inline struct dns_entry *dns_entry_of(struct list *link)
     return container_of(link, struct dns_entry, link);
 }
 
+static inline bool dns_mirror_is_connected(const struct dns_mirror *m)
+{
+    return m->phase == DNS_CURRENT || m->phase == DNS_CHECKING;
+}
+
+static inline bool dns_version_is_older(struct dns_version a, struct dns_version b)
+{
+    return a.hlc != b.hlc ? a.hlc < b.hlc : a.origin < b.origin;
+}
+
 /* ---- mirror.c ---- */
 
 /* Returns whether `rc` is KV_OK, and otherwise reports that memory has run out. */
@@ -118,9 +142,13 @@ bool dns_mirror_ok(struct dns_mirror *m, int rc);
 
 void dns_track_report(struct dns_track *t, enum dns_mirror_event event, const char *text);
 
-/* Submits a request with copies of `key` and `value`. If that fails, `done` is not called. */
+/* Submits a request with copies of `key` and `value`. If that fails, `done` is not called. A swap
+ * either replaces the base or creates the key of a sequel. */
 int dns_track_request(struct dns_track *t, enum dns_request_kind kind, struct bytes key, struct bytes value,
                       void (*done)(const struct dns_request *request, const struct dns_outcome *outcome));
+
+/* Has the zone built again, and voids the requests and verdicts that depend on its base. */
+void dns_track_invalidate(struct dns_track *t);
 
 /* Takes a base, or with an empty value its deletion, unless a newer one is known. */
 void dns_track_offer_base(struct dns_track *t, struct bytes value, struct dns_version version);
@@ -154,14 +182,27 @@ void dns_track_publish(struct dns_track *t, bool records_changed);
 
 /* ---- mirror_lease.c ---- */
 
-/* Writes the will of a live lease, and finishes a lease that is over. This may destroy the entry. */
+/* Writes the will of a live lease, finishes a lease that is over, and continues one that was renewed after its end. This
+ * may destroy the entry. */
 void dns_lease_attend(struct dns_entry *lease);
 
 /* Attends to the leases that a part removes or ends. */
 void dns_leases_attend_named(struct dns_track *t, const struct dns_part *part);
 
+/* Enters a part into `removed_ms`. */
+void dns_leases_note_removals(const struct dns_entry *e);
+
+/* Fills `removed_ms` again from the parts that are left. */
+void dns_leases_reindex(struct dns_track *t);
+
 /* Attends to all leases and wills. */
 void dns_leases_attend_all(struct dns_track *t);
+
+/* ---- mirror_reload.c ---- */
+
+void dns_reload_begin(struct dns_track *t);
+void dns_reload_extend(struct dns_track *t);
+void dns_reload_advance(struct dns_track *t);
 
 /* ---- mirror_compact.c ---- */
 

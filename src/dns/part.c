@@ -8,7 +8,7 @@
 #define MAGIC "DNS\1"
 
 enum { SAME_OWNER = 1, NEXT_PLACE = 2, CHECKED = 4 };
-enum { LEASE = 1, COPY = 2 };
+enum { LEASE = 1, COPY = 2, SEQUEL = 4 };
 
 static int take_name(struct bytes *in, struct bytes *out)
 {
@@ -107,6 +107,7 @@ int dns_part_read(struct bytes in, struct dns_part *out)
         bytes_take(&in, removed_bytes, &out->removed) || bytes_take_be32(&in, &out->record_count))
         return KV_E_MALFORMED;
     out->lease = flags & LEASE;
+    out->sequel = flags & SEQUEL;
     out->copy = flags & COPY;
     out->records = in;
     return check(out);
@@ -186,7 +187,8 @@ static int append_removals(const struct dns_draft *d, struct bytes zone, struct 
 int dns_draft_write(const struct dns_draft *d, struct bytes zone, struct buf *out)
 {
     int rc = buf_append(out, bytes_str(MAGIC));
-    if (rc || (rc = buf_append_byte(out, d->lease ? LEASE : 0)) || (rc = buf_append(out, zone)) ||
+    if (rc || (rc = buf_append_byte(out, (uint8_t)((d->lease ? LEASE : 0) | (d->sequel ? SEQUEL : 0)))) ||
+        (rc = buf_append(out, zone)) ||
         (rc = buf_append_be32(out, d->serial > UINT32_MAX ? 0 : (uint32_t)d->serial)) ||
         (rc = buf_append_be32(out, (uint32_t)(d->updates.len / DNS_TAG_BYTES))) ||
         (rc = buf_append(out, buf_bytes(&d->updates))) || (rc = append_removals(d, zone, out)) ||

@@ -35,6 +35,7 @@ struct dns_tag {
 struct dns_part {
     struct bytes zone;
     bool lease;
+    bool sequel;     /* A server wrote this lease to continue one that had ended (lease.h). */
     bool copy;       /* It repeats a base (base.h) for programs of 0.3.0. */
     uint32_t serial; /* The serial floor (serial.h), if it has 32 bits. */
     uint32_t update_count, removed_count, record_count;
@@ -74,7 +75,7 @@ struct dns_draft {
     struct buf updates, removed, records;
     uint32_t removed_count, record_count;
     uint64_t serial; /* The serial floor. An added SOA record raises it to its own serial. */
-    bool lease;
+    bool lease, sequel;
     uint8_t owner[DNS_NAME_MAX]; /* of the last record */
     size_t owner_len;
     uint32_t update, place;

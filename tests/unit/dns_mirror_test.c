@@ -1,6 +1,8 @@
 /* Writers change a zone in the model cluster (dns_model.h), while its servers compact the zone and end its leases. */
 #include "unit/dns_model.h"
 
+#define LEASE_S 30u
+
 /* ---- writers ---- */
 
 /* Stores a change that was drafted against the zone of `s`, which may be far behind. The writer's clock may be wrong. */
@@ -14,7 +16,9 @@ static struct key *store(struct server *s, struct dns_draft *draft)
     OK(dns_draft_tag(draft, tag));
     OK(dns_draft_write(draft, LAB, &value));
     OK(dns_part_key(LAB, tag, &key));
-    struct key *k = put(buf_bytes(&key), buf_bytes(&value), ++world.clock);
+    struct key *k = put(buf_bytes(&key), buf_bytes(&value), next_version());
+    if (draft->lease)
+        last_row(k)->expires_ms = world.now_ms + LEASE_S * UINT64_C(1000);
     while (world.named_count > 0) {
         uint64_t *settled_ms = &world.settled_ms[world.named[--world.named_count]],
                  visible_ms = newest_row(k, true)->visible_ms;
@@ -65,12 +69,19 @@ static void expire(const struct key *lease)
     struct dns_part part;
     const struct row *row = newest_row(lease, true);
     if (!row->deleted && dns_part_read(buf_bytes(&row->value), &part) == KV_OK && part.lease)
-        write_row(buf_bytes(&lease->name), NULL, ++world.clock, 0);
+        write_row(buf_bytes(&lease->name), NULL, next_version(), 0);
+}
+
+static void renew(const struct key *lease)
+{
+    const struct row *first = lease->rows.items[0];
+    struct key *k = put(buf_bytes(&lease->name), buf_bytes(&first->value), next_version());
+    last_row(k)->expires_ms = world.now_ms + LEASE_S * UINT64_C(1000);
 }
 
 static void upgrade(void)
 {
-    write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, ++world.clock, 0);
+    write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, next_version(), 0);
 }
 
 /* Release 0.3.0 reads only the parts, and must find the whole zone in them. */
@@ -152,8 +163,7 @@ static void change(struct server *s)
     } else if (what == 4 && world.leases.count > 0) {
         expire(take(&world.leases, draw(world.leases.count)));
     } else if (what == 5 && world.leases.count > 0) {
-        const struct key *lease = world.leases.items[draw(world.leases.count)];
-        put(buf_bytes(&lease->name), buf_bytes(&((struct row *)lease->rows.items[0])->value), ++world.clock);
+        renew(world.leases.items[draw(world.leases.count)]);
     } else {
         for (int i = 0; i < 4 && world.record_count > 0; i++)
             draft_remove(&draft, zone_of(s), (uint32_t)draw(world.record_count));
@@ -299,7 +309,7 @@ static void a_copy_from_a_paused_server_brings_nothing_back(void **state)
     assert_true(copy.len > 0);
     remove_all_and_forget(&world.servers[0]);
     OK(dns_part_key(LAB, (struct dns_tag){1, 1}, &key));
-    put(buf_bytes(&key), buf_bytes(&copy), ++world.clock);
+    put(buf_bytes(&key), buf_bytes(&copy), next_version());
     pass(1);
     assert_servers_agree();
     buf_deinit(&key);
@@ -338,13 +348,229 @@ static void a_lease_that_expires_unnoticed_is_counted(void **state)
     end();
 }
 
+/* ---- network partitions ---- */
+
+/* Hides the key's last row from all servers, as if it had been written on the other side of a network partition. */
+static struct row *withhold(struct key *k)
+{
+    return take(&k->rows, k->rows.count - 1);
+}
+
+static void deliver(struct key *k, struct row *row)
+{
+    /* The model reports an expiry as a newer row, whereas the cluster keeps the version of the expired value. */
+    for (size_t i = 0; i < k->rows.count; i++) {
+        struct row *other = k->rows.items[i];
+        if (other->deleted && other->version > row->version)
+            other->version = row->version - 1;
+    }
+    push(&k->rows, row);
+    for (uint32_t i = 0; i < world.server_count; i++) {
+        if (k->reported[i] > row->version && newest_row(k, true) == row)
+            k->reported[i] = row->version - 1;
+        queue_news(k, i);
+    }
+}
+
+static struct row *renew_unseen(struct key *lease)
+{
+    renew(lease);
+    return withhold(lease);
+}
+
+static void assert_all_serve(uint32_t id, bool served)
+{
+    struct dns_zones old = {0};
+    map_each(&world.keys, read_as_old, &old);
+    assert_int_equal(find(dns_zones_get(&old, LAB), id) != NULL, served);
+    for (uint32_t i = 0; i < world.server_count; i++) {
+        assert_int_equal(find(zone_of(&world.servers[i]), id) != NULL, served);
+        assert_int_equal(world.servers[i].serial, dns_zone_serial(dns_zones_get(&old, LAB)));
+    }
+    dns_zones_deinit(&old);
+}
+
+/* The record must last until the renewal runs out, and no longer. */
+static void assert_served_for(uint32_t seconds)
+{
+    for (; seconds > 1; seconds--) {
+        pass(1);
+        assert_all_serve(0, true);
+    }
+    pass(3);
+    assert_all_serve(0, false);
+    assert_servers_agree();
+    assert_int_equal(world.events[DNS_MIRROR_SERIAL_RAISED], 0);
+}
+
+static void a_renewal_wins_against_an_expiry_that_missed_it(void **state)
+{
+    for (seed = first_seed; seed < first_seed + runs; seed++) {
+        begin(seed, SERVERS, 1);
+        struct key *lease = add(&world.servers[0], true);
+        pass(20);
+        struct row *renewal = renew_unseen(lease);
+        pass(15);
+        assert_all_serve(0, false);
+        deliver(lease, renewal);
+        assert_served_for(LEASE_S - 15);
+        end();
+    }
+}
+
+static void every_renewal_of_an_ended_lease_counts(void **state)
+{
+    begin(1, SERVERS, 1);
+    struct key *lease = add(&world.servers[0], true);
+    pass(LEASE_S + 1);
+    for (int i = 0; i < 5; i++) {
+        renew(lease);
+        pass(10);
+        assert_all_serve(0, true);
+    }
+    assert_served_for(LEASE_S - 10);
+    end();
+}
+
+static void a_delete_wins_against_earlier_renewals_in_any_order(void **state)
+{
+    for (int order = 0; order < 3; order++) {
+        struct dns_draft draft = {0};
+        begin(1, SERVERS, 1);
+        struct key *lease = add(&world.servers[0], true);
+        pass(20);
+        struct row *renewal = renew_unseen(lease);
+        pass(1);
+        draft_remove(&draft, zone_of(&world.servers[0]), 0);
+        struct key *removal = store(NULL, &draft);
+        struct row *removal_row = withhold(removal);
+        /* No watch may report the key until it has a row again. */
+        map_remove(&world.keys, hash64(buf_bytes(&removal->name)));
+        for (uint32_t i = 0; i < SERVERS; i++)
+            take(&world.servers[i].news, world.servers[i].news.count - 1);
+        memset(removal->queued, 0, sizeof removal->queued);
+        pass(14);
+        if (order == 0) {
+            deliver(lease, renewal);
+            pass(2);
+        }
+        OK(map_set(&world.keys, hash64(buf_bytes(&removal->name)), removal));
+        deliver(removal, removal_row);
+        pass(order == 1 ? 2 : 0);
+        if (order > 0)
+            deliver(lease, renewal);
+        pass(2);
+        assert_all_serve(0, false);
+        assert_servers_agree();
+        end();
+    }
+}
+
+static void a_renewal_wins_against_an_earlier_delete(void **state)
+{
+    struct dns_draft draft = {0};
+    begin(1, SERVERS, 1);
+    struct key *lease = add(&world.servers[0], true);
+    pass(1);
+    draft_remove(&draft, zone_of(&world.servers[0]), 0);
+    store(&world.servers[0], &draft);
+    pass(5);
+    assert_all_serve(0, false);
+    renew(lease);
+    assert_served_for(LEASE_S);
+    end();
+}
+
+/* Otherwise a heartbeat would renew the deleted lease and succeed. */
+static void a_server_that_is_cut_off_replaces_a_lease_that_it_deletes(void **state)
+{
+    struct server *s = &world.servers[0];
+    struct dns_draft draft = {0};
+    struct dns_part part;
+    begin(1, 1, 1);
+    const struct key *lease = add(s, true);
+    pass(1);
+    dns_mirror_cut_off(s->mirror);
+    draft_remove(&draft, zone_of(s), 0);
+    store(s, &draft);
+    pass(1);
+    OK(dns_part_read(buf_bytes(&live_row(lease)->value), &part));
+    assert_false(part.lease);
+    end();
+}
+
+/* ---- reloads ---- */
+
+static void reload(struct server *s)
+{
+    dns_mirror_reset(s->mirror);
+    s->needs_ready = true;
+    map_each(&world.keys, relist_key, s);
+}
+
+static void a_reload_keeps_a_part_that_is_still_in_a_hint(void **state)
+{
+    struct server *s = &world.servers[0];
+    begin(1, 1, 1);
+    add_and_compact(s);
+    struct key *part = add(s, false);
+    pass(1);
+    assert_false(dns_mirror_is_unsettled(s->mirror, zone_of(s)));
+    reload(s);
+    assert_true(dns_mirror_is_unsettled(s->mirror, zone_of(s)));
+    part->reported[0] = UINT64_MAX;
+    last_row(part)->visible_ms = UINT64_MAX;
+    for (int i = 0; i < 10; i++) {
+        pass(1);
+        assert_has_acknowledged_changes(zone_of(s));
+        assert_true(dns_mirror_is_unsettled(s->mirror, zone_of(s)));
+    }
+    last_row(part)->visible_ms = 0;
+    relist_key(0, part, s);
+    pass(1);
+    assert_false(dns_mirror_is_unsettled(s->mirror, zone_of(s)));
+    pass(60);
+    assert_has_acknowledged_changes(zone_of(s));
+    assert_int_equal(world.events[DNS_MIRROR_KEYS_LOST] + world.events[DNS_MIRROR_SERIAL_RAISED], 0);
+    end();
+}
+
+static void a_reload_drops_a_part_that_is_gone(void **state)
+{
+    struct server *s = &world.servers[0];
+    begin(1, 1, 1);
+    struct key *part = add(s, false), *lease = add(s, true);
+    pass(1);
+    key_free(hash64(buf_bytes(&part->name)), part, NULL);
+    key_free(hash64(buf_bytes(&lease->name)), lease, NULL);
+    reload(s);
+    pass(20);
+    assert_int_equal(zone_of(s)->record_count, 1);
+    assert_false(dns_mirror_is_unsettled(s->mirror, zone_of(s)));
+    end();
+}
+
+static void a_reload_that_finds_the_base_gone_does_not_wait(void **state)
+{
+    struct server *s = &world.servers[0];
+    begin(1, 1, 1);
+    add_and_compact(s);
+    add(s, false);
+    pass(1);
+    map_each(&world.keys, key_free, NULL);
+    reload(s);
+    pass(1);
+    assert_null(zone_of(s));
+    end();
+}
+
 static void deleted_keys_are_reported_and_raise_the_serial(void **state)
 {
     struct server *s = &world.servers[0];
     begin(1, SERVERS, 7);
     const struct key *part = add(s, false);
     pass(1);
-    write_row(buf_bytes(&part->name), NULL, ++world.clock, 0);
+    write_row(buf_bytes(&part->name), NULL, next_version(), 0);
     world.fates[0] = REMOVED;
     pass(10);
     assert_int_equal(world.events[DNS_MIRROR_KEYS_LOST], SERVERS);
@@ -377,6 +603,14 @@ int main(int argc, char **argv)
     take_seeds(argc, argv, 10);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lease_that_expires_unnoticed_is_counted),
+        cmocka_unit_test_teardown(a_renewal_wins_against_an_expiry_that_missed_it, tell_seed),
+        cmocka_unit_test(every_renewal_of_an_ended_lease_counts),
+        cmocka_unit_test(a_delete_wins_against_earlier_renewals_in_any_order),
+        cmocka_unit_test(a_renewal_wins_against_an_earlier_delete),
+        cmocka_unit_test(a_server_that_is_cut_off_replaces_a_lease_that_it_deletes),
+        cmocka_unit_test(a_reload_keeps_a_part_that_is_still_in_a_hint),
+        cmocka_unit_test(a_reload_drops_a_part_that_is_gone),
+        cmocka_unit_test(a_reload_that_finds_the_base_gone_does_not_wait),
         cmocka_unit_test(deleted_keys_are_reported_and_raise_the_serial),
         cmocka_unit_test(a_greater_serial_is_set_exactly_also_when_it_wraps),
         cmocka_unit_test(a_copy_from_a_paused_server_brings_nothing_back),

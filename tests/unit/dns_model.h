@@ -48,6 +48,7 @@ struct row {
     uint64_t version;
     uint64_t
         visible_ms; /* Until then the row is in a hint: a watch may report it, and a strict read does not find it. */
+    uint64_t expires_ms; /* 0 if the row has no TTL. */
     bool deleted;
     struct buf value;
 };
@@ -111,6 +112,13 @@ static bool mishap(uint64_t one_in)
     return world.stormy && draw(one_in) == 0;
 }
 
+/* As in the cluster, a version holds the time above a counter of 16 bits. */
+static uint64_t next_version(void)
+{
+    world.clock = world.clock < world.now_ms << 16 ? world.now_ms << 16 : world.clock + 1;
+    return world.clock;
+}
+
 static void queue_news(struct key *k, uint32_t server)
 {
     if (!k->queued[server])
@@ -140,6 +148,11 @@ static struct key *write_row(struct bytes name, const struct bytes *value, uint6
 static struct key *put(struct bytes name, struct bytes value, uint64_t version)
 {
     return write_row(name, &value, version, mishap(8) ? draw(200000) : 0);
+}
+
+static struct row *last_row(const struct key *k)
+{
+    return k->rows.items[k->rows.count - 1];
 }
 
 static const struct row *newest_row(const struct key *k, bool also_hinted)
@@ -195,8 +208,9 @@ static void execute(struct call *c)
     } else if (r->kind == DNS_REQUEST_DELETE) {
         write_row(name, NULL, c->version, 0);
     } else if (r->kind == DNS_REQUEST_SWAP && r->expected.hlc == (row ? row->version : 0)) {
-        c->outcome.version.hlc = ++world.clock;
-        write_row(name, &value, world.clock, 0);
+        c->outcome.version.hlc = next_version();
+        last_row(write_row(name, &value, world.clock, 0))->expires_ms =
+            r->ttl_ms ? world.now_ms + r->ttl_ms : 0;
     } else {
         c->outcome.status = r->kind == DNS_REQUEST_SWAP ? KV_E_CONDITION : row ? KV_OK : KV_E_NOT_FOUND;
         if (row)
@@ -255,7 +269,7 @@ static void observe(struct server *s)
 static int submit(struct dns_request *request, void *server)
 {
     struct call *c = calloc(1, sizeof *c);
-    *c = (struct call){.request = request, .version = ++world.clock};
+    *c = (struct call){.request = request, .version = next_version()};
     c->due_ms = world.now_ms + (mishap(odds_of(c)) ? draw(100000) : 0);
     push(&((struct server *)server)->calls, c);
     return KV_OK;
@@ -306,6 +320,11 @@ static void stop(struct server *s)
     *s = (struct server){.news = s->news, .calls = s->calls};
 }
 
+static uint64_t ttl_of(const struct row *row)
+{
+    return row->expires_ms > world.now_ms ? row->expires_ms - world.now_ms : row->expires_ms > 0;
+}
+
 /* Reports a version that is newer than the last one, but not always the newest. */
 static void report_news(struct server *s)
 {
@@ -327,7 +346,7 @@ static void report_news(struct server *s)
         dns_mirror_gone(s->mirror, buf_bytes(&k->name), (struct dns_version){row->version, 0});
     else
         dns_mirror_put(s->mirror, buf_bytes(&k->name), buf_bytes(&row->value),
-                       (struct dns_version){row->version, 0});
+                       (struct dns_version){row->version, 0}, ttl_of(row));
 }
 
 static void advance_call(struct server *s)
@@ -363,6 +382,7 @@ static void run_server(struct server *s)
 {
     if (s->away_until_ms > world.now_ms)
         return;
+    dns_mirror_set_time(s->mirror, world.now_ms);
     for (uint64_t budget = world.stormy ? draw(400) : UINT64_MAX; budget > 0; budget--) {
         if (world.checks_content && has_caught_up(s)) {
             s->listed_ms = world.now_ms;
@@ -381,10 +401,22 @@ static void run_server(struct server *s)
     observe(s);
 }
 
+static void expire_if_due(uint64_t id, void *key, void *arg)
+{
+    const struct key *k = key;
+    const struct row *row = newest_row(k, true);
+    (void)id;
+    (void)arg;
+    if (row->expires_ms && row->expires_ms <= world.now_ms)
+        write_row(buf_bytes(&k->name), NULL, next_version(), 0);
+}
+
 static void pass(uint32_t seconds)
 {
     for (; seconds > 0; seconds--) {
         world.now_ms += 1000;
+        if (world.checks_content)
+            map_each(&world.keys, expire_if_due, NULL);
         for (uint32_t i = 0; i < world.server_count; i++)
             run_server(&world.servers[i]);
     }

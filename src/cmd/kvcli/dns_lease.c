@@ -48,6 +48,8 @@ int dns_work_lease(struct dns_work *w, const struct dns_part_record *r, uint32_t
         /* A part never changes, so another TTL or check needs another lease. */
         if (!renewed && here->ttl == r->ttl && here->check == r->check && bytes_eq(data, r->data))
             renewed = here;
+        else if (renewed && w->zone->updates[here->update].origin == w->zone->updates[renewed->update].origin)
+            continue; /* Its removal would apply to the whole series (dns/lease.h), so it is left to expire. */
         else if (dns_draft_remove(&w->draft,
                                   &(struct dns_removed){w->zone->updates[here->update], 0, r->owner}))
             return dns_work_no_memory(w);

@@ -62,7 +62,8 @@ static int submit(struct dns_request *r, void *arg)
     struct kv_update swap = {.condition = r->expected.hlc ? KV_IF_STAMP : KV_IF_ABSENT,
                              .stamp = {r->expected.hlc, r->expected.origin},
                              .value = r->value.data,
-                             .value_len = r->value.len};
+                             .value_len = r->value.len,
+                             .ttl_ms = r->ttl_ms};
     return kv_update(kv, r->key.data, r->key.len, &swap, NULL, on_result, r);
 }
 
@@ -141,10 +142,12 @@ static void on_event(const struct kv_event *e, void *arg)
     struct source *source = arg;
     struct server *s = source->server;
     struct bytes key = bytes_of(e->key, e->key_len);
+    dns_mirror_set_time(source->mirror, uv_now(s->loop));
     switch (e->kind) {
     case KV_EVENT_PUT:
         transfers_note_arrival(s, e->stamp);
-        dns_mirror_put(source->mirror, key, bytes_of(e->value, e->value_len), version_of(e->stamp));
+        dns_mirror_put(source->mirror, key, bytes_of(e->value, e->value_len), version_of(e->stamp),
+                       e->ttl_ms);
         break;
     case KV_EVENT_DELETED:
     case KV_EVENT_EXPIRED: dns_mirror_gone(source->mirror, key, version_of(e->stamp)); break;
@@ -179,6 +182,11 @@ static void on_tick(uv_timer_t *timer)
 uint64_t source_age_ms(const struct server *s)
 {
     return uv_now(s->loop) - s->source->current_ms;
+}
+
+bool source_is_unsettled(const struct server *s, const struct dns_zone *zone)
+{
+    return dns_mirror_is_unsettled(s->source->mirror, zone);
 }
 
 void source_apply(struct server *s, struct bytes part)

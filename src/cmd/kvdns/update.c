@@ -5,6 +5,7 @@
 #include <sys/random.h>
 
 #include "cmd/kvdns/kvdns.h"
+#include "cmd/kvdns/source.h"
 #include "dns/update.h"
 #include "kv_error.h"
 #include "kv_update.h"
@@ -122,11 +123,11 @@ static int make_part(struct update *u)
 
 /* ---- the head ---- */
 
-static void replace_head(struct update *u);
+static void attempt(struct update *u);
 
 static void on_again(uv_timer_t *timer)
 {
-    replace_head(timer->data);
+    attempt(timer->data);
 }
 
 static void try_again(struct update *u)
@@ -203,7 +204,7 @@ static void on_head_read(const struct kv_result *r, void *arg)
         finish(u, DNS_SERVFAIL); /* no majority */
         return;
     }
-    if (!head_is_fresh(u) || !catch_up(u, head)) {
+    if (!head_is_fresh(u) || source_is_unsettled(u->server, u->zone) || !catch_up(u, head)) {
         try_again(u);
         return;
     }
@@ -234,6 +235,22 @@ static void replace_head(struct update *u)
 
 /* ---- beginning ---- */
 
+/* A zone is usually unsettled for only a few reads, so the update waits for a while before it fails. */
+static void attempt(struct update *u)
+{
+    if (source_is_unsettled(u->server, u->zone)) {
+        try_again(u);
+    } else if (u->wish.condition_count) {
+        replace_head(u);
+    } else {
+        int rc = make_part(u);
+        if (rc == KV_OK)
+            store(u);
+        else
+            finish(u, rc == KV_E_NOT_FOUND ? DNS_NOERROR : DNS_SERVFAIL);
+    }
+}
+
 static unsigned begin(struct update *u, const struct sockaddr *from)
 {
     struct server *s = u->server;
@@ -243,7 +260,7 @@ static unsigned begin(struct update *u, const struct sockaddr *from)
         return DNS_REFUSED;
     u->zone = dns_zones_get(&s->zones, dns_question_name(&u->q));
     if (!u->zone)
-        return s->zones.complete ? DNS_NOTAUTH : DNS_SERVFAIL;
+        return source_is_unsettled(s, NULL) ? DNS_SERVFAIL : DNS_NOTAUTH;
     unsigned rcode = dns_wish_read(buf_bytes(&u->in), &u->q, &u->wish);
     if (rcode)
         return rcode;
@@ -271,15 +288,8 @@ void update_begin(struct server *s, const struct sockaddr *from, struct bytes in
     u->again.data = u;
     uv_timer_init(s->loop, &u->again);
     unsigned rcode = begin(u, from);
-    if (rcode) {
+    if (rcode)
         finish(u, rcode);
-    } else if (u->wish.condition_count) {
-        replace_head(u);
-    } else {
-        int rc = make_part(u);
-        if (rc == KV_OK)
-            store(u);
-        else
-            finish(u, rc == KV_E_NOT_FOUND ? DNS_NOERROR : DNS_SERVFAIL);
-    }
+    else
+        attempt(u);
 }
