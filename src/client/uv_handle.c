@@ -1,5 +1,7 @@
 /* The public calls, and the turn of the loop: see uv_handle.h. */
 #include "client/uv_handle.h"
+#include "client/value_limit.h"
+#include "kv_update.h"
 
 #include <sched.h>
 #include <signal.h>
@@ -37,6 +39,11 @@ int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix)
                    "the certificate of %s permits a %s only of keys that begin with '%.180s'", own->name,
                    what, own->prefix);
     return KV_E_NOT_PERMITTED;
+}
+
+size_t kv_value_limit(const struct kv *kv)
+{
+    return kv ? client_value_limit(kv->core) : 0;
 }
 
 uint64_t kv_now_us(void)

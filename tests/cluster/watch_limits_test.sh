@@ -24,6 +24,14 @@ within 10 web /readyz -f || die "a gateway with a limited certificate starts" "$
 tap python3 "$TOP/tests/gate/watches.py" limited "$(redis_port 1)" "$redis" "$PASSWORD"
 matches "/follow outside the certificate's prefix is refused" 'not_permitted.*403$' "$(web '/follow?prefix=' -w '%{http_code}')"
 matches "and so is a listing" 'not_permitted.*403$' "$(web /kv -w '%{http_code}')"
+ask() { REDISCLI_AUTH=$PASSWORD redis-cli --tls --cacert "$KEYS/authority.pem" -h localhost -p "$redis" --user admin "$@"; }
+if command -v redis-cli >/dev/null; then
+    must ask set app/kept old
+    for commands in 'mset app/kept new other 1' 'del app/kept other' $'multi\nset app/kept new\nset other 1\nexec'; do
+        matches "${commands%%[[:space:]]*} with one key outside the prefix is refused" NOPERM "$(ask <<<"$commands")"
+        equals "... and writes nothing" old "$(ask get app/kept)"
+    done
+fi
 equals "the refusals cost the gateway no connection" "" "$(grep event=lost "$TMP/web.log")"
 
 limited() { KV_TLS_DIR=$KEYS/web timeout $((20 * PATIENCE)) kvcli "$@"; }

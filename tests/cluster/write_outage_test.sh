@@ -60,6 +60,10 @@ start_job kvgate --redis "$GATE" --timeout 300 --nodes "$KV_NODES" 2>/dev/null
 soon_exits "a gateway with a short timeout starts" 0 '^\+OK' redis SET k v
 must kvcli fault slow-disk 5000
 soon_exits "Redis says once that the outcome is unknown" 0 '^-TIMEOUT .*the write may still be applied.$' redis SET k v
+if command -v redis-cli >/dev/null; then
+    equals "an EXEC that times out reports that for each command" 2 \
+        "$(redis-cli -p "$GATE" <<<$'multi\nincr n\nincr n\nexec' | grep -c '^TIMEOUT .*applies to the whole transaction')"
+fi
 must kvcli fault clear
 kill "$job"
 wait "$job"

@@ -116,6 +116,19 @@ def all_or_nothing(gate):
            is_error(reply, "EXECABORT") and gate.ask("LLEN fits") == (":", b"600"), reply)
 
 
+def errors_of_exec(gate):
+    """Leaves the connection with a library name, so that the other checks get a single error from EXEC."""
+    commands = [("RPUSH", "refused", "a"), ("RPUSH", "refused", "x" * (2 << 20))]
+    kind, errors = transaction(gate, commands)
+    report("a client that may be phpredis gets the error of EXEC for each command",
+           kind == "*" and len(errors) == 2 and all(b"whole transaction" in e[1] for e in errors), errors)
+    reply = transaction(gate, [("GET", "refused"), ("NOSUCHCOMMAND",)])
+    report("but a single EXECABORT where Redis returns one", is_error(reply, "EXECABORT"), reply)
+    gate.ask("CLIENT SETINFO LIB-NAME batches")
+    reply = transaction(gate, commands)
+    report("a client that names its library gets a single error", is_error(reply, "OVERLOADED"), reply)
+
+
 def large_collections(redis, gate):
     """The gateway runs these commands on another thread."""
     members = ["m%d" % i for i in range(20000)]
@@ -206,6 +219,7 @@ def main():
     ports = [int(port) for port in sys.argv[1:]]
     redis, gate, other = (Connection(port) for port in ports)
     as_in_redis(redis, gate)
+    errors_of_exec(gate)
     large_collections(redis, gate)
     all_or_nothing(gate)
     watches(gate, other)

@@ -19,6 +19,11 @@ async function collect(pages) {
     return all.sort();
 }
 
+const TOO_LARGE = 'x'.repeat(2 << 20);
+
+// Returns the first word of the error with which the promise is rejected.
+const refusal = (promise) => promise.then(() => 'resolved', (error) => error.message.split(' ')[0]);
+
 async function withIoredis() {
     const r = new Redis(port);
     check('ioredis: puts and gets', [await r.set('io:a', 1), await r.get('io:a'), await r.get('io:none')], ['OK', '1', null]);
@@ -30,6 +35,8 @@ async function withIoredis() {
     check('ioredis: a pipeline, in order', answers, Array.from({ length: 100 }, (_, i) => String(i)));
     check('ioredis: scans', (await collect(r.scanStream({ match: 'io:k*' }))).length, 100);
     check('ioredis: a transaction', await r.multi().set('io:t', 1).incr('io:t').exec(), [[null, 'OK'], [null, 2]]);
+    check('ioredis: a refused transaction is rejected',
+        await refusal(r.multi().rpush('io:l', 'a').rpush('io:l', TOO_LARGE).exec()), 'OVERLOADED');
     const other = new Redis(port, { db: 1 });
     check('ioredis: another database', [await other.get('io:a'), await other.set('io:a', 'one'), await r.get('io:a')], [null, 'OK', '7']);
     check('ioredis: which keeps its keys', [await other.get('io:a'), await other.flushdb()], ['one', 'OK']);
@@ -44,6 +51,8 @@ async function withNodeRedis() {
     check('node-redis: once', [await r.set('nr:once', '1', { condition: 'NX' }), await r.set('nr:once', '2', { condition: 'NX' })], ['OK', null]);
     await Promise.all(Array.from({ length: 100 }, (_, i) => r.set(`nr:k${i}`, String(i))));
     check('node-redis: scans', (await collect(r.scanIterator({ MATCH: 'nr:k*' }))).length, 100);
+    check('node-redis: a refused transaction is rejected',
+        await refusal(r.multi().rPush('nr:l', 'a').rPush('nr:l', TOO_LARGE).exec()), 'OVERLOADED');
     await r.close();
 }
 

@@ -70,6 +70,11 @@ except redis.ResponseError as error:
     said = str(error)
 check("what cannot be one step is refused, with what to do instead", "pipeline(transaction=False)" in said, True)
 check("and nothing of it is done", r.mget("py:a", "py:b"), ["100", "0"])
+try:
+    said = r.pipeline().rpush("py:full", "a").rpush("py:full", "x" * (2 << 20)).execute()
+except redis.ResponseError as error:
+    said = str(error)
+check("a transaction beyond a limit raises", ["whole transaction" in said, r.exists("py:full")], [True, 0])
 
 
 def add(times):

@@ -124,7 +124,7 @@ def limits(client):
     for words in ["MULTI"], ["APPEND", "k", "!"], ["EVAL", RUNAWAYS[4][2], 1, "k"]:
         client.call(*words)
     replies = client.call("EXEC"), client.call("GET", "k")
-    check("a stopped script aborts its transaction", MEMORY in replies[0] and replies[1] == b"before", replies)
+    check("a stopped script aborts its transaction", MEMORY in replies[0][0][1] and replies[1] == b"before", replies)
     for words in ["MULTI"], ["APPEND", "k", "!"], ["EVAL", WRITE + "error('boom')", 1, "k"], ["EXEC"]:
         client.call(*words)
     equal("a script that raises an error undoes only its own writes", b"before!", client.call("GET", "k"))

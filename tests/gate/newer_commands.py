@@ -69,6 +69,8 @@ def field_commands():
     check("HPERSIST", [-1, 1, -2], ask("HPERSIST h FIELDS 3 a b none"))
     check("a hash without TTLs is stored in the released format", released, stored("h"))
     check("a TTL of 0 deletes the field", [2, -2], ask("HEXPIRE h 0 FIELDS 2 c c"))
+    check("the latest expiry time is that of Redis 7.4.7", [[1], "ERR invalid expire time in 'hpexpireat' command"],
+          [ask(f"HPEXPIREAT h {at} FIELDS 1 a") for at in (2**46 - 1, 2**46)])
     check("HSCAN NOVALUES", ["0", ["a", "b"]], ask("HSCAN h 0 NOVALUES"))
     check("ZRANK WITHSCORE", [1, "2.5"], ask("ZADD z 1 a 2.5 b", "ZRANK z b WITHSCORE"))
 
@@ -87,6 +89,24 @@ def fields_expire():
     check("it can be written anew", 1, ask("HINCRBY e a 1"))
     ask("HPEXPIRE e 1 FIELDS 2 a b")
     soon("the key expires with its last field", [0, []], lambda: [ask("EXISTS e"), ask("KEYS e")])
+
+
+def empty_hashes():
+    """kvcli expire makes the row outlive the last field. Commands must answer as they do for an absent key."""
+    cases = ["EXISTS $", "TYPE $", "GET $", "MGET $ $", "TTL $", "OBJECT ENCODING $", "LLEN $", "SUNION $ $",
+             "LPUSH $ a", "HSET $ b 1", "SET $ v NX", "SETNX $ v", "SET $ v KEEPTTL", "GETSET $ v", "INCR $",
+             "INCRBYFLOAT $ 1", "APPEND $ v", "SETBIT $ 1 1", "EXPIRE $ 100", "PERSIST $", "BLPOP $ 0.01",
+             "MULTI;EXISTS $;SADD $ a;EXEC", "WATCH $;MULTI;LPUSH $ a;EXEC"]
+    keys = [f"empty{i}" for i in range(len(cases))]
+    ask("HSET model a 1", f"HPEXPIREAT model {FAR * 1000} FIELDS 1 a")
+    value = stored("model").replace((FAR * 1000).to_bytes(8, "big"), (1000).to_bytes(8, "big"))
+    for key, case in zip(keys, cases):
+        urllib.request.urlopen(urllib.request.Request(f"http://127.0.0.1:{HTTP_PORT}/kv/{key}", value, method="PUT"))
+        kvcli("expire", key, "1000")
+        outcomes = [[ask(*case.replace("$", name).split(";")), ask(f"TYPE {name}"), ask(f"TTL {name}")]
+                    for name in (key + "-absent", key)]
+        check(f"an empty hash is absent for {case}", *outcomes)
+    check("PERSIST does not keep an empty hash for ever", [], ask(f"KEYS {keys[cases.index('PERSIST $')]}"))
 
 
 def key_ttl(how, run):
@@ -157,6 +177,7 @@ def blocking():
 
 field_commands()
 fields_expire()
+empty_hashes()
 key_ttl("plain", ask)
 key_ttl("inside MULTI", lambda command: ask("MULTI", command, "EXEC"))
 tracking()

@@ -56,3 +56,44 @@ foreach ($refusals as $command) {
 }
 expect('the refused commands wrote nothing', 'returned 0', fn () => $redis->exists('php:a', 'php:b'));
 expect('an error that Redis also returns does not throw', 'returned false', fn () => $redis->rawCommand('NOSUCHCOMMAND'));
+
+// ---- transactions: phpredis reads one reply per command, whatever EXEC answers ----
+
+$large = str_repeat('x', 2000000);
+$huge = str_repeat('x', 9000000);
+$long = function ($redis) use ($large) {
+    $redis->pipeline()->multi();
+    for ($i = 0; $i < 5000; $i++) {
+        $redis->rPush('php:a', 'a');
+    }
+    return $redis->rPush('php:a', $large)->exec()->exec();
+};
+$transactions = [
+    ['a collection that is too large', 'OVERLOADED ',
+        fn ($r) => $r->multi()->rPush('php:a', 'a')->rPush('php:a', $large)->exec()],
+    ['the same in a pipeline', 'OVERLOADED ',
+        fn ($r) => $r->pipeline()->multi()->rPush('php:a', 'a')->rPush('php:a', $large)->exec()->exec()],
+    ['the same after 5,000 commands', 'OVERLOADED ', $long],
+    ['a write that the nodes refuse', 'UNSUPPORTED ',
+        fn ($r) => $r->multi()->set('php:a', 1)->append('php:a', $huge)->exec()],
+    ['a script on an undeclared key', 'CROSSSLOT ',
+        fn ($r) => $r->multi()->set('php:a', 1)->eval("redis.call('get', 'other')", ['php:a'], 1)->exec()],
+    ['a key other than the watched one', 'CROSSSLOT ',
+        fn ($r) => $r->watch('php:a') ? $r->multi()->set('php:b', 1)->exec() : null],
+    ['a transaction after a failed WATCH', 'EXECABORT ',
+        fn ($r) => [outcome(fn () => $r->watch(['php:a', 'php:b'])), $r->multi()->set('php:a', 1)->exec()]],
+    ['MSET with a value that is too large', 'UNSUPPORTED ',
+        fn ($r) => $r->mset(['php:a' => 1, 'php:c' => $huge, 'php:b' => 1])],
+];
+foreach ([['SET', 'php:c', $huge], ['SETEX', 'php:c', '9', $huge], ['MSET', 'php:c', $huge],
+    ['SET', 'php:c', '1', 'EX', '999999999999'], ['PSETEX', 'php:c', '999999999999999', '1'],
+    ['EXPIREAT', 'php:c', '999999999999']] as $command) {
+    $transactions[] = [substr(implode(' ', $command), 0, 30) . ' among writes to other keys', 'UNSUPPORTED ',
+        fn ($r) => $r->multi()->set('php:a', 1)->rawCommand(...$command)->set('php:b', 1)->exec()];
+}
+foreach ($transactions as [$name, $start, $run]) {
+    $own = new Redis();
+    $own->connect('127.0.0.1', (int) $argv[1], 60, null, 0, 60);
+    expect("$name throws $start", $start, fn () => $run($own));
+    expect('... and stores nothing', 'returned 0', fn () => $redis->del('php:a', 'php:b'));
+}

@@ -29,6 +29,8 @@ static int replace(struct cell *cell, struct bytes value)
 
 int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms)
 {
+    struct kv_result absent;
+    read = key_expiry_hide_empty(read, now_ms, &absent);
     bool there = read->stamp.hlc && read->status != KV_E_NOT_FOUND;
     struct key_expiry expiry =
         key_expiry_read(bytes_of(read->value, read->value_len), read->ttl_ms, until, now_ms);

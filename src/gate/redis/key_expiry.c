@@ -52,6 +52,21 @@ int key_expiry_write(struct kv_update *update, bool until, struct bytes old_valu
     return KV_OK;
 }
 
+bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms)
+{
+    struct expiry_summary fields;
+    return expiry_summarize(bytes_of(r->value, r->value_len), now_ms, &fields) && fields.last_ms <= now_ms;
+}
+
+const struct kv_result *key_expiry_hide_empty(const struct kv_result *r, uint64_t now_ms,
+                                              struct kv_result *absent)
+{
+    if (!key_expiry_is_empty(r, now_ms))
+        return r;
+    *absent = (struct kv_result){.status = KV_E_NOT_FOUND, .message = "", .acked = r->acked};
+    return absent;
+}
+
 uint64_t key_expiry_next(struct bytes value, uint64_t row_ttl_ms, uint64_t now_ms)
 {
     struct expiry_summary fields;

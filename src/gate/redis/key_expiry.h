@@ -22,6 +22,14 @@ struct key_expiry key_expiry_read(struct bytes value, uint64_t row_ttl_ms, bool 
 int key_expiry_write(struct kv_update *update, bool until, struct bytes old_value, struct key_expiry old,
                      uint64_t now_ms, struct buf *storage);
 
+/* A program that does not translate TTLs, such as kvcli, can make a row outlive the last field of its hash. Commands treat
+ * such an empty hash as an absent key. */
+bool key_expiry_is_empty(const struct kv_result *r, uint64_t now_ms);
+
+/* Returns `r`, or for an empty hash the result that an absent key has, which then lies in `absent`. */
+const struct kv_result *key_expiry_hide_empty(const struct kv_result *r, uint64_t now_ms,
+                                              struct kv_result *absent);
+
 /* Returns the duration after which the row or its next field expires, and a cached reply becomes stale; 0 means never. */
 uint64_t key_expiry_next(struct bytes value, uint64_t row_ttl_ms, uint64_t now_ms);
 

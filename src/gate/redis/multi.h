@@ -13,6 +13,7 @@ enum watch_state {
     WATCH_OFF,
     WATCH_PENDING,
     WATCH_PRESENT, /* `stamp` is the version of the value. */
+    WATCH_EMPTY,   /* `stamp` is the version of a hash whose fields have all expired. */
     WATCH_ABSENT,  /* `stamp` is the version of the tombstone or the expired value, or zero. */
     WATCH_FAILED, /* A pipelining client may not have seen the error, so the transaction must not run unguarded. */
 };
@@ -27,7 +28,7 @@ struct watched_key {
 /* What becomes of the queued commands when EXEC has ended. */
 enum multi_next {
     MULTI_KEEP,
-    MULTI_FORGET,  /* A step has run them. */
+    MULTI_FORGET,  /* A step has run them, or EXEC has refused them. */
     MULTI_RELEASE, /* They use several keys, and go through the connection's queue one by one. */
 };
 
@@ -57,6 +58,10 @@ struct multi {
 
 /* Runs the connection's queued commands as the part `c`. */
 void exec_on_cell(struct command *c);
+
+/* Called when a command has failed. If it is an EXEC with queued commands, this gives the error the form that the client
+ * can read. */
+void exec_adapt_error(struct command *c);
 
 void watch_forget(struct watched_key *watched);
 

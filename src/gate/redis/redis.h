@@ -191,6 +191,7 @@ struct command {
     struct in_line place;
     struct charge charge;
     bool follows;             /* It is pipelined behind another command on its key. */
+    kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
     struct waiter *waiter;    /* it waits until a key has something */
     struct track_read *reads; /* the keys that its client may keep */
     uint32_t members;         /* so many commands that follow answer for it */
@@ -286,6 +287,11 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
                    void *arg);
 
+/* For a conditional write that the nodes have applied or refused by themselves. If its result has an empty hash
+ * (key_expiry.h), this runs the command again on a cell, where the key is absent, and returns true. The command must have
+ * kept its arguments. */
+bool command_retry_if_empty(struct command *c, const struct kv_result *r);
+
 /* After a call of these: a refusal is answered there and then. */
 void command_sent(struct command *c, int rc);
 
@@ -327,7 +333,7 @@ void command_login(struct command *c, struct bytes name, struct bytes password,
 struct modified {
     struct bytes value; /* what is there now */
     bool there;
-    struct kv_stamp stamp;
+    struct kv_stamp stamp; /* Zero if the key is absent, except for an empty hash (key_expiry.h). */
     uint64_t ttl_ms;
 };
 /* Says in `to` what to do, or answers itself and returns false. What to answer afterwards is in the state. */
@@ -431,6 +437,10 @@ enum ttl_unit { TTL_S, TTL_MS, TTL_AT_S, TTL_AT_MS, TTL_UNITS };
 bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms);
 /* EX, PX, EXAT, PXAT; TTL_UNITS: none of them. */
 enum ttl_unit ttl_unit_of(struct bytes word);
+/* Returns the unit that the name of SETEX, EXPIRE or a related command implies. */
+enum ttl_unit ttl_unit_of_command(const struct command *c);
+/* Refuses a TTL that Redis accepts and libkv does not, and then returns false. Other errors are left to command_ttl. */
+bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit);
 
 /* The commands, by the names in redis_table.c. */
 void run_get(struct command *c);

@@ -1,11 +1,14 @@
 /* A transaction on one key: EXEC is a part that runs the queued commands on the cell, in slices. A command that fails as it
  * would in Redis gets its error, and the others go on. A refusal that Redis would not give discards the whole transaction. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "gate/redis/redis.h"
 
 #define REPLY_MEMORY_SHARE \
     4u /* The replies may take a quarter of --memory, since they may be copied once more. */
+
+#define REPEATED_ERRORS_MAX 256u
 
 struct exec {
     struct command *command;
@@ -144,9 +147,12 @@ static void run_commands_in_slice(struct task *task)
     }
 }
 
-static bool watch_is_broken(const struct watched_key *watched, struct kv_stamp stored)
+static bool watch_is_broken(const struct watched_key *watched, const struct step_cell *step)
 {
-    if (watched->state == WATCH_PRESENT)
+    struct kv_stamp stored = step->stamp;
+    if (watched->state == WATCH_PRESENT && !step->cell.now.there)
+        return true;
+    if (watched->state == WATCH_PRESENT || watched->state == WATCH_EMPTY)
         return stored.hlc != watched->stamp.hlc || stored.origin != watched->stamp.origin;
     return watched->state == WATCH_ABSENT && stored.hlc != 0;
 }
@@ -154,7 +160,7 @@ static bool watch_is_broken(const struct watched_key *watched, struct kv_stamp s
 void exec_on_cell(struct command *c)
 {
     const struct multi *m = &c->conn->multi;
-    if (watch_is_broken(&m->watched, step_cell_of(c->cell)->stamp)) {
+    if (watch_is_broken(&m->watched, step_cell_of(c->cell))) {
         abort_for_watch(c);
         return;
     }
@@ -166,4 +172,34 @@ void exec_on_cell(struct command *c)
     *e = (struct exec){.command = c, .task = {.run = run_commands_in_slice}, .next = m->first};
     reply_array(command_reply(c), m->count);
     run_commands_in_slice(&e->task);
+}
+
+/* phpredis does not look at the type of EXEC's reply. After a single error, version 5 waits for one reply per command until
+ * it times out, and version 6 returns false, as after a WATCH conflict. Both throw on an error inside an array. ioredis, in
+ * contrast, rejects its promise only on a single error. phpredis neither uses RESP3 nor sends CLIENT SETINFO. */
+static bool may_be_phpredis(const struct redis_conn *conn)
+{
+    return !conn->resp3 && !conn->library[0];
+}
+
+void exec_adapt_error(struct command *c)
+{
+    const struct multi *m = &c->conn->multi;
+    struct reply *reply = &c->reply;
+    if (!c->info || c->info->run != run_exec || m->next != MULTI_FORGET || m->count == 0 || reply->failed ||
+        !may_be_phpredis(c->conn))
+        return;
+    char error[512];
+    int len = (int)(reply->to->len - c->reply_from) - 3; /* Without the dash and the end of the line. */
+    (void)snprintf(error, sizeof error, "%.*s", len, (const char *)reply->to->data + c->reply_from + 1);
+    const char *scope = strstr(error, "whole transaction") ? "" : " (this applies to the whole transaction)";
+    reply->to->len = c->reply_from;
+    reply_array(reply, m->count);
+    uint32_t i = 0;
+    for (; i < m->count && i < REPEATED_ERRORS_MAX; i++)
+        reply_error(reply, "%.470s%s", error, scope);
+    /* phpredis chains its exceptions in quadratic time, and does not throw on ERR. The short text also keeps the reply about
+     * as small as the queued commands. */
+    for (; i < m->count && !reply->failed; i++)
+        reply->failed = buf_append(reply->to, bytes_str("-ERR see above\r\n")) != KV_OK;
 }

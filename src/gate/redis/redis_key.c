@@ -18,24 +18,50 @@ enum ttl_unit ttl_unit_of(struct bytes word)
     return unit;
 }
 
-bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
+enum ttl_unit ttl_unit_of_command(const struct command *c)
+{
+    bool in_ms = c->info->name[0] == 'p', at = strstr(c->info->name, "at") != NULL;
+    return at ? (in_ms ? TTL_AT_MS : TTL_AT_S) : (in_ms ? TTL_MS : TTL_S);
+}
+
+static int64_t ms_per(enum ttl_unit unit)
+{
+    return unit == TTL_S || unit == TTL_AT_S ? 1000 : 1;
+}
+
+static bool is_duration(enum ttl_unit unit)
+{
+    return unit == TTL_S || unit == TTL_MS;
+}
+
+static bool overflows(int64_t number, enum ttl_unit unit)
+{
+    int64_t base_ms = is_duration(unit) ? (int64_t)gate_now_ms() : 0;
+    return number > (INT64_MAX - base_ms) / ms_per(unit) || number < INT64_MIN / ms_per(unit);
+}
+
+bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 {
     int64_t number;
-    int64_t factor = unit == TTL_S || unit == TTL_AT_S ? 1000 : 1, now = (int64_t)gate_now_ms();
-    bool from_now = unit == TTL_S || unit == TTL_MS, past_too = c->info->run == run_expire;
-    if (!command_number(c, i, &number))
+    if (!word_integer(c->argv[i], &number) || overflows(number, unit) ||
+        number <= (is_duration(unit) ? TTL_MAX_MS : UNTIL_MAX_MS) / ms_per(unit))
+        return true;
+    command_error(c, "UNSUPPORTED a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
+                     "omit the TTL for a key that never expires");
+    return false;
+}
+
+bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
+{
+    int64_t number, now = (int64_t)gate_now_ms();
+    bool from_now = is_duration(unit), past_too = c->info->run == run_expire;
+    if (!command_number(c, i, &number) || !command_ttl_fits(c, i, unit))
         return false;
-    if ((number <= 0 && !past_too) || number > (INT64_MAX - (from_now ? now : 0)) / factor ||
-        number < INT64_MIN / factor) {
+    if ((number <= 0 && !past_too) || overflows(number, unit)) {
         command_error(c, "ERR invalid expire time in '%s' command", c->info->name);
         return false;
     }
-    if (number > (from_now ? TTL_MAX_MS : UNTIL_MAX_MS) / factor) {
-        command_error(c, "UNSUPPORTED a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
-                         "omit the TTL for a key that never expires");
-        return false;
-    }
-    number *= factor;
+    number *= ms_per(unit);
     c->until = !from_now;
     *ttl_ms = number <= (from_now ? 0 : now) ? 0 : (uint64_t)number;
     return true;
@@ -97,6 +123,11 @@ static bool has_field_ttls(struct bytes value)
 
 static bool expire_hash(struct command *c, const struct modified *now, struct kv_update *to)
 {
+    if (!now->there && now->stamp.hlc) { /* The hash is empty, and the nodes have just prolonged its row. */
+        ((struct expire *)c->state)->answer = 0;
+        *to = (struct kv_update){.what = KV_REMOVE};
+        return true;
+    }
     if (!now->there || !has_field_ttls(now->value)) {
         end_expire(c);
         return false;
@@ -172,9 +203,7 @@ static bool parse_expire(struct command *c, struct expire *e)
 void run_expire(struct command *c)
 {
     struct expire *e = command_state(c, sizeof *e);
-    bool in_ms = c->info->name[0] == 'p', at = strstr(c->info->name, "at") != NULL;
-    enum ttl_unit unit = at ? (in_ms ? TTL_AT_MS : TTL_AT_S) : (in_ms ? TTL_MS : TTL_S);
-    if (!e || !parse_expire(c, e) || !command_ttl(c, 2, unit, &e->ttl_ms))
+    if (!e || !parse_expire(c, e) || !command_ttl(c, 2, ttl_unit_of_command(c), &e->ttl_ms))
         return;
     e->answer = 1;
     if (e->nx || e->xx || e->gt || e->lt)

@@ -46,11 +46,15 @@ static void write_row(struct command *c, struct kv_update *u, struct bytes old_v
 /* `r` has what is there. */
 static void try_again(struct command *c, struct modify *m, const struct kv_result *r)
 {
+    bool stored = r->stamp.hlc && r->status != KV_E_NOT_FOUND;
+    struct kv_stamp stamp = r->stamp;
+    struct kv_result absent;
+    if (!c->cell)
+        r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
     struct modified now = {.value = bytes_of(r->value, r->value_len),
-                           .there = r->stamp.hlc && r->status != KV_E_NOT_FOUND,
+                           .there = stored && r != &absent,
+                           .stamp = stored ? stamp : (struct kv_stamp){0},
                            .ttl_ms = r->ttl_ms};
-    if (now.there)
-        now.stamp = r->stamp;
     struct key_expiry expiry = key_expiry_read(now.value, r->ttl_ms, c->until, gate_now_ms());
     if (!c->cell)
         now.ttl_ms = expiry.ttl_ms;
@@ -67,8 +71,10 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!m->work_out(c, &now, &to))
         return;
     c->state = m;
-    to.condition = now.there ? KV_IF_STAMP : KV_IF_ABSENT;
-    to.stamp = r->stamp;
+    to.condition = stored ? KV_IF_STAMP : KV_IF_ABSENT;
+    to.stamp = stamp;
+    if (!now.there && to.ttl_ms == KV_TTL_KEEP) /* A new value must not inherit the TTL of an empty hash. */
+        to.ttl_ms = 0;
     write_row(c, &to, now.value, expiry);
 }
 
@@ -192,6 +198,8 @@ static bool take_back(struct command *c, const struct modified *now, struct kv_u
 static void on_appended(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
+    if (command_retry_if_empty(c, r))
+        return;
     command_wrote(c, r);
     if (r->status == KV_OK && collection_kind_of(bytes_of(r->value, r->value_len)) != COLLECTION_NONE)
         modify_run(c, take_back, command_wrong_type);

@@ -4,6 +4,7 @@
  * done twice as well as once, and EXEC lets them go as if they had come without it. */
 #include <stdlib.h>
 
+#include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
 #include "gate/word.h"
 
@@ -154,6 +155,14 @@ static bool keep(struct command *c, struct multi *m)
     return charge_set(&chunk->charge, c->conn, chunk->commands.cap);
 }
 
+/* After a failed WATCH, EXEC reports that failure instead. */
+static bool leaves_watched_key(const struct multi *m)
+{
+    if (m->watched.state == WATCH_OFF || m->watched.state == WATCH_FAILED)
+        return false;
+    return m->several || (m->key.len && !bytes_eq(buf_bytes(&m->key), buf_bytes(&m->watched.key)));
+}
+
 bool multi_waits(struct command *c)
 {
     struct multi *m = &c->conn->multi;
@@ -172,10 +181,13 @@ bool multi_waits(struct command *c)
                       c->gate->o->memory_mib);
         return true;
     }
-    if (!command_place_keys(c) || !command_allowed(c) || !note_keys(c, m))
+    if (!command_place_keys(c) || !command_allowed(c) || !note_keys(c, m) || !precheck_command(c))
         return true;
     m->depends |= !can_repeat(c);
-    if (m->several && m->depends) {
+    if (leaves_watched_key(m)) {
+        command_error(c, "CROSSSLOT %s: after WATCH, a transaction may use only the watched key",
+                      c->info->name);
+    } else if (m->several && m->depends) {
         command_error(
             c,
             "CROSSSLOT %s: atomic changes to several keys are not supported, because the keys are on "
@@ -239,10 +251,19 @@ static void run_as_step(struct command *c, struct bytes key)
         step_run(c, key);
 }
 
-static void abort_exec(struct command *c, const char *error)
+static void abort_as_redis_does(struct command *c)
 {
     multi_deinit(&c->conn->multi);
-    command_error(c, "%s", error);
+    command_error(c, "EXECABORT Transaction discarded because of previous errors.");
+}
+
+/* The queue stays until EXEC has ended, because exec_adapt_error needs its length. */
+static void abort_for_failed_watch(struct command *c)
+{
+    struct multi *m = &c->conn->multi;
+    m->on = false;
+    m->next = MULTI_FORGET;
+    command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
 }
 
 void run_exec(struct command *c)
@@ -255,12 +276,9 @@ void run_exec(struct command *c)
     else if (!m->on)
         command_error(c, "ERR EXEC without MULTI");
     else if (m->broken)
-        abort_exec(c, "EXECABORT Transaction discarded because of previous errors.");
+        abort_as_redis_does(c);
     else if (m->watched.state == WATCH_FAILED)
-        abort_exec(c, "EXECABORT a WATCH before this transaction has failed; nothing was done");
-    else if (watches && (m->several || (m->key.len && !bytes_eq(buf_bytes(&m->key), key))))
-        abort_exec(c,
-                   "EXECABORT after WATCH, the transaction may use only the watched key; nothing was done");
+        abort_for_failed_watch(c);
     else if (m->several || key.len == 0)
         let_go(c);
     else

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/failure.h"
+#include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/step.h"
 #include "gate/word.h"
@@ -150,6 +151,9 @@ static void on_part(const struct kv_result *r, void *arg)
     struct part *part = arg;
     struct command *c = part->command;
     struct parts *p = c->state;
+    struct kv_result absent;
+    if (!c->cell && !p->changes)
+        r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
     part->status = r->status;
     p->answered++;
     p->value_bytes += r->value_len;
@@ -256,8 +260,9 @@ static int start_set(struct command *c, struct part *p, uint32_t i)
 
 void run_del(struct command *c)
 {
-    run_parts(
-        c, (struct parts){.count = c->argc - 1, .start = start_del, .end = end_with_count, .changes = true});
+    if (c->cell || precheck_command(c))
+        run_parts(c, (struct parts){
+                         .count = c->argc - 1, .start = start_del, .end = end_with_count, .changes = true});
 }
 
 void run_exists(struct command *c)
@@ -278,7 +283,7 @@ void run_mset(struct command *c)
 {
     if (c->argc % 2 == 0)
         command_error(c, "ERR wrong number of arguments for 'mset' command");
-    else
+    else if (c->cell || precheck_command(c))
         run_parts(
             c, (struct parts){.count = c->argc / 2, .start = start_set, .end = end_with_ok, .changes = true});
 }

@@ -122,6 +122,8 @@ void command_done(struct command *c)
         return;
     }
     line_leave(c);
+    if (c->failed)
+        exec_adapt_error(c);
     if (c->waiter)
         wait_over(c);
     size_t reply_bytes = c->reply.to->len - c->reply_from, value_bytes = c->scratch.len / VALUES_PER_REPLY;

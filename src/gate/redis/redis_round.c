@@ -267,7 +267,7 @@ static void begin_attempt(struct round *round, const struct kv_result *r, bool c
         fail_for_memory(round);
         return;
     }
-    step->stamp = step->cell.now.there ? r->stamp : (struct kv_stamp){0};
+    step->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     task_defer(&round->redis->tasks, &round->task);
 }
 

@@ -56,10 +56,21 @@ static void on_kept(const struct kv_result *r, void *arg)
     k->done(r, k->arg);
 }
 
+static void on_read(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    struct kv_result absent;
+    c->on_read(key_expiry_hide_empty(r, gate_now_ms(), &absent), c);
+}
+
 int command_get(struct command *c, struct bytes key, kv_result_fn done, void *arg)
 {
     static const struct kv_update read = {.what = KV_READ};
     struct kv_request request = command_request(c);
+    if (arg == c && !c->cell) { /* A command on several keys hides empty hashes itself. */
+        c->on_read = done;
+        done = on_read;
+    }
     if (c->reads && !c->cell) {
         struct kept *k = arena_alloc(&c->arena, sizeof *k);
         if (!k)
@@ -121,6 +132,17 @@ void step_change(struct command *c)
         round_start(c->place.line, c);
     else if (command_keep(c))
         (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
+}
+
+bool command_retry_if_empty(struct command *c, const struct kv_result *r)
+{
+    if (c->cell || !key_expiry_is_empty(r, gate_now_ms()))
+        return false;
+    if (c->place.line)
+        round_start(c->place.line, c);
+    else
+        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
+    return true;
 }
 
 void part_init(struct command *part, const struct command *c, struct cell *cell, struct bytes *argv,

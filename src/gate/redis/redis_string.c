@@ -98,7 +98,8 @@ void run_getrange(struct command *c)
 
 static void update(struct command *c, const struct kv_update *u, kv_result_fn done)
 {
-    command_sent(c, command_update(c, c->argv[1], u, done, c));
+    if (c->cell || command_keep(c))
+        command_sent(c, command_update(c, c->argv[1], u, done, c));
 }
 
 /* ---- what tells the value that was there, and so has to know first whether that is a string ---- */
@@ -216,6 +217,8 @@ void run_getex(struct command *c)
 static void on_put(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
+    if (r->status == KV_E_CONDITION && command_retry_if_empty(c, r))
+        return;
     command_wrote(c, r);
     if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) /* there was nothing to remove */
         command_ok(c);
@@ -229,12 +232,14 @@ static void on_put(const struct kv_result *r, void *arg)
 void run_setex(struct command *c)
 {
     uint64_t ttl_ms;
-    if (command_ttl(c, 2, word_is(c->argv[0], "setex") ? TTL_S : TTL_MS, &ttl_ms))
+    if (command_ttl(c, 2, ttl_unit_of_command(c), &ttl_ms))
         command_sent(c, command_put(c, c->argv[1], c->argv[3], ttl_ms, on_put, c));
 }
 
 static void on_set_if(const struct kv_result *r, void *arg)
 {
+    if (r->status == KV_E_CONDITION && command_retry_if_empty(arg, r))
+        return;
     command_wrote(arg, r);
     if (r->status == KV_OK || r->status == KV_E_CONDITION)
         command_integer(arg, r->status == KV_OK);
@@ -314,6 +319,8 @@ static void on_sum(const struct kv_result *r, void *arg)
     struct command *c = arg;
     int64_t number;
     bool is_number = word_integer(value_of(r), &number);
+    if (r->status == KV_E_INVALID && command_retry_if_empty(c, r))
+        return;
     command_wrote(c, r);
     if (r->status == KV_OK && is_number)
         command_integer(c, number);

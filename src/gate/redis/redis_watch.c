@@ -110,7 +110,7 @@ static void on_version(const struct kv_result *r, void *arg)
         return;
     }
     if (r->status == KV_OK)
-        settle(c, WATCH_PRESENT, r->stamp);
+        settle(c, key_expiry_is_empty(r, gate_now_ms()) ? WATCH_EMPTY : WATCH_PRESENT, r->stamp);
     else
         settle(c, WATCH_ABSENT, newest_version(r));
     command_ok(c);

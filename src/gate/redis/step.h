@@ -37,7 +37,7 @@ struct in_line {
 /* Every cell that commands see is part of this. */
 struct step_cell {
     struct cell cell;
-    struct kv_stamp stamp; /* The version that was read; zero if the key is absent. */
+    struct kv_stamp stamp; /* The version that was read; zero if no value is stored. */
     struct charge charge;
     char refusal[512]; /* The error of a part that failed in a way that Redis would not; otherwise empty. */
 };

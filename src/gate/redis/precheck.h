@@ -1,0 +1,14 @@
+/* A command or transaction on several keys is not atomic, so it cannot be undone after a refusal. These checks find, before
+ * the first write, the refusals that depend only on the arguments. */
+#ifndef GATE_REDIS_PRECHECK_H
+#define GATE_REDIS_PRECHECK_H
+
+#include <stdbool.h>
+
+struct command;
+
+/* Checks the keys against the gateway's certificate, and the values and TTLs against their limits. The keys must have been
+ * placed in their database. Returns false after an error reply. */
+bool precheck_command(struct command *c);
+
+#endif
