@@ -241,6 +241,10 @@ def a_prefix_hides_everything_else(admin):
     digest = admin("SCRIPT", "LOAD", "return 42")
     equals("the scripts of others are invisible", [[0], "NOSCRIPT"],
            [app("SCRIPT", "EXISTS", digest), str(app("EVALSHA", digest, 0)).split()[0]])
+    app_digest = app("SCRIPT", "LOAD", "return 43")
+    equals("a prefix-limited admin flushes only the scripts of that prefix", ["OK", [0], [1]],
+           [Redis("appadmin").word("SCRIPT", "FLUSH"), app("SCRIPT", "EXISTS", app_digest),
+            admin("SCRIPT", "EXISTS", digest)])
     equals("SCRIPT FLUSH needs the admin role", ["NOPERM", "OK"], [c.word("SCRIPT", "FLUSH") for c in (app, admin)])
     audited("and is logged", event="admin_action", user="root", command="script|flush")
     paths = ["/metrics", "/stats", "/view", "/load", "/lab"]

@@ -99,6 +99,18 @@ def wait_for(condition):
         time.sleep(0.005)
 
 
+def read_calls():
+    return int(read_proc(GATEWAY, "io").partition("syscr:")[2].split()[0])
+
+
+def niceness(pid):
+    return int(read_proc(pid, "stat").rpartition(") ")[2].split()[16])
+
+
+def last_lane():
+    return [pid for pid in workers() if niceness(pid) == min(niceness(GATEWAY) + 5, 19)]
+
+
 def only_worker(client):
     """Replaces all workers by one idle worker, which will get the next script."""
     wait_for(lambda: not kill_workers())
@@ -134,8 +146,64 @@ def limits(client):
     check("unpack refuses a range that overflows", b"too many results to unpack" in reply, reply)
 
 
-def isolation(client):
+def lending(client):
+    pid = only_worker(client)
+    client.call("EVAL", ENDLESS, 0)
+    check("an endless loop does not cost a worker", pid in workers() and len(workers()) == 3, workers())
+    before = read_calls()
+    reply = client.call("EVAL", "for i = 1, 20000 do redis.call('incr', KEYS[1]) end return redis.call('get', KEYS[1])",
+                        1, "counter")
+    equal("a script that changes lanes takes effect once", [b"20000"] * 2, [reply, client.call("GET", "counter")])
+    check("and its commands are not round trips to the gateway", read_calls() - before < 1000, read_calls() - before)
+    size = 3 << 20
+    client.call("SET", "long", "x" * size, "EX", 1000)
+    append = "local n for i = 1, ARGV[1] do n = redis.call('append', KEYS[1], 'y') end return n"
+    replies = [client.call("EVAL", append, 1, "long", count) for count in (1, 20000)] + [client.call("STRLEN", "long")]
+    equal("the same holds for a large string", [size + 1, size + 20001, size + 20001], [int(n) for n in replies])
+    check("which keeps its TTL", 0 < int(client.call("TTL", "long")) <= 1000)
+    reply = client.call("EVAL", "return redis.call('setrange', KEYS[1], 2^24, 'z')", 1, "grown")
+    check("only the nodes limit the size of the new value", is_refusal(reply, b"--value-max", b"UNSUPPORTED "), reply)
+    client.call("SELECT", 3)
+    replies = client.call("EVAL", "return redis.call('rpush', KEYS[1], 'a')", 1, "k"), client.call("LPOP", "k")
+    equal("a script uses the connection's database", (b"1", b"a"), replies)
+    client.call("SELECT", 0)
+    reply = client.call("EVAL", WRITE + "return redis.error_reply('MINE no')", 1, "kept")
+    equal("a script that returns an error keeps its writes", [b"MINE no", b"changed"],
+          [reply, client.call("GET", "kept")])
+    reply = client.call("EVAL", "redis.call('del', KEYS[1]) pcall(redis.acl_check_cmd, 'ping')", 1, "kept")
+    check("a missing function is UNSUPPORTED, and undoes the script",
+          is_refusal(reply, b"acl_check_cmd", b"UNSUPPORTED ") and client.call("GET", "kept") == b"changed", reply)
+
+
+def slow_lane(client):
+    if niceness(GATEWAY) > 16:
+        print("ok - the slow lane # SKIP the test already runs at the lowest priority")
+        return
     only_worker(client)
+    careless = [Client() for _ in range(2 + 64 + 1)]
+    for _ in range(10):
+        for other in careless[:2]:
+            other.send("EVAL", ENDLESS, 0)
+        for other in careless[:2]:
+            other.answer()
+        if len(last_lane()) == 2:
+            break
+    for pid in last_lane():
+        os.kill(pid, signal.SIGSTOP)
+    for other in careless:
+        other.send("EVAL", ENDLESS, 0)
+    wait_for(lambda: any(other.has_answer() for other in careless))
+    reply = next(other for other in careless if other.has_answer()).answer()[1]
+    check("the queue of slow scripts is bounded", is_refusal(reply, b"64 other scripts"), reply)
+    equal("a short script passes a full queue of slow ones", b"1", client.call("EVAL", "return 1", 0))
+    check("which are all still waiting", not any(other.has_answer() for other in careless))
+    check("the number of workers is bounded", len(workers()) <= 6, workers())
+    while sum(other.has_answer() for other in careless) < len(careless) - 1:
+        kill_workers()
+
+
+def isolation(client):
+    pid = only_worker(client)
     client.call("EVAL", "rawset(_G, 'secret', 1) string.rep = nil redis.call = nil getmetatable('').__index = {} "
                 "cjson.encode_number_precision(1) cjson.encode_keep_buffer(true) redis.setresp(3)", 0)
     script = "return {type(rawget(_G, 'secret')), ('a'):rep(2), redis.call('ping').ok, cjson.encode(1.25), false}"
@@ -146,7 +214,6 @@ def isolation(client):
         client.call("EVAL", "math.randomseed(1)", 0)
         draws.add(Client().call("EVAL", "return tostring(math.random())", 0))
     equal("math.randomseed does not reach another script", 3, len(draws))
-    [pid] = workers()
     sockets = [fd for fd in os.listdir(f"/proc/{pid}/fd") if "socket" in os.readlink(f"/proc/{pid}/fd/{fd}")]
     equal("a worker has no socket but its own", ["0"], sockets)
     check("a worker does not inherit the environment",
@@ -187,7 +254,6 @@ def contention():
     counts = sorted(int(value) for own in replies for kind, value in own[::2] if kind == ":")
     equal("concurrent scripts on one key are serialised, and failed ones leave no trace", list(range(1, 121)), counts)
     check("more clients than workers all get their turn", all(own[-1][1] == b"20" for own in replies), replies)
-    check("the number of workers is bounded", len(workers()) <= 4, workers())
 
 
 def shutdown(client):
@@ -206,9 +272,11 @@ def shutdown(client):
 def main():
     client = Client()
     limits(client)
+    lending(client)
     isolation(client)
     contention()
     fairness(client)
+    slow_lane(client)
     shutdown(client)
     sys.exit(bool(failures))
 

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "gate/redis/lua/interpreter.h"
+#include "gate/redis/lua/lanes.h"
 #include "gate/redis/lua/shebang.h"
 #include "kv_error.h"
 
@@ -20,7 +21,7 @@ static void count_exhaustion(void)
 }
 
 /* Answers the first command, and aborts the script at the second. */
-static struct bytes answer_once(const struct script_host *host, struct bytes words)
+static struct bytes answer_once(struct script_host *host, struct bytes words)
 {
     return bytes_str(calls++ ? "" : ":7\r\n");
 }
@@ -71,10 +72,49 @@ static void extreme_arguments_do_not_corrupt_memory(void **state)
 static void scripts_cannot_load_bytecode_or_files(void **state)
 {
     expect("\033Lua", SCRIPT_INVALID, "not Lua source code");
-    expect("for _, name in ipairs{'load', 'loadstring', 'loadfile', 'dofile', 'require', 'io', 'os', "
+    expect("pcall(loadstring, string.dump(function() end))", SCRIPT_STOPPED, "-UNSUPPORTED ");
+    expect("local pieces = {'Lua', '\\27'} pcall(load, function() return table.remove(pieces) end)",
+           SCRIPT_STOPPED, "-UNSUPPORTED ");
+    expect("for _, name in ipairs{'loadfile', 'dofile', 'require', 'io', 'os', "
            "'debug'} do "
            "assert(rawget(_G, name) == nil, name) end return 1",
            SCRIPT_RETURNED, ":1\r\n");
+}
+
+static void missing_parts_of_the_api_are_unsupported(void **state)
+{
+    expect("pcall(redis.acl_check_cmd, 'get', 'k')", SCRIPT_STOPPED, "-UNSUPPORTED redis.acl_check_cmd");
+    expect("pcall(function() return os.clock() end)", SCRIPT_STOPPED, "-UNSUPPORTED the os library");
+    expect("coroutine.wrap(function() newproxy() end)()", SCRIPT_STOPPED, "-UNSUPPORTED newproxy");
+    expect("return misspelt", SCRIPT_RAISED, "-ERR ");
+}
+
+static struct bytes answer_and_interrupt(struct script_host *host, struct bytes words)
+{
+    interpreter_interrupt(&interpreter);
+    return bytes_str(":7\r\n");
+}
+
+static void an_interrupt_ends_only_the_running_script(void **state)
+{
+    interpreter.host.call = answer_and_interrupt;
+    expect("while true do pcall(function() redis.call('a') while true do end end) end", SCRIPT_INTERRUPTED,
+           "");
+    interpreter_interrupt(&interpreter);
+    expect("return 1", SCRIPT_RETURNED, ":1\r\n");
+}
+
+static void a_slow_script_skips_the_first_lane_until_it_is_fast(void **state)
+{
+    static struct lane_history history;
+    const uint64_t script = 7, colliding = script + sizeof history.slow / sizeof *history.slow;
+    assert_int_equal(lane_first(&history, script), 0);
+    lane_record(&history, script, true);
+    assert_int_equal(lane_first(&history, colliding), 0);
+    lane_record(&history, colliding, false);
+    assert_int_equal(lane_first(&history, script), 1);
+    lane_record(&history, script, false);
+    assert_int_equal(lane_first(&history, script), 0);
 }
 
 static void every_run_starts_from_the_same_state(void **state)
@@ -159,6 +199,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(every_run_starts_from_the_same_state, set_up, tear_down),
         cmocka_unit_test_setup_teardown(pcall_does_not_catch_an_abort, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_heap_counts_live_blocks_against_its_limit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(missing_parts_of_the_api_are_unsupported, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_interrupt_ends_only_the_running_script, set_up, tear_down),
+        cmocka_unit_test(a_slow_script_skips_the_first_lane_until_it_is_fast),
         cmocka_unit_test(the_cache_evicts_the_least_recently_used_script),
         cmocka_unit_test(the_shebang_line_is_parsed_and_skipped),
     };

@@ -112,7 +112,7 @@ static void go_on(struct command *c)
         struct part *part = &p->all[p->next];
         part->command = c;
         p->in_flight++;
-        int rc = c->gate->kv ? p->start(c, part, p->next) : KV_E_CLOSED;
+        int rc = c->cell || c->gate->kv ? p->start(c, part, p->next) : KV_E_CLOSED;
         p->next++;
         if (rc != KV_OK) {
             part->status = rc;

@@ -77,6 +77,15 @@ void script_cache_clear(struct script_cache *cache)
         evict_oldest(cache);
 }
 
+void script_cache_clear_scope(struct script_cache *cache, uint64_t scope)
+{
+    list_each_safe (it, &cache->by_use) {
+        const struct entry *e = container_of(it, struct entry, link);
+        if (e->digest.scope == scope)
+            evict(cache, key_of(&e->digest));
+    }
+}
+
 bool script_cache_get(struct script_cache *cache, const struct script_digest *digest, struct bytes *code)
 {
     struct entry *e = map_get(&cache->entries, key_of(digest));

@@ -27,6 +27,8 @@ void script_cache_init(struct script_cache *cache, size_t max_count, size_t max_
 /* Frees all entries. The cache stays usable. */
 void script_cache_clear(struct script_cache *cache);
 
+void script_cache_clear_scope(struct script_cache *cache, uint64_t scope);
+
 /* `code` is valid until the next put or clear. */
 bool script_cache_get(struct script_cache *cache, const struct script_digest *digest, struct bytes *code);
 

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "gate/redis/lua/cache.h"
+#include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/pool.h"
 #include "gate/redis/lua/shebang.h"
 #include "gate/redis/redis.h"
@@ -13,6 +14,9 @@
 
 #define CACHE_MAX_COUNT 4096u
 #define FIRST_KEY       3u /* EVAL SCRIPT COUNT KEY... ARG... */
+
+/* A short script has few commands, so round trips cost it less than copying a string that is larger than this. */
+#define SMALL_STRING_BYTES (64u << 10)
 
 #define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
 #define NO_MEMORY "OVERLOADED the gateway is out of memory; nothing was changed"
@@ -158,14 +162,47 @@ static void forward_reply(struct command *c, struct bytes resp)
     command_done(c);
 }
 
+static void submit(struct eval *e)
+{
+    const struct redis_conn *conn = e->command->conn;
+    e->job.identity = hash64(bytes_str(e->digest.hex)) + conn->id;
+    script_pool_submit(conn->redis->scripts->pool, &e->job);
+}
+
 /* ---- EVAL ---- */
+
+static enum loan_rights rights_of(const struct eval *e)
+{
+    const struct command *c = e->command;
+    const struct cell *cell = c->cell;
+    bool open = !gate_asks_who(c->gate);
+    bool large =
+        cell->now.value.len > SMALL_STRING_BYTES && collection_kind_of(cell->now.value) == COLLECTION_NONE;
+    if (!cell->key.data || (large && e->job.lane == 0) ||
+        !(open || identity_may(&c->conn->who, false, cell->key)))
+        return LOAN_NONE;
+    return !e->read_only && (open || identity_may(&c->conn->who, true, cell->key)) ? LOAN_WRITE : LOAN_READ;
+}
 
 static bool begin_eval(struct script_job *job, struct script_header *header, struct buf *body)
 {
     struct eval *e = eval_of(job);
-    *header = (struct script_header){
-        .type = SCRIPT_RUN, .number = e->key_count, .flags = e->command->conn->resp3 ? SCRIPT_RESP3 : 0};
-    return write_request(e, FIRST_KEY, body);
+    struct command *c = e->command;
+    if (job->lane > 0) /* The interrupted run may have changed a value that was not lent. */
+        cell_rollback(c->cell);
+    if (!write_request(e, FIRST_KEY, body))
+        return false;
+    size_t loan_start = body->len;
+    if (!loan_put(body, (struct loan_terms){rights_of(e), c->database}, c->cell) ||
+        !command_charge(c, body->len - loan_start)) {
+        command_error(c, NO_MEMORY);
+        return false;
+    }
+    header->type = SCRIPT_RUN;
+    header->number = e->key_count;
+    header->flags = c->conn->resp3 ? SCRIPT_RESP3 : 0;
+    header->attachment_len = (uint32_t)(body->len - loan_start);
+    return true;
 }
 
 /* Redis forbids the commands that manage the connection, transactions or scripts. A wrong number of arguments is
@@ -198,7 +235,8 @@ static bool call_command(struct script_job *job, struct bytes *argv, uint32_t ar
     return !reply.failed;
 }
 
-static void end_eval(struct script_job *job, enum script_outcome outcome, struct bytes reply)
+static void end_eval(struct script_job *job, enum script_outcome outcome, struct bytes reply,
+                     struct bytes value)
 {
     struct eval *e = eval_of(job);
     struct command *c = e->command;
@@ -207,9 +245,9 @@ static void end_eval(struct script_job *job, enum script_outcome outcome, struct
                                e->source); /* On failure, EVALSHA answers NOSCRIPT. */
     if (outcome != SCRIPT_RETURNED)
         cell_rollback(c->cell);
-    if (reply.len)
+    if (reply.len && (!value.len || loan_take_value(value, c->cell)))
         forward_reply(c, reply);
-    else /* The script was aborted. If a command was refused, the step answers with that refusal instead. */
+    else /* If the gateway has refused one of the commands, the step answers with that refusal instead. */
         command_error(c, NO_MEMORY);
 }
 
@@ -270,8 +308,7 @@ void run_eval(struct command *c)
     } else if (!c->cell) {
         start_step(c);
     } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
-        struct eval *e = memcpy(c->state, &eval, sizeof eval);
-        script_pool_submit(c->conn->redis->scripts->pool, &e->job);
+        submit(memcpy(c->state, &eval, sizeof eval));
     }
 }
 
@@ -284,10 +321,12 @@ static bool begin_load(struct script_job *job, struct script_header *header, str
     return write_request(e, e->command->argc, body);
 }
 
-static void end_load(struct script_job *job, enum script_outcome outcome, struct bytes error)
+static void end_load(struct script_job *job, enum script_outcome outcome, struct bytes error,
+                     struct bytes value)
 {
     struct eval *e = eval_of(job);
     struct command *c = e->command;
+    (void)value;
     if (outcome != SCRIPT_RETURNED) {
         forward_reply(c, error);
     } else if (script_cache_put(cache_of(c), &e->digest, e->source)) {
@@ -306,7 +345,7 @@ static void load_script(struct command *c)
         return;
     *e = (struct eval){.job = {.begin = begin_load, .end = end_load}, .command = c};
     if (accept_source(e, c->argv[2]))
-        script_pool_submit(c->conn->redis->scripts->pool, &e->job);
+        submit(e);
 }
 
 static void report_existing(struct command *c)
@@ -325,7 +364,10 @@ static void flush_scripts(struct command *c)
     if (c->argc > 3 || (c->argc == 3 && !word_is(c->argv[2], "sync") && !word_is(c->argv[2], "async"))) {
         command_error(c, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     } else if (command_require_admin(c, "script|flush")) {
-        script_cache_clear(cache_of(c));
+        if (c->conn->who.prefix[0])
+            script_cache_clear_scope(cache_of(c), scope_of(c));
+        else
+            script_cache_clear(cache_of(c));
         command_ok(c);
     }
 }

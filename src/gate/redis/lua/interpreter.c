@@ -18,25 +18,49 @@ struct run {
     int error_line;
 };
 
+struct script_host *script_host_of(lua_State *lua)
+{
+    void *heap;
+    (void)lua_getallocf(lua, &heap);
+    return &container_of(heap, struct interpreter, heap)->host;
+}
+
+void script_refuse(lua_State *lua, const char *error)
+{
+    struct script_host *host = script_host_of(lua);
+    host->refusal = error;
+    longjmp(host->abort, SCRIPT_STOPPED);
+}
+
+static void on_interrupt(lua_State *lua, lua_Debug *frame)
+{
+    (void)frame;
+    longjmp(script_host_of(lua)->abort, SCRIPT_INTERRUPTED);
+}
+
+void interpreter_interrupt(struct interpreter *in)
+{
+    (void)lua_sethook(in->lua, on_interrupt, LUA_MASKCOUNT, 1);
+}
+
 static int open_libraries(lua_State *lua)
 {
-    struct interpreter *in = lua_touserdata(lua, 1);
     lib_standard_open(lua);
-    lib_redis_open(lua, &in->host);
+    lib_redis_open(lua);
     lib_struct_open(lua);
     lib_msgpack_open(lua);
     lib_standard_seal(lua);
     return 0;
 }
 
-bool interpreter_init(struct interpreter *in, struct bytes (*call)(const struct script_host *, struct bytes),
+bool interpreter_init(struct interpreter *in, struct bytes (*call)(struct script_host *, struct bytes),
                       void (*exhausted)(void))
 {
     script_heap_init(&in->heap, (size_t)SCRIPT_MEMORY_MIB << 20, exhausted);
     script_cache_init(&in->bytecode, BYTECODE_MAX_COUNT, BYTECODE_MAX_BYTES);
     in->host = (struct script_host){.call = call};
     in->lua = lua_newstate(script_heap_allocate, &in->heap);
-    if (!in->lua || lua_cpcall(in->lua, open_libraries, in) != 0)
+    if (!in->lua || lua_cpcall(in->lua, open_libraries, NULL) != 0)
         return false;
     lua_gc(in->lua, LUA_GCCOLLECT, 0); /* Otherwise every script would continue the same collection cycle. */
     return script_heap_snapshot(&in->heap);
@@ -146,8 +170,11 @@ static int run_protected(lua_State *lua)
 
 static enum script_outcome run_abortable(struct run *run)
 {
-    if (setjmp(run->in->host.abort))
-        return SCRIPT_STOPPED;
+    switch (setjmp(run->in->host.abort)) {
+    case 0: break;
+    case SCRIPT_INTERRUPTED: return SCRIPT_INTERRUPTED;
+    default: return SCRIPT_STOPPED;
+    }
     if (lua_cpcall(run->in->lua, run_protected, run) == 0)
         return run->outcome;
     run->reply->failed = true; /* Only a failed allocation raises an error outside the script. */
@@ -159,7 +186,11 @@ enum script_outcome interpreter_run(struct interpreter *in, const struct invocat
 {
     struct run run = {.in = in, .script = script, .reply = reply, .outcome = SCRIPT_RETURNED};
     in->host.resp3 = false;
+    in->host.refusal = NULL;
+    (void)lua_sethook(in->lua, NULL, 0, 0); /* An interrupt may have arrived after the previous script. */
     enum script_outcome outcome = run_abortable(&run);
+    if (in->host.refusal)
+        reply_error(reply, "%s", in->host.refusal);
     script_heap_restore(&in->heap);
     return outcome;
 }

@@ -24,13 +24,17 @@ struct invocation {
 };
 
 /* `call` runs a script's commands, and `exhausted` is called when a script exceeds its memory. */
-bool interpreter_init(struct interpreter *in, struct bytes (*call)(const struct script_host *, struct bytes),
+bool interpreter_init(struct interpreter *in, struct bytes (*call)(struct script_host *, struct bytes),
                       void (*exhausted)(void));
 void interpreter_deinit(struct interpreter *in);
 
-/* Writes the script's result or error to `reply`, which must be empty. An aborted script writes nothing. The bytes of the invocation are not read after
- * the script's first command. */
+/* Writes the script's result or error to `reply`, which must be empty. An aborted script writes only the
+ * host's refusal. The bytes of the invocation are not read after the script's first command. */
 enum script_outcome interpreter_run(struct interpreter *in, const struct invocation *script,
                                     struct reply *reply);
+
+/* Makes the running script end with SCRIPT_INTERRUPTED at its next instruction. A signal handler may call this function.
+ * It has no effect inside a C function or a coroutine that already exists. */
+void interpreter_interrupt(struct interpreter *in);
 
 #endif

@@ -10,11 +10,6 @@
 
 enum { LOG_LEVEL_MAX = 3, REPL_ALL = 3 };
 
-static struct script_host *host_of(lua_State *lua)
-{
-    return lua_touserdata(lua, lua_upvalueindex(1));
-}
-
 static int push_error(lua_State *lua, const char *text)
 {
     convert_push_tagged(lua, "err", bytes_str(text));
@@ -51,7 +46,7 @@ static const char *encode_command(lua_State *lua, struct buf *words)
 /* Pushes the reply of a command. Returns false if the reply is an error. */
 static bool run_arguments(lua_State *lua)
 {
-    struct script_host *host = host_of(lua);
+    struct script_host *host = script_host_of(lua);
     const char *error = encode_command(lua, &host->words);
     if (error) {
         push_error(lua, error);
@@ -59,7 +54,7 @@ static bool run_arguments(lua_State *lua)
     }
     struct bytes reply = host->call(host, buf_bytes(&host->words));
     if (reply.len == 0)
-        longjmp(host->abort, 1);
+        longjmp(host->abort, SCRIPT_STOPPED);
     bool failed = reply.data[0] == '-';
     lua_settop(lua, 0);
     convert_push_reply(lua, &reply);
@@ -84,7 +79,7 @@ static int redis_setresp(lua_State *lua)
     lua_Number version = lua_tonumber(lua, 1);
     if (version != 2 && version != 3)
         return raise_error(lua, "ERR RESP version must be 2 or 3.");
-    host_of(lua)->resp3 = version == 3;
+    script_host_of(lua)->resp3 = version == 3;
     return 0;
 }
 
@@ -153,6 +148,25 @@ static int redis_replicate_commands(lua_State *lua)
     return 1;
 }
 
+/* Outside a debugging session, redis.breakpoint returns false and redis.debug does nothing. */
+static int redis_breakpoint(lua_State *lua)
+{
+    lua_pushboolean(lua, false);
+    return 1;
+}
+
+static int redis_debug(lua_State *lua)
+{
+    (void)lua;
+    return 0;
+}
+
+static int redis_acl_check_cmd(lua_State *lua)
+{
+    script_refuse(lua, "UNSUPPORTED redis.acl_check_cmd is not available; run the command with redis.pcall "
+                       "and check for NOPERM");
+}
+
 /* "7.4.0" becomes 0x070400. */
 static int version_number(const char *version)
 {
@@ -164,7 +178,7 @@ static int version_number(const char *version)
     return number + part;
 }
 
-void lib_redis_open(lua_State *lua, struct script_host *host)
+void lib_redis_open(lua_State *lua)
 {
     static const luaL_Reg FUNCTIONS[] = {{"call", redis_call},
                                          {"pcall", redis_pcall},
@@ -174,7 +188,11 @@ void lib_redis_open(lua_State *lua, struct script_host *host)
                                          {"sha1hex", redis_sha1hex},
                                          {"log", redis_log},
                                          {"set_repl", redis_set_repl},
-                                         {"replicate_commands", redis_replicate_commands}};
+                                         {"replicate_commands", redis_replicate_commands},
+                                         {"breakpoint", redis_breakpoint},
+                                         {"debug", redis_debug},
+                                         {"acl_check_cmd", redis_acl_check_cmd},
+                                         {NULL, NULL}};
     static const struct {
         const char *name;
         int value;
@@ -183,11 +201,7 @@ void lib_redis_open(lua_State *lua, struct script_host *host)
         {"REPL_NONE", 0},      {"REPL_AOF", 1},    {"REPL_SLAVE", 2}, {"REPL_REPLICA", 2},
         {"REPL_ALL", REPL_ALL}};
     lua_newtable(lua);
-    for (size_t i = 0; i < sizeof FUNCTIONS / sizeof *FUNCTIONS; i++) {
-        lua_pushlightuserdata(lua, host);
-        lua_pushcclosure(lua, FUNCTIONS[i].func, 1);
-        lua_setfield(lua, -2, FUNCTIONS[i].name);
-    }
+    luaL_register(lua, NULL, FUNCTIONS);
     for (size_t i = 0; i < sizeof CONSTANTS / sizeof *CONSTANTS; i++) {
         lua_pushinteger(lua, CONSTANTS[i].value);
         lua_setfield(lua, -2, CONSTANTS[i].name);

@@ -3,6 +3,7 @@
 #include <lualib.h>
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/random.h>
 
 #include "gate/redis/lua/libraries.h"
@@ -46,6 +47,54 @@ static int base_unpack(lua_State *lua)
     for (int64_t i = first; i <= last; i++)
         lua_rawgeti(lua, 1, (int)i);
     return (int)count;
+}
+
+/* Returns the compiled function, or nil and a message. Lua does not verify bytecode, so bytecode is refused. */
+static int load_source(lua_State *lua, int index, const char *name)
+{
+    size_t len;
+    const char *source = lua_tolstring(lua, index, &len);
+    if (source[0] == LUA_SIGNATURE[0])
+        script_refuse(lua, "UNSUPPORTED a script cannot load bytecode; load source code instead");
+    if (luaL_loadbuffer(lua, source, len, name) == 0)
+        return 1;
+    lua_pushnil(lua);
+    lua_insert(lua, -2);
+    return 2;
+}
+
+static int base_loadstring(lua_State *lua)
+{
+    return load_source(lua, 1, luaL_optstring(lua, 2, luaL_checkstring(lua, 1)));
+}
+
+/* Calls the reader function until it returns nil or an empty string, and returns the concatenated pieces. */
+static int read_pieces(lua_State *lua)
+{
+    luaL_Buffer source;
+    luaL_buffinit(lua, &source);
+    for (;;) {
+        lua_pushvalue(lua, 1);
+        lua_call(lua, 0, 1);
+        if (!lua_isnil(lua, -1) && !lua_isstring(lua, -1))
+            return luaL_error(lua, "reader function must return a string");
+        if (lua_objlen(lua, -1) == 0)
+            break;
+        luaL_addvalue(&source);
+    }
+    lua_pop(lua, 1);
+    luaL_pushresult(&source);
+    return 1;
+}
+
+static int base_load(lua_State *lua)
+{
+    const char *name = luaL_optstring(lua, 2, "=(load)");
+    luaL_checktype(lua, 1, LUA_TFUNCTION);
+    lua_pushnil(lua);
+    lua_pushcfunction(lua, read_pieces);
+    lua_pushvalue(lua, 1);
+    return lua_pcall(lua, 1, 1, 0) == 0 ? load_source(lua, -1, name) : 2;
 }
 
 /* LuaBitOp 1.0.2 negates the digit count, and overruns its buffer when the count is INT32_MIN. */
@@ -130,9 +179,8 @@ void lib_standard_open(lua_State *lua)
 {
     static const lua_CFunction LIBRARIES[] = {luaopen_base, luaopen_table, luaopen_string, luaopen_math,
                                               luaopen_bit};
-    /* These functions reach files, load unverified bytecode, or run code from the garbage collector. */
-    static const char *const REMOVED[] = {"dofile", "loadfile", "load",    "loadstring",
-                                          "print",  "getfenv",  "setfenv", "newproxy"};
+    /* These functions reach files, change environments, or run code from the garbage collector. */
+    static const char *const REMOVED[] = {"dofile", "loadfile", "print", "getfenv", "setfenv", "newproxy"};
     for (size_t i = 0; i < sizeof LIBRARIES / sizeof *LIBRARIES; i++) {
         lua_pushcfunction(lua, LIBRARIES[i]);
         lua_call(lua, 0, 0);
@@ -143,15 +191,23 @@ void lib_standard_open(lua_State *lua)
     }
     open_cjson(lua);
     replace_generator(lua);
+    lua_register(lua, "load", base_load);
+    lua_register(lua, "loadstring", base_loadstring);
     lua_register(lua, "unpack", base_unpack);
     wrap_function(lua, "_G", "pcall", base_pcall);
     wrap_function(lua, "bit", "tohex", bit_tohex);
 }
 
+/* A global that Redis has is refused with UNSUPPORTED, because some clients turn an ERR reply into a plain `false`. */
 static int read_undefined_global(lua_State *lua)
 {
-    return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'",
-                      luaL_checkstring(lua, 2));
+    const char *name = luaL_checkstring(lua, 2);
+    if (strcmp(name, "os") == 0)
+        script_refuse(lua,
+                      "UNSUPPORTED the os library is not available; redis.call('TIME') returns the time");
+    if (strcmp(name, "newproxy") == 0)
+        script_refuse(lua, "UNSUPPORTED newproxy is not available; use a table with a metatable");
+    return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name);
 }
 
 static int create_global(lua_State *lua)

@@ -11,16 +11,23 @@
 struct script_host {
     /* Runs the command in `words` (see script_word_put). The reply is valid until the next call. An empty
      * reply aborts the script. */
-    struct bytes (*call)(const struct script_host *host, struct bytes words);
-    jmp_buf abort; /* A Lua error would not do, because pcall catches it. */
+    struct bytes (*call)(struct script_host *host, struct bytes words);
+    jmp_buf abort; /* Takes an enum script_outcome. A Lua error would not do, because pcall catches it. */
+    const char *refusal; /* The error of an aborted script; NULL if the gateway knows the error. */
     struct buf words;
     bool resp3; /* set by redis.setresp */
 };
 
+/* The host of a Lua state or of one of its coroutines. */
+struct script_host *script_host_of(lua_State *lua);
+
+/* Ends the script with an error that pcall cannot catch. `error` must outlive the script. */
+_Noreturn void script_refuse(lua_State *lua, const char *error);
+
 /* The safe parts of Lua's standard library, with cjson and bit. */
 void lib_standard_open(lua_State *lua);
 
-void lib_redis_open(lua_State *lua, struct script_host *host);
+void lib_redis_open(lua_State *lua);
 void lib_struct_open(lua_State *lua);
 void lib_msgpack_open(lua_State *lua);
 

@@ -3,13 +3,17 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#define READ_BYTES (64u << 10)
-#define KEPT_BYTES (256u << 10) /* A larger buffer is freed after use. */
-#define WORDS_MAX  8192u        /* of a script's command; Lua passes no more arguments to a function */
+#include "gate/redis/lua/lanes.h"
+
+#define READ_BYTES           (64u << 10)
+#define KEPT_BYTES           (256u << 10)               /* A larger buffer is freed after use. */
+#define ATTACHMENT_MAX_BYTES (KV_VALUE_MAX_BYTES + 64u) /* a value and its header */
+#define WORKER_COUNT         ((size_t)LANE_COUNT * LANE_WORKERS)
 
 #define STOPPING "CLOSING the gateway is stopping; the script changed nothing"
 
@@ -31,14 +35,20 @@ struct worker {
     struct buf input;
 };
 
+struct lane {
+    struct list queue;
+    uint32_t queued;
+};
+
 struct script_pool {
     struct gate *gate;
-    struct worker workers[SCRIPT_WORKERS];
-    struct list queue;
+    struct worker workers[WORKER_COUNT]; /* in the order of their lanes */
+    struct lane lanes[LANE_COUNT];
+    struct lane_history history;
     enum { POOL_READY, POOL_DISPATCHING, POOL_STOPPED } state;
     struct buf output; /* the message that is being built */
     struct log_rate failures;
-    struct bytes argv[WORDS_MAX];
+    struct bytes argv[SCRIPT_WORDS_MAX];
 };
 
 static void dispatch(struct script_pool *pool);
@@ -47,13 +57,59 @@ static void fail_job(struct script_job *job, const char *error)
 {
     char reply[256];
     (void)snprintf(reply, sizeof reply, "-%.250s\r\n", error);
-    job->end(job, SCRIPT_STOPPED, bytes_str(reply));
+    job->end(job, SCRIPT_STOPPED, bytes_str(reply), (struct bytes){0});
 }
 
 static void log_failure(struct script_pool *pool, const char *reason)
 {
     log_rated(&pool->gate->log, &pool->failures, uv_hrtime() / 1000, LOG_WARN,
               "event=script_stopped reason=\"%s\"", reason);
+}
+
+static void stop_job(struct script_pool *pool, struct script_job *job, const char *reason)
+{
+    char error[192];
+    log_failure(pool, reason);
+    (void)snprintf(error, sizeof error, "OVERLOADED %s; nothing was changed", reason);
+    fail_job(job, error);
+}
+
+/* ---- queues ---- */
+
+static void enqueue(struct script_pool *pool, struct script_job *job, uint32_t number)
+{
+    struct lane *lane = &pool->lanes[number];
+    char reason[96];
+    if (lane->queued == LANE_POLICIES[number].queue_max) {
+        (void)snprintf(reason, sizeof reason,
+                       "%u other scripts that need more than %u ms are already waiting", lane->queued,
+                       LANE_POLICIES[number - 1].budget_ms);
+        stop_job(pool, job, reason);
+        return;
+    }
+    job->lane = number;
+    lane->queued++;
+    list_push_back(&lane->queue, &job->link);
+    dispatch(pool);
+}
+
+static struct script_job *dequeue(struct lane *lane)
+{
+    lane->queued--;
+    return container_of(list_pop_front(&lane->queue), struct script_job, link);
+}
+
+/* The job has spent the budget of its lane. */
+static void demote(struct script_pool *pool, struct script_job *job)
+{
+    char reason[96];
+    if (job->lane + 1 < LANE_COUNT) {
+        enqueue(pool, job, job->lane + 1);
+        return;
+    }
+    (void)snprintf(reason, sizeof reason, "the script exceeded the limit of %u ms of CPU time",
+                   SCRIPT_CPU_MS);
+    stop_job(pool, job, reason);
 }
 
 /* ---- the end of a worker ---- */
@@ -93,13 +149,16 @@ static void on_exit_status(uv_process_t *process, int64_t status, int signal)
 {
     struct worker *w = process->data;
     struct script_job *job = close_worker(w);
-    char reason[96], error[160];
+    char reason[96];
     if (!job)
         return;
-    if (status == WORKER_EXIT_TIME)
-        (void)snprintf(reason, sizeof reason, "the script exceeded the limit of %u ms of CPU time",
-                       SCRIPT_CPU_MS);
-    else if (status == WORKER_EXIT_MEMORY)
+    lane_record(&w->pool->history, job->identity,
+                true); /* Replacing a worker costs as much as a slow script. */
+    if (status == WORKER_EXIT_TIME) {
+        demote(w->pool, job);
+        return;
+    }
+    if (status == WORKER_EXIT_MEMORY)
         (void)snprintf(reason, sizeof reason, "the script exceeded the limit of %u MiB of memory",
                        SCRIPT_MEMORY_MIB);
     else if (status == WORKER_EXIT_MESSAGE)
@@ -110,9 +169,7 @@ static void on_exit_status(uv_process_t *process, int64_t status, int signal)
     else
         (void)snprintf(reason, sizeof reason, "the script's worker ended with %s %d",
                        signal ? "signal" : "status", signal ? signal : (int)status);
-    log_failure(w->pool, reason);
-    (void)snprintf(error, sizeof error, "OVERLOADED %s; nothing was changed", reason);
-    fail_job(job, error);
+    stop_job(w->pool, job, reason);
 }
 
 /* ---- messages ---- */
@@ -141,7 +198,7 @@ static bool send_message(struct worker *w, struct script_header header)
 {
     struct buf *output = &w->pool->output;
     uv_stream_t *socket = (uv_stream_t *)&w->socket;
-    header.len = (uint32_t)(output->len - sizeof header);
+    header.len = (uint32_t)(output->len - sizeof header) - header.attachment_len;
     memcpy(output->data, &header, sizeof header);
     uv_buf_t rest = uv_buf_init((char *)output->data, (unsigned)output->len);
     int written = uv_try_write(socket, &rest, 1);
@@ -169,10 +226,8 @@ static uint64_t cpu_time_us(void)
 static bool serve_call(struct worker *w, struct script_header call, struct bytes words)
 {
     struct script_pool *pool = w->pool;
-    uint32_t argc = 0;
-    while (argc < WORDS_MAX && script_word_take(&words, &pool->argv[argc]))
-        argc++;
-    if (!w->job->call || argc == 0 || words.len || !begin_message(pool))
+    uint32_t argc = script_words_split(words, pool->argv);
+    if (!w->job->call || argc == 0 || !begin_message(pool))
         return false;
     uint64_t start_us = cpu_time_us();
     bool allowed = w->job->call(w->job, pool->argv, argc, call.flags & SCRIPT_RESP3, &pool->output);
@@ -180,14 +235,20 @@ static bool serve_call(struct worker *w, struct script_header call, struct bytes
                                                   .number = (uint32_t)(cpu_time_us() - start_us)});
 }
 
-static void finish_job(struct worker *w, struct script_header result, struct bytes reply)
+static void finish_job(struct worker *w, struct script_header result, struct bytes body)
 {
     struct script_job *job = w->job;
     w->job = NULL;
     w->state = WORKER_IDLE;
     if (result.flags & SCRIPT_RETIRING)
         kill_worker(w);
-    job->end(job, (enum script_outcome)result.number, reply);
+    lane_record(&w->pool->history, job->identity,
+                result.cpu_ms >= LANE_POLICIES[0].budget_ms || (result.flags & SCRIPT_RETIRING));
+    if (result.number == SCRIPT_INTERRUPTED)
+        demote(w->pool, job);
+    else
+        job->end(job, (enum script_outcome)result.number, bytes_of(body.data, result.len),
+                 bytes_of(body.data + result.len, result.attachment_len));
     dispatch(w->pool);
 }
 
@@ -199,14 +260,16 @@ static bool take_message(struct worker *w)
         return true;
     memcpy(&header, w->input.data, sizeof header);
     struct bytes body = bytes_of(w->input.data + sizeof header, w->input.len - sizeof header);
-    if (w->state != WORKER_BUSY || header.len > SCRIPT_MESSAGE_BYTES || body.len > header.len)
+    size_t len = (size_t)header.len + header.attachment_len;
+    if (w->state != WORKER_BUSY || header.len > SCRIPT_MESSAGE_BYTES ||
+        header.attachment_len > ATTACHMENT_MAX_BYTES || body.len > len)
         return false;
-    if (body.len < header.len)
-        return buf_reserve(&w->input, header.len - body.len) == KV_OK;
+    if (body.len < len)
+        return buf_reserve(&w->input, len - body.len) == KV_OK;
     buf_clear(&w->input);
     if (header.type == SCRIPT_CALL)
         return serve_call(w, header, body);
-    if (header.type != SCRIPT_RESULT || header.number > SCRIPT_STOPPED)
+    if (header.type != SCRIPT_RESULT || header.number > SCRIPT_INTERRUPTED)
         return false;
     finish_job(w, header, body);
     return true;
@@ -255,7 +318,7 @@ static void make_environment(char *env[INHERITED_COUNT + 2])
 }
 
 /* /proc/self/exe is the running executable even after an upgrade has replaced the file. */
-static int start_worker(struct worker *w)
+static int start_worker(struct worker *w, int niceness)
 {
     char *args[] = {"kvgate", WORKER_ARGUMENT, NULL}, *env[INHERITED_COUNT + 2];
     uv_stdio_container_t stdio[] = {[WORKER_SOCKET] = {UV_CREATE_PIPE | UV_READABLE_PIPE | UV_WRITABLE_PIPE,
@@ -278,21 +341,29 @@ static int start_worker(struct worker *w)
         (void)close_worker(w);
     else if ((rc = uv_read_start((uv_stream_t *)&w->socket, on_allocate, on_read)) != 0)
         kill_worker(w);
+    else if (niceness)
+        (void)setpriority(PRIO_PROCESS, (id_t)w->process.pid, getpriority(PRIO_PROCESS, 0) + niceness);
     return rc;
 }
 
-static struct worker *find_worker(struct script_pool *pool, enum worker_state state)
+/* Prefers a worker that is already running. Returns NULL if the lane has no free worker. */
+static struct worker *find_worker(struct script_pool *pool, size_t lane)
 {
-    for (size_t i = 0; i < SCRIPT_WORKERS; i++)
-        if (pool->workers[i].state == state)
+    struct worker *absent = NULL;
+    for (size_t i = lane * LANE_WORKERS; i < (lane + 1) * LANE_WORKERS; i++) {
+        if (pool->workers[i].state == WORKER_IDLE)
             return &pool->workers[i];
-    return NULL;
+        if (pool->workers[i].state == WORKER_ABSENT)
+            absent = &pool->workers[i];
+    }
+    return absent;
 }
 
 static void start_job(struct worker *w, struct script_job *job)
 {
-    struct script_header header = {0};
-    int rc = w->state == WORKER_ABSENT ? start_worker(w) : 0;
+    const struct lane_policy *policy = &LANE_POLICIES[job->lane];
+    struct script_header header = {.cpu_ms = policy->budget_ms};
+    int rc = w->state == WORKER_ABSENT ? start_worker(w, policy->niceness) : 0;
     if (rc == 0 && !begin_message(w->pool))
         rc = UV_ENOMEM;
     if (rc != 0) {
@@ -311,13 +382,15 @@ static void start_job(struct worker *w, struct script_job *job)
 /* A job that ends at once may submit the next job, which the loop that is already running then picks up. */
 static void dispatch(struct script_pool *pool)
 {
-    struct worker *w;
     if (pool->state != POOL_READY)
         return;
     pool->state = POOL_DISPATCHING;
-    while (!list_empty(&pool->queue) &&
-           ((w = find_worker(pool, WORKER_IDLE)) || (w = find_worker(pool, WORKER_ABSENT))))
-        start_job(w, container_of(list_pop_front(&pool->queue), struct script_job, link));
+    for (size_t lane = 0; lane < LANE_COUNT;) {
+        struct worker *w = pool->lanes[lane].queued ? find_worker(pool, lane) : NULL;
+        if (w)
+            start_job(w, dequeue(&pool->lanes[lane]));
+        lane = w ? 0 : lane + 1;
+    }
     pool->state = POOL_READY;
 }
 
@@ -327,26 +400,25 @@ struct script_pool *script_pool_new(struct gate *gate)
     if (!pool)
         return NULL;
     pool->gate = gate;
-    list_init(&pool->queue);
-    for (size_t i = 0; i < SCRIPT_WORKERS; i++)
+    for (size_t i = 0; i < LANE_COUNT; i++)
+        list_init(&pool->lanes[i].queue);
+    for (size_t i = 0; i < WORKER_COUNT; i++)
         pool->workers[i].pool = pool;
     return pool;
 }
 
 void script_pool_submit(struct script_pool *pool, struct script_job *job)
 {
-    if (pool->state == POOL_STOPPED) {
+    if (pool->state == POOL_STOPPED)
         fail_job(job, STOPPING);
-        return;
-    }
-    list_push_back(&pool->queue, &job->link);
-    dispatch(pool);
+    else
+        enqueue(pool, job, lane_first(&pool->history, job->identity));
 }
 
 void script_pool_stop(struct script_pool *pool)
 {
     pool->state = POOL_STOPPED;
-    for (size_t i = 0; i < SCRIPT_WORKERS; i++) {
+    for (size_t i = 0; i < WORKER_COUNT; i++) {
         struct worker *w = &pool->workers[i];
         kill_worker(w);
         if (w->state != WORKER_DYING)
@@ -356,8 +428,9 @@ void script_pool_stop(struct script_pool *pool)
         if (job)
             fail_job(job, STOPPING);
     }
-    for (struct list *it; (it = list_pop_front(&pool->queue)) != NULL;)
-        fail_job(container_of(it, struct script_job, link), STOPPING);
+    for (size_t i = 0; i < LANE_COUNT; i++)
+        while (pool->lanes[i].queued)
+            fail_job(dequeue(&pool->lanes[i]), STOPPING);
 }
 
 void script_pool_free(struct script_pool *pool)

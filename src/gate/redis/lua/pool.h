@@ -1,6 +1,6 @@
-/* The gateway's script workers, and the queue of scripts that wait for one.
+/* The gateway's script workers, and the queues of scripts that wait for one (lanes.h).
  *
- * The queue is first in, first out. A connection has at most one script in progress, so connections take turns, and one
+ * Each queue is first in, first out. A connection has at most one script in progress, so connections take turns, and one
  * connection occupies at most one worker. */
 #ifndef GATE_LUA_POOL_H
 #define GATE_LUA_POOL_H
@@ -9,17 +9,18 @@
 #include "gate/gate.h"
 #include "gate/redis/lua/protocol.h"
 
-#define SCRIPT_WORKERS 4u
-
 struct script_job {
     struct list link;
-    /* A worker is free: fills in a RUN or COMPILE message, and appends its body to `body`. Returns false if the job has
-     * ended instead. */
+    uint64_t identity; /* a hash of the script and its connection */
+    uint32_t lane;     /* set by the pool */
+    /* A worker is free: fills in a RUN or COMPILE message, and appends its body and attachment to `body`. Returns false if
+     * the job has ended instead. The pool calls this function again in each lane that the job reaches. */
     bool (*begin)(struct script_job *job, struct script_header *header, struct buf *body);
     /* Runs a command of the script and appends its reply. Returns false to abort the script. NULL for COMPILE. */
     bool (*call)(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3, struct buf *reply);
-    /* `reply` is the script's result or error in RESP, and is valid during the call. */
-    void (*end)(struct script_job *job, enum script_outcome outcome, struct bytes reply);
+    /* `reply` is the script's result or error in RESP, and `value` is empty unless the worker has changed the lent value.
+     * Both are valid during the call. */
+    void (*end)(struct script_job *job, enum script_outcome outcome, struct bytes reply, struct bytes value);
 };
 
 struct script_pool;

@@ -13,3 +13,11 @@ bool script_word_take(struct bytes *body, struct bytes *word)
     uint32_t len;
     return bytes_take_be32(body, &len) == KV_OK && bytes_take(body, len, word) == KV_OK;
 }
+
+uint32_t script_words_split(struct bytes words, struct bytes argv[SCRIPT_WORDS_MAX])
+{
+    uint32_t argc = 0;
+    while (argc < SCRIPT_WORDS_MAX && script_word_take(&words, &argv[argc]))
+        argc++;
+    return words.len ? 0 : argc;
+}

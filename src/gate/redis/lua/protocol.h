@@ -2,11 +2,11 @@
  *
  *     gateway                   worker
  *     RUN or COMPILE    -->
- *                       <--     CALL        once per redis.call
+ *                       <--     CALL        for each command that the loan does not cover
  *     REPLY or ABORT    -->
  *                       <--     RESULT
  *
- * A worker that exceeds a limit exits instead, and its exit status names the limit. Both sides are the same executable,
+ * A worker that cannot stop its script in an orderly way exits instead, and its exit status names the limit. Both sides are the same executable,
  * so the messages use the machine's byte order and have no version. */
 #ifndef GATE_LUA_PROTOCOL_H
 #define GATE_LUA_PROTOCOL_H
@@ -18,7 +18,8 @@
 #define SCRIPT_MESSAGE_MIB 16u /* a script with its arguments, one of its commands, or its result */
 
 #define SCRIPT_MESSAGE_BYTES ((size_t)SCRIPT_MESSAGE_MIB << 20)
-#define SCRIPT_DIGEST_LEN    40u /* SHA-1 in hexadecimal */
+#define SCRIPT_WORDS_MAX     8192u /* of a command; Lua passes no more arguments to a function */
+#define SCRIPT_DIGEST_LEN    40u   /* SHA-1 in hexadecimal */
 
 #define WORKER_ARGUMENT "--script-worker"
 #define WORKER_SOCKET   0 /* the worker's standard input */
@@ -32,19 +33,20 @@ enum worker_exit {
 };
 
 enum script_message_type {
-    SCRIPT_RUN,     /* words: digest, source, keys, arguments. `number` counts the keys. */
+    SCRIPT_RUN, /* words: digest, source, keys, arguments. `number` counts the keys. A loan is attached. */
     SCRIPT_COMPILE, /* words: digest, source */
     SCRIPT_CALL,    /* words: a command */
     SCRIPT_REPLY,   /* RESP. `number` is the CPU time that the command took, in microseconds. */
     SCRIPT_ABORT,   /* The gateway refused the command, and the script must not continue. */
-    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. */
+    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. A changed value is attached. */
 };
 
 enum script_outcome {
     SCRIPT_RETURNED,
     SCRIPT_RAISED,
-    SCRIPT_INVALID, /* The source does not compile. */
-    SCRIPT_STOPPED, /* The script was aborted, hit a limit or lost its worker. */
+    SCRIPT_INVALID,     /* The source does not compile. */
+    SCRIPT_STOPPED,     /* The script was aborted, hit a limit or lost its worker. */
+    SCRIPT_INTERRUPTED, /* The script has spent its budget of CPU time. */
 };
 
 enum script_message_flag {
@@ -53,8 +55,10 @@ enum script_message_flag {
 };
 
 struct script_header {
-    uint32_t len; /* of the body that follows */
+    uint32_t len;            /* of the body that follows */
+    uint32_t attachment_len; /* of the bytes that follow the body; see loan.h */
     uint32_t number;
+    uint32_t cpu_ms; /* RUN, COMPILE: the budget. RESULT: the time used. */
     uint16_t type, flags;
 };
 
@@ -63,5 +67,8 @@ int script_word_put(struct buf *body, struct bytes word);
 
 /* Takes the next word from a body. Returns false if the body is empty or truncated. */
 bool script_word_take(struct bytes *body, struct bytes *word);
+
+/* Returns the number of words in a command, or 0 if the command is malformed. */
+uint32_t script_words_split(struct bytes words, struct bytes argv[SCRIPT_WORDS_MAX]);
 
 #endif

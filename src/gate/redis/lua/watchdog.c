@@ -5,11 +5,13 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/time.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "gate/redis/lua/protocol.h"
 
-#define TICK_US 10000u
+#define TICK_US  2000u  /* The kernel rounds this up to its own tick. */
+#define GRACE_US 10000u /* for an interrupted script to return from a C function */
 
 /* Resident memory beyond that of a new worker. The slack is for message buffers and fragmentation. Sanitizers add
  * shadow memory and hold freed blocks back. */
@@ -23,8 +25,12 @@
 
 static int statm = -1;
 static long page_bytes, initial_bytes;
+static void (*interrupt_script)(void);
+static atomic_uint budget_us; /* 0: no script is running */
 static atomic_uint used_us;
+static atomic_ullong last_tick_us; /* 0: the script has not seen a tick yet */
 static atomic_long growth_bytes;
+static atomic_size_t exempt_bytes;
 
 /* Reads the second field of /proc/self/statm with async-signal-safe calls only. */
 static long resident_bytes(void)
@@ -41,34 +47,64 @@ static long resident_bytes(void)
 
 void watchdog_charge(uint32_t us)
 {
-    if (atomic_fetch_add(&used_us, us) + us > SCRIPT_CPU_MS * 1000)
+    uint32_t before = atomic_fetch_add(&used_us, us), used = before + us;
+    if (before >= budget_us && used >= budget_us + GRACE_US)
         _exit(WORKER_EXIT_TIME);
+    if (used >= budget_us)
+        interrupt_script();
+}
+
+/* A script's time counts from its first tick. Most scripts end before that tick, and never read the clock. */
+static void charge_since_last_tick(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    uint64_t now_us = (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    uint64_t before_us = atomic_exchange(&last_tick_us, now_us);
+    if (before_us)
+        watchdog_charge((uint32_t)(now_us - before_us));
 }
 
 static void on_tick(int number)
 {
     int saved = errno;
     (void)number;
-    watchdog_charge(TICK_US);
     growth_bytes = resident_bytes() - initial_bytes;
-    if (growth_bytes > GROWTH_MAX_BYTES)
-        _exit(WORKER_EXIT_MEMORY);
+    if (budget_us) {
+        if (growth_bytes > GROWTH_MAX_BYTES && (size_t)(growth_bytes - GROWTH_MAX_BYTES) > exempt_bytes)
+            _exit(WORKER_EXIT_MEMORY);
+        charge_since_last_tick();
+    }
     errno = saved;
 }
 
-bool watchdog_start(void)
+bool watchdog_start(void (*interrupt)(void))
 {
     static const struct itimerval timer = {.it_interval.tv_usec = TICK_US, .it_value.tv_usec = TICK_US};
     struct sigaction action = {.sa_handler = on_tick, .sa_flags = SA_RESTART};
+    interrupt_script = interrupt;
     statm = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
     page_bytes = sysconf(_SC_PAGESIZE);
     initial_bytes = resident_bytes();
     return statm >= 0 && sigaction(SIGPROF, &action, NULL) == 0 && setitimer(ITIMER_PROF, &timer, NULL) == 0;
 }
 
-void watchdog_reset(void)
+void watchdog_arm(uint32_t budget_ms)
 {
     used_us = 0;
+    last_tick_us = 0;
+    budget_us = budget_ms * 1000;
+}
+
+uint32_t watchdog_disarm(void)
+{
+    budget_us = 0;
+    return used_us / 1000;
+}
+
+void watchdog_exempt(size_t bytes)
+{
+    exempt_bytes = bytes;
 }
 
 bool watchdog_is_bloated(void)

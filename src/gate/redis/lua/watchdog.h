@@ -1,4 +1,4 @@
-/* Ends a worker process whose script uses too much CPU time or resident memory.
+/* Stops a script that uses too much CPU time or resident memory.
  *
  * A signal handler does the checks, so they also cover the time inside one C function and the memory that a library
  * takes from malloc. The timer counts CPU time, so it stands still while the worker waits or the machine is busy. */
@@ -6,15 +6,23 @@
 #define GATE_LUA_WATCHDOG_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
-bool watchdog_start(void);
+/* `interrupt` asks the script to stop when its budget is spent, and must be async-signal-safe. If the script does not
+ * stop soon afterwards, the process exits. */
+bool watchdog_start(void (*interrupt)(void));
 
-/* Gives the next script a full time budget. */
-void watchdog_reset(void);
+/* The checks apply between these two calls, neither of which makes a system call. watchdog_disarm returns the CPU time
+ * that the script has used, to within two ticks. */
+void watchdog_arm(uint32_t budget_ms);
+uint32_t watchdog_disarm(void);
 
 /* Charges the script for CPU time that the gateway spent on its behalf. */
 void watchdog_charge(uint32_t us);
+
+/* Sets the amount of memory that does not count against the script, because it holds the key's value. */
+void watchdog_exempt(size_t bytes);
 
 /* Whether the worker holds so much memory between scripts that a new process should replace it. */
 bool watchdog_is_bloated(void);

@@ -7,6 +7,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "gate/redis/lua/executor.h"
 #include "gate/redis/lua/interpreter.h"
 #include "gate/redis/lua/watchdog.h"
 #include "kv_error.h"
@@ -14,6 +15,7 @@
 #define BUFFER_BYTES (64u << 10) /* A buffer that has grown beyond this size is freed after the script. */
 
 static struct interpreter interpreter;
+static struct executor *executor;
 static struct buf input, result;
 
 static _Noreturn void exit_out_of_memory(void)
@@ -21,11 +23,17 @@ static _Noreturn void exit_out_of_memory(void)
     _exit(WORKER_EXIT_MEMORY);
 }
 
+static void interrupt_script(void)
+{
+    interpreter_interrupt(&interpreter);
+}
+
+/* `body` ends with the attachment, if the header announces one. */
 static void send_message(struct script_header header, struct bytes body)
 {
-    if (body.len > SCRIPT_MESSAGE_BYTES)
+    if (body.len - header.attachment_len > SCRIPT_MESSAGE_BYTES)
         _exit(WORKER_EXIT_MESSAGE);
-    header.len = (uint32_t)body.len;
+    header.len = (uint32_t)body.len - header.attachment_len;
     struct iovec parts[] = {{&header, sizeof header}, {(void *)body.data, body.len}};
     while (parts[0].iov_len || parts[1].iov_len) {
         ssize_t written = writev(WORKER_SOCKET, parts, 2);
@@ -58,7 +66,7 @@ static struct bytes receive_message(struct script_header *header)
     buf_clear(&input);
     read_at_least(sizeof *header);
     memcpy(header, input.data, sizeof *header);
-    read_at_least(sizeof *header + header->len);
+    read_at_least(sizeof *header + header->len + header->attachment_len);
     return bytes_of(input.data + sizeof *header, header->len);
 }
 
@@ -69,6 +77,27 @@ static struct bytes call_gateway(const struct script_host *host, struct bytes wo
     struct bytes reply = receive_message(&header);
     watchdog_charge(header.number);
     return header.type == SCRIPT_REPLY ? reply : (struct bytes){0};
+}
+
+static void exempt_value(void)
+{
+    watchdog_exempt(input.cap + executor_bytes(executor));
+}
+
+static struct bytes call_command(struct script_host *host, struct bytes words)
+{
+    struct bytes reply;
+    if (words.len > SCRIPT_MESSAGE_BYTES)
+        _exit(WORKER_EXIT_MESSAGE);
+    watchdog_exempt(SIZE_MAX); /* Commands have memory limits of their own. */
+    enum executor_verdict verdict = executor_call(executor, words, host->resp3, &reply);
+    exempt_value();
+    if (verdict == EXECUTOR_FOREIGN)
+        return call_gateway(host, words);
+    if (verdict == EXECUTOR_REPLIED)
+        return reply;
+    host->refusal = (const char *)reply.data;
+    return (struct bytes){0};
 }
 
 static void shrink(struct buf *buffer)
@@ -89,16 +118,22 @@ static void serve_one_script(void)
     if (!script_word_take(&script.words, &digest) || !script_digest_parse(digest, &script.digest) ||
         !script_word_take(&script.words, &script.source))
         _exit(WORKER_EXIT_BROKEN);
-    watchdog_reset();
-    enum script_outcome outcome = interpreter_run(&interpreter, &script, &reply);
-    if (reply.failed)
+    if (!script.compile_only &&
+        !executor_begin(executor, bytes_of(input.data + sizeof header + header.len, header.attachment_len)))
         exit_out_of_memory();
-    watchdog_reset();
+    exempt_value();
+    watchdog_arm(header.cpu_ms);
+    enum script_outcome outcome = interpreter_run(&interpreter, &script, &reply);
+    header = (struct script_header){.type = SCRIPT_RESULT, .number = outcome, .cpu_ms = watchdog_disarm()};
+    size_t reply_len = result.len;
+    if (reply.failed ||
+        (outcome == SCRIPT_RETURNED && !script.compile_only && !executor_put_changes(executor, &result)))
+        exit_out_of_memory();
+    header.attachment_len = (uint32_t)(result.len - reply_len);
+    executor_end(executor);
     shrink(&input);
     shrink(&interpreter.host.words);
-    bool retiring = watchdog_is_bloated();
-    header = (struct script_header){
-        .type = SCRIPT_RESULT, .number = outcome, .flags = retiring ? SCRIPT_RETIRING : 0};
+    header.flags = watchdog_is_bloated() ? SCRIPT_RETIRING : 0;
     send_message(header, buf_bytes(&result));
     shrink(&result);
 }
@@ -125,7 +160,9 @@ bool script_worker_requested(int argc, char **argv)
 void script_worker_main(void)
 {
     prepare_process();
-    if (!interpreter_init(&interpreter, call_gateway, exit_out_of_memory) || !watchdog_start())
+    executor = executor_new();
+    if (!executor || !interpreter_init(&interpreter, call_command, exit_out_of_memory) ||
+        !watchdog_start(interrupt_script))
         _exit(WORKER_EXIT_BROKEN);
     for (;;)
         serve_one_script();

@@ -1,0 +1,34 @@
+/* Runs a script's commands inside the worker, on a value that the gateway has lent (loan.h).
+ *
+ * The commands are the gateway's own functions. On a cell they do no I/O, so the executor gives them a gateway and a
+ * connection that have no sockets, no users and no cluster. */
+#ifndef GATE_LUA_EXECUTOR_H
+#define GATE_LUA_EXECUTOR_H
+
+#include "base/buf.h"
+
+struct executor;
+
+enum executor_verdict {
+    EXECUTOR_REPLIED,
+    EXECUTOR_REFUSED, /* The reply is the null-terminated text of an error that must end the script. */
+    EXECUTOR_FOREIGN, /* The loan does not cover the command, so the gateway has to answer it. */
+};
+
+struct executor *executor_new(void); /* NULL: out of memory */
+
+/* Returns false if memory is short or the loan is malformed. The bytes of `loan` are not needed afterwards. */
+bool executor_begin(struct executor *e, struct bytes loan);
+
+/* Runs the command in `words` (see script_word_put). `reply` is valid until the next call. */
+enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply);
+
+/* The memory that the value and the last reply occupy. */
+size_t executor_bytes(const struct executor *e);
+
+/* Appends the value if the script has changed it. Returns false if memory is short. */
+bool executor_put_changes(struct executor *e, struct buf *body);
+
+void executor_end(struct executor *e);
+
+#endif

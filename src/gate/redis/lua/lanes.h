@@ -1,0 +1,32 @@
+/* The scheduling policy for scripts: a multilevel feedback queue.
+ *
+ * Each lane has workers of its own and a budget of CPU time. A script that exceeds the budget starts again in the next
+ * lane, so a slow script occupies a worker of the first lane only briefly. */
+#ifndef GATE_LUA_LANES_H
+#define GATE_LUA_LANES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LANE_COUNT   3u
+#define LANE_WORKERS 2u
+
+struct lane_policy {
+    uint32_t budget_ms;
+    uint32_t queue_max; /* of scripts that wait for a worker */
+    int niceness;       /* of the workers, relative to the gateway */
+};
+
+extern const struct lane_policy LANE_POLICIES[LANE_COUNT];
+
+/* The scripts whose last run was slow. They skip the first lane, so that a client which retries at once cannot crowd that
+ * lane. The table is direct-mapped, and forgetting an entry costs only one more attempt in the first lane. */
+struct lane_history {
+    uint64_t slow[4096];
+};
+
+/* `identity` is a hash of the script and its connection. */
+uint32_t lane_first(const struct lane_history *history, uint64_t identity);
+void lane_record(struct lane_history *history, uint64_t identity, bool slow);
+
+#endif
