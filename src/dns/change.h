@@ -6,8 +6,8 @@
 
 struct dns_change {
     const struct dns_zone *zone;
-    const struct dns_record **gone; /* of the zone */
-    uint32_t gone_count;
+    struct map names;     /* What changes at each name, by hash64 of the name. */
+    struct map additions; /* Chains of added records, by a hash of their name, type and data. */
     struct dns_added **added;
     uint32_t added_count;
     struct buf removed; /* those that are gone, as in a part */
@@ -22,10 +22,14 @@ void dns_change_deinit(struct dns_change *c);
 int dns_change_next(const struct dns_change *c, struct bytes owner, uint32_t *at,
                     struct dns_part_record *out);
 
+/* Whether `owner` now has a record that equals this one as DNS compares records. */
+bool dns_change_find(const struct dns_change *c, struct bytes owner, uint16_t type, struct bytes data,
+                     struct dns_part_record *out);
+
 /* KV_E_NO_MEMORY. In `r` the update and the place do not matter. */
 int dns_change_add(struct dns_change *c, const struct dns_part_record *r);
 
-/* All of `owner` that are of this type (0: any) and have this data ({0}: any). */
+/* All of `owner` that are of this type (0: any) and have this data ({0}: any). Data needs a type. */
 int dns_change_remove(struct dns_change *c, struct bytes owner, uint16_t type, struct bytes data);
 
 /* Whether an SOA record with this serial may replace the zone's. If not, the change remembers the serial for a warning. */

@@ -45,11 +45,12 @@ struct replacement {
 
 static void keep_checks(const struct dns_node *old, const struct dns_node *fresh)
 {
-    for (uint32_t i = 0; i < old->served; i++)
-        for (uint32_t k = 0; old->records[i]->down && k < fresh->served; k++)
-            if (same_record(old->records[i], fresh->records[k]) &&
-                old->records[i]->check == fresh->records[k]->check)
-                fresh->records[k]->down = true;
+    for (uint32_t i = 0; i < old->served; i++) {
+        const struct dns_record *r = old->records[i];
+        struct dns_record *same = r->down ? dns_node_find(fresh, r->type, dns_record_data(r)) : NULL;
+        if (same && same->check == r->check)
+            same->down = true;
+    }
 }
 
 static void visit_old(const struct dns_node *n, void *arg)

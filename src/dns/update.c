@@ -107,14 +107,12 @@ struct match {
 
 static bool find_match(const struct dns_node *n, const struct wished *r, struct match *out)
 {
-    struct dns_record *const *set = n ? dns_node_set(n, r->wire.type, &out->set_size) : NULL;
-    for (uint32_t i = 0; set && i < out->set_size; i++)
-        if (dns_rdata_equal(r->wire.type, dns_record_data(set[i]), data_of(r))) {
-            out->set = set;
-            out->record = &set[i];
-            return true;
-        }
-    return false;
+    struct dns_span found = dns_node_search(n, DNS_SERVED, r->wire.type, data_of(r));
+    if (found.begin == found.end)
+        return false;
+    out->set = dns_node_set(n, r->wire.type, &out->set_size);
+    out->record = &n->records[found.begin];
+    return true;
 }
 
 static int compare_matches(const void *a, const void *b)
@@ -230,11 +228,11 @@ static int add(struct dns_change *c, const struct wished *r)
     bool single = add.type == DNS_SOA || add.type == DNS_CNAME || add.type == DNS_DNAME;
     if (is_misplaced(c->zone, &add) || (add.type == DNS_SOA && !is_newer_soa(c, &add)))
         return KV_E_CONDITION;
-    for (uint32_t at = 0; dns_change_next(c, add.owner, &at, &here) == 1;) {
-        if ((here.type == DNS_CNAME) != (add.type == DNS_CNAME))
-            return KV_E_CONDITION;
-        if (here.type != add.type || !dns_rdata_equal(add.type, here.data, add.data))
-            continue;
+    /* A served CNAME is the only record of its name, so the first record decides. */
+    if (dns_change_next(c, add.owner, &(uint32_t){0}, &here) == 1 &&
+        (here.type == DNS_CNAME) != (add.type == DNS_CNAME))
+        return KV_E_CONDITION;
+    if (dns_change_find(c, add.owner, add.type, add.data, &here)) {
         if (here.ttl == add.ttl && add.type != DNS_SOA)
             return KV_OK;
         add.check = here.check;

@@ -129,6 +129,7 @@ void dns_zone_destroy(struct dns_zone *z)
     map_deinit(&z->ordinals);
     map_deinit(&z->checked);
     buf_deinit(&z->early);
+    map_deinit(&z->early_index);
     free(z->buckets);
     free(z->updates);
     free(z->leases);
@@ -255,14 +256,10 @@ static int record_add(struct dns_zone *z, const struct dns_part_record *from, ui
     return KV_OK;
 }
 
-static struct dns_record *record_of(const struct dns_node *n, uint32_t update, uint32_t place, uint32_t *at)
+/* Identifies a record within one zone in memory. */
+static uint64_t record_id(uint32_t update, uint32_t place)
 {
-    for (uint32_t i = 0; n && i < n->count; i++)
-        if (n->records[i]->update == update && n->records[i]->place == place) {
-            *at = i;
-            return n->records[i];
-        }
-    return NULL;
+    return (uint64_t)update << 32 | place;
 }
 
 /* The array keeps its room, which record_add knows by `count`: so what is behind moves up. */
@@ -277,35 +274,41 @@ static int record_remove(struct dns_zone *z, struct dns_node *n, uint32_t at)
 
 /* ---- putting parts together ---- */
 
-bool dns_zone_removed_early(const struct dns_zone *z, struct dns_tag tag, uint32_t place)
+static uint64_t early_key(struct dns_tag tag, uint32_t place)
 {
-    struct bytes early = buf_bytes(&z->early);
-    struct dns_removed r;
-    while (early.len && dns_part_next_removed(&early, &r) == 1)
-        if (r.tag.time_ms == tag.time_ms && r.tag.origin == tag.origin && r.place == place)
-            return true;
-    return false;
+    const uint64_t fields[] = {tag.time_ms, tag.origin, place};
+    return hash64(bytes_of(fields, sizeof fields));
 }
 
-/* `ours`: of each update of the part, its ordinal here; those from `first_new` on came with it. */
+bool dns_zone_removed_early(const struct dns_zone *z, struct dns_tag tag, uint32_t place)
+{
+    return map_count(&z->early_index) > 0 && map_get(&z->early_index, early_key(tag, place));
+}
+
+static int remember_removal(struct dns_zone *z, const struct dns_removed *r)
+{
+    if (dns_zone_removed_early(z, r->tag, r->place))
+        return KV_OK;
+    int rc = dns_removed_append(&z->early, r);
+    return rc ? rc : map_set(&z->early_index, early_key(r->tag, r->place), z);
+}
+
+/* `ours`: of each update of the part, its ordinal here; those from `first_new` on came with it. The part's records of
+ * older updates go into `kept`, by record_id. */
 static int add_records(struct dns_zone *z, const struct dns_part *part, const uint32_t *ours,
-                       uint32_t first_new)
+                       uint32_t first_new, struct map *kept)
 {
     struct bytes records = part->records;
     struct dns_part_record r = {0};
-    uint32_t at;
     int rc;
     while ((rc = dns_part_next(part, &records, &r)) == 1) {
         uint32_t update = ours[r.update];
-        if (update < first_new) {
-            struct dns_record *here = record_of(dns_zone_find(z, r.owner), update, r.place, &at);
-            if (here)
-                here->kept = true;
-        } else if (!dns_zone_removed_early(z, z->updates[update], r.place)) {
-            rc = record_add(z, &r, update);
-            if (rc)
-                return rc;
-        }
+        if (update < first_new)
+            rc = map_set(kept, record_id(update, r.place), z);
+        else
+            rc = dns_zone_removed_early(z, z->updates[update], r.place) ? KV_OK : record_add(z, &r, update);
+        if (rc)
+            return rc;
     }
     return rc;
 }
@@ -313,7 +316,7 @@ static int add_records(struct dns_zone *z, const struct dns_part *part, const ui
 /* Of updates that are known here and to the part, what the part does not have any more was removed by one of its new
  * updates. */
 static int drop_missing(struct dns_zone *z, const struct dns_part *part, const uint32_t *ours,
-                        uint32_t first_new)
+                        uint32_t first_new, const struct map *kept)
 {
     bool *common = calloc(first_new, sizeof *common);
     int rc = common ? KV_OK : KV_E_NO_MEMORY;
@@ -323,9 +326,9 @@ static int drop_missing(struct dns_zone *z, const struct dns_part *part, const u
     for (uint32_t b = 0; rc == KV_OK && b < z->bucket_count; b++)
         for (struct dns_node *n = z->buckets[b]; n; n = n->next)
             for (uint32_t i = n->count; i-- > 0;) {
-                struct dns_record *r = n->records[i];
-                bool missing = r->update < first_new && common[r->update] && !r->kept;
-                r->kept = false;
+                const struct dns_record *r = n->records[i];
+                bool missing = r->update < first_new && common[r->update] &&
+                               !map_get(kept, record_id(r->update, r->place));
                 if (missing && record_remove(z, n, i))
                     rc = KV_E_NO_MEMORY;
             }
@@ -338,29 +341,53 @@ static void raise_floor(struct dns_zone *z, uint64_t floor)
     z->serial_floor = floor > z->serial_floor ? floor : z->serial_floor;
 }
 
+/* A part's removals are collected first, so that each name is searched once, however many of its records go. */
+struct removals {
+    struct dns_zone *zone;
+    struct map records; /* The node of each removed record, by record_id. */
+    struct map nodes;   /* The same nodes, by their address. */
+    int rc;
+};
+
+static int collect_removal(struct removals *all, const struct dns_removed *r)
+{
+    struct dns_zone *z = all->zone;
+    if (r->tag.time_ms == 0) {
+        raise_floor(z, r->tag.origin);
+        return KV_OK;
+    }
+    uint32_t ordinal = dns_zone_ordinal(z, r->tag);
+    if (ordinal == 0)
+        return remember_removal(z, r);
+    z->leases[ordinal - 1] = false; /* it had but this record */
+    struct dns_node *n = dns_zone_find(z, r->owner);
+    if (!n)
+        return KV_OK;
+    int rc = map_set(&all->records, record_id(ordinal - 1, r->place), n);
+    return rc ? rc : map_set(&all->nodes, (uintptr_t)n, n);
+}
+
+static void remove_from_node(uint64_t address, void *node, void *arg)
+{
+    struct removals *all = arg;
+    struct dns_node *n = node;
+    (void)address;
+    for (uint32_t i = n->count; all->rc == KV_OK && i-- > 0;)
+        if (map_get(&all->records, record_id(n->records[i]->update, n->records[i]->place)) == n)
+            all->rc = record_remove(all->zone, n, i);
+}
+
 static int remove_records(struct dns_zone *z, const struct dns_part *part)
 {
-    struct bytes removed = part->removed, rest;
+    struct removals all = {.zone = z};
+    struct bytes removed = part->removed;
     struct dns_removed r;
-    uint32_t at;
-    int rc;
-    while (rest = removed, (rc = dns_part_next_removed(&removed, &r)) == 1) {
-        uint32_t ordinal = dns_zone_ordinal(z, r.tag);
-        struct dns_node *n = dns_zone_find(z, r.owner);
-        if (r.tag.time_ms == 0) {
-            raise_floor(z, r.tag.origin);
-            rc = KV_OK;
-        } else if (ordinal == 0) {
-            rc = buf_append(&z->early, bytes_of(rest.data, rest.len - removed.len));
-            z->early_count++;
-        } else {
-            z->leases[ordinal - 1] = false; /* it had but this record */
-            rc = record_of(n, ordinal - 1, r.place, &at) ? record_remove(z, n, at) : KV_OK;
-        }
-        if (rc)
-            return rc;
-    }
-    return rc;
+    while (all.rc == KV_OK && (all.rc = dns_part_next_removed(&removed, &r)) == 1)
+        all.rc = collect_removal(&all, &r);
+    map_each(&all.nodes, remove_from_node, &all);
+    map_deinit(&all.records);
+    map_deinit(&all.nodes);
+    return all.rc;
 }
 
 static int index_checks(struct dns_zone *z, struct dns_node *n)
@@ -409,9 +436,11 @@ int dns_zone_apply(struct dns_zone *z, const struct dns_part *part, bool *news)
         for (uint32_t i = 0; i < part->update_count; i++)
             z->leases[ours[i]] = part->lease && !dns_zone_removed_early(z, dns_part_tag(part, i), 0);
         raise_floor(z, part->serial);
-        rc = add_records(z, part, ours, first_new);
-        if (rc == KV_OK && first_new > 0 && part->update_count > 1)
-            rc = drop_missing(z, part, ours, first_new);
+        struct map kept = {0};
+        rc = add_records(z, part, ours, first_new, &kept);
+        if (rc == KV_OK && first_new > 0 && z->update_count - first_new < part->update_count)
+            rc = drop_missing(z, part, ours, first_new, &kept);
+        map_deinit(&kept);
         if (rc == KV_OK)
             rc = remove_records(z, part);
         int settled = settle(z);
@@ -471,15 +500,67 @@ int dns_zone_sum(const struct dns_zone *z, const bool *omit, struct buf *out)
 
 /* ---- what is served ---- */
 
+static int compare_with(const struct dns_record *r, uint16_t type, struct bytes data)
+{
+    if (r->type != type)
+        return r->type - type;
+    return data.data ? dns_rdata_compare(type, dns_record_data(r), data) : 0;
+}
+
+/* Returns the first index in `s` whose comparison gives at least `order`. */
+static uint32_t bisect(const struct dns_node *n, struct dns_span s, uint16_t type, struct bytes data,
+                       int order)
+{
+    while (s.begin < s.end) {
+        uint32_t middle = s.begin + (s.end - s.begin) / 2;
+        if (compare_with(n->records[middle], type, data) < order)
+            s.begin = middle + 1;
+        else
+            s.end = middle;
+    }
+    return s.begin;
+}
+
+struct dns_span dns_node_search(const struct dns_node *n, enum dns_visibility among, uint16_t type,
+                                struct bytes data)
+{
+    if (!n)
+        return (struct dns_span){0};
+    struct dns_span s =
+        among == DNS_SERVED ? (struct dns_span){0, n->served} : (struct dns_span){n->served, n->count};
+    if (type != 0) {
+        s.begin = bisect(n, s, type, data, 0);
+        s.end = bisect(n, s, type, data, 1);
+    }
+    return s;
+}
+
+struct dns_record *dns_node_find(const struct dns_node *n, uint16_t type, struct bytes data)
+{
+    struct dns_span s = dns_node_search(n, DNS_SERVED, type, data);
+    return s.begin < s.end ? n->records[s.begin] : NULL;
+}
+
 struct dns_record *const *dns_node_set(const struct dns_node *n, uint16_t type, uint32_t *count)
 {
-    uint32_t i = 0, end;
-    while (i < n->served && n->records[i]->type != type)
-        i++;
-    for (end = i; end < n->served && n->records[end]->type == type;)
-        end++;
-    *count = end - i;
-    return *count ? n->records + i : NULL;
+    struct dns_span s = dns_node_search(n, DNS_SERVED, type, (struct bytes){0});
+    *count = type ? s.end - s.begin : 0;
+    return *count ? n->records + s.begin : NULL;
+}
+
+const struct dns_node *dns_zone_occluder(const struct dns_zone *z, struct bytes owner, uint16_t type)
+{
+    bool glue = type == DNS_A || type == DNS_AAAA;
+    const struct dns_node *n = dns_zone_find(z, owner);
+    if (n && n->cut && !glue && type != DNS_NS && type != DNS_DS)
+        return n;
+    while (owner.len > z->apex->len) {
+        owner = dns_name_parent(owner);
+        n = dns_zone_find(z, owner);
+        if (n && (n->dname || (n->cut && !glue)))
+            return n;
+    }
+    return NULL;
 }
 
 const struct dns_record *dns_zone_soa(const struct dns_zone *z)

@@ -10,7 +10,6 @@ struct dns_record {
     uint32_t ttl : 31;        /* as it was written */
     uint32_t hidden : 1;      /* another one is served instead */
     uint32_t served_ttl : 31; /* as its set is answered (RFC 2181, 5.2) */
-    uint32_t kept : 1;        /* while a sum is put in: it has this record too */
     uint16_t type, len;
     uint16_t check; /* as in a part */
     bool down;      /* and its port does not answer */
@@ -55,10 +54,10 @@ struct dns_zone {
     struct dns_tag *updates;
     bool *leases; /* of each update: whether it is one that has not ended */
     uint32_t update_count, update_cap;
-    struct map checked;  /* The names that have a record with a health check, by hash64. */
-    struct map ordinals; /* of a tag: 1 + where it is in `updates` */
-    struct buf early;    /* removals whose updates have not come yet, as in a part */
-    uint32_t early_count;
+    struct map checked;     /* The names that have a record with a health check, by hash64. */
+    struct map ordinals;    /* of a tag: 1 + where it is in `updates` */
+    struct buf early;       /* removals whose updates have not come yet, as in a part */
+    struct map early_index; /* The same removals, by a hash of the tag and the place. */
     uint64_t serial_floor;
     uint64_t newest_ms; /* The latest time in `updates`. */
     struct dns_base_state base;
@@ -103,6 +102,25 @@ void dns_zone_announce(const struct dns_zone *z, const struct dns_node *n);
 
 /* `name` in lower case. NULL: no such name. */
 struct dns_node *dns_zone_find(const struct dns_zone *z, struct bytes name);
+
+/* The indexes of a node's records from `begin` up to, but excluding, `end`. */
+struct dns_span {
+    uint32_t begin, end;
+};
+
+enum dns_visibility { DNS_SERVED, DNS_HIDDEN };
+
+/* Finds a node's served or hidden records by binary search. Type 0 matches any record, and data without a pointer matches
+ * any data. `n` may be NULL. */
+struct dns_span dns_node_search(const struct dns_node *n, enum dns_visibility among, uint16_t type,
+                                struct bytes data);
+
+/* Returns the served record that equals this one as DNS compares records, or NULL. `n` may be NULL. */
+struct dns_record *dns_node_find(const struct dns_node *n, uint16_t type, struct bytes data);
+
+/* Returns the name whose DNAME record or delegation keeps queries from reaching a record, or NULL. An address below a
+ * delegation may be glue, and so counts as reachable. `owner` must be in the zone. */
+const struct dns_node *dns_zone_occluder(const struct dns_zone *z, struct bytes owner, uint16_t type);
 
 /* The records of a type that are served: `*count` from the one returned on. */
 struct dns_record *const *dns_node_set(const struct dns_node *n, uint16_t type, uint32_t *count);

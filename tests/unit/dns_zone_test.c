@@ -137,6 +137,67 @@ static void a_lease_ends_for_good(void **state)
     buf_deinit(&sum);
 }
 
+/* ---- many records under one name ---- */
+
+#define MANY 20000u
+
+static const struct dns_tag MANY_TAG = {2, 2};
+
+static void draft_finish(struct dns_draft *draft, struct dns_tag tag, struct buf *part)
+{
+    assert_int_equal(dns_draft_tag(draft, tag), KV_OK);
+    assert_int_equal(dns_draft_write(draft, bytes_of("\3lab", 5), part), KV_OK);
+    dns_draft_deinit(draft);
+}
+
+/* Record i has the address i. */
+static void write_many(struct bytes owner, struct buf *part)
+{
+    struct dns_draft draft = {0};
+    uint8_t address[4];
+    for (uint32_t i = 0; i < MANY; i++) {
+        be32_put(address, i);
+        struct dns_part_record r = {.owner = owner, .place = i, .type = DNS_A, .data = bytes_of(address, 4)};
+        assert_int_equal(dns_draft_add(&draft, &r), KV_OK);
+    }
+    draft_finish(&draft, MANY_TAG, part);
+}
+
+static void write_odd_removals(struct bytes owner, uint64_t time_ms, struct buf *part)
+{
+    struct dns_draft draft = {0};
+    for (uint32_t i = 1; i < MANY; i += 2)
+        assert_int_equal(dns_draft_remove(&draft, &(struct dns_removed){MANY_TAG, i, owner}), KV_OK);
+    draft_finish(&draft, (struct dns_tag){time_ms, 1}, part);
+}
+
+static void many_removals_apply_before_or_after_their_records(void **state)
+{
+    struct bytes owner = bytes_of("\3www\3lab", 9);
+    struct buf parts[3] = {{0}};
+    write_many(owner, &parts[0]);
+    write_odd_removals(owner, 3, &parts[1]);
+    write_odd_removals(owner, 4, &parts[2]);
+    for (int first = 0; first < 3; first++) {
+        struct dns_zones zones = {0};
+        zone_add(&zones, "lab", BASE, 1);
+        for (int i = 0; i < 3; i++)
+            put(&zones, &parts[(first + i) % 3]);
+        const struct dns_zone *zone = dns_zones_find(&zones, owner);
+        const struct dns_node *n = dns_zone_find(zone, owner);
+        assert_int_equal(n->count, MANY / 2);
+        for (uint32_t i = 0; i < MANY; i++) {
+            uint8_t address[4];
+            be32_put(address, i);
+            assert_int_equal(dns_node_find(n, DNS_A, bytes_of(address, 4)) != NULL, i % 2 == 0);
+        }
+        assert_true(zone->early.len < parts[1].len); /* A removal that arrives twice is kept once. */
+        dns_zones_deinit(&zones);
+    }
+    for (int i = 0; i < 3; i++)
+        buf_deinit(&parts[i]);
+}
+
 /* ---- any order ---- */
 
 /* What a zone serves, with nothing that depends on the order in which it came: a sum of hashes would do, but this is what
@@ -276,6 +337,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(of_one_of_a_kind_the_newest_wins),
         cmocka_unit_test(names_go_with_their_last_record),
         cmocka_unit_test(a_lease_ends_for_good),
+        cmocka_unit_test(many_removals_apply_before_or_after_their_records),
         cmocka_unit_test(what_is_no_part_is_refused),
         cmocka_unit_test_teardown(any_order_gives_the_same_zone, tell_seed),
     };
