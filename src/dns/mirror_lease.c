@@ -126,6 +126,7 @@ static void attend_live(struct dns_entry *lease)
         finish(t, tag);
     } else if (lease->presence != DNS_UNSAVED) {
         write_will(t, tag);
+        dns_lease_expose_if_unserved(lease);
     }
 }
 

@@ -49,6 +49,7 @@ struct dns_entry {
     uint64_t
         written_ms; /* The time in the key's version, by the cluster's clock; 0 until the watch reports it. */
     uint64_t expires_ms; /* When a lease runs out, by the mirror's clock. */
+    uint64_t exposed_ms; /* Just after the lease's heartbeat key was deleted; 0 while its record is served. */
     bool is_will;
     bool busy; /* A put or a delete of the key is under way. */
 };
@@ -203,6 +204,11 @@ void dns_leases_attend_all(struct dns_track *t);
 void dns_reload_begin(struct dns_track *t);
 void dns_reload_extend(struct dns_track *t);
 void dns_reload_advance(struct dns_track *t);
+
+/* ---- mirror_heartbeat.c ---- */
+
+/* Deletes the heartbeat key of a live lease whose record is not served, once for each renewal. */
+void dns_lease_expose_if_unserved(struct dns_entry *lease);
 
 /* ---- mirror_compact.c ---- */
 

@@ -28,6 +28,7 @@ exits "a DS record does not" 5 'parent zone' kvcli dns add lab DS 1 8 200 00
 exits "a wildcard cannot be delegated" 5 'wildcard' kvcli dns add '*.lab' NS a.example.net
 exits "or redirected" 5 'wildcard' kvcli dns add '*.lab' DNAME example.net
 exits "a port is range-checked" 6 "SRV port '80800'" kvcli dns add _s._tcp.lab SRV 0 0 80800 a.lab
+exits "an error quotes the argument as typed" 6 "argument '\"a' has no closing" kvcli dns add t.lab TXT '"a' 'b"'
 exits "generic data is validated" 6 'TXT data .* is invalid' kvcli dns add t.lab TXT '\#' 3 056162
 exits "an option that would be ignored is refused" 2 'only to dns add and dns set' kvcli dns zone add other --expires 60
 equals "none of these changed the zone" "$before" "$(kvcli dns export lab)"
@@ -90,7 +91,18 @@ exits "an error names the included file" 6 "files/hosts:2: A address '192.0.2'" 
 echo '@ NS ns' >"$TMP/files/hosts"
 exits "a name server needs an address" 0 'hosts:1: warning: .* no A or AAAA' kvcli dns import "$TMP/files/main" inc.lab
 printf '@ NS ns.d\nns.d A 192.0.2.1\nd DNAME lab.\n' >"$TMP/files/hosts"
-exits "that no DNAME hides" 0 'hosts:1: warning: .* below a DNAME' kvcli dns import "$TMP/files/main" inc.lab
+exits "that no DNAME hides" 6 'hosts:1: the name server .* below a DNAME' kvcli dns import "$TMP/files/main" inc.lab
+
+# ---- removals that exceed the largest value ----
+
+label=$(printf '%060d' 0)
+printf '@ 60 SOA a.lab. b 1 1 1 1 1\n@ NS a.lab.\n' >"$TMP/small"
+printf '$GENERATE 1-40000 %s TXT $\n' "$label.$label.$label.$label" | cat "$TMP/small" - >"$TMP/large"
+must kvcli dns import "$TMP/large" big
+exits "an import that cannot be atomic says what to do" 6 'removes 40000 records.*in several steps' kvcli dns import "$TMP/small" big
+check "the zone can still be deleted" kvcli dns zone del big
+must kvcli dns zone add big
+exits "with all of its records" 0 'big  *serial [0-9]*, 3 records' kvcli dns show
 
 # ---- a malformed record that release 0.3.0 stored ----
 

@@ -1,6 +1,7 @@
 /* dns: zones that the cluster keeps, and kvdns answers for. */
 #include "cmd/kvcli/dns.h"
 #include "cmd/kvcli/dns_edit.h"
+#include "cmd/kvcli/dns_shadow.h"
 #include "cmd/shared/human.h"
 
 #include <stdlib.h>
@@ -48,31 +49,63 @@ static int zone_add(struct dns_work *w, const char *zone, struct bytes name, int
         return cli_fail_status(w->cli, KV_E_CONDITION, "the zone already exists");
     if (exit == EXIT_OK)
         exit = add_first_records(w, zone, count, servers);
-    return exit == EXIT_OK ? dns_work_store(w) : exit;
+    if (exit == EXIT_OK)
+        exit = dns_work_store(w);
+    if (exit == EXIT_OK)
+        dns_warn_about_shadowed(w);
+    return exit;
 }
+
+/* A change is one value, and a removal can be longer than its record. This size fits the default of kvd --value-max. */
+#define REMOVAL_BYTES_MAX 8000000u
 
 struct removal {
     struct dns_work *work;
-    int rc;
+    int exit;
 };
 
-static void remove_all(const struct dns_node *n, void *arg)
+static int store_removals(struct dns_work *w)
 {
-    struct removal *removal = arg;
-    for (uint32_t i = 0; i < n->count && removal->rc == KV_OK; i++)
-        removal->rc = dns_work_remove(removal->work, n, n->records[i]);
+    struct kv_result result;
+    bool stored;
+    int exit = dns_work_commit(w, &result, &stored);
+    dns_draft_deinit(&w->draft);
+    w->draft = (struct dns_draft){0};
+    return exit;
 }
 
+static void remove_record(struct removal *removal, const struct dns_node *n, const struct dns_record *r)
+{
+    struct dns_work *w = removal->work;
+    if (removal->exit == EXIT_OK && w->draft.removed.len >= REMOVAL_BYTES_MAX)
+        removal->exit = store_removals(w);
+    if (removal->exit == EXIT_OK)
+        removal->exit = memory(w, dns_work_remove(w, n, r));
+}
+
+static void remove_all_but_soa(const struct dns_node *n, void *arg)
+{
+    struct removal *removal = arg;
+    for (uint32_t i = 0; i < n->count; i++)
+        if (n != removal->work->zone->apex || n->records[i]->type != DNS_SOA)
+            remove_record(removal, n, n->records[i]);
+}
+
+/* The SOA records go in the first change, so that no server serves a part of the zone. If a later change fails, the
+ * command can be repeated for the remaining records. */
 static int zone_del(struct dns_work *w, struct bytes name)
 {
-    int exit = dns_work_open(w, name);
-    if (exit != EXIT_OK)
-        return exit;
-    if (!dns_zone_soa(w->zone))
+    struct removal removal = {w, dns_work_open(w, name)};
+    if (removal.exit != EXIT_OK)
+        return removal.exit;
+    if (w->zone->record_count == 0)
         return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such zone");
-    struct removal removal = {w, KV_OK};
-    dns_zone_each(w->zone, remove_all, &removal);
-    return removal.rc ? memory(w, removal.rc) : dns_work_store(w);
+    const struct dns_node *apex = w->zone->apex;
+    for (uint32_t i = 0; i < apex->count; i++)
+        if (apex->records[i]->type == DNS_SOA)
+            remove_record(&removal, apex, apex->records[i]);
+    dns_zone_each(w->zone, remove_all_but_soa, &removal);
+    return removal.exit == EXIT_OK ? dns_work_store(w) : removal.exit;
 }
 
 static int zone_command(struct dns_work *w)
@@ -102,6 +135,20 @@ static void show_zone(struct dns_work *w, const char *name)
                human_word(w->zone->record_count, "record", "records"));
 }
 
+/* A name that its zone lacks may have records in a parent zone, from before the child zone was created. */
+static int show_name(struct dns_work *w, struct bytes name)
+{
+    const struct dns_zone *own = w->zone;
+    int exit = EXIT_OK;
+    for (; exit == EXIT_OK && w->zone; exit = dns_work_find_parent(w)) {
+        const struct dns_node *n = dns_zone_find(w->zone, name);
+        for (uint32_t i = 0; n && i < n->count; i++)
+            if (w->zone == own || dns_is_shadowed(w->zone, n, n->records[i]))
+                return dns_print(w, n, w->zone == own ? NULL : own);
+    }
+    return exit == EXIT_OK ? cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such name") : exit;
+}
+
 static int show(struct dns_work *w)
 {
     uint8_t name[DNS_NAME_MAX];
@@ -112,9 +159,8 @@ static int show(struct dns_work *w)
     if (exit != EXIT_OK)
         return exit;
     if (bytes_eq(bytes_of(name, len), dns_node_name(w->zone->apex)))
-        return dns_print(w, NULL);
-    const struct dns_node *n = dns_zone_find(w->zone, bytes_of(name, len));
-    return n && n->count ? dns_print(w, n) : cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such name");
+        return dns_print(w, NULL, NULL);
+    return show_name(w, bytes_of(name, len));
 }
 
 /* ---- the command ---- */

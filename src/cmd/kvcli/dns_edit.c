@@ -1,5 +1,6 @@
 #include "cmd/kvcli/dns_edit.h"
 
+#include "cmd/kvcli/dns_shadow.h"
 #include "cmd/kvcli/zonefile/contents.h"
 
 enum edit_mode { ADD_RECORD, REPLACE_SET };
@@ -134,18 +135,13 @@ static int make_room(struct dns_work *w, const struct dns_node *n, const struct 
 /* A record that is stored, but not served as it was typed, deserves a warning. */
 static void warn_if_occluded(const struct dns_work *w, const struct dns_part_record *r)
 {
-    bool glue = r->type == DNS_A || r->type == DNS_AAAA;
-    for (struct bytes name = r->owner; !is_apex(w, name);) {
-        char text[DNS_NAME_TEXT_MAX];
-        name = dns_name_parent(name);
-        const struct dns_node *n = dns_zone_find(w->zone, name);
-        if (!n || !(n->dname || (n->cut && !glue)))
-            continue;
-        dns_name_print(name, text);
-        fprintf(stderr, "kvcli: warning: the record is stored but not served, because %s %s\n", text,
-                n->dname ? "has a DNAME record" : "is delegated to other servers");
+    char text[DNS_NAME_TEXT_MAX];
+    const struct dns_node *n = dns_zone_occluder(w->zone, r->owner, r->type);
+    if (!n)
         return;
-    }
+    dns_name_print(dns_node_name(n), text);
+    fprintf(stderr, "kvcli: warning: the record is stored but not served, because %s %s\n", text,
+            dns_occlusion_text(!n->cut));
 }
 
 static int check_placement(struct dns_work *w, const struct dns_part_record *r, enum edit_mode mode)
@@ -254,6 +250,19 @@ static const char *apex_removal_problem(const struct dns_work *w, const struct d
                : NULL;
 }
 
+enum del_scope { ANY_RECORD, SHADOWED_RECORD };
+
+static int remove_matches(struct dns_work *w, const struct dns_part_record *pattern, enum del_scope scope)
+{
+    const struct dns_node *n = dns_zone_find(w->zone, pattern->owner);
+    for (uint32_t i = 0; n && i < n->count; i++)
+        if (matches(n->records[i], pattern) &&
+            (scope == ANY_RECORD || dns_is_shadowed(w->zone, n, n->records[i])) &&
+            dns_work_remove(w, n, n->records[i]))
+            return dns_work_no_memory(w);
+    return EXIT_OK;
+}
+
 int dns_edit_del(struct dns_work *w)
 {
     struct dns_part_record pattern;
@@ -265,11 +274,15 @@ int dns_edit_del(struct dns_work *w)
     const char *problem = is_apex(w, pattern.owner) ? apex_removal_problem(w, &pattern) : NULL;
     if (problem)
         return refuse_conflict(w, problem);
-    const struct dns_node *n = dns_zone_find(w->zone, pattern.owner);
-    for (uint32_t i = 0; n && i < n->count; i++)
-        if (matches(n->records[i], &pattern) && dns_work_remove(w, n, n->records[i]))
-            return dns_work_no_memory(w);
-    if (w->draft.removed_count == 0)
+    exit = remove_matches(w, &pattern, ANY_RECORD);
+    while (exit == EXIT_OK && w->zone && w->draft.removed_count == 0) {
+        exit = dns_work_find_parent(w);
+        if (exit == EXIT_OK && w->zone)
+            exit = remove_matches(w, &pattern, SHADOWED_RECORD);
+    }
+    if (exit != EXIT_OK)
+        return exit;
+    if (!w->zone)
         return cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such record");
     return dns_work_store(w);
 }

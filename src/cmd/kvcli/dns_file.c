@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cmd/kvcli/dns.h"
+#include "cmd/kvcli/zonefile/contents.h"
 #include "cmd/shared/output.h"
 
 struct names {
@@ -28,7 +29,8 @@ enum ttl_view { SERVED_TTL, TTL_WITHOUT_LEASES };
 struct printer {
     struct dns_work *work;
     enum ttl_view view;
-    uint32_t permanent_ttl; /* the lowest among the permanent records of the current set */
+    const struct dns_zone *child; /* The zone that shadows the printed name, or NULL. */
+    uint32_t permanent_ttl;       /* the lowest among the permanent records of the current set */
     struct buf line;
 };
 
@@ -51,9 +53,29 @@ static uint32_t printed_ttl(const struct printer *p, const struct dns_record *r)
     return p->work->zone->leases[r->update] ? r->ttl : p->permanent_ttl;
 }
 
-static void print_json(const struct buf *line, const struct dns_record *r, uint32_t expires_s)
+#define REASON_MAX (DNS_NAME_TEXT_MAX + 64)
+
+/* Writes why queries do not reach a record that is not hidden, or an empty string if they do. */
+static void explain_unreachable(const struct printer *p, const struct dns_node *n, const struct dns_record *r,
+                                char reason[REASON_MAX])
 {
-    json_t *o = json_pack("{s:o, s:b}", "record", json_bytes(line->data, line->len), "served", !r->hidden);
+    char name[DNS_NAME_TEXT_MAX];
+    const struct dns_node *cause =
+        p->child ? p->child->apex : dns_zone_occluder(p->work->zone, dns_node_name(n), r->type);
+    reason[0] = 0;
+    if (!cause || r->hidden)
+        return;
+    dns_name_print(dns_node_name(cause), name);
+    (void)snprintf(reason, REASON_MAX, "%s %s", name,
+                   p->child ? "is a separate zone, and the record is in its parent"
+                            : dns_occlusion_text(!cause->cut));
+}
+
+static void print_json(const struct buf *line, const struct dns_record *r, uint32_t expires_s,
+                       const char *reason)
+{
+    json_t *o = json_pack("{s:o, s:b}", "record", json_bytes(line->data, line->len), "served",
+                          !r->hidden && !*reason);
     if (expires_s)
         json_object_set_new(o, "expires_s", json_integer(expires_s));
     if (r->check)
@@ -61,7 +83,9 @@ static void print_json(const struct buf *line, const struct dns_record *r, uint3
     json_print(o);
 }
 
-static void print_text(const struct buf *line, const struct dns_record *r, uint32_t expires_s)
+/* The reason is a trailing comment, so that an import of this output keeps the record. */
+static void print_text(const struct buf *line, const struct dns_record *r, uint32_t expires_s,
+                       const char *reason)
 {
     printf("%.*s", (int)line->len, (const char *)line->data);
     if (expires_s || r->check)
@@ -70,6 +94,8 @@ static void print_text(const struct buf *line, const struct dns_record *r, uint3
         printf(" expires=%u", expires_s);
     if (r->check)
         printf(" check=tcp:%u", r->check);
+    if (*reason)
+        printf(" ; not served, because %s", reason);
     putchar('\n');
 }
 
@@ -95,11 +121,13 @@ static int print_record(struct printer *p, const struct dns_node *n, const struc
                                      : "";
     if (problem)
         warn_about_malformed(n, r->type, problem);
+    char reason[REASON_MAX];
+    explain_unreachable(p, n, r, reason);
     int rc = buf_set(&p->line, bytes_str(prefix));
     if (rc == KV_OK)
         rc = dns_text_print(dns_node_name(n), printed_ttl(p, r), r->type, data, &p->line);
     if (rc == KV_OK)
-        (w->cli->json ? print_json : print_text)(&p->line, r, dns_work_lease_left_s(w, r));
+        (w->cli->json ? print_json : print_text)(&p->line, r, dns_work_lease_left_s(w, r), reason);
     return rc;
 }
 
@@ -107,11 +135,8 @@ static int print_record(struct printer *p, const struct dns_node *n, const struc
 static bool is_double(const struct dns_node *n, uint32_t at)
 {
     const struct dns_record *r = n->records[at];
-    for (uint32_t i = 0; r->hidden && i < at; i++)
-        if (n->records[i]->type == r->type &&
-            dns_rdata_equal(r->type, dns_record_data(n->records[i]), dns_record_data(r)))
-            return true;
-    return false;
+    return r->hidden && (dns_node_find(n, r->type, dns_record_data(r)) ||
+                         dns_node_search(n, DNS_HIDDEN, r->type, dns_record_data(r)).begin < at);
 }
 
 static int print_node(struct printer *p, const struct dns_node *n)
@@ -133,10 +158,11 @@ static int print_node(struct printer *p, const struct dns_node *n)
     return rc;
 }
 
-static int print_zone(struct dns_work *w, const struct dns_node *only, enum ttl_view view)
+static int print_zone(struct dns_work *w, const struct dns_node *only, const struct dns_zone *child,
+                      enum ttl_view view)
 {
     struct names names = {calloc(w->zone->node_count, sizeof(struct dns_node *)), 0};
-    struct printer printer = {.work = w, .view = view};
+    struct printer printer = {.work = w, .view = view, .child = child};
     int rc = names.list ? KV_OK : KV_E_NO_MEMORY;
     if (only)
         rc = print_node(&printer, only);
@@ -151,9 +177,9 @@ static int print_zone(struct dns_work *w, const struct dns_node *only, enum ttl_
     return rc ? cli_fail_status(w->cli, rc, kv_error_text(rc)) : EXIT_OK;
 }
 
-int dns_print(struct dns_work *w, const struct dns_node *only)
+int dns_print(struct dns_work *w, const struct dns_node *only, const struct dns_zone *child)
 {
-    return print_zone(w, only, SERVED_TTL);
+    return print_zone(w, only, child, SERVED_TTL);
 }
 
 int dns_export(struct dns_work *w)
@@ -165,6 +191,6 @@ int dns_export(struct dns_work *w)
     int exit = dns_work_open(w, bytes_of(name, len));
     if (exit != EXIT_OK)
         return exit;
-    return dns_zone_soa(w->zone) ? print_zone(w, NULL, TTL_WITHOUT_LEASES)
+    return dns_zone_soa(w->zone) ? print_zone(w, NULL, NULL, TTL_WITHOUT_LEASES)
                                  : cli_fail_status(w->cli, KV_E_NOT_FOUND, "no such zone");
 }

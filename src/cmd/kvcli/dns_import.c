@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/kvcli/dns.h"
+#include "cmd/kvcli/dns_shadow.h"
 #include "cmd/kvcli/zonefile/contents.h"
 #include "cmd/shared/file.h"
 #include "cmd/shared/human.h"
@@ -120,6 +120,8 @@ static int store(struct import *im)
         exit = dns_work_store(w);
     if (exit == EXIT_OK && !w->cli->json)
         print_summary(im);
+    if (exit == EXIT_OK && !dns_zone_soa(w->zone))
+        dns_warn_about_shadowed(w);
     return exit;
 }
 

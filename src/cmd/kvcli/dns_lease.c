@@ -9,7 +9,9 @@ static int put_lease(struct dns_work *w, const struct dns_part_record *r, struct
     struct buf key = {0};
     struct kv_request request = cli_request(w->cli);
     request.ttl_ms = (uint64_t)seconds * 1000;
-    if (dns_heartbeat_key(r->owner, r->type, r->data, &key) == KV_OK)
+    /* Every heartbeat of an occluded record has to read the zone, so that it prints the warning. */
+    bool occluded = w->zone && dns_zone_occluder(w->zone, r->owner, r->type);
+    if (!occluded && dns_heartbeat_key(r->owner, r->type, r->data, &key) == KV_OK)
         (void)kv_put(w->cli->kv, key.data, key.len, part.data, part.len, &request, NULL, NULL);
     buf_deinit(&key);
     w->leases.stored = kv_put_wait(w->cli->kv, w->cli->key.data, w->cli->key.len, part.data, part.len,
@@ -46,7 +48,8 @@ int dns_work_lease(struct dns_work *w, const struct dns_part_record *r, uint32_t
             !dns_rdata_equal(r->type, data, r->data))
             continue;
         /* A part never changes, so another TTL or check needs another lease. */
-        if (!renewed && here->ttl == r->ttl && here->check == r->check && bytes_eq(data, r->data))
+        if (!renewed && !here->hidden && here->ttl == r->ttl && here->check == r->check &&
+            bytes_eq(data, r->data))
             renewed = here;
         else if (renewed && w->zone->updates[here->update].origin == w->zone->updates[renewed->update].origin)
             continue; /* Its removal would apply to the whole series (dns/lease.h), so it is left to expire. */

@@ -267,7 +267,7 @@ static bool scan_annotation(struct dns_text *t, struct dns_part_record *out)
     if (!dns_scan_more(&s) || !bytes_starts_with(s.rest, bytes_str(DNS_ANNOTATION)))
         return true;
     (void)bytes_take(&s.rest, strlen(DNS_ANNOTATION), &word);
-    while (dns_scan_more(&s)) {
+    while (dns_scan_more(&s) && s.rest.data[0] != ';') {
         if (!dns_scan_unquoted(&s, &word))
             return false;
         struct bytes value = word;

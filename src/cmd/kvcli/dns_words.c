@@ -34,7 +34,8 @@ static int append_literal(struct buf *line, const char *word)
 {
     int rc = buf_printf(line, " \"");
     for (size_t i = 0; word[i] && rc == KV_OK; i++)
-        rc = buf_printf(line, "%s\\%03u", i > 0 && i % DNS_STRING_MAX == 0 ? "\" \"" : "", (uint8_t)word[i]);
+        rc = buf_printf(line, "%s%s%c", i > 0 && i % DNS_STRING_MAX == 0 ? "\" \"" : "",
+                        word[i] == '"' || word[i] == '\\' ? "\\" : "", word[i]);
     return rc ? rc : buf_append_byte(line, '"');
 }
 
@@ -92,6 +93,19 @@ static int join_header(struct buf *line, int count, char *const *words, int *use
     return rc;
 }
 
+/* A quotation mark that a TXT argument opens must close in the same argument, or it would pair with one of the quotation
+ * marks that join_data adds. */
+static bool check_quotes(struct dns_scan *s, int count, char *const *words)
+{
+    struct dns_word word;
+    s->field = "argument";
+    for (int i = 0; i < count; i++)
+        for (s->rest = bytes_str(words[i]); words[i][0] == '"' && dns_scan_more(s);)
+            if (!dns_scan_word(s, &word))
+                return false;
+    return true;
+}
+
 static bool scan_words(struct dns_text *t, struct buf *line, int count, char *const *words, bool validate,
                        struct dns_part_record *out)
 {
@@ -101,6 +115,8 @@ static bool scan_words(struct dns_text *t, struct buf *line, int count, char *co
         return dns_scan_fail(&s, "%s", kv_error_text(KV_E_NO_MEMORY));
     s.rest = buf_bytes(line);
     if (!dns_scan_header(&s, out, &t->has_ttl) || !dns_scan_end(&s))
+        return false;
+    if ((out->type == DNS_TXT || out->type == DNS_SPF) && !check_quotes(&s, count - used, words + used))
         return false;
     buf_clear(line);
     if (join_data(line, out->type, count - used, words + used))

@@ -100,6 +100,18 @@ static void delete_heartbeat_keys(struct dns_work *w)
     kv_wait(w->cli->kv);
 }
 
+static int fail_put(struct dns_work *w, struct kv_result *result)
+{
+    int exit = cli_finish(w->cli, result, false);
+    if (result->status == KV_E_TOO_LARGE && w->draft.removed_count > 0)
+        fprintf(
+            stderr,
+            "kvcli: the change removes %u records and adds %u, and must fit in one value; make it in several "
+            "steps, or run kvcli dns zone del first\n",
+            w->draft.removed_count, w->draft.record_count);
+    return exit;
+}
+
 static int put_draft(struct dns_work *w, struct kv_result *result)
 {
     struct cli *cli = w->cli;
@@ -116,7 +128,7 @@ static int put_draft(struct dns_work *w, struct kv_result *result)
         exit = dns_work_no_memory(w);
     else if (kv_put_wait(cli->kv, cli->key.data, cli->key.len, value.data, value.len, &request, result) !=
              KV_OK)
-        exit = cli_finish(cli, result, false);
+        exit = fail_put(w, result);
     buf_deinit(&value);
     return exit;
 }

@@ -73,9 +73,9 @@ const struct argp_option CLI_OPTIONS[] = {
     {"zone", KEY(OPT_ZONE), "ZONE", 0,
      "With add --plan: the new node's zone. The default is a zone of its own.", 0},
     {"expires", KEY(OPT_EXPIRES), "SECONDS", 0,
-     "With add: remove the record after this time unless it is added again.", 0},
+     "With add or set: remove the record after this time unless it is added again.", 0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
-     "With add: omit the address from answers while PORT accepts no connections.", 0},
+     "With add or set: omit the address from answers while PORT accepts no connections.", 0},
     {"once", KEY(OPT_ONCE), 0, 0, "Print the dashboard once and exit.", 0},
     {"percent", KEY(OPT_PERCENT), "P", 0, "Affect P percent of the messages. The default is 100.", 0},
 

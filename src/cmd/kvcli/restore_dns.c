@@ -1,10 +1,12 @@
 #include "cmd/kvcli/restore_dns.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 #include "base/hash.h"
 #include "cmd/kvcli/dns.h"
 #include "cmd/kvcli/outage.h"
+#include "cmd/kvcli/zonefile/contents.h"
 #include "dns/base.h"
 #include "dns/layout.h"
 #include "dns/serial.h"
@@ -20,11 +22,22 @@ struct saved_zone {
 
 /* ---- collecting rows ---- */
 
+/* In a prefix of the form dns/ZONE/, the zone may have capital letters and a final dot, as in any other command. */
+static bool names_zone(struct bytes prefix, const char *zone)
+{
+    size_t begin = sizeof DNS_PREFIX - 1, len = strlen(zone);
+    if (prefix.len <= begin + len || !bytes_starts_with(prefix, bytes_str(DNS_PREFIX)))
+        return false;
+    struct bytes rest = bytes_of(prefix.data + begin + len, prefix.len - begin - len);
+    return strncasecmp((const char *)prefix.data + begin, zone, len) == 0 &&
+           (bytes_eq(rest, bytes_str("/")) || bytes_eq(rest, bytes_str("./")));
+}
+
 static bool is_selected(const char *zone, struct bytes prefix)
 {
     char keys[sizeof DNS_PREFIX + DNS_NAME_TEXT_MAX + 1];
     (void)snprintf(keys, sizeof keys, DNS_PREFIX "%s/", zone);
-    return bytes_starts_with(bytes_str(keys), prefix);
+    return bytes_starts_with(bytes_str(keys), prefix) || names_zone(prefix, zone);
 }
 
 /* Returns false if the row holds no zone data, whatever its key looks like. */
@@ -156,22 +169,23 @@ static bool same_data(const struct dns_record *a, const struct dns_record *b)
            memcmp(a->data + timers, b->data + timers, a->len - timers) == 0;
 }
 
-static bool serves_permanently(const struct dns_zone *z, const struct dns_node *n, const struct dns_record *r)
+/* An SOA record matches whatever its serial is. */
+static const struct dns_record *find_served(const struct dns_node *n, const struct dns_record *r)
 {
-    for (uint32_t i = 0; n && i < n->served; i++) {
-        const struct dns_record *here = n->records[i];
-        if (!z->leases[here->update] && same_data(here, r) && here->ttl == r->ttl && here->check == r->check)
-            return true;
-    }
-    return false;
+    return dns_node_find(n, r->type, r->type == DNS_SOA ? (struct bytes){0} : dns_record_data(r));
 }
 
-static bool has_data(const struct dns_node *n, const struct dns_record *r)
+static bool serves_permanently(const struct dns_zone *z, const struct dns_node *n, const struct dns_record *r)
 {
-    for (uint32_t i = 0; n && i < n->count; i++)
-        if (same_data(n->records[i], r))
-            return true;
-    return false;
+    const struct dns_record *here = find_served(n, r);
+    return here && !z->leases[here->update] && same_data(here, r) && here->ttl == r->ttl &&
+           here->check == r->check;
+}
+
+/* Returns 0 for a permanent record of the backup, and for a lease that has expired. */
+static uint32_t lease_left_s(const struct restoring *r, const struct dns_record *saved)
+{
+    return (uint32_t)(uintptr_t)map_get(&r->left_s, dns_tag_hash(r->backup->updates[saved->update]));
 }
 
 static struct dns_part_record record_at(const struct dns_node *n, const struct dns_record *r)
@@ -183,16 +197,35 @@ static struct dns_part_record record_at(const struct dns_node *n, const struct d
                                     .data = dns_record_data(r)};
 }
 
-static bool has_permanent(const struct dns_zone *z, const struct dns_node *n)
+static bool is_restored(const struct restoring *r, const struct dns_record *saved)
 {
-    for (uint32_t i = 0; i < n->served; i++)
-        if (!z->leases[n->records[i]->update])
-            return true;
-    return false;
+    return !r->backup->leases[saved->update] || lease_left_s(r, saved) > 0;
 }
 
-/* A name is treated as a key is: one that exists is kept without --replace. Running leases stay, since their owners renew
- * them. */
+/* A running lease stays, since its owner renews it, unless a restored record would hide it or be hidden by it. */
+static bool keeps_lease(const struct restoring *r, const struct dns_node *saved,
+                        const struct dns_record *lease)
+{
+    const struct dns_record *same = find_served(saved, lease);
+    if (same)
+        return r->backup->leases[same->update];
+    for (uint32_t i = 0; i < saved->served; i++)
+        if (dns_types_conflict(saved->records[i]->type, lease->type) && is_restored(r, saved->records[i]))
+            return false;
+    return true;
+}
+
+/* A hidden record never stays, because it would be served again when the record that hides it goes. */
+static bool keeps_record(const struct restoring *r, const struct dns_node *saved,
+                         const struct dns_record *here)
+{
+    if (here->hidden)
+        return false;
+    return r->work.zone->leases[here->update] ? keeps_lease(r, saved, here)
+                                              : serves_permanently(r->backup, saved, here);
+}
+
+/* A name is treated as a key is: one that exists is kept without --replace. */
 static void draft_name(const struct dns_node *saved, void *arg)
 {
     struct restoring *r = arg;
@@ -200,10 +233,10 @@ static void draft_name(const struct dns_node *saved, void *arg)
     const struct dns_node *now = dns_zone_find(zone, dns_node_name(saved));
     bool exists = now && now->count > 0 && (saved != r->backup->apex || dns_zone_soa(zone));
     int rc = KV_OK;
-    if (r->exit != EXIT_OK || !has_permanent(r->backup, saved) || (exists && !r->replace))
+    if (r->exit != EXIT_OK || saved->served == 0 || (exists && !r->replace))
         return;
     for (uint32_t i = 0; rc == KV_OK && r->replace && now && i < now->count; i++)
-        if (!zone->leases[now->records[i]->update] && !serves_permanently(r->backup, saved, now->records[i]))
+        if (!keeps_record(r, saved, now->records[i]))
             rc = dns_work_remove(&r->work, now, now->records[i]);
     for (uint32_t i = 0; rc == KV_OK && i < saved->served; i++) {
         struct dns_part_record record = record_at(saved, saved->records[i]);
@@ -223,10 +256,10 @@ static void restore_leases(const struct dns_node *saved, void *arg)
         return;
     for (uint32_t i = 0; r->exit == EXIT_OK && i < saved->served; i++) {
         const struct dns_record *lease = saved->records[i];
-        uint32_t left_s =
-            (uint32_t)(uintptr_t)map_get(&r->left_s, dns_tag_hash(r->backup->updates[lease->update]));
+        const struct dns_record *here = find_served(now, lease);
+        uint32_t left_s = lease_left_s(r, lease);
         struct dns_part_record record = record_at(saved, lease);
-        if (left_s == 0 || has_data(now, lease))
+        if (left_s == 0 || (here && r->work.zone->leases[here->update]))
             continue;
         if (r->stores_leases)
             r->exit = dns_work_lease(&r->work, &record, left_s);

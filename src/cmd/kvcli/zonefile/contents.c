@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "cmd/kvcli/zonefile/servers.h"
 #include "kv_error.h"
 
 #define SHOWN_MAX   20u      /* errors, and warnings, for one file */
@@ -32,6 +33,11 @@ bool dns_types_conflict(uint16_t a, uint16_t b)
     return a == DNS_CNAME || b == DNS_CNAME || (a == b && (a == DNS_SOA || a == DNS_DNAME));
 }
 
+const char *dns_occlusion_text(bool dname)
+{
+    return dname ? "has a DNAME record" : "is delegated to other servers";
+}
+
 /* ---- messages ---- */
 
 static void fail(struct dns_contents *c, const char *path, uint64_t line, const char *why)
@@ -39,6 +45,16 @@ static void fail(struct dns_contents *c, const char *path, uint64_t line, const 
     cli_progress_clear(&c->progress);
     if (c->errors++ < SHOWN_MAX)
         fprintf(stderr, "%s:%" PRIu64 ": %s\n", path, line ? line : 1, why);
+}
+
+void dns_contents_fail(struct dns_contents *c, const struct dns_entry *at, const char *format, ...)
+{
+    char text[DNS_NAME_TEXT_MAX + DNS_WHY_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    fail(c, at->path, at->line, text);
 }
 
 void dns_contents_warn(struct dns_contents *c, const struct dns_entry *at, const char *format, ...)
@@ -101,6 +117,22 @@ struct dns_entry *dns_contents_first(const struct dns_contents *c, struct bytes 
     return e && bytes_eq(e->record.owner, owner) && (type == 0 || e->record.type == type) ? e : NULL;
 }
 
+const struct dns_entry *dns_contents_occluder(const struct dns_contents *c, struct bytes owner, uint16_t type)
+{
+    bool glue = type == DNS_A || type == DNS_AAAA;
+    const struct dns_entry *top = NULL;
+    if (owner.len > c->zone_len && !glue && type != DNS_NS && type != DNS_DS)
+        top = dns_contents_first(c, owner, DNS_NS);
+    while (owner.len > c->zone_len) {
+        owner = dns_name_parent(owner);
+        const struct dns_entry *e =
+            owner.len > c->zone_len && !glue ? dns_contents_first(c, owner, DNS_NS) : NULL;
+        e = e ? e : dns_contents_first(c, owner, DNS_DNAME);
+        top = e ? e : top;
+    }
+    return top;
+}
+
 void dns_contents_deinit(struct dns_contents *c)
 {
     for (size_t i = 0; i < c->count; i++)
@@ -147,8 +179,8 @@ static int take_record(struct dns_contents *c, const struct dns_text *text, cons
     if (c->zone_len == 0 && r->type != DNS_SOA) {
         if (c->errors == 0) /* Otherwise the SOA record may be the one that was invalid. */
             fail(c, e.path, e.line,
-                 "the first record must be the zone's SOA record, unless the zone's name follows the file "
-                 "name");
+                 "the file does not begin with an SOA record, so the zone is unknown; give it as the next "
+                 "argument: kvcli dns import FILE ZONE");
         return KV_OK;
     }
     if (c->zone_len == 0) {
@@ -243,35 +275,18 @@ static void check_conflicts(struct dns_contents *c)
     }
 }
 
-static bool has_address(const struct dns_contents *c, struct bytes name)
+static void warn_about_occluded(struct dns_contents *c)
 {
-    return dns_contents_first(c, name, DNS_A) || dns_contents_first(c, name, DNS_AAAA);
-}
-
-static bool is_below_dname(const struct dns_contents *c, struct bytes name)
-{
-    while (name.len > c->zone_len) {
-        name = dns_name_parent(name);
-        if (dns_contents_first(c, name, DNS_DNAME))
-            return true;
+    for (size_t i = 0; i < c->count && c->warnings <= SHOWN_MAX; i++) {
+        const struct dns_entry *e = c->entries[i];
+        const struct dns_entry *occluder = dns_contents_occluder(c, e->record.owner, e->record.type);
+        char name[DNS_NAME_TEXT_MAX];
+        if (!occluder)
+            continue;
+        dns_name_print(occluder->record.owner, name);
+        dns_contents_warn(c, e, "the record is stored but not served, because %s %s", name,
+                          dns_occlusion_text(occluder->record.type == DNS_DNAME));
     }
-    return false;
-}
-
-static void check_server(struct dns_contents *c, const struct dns_entry *ns)
-{
-    uint8_t lower[DNS_NAME_MAX];
-    char text[DNS_NAME_TEXT_MAX];
-    struct bytes server =
-        bytes_of(memcpy(lower, ns->record.data.data, ns->record.data.len), ns->record.data.len);
-    dns_name_lower(lower, server.len);
-    dns_name_print(server, text);
-    if (!dns_name_within(server, zone_of(c)))
-        return;
-    if (is_below_dname(c, server))
-        dns_contents_warn(c, ns, "the name server %s is below a DNAME, which hides its address", text);
-    else if (!has_address(c, server))
-        dns_contents_warn(c, ns, "the name server %s has no A or AAAA record in this file", text);
 }
 
 static void check_apex(struct dns_contents *c, const struct dns_text *text)
@@ -280,10 +295,7 @@ static void check_apex(struct dns_contents *c, const struct dns_text *text)
     char name[DNS_NAME_TEXT_MAX], why[DNS_NAME_TEXT_MAX + 64];
     for (size_t i = 0; i < c->count; i++) {
         const struct dns_entry *e = c->entries[i];
-        if (e->record.type == DNS_NS && bytes_eq(e->record.owner, zone_of(c))) {
-            servers += e->expires_s == 0;
-            check_server(c, e);
-        }
+        servers += e->record.type == DNS_NS && bytes_eq(e->record.owner, zone_of(c)) && e->expires_s == 0;
     }
     bool has_soa = dns_contents_first(c, zone_of(c), DNS_SOA);
     if (has_soa && servers > 0)
@@ -317,5 +329,8 @@ int dns_contents_read(struct dns_contents *c, struct dns_text *text, uint64_t si
     drop_duplicates(c);
     check_conflicts(c);
     check_apex(c, text);
-    return KV_OK;
+    rc = dns_contents_check_servers(c);
+    if (c->errors == 0)
+        warn_about_occluded(c);
+    return rc;
 }

@@ -35,6 +35,14 @@ struct dns_entry *dns_contents_find(const struct dns_contents *c, struct bytes o
 /* Returns the first entry of `owner` with this type, or with any type for 0. */
 struct dns_entry *dns_contents_first(const struct dns_contents *c, struct bytes owner, uint16_t type);
 
+/* Returns the topmost DNAME record or delegation that keeps queries from reaching a record of this type, or NULL. An
+ * address below a delegation may be glue, and so counts as reachable. */
+const struct dns_entry *dns_contents_occluder(const struct dns_contents *c, struct bytes owner,
+                                              uint16_t type);
+
+__attribute__((format(printf, 3, 4))) void
+dns_contents_fail(struct dns_contents *c, const struct dns_entry *at, const char *format, ...);
+
 __attribute__((format(printf, 3, 4))) void
 dns_contents_warn(struct dns_contents *c, const struct dns_entry *at, const char *format, ...);
 
@@ -45,5 +53,8 @@ const char *dns_placement_problem(const struct dns_part_record *r, struct bytes 
 
 /* Whether two different records of these types cannot share a name. */
 bool dns_types_conflict(uint16_t a, uint16_t b);
+
+/* Completes the sentence "... because NAME" for a name that occludes a record. */
+const char *dns_occlusion_text(bool dname);
 
 #endif
