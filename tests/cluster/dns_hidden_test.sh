@@ -20,6 +20,24 @@ concurrent_cname() {
         kvcli put "dns/lab/${2:3}0000000000000001" -
 }
 
+# ---- leases that have become permanent ----
+
+must kvcli dns zone add old
+must beat running.old
+for name in expired moved; do must kvcli dns add $name.old 5 A 192.0.2.7 --expires 3; done
+must kvcli backup "$TMP/leases"
+kvcli dns export old >"$TMP/leases.zone"
+soon_exits "the short leases expire" 1 'no such name' kvcli dns show moved.old
+for name in running expired; do must kvcli dns add $name.old 5 A 192.0.2.7; done
+must kvcli dns add moved.old 5 A 192.0.2.8
+exits "a restore of their leases changes nothing" 0 '^0 restored' restore leases dns/old/
+equals "the records stay permanent" "A 192.0.2.7|A 192.0.2.7|A 192.0.2.8|" \
+    "$(records running.old)$(records expired.old)$(records moved.old)"
+exits "an import warns that a record becomes a lease" 0 'warning: the record was permanent and is now a lease' \
+    kvcli dns import "$TMP/leases.zone"
+equals "and follows its file" "A 192.0.2.7 ; gureum: expires=N|" "$(records running.old)"
+must kvcli dns zone del old
+
 # ---- restore --replace ----
 
 must kvcli dns zone add lab

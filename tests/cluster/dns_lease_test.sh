@@ -32,6 +32,12 @@ renew_both() { beat kept 3600 && beat deleted 3600; }
 within 30 renew_both || die "heartbeats succeed on the smaller side"
 soon "the larger side ends both leases" 60 eval 'answers kept "" 2 3 && answers deleted "" 2 3'
 must near del deleted.example.lab
+exits "a lease that may replace an unseen one warns about its defaults" 0 'has TTL 3600, because.*has no health check' \
+    near add new.example.lab A 10.0.0.7 --expires 3600
+run near add full.example.lab 5 A 127.0.0.1 --expires 3600 --check "tcp:$((KV_DNS + 1))"
+equals "a lease with a TTL and a check does not" "0 0" "$status $(grep -c 'earlier lease' <<<"$err")"
+exits "a heartbeat that finds no zone says what to do" 3 'not stored or renewed; repeat' \
+    near add a.unseen.lab 5 A 10.0.0.7 --expires 60
 
 must cluster heal
 within 60 no_hints || die "the hints are delivered"

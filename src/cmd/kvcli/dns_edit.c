@@ -36,6 +36,10 @@ int dns_edit_find_zone(struct dns_work *w, struct bytes name)
     int exit = dns_work_find(w, name);
     if (exit != EXIT_OK || w->zone)
         return exit;
+    if (w->incomplete && w->cli->expires_s)
+        return cli_fail_status(w->cli, KV_E_UNAVAILABLE,
+                               "the zone's replicas may be down, so the lease was not stored or renewed; "
+                               "repeat the command, if possible with --via and a node that reaches them");
     if (w->incomplete)
         return cli_fail_status(
             w->cli, KV_E_UNAVAILABLE,
@@ -144,6 +148,18 @@ static void warn_if_occluded(const struct dns_work *w, const struct dns_part_rec
             dns_occlusion_text(!n->cut));
 }
 
+/* The record may have a lease on the unreachable nodes. The new lease would then override that lease's TTL and check. */
+static void warn_about_defaults(const struct dns_work *w, const struct dns_part_record *r)
+{
+    static const char unseen[] =
+        "kvcli: warning: an earlier lease of this record may be on nodes that are down";
+    if (!w->text.has_ttl)
+        fprintf(stderr, "%s; the new lease has TTL %u, because the command gives no TTL\n", unseen, r->ttl);
+    if (!r->check && (r->type == DNS_A || r->type == DNS_AAAA))
+        fprintf(stderr, "%s; the new lease has no health check, because the command has no --check\n",
+                unseen);
+}
+
 static int check_placement(struct dns_work *w, const struct dns_part_record *r, enum edit_mode mode)
 {
     bool lease = w->cli->expires_s > 0;
@@ -171,6 +187,8 @@ static int store_record(struct dns_work *w, struct dns_part_record *r, enum edit
     if (make_room(w, n, r, mode) || (!expires_s && dns_work_add(w, r)))
         return dns_work_no_memory(w);
     int exit = expires_s ? dns_work_lease(w, r, expires_s) : EXIT_OK;
+    if (exit == EXIT_OK && expires_s && !renewal && w->incomplete)
+        warn_about_defaults(w, r);
     return exit == EXIT_OK ? dns_work_store(w) : exit;
 }
 

@@ -67,6 +67,11 @@ static bool keep_record(struct import *im, struct bytes owner, const struct dns_
         dns_contents_warn(&im->file, e, "the record loses its health check, which this line does not have");
     if (im->work->zone->leases[here->update])
         return keep_lease(im, owner, here, e);
+    if (e && e->expires_s)
+        dns_contents_warn(
+            &im->file, e,
+            "the record was permanent and is now a lease, which expires in %u s unless it is renewed",
+            e->expires_s);
     if (e)
         e->stored = !e->expires_s && is_identical(here, &e->record);
     return e && e->stored;

@@ -215,14 +215,30 @@ static bool keeps_lease(const struct restoring *r, const struct dns_node *saved,
     return true;
 }
 
+/* A record that has become permanent since the backup stays, because the backup's lease would expire and so delete it. */
+static bool keeps_permanent(const struct restoring *r, const struct dns_node *saved,
+                            const struct dns_record *here)
+{
+    const struct dns_record *same = find_served(saved, here);
+    return (same && r->backup->leases[same->update]) || serves_permanently(r->backup, saved, here);
+}
+
 /* A hidden record never stays, because it would be served again when the record that hides it goes. */
 static bool keeps_record(const struct restoring *r, const struct dns_node *saved,
                          const struct dns_record *here)
 {
     if (here->hidden)
         return false;
-    return r->work.zone->leases[here->update] ? keeps_lease(r, saved, here)
-                                              : serves_permanently(r->backup, saved, here);
+    return r->work.zone->leases[here->update] ? keeps_lease(r, saved, here) : keeps_permanent(r, saved, here);
+}
+
+/* A name that has only expired leases in the backup is left alone, as an expired key is. */
+static bool has_restored_record(const struct restoring *r, const struct dns_node *saved)
+{
+    for (uint32_t i = 0; i < saved->served; i++)
+        if (is_restored(r, saved->records[i]))
+            return true;
+    return false;
 }
 
 /* A name is treated as a key is: one that exists is kept without --replace. */
@@ -233,7 +249,7 @@ static void draft_name(const struct dns_node *saved, void *arg)
     const struct dns_node *now = dns_zone_find(zone, dns_node_name(saved));
     bool exists = now && now->count > 0 && (saved != r->backup->apex || dns_zone_soa(zone));
     int rc = KV_OK;
-    if (r->exit != EXIT_OK || saved->served == 0 || (exists && !r->replace))
+    if (r->exit != EXIT_OK || !has_restored_record(r, saved) || (exists && !r->replace))
         return;
     for (uint32_t i = 0; rc == KV_OK && r->replace && now && i < now->count; i++)
         if (!keeps_record(r, saved, now->records[i]))
@@ -256,10 +272,9 @@ static void restore_leases(const struct dns_node *saved, void *arg)
         return;
     for (uint32_t i = 0; r->exit == EXIT_OK && i < saved->served; i++) {
         const struct dns_record *lease = saved->records[i];
-        const struct dns_record *here = find_served(now, lease);
         uint32_t left_s = lease_left_s(r, lease);
         struct dns_part_record record = record_at(saved, lease);
-        if (left_s == 0 || (here && r->work.zone->leases[here->update]))
+        if (left_s == 0 || find_served(now, lease))
             continue;
         if (r->stores_leases)
             r->exit = dns_work_lease(&r->work, &record, left_s);
