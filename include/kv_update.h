@@ -34,7 +34,7 @@ enum kv_condition { KV_ALWAYS, KV_IF_ABSENT, KV_IF_PRESENT, KV_IF_STAMP };
 
 enum kv_what {
     KV_SET,    /* to `value`, with `ttl_ms` */
-    KV_REMOVE, /* KV_E_NOT_FOUND: there was nothing */
+    KV_REMOVE, /* KV_E_NOT_FOUND: there was nothing. With KV_IF_ABSENT, a tombstone is written even so */
     KV_ADD,    /* `number`, to decimal digits; 0 if there is nothing. KV_E_INVALID: no number, or too large */
     KV_APPEND, /* `value`, within the limit of values */
     KV_EXPIRE, /* the value stays, for another `ttl_ms`. KV_E_NOT_FOUND: there is nothing */

@@ -158,6 +158,10 @@ void modify_apply(struct modify *c, struct modify_base *base)
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
     }
+    /* A client that created and removed the key in one step asks for a tombstone in this way. */
+    if (c->status == KV_E_NOT_FOUND && c->update.what == UPDATE_REMOVE &&
+        c->update.condition == UPDATE_IF_ABSENT)
+        base->version++;
     if (c->update.before) {
         c->answer = before;
         c->version = version;

@@ -131,6 +131,20 @@ static void several_in_one_round(void **state)
     row_release(&there);
 }
 
+static void a_remove_if_absent_writes_a_tombstone(void **state)
+{
+    struct row none = row_absent();
+    struct modify m;
+    modify_init(&m, &(struct update){.condition = UPDATE_IF_ABSENT, .what = UPDATE_REMOVE}, &none);
+    struct modify_base base = modify_begin(&none, NOW, VALUE_MAX);
+    modify_apply(&m, &base);
+    assert_int_equal(m.status, KV_E_NOT_FOUND);
+    struct row then = end_of(&base);
+    assert_true(then.flags & ROW_TOMBSTONE);
+    row_release(&then);
+    modify_deinit(&m);
+}
+
 static void a_time_to_live_is_kept_or_given(void **state)
 {
     struct row there = row_of("5"), none = row_absent(), until = row_of(NULL);
@@ -183,6 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_change_alone),
+        cmocka_unit_test(a_remove_if_absent_writes_a_tombstone),
         cmocka_unit_test(several_in_one_round),
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
