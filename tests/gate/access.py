@@ -232,6 +232,9 @@ def a_prefix_hides_everything_else(admin):
            {field for field in app("CLIENT", "LIST").split() if field.startswith("user=")})
     equals("commands on all keys are refused", ["NOPERM"] * 4,
            [app.word(*words) for words in (["DBSIZE"], ["RANDOMKEY"], ["SCAN", 0], ["KEYS", "*"])])
+    equals("a WATCH outside the prefix aborts the next transaction", ["NOPERM", "OK", "QUEUED", True, 0],
+           [app.word("WATCH", "secret/1"), app.word("MULTI"), app.word("SET", "app/unguarded", 1),
+            "EXECABORT" in str(app("EXEC")), app("EXISTS", "app/unguarded")])
     equals("REDIRECT does not tell another user's connection from none",
            app("CLIENT", "TRACKING", "on", "REDIRECT", 999999),
            app("CLIENT", "TRACKING", "on", "REDIRECT", admin("CLIENT", "ID")))

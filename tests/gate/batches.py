@@ -171,6 +171,22 @@ def watches(gate, other):
             report(name + " runs", any(attempt(before, during, writes) == success for _ in range(10)))
         else:
             report(name + " aborts", attempt(before, during, writes) == (NULL, 0))
+    script = "redis.call('SET', KEYS[1], 'x') redis.call('DEL', KEYS[1])"
+    for name, during in (
+        ("a transaction", lambda key: transaction(other, [("SET", key, "x"), ("DEL", key)])),
+        ("a script", lambda key: ask(other, "EVAL", script, 1, key)),
+        ("a pipeline", lambda key: pipeline(other, [("LPOP", key), ("RPUSH", key, "x"), ("LPOP", key)])),
+    ):
+        missed = [r for r in (attempt(nothing, during, 1) for _ in range(5)) if r != (NULL, 0)]
+        report("EXEC notices that %s has created and deleted the key" % name, not missed, missed)
+    idle = ("DEL k|LPOP k|LTRIM k 1 0|LREM k 0 x|RPUSHX k x|SREM k x|SPOP k|HDEL k x|ZADD k XX 1 x|ZPOPMIN k|"
+            "ZREMRANGEBYRANK k 0 -1|EXPIRE k 0|GETDEL k|SET k x XX").split("|")
+
+    def change_nothing(key):
+        transaction(other, [[key if w == "k" else w for w in words.split()] for words in idle])
+
+    report("writes that find nothing to change do not abort EXEC",
+           any(attempt(nothing, change_nothing, 1) == (("*", [OK]), 1) for _ in range(10)))
     # In some of these attempts, the tombstone has not reached every replica yet.
     missed = [r for r in (attempt(nothing, set_and_delete, 1) for _ in range(200)) if r != (NULL, 0)]
     report("EXEC notices a delete that has only just been decided", not missed, missed)
@@ -188,6 +204,40 @@ def competing_pipelines(ports):
         every = sorted(n for some in numbers for n in some)
         report("pipelined %s through two gateways keeps its order and loses nothing" % name,
                all(n == sorted(n) for n in numbers) and every and every == list(range(1, len(every) + 1)), every)
+
+
+def competing_scripts(ports):
+    """A script gives up only after the gateway's timeout of 2 s, however quickly its attempts fail."""
+    stop = threading.Event()
+
+    def keep_counting(port):
+        c, count = Connection(port), 0
+        while not stop.is_set():
+            count += c.ask("INCR contended")[0] == ":"
+        return count
+
+    script = "local n = redis.call('INCR', KEYS[1]) for i = 1, 1e5 do end return n"
+    c, results = Connection(ports[0]), []
+    with ThreadPoolExecutor() as pool:
+        rival = pool.submit(keep_counting, ports[1])
+        try:
+            while len(results) < 100 and sum(seconds for _, seconds in results) < 1.9:
+                begun = time.monotonic()
+                results.append((ask(c, "EVAL", script, 1, "contended"), time.monotonic() - begun))
+        finally:
+            stop.set()
+    early = [(reply, seconds) for reply, seconds in results if reply[0] != ":" and seconds < 1.9]
+    report("a script that loses against another gateway retries until the timeout", not early, early)
+    applied = rival.result() + sum(reply[0] == ":" for reply, _ in results)
+    stored = c.ask("INCRBY contended 0")
+    report("and only its last attempt counts", stored == (":", b"%d" % applied), (stored, applied))
+
+
+def bitop(gate):
+    queued = pipeline(gate, [("MULTI",), ("BITOP", "NOT", "b", "b"), ("EXEC",)])[1]
+    called = ask(gate, "EVAL", "return redis.call('BITOP', 'NOT', KEYS[1], KEYS[1])", 1, "b")
+    report("BITOP on one key is not refused as a command on several keys",
+           is_error(queued, "UNSUPPORTED") and is_error(called, "UNSUPPORTED"), (queued, called))
 
 
 def fresh_reads(port, other):
@@ -224,6 +274,8 @@ def main():
     all_or_nothing(gate)
     watches(gate, other)
     competing_pipelines(ports[1:])
+    competing_scripts(ports[1:])
+    bitop(gate)
     fresh_reads(ports[1], other)
 
 

@@ -9,8 +9,6 @@
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
 
-#define TRIES_MAX 64u
-
 struct modify {
     modify_fn work_out;
     void (*end)(struct command *c);
@@ -59,7 +57,7 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!c->cell)
         now.ttl_ms = expiry.ttl_ms;
     struct kv_update to = {.what = KV_SET};
-    if (m->tries++ == TRIES_MAX) {
+    if (!command_may_retry(c, m->tries++)) {
         command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
         return;
     }

@@ -174,6 +174,10 @@ bool multi_waits(struct command *c)
         command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }
+    if (run == run_bitop) {
+        command_error(c, "UNSUPPORTED bitop cannot be part of a transaction; send it outside MULTI");
+        return true;
+    }
     if (!keep(c, m)) {
         forget(m); /* Other clients need the memory now. */
         m->on = true;

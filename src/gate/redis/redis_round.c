@@ -4,7 +4,6 @@
 
 #include "gate/redis/redis.h"
 
-#define CONFLICTS_MAX        64u
 #define NATIVE_CONFLICTS_MAX 3u /* For commands that the nodes can apply without a compare-and-set. */
 
 /* A round takes no further commands after it has reached one of these. */
@@ -154,11 +153,12 @@ static void read_value(struct round *round)
     send_request(round, &(struct kv_update){.what = KV_READ});
 }
 
+/* A key that the round has created and deleted again gets a tombstone, so that WATCH notices the change. */
 static void commit(struct round *round)
 {
     struct step_cell *step = &round->step;
     struct kv_update u;
-    if (!step->cell.now.changed || !(step->stamp.hlc || step->cell.now.there)) {
+    if (!step->cell.now.changed) {
         if (round->cached)
             read_value(round);
         else
@@ -290,13 +290,13 @@ static void on_result(const struct kv_result *r, void *arg)
     known_written(round->writing, r, round->until);
     if (round->phase == ROUND_READING && (r->status == KV_OK || r->status == KV_E_NOT_FOUND))
         begin_attempt(round, r, false);
-    else if (r->status == KV_OK)
+    else if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) /* The latter has written a tombstone. */
         reply_to_all(round, r);
     else if (r->status != KV_E_CONDITION)
         fail(round, r->status, r->unknown && round->phase == ROUND_WRITING, r->message);
     else if (++round->conflicts >= NATIVE_CONFLICTS_MAX && all_native(round))
         dissolve(round);
-    else if (round->conflicts == CONFLICTS_MAX)
+    else if (!command_may_retry(round->first, round->conflicts))
         fail(round, KV_E_OVERLOADED, false, "too many concurrent writes to this key; nothing was changed");
     else
         begin_attempt(round, r, false);

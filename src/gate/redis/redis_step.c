@@ -8,6 +8,9 @@
 #define PUTS_PER_REPLY \
     4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
 
+#define ATTEMPTS_MIN       64u /* A slow network or a long wait in line must not use up a command's attempts. */
+#define DEFAULT_TIMEOUT_MS 2000u /* As in libkv. */
+
 /* An update whose value may be known afterwards. */
 struct written {
     struct writing writing;
@@ -132,6 +135,12 @@ void step_change(struct command *c)
         round_start(c->place.line, c);
     else if (command_keep(c))
         (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
+}
+
+bool command_may_retry(const struct command *c, uint32_t conflicts)
+{
+    uint32_t timeout_ms = c->gate->o->timeout_ms ? c->gate->o->timeout_ms : DEFAULT_TIMEOUT_MS;
+    return conflicts < ATTEMPTS_MIN || (uv_hrtime() / 1000 - c->begun_us) / 1000 < timeout_ms;
 }
 
 bool command_retry_if_empty(struct command *c, const struct kv_result *r)

@@ -284,7 +284,7 @@ static bool may_join(struct command *c)
     bool script = c->cell && c->cell->script;
     if (script && (c->info->run == run_blocking || strstr(c->info->flags, "noscript")))
         command_error(c, "ERR This Redis command is not allowed from script");
-    else if (c->cell && !step_has(c, c->cell->key) && command_key_end(c))
+    else if (c->cell && !step_has(c, c->cell->key) && command_key_end(c) && c->info->run != run_bitop)
         command_error(c, "CROSSSLOT %s may access only the key that was passed to the script", c->info->name);
     else if (c->cell && !step_has(c, c->cell->key))
         command_error(c, "UNSUPPORTED %s cannot be called from a script", c->info->name);
@@ -326,4 +326,6 @@ void run_command(struct command *c)
     if (info)
         track_passed(c);
     m->broken |= queues && c->failed;
+    if (fits && info->run == run_watch && c->failed && !m->on && !c->cell)
+        m->watched.state = WATCH_FAILED;
 }

@@ -60,6 +60,9 @@ void step_change(struct command *c);
  * false after a refusal: the script must end, and its reply is replaced by the refusal. */
 bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer);
 
+/* Whether a command may try its compare-and-set again after so many conflicts. */
+bool command_may_retry(const struct command *c, uint32_t conflicts);
+
 /* Whether a command can run on the cell of this key. */
 bool step_has(const struct command *c, struct bytes key);
 

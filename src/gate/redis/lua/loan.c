@@ -49,6 +49,7 @@ bool loan_take_value(struct bytes value, struct cell *cell)
     (void)cell_update(cell, &update, false, cell->now_ms, note_status, &status);
     if (status != KV_OK && status != KV_E_NOT_FOUND)
         return false;
+    cell->now.changed = true; /* The script may have created and deleted the key. */
     cell->now.ttl_ms = header.ttl_ms;
     cell->now.until = header.until;
     cell->now.same_ttl = header.same_ttl;
