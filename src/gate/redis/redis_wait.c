@@ -228,7 +228,8 @@ static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_m
     else if (seconds < 0)
         command_error(c, "ERR timeout is negative");
     else {
-        *ends_ms = seconds == 0 ? 0 : uv_now(c->gate->loop) + (uint64_t)ceill(seconds * 1000);
+        /* A command on a cell never waits, and a Lua worker has no event loop. */
+        *ends_ms = seconds == 0 || c->cell ? 0 : uv_now(c->gate->loop) + (uint64_t)ceill(seconds * 1000);
         return true;
     }
     return false;
