@@ -26,8 +26,10 @@ has_wills() { [ "$(kvcli scan dns//.will. | wc -l)" = "$1" ]; }
 must kvcli dns zone add example.lab
 for name in kept deleted; do must beat $name 3600; done
 within 20 has_wills 2 || die "the servers store the wills"
-for name in kept deleted; do must kvcli -w 3 dns add $name.example.lab 5 A 10.0.0.7 --expires 6; done
+for name in kept deleted; do must kvcli -w 3 dns add $name.example.lab 5 A 10.0.0.7 --expires 8; done
 must cluster partition 1/2,3
+# The servers poll for the network partition, so those of the larger side could still see an immediate heartbeat.
+within 30 grep 'event=member_dead .*name=n1 ' "$(log_of 2)" || die "the larger side detects the network partition"
 renew_both() { beat kept 3600 && beat deleted 3600; }
 within 30 renew_both || die "heartbeats succeed on the smaller side"
 soon "the larger side ends both leases" 60 eval 'answers kept "" 2 3 && answers deleted "" 2 3'
