@@ -79,8 +79,8 @@ declared=$(sed -nE '/^typedef/d; s/^KV_CALL\(//; s/^[a-z].*[ *](kv_[a-z_]+)\(.*/
 shown() { nm --defined-only "$@" | awk 'NF == 3 { print $3 }' | sort; }
 equals "libkvkeys shows the names of its headers, and no others" "$declared" "$(shown -g "$ROOT/lib/libkvkeys.a")"
 equals "so does the shared library" "$declared" "$(shown -D "$ROOT/lib/libkvkeys.so.0")"
-equals "libkv has all but those of keys" "$(grep -vE "keys|permitted_prefix" <<<"$declared")" "$(shown -g "$ROOT/lib/libkv.a")"
-equals "so does the shared library" "$(grep -vE "keys|permitted_prefix" <<<"$declared")" "$(shown -D "$ROOT/lib/libkv.so.0")"
+equals "libkv has all but those of keys" "$(grep -vE "keys|permitted_prefix|certificate" <<<"$declared")" "$(shown -g "$ROOT/lib/libkv.a")"
+equals "so does the shared library" "$(grep -vE "keys|permitted_prefix|certificate" <<<"$declared")" "$(shown -D "$ROOT/lib/libkv.so.0")"
 
 up apps --nodes 3
 

@@ -33,8 +33,9 @@ a_partition=$(($(stat_of 6 transfer_bytes) / $(done_of 6)))
 for round in first second; do
     before=$(done_of 6)
     must cluster kill 6
-    must cluster start 6
-    soon "killed for the $round time, it finds what it has of $before partitions" 30 eval 'moving 6 "$before"'
+    # The command also waits for the gateway, and on a busy machine the transfer could end meanwhile.
+    start_job cluster start 6 >"$TMP/start" 2>&1
+    soon "killed for the $round time, it finds what it has of $before partitions" 30 eval 'moving 6 "$before" 2>/dev/null'
     sent=$(stat_of 6 transfer_bytes) # for those that came since, and some that are on their way
     between "which is not sent again (bytes)" 0 "$sent" $((($(done_of 6) - before + before / 2) * a_partition * 3 / 2))
     soon "and takes more over" 30 eval 'moving 6 $((before + 100))'
