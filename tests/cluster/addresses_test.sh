@@ -37,11 +37,14 @@ soon "a running client that was told one of them goes on" 20 goes_on
 
 # ---- one by one, then all ----
 
+# A client cannot follow if all nodes move before it has asked one of them, so each move waits for the client.
+client_reaches() { inside ss -Htnp state established dst "$(at "$1")" | grep -q kvbench; }
 for i in 1 2 3 4 5; do
     end TERM "$i"
     move "$i" 3
     launch "$i"
     within 20 all_meet || not_ok "n$i is found at its new address"
+    within 20 client_reaches "$i" || not_ok "the client finds n$i at its new address"
 done
 ok "each moves, one after the other, and nobody is told"
 soon "the client follows them all" 20 goes_on
