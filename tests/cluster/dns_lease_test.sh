@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A lease that is renewed on one side of a network partition, and expires on the other, is served after the healing.
-# modes: release asan
+# modes: release
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -136,6 +136,9 @@ tap() {
     done < <(timeout $((150 * PATIENCE)) "$@" 2>&1 || echo "not ok - it ends well: $1 ${2##*/}")
 }
 
+# is_own_process PID: the pid of a job that has ended may have passed to a process of another test.
+is_own_process() { grep -qxE "PPid:[[:space:]]+($$|$BASHPID)" "/proc/$1/status" 2>/dev/null; }
+
 # ---- time ----
 
 now_ms() { local t=${EPOCHREALTIME/[.,]/}; echo "${t%???}"; }
@@ -327,7 +330,7 @@ finish() {
         echo "1..$CASES"
         status=1
     fi
-    for pid in "${JOBS[@]}"; do kill -KILL "$pid" 2>/dev/null; done
+    for pid in "${JOBS[@]}"; do ! is_own_process "$pid" || kill -KILL "$pid" 2>/dev/null; done
     if [ "$FAILED" -gt 0 ]; then
         [ "$ENDED" = yes ] || loops 2>/dev/null | sed "s|^$TMP/||; s|^|#   |"
         for DIR in "${CLUSTERS[@]}"; do

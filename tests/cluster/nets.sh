@@ -20,7 +20,7 @@ make_networks() {
 
 tear_down() {
     local i
-    for i in "${PIDS[@]}"; do kill -KILL "$i" 2>/dev/null; done
+    for i in "${PIDS[@]}"; do ! is_own_process "$i" || kill -KILL "$i" 2>/dev/null; done
     for i in "$NET" "$NET"-{1..5}; do ip netns del "$i" 2>/dev/null; done
 }
 
