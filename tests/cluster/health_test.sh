@@ -30,6 +30,9 @@ soon_exits "the web page reports the partition" 0 '"health": ?"the network is pa
     curl -s "http://127.0.0.1:$(http_port 3)/view"
 must cluster heal
 soon "the cluster is healthy after the partition" 60 kvcli health
+# The nodes learn of the healing one by one, and a node that is still catching up is not probed.
+all_caught_up() { local i; for i in 5 4 3 2 1; do kvcli --via "n$i" health --ok-to-stop n1 || return 1; done; }
+soon "every node sees that all have caught up" 60 all_caught_up
 
 must cluster pause 5
 exits "a node that has just hung is noticed at once" 5 'n5 is (not responding|suspected|down)' \
