@@ -15,10 +15,18 @@
 
 #define GATE_HOSTS_MAX 16u
 
+/* Overrides for the address that other gateways and redirected clients use. NULL or 0 means the listener's. */
+struct gate_announce {
+    const char *host;
+    uint16_t redis_port, cluster_port;
+};
+
 struct gate_options {
     const char *nodes; /* the first is the one whose counters /metrics has */
     const char *cluster;
-    const char *redis, *http;          /* [HOST:]PORT; NULL: no such door */
+    const char *redis, *http;  /* [HOST:]PORT; NULL: no such door */
+    const char *redis_cluster; /* [HOST:]PORT of the listener for Redis Cluster clients, or NULL. */
+    struct gate_announce announce;
     const char *hosts[GATE_HOSTS_MAX]; /* names that browsers may call it by, besides localhost */
     uint32_t host_count;
     uint8_t r, w;
@@ -40,6 +48,7 @@ struct gate_options {
 
 struct redis;
 struct http;
+struct peers;
 
 struct gate {
     uv_loop_t *loop;
@@ -54,6 +63,7 @@ struct gate {
     struct reads reads;
     struct redis *redis;
     struct http *http;
+    struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;
     uint64_t begun_us;
     size_t waiting_bytes; /* what options.memory_mib limits */

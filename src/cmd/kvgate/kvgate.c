@@ -12,6 +12,7 @@
 #include "cmd/shared/stop.h"
 #include "gate/http/http.h"
 #include "cmd/kvgate/options.h"
+#include "gate/peers/peers.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
 #include "gate/redis/redis.h"
@@ -82,6 +83,8 @@ static void on_kv_closed(void *arg)
 static void close_all(struct gate *g, struct closing *closing)
 {
     stop_unwatch(&closing->stop);
+    if (g->peers)
+        peers_close(g->peers);
     if (g->redis)
         scripts_stop(g->redis->scripts);
     kv_close(g->kv, on_kv_closed, g);
@@ -97,6 +100,7 @@ static void close_all(struct gate *g, struct closing *closing)
         http_destroy(g->http);
     if (g->redis)
         redis_destroy(g->redis);
+    peers_destroy(g->peers);
 }
 
 static int open_doors(struct gate *g)
@@ -131,12 +135,16 @@ static int run(const struct gate_options *o)
     if (access_start(g) != KV_OK)
         return 1;
     uv_idle_init(g->loop, &g->awake);
+    if (o->redis && !(g->peers = peers_create(g)))
+        return 1;
     if (open_doors(g) != 0)
         return 1;
     if (keys_open(g->loop, &options, &g->kv) != KV_OK) {
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
+    if (g->peers)
+        peers_start(g->peers);
     uv_timer_init(g->loop, &closing.timer);
     closing.timer.data = &closing;
     if (stop_watch(&closing.stop, g->loop, on_stop, &closing) != 0)

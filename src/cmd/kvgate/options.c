@@ -7,6 +7,7 @@
 #include "cmd/shared/config.h"
 #include "cmd/shared/flag.h"
 #include "cmd/shared/version.h"
+#include "gate/peers/announce.h"
 #include "kv_error.h"
 
 enum {
@@ -29,11 +30,25 @@ enum {
     KEY_NEW_USER,
     KEY_LAB_DIR,
     KEY_LAB_CENTRE,
+    KEY_REDIS_CLUSTER,
+    KEY_ANNOUNCE,
+    KEY_ANNOUNCE_PORT,
+    KEY_ANNOUNCE_CLUSTER_PORT,
 };
 
 static const struct argp_option OPTIONS[] = {
     {"redis", KEY_REDIS, "[HOST:]PORT", 0,
      "Listen for Redis clients at this address (default HOST: loopback)", 0},
+    {"redis-cluster", KEY_REDIS_CLUSTER, "[HOST:]PORT", 0,
+     "Also listen for Redis Cluster clients at this address (default HOST: loopback); requires --redis", 0},
+    {"announce", KEY_ANNOUNCE, "HOST", 0,
+     "Name or IP address at which Redis clients and other gateways reach this gateway (default: the address "
+     "of --redis)",
+     0},
+    {"announce-port", KEY_ANNOUNCE_PORT, "PORT", 0,
+     "Port to announce instead of the port of --redis, behind a port mapping", 0},
+    {"announce-cluster-port", KEY_ANNOUNCE_CLUSTER_PORT, "PORT", 0,
+     "Port to announce instead of the port of --redis-cluster, behind a port mapping", 0},
     {"http", KEY_HTTP, "[HOST:]PORT", 0, "Listen for HTTP clients at this address (default HOST: loopback)",
      0},
     {"nodes", 'n', "HOST:PORT,...", 0,
@@ -92,6 +107,16 @@ static const char *address(struct argp_state *state, const char *what, const cha
     return flag_keep(arg);
 }
 
+static const char *announced_host(struct argp_state *state, const char *arg)
+{
+    if (!announce_host_is_valid(arg) || strcmp(arg, "0.0.0.0") == 0 || strcmp(arg, "::") == 0)
+        argp_error(state,
+                   "--announce '%s': expected the name or IP address of one host, without a port or "
+                   "brackets; set the port with --announce-port",
+                   arg);
+    return flag_keep(arg);
+}
+
 static void add_hosts(struct argp_state *state, const char *arg, struct gate_options *o)
 {
     char *rest = flag_keep(arg);
@@ -119,6 +144,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     switch (key) {
     case KEY_REDIS: o->redis = address(state, "--redis", arg); break;
     case KEY_HTTP: o->http = address(state, "--http", arg); break;
+    case KEY_REDIS_CLUSTER: o->redis_cluster = address(state, "--redis-cluster", arg); break;
+    case KEY_ANNOUNCE: o->announce.host = announced_host(state, arg); break;
+    case KEY_ANNOUNCE_PORT:
+        o->announce.redis_port = (uint16_t)flag_number(state, "--announce-port", arg, 1, UINT16_MAX);
+        break;
+    case KEY_ANNOUNCE_CLUSTER_PORT:
+        o->announce.cluster_port =
+            (uint16_t)flag_number(state, "--announce-cluster-port", arg, 1, UINT16_MAX);
+        break;
     case 'n': o->nodes = flag_keep(arg); break;
     case KEY_CLUSTER: o->cluster = flag_keep(arg); break;
     case 'r': o->r = (uint8_t)flag_number(state, "--read-quorum", arg, 0, 7); break;
@@ -195,10 +229,15 @@ void gate_options_parse(int argc, char **argv, struct gate_options *out)
     argp_program_version = GUREUM_VERSION_TEXT("kvgate");
     argp_err_exit_status = 2;
     config_parse("kvgate", argc, argv, &PARSER, out);
+    if (!out->redis && (out->redis_cluster || out->announce.host || out->announce.redis_port))
+        usage("--redis-cluster, --announce and --announce-port require --redis");
+    if (out->announce.cluster_port && !out->redis_cluster)
+        usage("--announce-cluster-port requires --redis-cluster");
     if (!out->redis && !out->http)
         usage("give --redis PORT, --http PORT or both");
     if (!out->trust_network && !out->keys &&
-        ((out->redis && !is_loopback(out->redis)) || (out->http && !is_loopback(out->http))))
+        ((out->redis && !is_loopback(out->redis)) || (out->http && !is_loopback(out->http)) ||
+         (out->redis_cluster && !is_loopback(out->redis_cluster))))
         usage("the listen address is not loopback, and connections would be neither authenticated nor "
               "encrypted; use --tls-dir, or --trust-network if you trust every machine that can reach the "
               "address");

@@ -1,0 +1,30 @@
+/* A gateway as the other gateways know it. */
+#ifndef GATE_PEERS_PEER_H
+#define GATE_PEERS_PEER_H
+
+#include "tls/identity.h"
+
+#define PEER_ID_DIGITS 40u
+#define PEER_HOST_MAX  253u
+#define PEERS_MAX      256u /* Gateways in a view, including this one. */
+
+enum peer_state {
+    PEER_LIVE,
+    PEER_ISOLATED,    /* The gateway runs, but reaches no node. */
+    PEER_DRAINING,    /* The gateway has received SIGTERM and is about to stop. */
+    PEER_UNREACHABLE, /* The gateway is dead, paused or behind a network partition. */
+};
+
+struct peer {
+    char id[PEER_ID_DIGITS + 1];  /* Hexadecimal. It stays the same when the gateway restarts. */
+    char host[PEER_HOST_MAX + 1]; /* A name or an IP address, without brackets. */
+    uint16_t redis_port;
+    uint16_t cluster_port;                /* 0 without --redis-cluster. */
+    char prefix[IDENTITY_PREFIX_MAX + 1]; /* The key prefix to which its certificate is limited, or "". */
+    enum peer_state state;
+    bool self;
+    bool substitute; /* It serves the same clients in the same way as this gateway. True for `self`. */
+    bool linked;     /* Messages can be sent to it. False for `self`. */
+};
+
+#endif

@@ -1,0 +1,81 @@
+/* The gateways of a cluster, as this gateway sees them, and messages between them. docs/internals/failover.md has the design.
+ *
+ * `gate->peers` exists whenever the gateway has a Redis listener, from before redis_start until after redis_destroy. All
+ * callbacks come from the event loop, never from within a call of this header, and none comes after peers_close. */
+#ifndef GATE_PEERS_PEERS_H
+#define GATE_PEERS_PEERS_H
+
+#include "base/list.h"
+#include "gate/peers/peer.h"
+
+#define PEERS_MESSAGE_MAX_BYTES (16u << 20)
+#define PEERS_QUEUE_MAX_BYTES   (32u << 20) /* Unsent bytes of one link. */
+
+struct gate;
+struct peers;
+
+/* Returns NULL after logging the reason. */
+struct peers *peers_create(struct gate *g);
+/* Starts discovery, which needs `gate->kv`. */
+void peers_start(struct peers *p);
+/* Announces that this gateway is about to stop. Returns whether another gateway can take its clients. */
+bool peers_drain(struct peers *p);
+void peers_close(struct peers *p);
+void peers_destroy(struct peers *p);
+
+/* ---- The view ---- */
+
+/* The view includes this gateway and is sorted by id. Indexes and pointers are valid until control returns to the event
+ * loop, so remember a gateway by its id. */
+uint32_t peers_count(const struct peers *p);
+const struct peer *peers_at(const struct peers *p, uint32_t index);
+const struct peer *peers_self(const struct peers *p);
+const struct peer *peers_find(const struct peers *p, const char *id); /* NULL if the id is unknown. */
+
+/* Whether clients of this gateway may be sent to `peer`. That holds for the live substitutes. If there is none, it holds for
+ * the isolated substitutes, and failing those for this gateway alone, so at least one gateway is always offered. */
+bool peers_offered(const struct peers *p, const struct peer *peer);
+
+/* The gateway that Sentinel names, never NULL, and a number that grows when a failover replaces it. */
+const struct peer *peers_master(const struct peers *p);
+uint64_t peers_master_epoch(const struct peers *p);
+
+/* ---- Messages ---- */
+
+/* The numbers are part of the link protocol. A gateway ignores the types that it does not know. */
+enum peer_message {
+    PEER_MESSAGE_PUBLISH = 16,
+    PEER_MESSAGE_INTEREST = 17, /* The subscriptions of a gateway. */
+    PEER_MESSAGE_SCRIPT = 18,
+};
+
+/* Queues the concatenation of `parts` for one gateway. Messages arrive in order and at most once. A message that was queued
+ * is lost only if its link breaks, and the next link is then reported to `linked` on both sides.
+ *
+ * Returns KV_E_UNAVAILABLE if there is no link to `to`, KV_E_TOO_LARGE above PEERS_MESSAGE_MAX_BYTES, and KV_E_OVERLOADED
+ * if the link's queue is full. Nothing is queued in these cases. */
+int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
+               uint32_t part_count);
+
+/* Sends to every linked gateway, and returns the number of gateways for which the message was queued. */
+uint32_t peers_broadcast(struct peers *p, enum peer_message type, const struct bytes *parts,
+                         uint32_t part_count);
+
+/* ---- Callbacks ---- */
+
+/* Embed an observer in your state. Each callback may be NULL, and may send messages. */
+struct peers_observer {
+    /* A gateway was added or removed, its `state` or `linked` changed, or the master changed. */
+    void (*changed)(struct peers_observer *o);
+    /* A new link to `peer` is up, possibly in place of an earlier one. State that the peer needs must be sent again. */
+    void (*linked)(struct peers_observer *o, const struct peer *peer);
+    /* Every observer receives every message. `body` is borrowed. */
+    void (*received)(struct peers_observer *o, const struct peer *from, enum peer_message type,
+                     struct bytes body);
+    struct list link;
+};
+
+/* The observer must stay valid until peers_close. */
+void peers_observe(struct peers *p, struct peers_observer *o);
+
+#endif
