@@ -41,7 +41,7 @@ static void finish(struct sim *s, struct sim_call *call, int status)
 static void say_hello(struct sim *s, uint32_t client, uint32_t node)
 {
     struct caller *c = &s->clients[client];
-    c->conns[node] = net_connect(s, (struct end){.client = client}, node);
+    c->conns[node] = net_connect(s, (struct end){.client = client, .party = SIM_PARTY_CALLER + client}, node);
     struct message m = {.type = MSG_HELLO};
     m.hello = (struct msg_hello){.role = ROLE_CLIENT, .cluster = "", .name = ""};
     net_send(s, c->conns[node], 0, &m);

@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/prng.h"
 #include "node/node.h"
+#include "sim/observer.h"
 #include "sim/store.h"
 #include "sim/tally.h"
 
@@ -72,6 +73,7 @@ struct sim_config {
     void (*ring_changes)(
         void *arg); /* called when another ring becomes the newest, before and after; NULL: is not */
     void *ring_changes_arg;
+    struct sim_observer observer;
 };
 
 struct sim;
@@ -118,6 +120,9 @@ struct sim_setup {
     bool disk_refuses;      /* the store does not open */
 };
 struct sim_setup *sim_setup(struct sim *s, uint32_t node);
+
+/* How far the wall clock of a node is ahead of virtual time. */
+int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node);
 
 /* A name that stands for all nodes, as a service's does: one that runs answers, whichever. */
 #define SIM_ANYBODY ((struct addr){"anybody", 1})

@@ -12,6 +12,7 @@ void process_new_store(struct sim *s, struct process *p)
     sim_store_lazy(p->store, s->config.sync != SIM_SYNC_ALWAYS);
     sim_store_on_loss(p->store, s->config.lost, s->config.lost_arg);
     sim_store_witness(p->store, s->config.witness);
+    sim_store_observe(p->store, s, p->index);
 }
 
 struct sim_store *sim_store(struct sim *s, uint32_t node)
@@ -36,6 +37,7 @@ void sim_wipe(struct sim *s, uint32_t node)
     sim_store_destroy(p->store);
     p->said_hlc = 0;
     p->wiped = true;
+    observe_node(s, SIM_DISK_REPLACED, node, "disk is wiped");
     process_new_store(s, p);
 }
 
@@ -78,6 +80,8 @@ void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
     s->tally.counts[TALLY_RESTORED]++;
     sim_store_destroy(p->store);
     p->store = backup;
+    sim_store_observe(backup, s, node);
+    observe_node(s, SIM_DISK_REPLACED, node, "disk is restored from an old backup");
     p->put_back = true;
     p->said_hlc = 0;
 }
@@ -119,6 +123,7 @@ void sim_copy_store(struct sim *s, uint32_t from, uint32_t to)
     KV_ASSERT(!p->node);
     sim_store_destroy(p->store);
     p->store = sim_store_create(sim_store_id(s->processes[from].store));
+    sim_store_observe(p->store, s, to);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
         sim_store_meta_put(p->store, names[i], sim_store_meta(s->processes[from].store, names[i]));
 }

@@ -15,7 +15,9 @@
 #include "kv_error.h"
 #include "sim/cluster.h"
 #include "sim/health.h"
+#include "sim/kv.h"
 #include "sim/look.h"
+#include "sim/observe.h"
 #include "sim/served.h"
 #include "sim/service.h"
 #include "wire/wire.h"
@@ -40,6 +42,7 @@ struct end {
     uint32_t node;   /* 0: a client's */
     uint64_t serial; /* of the process */
     uint32_t client;
+    uint32_t party;    /* of a client, as sim/observer.h numbers it */
     struct sim_kv *kv; /* libkv's; NULL: a caller's */
     uint32_t member;   /* dialler only: how its core calls the other end */
     bool open;
@@ -63,6 +66,7 @@ struct net {
     struct list conns;
     struct map by_id;
     uint64_t next_conn;
+    uint64_t next_message;
 };
 
 void net_init(struct sim *s);
@@ -207,6 +211,8 @@ struct sim {
     struct addr join[SIM_NODES_MAX]; /* where they live */
     struct caller clients[SIM_CLIENTS_MAX + 1];
     uint32_t client_count;
+    uint32_t kv_count;
+    struct observation *observation; /* NULL: the run has no observer. */
     struct list calls;
     uint64_t next_call;
     struct core_pool cores;      /* of the one machine, if there is only one */

@@ -11,6 +11,7 @@
 struct sim_kv {
     struct sim *sim;
     struct client *core;
+    uint32_t party;
     struct sim_timer tick;
     uint64_t steps;
     struct core_pool cores; /* of its own machine */
@@ -41,7 +42,8 @@ static void fire_dial(struct sim *s, struct sim_timer *t)
     if (!to || net_stalls(s, 0, to->index) || net_stalls(s, to->index, 0)) {
         client_lost(kv->core, s->now_us, d.slot, "refused");
     } else {
-        kv->conns[d.slot] = net_connect(s, (struct end){.kv = kv, .member = d.slot}, to->index);
+        kv->conns[d.slot] =
+            net_connect(s, (struct end){.kv = kv, .party = kv->party, .member = d.slot}, to->index);
         client_connected(kv->core, s->now_us, d.slot);
     }
     pump(kv);
@@ -110,6 +112,7 @@ static void pump(struct sim_kv *kv)
     struct client_done *done;
     carry_out(kv);
     while ((done = client_next_done(kv->core))) {
+        observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
         served_judge(kv->sim, done);
         call_back(done);
         client_done_release(kv->core, done);
@@ -182,6 +185,7 @@ struct sim_kv *sim_kv_create(struct sim *s)
     if (s->processes[1].setup.told.port)
         (void)snprintf(nodes + len, sizeof nodes - len, ",%s:%u", SIM_ANYBODY.host, SIM_ANYBODY.port);
     kv->sim = s;
+    kv->party = SIM_PARTY_CLIENT + s->kv_count++;
     list_init(&kv->cores.ready);
     kv->cores.cores = 1;
     thread_init(&kv->own, &kv->cores);
@@ -207,6 +211,11 @@ void sim_kv_destroy(struct sim_kv *kv)
     free(kv);
 }
 
+uint32_t sim_kv_party(const struct sim_kv *kv)
+{
+    return kv->party;
+}
+
 void sim_kv_tell(struct sim_kv *kv, uint32_t node)
 {
     char text[ADDR_TEXT_MAX];
@@ -218,6 +227,8 @@ void sim_kv_tell(struct sim_kv *kv, uint32_t node)
 int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 {
     int rc = client_submit(kv->core, kv->sim->now_us, order);
+    if (rc == KV_OK)
+        observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_BEGAN, .party = kv->party, .order = order});
     pump(kv);
     return rc;
 }

@@ -15,6 +15,9 @@ struct sim_kv;
 struct sim_kv *sim_kv_create(struct sim *s);
 void sim_kv_destroy(struct sim_kv *kv);
 
+/* The number by which events of sim/observer.h identify the client. */
+uint32_t sim_kv_party(const struct sim_kv *kv);
+
 /* As client_submit. */
 /* It is told where a node can be reached now. */
 void sim_kv_tell(struct sim_kv *kv, uint32_t node);

@@ -15,12 +15,14 @@ struct packet {
     struct list held;
     struct sim_conn *conn;
     int to;
+    uint64_t id;
     size_t len; /* 0: the other end has closed */
     uint8_t data[];
 };
 
 struct datagram {
     struct sim_timer timer;
+    uint64_t id;
     uint32_t from;
     struct addr from_addr;
     struct addr to;
@@ -168,6 +170,23 @@ static uint64_t send_cost_us(struct sim *s, struct end *e)
 
 /* ---- connections ---- */
 
+static uint32_t party_of(const struct end *e)
+{
+    return e->node ? e->node : e->party;
+}
+
+static void observe_packet(struct sim *s, enum sim_event_type type, const struct packet *p,
+                           const struct message *m)
+{
+    if (p->len && s->observation)
+        observe(s, (struct sim_event){.type = type,
+                                      .party = party_of(&p->conn->ends[1 - p->to]),
+                                      .peer = party_of(&p->conn->ends[p->to]),
+                                      .id = p->id,
+                                      .message = m,
+                                      .text = type == SIM_MESSAGE_DROPPED ? "connection closed" : NULL});
+}
+
 static bool end_lives(const struct sim *s, const struct end *e)
 {
     if (!e->open)
@@ -212,6 +231,7 @@ static void arrive(struct sim *s, struct packet *p)
     struct end *e = &c->ends[p->to];
     sim_note(s, c->id * 2 + (uint64_t)p->to, p->len);
     if (!end_lives(s, e)) {
+        observe_packet(s, SIM_MESSAGE_DROPPED, p, NULL);
         free(p);
         return;
     }
@@ -223,6 +243,7 @@ static void arrive(struct sim *s, struct packet *p)
     }
     struct message m;
     decode(s, p->data, p->len, &m);
+    observe_packet(s, SIM_MESSAGE_DELIVERED, p, &m);
     free(p);
     sim_note(s, m.type, m.id);
     if (e->node) {
@@ -326,15 +347,18 @@ static void fire_packet(struct sim *s, struct sim_timer *t)
         look_again(s, p->conn, p->to);
     }
     list_push_back(&e->held, &p->held);
+    observe_packet(s, SIM_MESSAGE_HELD, p, NULL);
 }
 
 /* They leave `after_us` from now. */
-static void send_bytes(struct sim *s, struct sim_conn *c, int to, struct bytes bytes, uint64_t after_us)
+static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, struct bytes bytes,
+                                 uint64_t after_us)
 {
     struct packet *p = sim_must(calloc(1, sizeof *p + bytes.len));
     p->timer.fire = fire_packet;
     p->conn = c;
     p->to = to;
+    p->id = ++s->net.next_message;
     p->len = bytes.len;
     if (bytes.len)
         memcpy(p->data, bytes.data, bytes.len);
@@ -342,6 +366,7 @@ static void send_bytes(struct sim *s, struct sim_conn *c, int to, struct bytes b
     uint64_t at = s->now_us + after_us + delay_us(s, c->ends[1 - to].node, e->node);
     e->last_us = at > e->last_us ? at : e->last_us;
     sim_schedule(s, &p->timer, e->last_us);
+    return p;
 }
 
 struct sim_conn *net_connect(struct sim *s, struct end dialler, uint32_t to)
@@ -416,7 +441,8 @@ void net_send(struct sim *s, struct sim_conn *c, int from, const struct message 
     struct sim_usage *sent = &s->net.sent[c->ends[from].node];
     sent->messages++;
     sent->message_bytes += bytes.len;
-    send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
+    struct packet *p = send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
+    observe_packet(s, SIM_MESSAGE_SENT, p, m);
     buf_deinit(&bytes);
 }
 
@@ -452,9 +478,13 @@ static void fire_datagram(struct sim *s, struct sim_timer *t)
     const struct sim_service *cost = &s->config.service;
     if (p && process_defers(s, p->index, t, cost->message_ns + cost->socket_ns))
         return;
-    if (p && net_is_cut(s, d->from, p->index)) {
-        s->tally.counts[TALLY_CUT_DATAGRAM]++;
-    } else if (p) {
+    struct sim_event fate = {
+        .type = SIM_MESSAGE_DROPPED, .party = d->from, .peer = p ? p->index : 0, .id = d->id};
+    if (!p || net_is_cut(s, d->from, p->index)) {
+        s->tally.counts[TALLY_CUT_DATAGRAM] += p != NULL;
+        fate.text = p ? "link is cut" : "node is down";
+        observe(s, fate);
+    } else {
         struct message m;
         arena_reset(&s->arena);
         KV_ASSERT(wire_decode_datagram(bytes_of(d->data, d->len), &s->arena, &m) == KV_OK);
@@ -463,17 +493,34 @@ static void fire_datagram(struct sim *s, struct sim_timer *t)
         in.datagram.message = &m;
         in.datagram.bytes = (uint32_t)d->len;
         sim_note(s, m.type, d->len);
+        fate.type = SIM_MESSAGE_DELIVERED;
+        fate.message = &m;
+        observe(s, fate);
         process_step(s, p, &in);
         message_release(&m);
     }
     free(d);
 }
 
-static void send_datagram(struct sim *s, uint32_t from, const struct addr *to, struct bytes bytes,
-                          uint64_t at_us)
+/* Gives a datagram its id. The receiver is looked up by address, because it may be down. */
+static struct sim_event announce_datagram(struct sim *s, uint32_t from, const struct addr *to,
+                                          const struct message *m)
+{
+    struct sim_event sent = {
+        .type = SIM_MESSAGE_SENT, .party = from, .id = ++s->net.next_message, .message = m};
+    for (uint32_t i = 1; s->observation && i <= s->config.nodes; i++)
+        if (addr_eq(&s->processes[i].setup.addr, to))
+            sent.peer = i;
+    observe(s, sent);
+    return sent;
+}
+
+static void send_datagram(struct sim *s, uint32_t from, const struct addr *to, const struct message *m,
+                          struct bytes bytes, uint64_t at_us)
 {
     struct datagram *d = sim_must(calloc(1, sizeof *d + bytes.len));
     d->timer.fire = fire_datagram;
+    d->id = announce_datagram(s, from, to, m).id;
     d->from = from;
     d->from_addr = s->processes[from].setup.addr;
     d->to = *to;
@@ -505,6 +552,10 @@ void net_datagram(struct sim *s, uint32_t from, const struct addr *to, const str
     const struct sim_link *l = &s->net.links[link_index(s, from, index)];
     if (chance(s, l->loss_percent)) {
         s->tally.counts[TALLY_LOST]++;
+        struct sim_event fate = announce_datagram(s, from, to, m);
+        fate.type = SIM_MESSAGE_DROPPED;
+        fate.text = "packet loss";
+        observe(s, fate);
         return;
     }
     struct buf bytes = {0};
@@ -512,10 +563,10 @@ void net_datagram(struct sim *s, uint32_t from, const struct addr *to, const str
     KV_ASSERT(bytes.len <= DATAGRAM_MAX_BYTES);
     s->net.sent[from].datagrams++;
     s->net.sent[from].datagram_bytes += bytes.len;
-    send_datagram(s, from, to, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
+    send_datagram(s, from, to, m, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
     if (chance(s, l->duplicate_percent)) {
         s->tally.counts[TALLY_DUPLICATED]++;
-        send_datagram(s, from, to, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
+        send_datagram(s, from, to, m, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
     }
     buf_deinit(&bytes);
 }

@@ -163,10 +163,16 @@ struct process *process_at(struct sim *s, const struct addr *addr)
     return NULL;
 }
 
+int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node)
+{
+    const struct sim_setup *setup = &s->processes[node].setup;
+    int64_t since_us = (int64_t)(s->now_us - setup->drift_us);
+    return setup->skew_ms + since_us / 1000 * setup->drift_ppm / 1000000;
+}
+
 static uint64_t wall_ms(struct sim *s, const struct process *p)
 {
-    int64_t since_us = (int64_t)(s->now_us - p->setup.drift_us);
-    int64_t skew_ms = p->setup.skew_ms + since_us / 1000 * p->setup.drift_ppm / 1000000;
+    int64_t skew_ms = sim_clock_offset_ms(s, p->index);
     s->skew_min_ms = skew_ms < s->skew_min_ms ? skew_ms : s->skew_min_ms;
     s->skew_max_ms = skew_ms > s->skew_max_ms ? skew_ms : s->skew_max_ms;
     return (uint64_t)((int64_t)(SIM_WALL_MS + s->now_us / 1000) + skew_ms);
@@ -322,6 +328,7 @@ static void keep_others(struct process *p)
 
 static void end_process(struct sim *s, struct process *p)
 {
+    observe_node(s, SIM_NODE_DOWN, p->index, p->exited ? "exits" : "crashes");
     if (node_too_late(p->node))
         keep_others(p);
     net_process_gone(s, p->index, p->serial);
@@ -347,6 +354,7 @@ void process_step(struct sim *s, struct process *p, const struct event *e)
     node_step(p->node, now, e, &s->out);
     if (p->steps++ % (s->config.check_steps ? s->config.check_steps : SIM_CHECK_STEPS) == 0)
         node_check(p->node);
+    observe_view(s, p->index);
     sim_rings_watch(s, p->index);
     for (uint32_t i = 0; i < s->out.count; i++)
         carry_out(s, p, &s->out.effects[i]);
@@ -481,6 +489,7 @@ int sim_start(struct sim *s, uint32_t node)
         if (count)
             KV_ASSERT(node_hint_total(p->node, member, count, bytes) == KV_OK);
     }
+    observe_node(s, SIM_NODE_STARTED, node, NULL);
     struct event e = {.type = EV_START};
     process_step(s, p, &e);
     process_tell_gaps(s, p);
@@ -496,6 +505,7 @@ void sim_kill(struct sim *s, uint32_t node)
 void sim_power_cut(struct sim *s, uint32_t node)
 {
     sim_kill(s, node);
+    observe_node(s, SIM_NODE_POWER_CUT, node, NULL);
     s->tally.counts[TALLY_WRITE_LOST] += sim_store_power_cut(s->processes[node].store, &s->prng);
 }
 
@@ -522,12 +532,15 @@ void sim_pause(struct sim *s, uint32_t node)
 {
     KV_ASSERT(s->processes[node].node);
     s->processes[node].paused = true;
+    observe_node(s, SIM_NODE_PAUSED, node, NULL);
 }
 
 void sim_resume(struct sim *s, uint32_t node)
 {
-    if (s->processes[node].paused)
-        fire_backlog(s, &s->processes[node]);
+    if (!s->processes[node].paused)
+        return;
+    observe_node(s, SIM_NODE_RESUMED, node, NULL);
+    fire_backlog(s, &s->processes[node]);
 }
 
 bool sim_paused(const struct sim *s, uint32_t node)

@@ -203,6 +203,7 @@ static void set_up(struct run *r)
         .aside_us = limits.aside_us,
         .return_us = limits.return_us,
         .log = config->log,
+        .observer = config->observer,
         .lost = lost,
         .lost_arg = r,
         .witness = &r->witness,

@@ -34,6 +34,7 @@ struct run_config {
     enum topology topology;
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);
+    struct sim_observer observer;
 };
 
 struct run_result {

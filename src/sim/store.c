@@ -5,7 +5,22 @@
 #include "model/id.h"
 #include "model/key.h"
 #include "model/pack.h"
+#include "sim/observe.h"
 #include "sim/store_state.h"
+
+void sim_store_observe(struct sim_store *st, struct sim *s, uint32_t node)
+{
+    st->sim = s;
+    st->node = node;
+}
+
+static void observe_row(const struct sim_store *st, enum sim_event_type type, struct bytes key,
+                        const struct row *row, const char *text)
+{
+    observe(st->sim,
+            (struct sim_event){
+                .type = type, .party = st->node, .key = key, .row = row, .text = text, .amount = !st->lazy});
+}
 
 /* ---- the store ---- */
 
@@ -65,6 +80,7 @@ void sim_store_destroy(struct sim_store *st)
         return;
     list_each_safe (it, &st->jobs)
         job_free(container_of(it, struct sim_job, link));
+    st->sim = NULL;
     sim_store_sync(st);
     free(st->undo);
     table_deinit(&st->rows);
@@ -181,7 +197,10 @@ struct sim_job *sim_store_submit(struct sim_store *st, struct effect *e)
     e->type = EF_NONE;
     list_push_back(&st->jobs, &job->link);
     switch (job->effect.type) {
-    case EF_STORE_WRITE: hold(job, 0, &job->effect.write.key); break;
+    case EF_STORE_WRITE:
+        hold(job, 0, &job->effect.write.key);
+        observe_row(st, SIM_ROW_WRITING, job->effect.write.key, &job->effect.write.row, NULL);
+        break;
     case EF_STORE_MERGE: break; /* nothing is borrowed */
     case EF_STORE_READ: hold(job, 0, &job->effect.read.key); break;
     case EF_STORE_META: hold(job, 0, &job->effect.meta.value); break;
@@ -261,6 +280,8 @@ static void undo(struct sim_store *st, struct undo *u)
     struct table *t = table_of(st, u->member);
     struct bytes key = buf_bytes(&u->key);
     struct record *r = table_find(t, u->member, key);
+    if (!u->member && r && stamp_cmp(r->row.stamp, u->row.stamp) != 0)
+        observe_row(st, SIM_ROW_LOST, key, &r->row, "it was not synced");
     if (!u->member && st->lost && r) /* a row that comes back is none that is lost */
         st->lost(key, false, st->lost_arg);
     if (!u->there) {
@@ -282,6 +303,8 @@ void sim_store_lazy(struct sim_store *st, bool lazy)
 
 void sim_store_sync(struct sim_store *st)
 {
+    if (st->undo_count)
+        observe_node(st->sim, SIM_DISK_SYNCED, st->node, NULL);
     for (size_t i = 0; i < st->undo_count; i++)
         undo_free(&st->undo[i]);
     st->undo_count = 0;
@@ -326,7 +349,9 @@ static void merge_row(struct sim_store *st, struct bytes key, const struct row *
         witness_written(st->witness, key, row);
     remember(st, 0, key);
     struct record *r = table_find_or_add(&st->rows, 0, key);
-    if (row_wins(row, &r->row)) {
+    bool wins = row_wins(row, &r->row);
+    observe_row(st, wins ? SIM_ROW_STORED : SIM_ROW_IGNORED, key, row, NULL);
+    if (wins) {
         row_release(&r->row);
         r->row = row_ref(row);
     }
@@ -352,6 +377,11 @@ static void merge(struct sim_store *st, const struct effect *e)
         struct record *hint = table_find_or_add(&st->hints, e->write.hints[i], e->write.key);
         if (stamp_cmp(e->write.row.stamp, hint->stamp) < 0)
             continue;
+        observe(st->sim, (struct sim_event){.type = SIM_HINT_STORED,
+                                            .party = st->node,
+                                            .key = e->write.key,
+                                            .row = &e->write.row,
+                                            .amount = e->write.hints[i]});
         hint->stamp = e->write.row.stamp;
         hint->bytes = e->write.key.len + blob_bytes(e->write.row.payload).len;
     }
@@ -370,8 +400,10 @@ static int hint_done(struct sim_store *st, const struct effect *e)
     remember(st, e->hint_done.member, key);
     remember(st, 0, key);
     table_drop(&st->hints, hint);
-    if (r && newer == 0 && !is_hinted(st, key))
+    if (r && newer == 0 && !is_hinted(st, key)) {
+        observe_row(st, SIM_ROW_REMOVED, key, &r->row, "its hint is finished");
         table_drop(&st->rows, r);
+    }
     return KV_OK;
 }
 
@@ -386,6 +418,8 @@ static uint32_t delete_rows(struct sim_store *st, const struct effect *e)
             continue;
         if (st->witness && id_owner(e->op) == ID_PURGE)
             witness_purged(st->witness, v->key, v->stamp);
+        observe_row(st, SIM_ROW_REMOVED, v->key, &r->row,
+                    id_owner(e->op) == ID_PURGE ? "garbage collection" : "no longer a replica");
         remember(st, 0, v->key);
         table_drop(&st->rows, r);
         deleted++;
@@ -412,7 +446,10 @@ static int apply(struct sim_store *st, const struct effect *e, uint32_t *deleted
     switch (e->type) {
     case EF_STORE_WRITE: merge(st, e); break;
     case EF_STORE_MERGE: merge_pack(st, e->merge.pack); break;
-    case EF_STORE_META: sim_store_meta_put(st, e->meta.name, e->meta.value); break;
+    case EF_STORE_META:
+        sim_store_meta_put(st, e->meta.name, e->meta.value);
+        observe_node(st->sim, SIM_STATE_STORED, st->node, e->meta.name);
+        break;
     case EF_STORE_DELETE: *deleted = delete_rows(st, e); break;
     case EF_STORE_WHOLE: status = close_gap(st, e); break;
     default: status = hint_done(st, e); break;
@@ -461,6 +498,9 @@ uint32_t sim_store_crash(struct sim_store *st, struct prng *prng)
                 (void)apply(st, &job->effect, &deleted);
             else
                 torn++;
+            if (!logged && job->effect.type == EF_STORE_WRITE)
+                observe_row(st, SIM_ROW_LOST, job->effect.write.key, &job->effect.write.row,
+                            "the write had not reached the disk");
         }
         job_free(job);
     }
@@ -483,6 +523,7 @@ uint32_t sim_store_tear(struct sim_store *st, struct token_run run)
         struct record *r = &st->rows.records[i];
         if (r->at.token < run.first || r->at.token > run.last)
             continue;
+        observe_row(st, SIM_ROW_LOST, r->at.key, &r->row, "disk damage");
         table_drop(&st->rows, r);
         lost++;
     }
@@ -507,5 +548,6 @@ void sim_store_damage(struct sim_store *st, struct bytes key)
 {
     struct record *r = table_find(&st->rows, 0, key);
     KV_ASSERT(r);
+    observe_row(st, SIM_ROW_LOST, key, &r->row, "unnoticed disk damage");
     table_drop(&st->rows, r);
 }

@@ -13,6 +13,7 @@
 #include "model/outbox.h"
 #include "sim/witness.h"
 
+struct sim;
 struct sim_store;
 struct sim_job; /* one storage effect on its way */
 
@@ -49,6 +50,9 @@ void sim_store_on_loss(struct sim_store *st, sim_store_lost_fn lost, void *arg);
 
 /* Called for every row that it takes. May be NULL. */
 void sim_store_witness(struct sim_store *st, struct witness *w);
+
+/* Reports what happens on this disk to the observer of `s`, as events of `node`. */
+void sim_store_observe(struct sim_store *st, struct sim *s, uint32_t node);
 
 /* Shows all rows, in token order. */
 void sim_store_each(const struct sim_store *st,

@@ -35,6 +35,8 @@ struct sim_store {
     sim_store_lost_fn lost;
     void *lost_arg;
     struct witness *witness;
+    struct sim *sim; /* whose observer is notified; may be NULL */
+    uint32_t node;
     uint32_t partitions; /* Q of the hash trees; 0: not asked for yet */
     struct table rows;
     struct table hints;

@@ -65,6 +65,7 @@ struct sim *sim_create(const struct sim_config *config)
     s->cores.cores = config->service.cores;
     thread_init(&s->client_thread, &s->cores);
     net_init(s);
+    s->observation = observation_create(s);
     for (uint32_t i = 1; i <= config->nodes; i++)
         process_init(s, i);
     return s;
@@ -72,6 +73,8 @@ struct sim *sim_create(const struct sim_config *config)
 
 void sim_destroy(struct sim *s)
 {
+    observation_destroy(s->observation);
+    s->observation = NULL;
     callers_deinit(s);
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         process_deinit(s, &s->processes[i]);
@@ -131,11 +134,13 @@ static void fire_first(struct sim *s)
     KV_ASSERT(first->at >= s->now_us);
     s->now_us = first->at;
     t->fire(s, t);
+    observe_environment(s);
 }
 
 bool sim_run_until(struct sim *s, bool (*done)(struct sim *s, void *arg), void *arg, uint64_t limit_us)
 {
     uint64_t end_us = s->now_us + limit_us;
+    observe_environment(s);
     while (!done(s, arg)) {
         if (heap_deadline(&s->events) > end_us) {
             s->now_us = end_us;

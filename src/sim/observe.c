@@ -1,0 +1,122 @@
+#include "sim/observe.h"
+
+#include <stdlib.h>
+
+#include "sim/internal.h"
+
+#define DRIFT_STEP_MS 100 /* A drifting clock is reported again after it has moved this far. */
+
+struct observed_node {
+    int64_t offset_ms;
+    uint64_t epoch;
+    struct gossip view[SIM_MEMBERS_MAX + 1];
+};
+
+struct observation {
+    struct sim_link *links;
+    struct observed_node *nodes;
+};
+
+struct observation *observation_create(const struct sim *s)
+{
+    if (!s->config.observer.notify)
+        return NULL;
+    size_t places = s->config.nodes + 1;
+    struct observation *o = sim_must(calloc(1, sizeof *o));
+    o->links = sim_must(calloc(places * places, sizeof *o->links));
+    o->nodes = sim_must(calloc(places, sizeof *o->nodes));
+    return o;
+}
+
+void observation_destroy(struct observation *o)
+{
+    if (!o)
+        return;
+    free(o->links);
+    free(o->nodes);
+    free(o);
+}
+
+static void notify(struct sim *s, struct sim_event event)
+{
+    event.sim = s;
+    event.at_us = s->now_us;
+    s->config.observer.notify(&event, s->config.observer.arg);
+}
+
+void observe(struct sim *s, struct sim_event event)
+{
+    if (s && s->observation)
+        notify(s, event);
+}
+
+void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const char *text)
+{
+    observe(s, (struct sim_event){.type = type, .party = node, .text = text});
+}
+
+static bool links_are_equal(const struct sim_link *a, const struct sim_link *b)
+{
+    return a->cut == b->cut && a->clogged == b->clogged && a->loss_percent == b->loss_percent &&
+           a->duplicate_percent == b->duplicate_percent && a->reorder_percent == b->reorder_percent &&
+           a->tail_percent == b->tail_percent && a->delay_min_us == b->delay_min_us &&
+           a->delay_max_us == b->delay_max_us;
+}
+
+static void observe_links(struct sim *s)
+{
+    struct sim_link *known = s->observation->links;
+    for (uint32_t from = 0; from <= s->config.nodes; from++) {
+        for (uint32_t to = 0; to <= s->config.nodes; to++, known++) {
+            const struct sim_link *link = sim_link(s, from, to);
+            if (links_are_equal(link, known))
+                continue;
+            *known = *link;
+            notify(s, (struct sim_event){.type = SIM_LINK_CHANGED, .party = from, .peer = to, .link = link});
+        }
+    }
+}
+
+static void observe_clock(struct sim *s, uint32_t node)
+{
+    int64_t *known_ms = &s->observation->nodes[node].offset_ms;
+    int64_t offset_ms = sim_clock_offset_ms(s, node);
+    int64_t step_ms = s->processes[node].setup.drift_ppm ? DRIFT_STEP_MS : 1;
+    if (llabs(offset_ms - *known_ms) < step_ms)
+        return;
+    *known_ms = offset_ms;
+    notify(s, (struct sim_event){.type = SIM_CLOCK_OFFSET, .party = node, .amount = offset_ms});
+}
+
+void observe_environment(struct sim *s)
+{
+    if (!s->observation)
+        return;
+    observe_links(s);
+    for (uint32_t node = 1; node <= s->config.nodes; node++)
+        observe_clock(s, node);
+}
+
+void observe_view(struct sim *s, uint32_t node)
+{
+    const struct node *n = s->processes[node].node;
+    const struct ring *ring = s->observation ? node_ring(n) : NULL;
+    if (!ring)
+        return;
+    struct observed_node *known = &s->observation->nodes[node];
+    if (known->epoch != ring->value.epoch)
+        notify(s, (struct sim_event){.type = SIM_RING_ADOPTED, .party = node, .ring = &ring->value});
+    known->epoch = ring->value.epoch;
+    for (uint32_t i = 0; i < ring->value.member_count; i++) {
+        struct gossip now = {.member = ring->value.members[i].id};
+        if (!sim_look_belief(n, now.member, &now.generation, &now.incarnation))
+            continue;
+        now.state = (uint8_t)sim_look_sees(n, now.member);
+        struct gossip *before = &known->view[now.member];
+        if (before->member && before->generation == now.generation &&
+            before->incarnation == now.incarnation && before->state == now.state)
+            continue;
+        *before = now;
+        notify(s, (struct sim_event){.type = SIM_VIEW_CHANGED, .party = node, .gossip = before});
+    }
+}

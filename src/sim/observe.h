@@ -1,0 +1,24 @@
+/* How the parts of the simulator report events to the observer of sim/observer.h. */
+#ifndef SIM_OBSERVE_H
+#define SIM_OBSERVE_H
+
+#include "sim/observer.h"
+
+/* The last reported state of links, clocks and membership views. Any code may change these, so they are polled. */
+struct observation;
+
+/* NULL if the simulation has no observer. */
+struct observation *observation_create(const struct sim *s);
+void observation_destroy(struct observation *o);
+
+/* Fills in the time and reports the event. Does nothing if `s` is NULL or has no observer. */
+void observe(struct sim *s, struct sim_event event);
+void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const char *text);
+
+/* Reports the links and clocks that have changed since the last call. */
+void observe_environment(struct sim *s);
+
+/* Reports the ring and the membership view of a running node, where they have changed since the last call. */
+void observe_view(struct sim *s, uint32_t node);
+
+#endif
