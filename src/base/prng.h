@@ -1,5 +1,8 @@
 /* A small, seeded, repeatable pseudo-random generator (xoshiro256**, Blackman and Vigna 2018). Pure code is
- * given one; nothing here ever asks the system for randomness. Not for secrets. */
+ * given one; nothing here ever asks the system for randomness. Not for secrets.
+ *
+ * A seed must give the same run on every platform. Never draw twice within the arguments or operands of one
+ * expression, because C leaves their order to the compiler. Never keep a full-width draw in a size_t or a long. */
 #ifndef BASE_PRNG_H
 #define BASE_PRNG_H
 

@@ -86,9 +86,11 @@ static void form(struct run *r)
 static uint32_t choose_classes(struct prng *prng, uint32_t from)
 {
     uint32_t chosen = 0;
-    while (from && !chosen)
-        chosen =
-            from & (uint32_t)prng_u64(prng) & (prng_below(prng, 3) ? (uint32_t)prng_u64(prng) : UINT32_MAX);
+    while (from && !chosen) {
+        chosen = from & (uint32_t)prng_u64(prng);
+        if (prng_below(prng, 3))
+            chosen &= (uint32_t)prng_u64(prng);
+    }
     return chosen;
 }
 

@@ -130,7 +130,7 @@ uint32_t swim_order_sample(const struct swim_order *o, struct prng *prng, uint32
                            struct swim_member *out[]);
 
 /* The next ones that are alive from `place` on, which moves: all are dealt with before one is again. */
-uint32_t swim_order_deal(const struct swim_order *o, size_t *place, uint32_t wanted,
+uint32_t swim_order_deal(const struct swim_order *o, uint64_t *place, uint32_t wanted,
                          struct swim_member *out[]);
 
 struct swim_member *swim_member_find(const struct swim *s, uint32_t id);
@@ -284,7 +284,7 @@ struct swim {
     bool news;          /* of our own: to be told at the end of this call, whatever the gossip interval */
     uint32_t transmits; /* of what we say of ourselves, since it changed */
     uint64_t next_gossip_us;
-    size_t gossip_place; /* in `live`: the next member to be told */
+    uint64_t gossip_place; /* in `live`: the next member to be told */
 
     struct map by_id;         /* struct swim_member, owned */
     struct swim_order live;   /* alive and suspect */

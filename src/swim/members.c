@@ -107,8 +107,8 @@ struct swim_member *swim_order_pick(struct swim_order *o, struct prng *prng)
     return o->items[o->next++];
 }
 
-static uint32_t collect(const struct swim_order *o, size_t start, uint32_t wanted, uint32_t except,
-                        struct swim_member *out[], size_t *end)
+static uint32_t collect(const struct swim_order *o, uint64_t start, uint32_t wanted, uint32_t except,
+                        struct swim_member *out[], uint64_t *end)
 {
     uint32_t count = 0;
     size_t i = 0;
@@ -124,11 +124,11 @@ static uint32_t collect(const struct swim_order *o, size_t start, uint32_t wante
 uint32_t swim_order_sample(const struct swim_order *o, struct prng *prng, uint32_t wanted, uint32_t except,
                            struct swim_member *out[])
 {
-    size_t end;
+    uint64_t end;
     return collect(o, o->count ? prng_below(prng, o->count) : 0, wanted, except, out, &end);
 }
 
-uint32_t swim_order_deal(const struct swim_order *o, size_t *place, uint32_t wanted,
+uint32_t swim_order_deal(const struct swim_order *o, uint64_t *place, uint32_t wanted,
                          struct swim_member *out[])
 {
     return collect(o, o->count ? *place % o->count : 0, wanted, 0, out, place);

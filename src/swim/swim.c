@@ -136,7 +136,7 @@ static void start(struct swim *s)
     const struct swim_config *c = &s->config;
     uint64_t now_us = s->now_us;
     s->phase = SWIM_RUNNING;
-    s->gossip_place = (size_t)prng_u64(&s->prng);
+    s->gossip_place = prng_u64(&s->prng);
     /* Nodes started together by a script need not probe together. */
     s->probe.next_us = now_us + prng_below(&s->prng, c->probe_interval_us);
     s->next_sync_us = now_us + prng_below(&s->prng, c->sync_interval_us / SWIM_SYNC_FIRST_DIVISOR + 1);

@@ -99,7 +99,7 @@ static void test_deal(void **state)
     for (int i = 0; i < MEMBERS; i++)
         members[i].belief.state = i % 5 ? MEMBER_ALIVE : MEMBER_SUSPECT;
     struct swim_member *out[8];
-    size_t place = SIZE_MAX / 2;
+    uint64_t place = SIZE_MAX / 2;
     for (int i = 0; i < 3 * MEMBERS * 4 / 5 / 8; i++) {
         assert_int_equal(swim_order_deal(&order, &place, 8, out), 8);
         for (int k = 0; k < 8; k++)
