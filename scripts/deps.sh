@@ -54,6 +54,8 @@ TEST_ALL_PACKAGES=(
     python3-dnspython # dynamic updates and zone transfers
     python3-django-redis python3-flask-limiter php-cli php-redis # more clients of the gateway
     bind9-utils # named-compilezone, to compare zone files with; it has no service
+    protobuf-compiler python3-protobuf python3-lz4 # a client of the wire protocol
+    python3-jsonschema # checks responses against the OpenAPI description
     haproxy # a load balancer that follows a registry of services
     tmux # a terminal for the dashboard
     shellcheck clang-format-14 clang libclang-rt-14-dev
@@ -151,6 +153,8 @@ is_provided() {
     knot) has knotd || [ -x /usr/sbin/knotd ] ;;
     bind9-utils) has named-compilezone ;;
     python3-dnspython) has_module dns ;;
+    python3-protobuf) has_module google.protobuf ;;
+    protobuf-compiler) has protoc ;;
     python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
     php-cli) has php ;;
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;

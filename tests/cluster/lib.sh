@@ -226,6 +226,15 @@ expired() {
 # redis_server OPTION...: Redis itself, for start_job; without the service that Debian's package of that name starts.
 redis_server() { exec -a redis-server redis-check-rdb --bind 127.0.0.1 --save '' --dir "$TMP" "$@"; }
 
+# python_with MODULE...: prints a Python that has these modules. The first one in PATH may not see Debian's packages.
+python_with() {
+    local python
+    for python in python3 /usr/bin/python3; do
+        "$python" -c "import $(IFS=,; echo "$*")" 2>/dev/null && echo "$python" && return
+    done
+    return 1
+}
+
 # stat_of NODE NAME: one counter.
 stat_of() { kvcli stats "n$1" --tsv | awk -F'\t' -v name="$2" '$1 == name { print $2 }'; }
 

@@ -1,0 +1,134 @@
+"""Runs protocol_client.py against a cluster, beside kvcli. Usage: protocol_cases.py TOP CLUSTER_DIR [TLS_DIR]"""
+import json
+import os
+import subprocess
+import sys
+
+import gureum_pb2 as pb
+from protocol_client import Client, Connection, Failure, watch
+
+TOP, CLUSTER_DIR = sys.argv[1:3]
+TLS_DIR = sys.argv[3] if len(sys.argv) > 3 else None
+ADDRESSES = [(host, int(port)) for host, port in (a.split(":") for a in os.environ["KV_NODES"].split(","))]
+LARGE = b"a value that libkv compresses; " * 100
+
+# The C enum that each enum of gureum.proto mirrors.
+C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_kind", RowFlag="row_flag", Role="role",
+               Topology="topology", Op="op", RequestFlag="request_flag", UpdateCondition="update_condition",
+               UpdateAction="update_what", TraceKind="trace_kind", FollowStep="follow_step", MemberState="member_state",
+               RingState="ring_state", RingPhase="ring_phase", Problem="problem", ChangeKind="ring_change_kind",
+               FaultKind="fault_kind")
+# proto3 demands a zero in every enum, and C has a mask of all request flags.
+ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
+ONLY_IN_C = {"RequestFlag": "case REQ_FLAGS:"}
+
+
+def equals(text, expected, found):
+    print(f"ok - {text}" if expected == found else f"not ok - {text}\n# expected {expected!r}\n# found {found!r}")
+
+
+def kvcli(*words, value=None):
+    return subprocess.run(["kvcli", *words], input=value, stdout=subprocess.PIPE, check=True).stdout
+
+
+def failure_of(call, *arguments, **options):
+    try:
+        call(*arguments, **options)
+    except Failure as failure:
+        return str(failure)
+
+
+def enums():
+    """The compiler reports a wrong number through the assertions, and a missing value through -Wswitch."""
+    lines = [f'#include "{name}"' for name in ("kv_error.h", "model/message.h", "uv/fault.h")]
+    for name, enum in pb.DESCRIPTOR.enum_types_by_name.items():
+        values = {v.name.replace("STATUS_", "KV_E_").replace("KV_E_OK", "KV_OK") if name == "StatusCode" else v.name:
+                  v.number for v in enum.values if v.name not in ONLY_IN_PROTO}
+        lines += [f'_Static_assert({word} == {number}, "{word}");' for word, number in values.items()]
+        cases = " ".join(f"case {word}:" for word in values) + ONLY_IN_C.get(name, "")
+        lines.append(f"void check_{name}(enum {C_ENUMS[name]} e) {{ switch (e) {{ {cases} break; }} }}")
+    compiler = subprocess.run([os.environ.get("CC", "gcc"), "-fsyntax-only", "-Werror=switch", f"-I{TOP}/src",
+                               f"-I{TOP}/include", "-xc", "-"], input="\n".join(lines), text=True, capture_output=True)
+    equals("the enums of gureum.proto equal those of the source", "", compiler.stderr)
+
+
+def reads_and_writes(client):
+    equals("one address reveals all members", sorted(ADDRESSES), sorted(client.members))
+    equals("a missing key is not found", None, client.get(b"p/none"))
+    client.put(b"p/one", b"1")
+    equals("kvcli reads the client's value", b"1", kvcli("get", "p/one").strip())
+    kvcli("put", "p/large", LARGE.decode())
+    reply, value = client.request(op=pb.OP_GET, key=b"p/large")
+    equals("the client reads a value that kvcli compressed", (pb.ROW_LZ4, LARGE), (reply.row.flags, value))
+    client.put(b"p/\0\xff", b"")
+    equals("a key is bytes, and an empty value exists", b"", client.get(b"p/\0\xff"))
+    client.put(b"p/\0\xff", None)
+    equals("a tombstone deletes", None, client.get(b"p/\0\xff"))
+    client.put(b"p/ttl", b"x", ttl_ms=1_000_000)
+    equals("a TTL is stored", True, 500_000 < json.loads(kvcli("--json", "get", "p/ttl"))["ttl_ms"] <= 1_001_000)
+    for value in b"first", b"second":
+        client.put(b"p/strict", value, flags=pb.REQ_STRICT)
+    equals("a linearizable put and get", b"second", client.get(b"p/strict", pb.REQ_STRICT))
+    equals("a listing in pages of one key", [b"p/large", b"p/one", b"p/strict", b"p/ttl"],
+           sorted(client.keys(b"p/", limit=1)))
+
+
+def refusals(client):
+    for text, shift_ms, status in ("future", 3_600_000, "STATUS_INVALID"), ("past", -3_600_000, "STATUS_STALE"):
+        row = client.new_row(b"")
+        row.hlc += shift_ms << 16
+        equals(f"a version in the {text} is refused", status,
+               failure_of(client.request, op=pb.OP_PUT, key=b"p/one", row=row))
+    equals("another cluster's name is refused", "STATUS_WRONG_CLUSTER",
+           failure_of(Connection, ADDRESSES[0], client.clock, cluster=b"another"))
+
+
+def conditional_writes(client):
+    create = dict(condition=pb.UPDATE_IF_ABSENT, what=pb.UPDATE_SET)
+    row = client.update(b"c/lock", b"mine", **create)[0].row
+    equals("a key is created only once", "STATUS_CONDITION", failure_of(client.update, b"c/lock", b"yours", **create))
+    swap = dict(condition=pb.UPDATE_IF_STAMP, what=pb.UPDATE_SET, hlc=row.hlc, origin=row.origin)
+    equals("compare-and-set succeeds once", [None, "STATUS_CONDITION"],
+           [failure_of(client.update, b"c/lock", b"next", **swap) for _ in range(2)])
+    equals("only an integer can be incremented", "STATUS_INVALID",
+           failure_of(client.update, b"c/lock", what=pb.UPDATE_ADD, number=1))
+    add = dict(op=pb.OP_UPDATE, key=b"c/once", row=client.new_row(b""), update=pb.Update(what=pb.UPDATE_ADD, number=5))
+    first = client.request(**add)[1]
+    again = Client(ADDRESSES[1:]).request(flags=pb.REQ_AGAIN, **add)[1]
+    equals("an increment that is repeated through another node counts once", [b"5"] * 3,
+           [first, again, client.get(b"c/once")])
+
+
+def watches(client):
+    kvcli("put", "--write-quorum", "3", "w/old", LARGE.decode())
+    rows = watch(Connection(ADDRESSES[0], client.clock), b"w/")
+    equals("a watch lists the existing rows", {b"w/old": LARGE}, {key: value for key, _, value in iter(rows.__next__, None)})
+    for text, value in ("a put", b"new"), ("a delete", None):
+        client.put(b"w/new", value)
+        equals(f"a watch reports {text}", True, any(row[::2] == (b"w/new", value) for row in rows))
+
+
+def failover(client):
+    before = client.update(b"c/count", what=pb.UPDATE_ADD, number=1)[1]
+    victim = ADDRESSES.index(client.addresses[0]) + 1
+    subprocess.run([f"{TOP}/scripts/cluster.sh", "kill", str(victim), "--dir", CLUSTER_DIR], check=True,
+                   stdout=subprocess.DEVNULL)
+    client.put(b"p/after", b"the kill")
+    equals("the client goes on after its node is killed", [b"1", b"the kill", b"2"],
+           [before, client.get(b"p/after"), client.update(b"c/count", what=pb.UPDATE_ADD, number=1)[1]])
+
+
+def tls(client):
+    client.put(b"app/1", b"secret")
+    equals("the client writes and reads over TLS", b"secret", client.get(b"app/1"))
+    equals("a key outside the certificate's prefix is refused", "STATUS_NOT_PERMITTED",
+           failure_of(client.put, b"other", b"x"))
+
+
+if TLS_DIR:
+    tls(Client(ADDRESSES, TLS_DIR))
+else:
+    enums()
+    shared = Client(ADDRESSES[:1])
+    for case in reads_and_writes, refusals, conditional_writes, watches, failover:
+        case(shared)
