@@ -248,6 +248,7 @@ $(call obj-of,src/store/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERS
 
 # The page's files are built into the gate.
 $(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
+$(OBJ)/src/gate/http/http_openapi.o: src/gate/http/openapi.json
 
 $(OBJ)/%.o: %.c Makefile
 	@mkdir -p $(@D)

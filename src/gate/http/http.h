@@ -22,6 +22,7 @@
  *
  *     http_page.c      the files
  *     http_view.c      /view: the cluster as kvcli watch sees it
+ *     http_openapi.c   /openapi.json: the description of all routes
  *     http_copies.c    /copies: what each home has of a key
  *     http_load.c      /load, /beside: requests of the gate's own, to have something to watch (load.h)
  *     http_lab.c       /lab: orders to the cluster
@@ -179,6 +180,7 @@ void http_metrics(struct http_request *q);
 void http_page(struct http_request *q);
 void http_view(struct http_request *q);
 void http_copies(struct http_request *q);
+void http_openapi(struct http_request *q);
 void http_load(struct http_request *q);
 void http_set_load(struct http_request *q);
 void http_beside(struct http_request *q);

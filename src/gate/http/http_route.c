@@ -24,6 +24,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/healthz", http_health, "GET /healthz", NULL},
     {"GET", "/readyz", http_ready, "GET /readyz", NULL},
     {"GET", "/metrics", http_metrics, "GET /metrics", NULL},
+    {"GET", "/openapi.json", http_openapi, "GET /openapi.json", NULL},
     {"GET", "/", http_page, "GET /", NULL},
     {"GET", "/page/", http_page, "GET /", NULL},
     {"GET", "/view", http_view, "GET /view", NULL},
@@ -85,8 +86,7 @@ bool http_find_route(struct http_request *q, const char *method, const char *pat
     }
     if (!allowed[0]) {
         http_refuse(q, MHD_HTTP_NOT_FOUND,
-                    "unknown path; try /kv/KEY, /status, /ring, /where/KEY, /stats/NODE, /healthz, /readyz "
-                    "or /metrics");
+                    "unknown path; try /kv/KEY or /status, or see /openapi.json for all paths");
         return false;
     }
     http_refuse(q, MHD_HTTP_METHOD_NOT_ALLOWED,

@@ -1,0 +1,154 @@
+"""Compares /openapi.json with the gateway's table of routes and with its responses.
+
+Usage: openapi.py TOP HTTP_PORT CLUSTER_DIR. The cluster has three nodes, and this program kills two of them.
+"""
+import http.client
+import json
+import re
+import subprocess
+import sys
+
+import jsonschema
+
+TOP, PORT, CLUSTER_DIR = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+exercised = set()
+
+
+def equals(text, expected, found):
+    print(f"ok - {text}" if expected == found else f"not ok - {text}\n# expected {expected!r}\n# found {found!r}")
+
+
+def send(method, target, body=None, headers=None):
+    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=120)
+    connection.request(method, target, body, headers or {})
+    return connection.getresponse()
+
+
+DOCUMENT = json.load(send("GET", "/openapi.json"))
+
+
+def resolve(node):
+    if "$ref" not in node:
+        return node
+    _, _, kind, name = node["$ref"].split("/")
+    return {**DOCUMENT["components"][kind][name], **{k: v for k, v in node.items() if k != "$ref"}}
+
+
+def closed(schema):
+    """The document allows new fields. This copy forbids them, so that the test finds a field that nobody described."""
+    if isinstance(schema, list):
+        return [closed(item) for item in schema]
+    if not isinstance(schema, dict):
+        return schema
+    schema = dict(resolve(schema))
+    for part in schema.pop("allOf", []):
+        schema["properties"] = {**resolve(part)["properties"], **schema["properties"]}
+    if "properties" in schema:
+        schema.setdefault("additionalProperties", False)
+    return {name: closed(value) for name, value in schema.items()}
+
+
+def violations(schema, instance):
+    return [error.message for error in jsonschema.Draft202012Validator(closed(schema)).iter_errors(instance)]
+
+
+def described_routes():
+    for path, operations in DOCUMENT["paths"].items():
+        for method, operation in operations.items():
+            parameters = map(resolve, operation.get("parameters", []))
+            names = {p["name"] for p in parameters if p["in"] == "query" or p["name"] == "key"}
+            yield method.upper(), re.sub(r"{\w+}$", "", path), " ".join(sorted(names))
+
+
+def implemented_routes():
+    with open(f"{TOP}/src/gate/http/http_route.c") as file:
+        source = file.read()
+    common = re.search(r'#define REQUEST "(.*)"', source)[1]
+    for method, path, takes in re.findall(r'{"([A-Z]+)", "(/[^"]*)", \w+,\s*"[^"]*",\s*([^}]*)}', source):
+        yield method, path, " ".join(sorted(re.findall(r"[a-z]+", takes.replace("REQUEST", common))))
+
+
+def conforms(method, target, status, body=None, headers=None):
+    """Sends a request, checks the response against its description, and returns the response."""
+    path = target.split("?")[0]
+    template = next(t for t in DOCUMENT["paths"] if re.fullmatch(re.sub(r"{\w+}", ".+", t), path))
+    responses = DOCUMENT["paths"][template][method.lower()]["responses"]
+    exercised.add((method, template))
+    response = send(method, target, body, headers)
+    described = resolve(responses["default"] if status >= 400 and str(status) not in responses else responses[str(status)])
+    media_type = response.getheader("Content-Type", "").split(";")[0]
+    content = described.get("content", {})
+    problems = []
+    if media_type not in content and "*/*" not in content and status not in (204, 304):
+        problems.append(f"the content type {media_type} is not described")
+    elif media_type == "application/json":
+        response.json = json.load(response)
+        problems += violations(content[media_type]["schema"], response.json)
+    problems += [f"the header {name} is not described" for name in ("ETag", "Gureum-TTL-Ms")
+                 if response.getheader(name) and name not in described.get("headers", {})]
+    equals(f"{method} {target[:50]} returns {status} as described", (status, []), (response.status, problems))
+    return response
+
+
+def keys():
+    etag = conforms("PUT", "/kv/app%2F1?ttl=1000&w=3", 204, "one").getheader("ETag")
+    conforms("PUT", "/kv/app/%FF?strict=1", 204, b"\xff")
+    conforms("PUT", "/kv/app/1", 412, "two", {"If-None-Match": "*"})
+    conforms("PUT", "/kv/app/2?explain=1&strict=1&ttl=1000", 200, "two")
+    conforms("PUT", "/kv/" + "k" * 4097, 413, "")
+    conforms("PUT", "/kv/app/1?ttl=0", 400, "")
+    for target in "/kv/app/1?r=3&via=n1", "/kv/app/%FF", "/kv/app/1?explain=1", "/kv/none?explain=1":
+        conforms("GET", target, 200)
+    conforms("GET", "/kv/app/1", 304, headers={"If-None-Match": etag})
+    conforms("GET", "/kv/app/2", 412, headers={"If-Match": etag})
+    conforms("GET", "/kv/none", 404)
+    conforms("GET", "/kv/none", 421, headers={"Host": "elsewhere.example"})
+    cursor = conforms("GET", "/kv?prefix=app/&limit=1", 200).json["cursor"]
+    conforms("GET", f"/kv?values=1&cursor={cursor}", 200)
+    conforms("POST", "/kv", 200, '["app/1", "none"]')
+    conforms("PUT", "/renew?ttl=1000", 200, '["app/1", "none"]')
+    conforms("PUT", "/renew?ttl=1000", 404, '["none"]')
+    conforms("PUT", "/renew?ttl=1000&prefix=app/", 200)
+    conforms("PUT", "/renew?ttl=1000&prefix=none/", 404)
+
+
+def watch():
+    stream = conforms("GET", "/follow?prefix=app/", 200)
+    events = []
+    for event in (json.loads(line[5:]) for line in stream if line.startswith(b"data:")):
+        events.append(event)
+        if event["event"] == "ready":
+            conforms("DELETE", "/kv/app/2", 204)
+        if event["event"] == "deleted":
+            break
+    schema = DOCUMENT["components"]["schemas"]["Event"]
+    equals("the events of a watch are as described", ({"begin", "put", "ready", "deleted"}, []),
+           ({e["event"] for e in events}, [v for e in events for v in violations(schema, e)]))
+
+
+def cluster_and_page():
+    for target in ("/status /ring /where/app/1 /copies/app/1 /stats /stats/n2 /view /healthz /readyz /metrics / "
+                   "/openapi.json /page/main.js /load").split():
+        conforms("GET", target, 200)
+    token = {"Gureum-Token": conforms("GET", "/lab", 200).json["token"]}
+    conforms("POST", "/load?rate=0", 200, headers=token)
+    conforms("POST", "/lab/line?a=1&b=2&delay=0&loss=0", 200, headers=token)
+    conforms("POST", "/lab?order=heal", 200, headers=token)
+    conforms("POST", "/beside", 403)
+
+
+def outage():
+    for words in ["kill", "2", "3"], ["wait", "dead", "2"], ["wait", "dead", "3"]:
+        subprocess.run([f"{TOP}/scripts/cluster.sh", *words, "--dir", CLUSTER_DIR], check=True, stdout=subprocess.DEVNULL)
+    conforms("PUT", "/kv/app/1", 503, "")
+    conforms("PUT", "/renew?ttl=1000", 503, '["app/1"]')
+    conforms("GET", "/readyz", 503)
+    conforms("GET", "/status", 200)
+
+
+equals("the document has exactly the routes and query parameters of the gateway", set(),
+       set(described_routes()) ^ set(implemented_routes()))
+for cases in keys, watch, cluster_and_page, outage:
+    cases()
+equals("every operation was sent", set(),
+       {(method.upper(), path) for path, operations in DOCUMENT["paths"].items() for method in operations} - exercised)
