@@ -61,8 +61,7 @@ void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, voi
 
 void client_clock_receive(struct client_clock *c, uint64_t hlc)
 {
-    if (hlc > c->hlc)
-        c->hlc = hlc;
+    c->hlc = hlc_merge(c->hlc, hlc);
 }
 
 void client_clock_start_over(struct client_clock *c)
@@ -81,8 +80,7 @@ bool client_clock_known(const struct client_clock *c)
 
 uint64_t client_clock_peek(const struct client_clock *c, uint64_t now_us)
 {
-    uint64_t wall = hlc_from_ms(wall_ms(c, now_us));
-    return wall > c->hlc ? wall : c->hlc;
+    return hlc_read(c->hlc, wall_ms(c, now_us));
 }
 
 uint64_t client_clock_lead_ms(const struct client_clock *c, uint64_t hlc, uint64_t now_us)
@@ -94,7 +92,6 @@ uint64_t client_clock_lead_ms(const struct client_clock *c, uint64_t hlc, uint64
 uint64_t client_clock_mint(struct client_clock *c, uint64_t now_us)
 {
     KV_ASSERT(client_clock_known(c));
-    uint64_t now = client_clock_peek(c, now_us);
-    c->hlc = now > c->hlc ? now : c->hlc + 1;
+    c->hlc = hlc_next(c->hlc, wall_ms(c, now_us));
     return c->hlc;
 }

@@ -1,5 +1,4 @@
-/* The hybrid logical clock: see clock.h. Sums saturate rather than wrap, because a row that comes by repair
- * is never refused and may carry any number. */
+/* The hybrid logical clock: see clock.h. */
 #include "model/clock.h"
 
 #include "base/assert.h"
@@ -10,12 +9,6 @@ static uint64_t max_u64(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static uint64_t add_ms(uint64_t hlc, uint64_t ms)
-{
-    uint64_t step = hlc_from_ms(ms);
-    return hlc > UINT64_MAX - step ? UINT64_MAX : hlc + step;
-}
-
 void clock_init(struct clock *c, uint64_t floor)
 {
     c->hlc = floor;
@@ -24,17 +17,17 @@ void clock_init(struct clock *c, uint64_t floor)
 
 void clock_receive(struct clock *c, uint64_t seen)
 {
-    c->hlc = max_u64(c->hlc, seen);
+    c->hlc = hlc_merge(c->hlc, seen);
 }
 
 bool clock_accepts(const struct clock *c, uint64_t wall_ms, uint64_t stamp_hlc)
 {
-    return stamp_hlc <= max_u64(hlc_from_ms(wall_ms + CLOCK_DRIFT_MAX_MS), add_ms(c->hlc, 1));
+    return hlc_is_plausible(c->hlc, wall_ms, stamp_hlc);
 }
 
 uint64_t clock_peek(const struct clock *c, uint64_t wall_ms)
 {
-    return max_u64(c->hlc, hlc_from_ms(wall_ms));
+    return hlc_read(c->hlc, wall_ms);
 }
 
 /* Far ahead of the wall clock, but only a little ahead of a logical clock that runs before it. Otherwise a
@@ -43,9 +36,10 @@ uint64_t clock_peek(const struct clock *c, uint64_t wall_ms)
 uint64_t clock_floor_wanted(const struct clock *c, uint64_t wall_ms)
 {
     uint64_t wall = hlc_from_ms(wall_ms);
-    if (c->floor > add_ms(wall, HLC_RESERVE_MS / 2) && c->floor > add_ms(c->hlc, HLC_RESERVE_AHEAD_MS / 2))
+    if (c->floor > hlc_add_ms(wall, HLC_RESERVE_MS / 2) &&
+        c->floor > hlc_add_ms(c->hlc, HLC_RESERVE_AHEAD_MS / 2))
         return 0;
-    uint64_t wanted = max_u64(add_ms(wall, HLC_RESERVE_MS), add_ms(c->hlc, HLC_RESERVE_AHEAD_MS));
+    uint64_t wanted = max_u64(hlc_add_ms(wall, HLC_RESERVE_MS), hlc_add_ms(c->hlc, HLC_RESERVE_AHEAD_MS));
     return wanted > c->floor ? wanted : 0;
 }
 

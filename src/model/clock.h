@@ -30,6 +30,19 @@ static inline uint64_t hlc_to_ms(uint64_t hlc)
     return hlc >> HLC_COUNTER_BITS;
 }
 
+/* The sum saturates, because a row that arrives by repair may carry any timestamp. */
+static inline uint64_t hlc_add_ms(uint64_t hlc, uint64_t ms)
+{
+    uint64_t step = hlc_from_ms(ms);
+    return hlc > UINT64_MAX - step ? UINT64_MAX : hlc + step;
+}
+
+/* The rules of the clock. `hlc` is the largest timestamp that the clock has issued or seen. */
+uint64_t hlc_merge(uint64_t hlc, uint64_t seen);   /* the clock after it has seen a timestamp */
+uint64_t hlc_read(uint64_t hlc, uint64_t wall_ms); /* the current time */
+uint64_t hlc_next(uint64_t hlc, uint64_t wall_ms); /* a new timestamp, greater than `hlc` */
+bool hlc_is_plausible(uint64_t hlc, uint64_t wall_ms, uint64_t seen); /* see clock_accepts */
+
 /* Whether what began at `began_hlc` is older than this on a clock that shows `hlc`. */
 static inline bool hlc_is_older(uint64_t began_hlc, uint64_t hlc, uint32_t age_ms)
 {

@@ -9,13 +9,6 @@
 /* One byte of an lz4 block never yields more; what claims to is a bomb or damaged. */
 #define LZ4_EXPANSION_MAX 255u
 
-bool row_is_dead(const struct row *r, uint64_t hlc)
-{
-    if (row_is_absent(r) || (r->flags & ROW_TOMBSTONE))
-        return true;
-    return r->expires_hlc != 0 && r->expires_hlc <= hlc;
-}
-
 /* The very last hlc is refused because no clock could mint above it. */
 static bool fields_ok(const struct row *r)
 {

@@ -83,11 +83,7 @@ static inline bool row_is_absent(const struct row *r)
 }
 
 /* The merge law: whether `a` replaces `b`. False for equal stamps (same write). */
-static inline bool row_wins(const struct row *a, const struct row *b)
-{
-    MUTANT(arrival_order, return !row_is_absent(a));
-    return stamp_cmp(a->stamp, b->stamp) > 0;
-}
+bool row_wins(const struct row *a, const struct row *b);
 
 /* The row reads as absent: absent, a tombstone, or expired at hybrid time `hlc`. */
 bool row_is_dead(const struct row *r, uint64_t hlc);

@@ -5,17 +5,6 @@
 
 #include "kv_error.h"
 
-uint64_t tree_root(const uint64_t leaves[TREE_LEAVES])
-{
-    uint8_t bytes[TREE_LEAVES * sizeof(uint64_t)];
-    uint64_t any = 0;
-    for (uint32_t i = 0; i < TREE_LEAVES; i++) {
-        any |= leaves[i];
-        be64_put(bytes + i * sizeof(uint64_t), leaves[i]);
-    }
-    return any ? hash64(bytes_of(bytes, sizeof bytes)) : 0;
-}
-
 static int compare(const void *a, const void *b)
 {
     const struct digest *x = a, *y = b;
@@ -54,8 +43,7 @@ void digest_set_deinit(struct digest_set *set)
     *set = (struct digest_set){0};
 }
 
-/* The first digest of that key; the count when there is none. */
-static uint32_t first_of(const struct digest_set *set, uint32_t key)
+uint32_t digest_set_find(const struct digest_set *set, uint32_t key)
 {
     uint32_t low = 0, high = set->count;
     while (low < high) {
@@ -70,51 +58,7 @@ static uint32_t first_of(const struct digest_set *set, uint32_t key)
 
 bool digest_set_has(const struct digest_set *set, uint32_t key)
 {
-    return first_of(set, key) < set->count;
-}
-
-static bool is_of(const struct digest_set *set, uint32_t i, uint32_t key)
-{
-    return i < set->count && set->digests[i].key == key;
-}
-
-/* The peer has the row, or what it has of the key does not matter. */
-static bool look_up(struct digest_set *set, uint32_t key, uint32_t stamp, bool young)
-{
-    bool found = young;
-    for (uint32_t i = first_of(set, key); is_of(set, i, key); i++) {
-        if (!young && set->digests[i].stamp != stamp)
-            continue;
-        set->digests[i].seen = true;
-        found = true;
-    }
-    return found;
-}
-
-static enum digest_verdict judge_other(struct digest_set *set, uint32_t key, uint32_t *index)
-{
-    for (uint32_t i = first_of(set, key); is_of(set, i, key); i++) {
-        if (set->digests[i].seen)
-            continue;
-        set->digests[i].seen = true;
-        *index = set->digests[i].index;
-        return DIGEST_CONFLICT;
-    }
-    return DIGEST_MISSING;
-}
-
-void digest_set_judge(struct digest_set *set, const struct page_entry *entries, uint32_t count, uint64_t salt,
-                      uint64_t until_hlc, enum digest_verdict *verdicts, uint32_t *indexes)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        struct stamp stamp = entries[i].row.stamp;
-        bool known = look_up(set, digest_key(key_token(entries[i].key), salt), digest_stamp(stamp, salt),
-                             stamp.hlc > until_hlc);
-        verdicts[i] = known ? DIGEST_SAME : DIGEST_MISSING;
-    }
-    for (uint32_t i = 0; i < count; i++)
-        if (verdicts[i] == DIGEST_MISSING)
-            verdicts[i] = judge_other(set, digest_key(key_token(entries[i].key), salt), &indexes[i]);
+    return digest_set_find(set, key) < set->count;
 }
 
 size_t digest_set_wants(const struct digest_set *set, uint8_t bits[COMPARE_DIGESTS_MAX / 8])

@@ -18,6 +18,9 @@
 /* 0: all leaves are empty. */
 uint64_t tree_root(const uint64_t leaves[TREE_LEAVES]);
 
+/* Returns a bit for each leaf whose hashes differ. */
+uint64_t tree_differing_leaves(const uint64_t mine[TREE_LEAVES], const uint64_t theirs[TREE_LEAVES]);
+
 static inline uint32_t leaf_short(uint64_t hash, uint64_t salt)
 {
     return (uint32_t)hash64_mix(hash ^ hash64_mix(salt));
@@ -50,6 +53,9 @@ struct digest_set {
  * them, above COMPARE_DIGESTS_MAX), KV_E_NO_MEMORY. */
 int digest_set_init(struct digest_set *set, const struct blob *said, bool keys_only);
 void digest_set_deinit(struct digest_set *set);
+
+/* Returns the position of the key's first digest, or `count` if the set has none. */
+uint32_t digest_set_find(const struct digest_set *set, uint32_t key);
 
 /* Whether it names the key. */
 bool digest_set_has(const struct digest_set *set, uint32_t key);

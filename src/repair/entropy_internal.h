@@ -9,6 +9,7 @@
  *     entropy_missed.c   what an operator's order could not compare
  *     entropy_audit.c    a pass whose outcome health waits for
  *     span.c             the run of rows that is compared at a time
+ *     merkle.c           roots, and which leaves and rows differ
  *     digest.c           digests of single rows */
 #ifndef REPAIR_ENTROPY_INTERNAL_H
 #define REPAIR_ENTROPY_INTERNAL_H

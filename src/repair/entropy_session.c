@@ -228,31 +228,27 @@ uint32_t session_tree(const struct session *s, uint64_t trees, uint32_t partitio
     return ENTROPY_SLICE_MAX;
 }
 
-/* Whether the next of a peer's hashes is that of our leaf. */
-static bool same_leaf(const struct session *s, bool whole, const uint8_t **next, uint64_t mine)
-{
-    const uint8_t *hash = *next;
-    *next += whole ? sizeof(uint64_t) : sizeof(uint32_t);
-    return whole ? be64_get(hash) == mine : be32_get(hash) == leaf_short(mine, s->op);
-}
-
 static void sort_leaves(struct session *s, uint32_t tree, const struct partition_leaves *theirs)
 {
+    const uint64_t not_empty = UINT64_C(1) << 32; /* A short hash may be 0, which stands for an empty leaf. */
     const uint8_t *next = theirs->hashes.data;
     bool whole = theirs->hashes.len == (size_t)__builtin_popcountll(theirs->filled) * sizeof(uint64_t);
-    s->pull[tree] = s->both[tree] = s->push[tree] = 0;
+    uint64_t own[TREE_LEAVES] = {0}, peer[TREE_LEAVES] = {0}, own_filled = 0;
     for (uint32_t i = 0; i < TREE_LEAVES; i++) {
-        uint64_t bit = UINT64_C(1) << i, mine = s->list[tree].leaves[i];
-        if (!(theirs->filled & bit)) {
-            s->push[tree] |= mine ? bit : 0;
-            continue;
+        uint64_t bit = UINT64_C(1) << i, hash = s->list[tree].leaves[i];
+        if (hash) {
+            own_filled |= bit;
+            own[i] = whole ? hash : not_empty | leaf_short(hash, s->op);
         }
-        bool same = same_leaf(s, whole, &next, mine);
-        if (!mine)
-            s->pull[tree] |= bit;
-        else if (!same)
-            s->both[tree] |= bit;
+        if (theirs->filled & bit) {
+            peer[i] = whole ? be64_get(next) : not_empty | be32_get(next);
+            next += whole ? sizeof(uint64_t) : sizeof(uint32_t);
+        }
     }
+    uint64_t differing = tree_differing_leaves(own, peer);
+    s->push[tree] = differing & own_filled & ~theirs->filled;
+    s->pull[tree] = differing & ~own_filled & theirs->filled;
+    s->both[tree] = differing & own_filled & theirs->filled;
 }
 
 /* Which of the partitions asked for are left to be compared. KV_E_MALFORMED. */

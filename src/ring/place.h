@@ -25,6 +25,10 @@ struct ring_lists {
 /* Takes `of` over, also when it fails. KV_E_NO_MEMORY. */
 int ring_lists_create(struct ring_value *of, struct ring_lists **out);
 
+/* The placement algorithm: fills `table` and `owned`, which ring_lists_create has allocated and zeroed.
+ * KV_E_NO_MEMORY. */
+int ring_lists_fill(struct ring_lists *l);
+
 /* Whether these are the lists that such a set of members would get. */
 bool ring_lists_fit(const struct ring_lists *l, const struct ring_value *of);
 

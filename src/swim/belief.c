@@ -9,19 +9,8 @@
  * of it, whatever it or others say. */
 #include <math.h>
 
-#include "base/mutant.h"
 #include "base/assert.h"
 #include "swim/internal.h"
-
-bool swim_belief_newer(struct swim_belief a, struct swim_belief b)
-{
-    if (a.generation != b.generation)
-        return a.generation > b.generation;
-    MUTANT(stale_incarnation, if (a.incarnation < b.incarnation) return true);
-    if (a.incarnation != b.incarnation)
-        return a.incarnation > b.incarnation;
-    return a.state > b.state;
-}
 
 bool swim_same_life(struct swim_belief a, struct swim_belief b)
 {
@@ -40,20 +29,8 @@ bool swim_same_life(struct swim_belief a, struct swim_belief b)
  *
  * Invariant: a member has a running timer exactly while it is suspect. */
 
-uint64_t swim_remaining_suspicion_us(uint32_t confirmed, uint32_t wanted, uint64_t elapsed_us,
-                                     uint64_t min_us, uint64_t max_us)
-{
-    KV_ASSERT(min_us <= max_us);
-    uint64_t total_us = min_us;
-    if (confirmed < wanted) {
-        double part = log((double)confirmed + 1) / log((double)wanted + 1);
-        total_us = max_us - (uint64_t)(part * (double)(max_us - min_us));
-    }
-    return elapsed_us < total_us ? total_us - elapsed_us : 0;
-}
-
 /* The timer runs out for each last call, and then for good; never before `least_us` from now. */
-static void set_timer(struct swim *s, struct swim_suspicion *sus, uint64_t least_us)
+void swim_suspicion_schedule(struct swim *s, struct swim_suspicion *sus, uint64_t least_us)
 {
     uint64_t elapsed_us = s->now_us - sus->started_us;
     uint64_t left_us = swim_remaining_suspicion_us(sus->accuser_count - 1, sus->wanted, elapsed_us,
@@ -83,21 +60,7 @@ static void start_suspicion(struct swim *s, struct swim_member *m, uint32_t accu
     sus->accusers[0] = accuser;
     sus->accuser_count = 1;
     sus->calls_left = SWIM_LAST_CALLS;
-    set_timer(s, sus, 0);
-}
-
-bool swim_suspicion_confirm(struct swim *s, struct swim_member *m, uint32_t accuser)
-{
-    struct swim_suspicion *sus = &m->suspicion;
-    KV_ASSERT(heap_contains(&sus->timer));
-    if (sus->accuser_count > sus->wanted)
-        return false;
-    for (uint32_t i = 0; i < sus->accuser_count; i++)
-        if (sus->accusers[i] == accuser)
-            return false;
-    sus->accusers[sus->accuser_count++] = accuser;
-    set_timer(s, sus, 0);
-    return true;
+    swim_suspicion_schedule(s, sus, 0);
 }
 
 /* The timer has run out. True: the suspect is to be called once more; false: that was done often enough.
@@ -108,7 +71,7 @@ static bool last_call(struct swim *s, struct swim_member *m)
     if (sus->calls_left == 0)
         return false;
     sus->calls_left--;
-    set_timer(s, sus, s->config.probe_timeout_us);
+    swim_suspicion_schedule(s, sus, s->config.probe_timeout_us);
     return true;
 }
 
@@ -138,34 +101,12 @@ void swim_believe(struct swim *s, struct swim_member *m, struct swim_belief beli
 /* A member that hears of a suspicion, or has one, does not wait for the suspect's turn: a few probe it at
  * once. So either the confirmations come quickly or the suspect gets many chances to refute. If all did, they
  * would flood a member that may just be slow. */
-static void look_at(struct swim *s, struct swim_member *m)
+void swim_look_at(struct swim *s, struct swim_member *m)
 {
     if (!swim_is_among_few(s, 2 * s->config.suspicion_confirmations))
         return;
     swim_order_hurry(m);
     swim_probe_hurry(s);
-}
-
-static void suspect(struct swim *s, struct swim_member *m, struct swim_belief belief, uint32_t accuser)
-{
-    if (m->belief.state == MEMBER_SUSPECT && swim_same_life(m->belief, belief)) {
-        if (swim_suspicion_confirm(s, m, accuser) && belief.generation > 0)
-            swim_queue_push(&s->queue, m); /* others wait for confirmations too */
-    } else if (swim_belief_newer(belief, m->belief)) {
-        swim_believe(s, m, belief, accuser);
-        if (accuser != s->config.self)
-            look_at(s, m);
-    }
-}
-
-void swim_accuse(struct swim *s, struct swim_member *m)
-{
-    if (!swim_present(m->belief.state))
-        return;
-    struct swim_belief belief = m->belief;
-    belief.state = MEMBER_SUSPECT;
-    suspect(s, m, belief, s->config.self);
-    s->news = true;
 }
 
 void swim_bury(struct swim *s, struct outbox *out)
@@ -177,9 +118,7 @@ void swim_bury(struct swim *s, struct outbox *out)
             swim_send(s, MSG_PING, m, &m->addr, m, swim_next_sequence(s), out);
             continue;
         }
-        struct swim_belief belief = m->belief;
-        belief.state = MEMBER_DEAD;
-        swim_believe(s, m, belief, 0);
+        swim_suspicion_expire(s, m);
         s->news = true;
     }
 }
@@ -197,10 +136,8 @@ static void hear_of_self(struct swim *s, const struct gossip *g)
         s->counters.ignored++;
         return;
     }
-    if (g->state == MEMBER_ALIVE || g->incarnation < s->incarnation)
+    if (!swim_refute(s, g))
         return;
-    MUTANT(no_refutation, return);
-    s->incarnation = g->incarnation + 1;
     s->transmits = 0;
     s->counters.refutations++;
     s->denial = (struct swim_denial){(enum member_state)g->state, g->from, s->incarnation};
@@ -247,10 +184,7 @@ static void hear_of_member(struct swim *s, struct swim_member *m, const struct g
         swim_member_changing(s, m);
         m->addr = g->addr;
     }
-    if (told.state == MEMBER_SUSPECT)
-        suspect(s, m, told, accuser);
-    else if (swim_belief_newer(told, m->belief))
-        swim_believe(s, m, told, 0);
+    swim_apply(s, m, told, accuser);
 }
 
 void swim_hear(struct swim *s, const struct gossip *gossip, uint32_t count, uint32_t teller,
@@ -320,5 +254,5 @@ void swim_lost(struct swim *s, struct now now, uint32_t member)
     swim_enter(s, now);
     struct swim_member *m = swim_member_find(s, member);
     if (m && m->belief.state == MEMBER_ALIVE)
-        look_at(s, m);
+        swim_look_at(s, m);
 }

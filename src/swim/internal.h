@@ -42,7 +42,6 @@ static inline bool swim_present(enum member_state state)
 
 struct swim_member;
 
-bool swim_belief_newer(struct swim_belief a, struct swim_belief b);
 bool swim_same_life(struct swim_belief a, struct swim_belief b);
 
 /* Takes over a belief, whatever it was before; `accuser` matters for suspects only. */
@@ -52,9 +51,6 @@ void swim_believe(struct swim *s, struct swim_member *m, struct swim_belief beli
 enum swim_hearsay { SWIM_BY_GOSSIP, SWIM_BY_SYNC };
 void swim_hear(struct swim *s, const struct gossip *gossip, uint32_t count, uint32_t teller,
                enum swim_hearsay how);
-
-/* Our own probe of it failed. */
-void swim_accuse(struct swim *s, struct swim_member *m);
 
 /* Suspects whose time-out has passed are dead. */
 void swim_bury(struct swim *s, struct outbox *out);
@@ -74,6 +70,28 @@ struct swim_suspicion {
     uint32_t accuser_count; /* the first is no confirmation */
     uint32_t accusers[SWIM_CONFIRMATIONS_MAX + 1];
 };
+
+/* Sets the suspect's timer, to at least `least_us` from now. */
+void swim_suspicion_schedule(struct swim *s, struct swim_suspicion *sus, uint64_t least_us);
+
+/* Makes a few members probe `m` at once. */
+void swim_look_at(struct swim *s, struct swim_member *m);
+
+/* ---- rules.c: the state machine of a member -------------------------------------------------- */
+
+bool swim_belief_newer(struct swim_belief a, struct swim_belief b);
+
+/* Applies validated gossip about another member. `accuser` matters only for a suspicion. */
+void swim_apply(struct swim *s, struct swim_member *m, struct swim_belief told, uint32_t accuser);
+
+/* Our own probe of it failed. */
+void swim_accuse(struct swim *s, struct swim_member *m);
+
+/* The suspect's timeout has passed. */
+void swim_suspicion_expire(struct swim *s, struct swim_member *m);
+
+/* Raises this node's incarnation and returns true if gossip about its own generation needs a refutation. */
+bool swim_refute(struct swim *s, const struct gossip *g);
 
 /* Lifeguard 4.2: max - (max - min) log(c + 1) / log(k + 1), less what has passed; 0 when it is up. */
 uint64_t swim_remaining_suspicion_us(uint32_t confirmed, uint32_t wanted, uint64_t elapsed_us,
