@@ -44,6 +44,8 @@ struct sim_service {
     uint32_t cores;
 };
 
+#define SIM_DROP UINT64_MAX
+
 struct sim_config {
     uint64_t seed;
     uint32_t nodes;
@@ -74,6 +76,9 @@ struct sim_config {
         void *arg); /* called when another ring becomes the newest, before and after; NULL: is not */
     void *ring_changes_arg;
     struct sim_observer observer;
+    /* Called after SIM_MESSAGE_SENT with that event's id and observer.arg; may be NULL. Returns an extra delay, which
+     * also holds up later messages of the same connection, or SIM_DROP, after which no event mentions the message. */
+    uint64_t (*extra_delay_us)(uint64_t message_id, void *arg);
 };
 
 struct sim;

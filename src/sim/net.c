@@ -118,6 +118,19 @@ static uint64_t delay_us(struct sim *s, uint32_t from, uint32_t to)
     return us;
 }
 
+/* Applies config.extra_delay_us to a scheduled message. Returns false if the message was dropped, and `t` freed. */
+static bool interfere(struct sim *s, struct sim_timer *t, uint64_t id)
+{
+    uint64_t extra_us = s->config.extra_delay_us ? s->config.extra_delay_us(id, s->config.observer.arg) : 0;
+    if (extra_us == SIM_DROP) {
+        sim_cancel(s, t);
+        free(t);
+    } else if (extra_us) {
+        sim_schedule(s, t, t->at.at + extra_us);
+    }
+    return extra_us != SIM_DROP;
+}
+
 /* ---- bytes ---- */
 
 /* Header, body and payloads in one run. A message that cannot be encoded is a bug of its sender. */
@@ -443,6 +456,8 @@ void net_send(struct sim *s, struct sim_conn *c, int from, const struct message 
     sent->message_bytes += bytes.len;
     struct packet *p = send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
     observe_packet(s, SIM_MESSAGE_SENT, p, m);
+    if (interfere(s, &p->timer, p->id))
+        c->ends[1 - from].last_us = p->timer.at.at;
     buf_deinit(&bytes);
 }
 
@@ -527,6 +542,7 @@ static void send_datagram(struct sim *s, uint32_t from, const struct addr *to, c
     d->len = bytes.len;
     memcpy(d->data, bytes.data, bytes.len);
     sim_schedule(s, &d->timer, at_us);
+    (void)interfere(s, &d->timer, d->id);
 }
 
 /* When a datagram sent now arrives; overtaking is counted. */
