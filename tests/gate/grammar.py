@@ -50,7 +50,7 @@ TEMPLATES = {
         GUREUM.WHERE k|HELLO [3] [SETNAME v]|INFO [v]|KEYS g|OBJECT ENCODING k|PSUBSCRIBE __keyspace@0__:a*
         PUNSUBSCRIBE [g]|QUIT|RANDOMKEY|RESET|SCAN 0 [MATCH g] [COUNT n] [TYPE hash]|SCRIPT LOAD return
         SCRIPT EXISTS {v}|SCRIPT FLUSH [SYNC]|SELECT n|SUBSCRIBE __keyspace@0__:a|TIME|UNSUBSCRIBE [v]|UNWATCH
-        WAIT n 1|WATCH k""",
+        WAIT n 1|WATCH k|ASKING|READONLY|READWRITE|CLUSTER KEYSLOT v|COMMAND GETKEYS ZUNION n k k""",
 }
 TEMPLATES = {group: re.split(r"\s*[|\n]\s*", text.strip()) for group, text in TEMPLATES.items()}
 DATA_GROUPS = ["string", "hash", "list", "set", "zset", "lex"]

@@ -107,6 +107,10 @@ static int open_doors(struct gate *g)
 {
     const char *why = NULL, *door = g->o->redis;
     int rc = g->o->redis ? redis_start(g, &g->redis) : 0;
+    if (rc == 0 && g->o->redis_cluster) {
+        door = g->o->redis_cluster;
+        rc = redis_start_cluster(g->redis);
+    }
     if (rc == 0 && g->o->http) {
         door = g->o->http;
         rc = http_start(g, &g->http, &why);

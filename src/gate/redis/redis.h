@@ -27,7 +27,9 @@
  *     redis_track_client.c   the subcommands that configure it
  *     redis_own.c      NOLOOP: but not by their own changes
  *     redis_who.c      AUTH, and what each may do
- *     redis_about.c    INFO, CLIENT, COMMAND: long answers about it all
+ *     redis_about.c    INFO and CONFIG
+ *     redis_command.c  COMMAND
+ *     cluster/         Cluster mode: the slot map, MOVED and CLUSTER
  */
 #ifndef GATE_REDIS_H
 #define GATE_REDIS_H
@@ -150,6 +152,7 @@ struct redis_conn {
     bool deaf;    /* and reads no more: the answers are not heard */
     bool closing; /* after the answers that are due */
     bool closed;
+    bool cluster_mode; /* It was accepted on the port of --redis-cluster. */
     /* What the client said. */
     uint64_t id;
     char name[REDIS_NAME_MAX + 1], library[REDIS_NAME_MAX + 1], library_version[REDIS_NAME_MAX + 1];
@@ -191,6 +194,7 @@ struct command {
     struct in_line place;
     struct charge charge;
     bool follows;             /* It is pipelined behind another command on its key. */
+    bool released;            /* It is a member of a transaction on several keys, which EXEC has released. */
     kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
     struct waiter *waiter;    /* it waits until a key has something */
     struct track_read *reads; /* the keys that its client may keep */
@@ -224,9 +228,9 @@ struct redis {
     struct tracks track;
     struct anonymous_pool anonymous;
     struct prng random;
-    struct walk_size sizes[DATABASES]; /* when they were last counted */
-    uint64_t counted_ms;               /* 0: never */
-    struct list waited;                /* keys that commands wait for */
+    struct cluster *cluster; /* NULL without --redis-cluster. */
+    struct key_counts counts;
+    struct list waited; /* keys that commands wait for */
     struct map waited_by_key;
     struct list changed_keys;
     struct heap waits; /* when they stop to */
@@ -235,6 +239,7 @@ struct redis {
 };
 
 int redis_start(struct gate *g, struct redis **out); /* before kv_open, so that its turn is after libkv's */
+int redis_start_cluster(struct redis *r);            /* Opens the port of --redis-cluster. */
 void redis_stop(struct redis *r);                    /* no new commands; what is in flight is answered */
 void redis_cut(struct redis *r);                     /* the clients that are left go */
 bool redis_stopped(const struct redis *r);
@@ -320,6 +325,9 @@ bool command_place_keys(struct command *c); /* from names in the connection's da
                                                false after an answer */
 uint32_t command_key_end(const struct command *c); /* behind the last word that is a key; 0: none is */
 
+/* ---- redis_walk.c ---- */
+struct key_counts *redis_key_counts(const struct redis_conn *conn);
+
 /* ---- redis_about.c ---- */
 void command_tell(struct command *c); /* INFO's answer */
 
@@ -379,6 +387,7 @@ uint32_t waits_blocked(const struct redis *redis);                          /* c
 void wait_for_more(struct command *c);                                      /* its key has nothing */
 void wait_over(struct command *c);                                          /* it is answered */
 void wait_leave(struct redis_conn *conn);
+void waits_redirect(struct redis *redis); /* Answers MOVED to blocked clients whose slot has moved. */
 void waits_start(struct redis *redis);
 void waits_tick(struct redis *redis); /* once a second */
 void waits_stop(struct redis *redis); /* before kv_close */

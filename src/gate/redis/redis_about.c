@@ -1,4 +1,4 @@
-/* Long answers: INFO, CONFIG GET, COMMAND. */
+/* Long answers: INFO and CONFIG GET. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -6,28 +6,27 @@
 #include "cmd/shared/human.h"
 #include "gate/redis/glob.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/refusal.h"
 #include "gate/word.h"
 
 /* ---- INFO ---- */
 
-static void say_server(const struct redis *redis, struct buf *out)
+static void say_server(const struct redis_conn *conn, struct buf *out)
 {
-    uint64_t up_s = (uv_hrtime() / 1000 - redis->gate->begun_us) / 1000000;
-    (void)buf_printf(
-        out,
-        "# Server\r\nredis_version:%s\r\ngureum_version:%s\r\nredis_mode:standalone\r\nos:Linux\r\n"
-        "arch_bits:64\r\nprocess_id:%d\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
-        REDIS_VERSION, KV_VERSION, (int)getpid(), (unsigned long long)up_s, (unsigned long long)up_s / 86400);
+    uint64_t up_s = (uv_hrtime() / 1000 - conn->gate->begun_us) / 1000000;
+    (void)buf_printf(out,
+                     "# Server\r\nredis_version:%s\r\ngureum_version:%s\r\nredis_mode:%s\r\nos:Linux\r\n"
+                     "arch_bits:64\r\nprocess_id:%d\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
+                     REDIS_VERSION, KV_VERSION, conn->cluster_mode ? "cluster" : "standalone", (int)getpid(),
+                     (unsigned long long)up_s, (unsigned long long)up_s / 86400);
 }
 
-static void say_clients(const struct redis *redis, struct buf *out)
+static void say_clients(const struct redis_conn *conn, struct buf *out)
 {
     (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
-                     redis->conn_count, redis->gate->o->connections_max, waits_blocked(redis));
+                     conn->redis->conn_count, conn->gate->o->connections_max, waits_blocked(conn->redis));
 }
 
-static void say_memory(const struct redis *redis, struct buf *out)
+static void say_memory(const struct redis_conn *conn, struct buf *out)
 {
     size_t resident = 0;
     char human[HUMAN_MAX];
@@ -35,12 +34,12 @@ static void say_memory(const struct redis *redis, struct buf *out)
     (void)buf_printf(out,
                      "# Memory\r\nused_memory:%zu\r\nused_memory_human:%s\r\nused_memory_rss:%zu\r\n"
                      "waiting_bytes:%zu\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n",
-                     resident, human_bytes((double)resident, human), resident, redis->gate->waiting_bytes);
+                     resident, human_bytes((double)resident, human), resident, conn->gate->waiting_bytes);
 }
 
-static void say_stats(const struct redis *redis, struct buf *out)
+static void say_stats(const struct redis_conn *conn, struct buf *out)
 {
-    const struct metrics *m = &redis->gate->metrics;
+    const struct metrics *m = &conn->gate->metrics;
     (void)buf_printf(out,
                      "# Stats\r\ntotal_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
                      "rejected_connections:%llu\r\ntotal_error_replies:%llu\r\n",
@@ -48,45 +47,45 @@ static void say_stats(const struct redis *redis, struct buf *out)
                      (unsigned long long)m->connections_refused, (unsigned long long)m->errors);
 }
 
-static void say_replication(const struct redis *redis, struct buf *out)
+static void say_replication(const struct redis_conn *conn, struct buf *out)
 {
-    (void)redis;
+    (void)conn;
     (void)buf_printf(out, "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
 }
 
-static void say_cluster(const struct redis *redis, struct buf *out)
+static void say_cluster(const struct redis_conn *conn, struct buf *out)
 {
-    (void)redis;
-    (void)buf_printf(out, "# Cluster\r\ncluster_enabled:0\r\n");
+    (void)buf_printf(out, "# Cluster\r\ncluster_enabled:%d\r\n", conn->cluster_mode);
 }
 
-static void say_keyspace(const struct redis *redis, struct buf *out)
+static void say_keyspace(const struct redis_conn *conn, struct buf *out)
 {
+    const struct key_counts *counts = redis_key_counts(conn);
     (void)buf_printf(out, "# Keyspace\r\n");
-    for (uint32_t i = 0; redis->counted_ms && i < DATABASES; i++) {
-        const struct walk_size *s = &redis->sizes[i];
+    for (uint32_t i = 0; counts->counted_ms && i < DATABASES; i++) {
+        const struct walk_size *s = &counts->sizes[i];
         if (s->keys)
             (void)buf_printf(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%.0f\r\n", i,
                              (unsigned long long)s->keys, (unsigned long long)s->expiring,
                              s->expiring ? s->ttl_ms / (double)s->expiring : 0);
     }
-    if (redis->counted_ms)
+    if (counts->counted_ms)
         (void)buf_printf(out, "keys_counted_ago_in_seconds:%llu\r\n",
-                         (unsigned long long)(uv_now(redis->gate->loop) - redis->counted_ms) / 1000);
+                         (unsigned long long)(uv_now(conn->gate->loop) - counts->counted_ms) / 1000);
 }
 
 /* Client libraries check the eviction policy, so that much is public. */
-static void say_memory_policy(const struct redis *redis, struct buf *out)
+static void say_memory_policy(const struct redis_conn *conn, struct buf *out)
 {
-    (void)redis;
+    (void)conn;
     (void)buf_printf(out, "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
 }
 
 static const struct {
     const char *name;
-    void (*say)(const struct redis *redis, struct buf *out);
+    void (*say)(const struct redis_conn *conn, struct buf *out);
     /* For a user with a prefix, who must learn nothing about other keys or clients. NULL omits the section. */
-    void (*say_limited)(const struct redis *redis, struct buf *out);
+    void (*say_limited)(const struct redis_conn *conn, struct buf *out);
 } SECTIONS[] = {
     {"server", say_server, say_server},
     {"clients", say_clients, NULL},
@@ -119,13 +118,13 @@ void command_tell(struct command *c)
 {
     buf_clear(&c->scratch);
     for (size_t i = 0; i < sizeof SECTIONS / sizeof *SECTIONS; i++) {
-        void (*say)(const struct redis *, struct buf *) =
+        void (*say)(const struct redis_conn *, struct buf *) =
             command_may_count(c) ? SECTIONS[i].say : SECTIONS[i].say_limited;
         if (!say || !is_asked_for(c, SECTIONS[i].name))
             continue;
         if (c->scratch.len)
             (void)buf_append(&c->scratch, bytes_of("\r\n", 2));
-        say(c->conn->redis, &c->scratch);
+        say(c->conn, &c->scratch);
     }
     reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
     command_done(c);
@@ -176,91 +175,5 @@ void run_config(struct command *c)
         reply_text(reply, settings[s].name);
         reply_text(reply, text);
     }
-    command_done(c);
-}
-
-/* ---- COMMAND ---- */
-
-static void reply_words(struct reply *reply, const char *words)
-{
-    uint32_t count = *words != 0;
-    for (const char *p = words; *p; p++)
-        count += *p == ' ';
-    reply_set(reply, count);
-    for (size_t len; *words; words += len + (words[len] == ' ')) {
-        char word[32];
-        len = strcspn(words, " ");
-        (void)snprintf(word, sizeof word, "%.*s", (int)len, words);
-        reply_simple(reply, word);
-    }
-}
-
-/* As Redis 7 has it; what it says beyond the keys is empty here. */
-static void reply_info(struct reply *reply, const struct command_info *info)
-{
-    if (!info) {
-        reply_null(reply);
-        return;
-    }
-    reply_array(reply, 10);
-    reply_text(reply, info->name);
-    reply_integer(reply, info->arity);
-    reply_words(reply, info->flags);
-    bool counted = info->last == KEYS_COUNTED; /* which these three cannot say */
-    reply_integer(reply, counted ? 0 : info->first);
-    reply_integer(reply, counted ? 0 : info->last);
-    reply_integer(reply, counted ? 0 : info->step);
-    reply_set(reply, 0); /* categories */
-    for (int i = 0; i < 3; i++)
-        reply_array(reply, 0); /* tips, key specifications, subcommands */
-}
-
-static void reply_docs(struct reply *reply, const struct command_info *info)
-{
-    reply_text(reply, info->name);
-    reply_map(reply, 2);
-    reply_text(reply, "summary");
-    reply_text(reply, info->summary);
-    reply_text(reply, "group");
-    reply_text(reply, info->group);
-}
-
-static void commands_docs(struct command *c)
-{
-    uint32_t count, known = 0;
-    const struct command_info *table = command_table(&count);
-    struct reply *reply = command_reply(c);
-    for (uint32_t i = 2; i < c->argc; i++)
-        known += command_find(c->argv[i]) != NULL;
-    reply_map(reply, c->argc == 2 ? count : known);
-    for (uint32_t i = 0; c->argc == 2 && i < count; i++)
-        reply_docs(reply, &table[i]);
-    for (uint32_t i = 2; i < c->argc; i++)
-        if (command_find(c->argv[i]))
-            reply_docs(reply, command_find(c->argv[i]));
-    command_done(c);
-}
-
-void run_commands(struct command *c)
-{
-    uint32_t count;
-    const struct command_info *table = command_table(&count);
-    bool info = c->argc > 2 && word_is(c->argv[1], "info");
-    if (c->argc == 2 && word_is(c->argv[1], "count")) {
-        command_integer(c, count);
-        return;
-    }
-    if (c->argc > 1 && word_is(c->argv[1], "docs")) {
-        commands_docs(c);
-        return;
-    }
-    if (c->argc > 1 && !word_is(c->argv[1], "info")) {
-        refuse_subcommand(c, "COUNT, DOCS, INFO");
-        return;
-    }
-    struct reply *reply = command_reply(c);
-    reply_array(reply, info ? c->argc - 2 : count);
-    for (uint32_t i = 0; i < (info ? c->argc - 2 : count); i++)
-        reply_info(reply, info ? command_find(c->argv[2 + i]) : &table[i]);
     command_done(c);
 }

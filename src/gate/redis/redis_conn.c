@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cmd/shared/descriptors.h"
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/key_watch.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
@@ -428,6 +429,7 @@ static void on_connection(uv_stream_t *listener, int status)
     conn->redis = redis;
     conn->gate = redis->gate;
     conn->id = ++redis->next_id;
+    conn->cluster_mode = listener != (uv_stream_t *)&redis->listener;
     conn->r = o->r;
     conn->w = o->w;
     conn->strict = o->strict;
@@ -468,9 +470,16 @@ static void on_timer(uv_timer_t *timer)
 
 /* ---- the door ---- */
 
-int redis_start(struct gate *g, struct redis **out)
+static int listen_on(uv_tcp_t *listener, const char *address)
 {
     struct sockaddr_storage at;
+    int rc = address_parse(address, &at) == KV_OK ? 0 : UV_EINVAL;
+    rc = rc ? rc : uv_tcp_bind(listener, (struct sockaddr *)&at, 0);
+    return rc ? rc : uv_listen((uv_stream_t *)listener, BACKLOG, on_connection);
+}
+
+int redis_start(struct gate *g, struct redis **out)
+{
     struct redis *r = calloc(1, sizeof *r);
     if (!r)
         return UV_ENOMEM;
@@ -501,9 +510,13 @@ int redis_start(struct gate *g, struct redis **out)
     r->scripts = scripts_new(g);
     if (!r->key_watches || !r->scripts || notify_start(r) != KV_OK)
         return UV_ENOMEM;
-    int rc = address_parse(g->o->redis, &at) == KV_OK ? 0 : UV_EINVAL;
-    rc = rc ? rc : uv_tcp_bind(&r->listener, (struct sockaddr *)&at, 0);
-    return rc ? rc : uv_listen((uv_stream_t *)&r->listener, BACKLOG, on_connection);
+    return listen_on(&r->listener, g->o->redis);
+}
+
+int redis_start_cluster(struct redis *r)
+{
+    r->cluster = cluster_create(r);
+    return r->cluster ? listen_on(&r->cluster->listener, r->gate->o->redis_cluster) : UV_ENOMEM;
 }
 
 void redis_stop(struct redis *r)
@@ -511,6 +524,8 @@ void redis_stop(struct redis *r)
     r->stopping = true;
     if (!uv_is_closing((uv_handle_t *)&r->listener))
         uv_close((uv_handle_t *)&r->listener, NULL);
+    if (r->cluster && !uv_is_closing((uv_handle_t *)&r->cluster->listener))
+        uv_close((uv_handle_t *)&r->cluster->listener, NULL);
     list_each_safe (it, &r->conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
         conn->closing = true;
@@ -543,5 +558,6 @@ void redis_destroy(struct redis *r)
     tracks_deinit(r);
     notify_destroy(r);
     key_watches_destroy(r->key_watches);
+    free(r->cluster);
     free(r);
 }

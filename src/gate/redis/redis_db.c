@@ -1,6 +1,7 @@
 /* The sixteen databases: which keys a command means, SELECT, and what is done to a whole one. */
 #include "base/failure.h"
 #include "cmd/shared/human.h"
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/database.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/walk.h"
@@ -158,5 +159,6 @@ void run_flush(struct command *c)
                             .wanted_most = UINT64_MAX,
                             .end = on_page,
                             .arg = f};
+    cluster_limit_walk(c->conn, &f->walk);
     walk_begin(&f->walk);
 }

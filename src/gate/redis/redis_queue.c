@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/redis/step.h"
@@ -163,7 +164,7 @@ void command_fail_status(struct command *c, int status, bool unknown, const char
     if (status == KV_E_NOT_PERMITTED)
         session_audit(c->conn, AUDIT_DENIED,
                       audit_details("command=%s reason=gateway_certificate", c->info->name));
-    const char *name = refusal_word(status);
+    const char *name = !unknown && cluster_invites_retry(c, status) ? "TRYAGAIN" : refusal_word(status);
     bool said = strstr(message, "the outcome is unknown") != NULL;
     command_error(c, "%s %s%s", name, message, unknown && !said ? "; it may have been applied" : "");
 }
@@ -391,7 +392,8 @@ static bool begin(struct redis_conn *conn)
     c->follows = start == START_IN_LINE && has_key;
     conn->last = info;
     conn->turn.waited_for_key = false;
-    conn->multi.unstarted -= conn->multi.unstarted > 0;
+    c->released = conn->multi.unstarted > 0;
+    conn->multi.unstarted -= c->released;
     adopt_input(c);
     run_command(c);
     if (!c->done) /* libkv may hold a copy of the arguments. */

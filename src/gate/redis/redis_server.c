@@ -90,7 +90,7 @@ static void reply_hello(struct command *c)
     reply_text(reply, "id");
     reply_integer(reply, (int64_t)c->conn->id);
     reply_text(reply, "mode");
-    reply_text(reply, "standalone");
+    reply_text(reply, c->conn->cluster_mode ? "cluster" : "standalone");
     reply_text(reply, "role");
     reply_text(reply, "master");
     reply_text(reply, "modules");

@@ -1,6 +1,7 @@
 /* The command table, and the checks that every command passes before it runs. */
 #include <stdlib.h>
 
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
@@ -13,6 +14,7 @@
 /* By name. */
 static const struct command_info TABLE[] = {
     {"append", 3, 1, 1, 1, ACCESS_CHANGE, run_append, QUICK, "string", "Appends to a value"},
+    {"asking", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
     {"auth", -2, 0, 0, 0, ACCESS_WALL, run_auth, ANY, "connection", "Authenticates the connection"},
     {"bitcount", -2, 1, 1, 1, ACCESS_READ, run_bitcount, "readonly", "bitmap",
      "Counts the bits that are set"},
@@ -36,6 +38,8 @@ static const struct command_info TABLE[] = {
      "Pops the member with the lowest score, or waits for one"},
     {"client", -2, 0, 0, 0, ACCESS_NONE, run_client, ANY " noscript", "connection",
      "Names and lists connections"},
+    {"cluster", -2, 0, 0, 0, ACCESS_NONE, run_cluster, ANY " noscript", "cluster",
+     "Describes the gateways and their hash slots"},
     {"command", -1, 0, 0, 0, ACCESS_NONE, run_commands, ANY, "server", "Lists the supported commands"},
     {"config", -2, 0, 0, 0, ACCESS_NONE, run_config, ANY " noscript", "server",
      "Returns the gateway's settings"},
@@ -150,6 +154,8 @@ static const struct command_info TABLE[] = {
     {"punsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, ANY, "pubsub", "Ends PSUBSCRIBE"},
     {"quit", -1, 0, 0, 0, ACCESS_NONE, run_quit, ANY, "connection", "Ends the connection"},
     {"randomkey", 1, 0, 0, 0, ACCESS_ALL, run_randomkey, "readonly", "generic", "Returns a random key"},
+    {"readonly", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
+    {"readwrite", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
     {"reset", 1, 0, 0, 0, ACCESS_ALL, run_reset, ANY, "connection", "Resets the connection"},
     {"rpop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "list", "Pops the last elements"},
     {"rpush", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "list", "Appends elements"},
@@ -309,6 +315,7 @@ void run_command(struct command *c)
     bool queues = m->on && !c->cell && !(info && (info->run == run_multi || info->run == run_watch));
     bool fits =
         info && (info->arity > 0 ? c->argc == (uint32_t)info->arity : c->argc >= (uint32_t)-info->arity);
+    bool moved = false;
     if (!info)
         refuse_command(c);
     else if (!fits && c->cell) /* MULTI has looked at it before */
@@ -317,6 +324,8 @@ void run_command(struct command *c)
         command_error(c, "ERR wrong number of arguments for '%s' command", info->name);
     else if (!command_authenticated(c))
         return;
+    else if (c->conn->cluster_mode && cluster_redirects(c))
+        moved = true;
     else if (looks_like_collection(c))
         command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
                          "lists and sets");
@@ -326,6 +335,6 @@ void run_command(struct command *c)
     if (info)
         track_passed(c);
     m->broken |= queues && c->failed;
-    if (fits && info->run == run_watch && c->failed && !m->on && !c->cell)
+    if (fits && info->run == run_watch && c->failed && !moved && !m->on && !c->cell)
         m->watched.state = WATCH_FAILED;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/key_watch.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/types/multi_pop.h"
@@ -97,6 +98,21 @@ static void give_up(struct waiter *w)
     command_done(c);
 }
 
+/* No pop may be in flight. Returns true after answering MOVED. */
+static bool redirect(struct waiter *w)
+{
+    return cluster_redirects_key(w->command, database_name_of(w->keys[0]));
+}
+
+void waits_redirect(struct redis *redis)
+{
+    list_each (it, &redis->conns) {
+        struct waiter *w = container_of(it, struct redis_conn, link)->waiter;
+        if (w && !w->looks)
+            (void)redirect(w);
+    }
+}
+
 static void told(const struct kv_event *e, void *arg)
 {
     struct waited *key = arg;
@@ -178,6 +194,8 @@ void wait_for_more(struct command *c)
         look(w);
     } else if (w->late) {
         give_up(w);
+    } else if (redirect(w)) {
+        return;
     } else if (!w->places && !begin_to_wait(w)) {
         command_error(c, "OVERLOADED not enough memory to wait for so many keys; nothing was done");
     } else if (!w->begun || w->looks_again) {

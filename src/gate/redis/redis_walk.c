@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gate/redis/cluster/cluster.h"
 #include "gate/redis/glob.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/walk.h"
@@ -16,13 +17,15 @@
 static struct walk *make_walk(struct command *c, void (*end)(struct walk *w, int status, const char *message))
 {
     struct walk *w = command_keep(c) ? command_state(c, sizeof *w) : NULL;
-    if (w)
-        *w = (struct walk){.gate = c->gate,
-                           .database = c->database,
-                           .most = UINT64_MAX,
-                           .wanted_most = UINT64_MAX,
-                           .end = end,
-                           .arg = c};
+    if (!w)
+        return NULL;
+    *w = (struct walk){.gate = c->gate,
+                       .database = c->database,
+                       .most = UINT64_MAX,
+                       .wanted_most = UINT64_MAX,
+                       .end = end,
+                       .arg = c};
+    cluster_limit_walk(c->conn, w);
     return w;
 }
 
@@ -203,18 +206,23 @@ void run_keys(struct command *c)
 
 /* ---- DBSIZE and INFO keyspace count all databases ---- */
 
+struct key_counts *redis_key_counts(const struct redis_conn *conn)
+{
+    return conn->cluster_mode ? &conn->redis->cluster->counts : &conn->redis->counts;
+}
+
 static void end_count(struct walk *w, int status, const char *message)
 {
     struct command *c = w->arg;
-    struct redis *redis = c->conn->redis;
+    struct key_counts *counts = redis_key_counts(c->conn);
     if (status != KV_OK) {
         end_failed(w, status, message);
         return;
     }
-    memcpy(redis->sizes, w->sizes, sizeof redis->sizes);
-    redis->counted_ms = uv_now(c->gate->loop);
+    memcpy(counts->sizes, w->sizes, sizeof counts->sizes);
+    counts->counted_ms = uv_now(c->gate->loop);
     if (c->info->run == run_dbsize)
-        command_integer(c, (int64_t)redis->sizes[c->database].keys);
+        command_integer(c, (int64_t)counts->sizes[c->database].keys);
     else
         command_tell(c);
 }

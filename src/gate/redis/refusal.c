@@ -43,14 +43,18 @@ static const struct {
     {"UNSUPPORTED",
      "Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
      " save bgsave bgrewriteaof lastsave replicaof slaveof failover psync sync replconf role shutdown debug "
-     "latency slowlog memory module acl lolwut readonly readwrite asking cluster "},
+     "latency slowlog memory module acl lolwut "},
 };
 
 /* Subcommands that Redis has, and that the gateway lacks or supports only without their options. */
 static const char MISSING_SUBCOMMANDS[] =
     " client|help client|kill client|list client|no-evict client|no-touch client|pause client|reply "
-    "client|unblock client|unpause command|getkeys command|getkeysandflags command|help command|list "
-    "object|freq object|help object|idletime object|refcount script|debug script|help script|kill ";
+    "client|unblock client|unpause command|getkeysandflags command|help command|list "
+    "object|freq object|help object|idletime object|refcount script|debug script|help script|kill "
+    "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
+    "cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots "
+    "cluster|forget cluster|getkeysinslot cluster|help cluster|links cluster|meet cluster|replicate "
+    "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot ";
 
 const char *refusal_word(int status)
 {

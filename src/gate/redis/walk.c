@@ -33,6 +33,8 @@ static void note(struct walk *w, const struct glob *pattern, const struct kv_sca
     uint64_t place = place_of(e);
     if ((w->database != DATABASE_EVERY && w->database != database_of(key)) || database_is_zone_key(key))
         return;
+    if (w->by_slot && !slot_set_has(&w->slots, slot_of(database_name_of(key))))
+        return;
     if (place != w->last.place || w->seen == 0) {
         w->last.place = place;
         w->last.seen = w->seen;

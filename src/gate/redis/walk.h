@@ -4,6 +4,7 @@
 #define GATE_WALK_H
 
 #include "base/buf.h"
+#include "gate/redis/cluster/slots.h"
 #include "gate/redis/database.h"
 #include "gate/gate.h"
 
@@ -15,6 +16,12 @@ struct walk_size {
     double ttl_ms; /* of those that expire, together */
 };
 
+/* The result of the last DBSIZE, which INFO reports. */
+struct key_counts {
+    struct walk_size sizes[DATABASES];
+    uint64_t counted_ms; /* 0: there is no result. */
+};
+
 struct walk {
     /* Set before walk_begin. */
     struct gate *gate;
@@ -24,6 +31,8 @@ struct walk {
     uint64_t most;           /* keys to look at before there is a pause */
     uint64_t wanted_most;    /* that match: more are an error */
     struct walk_size *sizes; /* of DATABASES: keys are counted, and not kept */
+    bool by_slot;            /* Only the keys in `slots` are visited. */
+    struct slot_set slots;
     void (*end)(struct walk *w, int status, const char *message);
     void *arg;
     /* Its result. */

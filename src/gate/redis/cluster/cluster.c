@@ -1,0 +1,142 @@
+/* Derives the slot map from the view of the other gateways, and redirects clients by it. */
+#include "gate/redis/cluster/cluster.h"
+
+#include <stdlib.h>
+
+#include "gate/redis/key_spec.h"
+#include "gate/redis/redis.h"
+
+/* A gateway redirects only to gateways that outrank it for the slot, so redirects cannot form a cycle even if all views
+ * differ. A gateway that has withdrawn is the exception. It therefore waits this long before it gives up its slots, which
+ * lets the other gateways stop redirecting to it first. */
+#define LEAVE_MS 100u
+
+static bool may_own_slots(const struct peers *peers, const struct peer *peer)
+{
+    return peer->cluster_port && peers_offered(peers, peer);
+}
+
+/* Whether this gateway has to own slots: it is offered to clients itself, or no other gateway could take them. */
+static bool is_needed(const struct peers *peers)
+{
+    for (uint32_t i = 0; i < peers_count(peers); i++)
+        if (may_own_slots(peers, peers_at(peers, i)))
+            return may_own_slots(peers, peers_self(peers));
+    return true;
+}
+
+static void build_map(struct cluster *cluster)
+{
+    const struct peers *peers = cluster->redis->gate->peers;
+    slot_map_init(&cluster->map);
+    cluster->gateway_count = 0;
+    for (uint32_t i = 0; i < peers_count(peers); i++) {
+        const struct peer *peer = peers_at(peers, i);
+        if (!peer->self && !may_own_slots(peers, peer))
+            continue;
+        uint32_t index = cluster->gateway_count++;
+        cluster->gateways[index] = *peer;
+        if (peer->self)
+            cluster->self = index;
+        if (!peer->self || cluster->role != CLUSTER_WITHDRAWN)
+            slot_map_add(&cluster->map, bytes_str(peer->id), index);
+    }
+}
+
+static void update_map(struct cluster *cluster)
+{
+    struct slot_set before, after;
+    slot_set_init(&before, &cluster->map, cluster->self);
+    build_map(cluster);
+    slot_set_init(&after, &cluster->map, cluster->self);
+    if (memcmp(&before, &after, sizeof before) == 0)
+        return;
+    log_line(&cluster->redis->gate->log, LOG_INFO, "event=slots_changed slots=%u gateways=%u",
+             slot_map_count(&cluster->map, cluster->self),
+             cluster->gateway_count - (cluster->role == CLUSTER_WITHDRAWN));
+    cluster->counts.counted_ms = 0;
+    waits_redirect(cluster->redis);
+}
+
+static void on_left(uv_timer_t *timer)
+{
+    struct cluster *cluster = timer->data;
+    cluster->role = is_needed(cluster->redis->gate->peers) ? CLUSTER_OWNER : CLUSTER_WITHDRAWN;
+    update_map(cluster);
+}
+
+static void on_view_changed(struct peers_observer *observer)
+{
+    struct cluster *cluster = container_of(observer, struct cluster, observer);
+    if (is_needed(cluster->redis->gate->peers)) {
+        cluster->role = CLUSTER_OWNER;
+        uv_timer_stop(&cluster->leave_timer);
+    } else if (cluster->role == CLUSTER_OWNER) {
+        cluster->role = CLUSTER_LEAVING;
+        uv_timer_start(&cluster->leave_timer, on_left, LEAVE_MS, 0);
+    }
+    update_map(cluster);
+}
+
+struct cluster *cluster_create(struct redis *redis)
+{
+    struct cluster *cluster = calloc(1, sizeof *cluster);
+    if (!cluster)
+        return NULL;
+    cluster->redis = redis;
+    uv_tcp_init(redis->gate->loop, &cluster->listener);
+    cluster->listener.data = redis;
+    uv_timer_init(redis->gate->loop, &cluster->leave_timer);
+    cluster->leave_timer.data = cluster;
+    cluster->observer.changed = on_view_changed;
+    peers_observe(redis->gate->peers, &cluster->observer);
+    build_map(cluster);
+    return cluster;
+}
+
+/* A client would repeat a redirected transaction on another connection, without its WATCH and without the commands that are
+ * already queued. A transaction therefore ends on the gateway that accepted its first key. */
+static bool is_pinned(const struct command *c)
+{
+    const struct multi *m = &c->conn->multi;
+    bool watches = m->watched.state != WATCH_OFF && m->watched.state != WATCH_FAILED;
+    return c->cell || c->released || watches || (m->on && !m->broken && m->key.len);
+}
+
+bool cluster_redirects_key(struct command *c, struct bytes name)
+{
+    const struct cluster *cluster = c->conn->redis->cluster;
+    if (!c->conn->cluster_mode || is_pinned(c))
+        return false;
+    uint32_t slot = slot_of(name), owner = slot_map_owner(&cluster->map, slot);
+    if (owner == cluster->self)
+        return false;
+    const struct peer *peer = &cluster->gateways[owner];
+    command_error(c, "MOVED %u %s:%u", slot, peer->host, peer->cluster_port);
+    return true;
+}
+
+bool cluster_redirects(struct command *c)
+{
+    struct key_spec spec = key_spec_of(c->info);
+    return key_spec_count(spec, c->argv, c->argc) > 0 && cluster_redirects_key(c, c->argv[spec.first]);
+}
+
+void cluster_limit_walk(const struct redis_conn *conn, struct walk *w)
+{
+    const struct cluster *cluster = conn->redis->cluster;
+    w->by_slot = conn->cluster_mode;
+    if (w->by_slot)
+        slot_set_init(&w->slots, &cluster->map, cluster->self);
+}
+
+/* A command on several keys or on all keys may have failed halfway. A transaction is excluded too, because a client might
+ * repeat it without its WATCH, or repeat all of it for the sake of one member. */
+bool cluster_invites_retry(const struct command *c, int status)
+{
+    if (!c->conn->cluster_mode || (status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE) || c->cell ||
+        c->released)
+        return false;
+    return c->info->run == run_eval || c->access == ACCESS_READ || c->access == ACCESS_PUT ||
+           c->access == ACCESS_CHANGE;
+}
