@@ -1,0 +1,75 @@
+"""The assignments in src/course/, and their starting files."""
+from __future__ import annotations
+
+import configparser
+from dataclasses import dataclass
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+
+
+class LabError(Exception):
+    """A problem with the command or the machine, as opposed to a fault in the student's code."""
+
+
+@dataclass(frozen=True)
+class Assignment:
+    name: str
+    title: str
+    order: int
+    mode: str                  # the MODE of the Makefile whose archives the runner links
+    programs: tuple[str, ...]  # the programs that `run` links with the student's code
+    needs_student: bool
+
+    @property
+    def folder(self) -> Path:
+        return TOP / "src" / "course" / self.name
+
+    @property
+    def header(self) -> Path:
+        return self.folder / f"{self.name}.h"
+
+    @property
+    def handout(self) -> Path:
+        return TOP / "docs" / "course" / "assignments" / f"{self.name}.md"
+
+
+def _load(path: Path) -> Assignment:
+    parser = configparser.ConfigParser(interpolation=None)
+    parser.read(path, encoding="utf-8")
+    section = parser["assignment"]
+    return Assignment(name=path.parent.name, title=section["title"], order=int(section["order"]),
+                      mode=section.get("mode", "release"), programs=tuple(section.get("programs", "kvd").split()),
+                      needs_student=section.get("student") == "required")
+
+
+def all_assignments() -> list[Assignment]:
+    return sorted(map(_load, TOP.glob("src/course/*/assignment.ini")), key=lambda assignment: assignment.order)
+
+
+def find_assignment(name: str) -> Assignment:
+    known = all_assignments()
+    for assignment in known:
+        if assignment.name == name:
+            return assignment
+    raise LabError(f"there is no assignment '{name}'; choose one of: {', '.join(a.name for a in known)}")
+
+
+def _create(path: Path, text: str) -> bool:
+    try:
+        with path.open("x", encoding="utf-8") as file:
+            file.write(text)
+    except FileExistsError:
+        return False
+    return True
+
+
+def write_starting_files(assignment: Assignment, source: Path) -> Path:
+    """Writes the starting file and a copy of the header, and overwrites neither. Returns the header's path."""
+    header = source.with_name(assignment.header.name)
+    text = (assignment.folder / "start.c").read_text(encoding="utf-8")
+    source.parent.mkdir(parents=True, exist_ok=True)
+    if not _create(source, text.replace(f'"course/{assignment.name}/{header.name}"', f'"{header.name}"')):
+        raise LabError(f"{source} already exists and was left as it is; to start again, move that file away first")
+    _create(header, assignment.header.read_text(encoding="utf-8"))
+    return header

@@ -1,0 +1,176 @@
+"""Grades one file: runs the stages in order, and adds up the points."""
+from __future__ import annotations
+
+import hashlib
+import math
+import shutil
+import tempfile
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Callable
+
+from assignment import LabError
+from build import CompileError, Toolchain
+from runner import Check, Runner, Stage, Verdict
+
+WEIGHTS = {Stage.UNIT: 40, Stage.SCENARIOS: 30, Stage.SEEDS: 20, Stage.BUDGET: 10}
+UNIT_CPU_SECONDS = 2
+SIMULATION_CPU_SECONDS = 15
+DIAGRAM_CPU_SECONDS = 15
+TOTAL_CPU_SECONDS = 40
+LIMITS_PER_STAGE = 3  # Each check that exceeds a limit is slow, and more of them would tell the student nothing new.
+
+
+@dataclass(frozen=True)
+class Options:
+    student: str = ""
+    secret: str | None = None
+    only: str | None = None
+    seed: int | None = None
+    diagram: Path | None = None
+    time_factor: int = 1
+    one_seed: bool = False
+    stop_at_failure: bool = False
+
+
+@dataclass
+class CheckResult:
+    check: Check
+    runs: int
+    passed: int = 0
+    verdict: Verdict | None = None  # of the first failure, or else of the last run
+    seed: int | None = None         # of that verdict
+    skipped: str = ""               # why some or all runs were left out
+
+    @property
+    def status(self) -> str:
+        if self.verdict and not self.verdict.passed:
+            return "failed"
+        return "passed" if self.passed == self.runs else "skipped"
+
+
+@dataclass
+class StageResult:
+    stage: Stage
+    max_points: float
+    checks: list[CheckResult]
+
+    @property
+    def points(self) -> float:
+        return self.max_points * sum(result.passed / result.runs for result in self.checks) / len(self.checks)
+
+    @property
+    def complete(self) -> bool:
+        return all(result.status == "passed" for result in self.checks)
+
+
+@dataclass
+class Grade:
+    compile_error: str = ""
+    warnings: str = ""
+    stages: list[StageResult] = field(default_factory=list)
+    diagram: Path | None = None
+    cpu_seconds: float = 0.0
+
+    @property
+    def complete(self) -> bool:
+        return not self.compile_error and all(stage.complete for stage in self.stages)
+
+    @property
+    def score(self) -> int:
+        """Only a file that passes every check gets 100."""
+        return 100 if self.complete else min(99, round(sum(stage.points for stage in self.stages)))
+
+    @property
+    def failures(self) -> list[CheckResult]:
+        return [result for stage in self.stages for result in stage.checks if result.status == "failed"]
+
+
+def _seeds(check: Check, options: Options) -> list[int]:
+    if options.seed is not None:
+        return [options.seed]
+    numbers = range(1, (1 if options.one_seed else check.seeds) + 1)
+    if options.secret is None:
+        return list(numbers)
+    # Six bytes, because some readers of JSON keep only 53 bits of a number.
+    texts = (f"{options.secret}\0{check.name}\0{number}".encode(errors="surrogateescape") for number in numbers)
+    return [int.from_bytes(hashlib.sha256(text).digest()[:6], "big") for text in texts]
+
+
+def _plan(checks: list[Check], options: Options) -> list[StageResult]:
+    chosen = [check for check in checks if options.only in (None, check.name)]
+    if not chosen:
+        raise LabError(f"there is no check '{options.only}'; choose one of: {', '.join(c.name for c in checks)}")
+    stages = sorted({check.stage for check in chosen})
+    total = sum(WEIGHTS[stage] for stage in stages)
+    return [StageResult(stage, 100 * WEIGHTS[stage] / total,
+                        [CheckResult(check, len(_seeds(check, options))) for check in chosen if check.stage == stage])
+            for stage in stages]
+
+
+class _Grading:
+    def __init__(self, runner: Runner, options: Options, grade: Grade) -> None:
+        self._runner, self._options, self._grade = runner, options, grade
+
+    def _seconds_left(self) -> int:
+        return math.ceil(TOTAL_CPU_SECONDS * self._options.time_factor - self._grade.cpu_seconds)
+
+    def _reason_to_skip(self, stage: StageResult) -> str:
+        earlier = [other for other in self._grade.stages if other.stage < stage.stage]
+        if earlier and earlier[-1].points == 0:
+            return "no check of the previous stage passed"
+        if stage.stage == Stage.BUDGET and not all(other.complete for other in earlier):
+            return "the budget counts only after all other checks have passed"
+        if self._options.stop_at_failure and self._grade.failures:
+            return "an earlier check failed"
+        if sum(1 for result in stage.checks if result.verdict and result.verdict.hit_limit) >= LIMITS_PER_STAGE:
+            return f"{LIMITS_PER_STAGE} checks of this stage exceeded a limit"
+        if self._seconds_left() <= 0:
+            return f"grading has used up its {TOTAL_CPU_SECONDS * self._options.time_factor} s of CPU time"
+        return ""
+
+    def run_check(self, stage: StageResult, result: CheckResult) -> None:
+        limit = (UNIT_CPU_SECONDS if stage.stage == Stage.UNIT else SIMULATION_CPU_SECONDS) * self._options.time_factor
+        for seed in _seeds(result.check, self._options):
+            result.skipped = self._reason_to_skip(stage)
+            if result.skipped:
+                return
+            verdict = self._runner.run(result.check, seed, min(limit, max(UNIT_CPU_SECONDS, self._seconds_left())))
+            self._grade.cpu_seconds += verdict.cpu_seconds
+            result.passed += verdict.passed
+            if result.status != "failed":
+                result.verdict, result.seed = verdict, seed
+            if verdict.hit_limit:
+                return
+
+    def draw_first_failure(self, scratch: Path, path: Path) -> None:
+        for result in self._grade.failures:
+            if result.verdict and result.verdict.drawable and result.seed is not None:
+                self._runner.run(result.check, result.seed, DIAGRAM_CPU_SECONDS * self._options.time_factor, scratch)
+                if scratch.exists():
+                    shutil.copyfile(scratch, path)
+                    self._grade.diagram = path
+                return
+
+
+def grade_file(toolchain: Toolchain, source: Path, options: Options,
+               on_stage: Callable[[StageResult], None] = lambda stage: None) -> Grade:
+    grade = Grade()
+    with tempfile.TemporaryDirectory(prefix="gureum-grade-") as name:
+        work = Path(name).resolve()
+        try:
+            grade.warnings = toolchain.compile(source, work / "student.o")
+            toolchain.link([str(work / "student.o")], work / "runner")
+        except CompileError as error:
+            grade.compile_error = str(error)
+            return grade
+        runner = Runner(work / "runner", source, options.student)
+        grade.stages = _plan(runner.checks(), options)
+        grading = _Grading(runner, options, grade)
+        for stage in grade.stages:
+            for result in stage.checks:
+                grading.run_check(stage, result)
+            on_stage(stage)
+        if options.diagram:
+            grading.draw_first_failure(work / "diagram.html", options.diagram)
+    return grade

@@ -1,0 +1,239 @@
+"""The commands of scripts/lab.sh."""
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import shlex
+import signal
+import sys
+import textwrap
+from pathlib import Path
+from typing import Callable
+
+from assignment import Assignment, LabError, all_assignments, find_assignment, write_starting_files
+from build import CompileError, Toolchain
+from cluster import CLUSTER_SCRIPT, start_cluster
+from grade import Grade, Options, grade_file
+from report import grade_json, stage_text
+from verify import verify
+
+COMMAND = os.environ.get("LAB_COMMAND", "scripts/lab.sh")
+EXAMPLES = """examples:
+  scripts/lab.sh start quorum          write assignments/quorum.c and quorum.h
+  scripts/lab.sh grade quorum          grade that file
+  scripts/lab.sh run quorum            start five real nodes on that file
+  scripts/lab.sh grade quorum --file alice.c --secret autumn --json
+
+Each command has its own --help. The manual is docs/course/assignments/README.md.
+Exit status: 0 success (for grade: full marks), 1 the student's code failed,
+2 usage error, or the grader could not work."""
+
+
+def _shown(path: Path) -> str:
+    """Returns the path relative to the current directory, if the path is inside that directory."""
+    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
+
+
+def _source_path(args: argparse.Namespace) -> Path:
+    return Path(args.file or f"assignments/{args.name}.c")
+
+
+def _command_line(command: str, args: argparse.Namespace, *more: str) -> str:
+    file = ["--file", args.file] if args.file else []
+    return shlex.join([COMMAND, command, args.name, *file, *more])
+
+
+def _existing_source(args: argparse.Namespace) -> Path:
+    source = _source_path(args)
+    if source.is_dir():
+        raise LabError(f"{source} is a directory; --file takes a C file")
+    if not source.is_file():
+        raise LabError(f"there is no file {source}; create it with: {_command_line('start', args)}")
+    return source
+
+
+def list_command(args: argparse.Namespace) -> int:
+    for assignment in all_assignments():
+        print(f"{assignment.name:<8}{assignment.title}")
+    print(f"\nBegin with: {shlex.quote(COMMAND)} start NAME")
+    return 0
+
+
+def start_command(args: argparse.Namespace) -> int:
+    assignment, source = find_assignment(args.name), _source_path(args)
+    if source.suffix != ".c":
+        raise LabError(f"--file must end in .c, which '{source}' does not")
+    header = write_starting_files(assignment, source)
+    student = ["--student", "YOUR_ID"] if assignment.needs_student else []
+    print(f"Read the handout:    {_shown(assignment.handout)}\n"
+          f"Read the interface:  {header}\n"
+          f"Write your code in:  {source}\n"
+          f"Grade it with:       {_command_line('grade', args, *student)}")
+    return 0
+
+
+def _print_summary(grade: Grade, args: argparse.Namespace) -> None:
+    if grade.compile_error:
+        print(f"The file does not compile:\n{textwrap.indent(grade.compile_error, '  ')}")
+    elif grade.warnings:
+        print(f"Compiler warnings (they cost no points):\n{textwrap.indent(grade.warnings, '  ')}")
+    print()
+    if grade.diagram:
+        print(f"A diagram of the first failed simulation is in {grade.diagram}; open it in a browser.")
+    if args.only:
+        print(f"The check {args.only} {'passed' if grade.complete else 'failed'}.")
+        return
+    for first in grade.failures[:1]:
+        student = ["--student", args.student] if args.student else []
+        seed = ["--seed", str(first.seed)] if first.seed != 1 else []
+        print(f"Run one check alone: {_command_line('grade', args, *student, '--only', first.check.name, *seed)}")
+    print(f"Score: {grade.score} of 100")
+
+
+def _diagram_path(args: argparse.Namespace, source: Path) -> Path:
+    if not args.diagram:
+        path = source.with_name(f"{source.stem}-failure.html")
+        path.unlink(missing_ok=True)  # The diagram of an earlier version of the file would mislead.
+        return path
+    path = Path(args.diagram)
+    if path.suffix != ".html" or not path.parent.is_dir():
+        raise LabError(f"--diagram must name an .html file in an existing directory, which '{path}' does not")
+    return path
+
+
+def grade_command(args: argparse.Namespace) -> int:
+    assignment, source = find_assignment(args.name), _existing_source(args)
+    if assignment.needs_student and not args.student:
+        raise LabError(f"{assignment.name} differs from student to student; add --student YOUR_ID")
+    if args.seed is not None and not args.only:
+        raise LabError("--seed repeats one check; add --only CHECK")
+    options = Options(student=args.student, secret=args.secret, only=args.only, seed=args.seed,
+                      diagram=_diagram_path(args, source), time_factor=args.time_factor)
+    toolchain = Toolchain(assignment, args.build, "course-runner")
+    if args.json:
+        grade = grade_file(toolchain, source, options)
+        print(json.dumps({"assignment": assignment.name, "file": str(source), "student": args.student or None,
+                          "only": args.only, **grade_json(grade)}))
+    else:
+        grade = grade_file(toolchain, source, options, lambda stage: print(stage_text(stage), flush=True))
+        _print_summary(grade, args)
+    return 0 if grade.complete else 1
+
+
+def run_command(args: argparse.Namespace) -> int:
+    assignment, source = find_assignment(args.name), _existing_source(args)
+    directory = Path(args.dir or f".cluster-{assignment.name}")
+
+    def cluster_line(*words: str) -> str:
+        return shlex.join([os.path.join(".", _shown(CLUSTER_SCRIPT)), *words, "--dir", str(directory)])
+
+    try:
+        started = start_cluster(assignment, source, args.build, directory, args.base_port)
+    except CompileError as error:
+        print(f"The file does not compile:\n{textwrap.indent(str(error), '  ')}", file=sys.stderr)
+        return 1
+    if not started:
+        print(f"\nThe cluster did not start. Check your code first: {_command_line('grade', args)}\n"
+              f"Stop the remaining processes and delete their data: {cluster_line('clean')}", file=sys.stderr)
+        return 1
+    print(f"\nThe nodes are running the code of {source}. After you edit that file, repeat this command.\n"
+          f"  Use them:       eval \"$({cluster_line('env')})\"; kvcli put greeting hello\n"
+          f"  Crash a node:   {cluster_line('kill', '2')}\n"
+          f"  Read its log:   {cluster_line('logs', '2')}\n"
+          f"  Stop them all:  {cluster_line('clean')}")
+    return 0
+
+
+def _verify_assignment(assignment: Assignment, args: argparse.Namespace) -> bool:
+    options = Options(student=args.student or "student", secret=args.secret, time_factor=args.time_factor,
+                      one_seed=args.quick)
+    sound = True
+    for claim, evidence in verify(assignment, Toolchain(assignment, args.build, "course-runner"), options):
+        print(f"{'FAIL' if evidence else 'ok':<6}{assignment.name}: {claim}", flush=True)
+        if evidence:
+            print(textwrap.indent(evidence, " " * 6))
+            sound = False
+    return sound
+
+
+def verify_command(args: argparse.Namespace) -> int:
+    assignments = [find_assignment(name) for name in args.names] or all_assignments()
+    return 0 if all([_verify_assignment(assignment, args) for assignment in assignments]) else 1
+
+
+def _integer(low: int, high: int) -> Callable[[str], int]:
+    def parse(text: str) -> int:
+        if not (text.isascii() and text.isdigit() and low <= int(text) <= high):
+            raise argparse.ArgumentTypeError(f"'{text}' is not an integer from {low} to {high}")
+        return int(text)
+    return parse
+
+
+def _nonempty(text: str) -> str:
+    if not text:
+        raise argparse.ArgumentTypeError("the value is empty")
+    return text
+
+
+def _parser() -> argparse.ArgumentParser:
+    file = argparse.ArgumentParser(add_help=False)
+    file.add_argument("name", metavar="NAME", help="the assignment")
+    file.add_argument("--file", type=_nonempty, help="the student's C file (default: assignments/NAME.c)")
+    build = argparse.ArgumentParser(add_help=False)
+    build.add_argument("--build", metavar="DIR", type=_nonempty, default="build",
+                       help="the build directory, relative to the repository (default: build)")
+    grading = argparse.ArgumentParser(add_help=False)
+    grading.add_argument("--student", metavar="ID", default="", help="the student's id, which chooses the bug of hunt")
+    grading.add_argument("--secret", metavar="TEXT", type=_nonempty,
+                         help="derive all seeds from TEXT, instead of using the public seeds")
+    grading.add_argument("--time-factor", metavar="N", type=_integer(1, 100), default=1,
+                         help="multiply the limits on CPU time by N, for a slow machine")
+
+    parser = argparse.ArgumentParser(prog="scripts/lab.sh", description="The programming assignments of the course.",
+                                     epilog=EXAMPLES, formatter_class=argparse.RawDescriptionHelpFormatter)
+    commands = parser.add_subparsers(title="commands", metavar="COMMAND", required=True)
+
+    def add(name: str, function: Callable[[argparse.Namespace], int], text: str,
+            *parents: argparse.ArgumentParser) -> argparse.ArgumentParser:
+        command = commands.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.", parents=parents)
+        command.set_defaults(function=function)
+        return command
+
+    add("list", list_command, "list the assignments")
+    add("start", start_command, "write the starting file and its header; never overwrites a file", file)
+    grade = add("grade", grade_command, "run the checks on your file and print the score", file, grading, build)
+    grade.add_argument("--json", action="store_true", help="print the result as one line of JSON")
+    grade.add_argument("--only", metavar="CHECK", type=_nonempty, help="run only this check")
+    grade.add_argument("--seed", metavar="N", type=_integer(0, 2**64 - 1), help="with --only: use only this seed")
+    grade.add_argument("--diagram", metavar="FILE.html",
+                       help="where to draw a failed simulation (default: NAME-failure.html beside your file)")
+    run = add("run", run_command, "start five real nodes that contain your code", file, build)
+    run.add_argument("--dir", help="the directory for the cluster's data and logs (default: .cluster-NAME)")
+    run.add_argument("--base-port", metavar="P|auto", help="node I listens on port P + I (default: as in cluster.sh)")
+    check = add("verify", verify_command, "for teachers: test the reference solutions and the typical mistakes",
+                grading, build)
+    check.add_argument("names", metavar="NAME", nargs="*", help="the assignments (default: all)")
+    check.add_argument("--quick", action="store_true", help="give the reference solution one seed per check")
+    return parser
+
+
+def main() -> int:
+    # The exception lets `finally` blocks end the running check and remove temporary files.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda received, frame: sys.exit(128 + received))
+    args = _parser().parse_args()
+    try:
+        status: int = args.function(args)
+        sys.stdout.flush()
+        return status
+    except BrokenPipeError:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 128 + signal.SIGPIPE
+    except (LabError, OSError) as error:
+        print(f"lab.sh: {error}", file=sys.stderr)
+        return 2
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,70 @@
+"""A grade as text and as JSON."""
+from __future__ import annotations
+
+import textwrap
+
+from grade import CheckResult, Grade, StageResult
+from runner import Stage
+
+TITLES = {Stage.UNIT: "Unit cases", Stage.SCENARIOS: "Scenarios", Stage.SEEDS: "Random seeds",
+          Stage.BUDGET: "Message budget"}
+MARKS = {"passed": "ok", "failed": "FAIL", "skipped": "skip"}
+EXPLAINED_PER_STAGE = 3
+COLUMNS = 100
+INDENT = " " * 8
+
+
+def _paragraphs(text: str) -> list[str]:
+    return [textwrap.fill(line, COLUMNS, initial_indent=INDENT, subsequent_indent=INDENT, break_on_hyphens=False,
+                          break_long_words=False) for line in text.splitlines()]
+
+
+def _check_lines(result: CheckResult, explain: bool) -> list[str]:
+    title = f"  {MARKS[result.status]:<6}{result.check.name}"
+    if result.runs > 1:
+        title += f": {result.passed} of {result.runs} seeds passed"
+    if result.status == "skipped" or not result.verdict:
+        return [f"{title} ({result.skipped})"]
+    if result.status == "passed":
+        return [title, *_paragraphs(result.verdict.message)]
+    lines = [title + (f" (seed {result.seed} failed)" if result.runs > 1 else "")]
+    if explain:
+        lines += _paragraphs(result.verdict.message)
+        if result.verdict.kind == "wrong_result" and result.check.hint:
+            lines += _paragraphs(f"Hint: {result.check.hint}")
+        if result.verdict.output:
+            lines += [f"{INDENT}The last lines of output:", textwrap.indent(result.verdict.output, f"{INDENT}| ")]
+    return lines
+
+
+def stage_text(stage: StageResult) -> str:
+    title = f"{TITLES[stage.stage]}: {round(stage.points, 1):g} of {round(stage.max_points, 1):g} points"
+    if not any(result.verdict for result in stage.checks):
+        return f"{title} (not run: {stage.checks[0].skipped})"
+    explained = [result for result in stage.checks if result.status == "failed"][:EXPLAINED_PER_STAGE]
+    return "\n".join([title, *(line for result in stage.checks for line in _check_lines(result, result in explained))])
+
+
+def _check_json(result: CheckResult) -> dict[str, object]:
+    fields: dict[str, object] = {"name": result.check.name, "status": result.status, "runs": result.runs,
+                                 "passed": result.passed}
+    if result.status == "skipped" or not result.verdict:
+        return {**fields, "message": result.skipped}
+    fields["message"] = result.verdict.message
+    if result.status == "failed":
+        fields.update(kind=result.verdict.kind, seed=result.seed, hint=result.check.hint, output=result.verdict.output)
+    return fields
+
+
+def grade_json(grade: Grade) -> dict[str, object]:
+    return {
+        "score": grade.score,
+        "max_score": 100,
+        "compile_error": grade.compile_error or None,
+        "warnings": grade.warnings or None,
+        "diagram": str(grade.diagram) if grade.diagram else None,
+        "cpu_seconds": round(grade.cpu_seconds, 1),
+        "stages": [{"name": stage.stage.name.lower(), "points": round(stage.points, 1),
+                    "max_points": round(stage.max_points, 1), "checks": list(map(_check_json, stage.checks))}
+                   for stage in grade.stages],
+    }

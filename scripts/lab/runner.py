@@ -1,0 +1,124 @@
+"""Starts the runner (src/course/harness/runner.c) for one check, and explains how the check ended."""
+from __future__ import annotations
+
+import enum
+import os
+import re
+import signal
+from dataclasses import dataclass
+from pathlib import Path
+
+from assignment import LabError
+from limits import MEMORY_MB, OUTPUT_MB, Limit, Outcome, run_limited
+
+OUTPUT_LINES = 12
+MESSAGE_LINES = 30
+
+# The leak detector needs ptrace(), which containers often forbid. The limit on memory catches the leaks that matter.
+ENVIRONMENT = {
+    "ASAN_OPTIONS": f"detect_leaks=0:handle_abort=1:quarantine_size_mb=16:malloc_context_size=2:print_legend=0:"
+                    f"max_allocation_size_mb={MEMORY_MB}",
+    "UBSAN_OPTIONS": "print_stacktrace=0",
+}
+
+
+class Stage(enum.IntEnum):
+    """The values are those of `enum stage` in src/course/harness/check.h."""
+    UNIT = 0
+    SCENARIOS = 1
+    SEEDS = 2
+    BUDGET = 3
+
+
+@dataclass(frozen=True)
+class Check:
+    index: int
+    stage: Stage
+    seeds: int
+    name: str
+    hint: str
+
+
+@dataclass(frozen=True)
+class Verdict:
+    kind: str  # passed, wrong_result, crash, memory_error, undefined_behaviour, or NAME_limit
+    message: str
+    output: str = ""
+    cpu_seconds: float = 0.0
+    drawable: bool = False
+
+    @property
+    def passed(self) -> bool:
+        return self.kind == "passed"
+
+    @property
+    def hit_limit(self) -> bool:
+        return self.kind.endswith("_limit")
+
+
+def _limit_message(limit: Limit, cpu_seconds: int) -> str:
+    return {
+        Limit.CPU: f"The check was stopped after {cpu_seconds} s of CPU time. Look for an endless loop.",
+        Limit.MEMORY: f"The check used more than {MEMORY_MB} MB of memory. Look for a loop that allocates, or a leak.",
+        Limit.OUTPUT: f"The check printed more than {OUTPUT_MB} MB. Look for an endless loop, or print less.",
+        Limit.BLOCKED: "The check was stopped because it slept or waited. Your functions must return without waiting.",
+    }[limit]
+
+
+def _printable(lines: list[str]) -> str:
+    return "\n".join(re.sub(r"[\x00-\x08\x0b-\x1f\x7f]", "?", line[:400]) for line in lines)
+
+
+class Runner:
+    def __init__(self, program: Path, source: Path, student: str) -> None:
+        self._program, self._source, self._student = program, source, student
+
+    def _start(self, arguments: list[str], cpu_seconds: int) -> tuple[Outcome, list[tuple[str, str]]]:
+        result = self._program.with_suffix(".result")
+        result.write_bytes(b"")
+        outcome = run_limited([str(self._program), str(result), *arguments], self._program.with_suffix(".log"),
+                              cpu_seconds, {**os.environ, **ENVIRONMENT})
+        records = (record.partition(" ") for record in result.read_text("utf-8", "replace").split("\0")[:-1])
+        return outcome, [(keyword, text) for keyword, _, text in records]
+
+    def checks(self) -> list[Check]:
+        outcome, records = self._start([], 5)
+        if not records:
+            raise LabError(f"the program that runs the checks does not start:\n{outcome.tail[-2000:]}")
+        rows = (text.split("\t") for _, text in records)
+        return [Check(index, Stage(int(row[0])), int(row[1]), row[2], row[3]) for index, row in enumerate(rows)]
+
+    def run(self, check: Check, seed: int, cpu_seconds: int, diagram: Path | None = None) -> Verdict:
+        arguments = [str(check.index), str(seed), self._student, *([str(diagram)] if diagram else [])]
+        outcome, records = self._start(arguments, cpu_seconds)
+        found = dict(records)
+        if "passed" in found:
+            notes = "\n".join(text for keyword, text in records if keyword == "note")
+            return Verdict("passed", notes, cpu_seconds=outcome.cpu_seconds)
+        if "failed" in found:
+            kind, message = "wrong_result", found["steps"] + found["failed"]
+        elif outcome.exceeded:
+            kind, message = f"{outcome.exceeded.name.lower()}_limit", _limit_message(outcome.exceeded, cpu_seconds)
+        else:
+            kind, message = self._explain_crash(outcome)
+        own_output = re.split(r"(?m)^(?:={20,}|AddressSanitizer:DEADLYSIGNAL|.*: runtime error: .*)$", outcome.tail)[0]
+        return Verdict(kind, _printable(message.splitlines()[:MESSAGE_LINES]),
+                       _printable(own_output.splitlines()[-OUTPUT_LINES:]), outcome.cpu_seconds, "drawable" in found)
+
+    def _explain_crash(self, outcome: Outcome) -> tuple[str, str]:
+        report = outcome.tail.replace(f"{self._source.resolve()}:", f"{self._source}:")
+        undefined = re.search(r"(?m)^.*: runtime error: .*$", report)
+        if undefined:
+            return "undefined_behaviour", f"Undefined behaviour at {undefined[0]}"
+        summary = re.search(r"SUMMARY: AddressSanitizer: (\S+)", report)
+        if summary:
+            frame = re.search(rf"#\d+ \S+ in (\S+) ({re.escape(str(self._source))}:\d+)", report)
+            place = f" in {frame[1]}() at {frame[2]}" if frame else ""
+            if summary[1] == "ABRT":
+                return "crash", f"The program aborted{place}, probably because an assertion failed."
+            if summary[1] == "SEGV":
+                return "crash", f"Segmentation fault{place}. Look for a null or invalid pointer."
+            return "memory_error", f"Memory error{place}: {summary[1]}."
+        if outcome.status < 0:
+            return "crash", f"The program crashed: {signal.strsignal(-outcome.status)}."
+        return "crash", f"The program exited with status {outcome.status} before the check had ended."

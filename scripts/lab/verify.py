@@ -1,0 +1,87 @@
+"""Tests an assignment itself: its reference solution, its starting file and its typical mistakes."""
+from __future__ import annotations
+
+import tempfile
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Iterator
+
+from assignment import Assignment, LabError
+from build import Toolchain
+from grade import Grade, Options, grade_file
+
+MISTAKES_MIN = 5
+
+
+@dataclass
+class Edit:
+    old: list[str] = field(default_factory=list)
+    new: list[str] = field(default_factory=list)
+
+
+@dataclass
+class Mistake:
+    name: str
+    says: str = ""
+    edits: list[Edit] = field(default_factory=list)
+
+    def apply(self, solution: str) -> str:
+        lines = solution.splitlines()
+        for edit in self.edits:
+            stripped = [line.strip() for line in lines]
+            starts = [i for i in range(len(lines)) if stripped[i:i + len(edit.old)] == edit.old]
+            if len(starts) != 1:
+                raise LabError(f"mistake {self.name}: '{edit.old[0]}' matches solution.c {len(starts)} times, not once")
+            lines[starts[0]:starts[0] + len(edit.old)] = edit.new
+        return "\n".join(lines) + "\n"
+
+
+def read_mistakes(path: Path) -> list[Mistake]:
+    mistakes: list[Mistake] = []
+    previous = ""
+    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+        if line.startswith("mistake:"):
+            mistakes.append(Mistake(line.partition(":")[2].strip()))
+        elif mistakes and line.startswith("says:"):
+            mistakes[-1].says = line.partition(":")[2].strip()
+        elif mistakes and line.startswith("-"):
+            if not previous.startswith("-"):
+                mistakes[-1].edits.append(Edit())
+            mistakes[-1].edits[-1].old.append(line[1:].strip())
+        elif mistakes and mistakes[-1].edits and line.startswith("+"):
+            mistakes[-1].edits[-1].new.append(line[1:])
+        elif line.strip() and not line.startswith("#"):
+            raise LabError(f"{path}:{number}: expected 'mistake:', 'says:', '-' or '+'")
+        previous = line
+    return mistakes
+
+
+def _first_failure(grade: Grade) -> str:
+    for result in grade.failures:
+        if result.verdict:
+            return f"{result.check.name} (seed {result.seed}): {result.verdict.message} Hint: {result.check.hint}"
+    return grade.compile_error or f"the score is {grade.score}, and no check failed"
+
+
+def verify(assignment: Assignment, toolchain: Toolchain, options: Options) -> Iterator[tuple[str, str]]:
+    """Yields each claim about the assignment, and the evidence against the claim or ""."""
+    solution = assignment.folder / "solution.c"
+    grade = grade_file(toolchain, solution, options)
+    yield (f"the reference solution scores 100 ({grade.cpu_seconds:.1f} s of CPU time)",
+           grade.warnings if grade.complete else _first_failure(grade))
+    grade = grade_file(toolchain, assignment.folder / "start.c", options)
+    passed = [result.check.name for stage in grade.stages for result in stage.checks if result.passed]
+    yield ("the starting file compiles without warnings and scores 0",
+           grade.compile_error or grade.warnings or (f"it passes {', '.join(passed)}" if passed else ""))
+    yield "the handout exists", "" if assignment.handout.exists() else f"{assignment.handout} is missing"
+    mistakes = read_mistakes(assignment.folder / "mistakes.txt")
+    yield (f"there are at least {MISTAKES_MIN} typical mistakes",
+           "" if len(mistakes) >= MISTAKES_MIN else f"there are {len(mistakes)}")
+    with tempfile.TemporaryDirectory(prefix="gureum-verify-") as work:
+        for mistake in mistakes:
+            source = Path(work) / f"{assignment.name}.c"
+            source.write_text(mistake.apply(solution.read_text(encoding="utf-8")), encoding="utf-8")
+            grade = grade_file(toolchain, source, replace(options, stop_at_failure=True, one_seed=False))
+            failure = _first_failure(grade)
+            caught = grade.failures and mistake.says and mistake.says in " ".join(failure.split())
+            yield f"the mistake {mistake.name} fails with '{mistake.says}'", "" if caught else failure

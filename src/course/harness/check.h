@@ -1,0 +1,52 @@
+/* The checks by which an assignment is graded. Each assignment lists its checks in src/course/NAME/checks.c, and the
+ * grader runs every check in a process of its own. docs/internals/assignments.md describes the whole framework. */
+#ifndef COURSE_HARNESS_CHECK_H
+#define COURSE_HARNESS_CHECK_H
+
+#include <stdint.h>
+
+#include "model/message.h"
+#include "sim/run.h"
+
+enum stage { STAGE_UNIT, STAGE_SCENARIOS, STAGE_SEEDS, STAGE_BUDGET };
+
+struct check {
+    enum stage stage;
+    const char *name;
+    const char *hint;                /* printed after a failure: the rule that the student should look at */
+    void (*run)(void);               /* The check passes if this function returns. */
+    const struct scenario *scenario; /* instead of `run`: simulate this scenario */
+    uint32_t seeds;                  /* The check runs once for each of so many seeds; 0 means once. */
+};
+
+/* Each assignment defines this table. An entry without a name ends it. */
+extern const struct check assignment_checks[];
+
+/* Ends the check as failed. The message should state the input, the expected result and the actual result. */
+_Noreturn void check_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#define CHECK(condition, ...) ((condition) ? (void)0 : check_fail(__VA_ARGS__))
+
+/* The seed of this run. A teacher's secret changes all seeds, so a correct solution must pass with any seed. */
+uint64_t check_seed(void);
+
+/* The argument of --student, or "" if there is none. */
+const char *check_student(void);
+
+/* Where to write the diagram of a failure. NULL unless the grader is repeating a failed check in order to draw it. */
+const char *check_diagram_path(void);
+
+/* Tells the grader that a repetition of this check would write a diagram. check_simulate() does so by itself. */
+void check_offer_diagram(void);
+
+/* Runs the simulator with check_seed() as the seed. If the run violates an invariant, the check fails, and the grader
+ * can draw the run. For a random run, `ops` and `seconds` default to 400 and 20. */
+void check_simulate(struct run_config config);
+
+/* The number of messages of this type that simulated nodes have sent since the check began. */
+uint64_t check_messages(enum message_type type);
+
+/* Fails if `used` exceeds `limit`. The report shows both numbers in either case. `what` is a plural noun phrase. */
+void check_budget(const char *what, uint64_t used, uint64_t limit);
+
+#endif

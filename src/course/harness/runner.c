@@ -1,0 +1,180 @@
+/* The program that runs one check of an assignment. Only the grader (scripts/lab/grade.py) starts it:
+ *
+ *     runner RESULT                                   lists the checks
+ *     runner RESULT INDEX SEED STUDENT [DIAGRAM]      runs one check
+ *
+ * Standard output belongs to the student's code, so results go to the file RESULT. Each record there is a keyword, a
+ * space, a text and a null byte. A check has passed only if the record "passed" is present: the exit status proves
+ * nothing, because the student's code can call exit(). */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "course/harness/check.h"
+#include "course/harness/steps.h"
+#include "course/harness/student.h"
+#include "model/outbox.h"
+#include "sim/scenario.h"
+
+#define DEFAULT_OPS     400u
+#define DEFAULT_SECONDS 20u
+#define MESSAGE_TYPES   256u
+
+static struct {
+    FILE *result;
+    uint64_t seed;
+    const char *student, *diagram_path;
+    uint64_t messages[MESSAGE_TYPES];
+} runner;
+
+static void record_list(const char *keyword, const char *format, va_list args)
+{
+    fprintf(runner.result, "%s ", keyword);
+    vfprintf(runner.result, format, args);
+    fputc('\0', runner.result);
+    fflush(runner.result);
+}
+
+__attribute__((format(printf, 2, 3))) static void record(const char *keyword, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    record_list(keyword, format, args);
+    va_end(args);
+}
+
+void check_fail(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    record("steps", "%s", check_steps_text());
+    record_list("failed", format, args);
+    va_end(args);
+    exit(EXIT_FAILURE);
+}
+
+void student_error(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    record("steps", "%s", check_steps_text());
+    record_list("failed", format, args);
+    va_end(args);
+    exit(EXIT_FAILURE);
+}
+
+uint64_t check_seed(void)
+{
+    return runner.seed;
+}
+
+const char *check_student(void)
+{
+    return runner.student;
+}
+
+const char *check_diagram_path(void)
+{
+    return runner.diagram_path;
+}
+
+void check_offer_diagram(void)
+{
+    record("drawable", "yes");
+}
+
+static const char *invariant_text(const char *invariant)
+{
+    for (uint32_t i = 0; run_invariants[i]; i++)
+        if (strcmp(run_invariants[i], invariant) == 0)
+            return run_invariant_texts[i];
+    return invariant;
+}
+
+void check_simulate(struct run_config config)
+{
+    struct run_result result;
+    config.seed = runner.seed;
+    config.ops = config.ops ? config.ops : DEFAULT_OPS;
+    config.seconds = config.seconds ? config.seconds : DEFAULT_SECONDS;
+    run_seed(&config, &result);
+    if (!result.invariant) {
+        run_result_deinit(&result);
+        return;
+    }
+    check_offer_diagram();
+    const char *evidence = (const char *)result.story.data;
+    if (strcmp(result.invariant, "scenario") == 0)
+        check_fail("The scenario (%s) failed: %s", config.scenario->text, evidence);
+    check_fail("Violated guarantee: %s.\n%s", invariant_text(result.invariant), evidence);
+}
+
+/* ---- The message budget. The linker routes every message of a node through these two functions. */
+
+struct message *__real_outbox_send(struct outbox *out, struct endpoint to, enum message_type type,
+                                   uint64_t id);
+struct message *__real_outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type);
+
+struct message *__wrap_outbox_send(struct outbox *out, struct endpoint to, enum message_type type,
+                                   uint64_t id)
+{
+    runner.messages[type]++;
+    return __real_outbox_send(out, to, type, id);
+}
+
+struct message *__wrap_outbox_datagram(struct outbox *out, const struct addr *to, enum message_type type)
+{
+    runner.messages[type]++;
+    return __real_outbox_datagram(out, to, type);
+}
+
+uint64_t check_messages(enum message_type type)
+{
+    return runner.messages[type];
+}
+
+void check_budget(const char *what, uint64_t used, uint64_t limit)
+{
+    CHECK(used <= limit, "%" PRIu64 " %s exceed the budget of %" PRIu64 ".", used, what, limit);
+    record("note", "%" PRIu64 " %s; the budget is %" PRIu64, used, what, limit);
+}
+
+/* ---- main */
+
+static void list_checks(void)
+{
+    for (const struct check *c = assignment_checks; c->name; c++)
+        record("check", "%d\t%" PRIu32 "\t%s\t%s", (int)c->stage, c->seeds ? c->seeds : 1, c->name,
+               c->hint ? c->hint : "");
+}
+
+int main(int argc, char **argv)
+{
+    if (argc != 2 && argc != 5 && argc != 6) {
+        fputs("This program is a part of the grader. Run scripts/lab.sh grade NAME instead.\n", stderr);
+        return 2;
+    }
+    runner.result = fopen(argv[1], "w");
+    if (!runner.result) {
+        fprintf(stderr, "cannot write %s: %m\n", argv[1]);
+        return 2;
+    }
+    if (argc == 2) {
+        list_checks();
+        return 0;
+    }
+    /* The student's last printf() before a crash must not stay in a buffer. */
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    const struct check *check = &assignment_checks[strtoul(argv[2], NULL, 10)];
+    runner.seed = strtoull(argv[3], NULL, 10);
+    runner.student = argv[4];
+    runner.diagram_path = argv[5];
+    if (check->scenario)
+        check_simulate((struct run_config){.scenario = check->scenario});
+    else
+        check->run();
+    record("passed", "yes");
+    return 0;
+}

@@ -1,0 +1,15 @@
+/* The steps that a unit case has taken so far, for its failure message. A case that calls the student's code several
+ * times describes each call here, so that the student can follow the case without reading its source. */
+#ifndef COURSE_HARNESS_STEPS_H
+#define COURSE_HARNESS_STEPS_H
+
+/* Adds a line. A failure shows the last lines before its message. */
+void check_step(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Forgets all lines, for a case that begins another example. */
+void check_steps_clear(void);
+
+/* Returns the last lines, numbered. Each ends with a newline. */
+const char *check_steps_text(void);
+
+#endif

@@ -1,0 +1,44 @@
+/* The checks of "paxos" that call the student's functions without a cluster. */
+#ifndef COURSE_PAXOS_CHECKS_H
+#define COURSE_PAXOS_CHECKS_H
+
+#include <inttypes.h>
+
+#include "course/paxos/paxos.h"
+
+/* Messages show a ballot as (round,node). */
+#define BALLOT         "(%" PRIu64 ",%" PRIu32 ")"
+#define BALLOT_ARGS(b) (b).round, (b).node
+
+/* The checks cannot rely on the student's compare_ballots(). */
+static inline bool ballot_below(struct paxos_ballot a, struct paxos_ballot b)
+{
+    return a.round < b.round || (a.round == b.round && a.node < b.node);
+}
+
+static inline bool ballot_equal(struct paxos_ballot a, struct paxos_ballot b)
+{
+    return a.round == b.round && a.node == b.node;
+}
+
+/* checks_unit.c */
+void ballots_are_ordered(void);
+void acceptor_promises(void);
+void acceptor_repeats_replies(void);
+void acceptor_keeps_promise(void);
+void acceptor_reports_accepted(void);
+void acceptor_accepts_unprepared(void);
+void proposer_picks_ballot(void);
+void proposer_alone(void);
+void proposer_needs_majority(void);
+void proposer_ignores_duplicates(void);
+void proposer_adopts_value(void);
+void proposer_adopts_highest(void);
+void proposer_retries(void);
+void proposer_ignores_old_replies(void);
+void proposer_starts_afresh(void);
+
+/* checks_schedules.c */
+void random_schedules(void);
+
+#endif
