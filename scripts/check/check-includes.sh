@@ -42,6 +42,7 @@ declare -A MAY=(
     [client]="base model ring wire tls stream"
     [cmd]="$PURE wire store storage uv sim client tls"
     [gate]="base cmd collection tls stream"
+    [course]="$PURE wire sim client cmd"
     [include]=""
 )
 
