@@ -1,0 +1,13 @@
+/* The definition of the peer's tree, which the adapter and the checks share and the student does not see. */
+#ifndef COURSE_MERKLE_REMOTE_TREE_H
+#define COURSE_MERKLE_REMOTE_TREE_H
+
+#include "course/merkle/merkle.h"
+
+struct remote_tree {
+    const uint64_t *hashes;
+    size_t leaf_count;
+    size_t calls; /* of remote_hash */
+};
+
+#endif
