@@ -46,6 +46,8 @@ struct sim_service {
 
 #define SIM_DROP UINT64_MAX
 
+struct plan;
+
 struct sim_config {
     uint64_t seed;
     uint32_t nodes;
@@ -79,6 +81,8 @@ struct sim_config {
     /* Called after SIM_MESSAGE_SENT with that event's id and observer.arg; may be NULL. Returns an extra delay, which
      * also holds up later messages of the same connection, or SIM_DROP, after which no event mentions the message. */
     uint64_t (*extra_delay_us)(uint64_t message_id, void *arg);
+    struct plan *record; /* receives the random operations and faults; may be NULL */
+    uint64_t timing;     /* of the plan that the run follows (sim/plan.h) */
 };
 
 struct sim;

@@ -5,12 +5,12 @@
 
 #include "base/assert.h"
 #include "base/list.h"
-#include "sim/internal.h"
+#include "sim/fault_state.h"
 #include "sim/look.h"
 #include "sim/operator.h"
+#include "sim/plan.h"
 #include "sim/rings.h"
 
-#define ACTIVE_MAX    16u
 #define DOOM_US       UINT64_C(40000) /* shorter than any fault */
 #define STOP_LIMIT_US UINT64_C(10000000)
 
@@ -19,125 +19,6 @@
     (FAULT_BIT(CRASH) | FAULT_BIT(POWER) | FAULT_BIT(STOP) | FAULT_BIT(PAUSE) | FAULT_BIT(CUT) | \
      FAULT_BIT(ONE_WAY) | FAULT_BIT(PARTITION) | FAULT_BIT(PARTIAL) | FAULT_BIT(CLOG) |          \
      FAULT_BIT(SLOW_DISK))
-
-struct fault {
-    bool active;
-    enum fault_class class;
-    uint32_t a, b;   /* the node; or the two ends of a link, 0: the clients */
-    uint32_t groups; /* partition, partial: bit i set when node i is on the other side */
-    int64_t amount;
-    uint64_t until_us;
-};
-
-struct faults {
-    struct sim *sim;
-    uint32_t nodes;
-    uint32_t classes;
-    uint64_t gap_us;
-    bool on;
-    uint32_t wiped;               /* the node whose disk was lost; 0: none */
-    bool born[SIM_NODES_MAX + 1]; /* it was started, or is a founder */
-    bool lost[SIM_NODES_MAX + 1]; /* with the whole machine */
-    struct ring_operator *ring_operator;
-    struct sim_store *backup;  /* of the node that a RESTORE will strike; NULL: none */
-    struct sim_timer next;     /* a new one begins */
-    struct sim_timer end;      /* the next of the active ones ends */
-    struct sim_timer new_ring; /* the ring has just changed */
-    struct fault active[ACTIVE_MAX];
-    int64_t jumped_ms[SIM_NODES_MAX + 1]; /* jumps stay */
-};
-
-/* ---- what is in force ---- */
-
-static void shape_link(struct sim *s, const struct fault *f, uint32_t from, uint32_t to)
-{
-    struct sim_link *l = sim_link(s, from, to);
-    switch (f->class) {
-    case FAULT_DELAY:
-        if (f->amount < 10) {
-            l->tail_percent = (uint8_t)(5 + f->amount * 5);
-        } else {
-            l->delay_min_us = (uint64_t)f->amount * 100;
-            l->delay_max_us = (uint64_t)f->amount * 1000;
-        }
-        break;
-    case FAULT_LOSS: l->loss_percent = (uint8_t)f->amount; break;
-    case FAULT_DUPLICATE: l->duplicate_percent = (uint8_t)f->amount; break;
-    case FAULT_REORDER: l->reorder_percent = (uint8_t)f->amount; break;
-    case FAULT_CLOG: l->clogged = true; break;
-    default: l->cut = true; break;
-    }
-}
-
-static bool apart(const struct fault *f, uint32_t i, uint32_t j)
-{
-    return ((f->groups >> i) & 1u) != ((f->groups >> j) & 1u);
-}
-
-static void shape_network(struct faults *f, const struct fault *one)
-{
-    switch (one->class) {
-    case FAULT_PARTITION:
-        for (uint32_t i = 0; i <= f->nodes; i++)
-            for (uint32_t j = 0; j <= f->nodes; j++)
-                if (apart(one, i, j))
-                    shape_link(f->sim, one, i, j);
-        break;
-    case FAULT_PARTIAL:
-        for (uint32_t i = 1; i <= f->nodes; i++)
-            if (i != one->a && (one->groups >> i & 1u)) {
-                shape_link(f->sim, one, one->a, i);
-                shape_link(f->sim, one, i, one->a);
-            }
-        break;
-    case FAULT_RING:
-        for (uint32_t i = 0; i < f->nodes; i++)
-            for (uint32_t j = 0; j < f->nodes; j++)
-                if (i != j && (i + 1) % f->nodes != j && (j + 1) % f->nodes != i)
-                    shape_link(f->sim, one, i + 1, j + 1);
-        break;
-    case FAULT_ONE_WAY:
-    case FAULT_CLOG: shape_link(f->sim, one, one->a, one->b); break;
-    default:
-        shape_link(f->sim, one, one->a, one->b);
-        shape_link(f->sim, one, one->b, one->a);
-        break;
-    }
-}
-
-static void shape_node(struct faults *f, const struct fault *one)
-{
-    struct sim_setup *setup = sim_setup(f->sim, one->a);
-    switch (one->class) {
-    case FAULT_SLOW_DISK: setup->disk_extra_us = (uint64_t)one->amount; break;
-    case FAULT_FULL_DISK: sim_store_full(sim_store(f->sim, one->a), true); break;
-    case FAULT_REFUSED_DISK: setup->disk_refuses = true; break;
-    case FAULT_OFFSET: setup->skew_ms += one->amount; break;
-    case FAULT_DRIFT: setup->drift_ppm = one->amount; break;
-    default: break;
-    }
-}
-
-static void shape(struct faults *f)
-{
-    sim_heal(f->sim);
-    for (uint32_t i = 1; i <= f->nodes; i++) {
-        struct sim_setup *setup = sim_setup(f->sim, i);
-        setup->skew_ms = f->jumped_ms[i];
-        setup->disk_extra_us = 0;
-        setup->disk_refuses = false;
-        sim_store_full(sim_store(f->sim, i), false);
-    }
-    for (uint32_t i = 0; i < ACTIVE_MAX; i++) {
-        const struct fault *one = &f->active[i];
-        if (!one->active)
-            continue;
-        if (one->class <= FAULT_CLOG)
-            shape_network(f, one);
-        else
-            shape_node(f, one);
-    }
-}
 
 /* ---- beginning ---- */
 
@@ -342,7 +223,7 @@ static void wind_up(struct faults *f, struct fault *one)
         sim_resume(f->sim, one->a);
     if (one->class == FAULT_RESTORE)
         put_back(f, one->a);
-    shape(f);
+    faults_shape(f);
     if (is_process_fault(one->class))
         faults_revive(f, one->a);
 }
@@ -394,7 +275,7 @@ static void begin(struct faults *f, struct fault one)
     sim_say(f->sim, one.a, "fault begins: %s (%u-%u, %lld) for %.3f s", fault_word(one.class), one.a, one.b,
             (long long)one.amount, (double)(one.until_us - sim_now_us(f->sim)) / 1e6);
     strike(f, &one);
-    shape(f);
+    faults_shape(f);
     if (one.class == FAULT_REFUSED_DISK)
         (void)sim_start(f->sim, one.a); /* the service manager tries, and fails */
     uint64_t end_us = heap_contains(&f->end.at) && f->end.at.at < one.until_us ? f->end.at.at : one.until_us;
@@ -482,7 +363,34 @@ static void begin_any(struct faults *f, uint32_t enabled)
     one.groups = (uint32_t)prng_below(&s->prng, UINT64_C(2) << f->nodes);
     one.amount = draw_amount(s, c);
     one.until_us = s->now_us + draw_duration_us(s, c);
+    plan_append(s->config.record, (struct plan_step){.at_us = s->now_us,
+                                                     .action = PLAN_FAULT,
+                                                     .fault = c,
+                                                     .node = one.a,
+                                                     .peer = one.b,
+                                                     .group = one.groups,
+                                                     .amount = one.amount,
+                                                     .duration_us = one.until_us - s->now_us});
     begin_everywhere(f, one);
+}
+
+void faults_perform(struct faults *f, const struct plan_step *step)
+{
+    if (step->node > f->nodes || step->peer > f->nodes)
+        return;
+    begin_everywhere(f, (struct fault){.class = step->fault,
+                                       .a = step->node,
+                                       .b = step->peer,
+                                       .groups = step->group,
+                                       .amount = step->amount,
+                                       .until_us = sim_now_us(f->sim) + step->duration_us});
+}
+
+void faults_revive_exited(struct faults *f)
+{
+    for (uint32_t i = 1; i <= f->nodes; i++)
+        if (!is_struck(f, i))
+            faults_revive(f, i);
 }
 
 static void fire_next(struct sim *s, struct sim_timer *t)
@@ -491,9 +399,7 @@ static void fire_next(struct sim *s, struct sim_timer *t)
     if (!f->on)
         return;
     sim_schedule(s, t, s->now_us + sim_between(s, 0, 2 * f->gap_us));
-    for (uint32_t i = 1; i <= f->nodes; i++)
-        if (!is_struck(f, i)) /* it has left by itself: as a service, it comes back */
-            faults_revive(f, i);
+    faults_revive_exited(f);
     begin_any(f, f->classes);
 }
 
@@ -579,7 +485,7 @@ void faults_heal(struct faults *f)
         if (f->active[i].active)
             wind_up(f, &f->active[i]);
     memset(f->jumped_ms, 0, sizeof f->jumped_ms);
-    shape(f);
+    faults_shape(f);
     for (uint32_t i = 1; i <= f->nodes; i++) {
         sim_spare(f->sim, i);
         sim_resume(f->sim, i);

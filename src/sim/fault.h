@@ -52,6 +52,7 @@ const char *fault_text(enum fault_class c);
 enum tally_item fault_shows(enum fault_class c);
 
 struct faults;
+struct plan_step;
 
 /* `classes`: bits of the enabled ones. Quiet until faults_on. `gap_us`: the mean time between beginnings. */
 struct faults *faults_create(struct sim *s, uint32_t classes, uint64_t gap_us);
@@ -63,6 +64,12 @@ void faults_heal(struct faults *f);
 
 /* Begins one now, for `us`. A scenario's way; `b` is for classes that concern a link. */
 void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, uint64_t us);
+
+/* Begins the fault of a plan now. A fault that does not apply, such as the crash of a node that is down, is skipped. */
+void faults_perform(struct faults *f, const struct plan_step *step);
+
+/* Restarts the nodes that have exited by themselves, as a service manager would. */
+void faults_revive_exited(struct faults *f);
 
 /* Whether a process has its place in the cluster: not one that waits to be started to join, nor one that is
  * lost or has left the ring. */

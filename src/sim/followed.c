@@ -31,13 +31,21 @@ struct followed {
     char wrong[300];
 };
 
+/* A timestamp in ms of virtual time; 0 for none. */
+static long long virtual_ms(uint64_t hlc)
+{
+    return hlc ? (long long)hlc_to_ms(hlc) - (long long)SIM_WALL_MS : 0;
+}
+
 static void wrong(struct followed *f, const char *what, const struct kv_event *e, struct stamp before)
 {
     if (f->wrong[0])
         return;
-    snprintf(f->wrong, sizeof f->wrong, "%.6f: a follower was told %s: %.*s, stamped %llx after %llx",
-             (double)f->sim->now_us / 1e6, what, (int)e->key_len, (const char *)e->key,
-             (unsigned long long)e->stamp.hlc, (unsigned long long)before.hlc);
+    snprintf(f->wrong, sizeof f->wrong,
+             "key %.*s: at %.3f ms a watcher was notified %s (t=%lld after t=%lld)", (int)e->key_len,
+             (const char *)e->key, (double)f->sim->now_us / 1e3, what, virtual_ms(e->stamp.hlc),
+             virtual_ms(before.hlc));
+    observe_violation(f->sim, "followed", bytes_of(e->key, e->key_len), 0, 0);
     sim_say(f->sim, 0, "%s", f->wrong);
 }
 
@@ -199,10 +207,12 @@ static void compare(struct comparison *c, struct bytes key)
     if (there ? known && stamp_cmp(there->stamp, seen->row.stamp) == 0 : !known)
         return;
     c->differs = true;
-    snprintf(c->text, 300, "who follows '%s' knows %.*s as of %llx, and a scan shows it as of %llx",
-             c->follower->prefix, (int)key.len, (const char *)key.data,
-             (unsigned long long)(known ? seen->row.stamp.hlc : 0),
-             (unsigned long long)(there ? there->stamp.hlc : 0));
+    snprintf(c->text, 300,
+             "a watcher of '%s' has version t=%lld of %.*s, but the replicas have t=%lld (0: none)",
+             c->follower->prefix, virtual_ms(known ? seen->row.stamp.hlc : 0), (int)key.len,
+             (const char *)key.data, virtual_ms(there ? there->stamp.hlc : 0));
+    if (!c->all->wrong[0])
+        observe_violation(c->all->sim, "followed", key, 0, 0);
 }
 
 /* What a client has kept is what it would read now. */
@@ -217,8 +227,10 @@ static void compare_kept(struct bytes key, struct stamp kept, void *arg)
     if (!settled || stamp_cmp(now, kept) == 0 || (there && stamp_cmp(now, kept) < 0))
         return;
     c->differs = true;
-    snprintf(c->text, 300, "a cache has %.*s as of %llx, and a scan shows it as of %llx", (int)key.len,
-             (const char *)key.data, (unsigned long long)kept.hlc, (unsigned long long)now.hlc);
+    snprintf(c->text, 300, "a cache has version t=%lld of %.*s, but the replicas have t=%lld (0: none)",
+             virtual_ms(kept.hlc), (int)key.len, (const char *)key.data, virtual_ms(now.hlc));
+    if (!c->all->wrong[0])
+        observe_violation(c->all->sim, "followed", key, 0, 0);
 }
 
 static void compare_row(struct bytes key, const struct row *row, void *arg)
@@ -235,7 +247,7 @@ bool followed_equal(const struct followed *f, uint64_t *judged, char text[300])
         if (sim_kv_lost_hub(c.follower->kv))
             continue; /* it has moved, and other nodes do not send the ring */
         if (!c.follower->ready) {
-            snprintf(text, 300, "who follows '%s' is not told that it knows all", c.follower->prefix);
+            snprintf(text, 300, "a watcher of '%s' has not caught up", c.follower->prefix);
             return false;
         }
         for (uint32_t n = 1; n <= f->sim->config.nodes; n++)

@@ -122,11 +122,12 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
             continue;
         (void)snprintf(
             j->verdict, sizeof j->verdict,
-            "%.6f: node %u reports %u replicas of every key, but an acknowledged write of %.*s is on %u "
+            "at %.3f ms n%u reports %u replicas of every key, but an acknowledged write of %.*s is on %u "
             "disks",
-            (double)s->now_us / 1e6, r->node, r->least, (int)write->at.key.len,
+            (double)s->now_us / 1e3, r->node, r->least, (int)write->at.key.len,
             (const char *)write->at.key.data, disks);
         sim_say(s, 0, "%s", j->verdict);
+        observe_violation(s, "health", write->at.key, r->node, 0);
         return;
     }
 }

@@ -184,6 +184,8 @@ struct sim {
     uint64_t now_us;
     struct heap events;
     struct prng prng;
+    bool reseeds;          /* The run follows a plan, so every event seeds `prng` anew. */
+    uint32_t simultaneous; /* the number of earlier events at now_us */
     uint64_t trace;
     struct net net;
     struct process processes[SIM_NODES_MAX + 1];

@@ -8,6 +8,7 @@
 
 struct observed_node {
     int64_t offset_ms;
+    uint64_t disk_extra_us;
     uint64_t epoch;
     struct gossip view[SIM_MEMBERS_MAX + 1];
 };
@@ -15,6 +16,7 @@ struct observed_node {
 struct observation {
     struct sim_link *links;
     struct observed_node *nodes;
+    uint32_t crossed, backwards, failed; /* as in struct sim */
 };
 
 struct observation *observation_create(const struct sim *s)
@@ -55,6 +57,18 @@ void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const 
     observe(s, (struct sim_event){.type = type, .party = node, .text = text});
 }
 
+void observe_violation(struct sim *s, const char *invariant, struct bytes key, uint32_t node, uint32_t peer)
+{
+    observe(s, (struct sim_event){
+                   .type = SIM_VIOLATION, .text = invariant, .key = key, .party = node, .peer = peer});
+}
+
+void observe_offender(struct sim *s, uint32_t client, uint64_t began_us)
+{
+    observe(s, (struct sim_event){
+                   .type = SIM_OFFENDER, .party = SIM_PARTY_CLIENT + client, .amount = (int64_t)began_us});
+}
+
 static bool links_are_equal(const struct sim_link *a, const struct sim_link *b)
 {
     return a->cut == b->cut && a->clogged == b->clogged && a->loss_percent == b->loss_percent &&
@@ -88,13 +102,34 @@ static void observe_clock(struct sim *s, uint32_t node)
     notify(s, (struct sim_event){.type = SIM_CLOCK_OFFSET, .party = node, .amount = offset_ms});
 }
 
+static void observe_disk(struct sim *s, uint32_t node)
+{
+    uint64_t *known_us = &s->observation->nodes[node].disk_extra_us;
+    if (*known_us == s->processes[node].setup.disk_extra_us)
+        return;
+    *known_us = s->processes[node].setup.disk_extra_us;
+    notify(s, (struct sim_event){.type = SIM_DISK_SLOW, .party = node, .amount = (int64_t)*known_us});
+}
+
+static void observe_culprit(struct sim *s, const char *invariant, uint32_t *known, uint32_t node)
+{
+    if (*known != node)
+        observe_violation(s, invariant, NO_KEY, node, 0);
+    *known = node;
+}
+
 void observe_environment(struct sim *s)
 {
     if (!s->observation)
         return;
     observe_links(s);
-    for (uint32_t node = 1; node <= s->config.nodes; node++)
+    for (uint32_t node = 1; node <= s->config.nodes; node++) {
         observe_clock(s, node);
+        observe_disk(s, node);
+    }
+    observe_culprit(s, "crossed", &s->observation->crossed, s->crossed);
+    observe_culprit(s, "clock", &s->observation->backwards, s->backwards);
+    observe_culprit(s, "alive", &s->observation->failed, s->failed);
 }
 
 void observe_view(struct sim *s, uint32_t node)

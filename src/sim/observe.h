@@ -15,7 +15,13 @@ void observation_destroy(struct observation *o);
 void observe(struct sim *s, struct sim_event event);
 void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const char *text);
 
-/* Reports the links and clocks that have changed since the last call. */
+void observe_violation(struct sim *s, const char *invariant, struct bytes key, uint32_t node, uint32_t peer);
+void observe_offender(struct sim *s, uint32_t client, uint64_t began_us);
+
+/* The key of a violation that concerns no key. */
+#define NO_KEY ((struct bytes){NULL, 0})
+
+/* Reports the links, clocks and disks that have changed since the last call. */
 void observe_environment(struct sim *s);
 
 /* Reports the ring and the membership view of a running node, where they have changed since the last call. */

@@ -35,13 +35,15 @@ enum sim_event_type {
     SIM_OPERATION_BEGAN, /* order */
     SIM_OPERATION_ENDED, /* done */
 
-    SIM_ROW_WRITING,   /* key, row: the write was handed to the disk */
-    SIM_ROW_STORED,    /* key, row; amount: 1 if the row is synced, 0 if a power cut can still undo it */
-    SIM_ROW_IGNORED,   /* key, row: the disk keeps the row that it had */
-    SIM_ROW_LOST,      /* key, row, text: a fault took the row or the unfinished write */
-    SIM_ROW_REMOVED,   /* key, row, text: the node deleted the row on purpose */
-    SIM_HINT_STORED,   /* key, row; amount: the id of the member that missed the row */
-    SIM_DISK_SYNCED,   /* All stored rows are durable now. */
+    SIM_ROW_READ,    /* key, row: an absent row if the disk has none */
+    SIM_ROW_WRITING, /* key, row: the write was handed to the disk */
+    SIM_ROW_STORED,  /* key, row; amount: 1 if the row is synced, 0 if a power cut can still undo it */
+    SIM_ROW_IGNORED, /* key, row: the disk keeps the row that it had */
+    SIM_ROW_LOST,    /* key, row, text: a fault took the row or the unfinished write */
+    SIM_ROW_REMOVED, /* key, row, text: the node deleted the row on purpose */
+    SIM_HINT_STORED, /* key, row; amount: the id of the member that missed the row */
+    SIM_DISK_SYNCED, /* All stored rows are durable now. */
+    SIM_DISK_SLOW, /* amount: the longest extra delay of a disk operation in µs; 0: the disk is fast again */
     SIM_DISK_REPLACED, /* text: with a blank disk or a backup */
     SIM_STATE_STORED,  /* text: a META_ name of node/node.h. Such writes are always synced. */
 
@@ -55,6 +57,12 @@ enum sim_event_type {
     SIM_LINK_CHANGED, /* peer, link: the direction from `party` to `peer` */
     SIM_VIEW_CHANGED, /* gossip: what `party` now believes about the member gossip->member */
     SIM_RING_ADOPTED, /* ring */
+
+    /* A checker has found evidence against the invariant `text`. It sets what it knows: the key, the node at fault
+     * (party), the node that this node misjudges (peer), and the epoch of a ring (amount). */
+    SIM_VIOLATION,
+    SIM_OFFENDER, /* The last violation involves the operation that `party` began at `amount` µs. */
+    SIM_VERDICT,  /* text: the invariant that the run reports as violated */
 };
 
 struct sim_event {

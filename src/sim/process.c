@@ -53,8 +53,10 @@ static void watch_beliefs(struct sim *s, struct process *p)
                                                         : now.incarnation < seen->incarnation;
         bool met_again =
             new_ring && now.generation == 0; /* it was given up for a change, and is asked anew */
-        if (older && !met_again && !s->gullible)
+        if (older && !met_again && !s->gullible) {
             s->gullible = p->index;
+            observe_violation(s, "members", NO_KEY, p->index, sim_ring_process(s, ring, member));
+        }
         *seen = now;
     }
 }

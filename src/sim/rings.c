@@ -15,8 +15,11 @@ static void compare(struct sim *s, const struct ring *r)
 {
     uint64_t *seen = &s->rings.hashes[r->value.epoch % SIM_EPOCHS_MAX];
     KV_ASSERT(r->value.epoch < SIM_EPOCHS_MAX);
-    if (*seen && *seen != r->hash && !s->rings.twice)
+    if (*seen && *seen != r->hash && !s->rings.twice) {
         s->rings.twice = r->value.epoch;
+        observe(s,
+                (struct sim_event){.type = SIM_VIOLATION, .text = "ring", .amount = (int64_t)r->value.epoch});
+    }
     *seen = r->hash;
 }
 

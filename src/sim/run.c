@@ -52,6 +52,7 @@ void run_violated(struct run *r, const char *invariant, const char *format, ...)
     if (r->result->invariant)
         return;
     r->result->invariant = invariant;
+    observe_node(r->sim, SIM_VERDICT, 0, invariant);
     KV_ASSERT(buf_printf(&r->result->story, "%s\n", text) == KV_OK);
 }
 
@@ -66,18 +67,26 @@ static bool is_ready(struct sim *s, void *arg)
     return run_settled(s, arg);
 }
 
+static void begin_faults(struct run *r)
+{
+    if (r->config->plan)
+        r->player = plan_player_create(r);
+    else
+        faults_on(r->faults);
+}
+
 static void form(struct run *r)
 {
     if (r->early)
-        faults_on(r->faults);
+        begin_faults(r);
     for (uint32_t i = 1; i <= r->founders; i++) {
         if (!sim_node(r->sim, i)) /* a fault may have come and gone */
             (void)sim_start(r->sim, i);
         sim_run(r->sim, sim_between(r->sim, 0, 500000));
     }
     if (!r->early && !sim_run_until(r->sim, is_ready, r, FORM_LIMIT_US))
-        run_violated(r, "formed", "no ring that all nodes serve after %llu s",
-                     (unsigned long long)(FORM_LIMIT_US / 1000000));
+        run_violated(r, "formed", "after %llu ms the nodes have not agreed on a ring",
+                     (unsigned long long)(FORM_LIMIT_US / 1000));
 }
 
 /* ---- safety ---- */
@@ -97,13 +106,21 @@ static uint32_t choose_classes(struct prng *prng, uint32_t from)
 static void suffer(struct run *r)
 {
     uint64_t us = (uint64_t)r->config->seconds * 1000000;
-    workload_begin(r->workload);
+    const struct plan *plan = r->config->plan;
+    if (plan && plan->heal_us)
+        us = plan->heal_us > sim_now_us(r->sim) ? plan->heal_us - sim_now_us(r->sim) : 0;
+    if (r->config->record)
+        r->config->record->heal_us = sim_now_us(r->sim) + us;
+    if (!plan)
+        workload_begin(r->workload);
     if (r->repairs) /* Without anti-entropy, health promises nothing. */
         r->sim->health = health_judge_create(r->sim);
-    if (r->config->topology != TOPOLOGY_CENTRAL)
+    if (!plan && r->config->topology != TOPOLOGY_CENTRAL) {
         r->followed = followed_create(r->sim, us);
+        plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
+    }
     if (!r->early)
-        faults_on(r->faults);
+        begin_faults(r);
     r->sim->served.watching = r->calm;
     sim_run(r->sim, us);
     r->sim->served.watching = false;
@@ -206,6 +223,8 @@ static void set_up(struct run *r)
         .return_us = limits.return_us,
         .log = config->log,
         .observer = config->observer,
+        .record = config->record,
+        .timing = config->plan ? config->plan->timing : 0,
         .lost = lost,
         .lost_arg = r,
         .witness = &r->witness,
@@ -218,6 +237,9 @@ static void set_up(struct run *r)
         served_spread_out(r->sim, config->seed);
     uint32_t clients = 2 + (uint32_t)prng_below(&prng, 4);
     uint64_t gap_us = 500000 + prng_below(&prng, 5000000);
+    for (uint32_t i = 0; config->plan && i < config->plan->count; i++)
+        if (config->plan->steps[i].client > clients)
+            clients = config->plan->steps[i].client;
     r->faults = faults_create(r->sim, r->result->classes, gap_us);
     r->workload = workload_create(r->sim, clients, config->ops, (uint64_t)config->seconds * 1000000);
     if (!config->log)
@@ -259,11 +281,14 @@ void run_seed(const struct run_config *config, struct run_result *out)
     set_up(&r);
     form(&r);
     if (!run_failed(&r)) {
+        if (config->scenario && config->plan)
+            begin_faults(&r);
         if (config->scenario)
             config->scenario->play(&r);
         else
             suffer(&r);
     }
+    plan_player_destroy(r.player);
     if (!run_failed(&r))
         run_verify(&r);
     if (health_judge_verdict(r.sim->health))

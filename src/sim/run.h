@@ -35,6 +35,8 @@ struct run_config {
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);
     struct sim_observer observer;
+    const struct plan *plan; /* followed instead of random operations and faults (sim/plan.h); may be NULL */
+    struct plan *record;     /* receives the random operations and faults; may be NULL */
 };
 
 struct run_result {

@@ -5,6 +5,7 @@
 #include "sim/followed.h"
 #include "sim/internal.h"
 #include "sim/operator.h"
+#include "sim/plan.h"
 #include "sim/rings.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
@@ -42,6 +43,7 @@ struct run {
     struct workload *workload;
     struct followed *followed; /* NULL: a scenario, or a topology without followers */
     struct faults *faults;
+    struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
     uint64_t revive_us;            /* a node that has ended by itself is started again, not before */
 };
@@ -60,5 +62,10 @@ bool run_settled(struct sim *s, void *run);
 
 /* Liveness, and the checkers. */
 void run_verify(struct run *r);
+
+/* The last steps of run_verify: what clients saw, and what must never have happened at any time. */
+void run_verify_history(struct run *r);
+void run_verify_scans(struct run *r);
+void run_verify_safety(struct run *r);
 
 #endif

@@ -59,7 +59,7 @@ static void aside_hands_over(struct run *r)
     }
     split(r, 1u << 0 | 1u << 2); /* the clients are on its side */
     for (int i = 0; i < UNHEARD; i++)
-        expect(r, put_once(r, keys[i], "here alone") == KV_OK, "a home takes puts by itself");
+        expect(r, put_once(r, keys[i], "here alone") == KV_OK, "a replica takes puts by itself");
     crash(r, 2);
     rest(r, 10000); /* what is still on its way to the others is lost */
     heal(r);
@@ -104,7 +104,7 @@ static void three_stay(struct run *r)
     expect_aside(r, 1, 120000);
     crash(r, 2);
     rest(r, 60000);
-    expect(r, ring_owned(sim_ring(sim_of(r)), 2) > 0, "of three members none is set aside");
+    expect(r, ring_owned(sim_ring(sim_of(r)), 2) > 0, "of three members none is evicted");
     expect_value(r, "key", "value", true);
     start(r, 2);
     start(r, 1);
@@ -162,7 +162,7 @@ static void go_away(struct run *r, uint32_t node, enum absence how, const char *
         return;
     }
     split(r, 1u << 0 | 1u << node);
-    expect(r, !key || put_once(r, key, "here alone") == KV_OK, "a home takes a put by itself");
+    expect(r, !key || put_once(r, key, "here alone") == KV_OK, "a replica takes a put by itself");
     rest(r, 10000);
     clients_reach(r, ~(1u << node));
 }

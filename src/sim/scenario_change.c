@@ -132,7 +132,7 @@ static void switch_half_known(struct run *r)
                 make_far(r, node, old);
     expect_phase(r, RING_SWITCH, 60000);
     split(r, behind);
-    expect(r, find_key_between(r, behind, key), "one of them hands over what the other remains a home of");
+    expect(r, find_key_between(r, behind, key), "one of them hands over what the other remains a replica of");
     rest(r, 10000);
     expect(r, sim_ring(s)->value.epoch > epoch_of(r, 2) && epoch_of(r, 2) == epoch_of(r, 3),
            "they have not heard of it");

@@ -53,8 +53,8 @@ static void expect_no_put(struct run *r)
     places_of(r, "key", at);
     uint32_t home = at[0] == 1 ? at[1] : at[0];
     const struct sim_reply *reply = sim_wait(s, sim_put(s, sim_client(s), home, "key", "never", &options));
-    expect(r, reply->status == KV_E_NOT_COORDINATOR, "a home coordinates nothing, and says so");
-    expect(r, put(r, "key", "never", true) != KV_OK, "no other node does while the hub is away");
+    expect(r, reply->status == KV_E_NOT_COORDINATOR, "a replica coordinates nothing, and says so");
+    expect(r, put(r, "key", "never", true) != KV_OK, "no other node does while the hub is down");
 }
 
 static void hub_coordinates_no_more(struct run *r)

@@ -14,7 +14,7 @@ static void two_die_one_returns(struct run *r)
     crash(r, at[1]);
     expect_dead(r, at[0], 30000);
     expect_dead(r, at[1], 30000);
-    expect(r, put(r, "greeting", "never", true) != KV_OK, "a strict put needs a second home, and fails");
+    expect(r, put(r, "greeting", "never", true) != KV_OK, "a strict put needs a second replica, and fails");
     expect_put(r, "guest", "two", false);
     expect_put(r, "greeting", "three", false);
     start(r, at[0]);
@@ -174,7 +174,7 @@ static void deleted_while_away(struct run *r)
     rest(r, 1000);
     crash(r, at[0]);
     expect_dead(r, at[0], 30000);
-    expect(r, del(r, "secret", true) == KV_OK, "the delete is acknowledged without the home that is away");
+    expect(r, del(r, "secret", true) == KV_OK, "the delete is acknowledged without the replica that is down");
     start(r, at[0]);
     expect_alive(r, at[0], 30000);
     say(r, "the others go, and the one that was away must not bring it back");

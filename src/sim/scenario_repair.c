@@ -184,7 +184,7 @@ static void home_misses_delete(struct run *r)
     expect_put(r, "key", "value", true);
     expect_rows(r, "key", 3, 10000);
     split(r, 1u << at[0]);
-    expect(r, del(r, "key", true) == KV_OK, "it is deleted while a home is cut off");
+    expect(r, del(r, "key", true) == KV_OK, "it is deleted while a replica is cut off");
     rest(r, PURGED_MS);
     heal(r);
     say(r, "the home has the old row; it must not bring it back");

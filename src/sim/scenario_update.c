@@ -138,7 +138,7 @@ static void slow_home_is_updated(struct run *r)
     struct duel d = {.client = sim_client(sim_of(r))};
     places_of(r, "list", d.homes);
     slow_disk(r, d.homes[2], SLOW_MS);
-    expect(r, sim_wait(sim_of(r), append(r, &d, 0, "one"))->status == KV_OK, "two homes are enough");
+    expect(r, sim_wait(sim_of(r), append(r, &d, 0, "one"))->status == KV_OK, "two replicas are enough");
     expect_rows(r, "list", 3, 5 * SLOW_MS);
 }
 const struct scenario scenario_slow_home_is_updated = {

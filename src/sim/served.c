@@ -47,7 +47,8 @@ void served_judge(struct sim *s, const struct client_done *done)
     if (status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE)
         return;
     (void)snprintf(s->served.failure, sizeof s->served.failure,
-                   "at %.6f a %s ended as %s, and nothing had failed", (double)s->now_us / 1e6,
+                   "at %.3f ms a %s ended as %s, although there was no fault", (double)s->now_us / 1e3,
                    names[done->op], kv_error_word(status));
     sim_say(s, 0, "%s", s->served.failure);
+    observe_violation(s, "served", NO_KEY, 0, 0);
 }

@@ -471,6 +471,8 @@ void sim_store_finish(struct sim_store *st, struct sim_job *job, struct arena *a
         out->written.sequence = st->durable;
     } else {
         store_look(st, e, arena, out);
+        if (e->type == EF_STORE_READ)
+            observe_row(st, SIM_ROW_READ, e->read.key, &out->read.row, NULL);
     }
     list_remove(&job->link); /* its completion may end the process, and with it all that is on its way */
 }

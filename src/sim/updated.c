@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "sim/internal.h"
+#include "sim/plan.h"
 
 #define LISTS      3u
 #define LOCKS      2u
@@ -39,6 +40,7 @@ struct updated {
     uint32_t owner[LOCKS]; /* the client that surely has the lock: it has not begun to remove it. 0: none */
     bool lost[KEYS];
     char wrong[KEYS][600];
+    const struct act *offenders[KEYS][2];
 };
 
 static const char *name_of(uint32_t key, char text[16])
@@ -52,7 +54,9 @@ static void found(struct updated *u, uint32_t key, const char *what, const struc
     char name[16];
     if (u->wrong[key][0])
         return;
-    int len = snprintf(u->wrong[key], sizeof u->wrong[key], "%s: %s", name_of(key, name), what);
+    u->offenders[key][0] = a;
+    u->offenders[key][1] = b;
+    int len = snprintf(u->wrong[key], sizeof u->wrong[key], "key %s: %s", name_of(key, name), what);
     for (const struct act *d = a; d && len < 400; d = d == a ? b : NULL)
         len += snprintf(u->wrong[key] + len, sizeof u->wrong[key] - (size_t)len,
                         "\n    client %u %s, %.6f to %.6f: %s, %.120s", d->client, d->mark,
@@ -129,10 +133,8 @@ static void look_at(struct updated *u, struct sim_kv *kv, uint32_t client, uint3
     submit(kv, new_act(u, key, client), in_turn ? &(struct kv_update){.what = KV_READ} : NULL, on_list);
 }
 
-static void ask_list(struct updated *u, struct sim_kv *kv, uint32_t client)
+static void ask_list(struct updated *u, struct sim_kv *kv, uint32_t client, uint32_t key, uint32_t dice)
 {
-    struct prng *p = &u->sim->prng;
-    uint32_t key = (uint32_t)prng_below(p, LISTS), dice = (uint32_t)prng_below(p, 10);
     if (dice < 3) {
         look_at(u, kv, client, key, dice == 0);
         return;
@@ -168,10 +170,10 @@ static void on_lock(const struct kv_result *r, void *arg)
     h->busy = false;
     bool mine = r->status == KV_E_CONDITION && strcmp(d->value, d->mark) == 0;
     if (h->gives && h->has && r->status != KV_OK && d->answered && !mine)
-        found(u, d->key, "its owner finds it gone, or another's", d, NULL);
+        found(u, d->key, "the owner of the lock finds it released, or held by another client", d, NULL);
     if (!h->gives && r->status == KV_OK) {
         if (u->owner[lock])
-            found(u, d->key, "two have it", d, NULL);
+            found(u, d->key, "two clients hold the lock", d, NULL);
         u->owner[lock] = d->client;
     }
     h->has = h->gives ? h->has && mine : r->status == KV_OK; /* surely: what was unknown is found later */
@@ -179,9 +181,8 @@ static void on_lock(const struct kv_result *r, void *arg)
     h->stamp = r->stamp;
 }
 
-static void ask_lock(struct updated *u, struct sim_kv *kv, uint32_t client)
+static void ask_lock(struct updated *u, struct sim_kv *kv, uint32_t client, uint32_t lock)
 {
-    uint32_t lock = (uint32_t)prng_below(&u->sim->prng, LOCKS);
     struct hand *h = &u->hands[lock][client];
     if (h->busy)
         return;
@@ -214,21 +215,21 @@ static void judge_append(struct updated *u, const struct act *d)
 {
     size_t before = length_before(d);
     if (strlen(d->value) < strlen(d->mark) || strcmp(d->value + before, d->mark) != 0)
-        found(u, d->key, "what was appended is not at the end", d, NULL);
+        found(u, d->key, "an appended item is not at the end of the list", d, NULL);
     else if ((d->condition == KV_IF_ABSENT && before) || (d->condition == KV_IF_PRESENT && !before))
-        found(u, d->key, "the condition did not hold", d, NULL);
+        found(u, d->key, "a write succeeded although its condition did not hold", d, NULL);
     else if (d->condition == KV_IF_STAMP &&
              (strlen(d->seen->value) != before || strncmp(d->seen->value, d->value, before) != 0))
-        found(u, d->key, "it was changed between", d->seen, d);
+        found(u, d->key, "a compare-and-set succeeded although the value had changed", d->seen, d);
 }
 
 static void judge_pair(struct updated *u, const char *list, const struct act *a, const struct act *b)
 {
     if (a->answered && b->answered && a->end_us < b->start_us && strlen(a->value) > length_before(b))
-        found(u, a->key, "the later one sees less", a, b);
+        found(u, a->key, "a later operation sees a shorter list than an earlier one", a, b);
     const char *at = b->mark[0] ? strstr(list, b->mark) : NULL;
     if (at && a->answered && a->end_us < b->start_us && (size_t)(at - list) < strlen(a->value))
-        found(u, a->key, "it was there before it was appended", a, b);
+        found(u, a->key, "an item was read before it was appended", a, b);
 }
 
 static void judge_list(struct updated *u, uint32_t key, uint64_t *judged)
@@ -245,11 +246,11 @@ static void judge_list(struct updated *u, uint32_t key, uint64_t *judged)
             continue;
         const char *at = d->mark[0] ? strstr(longest->value, d->mark) : NULL;
         if (at && strstr(at + 1, d->mark))
-            found(u, key, "it was appended twice", d, longest);
+            found(u, key, "an item was appended twice", d, longest);
         if (at && d->done && d->status != KV_OK && !d->unknown)
-            found(u, key, "it was appended, and said not to be", d, longest);
+            found(u, key, "an append was reported as failed, but its item is in the list", d, longest);
         if (d->answered && strncmp(longest->value, d->value, strlen(d->value)) != 0)
-            found(u, key, "there are two lists", d, longest);
+            found(u, key, "two operations saw lists that contradict each other", d, longest);
         if (d->answered && appended(d))
             judge_append(u, d);
         for (uint32_t k = 0; k < u->count; k++)
@@ -266,21 +267,50 @@ const char *updated_wrong(struct updated *u, uint64_t *judged)
             continue;
         if (key < LISTS)
             judge_list(u, key, judged);
-        if (u->wrong[key][0])
-            return u->wrong[key];
+        if (!u->wrong[key][0])
+            continue;
+        char name[16];
+        observe_violation(u->sim, "updated", bytes_str(name_of(key, name)), 0, 0);
+        for (uint32_t i = 0; i < 2 && u->offenders[key][i]; i++)
+            observe_offender(u->sim, u->offenders[key][i]->client, u->offenders[key][i]->start_us);
+        return u->wrong[key];
     }
     return NULL;
 }
 
 /* ---- */
 
+int updated_key_number(const char *name)
+{
+    char text[16];
+    for (uint32_t key = 0; key < KEYS; key++)
+        if (strcmp(name, name_of(key, text)) == 0)
+            return (int)key;
+    return -1;
+}
+
+void updated_perform(struct updated *u, struct sim_kv *kv, const struct plan_step *step)
+{
+    uint32_t key = (uint32_t)updated_key_number(step->key);
+    KV_ASSERT(step->client < CLIENTS && key < KEYS);
+    if (key < LISTS)
+        ask_list(u, kv, step->client, key, step->variant);
+    else
+        ask_lock(u, kv, step->client, key - LISTS);
+}
+
 void updated_ask(struct updated *u, struct sim_kv *kv, uint32_t client)
 {
-    KV_ASSERT(client < CLIENTS);
-    if (prng_below(&u->sim->prng, 3))
-        ask_list(u, kv, client);
-    else
-        ask_lock(u, kv, client);
+    struct prng *p = &u->sim->prng;
+    struct plan_step step = {.at_us = u->sim->now_us, .action = PLAN_UPDATE, .client = client};
+    if (prng_below(p, 3)) {
+        name_of((uint32_t)prng_below(p, LISTS), step.key);
+        step.variant = (uint32_t)prng_below(p, UPDATED_VARIANTS);
+    } else {
+        name_of(LISTS + (uint32_t)prng_below(p, LOCKS), step.key);
+    }
+    plan_append(u->sim->config.record, step);
+    updated_perform(u, kv, &step);
 }
 
 uint32_t updated_pending(const struct updated *u)

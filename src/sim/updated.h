@@ -10,6 +10,9 @@
 
 #include "sim/kv.h"
 
+#define UPDATED_VARIANTS 10u
+
+struct plan_step;
 struct updated;
 
 struct updated *updated_create(struct sim *s);
@@ -18,6 +21,10 @@ void updated_destroy(struct updated *u);
 void updated_ask(struct updated *u, struct sim_kv *kv, uint32_t client); /* one request, of any kind */
 void updated_read(struct updated *u, struct sim_kv *kv);                 /* what the lists are now */
 uint32_t updated_pending(const struct updated *u);
+
+/* Begins the request of a plan. Its key must be one for which updated_key_number does not return -1. */
+void updated_perform(struct updated *u, struct sim_kv *kv, const struct plan_step *step);
+int updated_key_number(const char *name);
 
 /* A disk has lost a row of this key: it promises nothing any more. */
 void updated_lost(struct updated *u, struct bytes key);

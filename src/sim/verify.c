@@ -89,11 +89,13 @@ static void verify_ring(struct run *r)
     if (sim_run_until(r->sim, is_at_rest, r, RING_LIMIT_US))
         return;
     const struct ring *newest = sim_ring(r->sim);
-    run_violated(
-        r, "ring", "%llu s after healing: epoch %llu, phase %u, %u changes queued, %u not taken on; n%u lags",
-        (unsigned long long)(RING_LIMIT_US / 1000000), (unsigned long long)(newest ? newest->value.epoch : 0),
-        newest ? newest->value.phase : 0, newest ? newest->value.queue_count : 0,
-        operator_waiting(faults_operator(r->faults)), straggler(r));
+    run_violated(r, "ring",
+                 "%llu ms after the last fault the ring is not stable on all nodes: epoch %llu, phase %u, %u "
+                 "changes queued, %u not accepted yet, first lagging node n%u (n0: none)",
+                 (unsigned long long)(RING_LIMIT_US / 1000),
+                 (unsigned long long)(newest ? newest->value.epoch : 0), newest ? newest->value.phase : 0,
+                 newest ? newest->value.queue_count : 0, operator_waiting(faults_operator(r->faults)),
+                 straggler(r));
 }
 
 static void verify_members(struct run *r)
@@ -104,15 +106,20 @@ static void verify_members(struct run *r)
         r->result->settled_us += sim_now_us(r->sim) - began_us;
         return;
     }
-    if (sim_ring(r->sim) && misjudged(r, &viewer, &member))
-        run_violated(
-            r, "members", "%llu s after healing n%u sees member %u as %s and can%s send to it; it is n%u",
-            (unsigned long long)(SETTLE_LIMIT_US / 1000000), viewer, member,
-            member_state_name(sim_look_sees(sim_node(r->sim, viewer), member)),
-            sim_look_reaches(sim_node(r->sim, viewer), member) ? "" : "not", sim_process_of(r->sim, member));
-    else
-        run_violated(r, "members", "%llu s after healing a node does not serve",
-                     (unsigned long long)(SETTLE_LIMIT_US / 1000000));
+    if (!sim_ring(r->sim) || !misjudged(r, &viewer, &member)) {
+        run_violated(r, "members", "%llu ms after the last fault a node does not serve",
+                     (unsigned long long)(SETTLE_LIMIT_US / 1000));
+        return;
+    }
+    uint32_t node = sim_process_of(r->sim, member);
+    observe_violation(r->sim, "members", NO_KEY, viewer, node);
+    run_violated(r, "members",
+                 "%llu ms after the last fault n%u believes that %s%u is %s, and can%s send to it; in fact "
+                 "that node is %s",
+                 (unsigned long long)(SETTLE_LIMIT_US / 1000), viewer, node ? "n" : "member ",
+                 node ? node : member, member_state_name(sim_look_sees(sim_node(r->sim, viewer), member)),
+                 sim_look_reaches(sim_node(r->sim, viewer), member) ? "" : "not",
+                 node && is_member(r, node) ? "up" : "down");
 }
 
 /* ---- homes ---- */
@@ -157,8 +164,8 @@ static void verify_hints(struct run *r)
     if (sim_run_until(r->sim, is_handed_over, r, HINTS_LIMIT_US))
         return;
     uint64_t count = hints_left(r, &keeper);
-    run_violated(r, "converged", "%llu s after healing n%u still keeps %llu hints",
-                 (unsigned long long)(HINTS_LIMIT_US / 1000000), keeper, (unsigned long long)count);
+    run_violated(r, "converged", "%llu ms after the last fault n%u still keeps %llu hints",
+                 (unsigned long long)(HINTS_LIMIT_US / 1000), keeper, (unsigned long long)count);
 }
 
 /* ---- damage */
@@ -172,8 +179,9 @@ static bool is_mended(struct sim *s, void *run)
 static void verify_mended(struct run *r)
 {
     if (!sim_run_until(r->sim, is_mended, r, MENDED_LIMIT_US))
-        run_violated(r, "converged", "%llu s after healing n%u has not got back what its disk has lost",
-                     (unsigned long long)(MENDED_LIMIT_US / 1000000), sim_unmended(r->sim));
+        run_violated(r, "converged",
+                     "%llu ms after the last fault n%u has not recovered the rows that its disk lost",
+                     (unsigned long long)(MENDED_LIMIT_US / 1000), sim_unmended(r->sim));
 }
 
 /* What clients were told is true of the homes alone, now that all hints are handed over: as many of them as
@@ -214,9 +222,13 @@ static void verify_placed(struct run *r)
             continue;
         r->result->judged++;
         uint32_t have = homes_with(r, key, row->stamp);
-        if (have < needed)
-            run_violated(r, "placed", "all hints are handed over, and %u homes of %.*s have its newest put",
-                         have, (int)key.len, (const char *)key.data);
+        if (have >= needed)
+            continue;
+        observe_violation(r->sim, "placed", key, 0, 0);
+        run_violated(
+            r, "placed",
+            "hinted handoff has ended, but only %u replicas of %.*s have its newest acknowledged put", have,
+            (int)key.len, (const char *)key.data);
     }
 }
 
@@ -231,8 +243,8 @@ static bool is_drained(struct sim *s, void *run)
 static void verify_drained(struct run *r)
 {
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
-        run_violated(r, "bounded", "%u requests have not ended %llu s after healing",
-                     workload_pending(r->workload), (unsigned long long)(DRAIN_LIMIT_US / 1000000));
+        run_violated(r, "bounded", "%u requests have not ended %llu ms after the last fault",
+                     workload_pending(r->workload), (unsigned long long)(DRAIN_LIMIT_US / 1000));
 }
 
 static const char *leftover(const struct run *r, uint32_t *node, uint64_t *amount)
@@ -260,7 +272,8 @@ static void verify_leftovers(struct run *r)
     if (sim_run_until(r->sim, is_clean, r, DRAIN_LIMIT_US))
         return;
     const char *what = leftover(r, &node, &amount);
-    run_violated(r, "bounded", "n%u at rest keeps %s: %llu", node, what, (unsigned long long)amount);
+    run_violated(r, "bounded", "the idle node n%u still holds %s: %llu", node, what,
+                 (unsigned long long)amount);
 }
 
 /* ---- and it stays so ---- */
@@ -273,9 +286,12 @@ static void verify_stays(struct run *r)
         uint32_t viewer, member;
         if (!misjudged(r, &viewer, &member))
             continue;
-        if (sim_look_sees(sim_node(r->sim, viewer), member) == MEMBER_DEAD)
-            run_violated(r, "members", "all is healed and was seen so, and now n%u calls member %u dead",
-                         viewer, member);
+        if (sim_look_sees(sim_node(r->sim, viewer), member) != MEMBER_DEAD)
+            continue;
+        uint32_t node = sim_process_of(r->sim, member);
+        observe_violation(r->sim, "members", NO_KEY, viewer, node);
+        run_violated(r, "members", "after the cluster had recovered from all faults, n%u declared n%u dead",
+                     viewer, node);
     }
 }
 
@@ -331,7 +347,7 @@ static void order_repairs(struct run *r)
             continue;
         int status = sim_wait(r->sim, sim_repair(r->sim, client, i))->status;
         if (status != KV_OK && sim_ring(r->sim)->value.member_count > 1)
-            run_violated(r, "converged", "n%u does not compare what it has: %s", i, kv_error_word(status));
+            run_violated(r, "converged", "n%u does not start anti-entropy: %s", i, kv_error_word(status));
     }
 }
 
@@ -350,8 +366,10 @@ static void verify_equal(struct run *r)
     if (key == HISTORY_NO_NAME)
         return;
     struct bytes text = workload_key(r->workload, key);
-    run_violated(r, "converged", "%llu s after healing n%u and n%u, homes of %.*s, hold different rows",
-                 (unsigned long long)(EQUAL_LIMIT_US / 1000000), one, other, (int)text.len,
+    observe_violation(r->sim, "converged", text, 0, 0);
+    run_violated(r, "converged",
+                 "%llu ms after the last fault the replicas n%u and n%u hold different versions of %.*s",
+                 (unsigned long long)(EQUAL_LIMIT_US / 1000), one, other, (int)text.len,
                  (const char *)text.data);
 }
 
@@ -396,10 +414,14 @@ static void verify_purged(struct run *r)
         sim_run(r->sim, EQUAL_LOOK_US);
         m = mortal_rows(r);
     }
-    if (m.rows)
-        run_violated(r, "purged", "%llu s after all were equal %u dead rows are left, n%u has one of %.*s",
-                     (unsigned long long)(PURGED_LIMIT_US / 1000000), m.rows, m.node, (int)m.key.len,
-                     (const char *)m.key.data);
+    if (!m.rows)
+        return;
+    observe_violation(r->sim, "purged", m.key, m.node, 0);
+    run_violated(r, "purged",
+                 "%llu ms after the replicas became equal, %u tombstones or expired rows are left; n%u has "
+                 "one of %.*s",
+                 (unsigned long long)(PURGED_LIMIT_US / 1000), m.rows, m.node, (int)m.key.len,
+                 (const char *)m.key.data);
 }
 
 /* ---- and all that can be read is read ---- */
@@ -442,53 +464,9 @@ static void read_finally(struct run *r)
         /* Fewer homes than can prove an absence: strict does not say "not found" then. */
         uint32_t all = sim_ring(r->sim)->homes, proof = all - all / 2;
         if (status != KV_OK && status != KV_E_NOT_FOUND && homes >= proof)
-            run_violated(r, "converged", "a get of %.*s of all its %u living homes ended as %s", (int)key.len,
-                         (const char *)key.data, homes, kv_error_word(status));
+            run_violated(r, "converged", "a get of %.*s from all of its %u live replicas ended as %s",
+                         (int)key.len, (const char *)key.data, homes, kv_error_word(status));
     }
-}
-
-/* ---- what clients saw ---- */
-
-typedef int (*checker)(const struct history *h, const struct check_options *o, struct check_report *out);
-
-static void check(struct run *r, const struct history *h, const char *invariant, checker check_it)
-{
-    uint64_t spread_ns = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000000;
-    struct check_options options = {
-        .skew_ns = spread_ns + 1000000000, .expiry_slack_ns = spread_ns + 1000000000, .blank = true};
-    struct check_report report;
-    KV_ASSERT(check_it(h, &options, &report) == KV_OK);
-    r->result->judged += report.judged;
-    if (!report.found)
-        return;
-    struct buf text = {0};
-    KV_ASSERT(check_text(h, &report.shown[0], &text) == KV_OK);
-    run_violated(r, invariant, "%.*s    (%llu violations in all)", (int)text.len, (const char *)text.data,
-                 (unsigned long long)report.found);
-    buf_deinit(&text);
-}
-
-static void verify_history(struct run *r)
-{
-    struct history safe, kept;
-    workload_history(r->workload, false, &safe);
-    workload_history(r->workload, true, &kept);
-    check(r, &kept, "durable", check_durable);
-    check(r, &safe, "linear", check_linear);
-    check(r, &safe, "own", check_own);
-    check(r, &safe, "absent", check_absent);
-    history_deinit(&safe);
-    history_deinit(&kept);
-}
-
-static void verify_scans(struct run *r)
-{
-    struct bytes missed;
-    uint64_t start_ns;
-    r->result->judged += workload_scans(r->workload, &missed, &start_ns);
-    if (missed.data)
-        run_violated(r, "scanned", "a complete scan that began at %.6f missed %.*s, acknowledged before",
-                     (double)start_ns / 1e9, (int)missed.len, (const char *)missed.data);
 }
 
 static void verify_updated(struct run *r)
@@ -496,7 +474,7 @@ static void verify_updated(struct run *r)
     uint64_t judged = 0;
     workload_read_updated(r->workload);
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
-        run_violated(r, "bounded", "a read in turn has not ended");
+        run_violated(r, "bounded", "a linearizable read has not ended");
     const char *wrong = workload_updated(r->workload, &judged);
     r->result->judged += judged;
     if (wrong)
@@ -524,35 +502,13 @@ static void verify_followed(struct run *r)
     if (followed_wrong(r->followed))
         run_violated(r, "followed", "%s", followed_wrong(r->followed));
     else if (!followed_equal(r->followed, &judged, text))
-        run_violated(r, "followed", "%llu s after all were equal %s",
-                     (unsigned long long)(FOLLOWED_LIMIT_US / 1000000), text);
+        run_violated(r, "followed", "%llu ms after the replicas became equal, %s",
+                     (unsigned long long)(FOLLOWED_LIMIT_US / 1000), text);
     r->result->judged += judged;
-}
-
-/* ---- what must never have been ---- */
-
-static void verify_never(struct run *r, const struct table *seen, const char *invariant, const char *what)
-{
-    for (size_t i = 0; i < seen->count; i++) {
-        const struct record *at = &seen->records[i];
-        if (workload_whole(r->workload, at->at.key))
-            run_violated(r, invariant, "%s: %.*s, stamped %llx", what, (int)at->at.key.len,
-                         (const char *)at->at.key.data, (unsigned long long)at->stamp.hlc);
-    }
-}
-
-static void verify_witness(struct run *r)
-{
-    const char *unsettled = workload_unsettled(r->workload);
-    if (unsettled)
-        run_violated(r, "settled", "%s", unsettled);
-    verify_never(r, &r->witness.risen, "risen", "a store took a row that is older than one that was purged");
-    verify_never(r, &r->witness.twins, "stamped", "one put has two stamps");
 }
 
 void run_verify(struct run *r)
 {
-    const char *why;
     sim_say(r->sim, 0, "all faults end");
     workload_look(r->workload);
     workload_end(r->workload);
@@ -560,25 +516,10 @@ void run_verify(struct run *r)
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        verify_ring,   verify_drained, verify_members,   verify_ring,  verify_members, verify_hints,
-        verify_mended, verify_placed,  read_as_clients,  verify_equal, verify_purged,  verify_followed,
-        read_finally,  verify_updated, verify_leftovers, verify_stays, verify_history, verify_scans};
+        verify_ring,   verify_drained, verify_members,   verify_ring,  verify_members,     verify_hints,
+        verify_mended, verify_placed,  read_as_clients,  verify_equal, verify_purged,      verify_followed,
+        read_finally,  verify_updated, verify_leftovers, verify_stays, run_verify_history, run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
-    verify_witness(r);
-    if (sim_two_rings(r->sim))
-        run_violated(r, "ring", "epoch %llu has two values", (unsigned long long)sim_two_rings(r->sim));
-    if (sim_eviction_loop(r->sim))
-        run_violated(r, "ring", "the eviction of n%u is begun and undone without end",
-                     sim_eviction_loop(r->sim));
-    if (sim_crossed(r->sim))
-        run_violated(r, "crossed", "n%u has answered under another ring than it was asked under",
-                     sim_crossed(r->sim));
-    if (sim_gullible(r->sim))
-        run_violated(r, "members", "n%u went back to an older belief of a member", sim_gullible(r->sim));
-    if (sim_backwards(r->sim))
-        run_violated(r, "clock", "what n%u says of the time has gone back", sim_backwards(r->sim));
-    uint32_t failed = sim_failed(r->sim, &why);
-    if (failed)
-        run_violated(r, "alive", "n%u has left by itself: %s", failed, why);
+    run_verify_safety(r);
 }

@@ -3,80 +3,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/internal.h"
 #include "sim/settled.h"
 #include "sim/updated.h"
+#include "sim/workload_state.h"
 
-#define CLIENTS_AT_MOST   8u
 #define AT_A_TIME         4u /* requests of one client */
 #define MORTALS_AT_A_TIME 4u /* the latest keys that are deleted, and then left alone */
 #define SET_PREFIX        "set-"
 #define SWEEP_US          UINT64_C(4000000) /* at most, between two scans */
 #define SWEEP_PAGE        16u               /* keys */
-
-struct user {
-    struct workload *workload;
-    struct sim_timer timer;
-    struct sim_kv *kv;
-    uint32_t number;
-    uint32_t values; /* given out */
-};
-
-/* A scan of all keys of the set, page by page, again and again. */
-struct sweep {
-    struct workload *workload;
-    struct sim_timer timer;
-    struct sim_kv *kv;
-    bool running;
-    struct buf after; /* the key behind which the next page begins, and its token */
-    uint64_t after_token;
-    uint64_t start_ns;
-    bool *seen; /* by key */
-    size_t seen_count;
-};
-
-/* One that was complete. */
-struct swept {
-    uint64_t start_ns;
-    bool *seen;
-    size_t seen_count;
-};
-
-/* One request, from its beginning to the end of the run: the record. */
-struct act {
-    struct workload *workload;
-    struct history_op seen; /* key and value are numbers of `keys` and `values` */
-    struct workload_answer *answer;
-    struct stamp stamp; /* strict: of the value that was put or got, once that was told; 0: not known */
-    bool done;
-};
-
-struct workload {
-    struct sim *sim;
-    uint32_t user_count;
-    uint32_t limit;
-    uint64_t gap_us; /* between two requests of one client, on average */
-    bool on;
-    struct user users[CLIENTS_AT_MOST + 1]; /* 0: the scenario's */
-    struct act **ops;
-    uint32_t count, cap, begun;
-    uint32_t pending;
-    uint64_t ok;
-    struct history_names keys, values;
-    struct loss {
-        uint32_t rows;
-        bool wiped;
-    } * losses; /* by key */
-    bool wiped;
-    size_t losses_cap;
-    uint32_t members; /* of the set */
-    uint32_t mortals; /* keys that are to go */
-    struct updated *updated;
-    struct sweep sweep;
-    struct swept *swept;
-    uint32_t swept_count;
-    char unsettled[300]; /* the first; "": none */
-};
 
 /* ---- the record ---- */
 
@@ -129,12 +64,14 @@ static void look(struct workload *w, const struct act *op)
     if (w->unsettled[0] || stamp_is_zero(op->stamp) || !is_evidence(w, op->seen.key, false) ||
         !settled_broken(w->sim, key, op->stamp, &found))
         return;
-    snprintf(
-        w->unsettled, sizeof w->unsettled,
-        "%.6f: a strict %s of %.*s was told at %.6f, and %u of %u that may answer under epoch %llu have it",
-        (double)w->sim->now_us / 1e6, op->seen.kind == HISTORY_PUT ? "put" : "get", (int)key.len,
-        (const char *)key.data, (double)op->seen.end_ns / 1e9, found.have, found.homes,
-        (unsigned long long)found.epoch);
+    snprintf(w->unsettled, sizeof w->unsettled,
+             "a strict %s of %.*s returned at %.3f ms, but at %.3f ms its value is on the disks of only %u "
+             "of the %u replicas (ring epoch %llu)",
+             op->seen.kind == HISTORY_PUT ? "put" : "get", (int)key.len, (const char *)key.data,
+             (double)op->seen.end_ns / 1e6, (double)w->sim->now_us / 1e3, found.have, found.homes,
+             (unsigned long long)found.epoch);
+    observe_violation(w->sim, "settled", key, 0, 0);
+    observe_offender(w->sim, op->seen.client, op->seen.start_ns / 1000);
     sim_say(w->sim, 0, "%s", w->unsettled);
 }
 
@@ -246,7 +183,33 @@ static void submit(struct user *u, const struct workload_ask *ask, struct worklo
         .arg = op,
     };
     w->pending++;
+    if (u->number && w->sim->config.record) {
+        struct plan_step step = {.at_us = w->sim->now_us,
+                                 .action = (enum plan_action)ask->kind,
+                                 .client = u->number,
+                                 .strict = ask->strict,
+                                 .ttl_ms = (uint32_t)ask->ttl_ms};
+        (void)snprintf(step.key, sizeof step.key, "%s", ask->key);
+        plan_append(w->sim->config.record, step);
+    }
     KV_ASSERT(sim_kv_submit(u->kv, &order) == KV_OK);
+}
+
+void workload_perform(struct workload *w, const struct plan_step *step, const char *value)
+{
+    struct user *u = &w->users[step->client];
+    struct workload_ask ask = {.kind = (enum history_kind)step->action,
+                               .key = step->key,
+                               .value = value,
+                               .strict = step->strict,
+                               .ttl_ms = step->ttl_ms};
+    w->on = true;
+    if (step->action == PLAN_UPDATE)
+        updated_perform(w->updated, u->kv, step);
+    else if (step->action != PLAN_SCANS)
+        submit(u, &ask, NULL);
+    else if (!w->sweep.running)
+        sim_schedule(w->sim, &w->sweep.timer, w->sim->now_us);
 }
 
 void workload_ask(struct workload *w, const struct workload_ask *ask, struct workload_answer *out)
@@ -450,7 +413,7 @@ uint64_t workload_scans(const struct workload *w, struct bytes *missed, uint64_t
 struct workload *workload_create(struct sim *s, uint32_t clients, uint32_t ops, uint64_t us)
 {
     struct workload *w = sim_must(calloc(1, sizeof *w));
-    KV_ASSERT(clients <= CLIENTS_AT_MOST);
+    KV_ASSERT(clients <= PLAN_CLIENTS_MAX);
     w->sim = s;
     w->user_count = clients;
     w->limit = ops;
@@ -502,8 +465,10 @@ void workload_begin(struct workload *w)
     w->on = true;
     for (uint32_t i = 1; i <= w->user_count; i++)
         sim_schedule(w->sim, &w->users[i].timer, w->sim->now_us + sim_between(w->sim, 0, w->gap_us));
-    if (w->user_count && w->limit)
-        sim_schedule(w->sim, &w->sweep.timer, w->sim->now_us + sim_between(w->sim, 0, SWEEP_US));
+    if (!w->user_count || !w->limit)
+        return;
+    sim_schedule(w->sim, &w->sweep.timer, w->sim->now_us + sim_between(w->sim, 0, SWEEP_US));
+    plan_append(w->sim->config.record, (struct plan_step){.at_us = w->sim->now_us, .action = PLAN_SCANS});
 }
 
 void workload_end(struct workload *w)

@@ -17,6 +17,7 @@
 #include "sim/check_history.h"
 #include "sim/kv.h"
 
+struct plan_step;
 struct workload;
 
 /* `ops` requests in all, over `us`. Nothing happens before workload_begin. */
@@ -46,6 +47,9 @@ struct workload_answer {
     struct buf value; /* with a NUL behind it */
 };
 void workload_ask(struct workload *w, const struct workload_ask *ask, struct workload_answer *out);
+
+/* Begins an operation of a plan, or the repeated scans. `value` is what a put writes. */
+void workload_perform(struct workload *w, const struct plan_step *step, const char *value);
 
 /* Keys in order of their first use. */
 uint32_t workload_keys(const struct workload *w);

@@ -132,7 +132,10 @@ static void fire_first(struct sim *s)
     heap_remove(&s->events, first);
     struct sim_timer *t = container_of(first, struct sim_timer, at);
     KV_ASSERT(first->at >= s->now_us);
+    s->simultaneous = first->at == s->now_us ? s->simultaneous + 1 : 0;
     s->now_us = first->at;
+    if (s->reseeds)
+        prng_init(&s->prng, hash64_mix(hash64_mix(s->config.timing) + s->now_us) + s->simultaneous);
     t->fire(s, t);
     observe_environment(s);
 }

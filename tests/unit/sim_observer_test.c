@@ -13,7 +13,7 @@
 #include "sim/run.h"
 
 struct seen {
-    uint64_t counts[SIM_RING_ADOPTED + 1];
+    uint64_t counts[SIM_VERDICT + 1];
     struct map in_flight; /* by message id: the sender */
     struct buf text;
 };

@@ -1,7 +1,9 @@
 /* Seeds, one after the other, and what became of them. */
 #include "cmd/kvsim/kvsim.h"
+#include "cmd/kvsim/explain.h"
 #include "cmd/kvsim/options.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +14,8 @@
 #include "base/assert.h"
 #include "cmd/shared/human.h"
 #include "kv_error.h"
+#include "sim/describe.h"
+#include "sim/plan.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
 
@@ -21,6 +25,7 @@ static const char doc[] =
     "Examples:\n"
     "  kvsim --seeds 100                       100 runs with five nodes each\n"
     "  kvsim --seed 42 --trace -               print the trace of one run\n"
+    "  kvsim --seed 42 --explain why.html      shrink a failing run and draw it\n"
     "  kvsim --scenario split_brain_heals      run a named scenario\n"
     "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
     "  kvsim members --nodes 1000              simulate only failure detection\n"
@@ -48,6 +53,13 @@ static const struct argp_option option_table[] = {
     {"quiet", LONG('q'), 0, 0, "Print only failures and the summary", 0},
     {"trace", LONG('t'), "FILE", 0, "Write the event trace to FILE; - means standard output", 0},
     {"json", LONG('j'), 0, 0, "Print results and traces as JSON lines", 0},
+    {"explain", LONG('x'), "FILE.html", 0,
+     "Shrink the first failing run, and write its sequence diagram to FILE.html", 0},
+    {"explain-seconds", LONG('X'), "N", 0,
+     "Time limit for the shrinking of --explain; 0 draws the run as it is (default: 10)", 0},
+    {"plan", LONG('p'), "STEPS", 0,
+     "Run these operations and faults instead of random ones; --explain prints such a plan", 0},
+    {"timing", LONG('i'), "N", 0, "Seed of the message and disk delays in a run with --plan (default: 0)", 0},
     {0},
 };
 
@@ -58,12 +70,14 @@ struct options {
     enum topology topology;
     bool all_scenarios, forever, twice, quiet, json;
     const char *trace_path, *faults, *bug;
+    struct plan plan; /* without `steps` unless --plan is given */
+    struct explain_options explain;
 };
 
 /* For lines that come from inside a run; there is one run at a time. */
 static FILE *trace_file;
 static bool trace_json;
-static char replay[512]; /* how the current run is done again */
+static struct buf replay; /* how the current run is done again */
 
 static volatile sig_atomic_t interrupted;
 
@@ -120,6 +134,17 @@ static bool parse_classes(const char *list, uint32_t *out)
     return *out != 0;
 }
 
+static void take_plan(const char *text, struct plan *plan)
+{
+    struct buf error = {0};
+    free(plan->steps);
+    if (plan_parse(text, plan, &error))
+        return;
+    fprintf(stderr, "kvsim: --plan: %s\n", (const char *)error.data);
+    buf_deinit(&error);
+    exit(2);
+}
+
 static bool take_option(int letter, const char *value, void *to)
 {
     struct options *o = to;
@@ -136,6 +161,10 @@ static bool take_option(int letter, const char *value, void *to)
         return o->scenario || o->all_scenarios;
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
+    case 'x': o->explain.path = value; return true;
+    case 'X': return take_u32(value, 0, 3600, &o->explain.seconds);
+    case 'p': take_plan(value, &o->plan); return true;
+    case 'i': return take_u64(value, 0, UINT64_MAX, &o->plan.timing);
     case 't': o->trace_path = value; return true;
     case 'j': o->json = true; return true;
     case 'w': o->twice = true; return true;
@@ -171,28 +200,30 @@ static void print_result(const struct options *o, const struct run_config *c, co
                (unsigned long long)r->ops_ok, (unsigned long long)r->ops, (double)r->settled_us / 1e6,
                (unsigned long long)r->trace);
     if (r->invariant)
-        printf("%s  replay: %s --trace -\n", (const char *)r->story.data, replay);
+        printf("%s  replay: %s --trace -\n", (const char *)r->story.data, (const char *)replay.data);
 }
 
 static void note_replay(const struct options *o, const struct run_config *c)
 {
     const char *topology = topology_name(scenario_topology(c->scenario, c->topology));
-    snprintf(replay, sizeof replay,
-             "kvsim --seed %llu --nodes %u --ops %u --seconds %u --topology %s %s %s%s%s",
-             (unsigned long long)c->seed, o->nodes, o->ops, o->seconds, topology,
-             c->scenario ? "--scenario" : "--faults", c->scenario ? c->scenario->name : o->faults,
-             o->bug ? " --bug " : "", o->bug ? o->bug : "");
+    /* The program's own path is used, because only some builds accept --bug. */
+    const char *quote = strchr(program_invocation_name, ' ') ? "'" : "";
+    buf_clear(&replay);
+    text_printf(&replay, "%s%s%s --seed %llu --nodes %u --ops %u --seconds %u --topology %s %s %s%s%s", quote,
+                program_invocation_name, quote, (unsigned long long)c->seed, o->nodes, o->ops, o->seconds,
+                topology, c->scenario ? "--scenario" : "--faults",
+                c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
+    if (c->plan && !o->explain.path)
+        kvsim_plan_arguments(c->plan, &replay);
 }
 
 /* An assertion is an invariant too: it says which run it was. */
 static void on_abort(int number)
 {
-    char text[600];
-    int len = snprintf(text, sizeof text, "  replay: %s --trace -\n", replay);
     (void)number;
     fflush(stdout);
-    if (write(STDOUT_FILENO, text, (size_t)len) < 0)
-        return;
+    if (replay.len)
+        (void)dprintf(STDOUT_FILENO, "  replay: %s --trace -\n", (const char *)replay.data);
 }
 
 static void on_interrupt(int number)
@@ -207,6 +238,7 @@ struct sum {
     uint64_t runs, failed, virtual_us, ops, judged;
     uint32_t classes; /* of faults that were enabled in some run */
     struct tally tally;
+    int explained; /* the result of kvsim_explain */
 };
 
 static bool run_one(const struct options *o, uint64_t seed, const struct scenario *scenario, struct sum *sum)
@@ -220,9 +252,16 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
         .topology = o->topology,
         .scenario = scenario,
         .log = trace_file ? on_line : NULL,
+        .plan = o->plan.steps ? &o->plan : NULL,
     };
     struct run_result r, again;
     note_replay(o, &config);
+    if (o->explain.path) {
+        struct explain_options explain = o->explain;
+        explain.command = (const char *)replay.data;
+        sum->explained = kvsim_explain(&config, &explain);
+        return sum->explained == 0;
+    }
     run_seed(&config, &r);
     if (o->twice) {
         run_seed(&config, &again);
@@ -249,13 +288,13 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
 
 static void run_all(const struct options *o, struct sum *sum)
 {
-    for (uint64_t i = 0; (o->forever || i < o->seeds) && !interrupted; i++) {
+    for (uint64_t i = 0; (o->forever || i < o->seeds) && !interrupted && !sum->explained; i++) {
         if (!o->all_scenarios) {
             if (!run_one(o, o->seed + i, o->scenario, sum) && o->forever)
                 return;
             continue;
         }
-        for (uint32_t k = 0; scenarios[k]; k++)
+        for (uint32_t k = 0; scenarios[k] && !sum->explained; k++)
             (void)run_one(o, o->seed + i, scenarios[k], sum);
     }
 }
@@ -298,10 +337,21 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
 
 int kvsim_run(int argc, char **argv)
 {
-    struct options o = {
-        .seed = 1, .seeds = 1, .nodes = 5, .ops = 1200, .seconds = 45, .classes = FAULT_ALL, .faults = "all"};
+    struct options o = {.seed = 1,
+                        .seeds = 1,
+                        .nodes = 5,
+                        .ops = 1200,
+                        .seconds = 45,
+                        .classes = FAULT_ALL,
+                        .faults = "all",
+                        .explain.seconds = 10};
     struct sum sum = {0};
     kvsim_options("kvsim", option_table, doc, take_option, argc, argv, &o);
+    if (o.explain.path && (o.json || o.twice || o.trace_path)) {
+        fprintf(stderr, "kvsim: --explain cannot be combined with --json, --trace or --twice\n");
+        free(o.plan.steps);
+        return 2;
+    }
     trace_json = o.json;
     if (o.trace_path) {
         trace_file = strcmp(o.trace_path, "-") == 0 ? stdout : fopen(o.trace_path, "w");
@@ -311,10 +361,13 @@ int kvsim_run(int argc, char **argv)
         }
     }
     signal(SIGABRT, on_abort);
-    signal(SIGINT, on_interrupt);
-    signal(SIGTERM, on_interrupt);
+    signal(SIGINT, o.explain.path ? SIG_DFL : on_interrupt);
+    signal(SIGTERM, o.explain.path ? SIG_DFL : on_interrupt);
     double began_s = now_s();
     run_all(&o, &sum);
+    free(o.plan.steps);
+    if (o.explain.path)
+        return sum.explained;
     bool fired = print_sum(&o, &sum, now_s() - began_s);
     if (trace_file && trace_file != stdout)
         fclose(trace_file);

@@ -1,0 +1,150 @@
+#include "cmd/kvsim/explain/guarantee.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/kvsim/explain/journal.h"
+#include "sim/describe.h"
+
+static const struct guarantee guarantees[] = {
+    {"linear", "Linearizability is violated",
+     "Strict operations must appear to take effect one at a time, each at some moment between its beginning "
+     "and its end. A get must return the latest write before it, and never a write that was reported as not "
+     "done."},
+    {"settled", "Quorum intersection is violated",
+     "When a strict operation returns, its value must be on the disks of a majority of the replicas. Only "
+     "then does every later read quorum contain a replica that has the value, as linearizability requires."},
+    {"durable", "Durability is violated",
+     "An acknowledged put must be there in the end, unless a later write has replaced it."},
+    {"own", "Read-your-writes consistency is violated",
+     "A client must read its own last strict put or something newer, and never something older than it has "
+     "read before."},
+    {"absent", "A deleted value came back",
+     "A value that was deleted or has expired must never be returned again."},
+    {"scanned", "A scan missed a key",
+     "A complete scan must list every key whose strict put was acknowledged before the scan began."},
+    {"updated", "Linearizability of conditional writes is violated",
+     "Conditional writes must take effect one at a time and at most once, and only if their condition "
+     "holds."},
+    {"followed", "A watcher got a wrong picture",
+     "A watcher must never be notified of an older version after a newer one, and must end up with the "
+     "version that the replicas have."},
+    {"converged", "Eventual consistency is violated",
+     "After all faults have ended, hinted handoff and anti-entropy must make all replicas of a key equal."},
+    {"placed", "A write did not reach its replicas",
+     "After hinted handoff has ended, a write quorum of the key's own replicas must hold each acknowledged "
+     "put."},
+    {"purged", "Tombstones were not collected",
+     "After all faults have ended, garbage collection must remove all tombstones and expired rows."},
+    {"risen", "A tombstone was collected too early",
+     "A tombstone may be removed only when no older version of its key exists, on any disk or in any "
+     "message. Otherwise the deleted value comes back."},
+    {"stamped", "A retry is not idempotent",
+     "A put must keep one timestamp through all its retries, so that it counts as one write."},
+    {"crossed", "A request was answered under the wrong ring",
+     "A replica must refuse a request that was made under another ring epoch. Otherwise two quorums may not "
+     "overlap."},
+    {"members", "Failure detection is wrong",
+     "After all faults have ended, every node must see the live members as alive and the others as dead. "
+     "Older gossip must never replace newer gossip."},
+    {"ring", "Consensus on the ring is violated",
+     "Paxos must choose exactly one ring for each epoch (safety). After all faults have ended, every ring "
+     "change must finish on all nodes (liveness)."},
+    {"formed", "The cluster did not start",
+     "The founding nodes must agree on the first ring within 60000 ms."},
+    {"clock", "A clock went backwards",
+     "The hybrid logical clock of a node must never decrease, not even across a restart."},
+    {"bounded", "A request did not end",
+     "Every request must end, and an idle node must hold no resources for requests."},
+    {"served", "Availability is violated", "In a run without faults, every request must succeed."},
+    {"health", "A health report is wrong",
+     "A node must not report more replicas than the disks really hold."},
+    {"alive", "A node exited", "A node must keep running unless it has to leave the cluster."},
+    {"scenario", "The scenario's expectation is not met",
+     "A scenario is a script of faults and operations, together with the results that they must have."},
+    {"assertion", "An assertion failed",
+     "The code must never reach a state that it declares impossible. The diagram shows what led up to the "
+     "failure."},
+    {"crash", "The code crashed",
+     "The code must handle every message and timeout. The diagram shows what led up to the crash."},
+    {"endless", "The code is in an endless loop",
+     "The code must handle each event and then return. The diagram shows what led up to the loop."},
+    {NULL, "A guarantee is violated", "A check of this run has failed."},
+};
+
+const struct guarantee *guarantee_of(const char *invariant)
+{
+    const struct guarantee *guarantee = guarantees;
+    while (guarantee->invariant && strcmp(guarantee->invariant, invariant) != 0)
+        guarantee++;
+    return guarantee;
+}
+
+static const char *const fault_phrases[FAULT_CLASSES] = {
+    [FAULT_DELAY] = "messages are delayed between",
+    [FAULT_LOSS] = "UDP packets are lost between",
+    [FAULT_DUPLICATE] = "UDP packets are duplicated between",
+    [FAULT_REORDER] = "UDP packets are reordered between",
+    [FAULT_ONE_WAY] = "no message gets from",
+    [FAULT_CUT] = "the link is cut between",
+    [FAULT_PARTITION] = "the network is partitioned",
+    [FAULT_RING] = "each node reaches only its two neighbours",
+    [FAULT_CLOG] = "TCP stalls from",
+    [FAULT_PARTIAL] = "cannot reach some other nodes",
+    [FAULT_SLOW_DISK] = "has a slow disk",
+    [FAULT_FULL_DISK] = "has a full disk",
+    [FAULT_REFUSED_DISK] = "crashes and cannot open its disk",
+    [FAULT_WIPE] = "crashes, loses its disk and is down",
+    [FAULT_OFFSET] = "has a wrong clock",
+    [FAULT_DRIFT] = "has a drifting clock",
+    [FAULT_JUMP] = "has a clock that jumps and stays wrong",
+    [FAULT_CRASH] = "crashes and is down",
+    [FAULT_POWER] = "loses power and is down",
+    [FAULT_STOP] = "shuts down and is down",
+    [FAULT_PAUSE] = "is paused",
+    [FAULT_JOIN] = "a new node joins",
+    [FAULT_LEAVE] = "is asked to leave the ring",
+    [FAULT_REMOVE] = "is destroyed, and is removed from the ring",
+    [FAULT_WEIGHT] = "gets another weight in the ring",
+    [FAULT_RESTORE] = "is backed up; it is restored from this backup after running",
+    [FAULT_MOVE] = "crashes, moves to another address and is down",
+    [FAULT_DAMAGE] = "loses rows to disk damage",
+    [FAULT_ZONE] = "and the rest of its zone crash and are down",
+};
+
+static void describe_fault(const struct plan_step *step, struct buf *out)
+{
+    enum fault_class fault = step->fault;
+    if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN) {
+        text_printf(out, "%s", fault_phrases[fault]);
+    } else if (fault <= FAULT_CLOG && fault != FAULT_PARTIAL) {
+        text_printf(out, "%s ", fault_phrases[fault]);
+        describe_nodes(node_bit(step->node), out);
+        text_printf(out, "%s", fault == FAULT_ONE_WAY || fault == FAULT_CLOG ? " to " : " and ");
+        describe_nodes(node_bit(step->peer), out);
+    } else {
+        text_printf(out, "n%u %s", step->node, fault_phrases[fault]);
+    }
+    if (fault == FAULT_OFFSET || fault == FAULT_JUMP)
+        text_printf(out, " (%lld ms %s)", llabs(step->amount), step->amount > 0 ? "ahead" : "behind");
+    bool lasts = fault != FAULT_JUMP && fault != FAULT_DAMAGE && (fault < FAULT_JOIN || fault > FAULT_WEIGHT);
+    if (lasts)
+        text_printf(out, " for %llu ms", (unsigned long long)(step->duration_us / 1000));
+}
+
+void describe_step(const struct plan_step *step, const char *value, struct buf *out)
+{
+    if (plan_is_operation(step))
+        text_printf(out, "client %u: %s", step->client, step->strict ? "strict " : "");
+    switch (step->action) {
+    case PLAN_GET: text_printf(out, "get %s", step->key); break;
+    case PLAN_PUT: text_printf(out, "put %s = \"%s\"", step->key, value); break;
+    case PLAN_DELETE: text_printf(out, "delete %s", step->key); break;
+    case PLAN_UPDATE: text_printf(out, "conditional write or read of %s", step->key); break;
+    case PLAN_SCANS: text_printf(out, "a client begins to scan repeatedly"); break;
+    case PLAN_WATCH: text_printf(out, "clients begin to watch keys"); break;
+    case PLAN_FAULT: describe_fault(step, out); break;
+    }
+    if (step->ttl_ms)
+        text_printf(out, " with a TTL of %u ms", step->ttl_ms);
+}

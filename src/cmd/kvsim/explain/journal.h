@@ -1,0 +1,85 @@
+/* The journal holds the events of a run that concern its focus, in order and already in words. The recorder writes it
+ * in the child process; the parent selects entries, adds remarks and draws them. */
+#ifndef CMD_KVSIM_EXPLAIN_JOURNAL_H
+#define CMD_KVSIM_EXPLAIN_JOURNAL_H
+
+#include "base/buf.h"
+#include "cmd/kvsim/explain/focus.h"
+
+#define JOURNAL_ENTRIES_MAX 100000u /* A full journal forgets its older half. */
+#define JOURNAL_NODES_MAX   31u     /* Sets of nodes are bit masks. */
+
+enum entry_flag {
+    ENTRY_FAILED = 1 << 0,    /* a reply or an operation that reports an error */
+    ENTRY_UNKNOWN = 1 << 1,   /* a failed write that may have taken effect */
+    ENTRY_STRICT = 1 << 2,    /* an operation */
+    ENTRY_WRITES = 1 << 3,    /* a put or a delete */
+    ENTRY_READS = 1 << 4,     /* a get */
+    ENTRY_TOMBSTONE = 1 << 5, /* `version` is a tombstone, or a row with a TTL */
+    ENTRY_NORMAL =
+        1 << 6, /* a change back to normal: the network heals, a node starts, a clock is right again */
+    ENTRY_SHOWN = 1 << 7,
+    ENTRY_OFFENDS = 1 << 8,   /* the beginning and the end of an operation that the checker names */
+    ENTRY_COLLAPSED = 1 << 9, /* the beginning of an operation whose messages are not shown */
+};
+
+struct entry {
+    enum sim_event_type type;
+    enum message_type message;
+    uint32_t flags;
+    uint32_t party, peer;
+    uint32_t group;  /* the operation or the Paxos ballot that the entry belongs to; 0: none */
+    uint32_t quorum; /* of an operation: the R or W that it needs */
+    uint32_t replicas,
+        holders; /* at the end of an operation: who should have `version`, and who has it on disk */
+    uint64_t at_us;
+    uint64_t id; /* of the message; for other entries, of the message that caused them, or 0 */
+    uint64_t epoch;
+    uint64_t value; /* the hash of a ring */
+    /* The version of a row; a ballot as (round, member); or a view of a member as journal_view returns it. */
+    struct stamp version;
+    struct stamp previous; /* the accepted ballot in a promise; the version or view that a change replaces */
+    char text[160];
+};
+
+struct journal {
+    struct focus focus;     /* set by the caller */
+    bool with_anti_entropy; /* set by the caller: also record the repair messages that do not carry the key */
+    uint32_t replicas;      /* of the key, at the time of the failure */
+    uint32_t count;
+    struct entry entries[JOURNAL_ENTRIES_MAX];
+};
+
+static inline const struct entry *journal_end(const struct journal *journal)
+{
+    return journal->entries + journal->count;
+}
+
+/* Orders views as SWIM does: by generation, then incarnation, then state. */
+static inline struct stamp journal_view(uint64_t generation, uint32_t incarnation, enum member_state state)
+{
+    return (struct stamp){generation, (uint64_t)incarnation << 2 | state};
+}
+
+static inline enum member_state journal_view_state(struct stamp view)
+{
+    return (enum member_state)(view.origin & 3);
+}
+
+static inline uint32_t node_bit(uint32_t party)
+{
+    return party <= JOURNAL_NODES_MAX ? UINT32_C(1) << party : 0;
+}
+
+struct recorder;
+struct recorder *recorder_create(struct journal *journal);
+void recorder_observe(struct recorder *recorder, const struct sim_event *event);
+void recorder_destroy(struct recorder *recorder); /* accepts NULL */
+
+/* Appends the state of all links, for example "network partition: n1, n2 | n3, clients". False if nothing is wrong. */
+bool describe_network(struct sim *s, struct buf *out);
+
+/* Appends a set of nodes as "n1, n2 and n3". Bit 0 stands for the clients. */
+void describe_nodes(uint32_t nodes, struct buf *out);
+
+#endif

@@ -1,0 +1,416 @@
+/* Records the operations, messages and disk writes of one key. Messages do not name the client operation that they
+ * serve, so the recorder follows request ids from the client through the coordinator to the replicas. */
+#include <stdlib.h>
+
+#include "client/client.h"
+#include "cmd/kvsim/explain/recorder.h"
+#include "kv_update.h"
+#include "model/key.h"
+#include "model/majority.h"
+#include "model/pack.h"
+#include "sim/internal.h"
+#include "sim/rings.h"
+
+#define PENDING_MAX  64u
+#define NO_OPERATION UINT32_MAX /* in `requests`: a request for the key that no client operation caused */
+
+struct operation {
+    uint32_t group; /* 0: The slot is free. */
+    uint32_t party;
+    uint64_t handle; /* the callback argument, or a plain client's request id */
+    enum client_op kind;
+    uint32_t flags, quorum;
+    char value[32];
+    bool has_sent;
+};
+
+struct key_recorder {
+    struct operation pending[PENDING_MAX];
+    uint32_t last_group;
+    struct map requests; /* by sender and request id */
+    uint32_t
+        coordinating[JOURNAL_NODES_MAX + 1]; /* the last operation that each node was asked to coordinate */
+    uint32_t unsynced;                       /* the nodes whose row is not durable yet */
+};
+
+struct key_recorder *key_recorder_create(void)
+{
+    struct key_recorder *key = sim_must(calloc(1, sizeof *key));
+    map_init(&key->requests);
+    return key;
+}
+
+void key_recorder_destroy(struct key_recorder *key)
+{
+    map_deinit(&key->requests);
+    free(key);
+}
+
+static struct bytes focus_key(const struct recorder *recorder)
+{
+    return bytes_str(recorder->journal->focus.key);
+}
+
+static uint32_t replicas_of(const struct recorder *recorder)
+{
+    const struct ring *ring = sim_ring(recorder->sim);
+    uint32_t members[PREFERENCE_MAX], nodes = 0;
+    if (!ring)
+        return 0;
+    ring_preference(ring, ring_partition(ring, key_token(focus_key(recorder))), members);
+    for (uint32_t i = 0; i < ring->homes; i++)
+        nodes |= node_bit(sim_ring_process(recorder->sim, ring, members[i]));
+    return nodes & ~node_bit(0);
+}
+
+static uint32_t holders_of(const struct recorder *recorder, struct stamp version)
+{
+    uint32_t nodes = 0;
+    for (uint32_t node = 1; node <= recorder->sim->config.nodes; node++) {
+        const struct row *row = sim_store_row(sim_store(recorder->sim, node), focus_key(recorder));
+        nodes |= row && stamp_cmp(row->stamp, version) >= 0 ? node_bit(node) : 0;
+    }
+    return nodes;
+}
+
+static void set_version(struct entry *entry, const struct row *row)
+{
+    if (!row)
+        return;
+    entry->version = row->stamp;
+    entry->flags |= row->flags & ROW_TOMBSTONE || row->expires_hlc ? ENTRY_TOMBSTONE : 0;
+}
+
+static struct operation *find_operation(struct key_recorder *key, uint32_t party, uint64_t handle)
+{
+    for (struct operation *op = key->pending; op < key->pending + PENDING_MAX; op++)
+        if (op->group && op->party == party && op->handle == handle)
+            return op;
+    return NULL;
+}
+
+static void describe_update(const struct kv_update *update, struct buf *text)
+{
+    static const char *const actions[] = {"set", "delete", "add", "append", "set TTL", "linearizable read"};
+    static const char *const conditions[] = {"", " if absent", " if present", " if version is "};
+    text_printf(text, "%s%s", actions[update->what], update->value_len ? " " : "");
+    if (update->value_len)
+        describe_value(bytes_of(update->value, update->value_len), text);
+    text_printf(text, "%s", conditions[update->condition]);
+    if (update->condition == KV_IF_STAMP)
+        describe_timestamp((struct stamp){update->stamp.hlc, update->stamp.origin}, text);
+}
+
+static void describe_order(const struct client_order *order, struct buf *text)
+{
+    if (order->update) {
+        describe_update(order->update, text);
+        return;
+    }
+    text_printf(text, "%s%s", order->request->flags & KV_STRICT ? "strict " : "",
+                order->op == CLIENT_GET   ? "get"
+                : order->op == CLIENT_PUT ? "put "
+                : order->op == CLIENT_DEL ? "delete"
+                                          : "conditional write");
+    if (order->op == CLIENT_PUT)
+        describe_value(order->value, text);
+    if (order->request->ttl_ms)
+        text_printf(text, ", TTL %llu ms", (unsigned long long)order->request->ttl_ms);
+    if (order->request->r || order->request->w)
+        text_printf(text, ", %c=%u", order->request->r ? 'R' : 'W',
+                    order->request->r ? order->request->r : order->request->w);
+}
+
+static void begin_operation(struct recorder *recorder, const struct sim_event *e, struct client_order order,
+                            uint64_t handle)
+{
+    static const struct kv_request defaults = {0};
+    struct key_recorder *key = recorder->key;
+    if (!order.request)
+        order.request = &defaults;
+    uint32_t asked = order.op == CLIENT_GET ? order.request->r : order.request->w;
+    struct operation *op = &key->pending[++key->last_group % PENDING_MAX];
+    *op = (struct operation){.group = key->last_group, .party = e->party, .handle = handle, .kind = order.op};
+    op->quorum = asked ? asked : majority_of((uint32_t)__builtin_popcount(replicas_of(recorder)));
+    op->flags =
+        (order.request->flags & KV_STRICT ? ENTRY_STRICT : 0) | (order.op == CLIENT_GET      ? ENTRY_READS
+                                                                 : order.op == CLIENT_UPDATE ? 0
+                                                                                             : ENTRY_WRITES);
+    if (order.value.len && order.value.len < sizeof op->value)
+        memcpy(op->value, order.value.data, order.value.len);
+    describe_order(&order, &recorder->text);
+    struct sim_event began = {.type = SIM_OPERATION_BEGAN, .party = e->party, .at_us = e->at_us};
+    struct entry *entry = recorder_add(recorder, &began, op->group);
+    entry->flags = op->flags;
+    entry->quorum = op->quorum;
+}
+
+static void describe_result(const struct operation *op, const struct kv_result *result, struct buf *text)
+{
+    if (result->status == KV_OK && op->flags & ENTRY_WRITES) {
+        text_printf(text, "succeeds");
+    } else if (result->status == KV_OK) {
+        text_printf(text, "returns ");
+        describe_value(bytes_of(result->value, result->value_len), text);
+    } else if (result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION) {
+        text_printf(text, "returns: %s", describe_status(result->status));
+    } else {
+        text_printf(text, "fails: %s%s", describe_status(result->status),
+                    op->flags & ENTRY_READS ? ""
+                    : result->unknown       ? ", outcome unknown"
+                                            : ", \"nothing was written\"");
+    }
+}
+
+static void end_operation(struct recorder *recorder, uint32_t party, uint64_t handle,
+                          const struct kv_result *result)
+{
+    struct operation *op = find_operation(recorder->key, party, handle);
+    if (!op)
+        return;
+    describe_result(op, result, &recorder->text);
+    struct sim_event ended = {
+        .type = SIM_OPERATION_ENDED, .party = party, .at_us = sim_now_us(recorder->sim)};
+    struct entry *entry = recorder_add(recorder, &ended, op->group);
+    bool answered =
+        result->status == KV_OK || result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION;
+    entry->flags = op->flags | (answered ? 0 : ENTRY_FAILED) | (result->unknown ? ENTRY_UNKNOWN : 0);
+    entry->quorum = op->quorum;
+    entry->version = (struct stamp){result->stamp.hlc, result->stamp.origin};
+    entry->replicas = replicas_of(recorder);
+    entry->holders = holders_of(recorder, entry->version);
+    op->group = 0;
+}
+
+/* The plain clients of some scenarios report no operations, so their requests and responses stand in. */
+static void begin_plain_operation(struct recorder *recorder, const struct sim_event *e)
+{
+    const struct msg_request *request = &e->message->request;
+    struct kv_request options = {
+        .r = request->r, .w = request->w, .flags = request->flags & REQ_STRICT ? KV_STRICT : 0};
+    struct client_order order = {.request = &options, .value = blob_bytes(request->row.payload)};
+    order.op = request->op == OP_UPDATE             ? CLIENT_UPDATE
+               : request->op != OP_PUT              ? CLIENT_GET
+               : request->row.flags & ROW_TOMBSTONE ? CLIENT_DEL
+                                                    : CLIENT_PUT;
+    begin_operation(recorder, e, order, e->message->id);
+}
+
+static void end_plain_operation(struct recorder *recorder, const struct sim_event *e)
+{
+    const struct msg_response *response = &e->message->response;
+    struct bytes value = blob_bytes(response->row.payload);
+    struct kv_result result = {.status = response->status,
+                               .unknown = response->status != KV_OK,
+                               .value = value.data,
+                               .value_len = value.len,
+                               .stamp = {response->row.stamp.hlc, response->row.stamp.origin}};
+    end_operation(recorder, e->peer, e->message->id, &result);
+}
+
+static bool could_send(const struct operation *op, const struct message *m)
+{
+    const struct row *row = message_row(m);
+    if (m->type == MSG_REQUEST && m->request.op == OP_UPDATE)
+        return op->kind == CLIENT_UPDATE;
+    if (row)
+        return op->flags & ENTRY_WRITES && bytes_eq(blob_bytes(row->payload), bytes_str(op->value));
+    bool asks_version = m->type == MSG_REQUEST ? m->request.op == OP_STAMP : m->read.stamp_only;
+    return op->flags & (asks_version && op->party < SIM_PARTY_CALLER ? ENTRY_WRITES : ENTRY_READS);
+}
+
+/* The operation for which a client sends a request with a new id: preferably the oldest that has sent nothing. */
+static uint32_t group_at_client(struct key_recorder *key, const struct sim_event *e)
+{
+    struct operation *best = NULL;
+    for (struct operation *op = key->pending; op < key->pending + PENDING_MAX; op++) {
+        if (!op->group || op->party != e->party || !could_send(op, e->message))
+            continue;
+        if (!best || (op->has_sent != best->has_sent ? !op->has_sent : op->group < best->group))
+            best = op;
+    }
+    if (!best)
+        return NO_OPERATION;
+    best->has_sent = true;
+    return best->group;
+}
+
+static uint64_t request_name(uint32_t sender, const struct message *m)
+{
+    return hash64_mix(m->id) ^ sender;
+}
+
+static uint32_t group_of_request(struct recorder *recorder, const struct sim_event *e)
+{
+    struct key_recorder *key = recorder->key;
+    uint32_t group =
+        e->party < SIM_PARTY_CALLER ? group_map_get(&key->requests, request_name(e->party, e->message)) : 0;
+    if (!group && sim_party_is_client(e->party))
+        group = group_at_client(key, e);
+    if (!group && node_bit(e->party) &&
+        !(e->message->type == MSG_WRITE && e->message->write.flags & WRITE_HANDOFF))
+        group = recorder->received[e->party].at_us == e->at_us ? recorder->received[e->party].group
+                                                               : key->coordinating[e->party];
+    group = group ? group : NO_OPERATION;
+    group_map_set(&key->requests, request_name(e->party, e->message), group);
+    return group;
+}
+
+static bool find_in_pack(const struct blob *pack, struct bytes key, struct packed_row *out)
+{
+    struct bytes rest = blob_bytes(pack);
+    while (rest.len && pack_take(&rest, out) == KV_OK)
+        if (bytes_eq(out->key, key))
+            return true;
+    return false;
+}
+
+/* Anti-entropy and watches carry the rows of many keys in one message. */
+static void record_bulk_message(struct recorder *recorder, const struct sim_event *e)
+{
+    const struct message *m = e->message;
+    const struct blob *pack = m->type == MSG_MERGE      ? m->merge.pack
+                              : m->type == MSG_COMPARED ? m->compared.pack
+                              : m->type == MSG_FOLLOWED ? m->followed.pack
+                                                        : NULL;
+    struct packed_row found;
+    if (find_in_pack(pack, focus_key(recorder), &found)) {
+        found.row.payload = found.payload.len ? blob_copy(found.payload) : NULL;
+        text_printf(&recorder->text, "%s: ", m->type == MSG_FOLLOWED ? "watch" : "anti-entropy");
+        describe_row(&found.row, &recorder->names, &recorder->text);
+        set_version(recorder_add(recorder, e, 0), &found.row);
+        row_release(&found.row);
+    } else if (recorder->journal->with_anti_entropy && message_topic(m->type) == TOPIC_REPAIR &&
+               recorder->journal->replicas & node_bit(e->party) &&
+               recorder->journal->replicas & node_bit(e->peer)) {
+        describe_message(m, &recorder->names, &recorder->text);
+        (void)recorder_add(recorder, e, 0);
+    }
+}
+
+static int status_of(const struct message *m)
+{
+    switch (m->type) {
+    case MSG_WRITE_ACK: return m->write_ack.status;
+    case MSG_READ_REPLY: return m->read_reply.status;
+    case MSG_RESPONSE: return m->response.status == KV_E_NOT_FOUND ? KV_OK : m->response.status;
+    default: return KV_OK;
+    }
+}
+
+static void record_message(struct recorder *recorder, const struct sim_event *e)
+{
+    const struct message *m = e->message;
+    struct journal *journal = recorder->journal;
+    uint32_t group = 0;
+    if (message_topic(m->type) != TOPIC_DATA) {
+        record_bulk_message(recorder, e);
+    } else if (!message_key(m).len) {
+        group = group_map_get(&recorder->key->requests, request_name(e->peer, m));
+    } else if (bytes_eq(message_key(m), focus_key(recorder))) {
+        if (e->party >= SIM_PARTY_CALLER)
+            begin_plain_operation(recorder, e);
+        group = group_of_request(recorder, e);
+    }
+    if (!group)
+        return;
+    const struct entry *last = journal->count ? &journal->entries[journal->count - 1] : NULL;
+    if (m->type == MSG_READ_REPLY && last && last->type == SIM_ROW_READ && last->party == e->party &&
+        last->at_us == e->at_us)
+        journal->count--; /* The reply already shows what the replica has read. */
+    describe_message(m, &recorder->names, &recorder->text);
+    struct entry *entry = recorder_add(recorder, e, group == NO_OPERATION ? 0 : group);
+    set_version(entry, message_row(m));
+    entry->flags |= status_of(m) == KV_OK ? 0 : ENTRY_FAILED;
+    if ((m->type == MSG_READ && m->read.stamp_only) || (m->type == MSG_REQUEST && m->request.op == OP_STAMP))
+        entry->flags |= ENTRY_READS;
+}
+
+static void describe_disk_event(struct recorder *recorder, const struct sim_event *e)
+{
+    struct buf *text = &recorder->text;
+    const struct row *kept = sim_store_row(sim_store(e->sim, e->party), e->key);
+    bool is_duplicate = kept && stamp_cmp(kept->stamp, e->row->stamp) == 0;
+    switch (e->type) {
+    case SIM_ROW_READ: text_printf(text, "reads its own disk: "); break;
+    case SIM_ROW_STORED: text_printf(text, "%s", e->amount ? "disk sync: " : "writes, without sync: "); break;
+    case SIM_ROW_IGNORED: text_printf(text, "%s", is_duplicate ? "already has " : "discards "); break;
+    case SIM_ROW_LOST: text_printf(text, "loses "); break;
+    case SIM_ROW_REMOVED: text_printf(text, "removes "); break;
+    default:
+        text_printf(text, "keeps a hint for ");
+        recorder->names.member((uint32_t)e->amount, text, recorder);
+        return;
+    }
+    describe_row(e->row, &recorder->names, text);
+    if (e->type == SIM_ROW_IGNORED && kept && !is_duplicate) {
+        text_printf(text, ", keeps ");
+        describe_row(kept, &recorder->names, text);
+    }
+    if (e->text)
+        text_printf(text, " (%s)", e->text);
+}
+
+static void record_disk(struct recorder *recorder, const struct sim_event *e)
+{
+    struct key_recorder *key = recorder->key;
+    if (!bytes_eq(e->key, focus_key(recorder)) || !node_bit(e->party))
+        return;
+    describe_disk_event(recorder, e);
+    struct entry *entry =
+        recorder_add(recorder, e, e->type == SIM_ROW_READ ? key->coordinating[e->party] : 0);
+    set_version(entry, e->row);
+    const struct row *before = sim_store_row(sim_store(e->sim, e->party), e->key);
+    entry->previous = before ? before->stamp : (struct stamp){0};
+    if (e->type == SIM_ROW_STORED && !e->amount)
+        key->unsynced |= node_bit(e->party);
+}
+
+static void record_delivery(struct recorder *recorder, const struct sim_event *e)
+{
+    const struct receipt *receipt = node_bit(e->peer) ? &recorder->received[e->peer] : NULL;
+    if (receipt && receipt->id == e->id && e->message->type == MSG_REQUEST)
+        recorder->key->coordinating[e->peer] = receipt->group;
+    if (e->peer >= SIM_PARTY_CALLER && e->message->type == MSG_RESPONSE)
+        end_plain_operation(recorder, e);
+}
+
+void record_key(struct recorder *recorder, const struct sim_event *e)
+{
+    struct journal *journal = recorder->journal;
+    switch (e->type) {
+    case SIM_OPERATION_BEGAN:
+        if (bytes_eq(focus_operation_key(e->order), focus_key(recorder)))
+            begin_operation(recorder, e, *e->order, (uintptr_t)e->order->arg);
+        break;
+    case SIM_OPERATION_ENDED:
+        end_operation(recorder, e->party, (uintptr_t)e->done->arg, &e->done->result);
+        break;
+    case SIM_MESSAGE_SENT: record_message(recorder, e); break;
+    case SIM_MESSAGE_DELIVERED: record_delivery(recorder, e); break;
+    case SIM_ROW_READ:
+    case SIM_ROW_STORED:
+    case SIM_ROW_IGNORED:
+    case SIM_ROW_LOST:
+    case SIM_ROW_REMOVED:
+    case SIM_HINT_STORED: record_disk(recorder, e); break;
+    case SIM_DISK_SYNCED:
+        if (recorder->key->unsynced & node_bit(e->party)) {
+            text_printf(&recorder->text, "disk sync");
+            (void)recorder_add(recorder, e, 0);
+        }
+        recorder->key->unsynced &= ~node_bit(e->party);
+        break;
+    case SIM_RING_ADOPTED:
+        if (e->ring->epoch > 1) {
+            text_printf(&recorder->text, "adopts ring epoch %llu ", (unsigned long long)e->ring->epoch);
+            describe_ring(e->ring, &recorder->text);
+            (void)recorder_add(recorder, e, 0);
+        }
+        break;
+    default: break;
+    }
+    if (e->at_us <= journal->focus.at_us &&
+        (!journal->replicas || e->type == SIM_RING_ADOPTED || e->type == SIM_VIOLATION))
+        journal->replicas = replicas_of(recorder);
+}

@@ -1,0 +1,21 @@
+/* Remarks point out the steps of a diagram that break a rule of the protocol. They follow from the journal alone, so
+ * they apply to a student's mistake as well as to a planted bug. */
+#ifndef CMD_KVSIM_EXPLAIN_REMARKS_H
+#define CMD_KVSIM_EXPLAIN_REMARKS_H
+
+#include "cmd/kvsim/explain/journal.h"
+
+#define REMARKS_MAX 6u
+
+struct remarks {
+    uint32_t count;
+    struct remark {
+        const struct entry *entry; /* a shown one */
+        struct buf text;
+    } items[REMARKS_MAX]; /* in the order of their entries */
+};
+
+void remarks_find(const struct journal *journal, struct remarks *out);
+void remarks_deinit(struct remarks *remarks);
+
+#endif

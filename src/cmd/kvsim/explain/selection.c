@@ -1,0 +1,414 @@
+#include "cmd/kvsim/explain/selection.h"
+
+#include <string.h>
+
+#define OPERATIONS_MAX 10u
+#define VIEWS_MAX      10u
+#define FAULTS_FEW     14u /* A run with so few fault entries is shown with all of them. */
+#define BACKGROUND_MAX 8u  /* messages that belong to no operation or ballot */
+
+struct selector {
+    struct journal *journal;
+    struct entry *begin, *end; /* `end` is behind the last entry before the failure. */
+    struct selection result;
+    uint32_t operations;
+};
+
+const struct entry *journal_find(const struct journal *journal, enum sim_event_type type, uint32_t group)
+{
+    for (const struct entry *e = journal->entries; e < journal_end(journal); e++)
+        if (e->type == type && e->group == group)
+            return e;
+    return NULL;
+}
+
+const struct entry *journal_arrival(const struct journal *journal, const struct entry *sent)
+{
+    for (const struct entry *e = sent; e < journal_end(journal); e++)
+        if ((e->type == SIM_MESSAGE_DELIVERED || e->type == SIM_MESSAGE_DROPPED) && e->id == sent->id)
+            return e;
+    return NULL;
+}
+
+static bool is_message(const struct entry *e)
+{
+    return e->type == SIM_MESSAGE_SENT;
+}
+
+static void show(struct selector *s, const struct entry *entry)
+{
+    if (!entry || entry_is_shown(entry) || (is_message(entry) && s->result.arrows == ARROWS_MAX))
+        return;
+    s->begin[entry - s->begin].flags |= ENTRY_SHOWN;
+    if (!is_message(entry))
+        return;
+    s->result.arrows++;
+    const struct entry *arrival = journal_arrival(s->journal, entry);
+    if (arrival)
+        s->begin[arrival - s->begin].flags |= ENTRY_SHOWN;
+}
+
+static bool is_repeated(const struct selector *s, const struct entry *message)
+{
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (entry_is_shown(e) && is_message(e) && e->party == message->party && e->peer == message->peer &&
+            strcmp(e->text, message->text) == 0)
+            return true;
+    return false;
+}
+
+static bool group_fits(const struct selector *s, uint32_t group)
+{
+    uint32_t arrows = s->result.arrows;
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        arrows += is_message(e) && e->group == group && !entry_is_shown(e);
+    return arrows <= ARROWS_WANTED;
+}
+
+static void show_group(struct selector *s, uint32_t group)
+{
+    bool fits = group_fits(s, group);
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (e->group == group && e->type != SIM_MESSAGE_DELIVERED && e->type != SIM_MESSAGE_DROPPED)
+            if (fits || !is_message(e) || s->result.arrows < ARROWS_WANTED || !is_repeated(s, e))
+                show(s, e);
+}
+
+/* The newest messages outside all groups, from `first` on. */
+static void show_background(struct selector *s, const struct entry *first, bool with_version)
+{
+    uint32_t left = BACKGROUND_MAX, looked = 0;
+    for (const struct entry *e = s->end;
+         e-- > first && left && s->result.arrows < ARROWS_WANTED && looked < 20 * BACKGROUND_MAX;) {
+        if (!is_message(e) || e->group || stamp_is_zero(e->version) == with_version)
+            continue;
+        looked++;
+        if (is_repeated(s, e))
+            continue;
+        show(s, e);
+        left--;
+    }
+}
+
+static const struct entry *first_shown(const struct selector *s)
+{
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (entry_is_shown(e))
+            return e;
+    return s->begin;
+}
+
+static void end_at(struct selector *s, uint64_t failure_us)
+{
+    s->result.failure_us = failure_us;
+    s->end = s->begin + s->journal->count;
+    while (s->end > s->begin && s->end[-1].at_us > failure_us)
+        s->end--;
+}
+
+/* ---- one key ---- */
+
+static void show_operation(struct selector *s, const struct entry *began, uint32_t flags)
+{
+    if (!began || entry_is_shown(began) || s->operations == OPERATIONS_MAX)
+        return;
+    s->operations++;
+    bool expands = flags & ENTRY_OFFENDS || group_fits(s, began->group);
+    if (expands)
+        show_group(s, began->group);
+    for (struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (e->group == began->group && (e->type == SIM_OPERATION_BEGAN || e->type == SIM_OPERATION_ENDED))
+            e->flags |= ENTRY_SHOWN | flags | (expands ? 0 : ENTRY_COLLAPSED);
+}
+
+static void show_offenders(struct selector *s)
+{
+    const struct focus *focus = &s->journal->focus;
+    for (uint32_t i = focus->offender_count; i-- > 0;)
+        for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+            if (e->type == SIM_OPERATION_BEGAN && e->party == focus->offenders[i].party &&
+                e->at_us == focus->offenders[i].began_us)
+                show_operation(s, e, ENTRY_OFFENDS);
+}
+
+/* The operation that first sent this version. */
+static const struct entry *writer_of(const struct selector *s, struct stamp version)
+{
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (is_message(e) && stamp_cmp(e->version, version) == 0)
+            return journal_find(s->journal, SIM_OPERATION_BEGAN, e->group);
+    return NULL;
+}
+
+static bool is_version_shown(const struct selector *s, struct stamp version)
+{
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (entry_is_shown(e) && is_message(e) && stamp_cmp(e->version, version) == 0)
+            return true;
+    return false;
+}
+
+static void show_disk_writes(struct selector *s)
+{
+    const struct entry *first = first_shown(s), *last = s->end;
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+        if (entry_is_shown(e) && e >= last)
+            last = e + 1;
+    for (const struct entry *e = first; e < journal_end(s->journal); e++) {
+        bool is_write = e->type == SIM_ROW_STORED || e->type == SIM_ROW_LOST;
+        bool is_detail =
+            e->type == SIM_ROW_IGNORED || e->type == SIM_ROW_REMOVED || e->type == SIM_HINT_STORED;
+        bool in_time = e->at_us <= s->result.failure_us || (is_write && e->at_us < last[-1].at_us + 500000);
+        if ((is_write || is_detail) && in_time && is_version_shown(s, e->version))
+            show(s, e);
+    }
+}
+
+static void select_key(struct selector *s, bool scripted)
+{
+    show_offenders(s);
+    uint64_t last_us = 0;
+    bool in_place = false; /* whether the failure is visible at the end of an offender */
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+        if (e->flags & ENTRY_OFFENDS && e->at_us > last_us)
+            last_us = e->at_us;
+        in_place = in_place || (e->flags & ENTRY_OFFENDS && e->type == SIM_OPERATION_ENDED);
+    }
+    if (in_place && s->journal->focus.in_history)
+        end_at(s, last_us);
+    for (const struct entry *e = s->end; e-- > s->begin;)
+        if (entry_is_shown(e) && !stamp_is_zero(e->version))
+            show_operation(s, writer_of(s, e->version), 0);
+    for (const struct entry *e = s->end; e-- > s->begin;) {
+        if (e->type != SIM_OPERATION_BEGAN || (e->party == SIM_PARTY_CLIENT && !scripted))
+            continue;
+        show_operation(s, e, 0);
+        s->result.hidden_operations += !entry_is_shown(e);
+    }
+    show_background(s, first_shown(s), true);
+    show_background(s, first_shown(s), false);
+    show_disk_writes(s);
+}
+
+/* ---- one member ---- */
+
+static const struct entry *sent_entry(const struct selector *s, const struct entry *effect)
+{
+    for (const struct entry *e = effect; effect->id && e-- > s->begin;)
+        if (is_message(e) && e->id == effect->id)
+            return e;
+    return NULL;
+}
+
+/* Shows a message to the subject, and the subject's next message to the sender, if that follows at once. */
+static void show_exchange(struct selector *s, const struct entry *sent)
+{
+    show(s, sent);
+    const struct entry *arrival = journal_arrival(s->journal, sent);
+    for (const struct entry *e = arrival; e && e < journal_end(s->journal) && e->at_us == arrival->at_us; e++)
+        if (is_message(e) && e->party == sent->peer && e->peer == sent->party)
+            show(s, e);
+}
+
+static void show_last_probe(struct selector *s, const struct entry *before, uint32_t prober)
+{
+    for (const struct entry *e = before; e-- > s->begin;) {
+        if (!is_message(e) || (prober && e->party != prober))
+            continue;
+        if (e->message == MSG_PING && e->peer == s->journal->focus.subject) {
+            show_exchange(s, e);
+            return;
+        }
+        if (e->message == MSG_PING_REQ && s->result.arrows < ARROWS_WANTED / 2)
+            show(s, e);
+    }
+}
+
+static void show_views(struct selector *s, uint32_t viewer, uint32_t count)
+{
+    for (const struct entry *e = s->end;
+         e-- > s->begin && count && s->result.arrows < ARROWS_WANTED - BACKGROUND_MAX;) {
+        if (e->type != SIM_VIEW_CHANGED || entry_is_shown(e) || (viewer && e->party != viewer))
+            continue;
+        count--;
+        show(s, e);
+        if (e->id)
+            show(s, sent_entry(s, e));
+        else if (journal_view_state(e->version) == MEMBER_SUSPECT)
+            show_last_probe(s, e, e->party);
+    }
+}
+
+static void select_member(struct selector *s)
+{
+    const struct focus *focus = &s->journal->focus;
+    show_views(s, focus->node, VIEWS_MAX / 2);
+    show_views(s, 0, VIEWS_MAX / 2);
+    struct stamp accusation = {0};
+    for (const struct entry *e = first_shown(s); e < s->end && s->result.arrows < ARROWS_WANTED - 4; e++) {
+        bool accuses =
+            is_message(e) && e->peer == focus->subject && journal_view_state(e->version) != MEMBER_ALIVE;
+        const struct entry *arrival =
+            accuses && stamp_cmp(e->version, accusation) > 0 ? journal_arrival(s->journal, e) : NULL;
+        if (arrival && arrival->type == SIM_MESSAGE_DELIVERED) {
+            accusation = e->version;
+            show_exchange(s, e);
+        }
+    }
+    show_last_probe(s, s->end, focus->node);
+    if (s->result.arrows < BACKGROUND_MAX) {
+        show_background(s, s->begin, true);
+        show_background(s, s->begin, false);
+    }
+}
+
+/* ---- the ring ---- */
+
+/* For each adopted value, the last ballot that proposed it. */
+static void show_conflict(struct selector *s, uint64_t epoch)
+{
+    for (const struct entry *adopted = s->journal->entries; adopted < journal_end(s->journal); adopted++) {
+        if (adopted->type != SIM_RING_ADOPTED || adopted->epoch != epoch)
+            continue;
+        for (const struct entry *e = adopted; e-- > s->begin;) {
+            if (is_message(e) && e->message == MSG_ACCEPT && e->epoch == epoch &&
+                e->value == adopted->value) {
+                show_group(s, e->group);
+                break;
+            }
+        }
+    }
+}
+
+static void select_ring(struct selector *s)
+{
+    uint64_t epoch = s->journal->focus.epoch;
+    if (epoch)
+        show_conflict(s, epoch);
+    uint32_t tried = 0;
+    for (const struct entry *e = s->end; e-- > s->begin && tried < ARROWS_MAX;) {
+        if (!is_message(e) || !e->group || entry_is_shown(e) || (epoch && e->epoch != epoch))
+            continue;
+        epoch = e->epoch;
+        tried++;
+        if (!s->result.arrows || group_fits(s, e->group))
+            show_group(s, e->group);
+    }
+    for (const struct entry *e = s->begin; e < s->end; e++)
+        if (e->type == SIM_RING_ADOPTED && e->epoch >= epoch)
+            show(s, e);
+    if (!s->journal->focus.epoch)
+        show_background(s, first_shown(s), false);
+}
+
+/* ---- one clock ---- */
+
+static void select_clock(struct selector *s)
+{
+    const struct entry *previous = NULL;
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+        if (!is_message(e))
+            continue;
+        if (previous && e->version.hlc < previous->version.hlc && e->at_us >= s->result.failure_us) {
+            show(s, previous);
+            show(s, e);
+            return;
+        }
+        previous = e;
+    }
+}
+
+/* ---- the circumstances ---- */
+
+enum channel {
+    NETWORK,
+    PROCESS_DOWN,
+    PROCESS_UP,
+    POWER,
+    CLOCK,
+    DISK_SPEED,
+    DISK_REPLACED,
+    ROW,
+    SYNC,
+    RING,
+    CHANNELS
+};
+
+/* Within a channel of a node, each entry supersedes the one before. CHANNELS: the entry is no circumstance. */
+static enum channel channel_of(const struct entry *e)
+{
+    switch (e->type) {
+    case SIM_LINK_CHANGED: return NETWORK;
+    case SIM_NODE_DOWN:
+    case SIM_NODE_PAUSED: return PROCESS_DOWN;
+    case SIM_NODE_STARTED:
+    case SIM_NODE_RESUMED: return PROCESS_UP;
+    case SIM_NODE_POWER_CUT: return POWER;
+    case SIM_CLOCK_OFFSET: return CLOCK;
+    case SIM_DISK_SLOW: return DISK_SPEED;
+    case SIM_DISK_REPLACED: return DISK_REPLACED;
+    case SIM_ROW_STORED:
+    case SIM_ROW_LOST:
+    case SIM_ROW_REMOVED: return ROW;
+    case SIM_DISK_SYNCED: return SYNC;
+    case SIM_RING_ADOPTED: return RING;
+    default: return CHANNELS;
+    }
+}
+
+/* Before the first shown entry, only what is still in effect matters. */
+static void forget_past(const struct entry *latest[CHANNELS])
+{
+    if (latest[PROCESS_UP] && (!latest[PROCESS_DOWN] || latest[PROCESS_UP] > latest[PROCESS_DOWN]))
+        latest[PROCESS_DOWN] = latest[POWER] = NULL;
+    latest[SYNC] = latest[RING] = NULL;
+    for (enum channel channel = 0; channel < CHANNELS; channel++)
+        if (latest[channel] && latest[channel]->flags & ENTRY_NORMAL)
+            latest[channel] = NULL;
+}
+
+static void show_circumstances_of(struct selector *s, uint32_t node, const struct entry *first)
+{
+    const struct entry *latest[CHANNELS] = {0};
+    for (const struct entry *e = s->begin; e <= s->end; e++) {
+        if (e == first)
+            forget_past(latest);
+        if (e < s->end && channel_of(e) != CHANNELS) {
+            if (e->party == node)
+                latest[channel_of(e)] = e;
+        } else if (e == s->end || entry_is_shown(e)) {
+            for (enum channel channel = 0; channel < CHANNELS; channel++)
+                show(s, latest[channel]);
+        }
+    }
+}
+
+static void show_circumstances(struct selector *s)
+{
+    const struct entry *first = first_shown(s);
+    uint32_t nodes = s->journal->replicas | node_bit(0) | node_bit(s->journal->focus.subject), faults = 0;
+    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+        nodes |= entry_is_shown(e) ? node_bit(e->party) | node_bit(e->peer) : 0;
+        faults += e < s->end && channel_of(e) < ROW;
+    }
+    for (uint32_t node = 0; node <= JOURNAL_NODES_MAX; node++)
+        if (nodes & node_bit(node))
+            show_circumstances_of(s, node, first);
+    for (const struct entry *e = s->begin; e < s->end && faults <= FAULTS_FEW; e++)
+        if (channel_of(e) < ROW)
+            show(s, e);
+}
+
+struct selection select_entries(struct journal *journal, bool scripted)
+{
+    struct selector s = {.journal = journal, .begin = journal->entries};
+    end_at(&s, journal->focus.at_us);
+    switch (journal->focus.kind) {
+    case FOCUS_KEY: select_key(&s, scripted); break;
+    case FOCUS_MEMBER: select_member(&s); break;
+    case FOCUS_RING: select_ring(&s); break;
+    case FOCUS_CLOCK: select_clock(&s); break;
+    }
+    show_circumstances(&s);
+    return s.result;
+}

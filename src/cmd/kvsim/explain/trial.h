@@ -1,0 +1,29 @@
+/* One run in a child process, which may crash or loop for ever without harm to the caller. */
+#ifndef CMD_KVSIM_EXPLAIN_TRIAL_H
+#define CMD_KVSIM_EXPLAIN_TRIAL_H
+
+#include "cmd/kvsim/explain/focus.h"
+#include "sim/run.h"
+
+struct outcome {
+    /* The violated invariant, or "assertion", "crash" or "endless". Empty if the run passed or was cut short. */
+    char invariant[24];
+    char detail[400]; /* one sentence on what was observed */
+    struct focus focus;
+};
+
+struct journal;
+
+/* Runs `config`, and gives up after `limit_ms` (0: no limit). If `journal` is not NULL, the run is recorded in it.
+ * The journal and config->record must be in memory from trial_share. */
+void trial_run(const struct run_config *config, struct journal *journal, uint64_t limit_ms,
+               struct outcome *out);
+
+/* Whether two outcomes are the same failure. */
+bool trial_same_failure(const struct outcome *a, const struct outcome *b);
+
+/* Zeroed memory that child processes share with the caller. */
+void *trial_share(size_t size);
+void trial_unshare(void *memory, size_t size);
+
+#endif

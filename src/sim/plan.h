@@ -1,0 +1,76 @@
+/* A plan lists the client operations and faults of a run explicitly, so that they can be removed one by one.
+ *
+ * A run normally draws everything from one random stream, in which removing an operation shifts all later draws. A run
+ * that follows a plan reseeds the stream at every event from `timing` and the virtual time. Removing a step then leaves
+ * the delays of unrelated messages as they were. */
+#ifndef SIM_PLAN_H
+#define SIM_PLAN_H
+
+#include "base/buf.h"
+#include "sim/fault.h"
+
+#define PLAN_KEY_BYTES   24u
+#define PLAN_CLIENTS_MAX 8u
+
+enum plan_action {
+    PLAN_GET, /* The first three equal the values of enum history_kind. */
+    PLAN_PUT,
+    PLAN_DELETE,
+    PLAN_UPDATE, /* a conditional write or a read of one of the keys of sim/updated.h */
+    PLAN_SCANS,  /* A client begins to scan repeatedly. */
+    PLAN_WATCH,  /* Watchers and a client-side cache begin to work. */
+    PLAN_FAULT,
+};
+
+struct plan_step {
+    uint64_t at_us;
+    enum plan_action action;
+    /* Operations. The puts of a plan write the values "A", "B", ... in order. */
+    char key[PLAN_KEY_BYTES];
+    uint32_t client;
+    bool strict;
+    uint32_t ttl_ms;
+    uint32_t variant; /* PLAN_UPDATE: selects the condition */
+    /* Faults */
+    enum fault_class fault;
+    uint32_t node, peer; /* for a link, 0 means the clients */
+    uint32_t group;      /* Bit i is set if node i is on the other side of a network partition. */
+    int64_t amount;
+    uint64_t duration_us;
+};
+
+struct plan {
+    struct plan_step *steps; /* in order of time */
+    uint32_t count, capacity;
+    uint64_t heal_us; /* when all faults end; 0: after the run's `seconds` */
+    uint64_t timing;  /* the seed of message and disk delays */
+};
+
+static inline bool plan_is_operation(const struct plan_step *step)
+{
+    return step->action <= PLAN_UPDATE;
+}
+
+/* Appends a step, unless `plan` is NULL or full. */
+void plan_append(struct plan *plan, struct plan_step step);
+
+/* For example: "2500.125 crash node=3 for=900; 2600 put reg-0 client=1 strict; 4000 heal". Times are in ms. */
+void plan_format(const struct plan *plan, struct buf *out);
+
+/* Reads what plan_format writes, and allocates `steps`, which the caller frees. On failure, appends the reason to
+ * `error` and allocates nothing. */
+bool plan_parse(const char *text, struct plan *out, struct buf *error);
+
+/* Milliseconds with up to three decimals. */
+void plan_format_ms(uint64_t us, struct buf *out);
+
+/* The value that the put with this number writes: "A" for 0, "AA" for 26. */
+void plan_value(uint32_t number, char out[8]);
+
+/* Carries out the plan of a run's configuration. */
+struct run;
+struct plan_player;
+struct plan_player *plan_player_create(struct run *r);
+void plan_player_destroy(struct plan_player *player);
+
+#endif

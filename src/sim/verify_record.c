@@ -1,0 +1,99 @@
+/* The invariants that are checked on the record of a run, without running the cluster any further. */
+#include "sim/run_internal.h"
+
+typedef int (*checker)(const struct history *h, const struct check_options *o, struct check_report *out);
+
+static void check(struct run *r, const struct history *h, const char *invariant, checker check_it)
+{
+    uint64_t spread_ns = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000000;
+    struct check_options options = {
+        .skew_ns = spread_ns + 1000000000, .expiry_slack_ns = spread_ns + 1000000000, .blank = true};
+    struct check_report report;
+    KV_ASSERT(check_it(h, &options, &report) == KV_OK);
+    r->result->judged += report.judged;
+    if (!report.found)
+        return;
+    const struct check_violation *first = &report.shown[0];
+    observe_violation(r->sim, invariant, history_names_text(&h->keys, first->key), 0, 0);
+    for (uint32_t i = 0; i < first->count; i++) {
+        const struct history_op *op = &h->ops[first->ops[i]];
+        observe_offender(r->sim, op->final ? 0 : op->client, op->start_ns / 1000);
+    }
+    struct buf text = {0};
+    KV_ASSERT(check_text(h, first, &text) == KV_OK);
+    run_violated(r, invariant, "%.*s    (%llu violations in all)", (int)text.len, (const char *)text.data,
+                 (unsigned long long)report.found);
+    buf_deinit(&text);
+}
+
+void run_verify_history(struct run *r)
+{
+    struct history safe, kept;
+    workload_history(r->workload, false, &safe);
+    workload_history(r->workload, true, &kept);
+    check(r, &kept, "durable", check_durable);
+    check(r, &safe, "linear", check_linear);
+    check(r, &safe, "own", check_own);
+    check(r, &safe, "absent", check_absent);
+    history_deinit(&safe);
+    history_deinit(&kept);
+}
+
+void run_verify_scans(struct run *r)
+{
+    struct bytes missed;
+    uint64_t start_ns;
+    r->result->judged += workload_scans(r->workload, &missed, &start_ns);
+    if (!missed.data)
+        return;
+    observe_violation(r->sim, "scanned", missed, 0, 0);
+    run_violated(r, "scanned",
+                 "a complete scan that began at %.3f ms missed %.*s, whose put was acknowledged earlier",
+                 (double)start_ns / 1e6, (int)missed.len, (const char *)missed.data);
+}
+
+static void verify_never(struct run *r, const struct table *seen, const char *invariant, const char *what)
+{
+    for (size_t i = 0; i < seen->count; i++) {
+        const struct record *at = &seen->records[i];
+        if (!workload_whole(r->workload, at->at.key))
+            continue;
+        observe_violation(r->sim, invariant, at->at.key, 0, 0);
+        run_violated(r, invariant, "key %.*s: %s (t=%lld)", (int)at->at.key.len,
+                     (const char *)at->at.key.data, what,
+                     (long long)hlc_to_ms(at->stamp.hlc) - (long long)SIM_WALL_MS);
+    }
+}
+
+static void verify_witness(struct run *r)
+{
+    const char *unsettled = workload_unsettled(r->workload);
+    if (unsettled)
+        run_violated(r, "settled", "%s", unsettled);
+    verify_never(r, &r->witness.risen, "risen",
+                 "a node stored a version that is older than a collected tombstone");
+    verify_never(r, &r->witness.twins, "stamped", "one put has two timestamps");
+}
+
+void run_verify_safety(struct run *r)
+{
+    const char *why;
+    verify_witness(r);
+    if (sim_two_rings(r->sim))
+        run_violated(r, "ring", "nodes adopted two different rings for epoch %llu",
+                     (unsigned long long)sim_two_rings(r->sim));
+    if (sim_eviction_loop(r->sim))
+        run_violated(r, "ring", "the eviction of n%u is begun and undone without end",
+                     sim_eviction_loop(r->sim));
+    if (sim_crossed(r->sim))
+        run_violated(r, "crossed", "n%u answered a request under another ring epoch than the request had",
+                     sim_crossed(r->sim));
+    if (sim_gullible(r->sim))
+        run_violated(r, "members", "n%u replaced its view of a member with an older incarnation",
+                     sim_gullible(r->sim));
+    if (sim_backwards(r->sim))
+        run_violated(r, "clock", "the hybrid logical clock of n%u went backwards", sim_backwards(r->sim));
+    uint32_t failed = sim_failed(r->sim, &why);
+    if (failed)
+        run_violated(r, "alive", "n%u exited: %s", failed, why);
+}

@@ -1,0 +1,73 @@
+/* The private state of sim/workload.h. */
+#ifndef SIM_WORKLOAD_STATE_H
+#define SIM_WORKLOAD_STATE_H
+
+#include "sim/internal.h"
+#include "sim/plan.h"
+#include "sim/workload.h"
+
+struct user {
+    struct workload *workload;
+    struct sim_timer timer;
+    struct sim_kv *kv;
+    uint32_t number;
+    uint32_t values; /* given out */
+};
+
+/* A scan of all keys of the set, page by page, again and again. */
+struct sweep {
+    struct workload *workload;
+    struct sim_timer timer;
+    struct sim_kv *kv;
+    bool running;
+    struct buf after; /* the key behind which the next page begins, and its token */
+    uint64_t after_token;
+    uint64_t start_ns;
+    bool *seen; /* by key */
+    size_t seen_count;
+};
+
+/* One that was complete. */
+struct swept {
+    uint64_t start_ns;
+    bool *seen;
+    size_t seen_count;
+};
+
+/* One request, from its beginning to the end of the run: the record. */
+struct act {
+    struct workload *workload;
+    struct history_op seen; /* key and value are numbers of `keys` and `values` */
+    struct workload_answer *answer;
+    struct stamp stamp; /* strict: of the value that was put or got, once that was told; 0: not known */
+    bool done;
+};
+
+struct workload {
+    struct sim *sim;
+    uint32_t user_count;
+    uint32_t limit;
+    uint64_t gap_us; /* between two requests of one client, on average */
+    bool on;
+    struct user users[PLAN_CLIENTS_MAX + 1]; /* 0: the scenario's */
+    struct act **ops;
+    uint32_t count, cap, begun;
+    uint32_t pending;
+    uint64_t ok;
+    struct history_names keys, values;
+    struct loss {
+        uint32_t rows;
+        bool wiped;
+    } * losses; /* by key */
+    bool wiped;
+    size_t losses_cap;
+    uint32_t members; /* of the set */
+    uint32_t mortals; /* keys that are to go */
+    struct updated *updated;
+    struct sweep sweep;
+    struct swept *swept;
+    uint32_t swept_count;
+    char unsettled[300]; /* the first; "": none */
+};
+
+#endif
