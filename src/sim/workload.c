@@ -172,6 +172,7 @@ static void submit(struct user *u, const struct workload_ask *ask, struct worklo
         .flags = ask->strict ? KV_STRICT : 0,
         .timeout_ms = ask->timeout_ms,
         .ttl_ms = ask->ttl_ms,
+        .via = ask->via,
     };
     static const enum client_op ops[] = {CLIENT_GET, CLIENT_PUT, CLIENT_DEL};
     struct client_order order = {

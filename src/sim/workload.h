@@ -39,6 +39,7 @@ struct workload_ask {
     uint8_t r, w;
     uint32_t timeout_ms;
     uint64_t ttl_ms;
+    const char *via; /* the name of the only node to ask; NULL: the client chooses */
 };
 struct workload_answer {
     bool done;

@@ -1,0 +1,109 @@
+/* The student's scenario must pass on the correct store, and fail when the student's planted bug is enabled. */
+#include "base/hash.h"
+#include "base/mutant.h"
+#include "course/harness/check.h"
+#include "course/hunt/checks.h"
+#include "course/hunt/hunt.h"
+
+#define STEP_BUDGET 8u
+
+#ifdef MUTANTS
+#define BUG(name) MUTANT_##name
+static void enable_bug(int bug)
+{
+    mutant_awake = (enum mutant)bug;
+}
+#else /* Only the linters compile this file without planted bugs. */
+#define BUG(name) 0
+static void enable_bug(int bug)
+{
+    (void)bug;
+}
+#endif
+
+/* In the order of the bug reports in the handout. */
+static const struct {
+    int bug;
+    const char *clue;
+} pool[] = {
+    {BUG(ack_before_sync), "Make the disks much slower than the network."},
+    {BUG(quorum_off_by_one), "Let the write reach one replica long before it reaches the others."},
+    {BUG(drop_write_back), "Leave a value on only one replica, and then read it there."},
+    {BUG(resurrect_tombstone), "Let one replica miss a delete, and make sure that a get asks this replica."},
+    {BUG(timeout_is_failure),
+     "A strict put has two rounds. Let the second round time out, and look for the value later."},
+    {BUG(strict_counts_fallbacks), "Let too few replicas take a write, while the other nodes could take it."},
+    {BUG(expiry_before_winner),
+     "Let one replica miss a value that expires, and make sure that a get asks this replica."},
+    {BUG(no_refutation), "Make the others give up on a node that never stopped running."},
+    {BUG(clock_back), "Let a node restart with a wall clock that shows an earlier time than before."},
+};
+
+int hunt_report(void)
+{
+    return 1 + (int)(hash64(bytes_str(check_student())) % (sizeof pool / sizeof pool[0]));
+}
+
+static void passes_on_correct_code(void)
+{
+    enable_bug(BUG(none));
+    check_simulate((struct run_config){.scenario = hunt_as_scenario(EXPECTATIONS_COUNT)});
+    CHECK(
+        hunt_usage().faults,
+        "The scenario injects no fault. You have bug report %d, and that bug needs a fault to show reliably.",
+        hunt_report());
+}
+
+static bool fails_with_bug(enum expectations expectations)
+{
+    struct run_config config = {.seed = check_seed(), .scenario = hunt_as_scenario(expectations)};
+    struct run_result result;
+    enable_bug(pool[hunt_report() - 1].bug);
+    run_seed(&config, &result);
+    bool fails = result.invariant != NULL;
+    run_result_deinit(&result);
+    return fails;
+}
+
+static void exposes_the_bug(void)
+{
+    passes_on_correct_code();
+    CHECK(fails_with_bug(EXPECTATIONS_COUNT),
+          "With the bug of report %d, these steps violated no guarantee and no expectation: the bug stayed "
+          "hidden.\nClue: %s",
+          hunt_report(), pool[hunt_report() - 1].clue);
+}
+
+static void violates_a_guarantee(void)
+{
+    exposes_the_bug();
+    CHECK(fails_with_bug(EXPECTATIONS_IGNORED),
+          "With the bug, one of your expectations fails, but the store violates none of its guarantees.");
+}
+
+static void is_short(void)
+{
+    passes_on_correct_code();
+    check_budget("steps", hunt_usage().operations + hunt_usage().faults, STEP_BUDGET);
+}
+
+const struct check assignment_checks[] = {
+    {STAGE_SCENARIOS, "passes_on_correct_code",
+     "A test must pass on correct code. Expect only what the store guarantees: under faults, an operation "
+     "may fail, and a sloppy get may return an old value.",
+     .run = passes_on_correct_code},
+    {STAGE_SCENARIOS, "exposes_the_bug",
+     "Aim the faults at the replicas of your key (hunt_node), and keep them in effect during the operations.",
+     .run = exposes_the_bug},
+    {STAGE_SCENARIOS, "violates_a_guarantee",
+     "Carry the scenario on until the bug does harm. Use strict operations, because sloppy ones guarantee "
+     "little.",
+     .run = violates_a_guarantee},
+    {STAGE_SEEDS, "works_with_any_timing",
+     "Each seed has other message and disk delays. Force the order of events with faults and hunt_sleep, "
+     "instead of relying on a race.",
+     .run = exposes_the_bug, .seeds = 8},
+    {STAGE_BUDGET, "is_short",
+     "Remove each step in turn, and keep it out if the scenario still fails with the bug.", .run = is_short},
+    {0},
+};

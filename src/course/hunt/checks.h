@@ -1,0 +1,19 @@
+/* What the checks share with the implementation of hunt.h. */
+#ifndef COURSE_HUNT_CHECKS_H
+#define COURSE_HUNT_CHECKS_H
+
+#include "sim/scenario.h"
+
+enum expectations { EXPECTATIONS_COUNT, EXPECTATIONS_IGNORED };
+
+struct hunt_usage {
+    uint32_t operations, faults;
+};
+
+/* The student's hunt_scenario() as a scenario of the simulator. */
+const struct scenario *hunt_as_scenario(enum expectations expectations);
+
+/* The steps of the last run. */
+struct hunt_usage hunt_usage(void);
+
+#endif

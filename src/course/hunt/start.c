@@ -1,0 +1,5 @@
+#include "course/hunt/hunt.h"
+
+void hunt_scenario(void)
+{
+}
