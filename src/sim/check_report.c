@@ -7,7 +7,7 @@
 
 static const char *const RULES[CHECK_RULES] = {
     [CHECK_LINEAR_NOBODY] = "a get returned a value that was never put",
-    [CHECK_LINEAR_REFUSED] = "a get returned the value of a put that was said to have done nothing",
+    [CHECK_LINEAR_REFUSED] = "a get returned the value of a put that was reported as not applied",
     [CHECK_LINEAR_FUTURE] = "a get returned a value before its put began",
     [CHECK_LINEAR_ABSENT] =
         "a get found nothing, though a value was there and no delete can have come between",

@@ -3,12 +3,14 @@
 #include <stdlib.h>
 
 #include "sim/internal.h"
+#include "sim/store_state.h"
 
 #define DRIFT_STEP_MS 100 /* A drifting clock is reported again after it has moved this far. */
 
 struct observed_node {
     int64_t offset_ms;
     uint64_t disk_extra_us;
+    bool disk_full;
     uint64_t epoch;
     struct gossip view[SIM_MEMBERS_MAX + 1];
 };
@@ -48,8 +50,13 @@ static void notify(struct sim *s, struct sim_event event)
 
 void observe(struct sim *s, struct sim_event event)
 {
-    if (s && s->observation)
-        notify(s, event);
+    if (!s || !s->observation)
+        return;
+    /* A scenario acts between two steps of the simulation, where its earlier faults have not been polled yet. */
+    if (event.type == SIM_OPERATION_BEGAN || event.type == SIM_NODE_STARTED ||
+        event.party >= SIM_PARTY_CALLER)
+        observe_environment(s);
+    notify(s, event);
 }
 
 void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const char *text)
@@ -104,6 +111,10 @@ static void observe_clock(struct sim *s, uint32_t node)
 
 static void observe_disk(struct sim *s, uint32_t node)
 {
+    bool *known_full = &s->observation->nodes[node].disk_full, full = s->processes[node].store->full;
+    if (*known_full != full)
+        notify(s, (struct sim_event){.type = SIM_DISK_FULL, .party = node, .amount = full});
+    *known_full = full;
     uint64_t *known_us = &s->observation->nodes[node].disk_extra_us;
     if (*known_us == s->processes[node].setup.disk_extra_us)
         return;

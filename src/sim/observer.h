@@ -44,6 +44,7 @@ enum sim_event_type {
     SIM_HINT_STORED, /* key, row; amount: the id of the member that missed the row */
     SIM_DISK_SYNCED, /* All stored rows are durable now. */
     SIM_DISK_SLOW, /* amount: the longest extra delay of a disk operation in µs; 0: the disk is fast again */
+    SIM_DISK_FULL, /* amount: 1 if the disk refuses writes from now on, 0 if it has space again */
     SIM_DISK_REPLACED, /* text: with a blank disk or a backup */
     SIM_STATE_STORED,  /* text: a META_ name of node/node.h. Such writes are always synced. */
 

@@ -7,6 +7,7 @@
 
 #include "cmd/kvsim/explain/guarantee.h"
 #include "cmd/kvsim/explain/page.h"
+#include "cmd/shared/human.h"
 #include "sim/describe.h"
 #include "sim/scenario.h"
 
@@ -59,7 +60,8 @@ static void print_explanation(const struct explanation *x)
         shrink_describe_size(x->original, &text);
         text_printf(&text, " to ");
         shrink_describe_size(&x->shrunk->plan, &text);
-        printf("  shrunk from %s in %u runs%s\n", (const char *)text.data, x->shrunk->runs,
+        printf("  shrunk from %s in %u %s%s\n", (const char *)text.data, x->shrunk->runs,
+               human_word(x->shrunk->runs, "run", "runs"),
                x->shrunk->end == SHRINK_MINIMAL ? "" : "; the time ran out");
     } else if (x->shrunk->end == SHRINK_NOT_REPRODUCED) {
         printf("  not shrunk: none of %u smaller runs failed in the same way\n", x->shrunk->runs);

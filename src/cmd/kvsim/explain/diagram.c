@@ -137,7 +137,7 @@ static int text_width(const char *text)
 /* Moves a label so that it stays inside the picture. */
 static int fit(const struct diagram *d, int x, int width)
 {
-    x = x + width > d->width - 2 ? d->width - 2 - width : x;
+    x = x + width > d->width - 8 ? d->width - 8 - width : x;
     return x < GUTTER ? GUTTER : x;
 }
 
@@ -150,7 +150,7 @@ static void draw_label(struct diagram *d, int x, int y, const char *class, uint3
 
 static void draw_box(struct diagram *d, int centre, const char *class, uint32_t colour, const char *text)
 {
-    int width = text_width(text) + 12, x = fit(d, centre - width / 2, width);
+    int width = text_width(text) + 18, x = fit(d, centre - width / 2, width);
     text_printf(&d->labels, "<rect x='%d' y='%d' width='%d' height='19' rx='4' class='%s'/>", x, d->y - 10,
                 width, class);
     draw_label(d, x + width / 2, d->y + 4, "boxed", colour, text);
@@ -207,7 +207,7 @@ static int receiver_x(struct diagram *d, const struct entry *sent)
 
 static void draw_send(struct diagram *d, const struct entry *e, const struct lane *from)
 {
-    begin_row(d, e->at_us, ROW_HEIGHT);
+    begin_row(d, e->at_us, ROW_HEIGHT + 4);
     struct span *span = open_span(d, e);
     struct lane *to = lane_of(d, e->peer);
     if (to) {
@@ -309,7 +309,10 @@ static void draw_note(struct diagram *d, const struct entry *e, struct lane *lan
         draw_band(d, note_class(e), e->text);
         return;
     }
-    draw_box(d, lane->x, note_class(e), colour_of(d, e), e->text);
+    struct buf text = {0}; /* A wide box can cover several lanes, so it names its node. */
+    text_printf(&text, "n%u %s", e->party, e->text);
+    draw_box(d, lane->x, note_class(e), colour_of(d, e), (const char *)text.data);
+    buf_deinit(&text);
     if (e->type == SIM_NODE_STARTED || e->type == SIM_NODE_RESUMED)
         draw_downtime(d, lane);
     else if ((e->type == SIM_NODE_DOWN || e->type == SIM_NODE_PAUSED) && !lane->down_y)

@@ -46,6 +46,7 @@ struct journal {
     struct focus focus;     /* set by the caller */
     bool with_anti_entropy; /* set by the caller: also record the repair messages that do not carry the key */
     uint32_t replicas;      /* of the key, at the time of the failure */
+    bool syncs_later;       /* The nodes of this run acknowledge writes before they sync them. */
     uint32_t count;
     struct entry entries[JOURNAL_ENTRIES_MAX];
 };

@@ -51,7 +51,8 @@ static const char *const backgrounds[] = {
         "timestamp. "
         "It succeeds when a quorum has acknowledged the write. A replica acknowledges only after its <b>disk "
         "sync</b>."
-        "<li>A <b>strict get</b> asks a quorum and takes the newest version. If a quorum does not have that "
+        "<li>A <b>strict get</b> asks a quorum (some replicas only for their version) and takes the newest "
+        "version. If a quorum does not have that "
         "version "
         "yet, the get writes it to the replicas before it returns (<b>read repair</b>)."
         "<li>An operation that is not strict may use other nodes in the place of unreachable replicas "
@@ -170,8 +171,9 @@ static void write_diagram(const struct explanation *x, const struct guarantee *g
     const struct focus *focus = &x->journal->focus;
     text_printf(out, "<h2>Sequence diagram of ");
     if (focus->kind == FOCUS_KEY) {
-        text_printf(out, "the key ");
+        text_printf(out, "the key \"");
         html_text(focus->key, out);
+        text_printf(out, "\"");
     } else if (focus->kind == FOCUS_RING) {
         text_printf(out, "the ring changes");
     } else {
@@ -191,6 +193,10 @@ static void write_diagram(const struct explanation *x, const struct guarantee *g
     if (x->selection.hidden_operations)
         text_printf(out, "<p>Earlier or unrelated operations on this key that are not shown: %u.</p>\n",
                     x->selection.hidden_operations);
+    if (x->journal->syncs_later)
+        text_printf(out,
+                    "<p>In this run, the nodes are configured to sync their disks periodically. A replica "
+                    "may therefore acknowledge a write once it has stored it, even if it is unsynced.</p>\n");
     diagram_write(x->journal, &x->selection, &x->remarks, guarantee->title, out);
     text_printf(out, "<h2 id='background'>How the protocol should work</h2><ul>%s</ul>\n",
                 backgrounds[focus->kind]);
@@ -229,7 +235,7 @@ static void write_run(const struct explanation *x, struct buf *out)
         text_printf(out, ".");
     }
     if (shrunk_has_plan(shrunk)) {
-        text_printf(out, " This page shows a run with the same failure and ");
+        text_printf(out, " This page shows the same failure in a run of ");
         shrink_describe_size(&shrunk->plan, out);
         text_printf(out, "%s", shrunk->end == SHRINK_MINIMAL ? "." : "; the time for shrinking ran out.");
     } else if (shrunk->end == SHRINK_NOT_REPRODUCED) {

@@ -123,7 +123,7 @@ void record_ring(struct recorder *recorder, const struct sim_event *e)
         entry->epoch = e->ring->epoch;
         entry->value = value;
     } else if (e->type == SIM_STATE_STORED && strcmp(e->text, META_PAXOS) == 0 && node_bit(e->party)) {
-        text_printf(&recorder->text, "disk sync: acceptor state");
+        text_printf(&recorder->text, "syncs its acceptor state");
         (void)recorder_add(recorder, e, recorder->received[e->party].group);
     }
 }

@@ -216,6 +216,8 @@ static bool could_send(const struct operation *op, const struct message *m)
     if (row)
         return op->flags & ENTRY_WRITES && bytes_eq(blob_bytes(row->payload), bytes_str(op->value));
     bool asks_version = m->type == MSG_REQUEST ? m->request.op == OP_STAMP : m->read.stamp_only;
+    if (m->type == MSG_READ && asks_version) /* A get also asks some replicas for the version only. */
+        return op->flags & ENTRY_READS || (op->flags & ENTRY_WRITES && op->flags & ENTRY_STRICT);
     return op->flags & (asks_version && op->party < SIM_PARTY_CALLER ? ENTRY_WRITES : ENTRY_READS);
 }
 
@@ -332,8 +334,8 @@ static void describe_disk_event(struct recorder *recorder, const struct sim_even
     const struct row *kept = sim_store_row(sim_store(e->sim, e->party), e->key);
     bool is_duplicate = kept && stamp_cmp(kept->stamp, e->row->stamp) == 0;
     switch (e->type) {
-    case SIM_ROW_READ: text_printf(text, "reads its own disk: "); break;
-    case SIM_ROW_STORED: text_printf(text, "%s", e->amount ? "disk sync: " : "writes, without sync: "); break;
+    case SIM_ROW_READ: text_printf(text, "reads its disk: "); break;
+    case SIM_ROW_STORED: text_printf(text, "%s", e->amount ? "syncs to disk: " : "stores, unsynced: "); break;
     case SIM_ROW_IGNORED: text_printf(text, "%s", is_duplicate ? "already has " : "discards "); break;
     case SIM_ROW_LOST: text_printf(text, "loses "); break;
     case SIM_ROW_REMOVED: text_printf(text, "removes "); break;
@@ -362,8 +364,10 @@ static void record_disk(struct recorder *recorder, const struct sim_event *e)
     set_version(entry, e->row);
     const struct row *before = sim_store_row(sim_store(e->sim, e->party), e->key);
     entry->previous = before ? before->stamp : (struct stamp){0};
-    if (e->type == SIM_ROW_STORED && !e->amount)
+    if (e->type == SIM_ROW_STORED && !e->amount) {
         key->unsynced |= node_bit(e->party);
+        recorder->journal->syncs_later = true;
+    }
 }
 
 static void record_delivery(struct recorder *recorder, const struct sim_event *e)
@@ -396,7 +400,7 @@ void record_key(struct recorder *recorder, const struct sim_event *e)
     case SIM_HINT_STORED: record_disk(recorder, e); break;
     case SIM_DISK_SYNCED:
         if (recorder->key->unsynced & node_bit(e->party)) {
-            text_printf(&recorder->text, "disk sync");
+            text_printf(&recorder->text, "syncs its disk");
             (void)recorder_add(recorder, e, 0);
         }
         recorder->key->unsynced &= ~node_bit(e->party);

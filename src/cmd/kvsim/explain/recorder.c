@@ -112,17 +112,21 @@ static bool describe_node_event(const struct sim_event *e, bool restarts, struct
     case SIM_NODE_POWER_CUT: text_printf(text, "loses power"); return false;
     case SIM_CLOCK_OFFSET:
         if (e->amount)
-            text_printf(text, "clock is %lld ms %s", llabs(e->amount), e->amount > 0 ? "ahead" : "behind");
+            text_printf(text, "has a clock that is %lld ms %s", llabs(e->amount),
+                        e->amount > 0 ? "ahead" : "behind");
         else
-            text_printf(text, "clock is right again");
+            text_printf(text, "has the right time again");
         return !e->amount;
     case SIM_DISK_SLOW:
         if (e->amount)
-            text_printf(text, "slow disk: up to %lld ms", (long long)e->amount / 1000);
+            text_printf(text, "has a slow disk (up to %lld ms)", (long long)e->amount / 1000);
         else
-            text_printf(text, "disk is fast again");
+            text_printf(text, "has a fast disk again");
         return !e->amount;
-    default: text_printf(text, "%s", e->text); return false;
+    case SIM_DISK_FULL:
+        text_printf(text, "%s", e->amount ? "has a full disk" : "has disk space again");
+        return !e->amount;
+    default: text_printf(text, "%s%s", e->type == SIM_DISK_REPLACED ? "- " : "", e->text); return false;
     }
 }
 
@@ -160,6 +164,7 @@ void recorder_observe(struct recorder *recorder, const struct sim_event *e)
     case SIM_NODE_RESUMED:
     case SIM_CLOCK_OFFSET:
     case SIM_DISK_SLOW:
+    case SIM_DISK_FULL:
     case SIM_DISK_REPLACED: record_node_event(recorder, e); break;
     default: break;
     }

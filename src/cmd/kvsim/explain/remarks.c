@@ -94,6 +94,8 @@ static void too_few_answers(const struct journal *j, const struct entry *end, st
     text_printf(out, "%s reported success when it had %s only ", decider(decision),
                 writes ? "an acknowledgement from" : "a reply from");
     describe_nodes(answered, out);
+    if (writes && end->replicas & node_bit(decision->party) & ~answered)
+        text_printf(out, ", and its own disk did not have the write yet");
     text_printf(out, ". The %s quorum is %u of the %u replicas.", writes ? "write" : "read", end->quorum,
                 count_nodes(end->replicas));
     if (counted != answered)
@@ -189,7 +191,7 @@ static void failure_is_not_certain(const struct journal *j, const struct entry *
                 continue;
             text_printf(out,
                         "The client reports that nothing was written, but n%u %s this write, and a get can "
-                        "return it. A missing acknowledgement does not prove that a write failed: the "
+                        "return it. A timeout does not prove that a write failed: the "
                         "outcome must be reported as unknown.",
                         e->party, e < end ? "has stored" : "later stores");
             return;
@@ -232,7 +234,8 @@ static void view_goes_back(const struct journal *j, const struct entry *e, struc
 {
     struct stamp now = {e->version.hlc, e->version.origin >> 2},
                  before = {e->previous.hlc, e->previous.origin >> 2};
-    if (e->type == SIM_VIEW_CHANGED && stamp_cmp(now, before) < 0)
+    bool is_viewer = !j->focus.node || e->party == j->focus.node;
+    if (e->type == SIM_VIEW_CHANGED && is_viewer && stamp_cmp(now, before) < 0)
         text_printf(out,
                     "n%u had already seen n%u at #%llu.%llu, and now believes older gossip. Gossip with a "
                     "lower incarnation number must be ignored.",

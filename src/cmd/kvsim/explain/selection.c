@@ -113,7 +113,7 @@ static void show_operation(struct selector *s, const struct entry *began, uint32
     if (!began || entry_is_shown(began) || s->operations == OPERATIONS_MAX)
         return;
     s->operations++;
-    bool expands = flags & ENTRY_OFFENDS || group_fits(s, began->group);
+    bool expands = flags & ENTRY_OFFENDS || (!(flags & ENTRY_COLLAPSED) && group_fits(s, began->group));
     if (expands)
         show_group(s, began->group);
     for (struct entry *e = s->begin; e < journal_end(s->journal); e++)
@@ -182,11 +182,14 @@ static void select_key(struct selector *s, bool scripted)
     for (const struct entry *e = s->end; e-- > s->begin;) {
         if (e->type != SIM_OPERATION_BEGAN || (e->party == SIM_PARTY_CLIENT && !scripted))
             continue;
-        show_operation(s, e, 0);
+        const struct entry *end = journal_find(s->journal, SIM_OPERATION_ENDED, e->group);
+        bool is_routine = s->journal->focus.offender_count > 1 && end && !(end->flags & ENTRY_FAILED);
+        show_operation(s, e, is_routine ? ENTRY_COLLAPSED : 0);
         s->result.hidden_operations += !entry_is_shown(e);
     }
     show_background(s, first_shown(s), true);
-    show_background(s, first_shown(s), false);
+    if (s->journal->with_anti_entropy)
+        show_background(s, first_shown(s), false);
     show_disk_writes(s);
 }
 
@@ -327,6 +330,7 @@ enum channel {
     POWER,
     CLOCK,
     DISK_SPEED,
+    DISK_SPACE,
     DISK_REPLACED,
     ROW,
     SYNC,
@@ -346,6 +350,7 @@ static enum channel channel_of(const struct entry *e)
     case SIM_NODE_POWER_CUT: return POWER;
     case SIM_CLOCK_OFFSET: return CLOCK;
     case SIM_DISK_SLOW: return DISK_SPEED;
+    case SIM_DISK_FULL: return DISK_SPACE;
     case SIM_DISK_REPLACED: return DISK_REPLACED;
     case SIM_ROW_STORED:
     case SIM_ROW_LOST:
@@ -378,7 +383,8 @@ static void show_circumstances_of(struct selector *s, uint32_t node, const struc
                 latest[channel_of(e)] = e;
         } else if (e == s->end || entry_is_shown(e)) {
             for (enum channel channel = 0; channel < CHANNELS; channel++)
-                show(s, latest[channel]);
+                if (channel != RING || (e < s->end && e->group))
+                    show(s, latest[channel]);
         }
     }
 }

@@ -88,6 +88,15 @@ static bool try_timings(struct shrinker *s, uint32_t count)
     return false;
 }
 
+/* Tries timings that no earlier candidate had. */
+static bool try_fresh_timings(struct shrinker *s, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (try_candidate(s, FOCUSED_TIMINGS + s->best->runs))
+            return true;
+    return false;
+}
+
 /* The candidate becomes the best plan without the steps from `first` to before `end`, and without those that `keeps`
  * rejects. Returns whether it is smaller. */
 static bool make_candidate(struct shrinker *s, uint32_t first, uint32_t end, step_filter *keeps)
@@ -129,6 +138,15 @@ static bool is_offender_or_fault(const struct plan_step *step, const struct focu
     return is_on_key_alone(step, focus) && (offends || step->action == PLAN_FAULT);
 }
 
+static bool is_recent(const struct plan_step *step, const struct focus *focus)
+{
+    bool is_near = false;
+    for (uint32_t i = 0; i < focus->offender_count; i++)
+        is_near = is_near || (step->at_us <= focus->offenders[i].began_us &&
+                              step->at_us + AFTERMATH_US > focus->offenders[i].began_us);
+    return is_on_key(step, focus) || is_near;
+}
+
 static bool is_no_fault(const struct plan_step *step, const struct focus *focus)
 {
     (void)focus;
@@ -164,8 +182,10 @@ static void heal_early(struct shrinker *s, uint64_t aftermath_us)
 
 static void remove_unrelated(struct shrinker *s)
 {
-    static step_filter *const filters[] = {is_on_key_alone, is_on_key, is_in_time, is_offender_or_fault,
-                                           is_no_fault};
+    static step_filter *const filters[] = {is_on_key_alone,      is_on_key,  is_recent, is_in_time,
+                                           is_offender_or_fault, is_no_fault};
+    if (s->best->plan.count > RETRY_STEPS_MAX && make_candidate(s, 0, 0, is_on_key_alone))
+        (void)try_fresh_timings(s, RETRY_TIMINGS);
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++)
         if (make_candidate(s, 0, 0, filters[i]))
             (void)try_timings(s, 2);

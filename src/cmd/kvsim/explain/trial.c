@@ -101,10 +101,12 @@ static void run_child(struct run_config config, struct journal *journal, struct 
     focus_finder_destroy(watchers.finder);
 }
 
-/* Takes the line of an assertion or a sanitizer from the child's output, or else the last line. */
-static void read_last_words(FILE *output, struct outcome *out)
+/* Takes the line of an assertion or a sanitizer from the child's output, and returns whether there is one. Otherwise
+ * the last line is taken. */
+static bool read_last_words(FILE *output, struct outcome *out)
 {
     char line[sizeof out->detail];
+    bool diagnosed = false;
     (void)fseek(output, 0, SEEK_SET);
     while (fgets(line, sizeof line, output)) {
         line[strcspn(line, "\n")] = '\0';
@@ -113,29 +115,29 @@ static void read_last_words(FILE *output, struct outcome *out)
             (void)snprintf(out->invariant, sizeof out->invariant, "assertion");
             (void)snprintf(out->detail, sizeof out->detail, "an assertion failed at %s",
                            strstr(assertion, "at=") + 3);
-            return;
+            return true;
         }
-        if (line[0])
+        bool is_diagnosis = strstr(line, "Sanitizer: ") || strstr(line, "runtime error: ");
+        if (line[0] && (is_diagnosis || !diagnosed))
             memcpy(out->detail, line, sizeof line);
-        if (strstr(line, "SUMMARY: ") || strstr(line, "runtime error: "))
-            return;
+        diagnosed = diagnosed || is_diagnosis;
     }
+    return diagnosed;
 }
 
 static void judge_death(int status, FILE *output, struct outcome *out)
 {
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
         return;
-    if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_ENDLESS) {
-        (void)snprintf(out->invariant, sizeof out->invariant, "endless");
-        (void)snprintf(out->detail, sizeof out->detail, "at %.3f ms a function did not return",
-                       (double)out->focus.at_us / 1e3);
-        return;
-    }
     (void)snprintf(out->invariant, sizeof out->invariant, "crash");
     (void)snprintf(out->detail, sizeof out->detail, "the program ended: %s",
                    WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "it called exit");
-    read_last_words(output, out);
+    /* A sanitizer can take so long over its report that the run seems to stall. */
+    if (read_last_words(output, out) || !WIFEXITED(status) || WEXITSTATUS(status) != EXIT_ENDLESS)
+        return;
+    (void)snprintf(out->invariant, sizeof out->invariant, "endless");
+    (void)snprintf(out->detail, sizeof out->detail, "at %.3f ms a function did not return",
+                   (double)out->focus.at_us / 1e3);
 }
 
 void trial_run(const struct run_config *config, struct journal *journal, uint64_t limit_ms,

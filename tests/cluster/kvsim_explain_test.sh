@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# kvsim --explain on planted bugs: the page names the cause, stays small, and its command replays the failure.
+# modes: release
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+. "$(dirname "$0")/lib.sh"
+
+BUILD_DIR=$(realpath --relative-to="$TOP" "$(dirname "$KV_BIN")")
+must make -C "$TOP" -j2 BUILD="$BUILD_DIR" MODE=mutants "$BUILD_DIR/mutants/kvsim"
+KVSIM=$(dirname "$KV_BIN")/mutants/kvsim
+PAGE=$TMP/why.html
+PRIVATE_WORDS='\b(homes?|stamps?|stamped|write-back|purged?|stand-in|set aside|followers?)\b'
+
+# explains BUG SECONDS CAUSE OPTION...: the first failing seed is explained, and the page states the cause.
+explains() {
+    local bug=$1 seconds=$2 cause=$3 text replay invariant
+    shift 3
+    exits "$bug is explained" 1 'diagram: ' "$KVSIM" --bug "$bug" --seeds 200 --explain "$PAGE" --explain-seconds "$seconds" "$@"
+    explained=$out
+    text=$(sed '/<pre>/d; s/<style>.*<\/style>//; s/<[^>]*>/ /g' "$PAGE")
+    matches "$bug: the page names the cause" "$cause" "$text"
+    between "$bug: arrows" 2 "$(grep -o "class='message" "$PAGE" | wc -l)" $((seconds ? 45 : 60))
+    equals "$bug: no private words, and no other unit of time" '' "$(grep -oE "$PRIVATE_WORDS|[0-9] (s|ns|us)\\b" <<<"$text")"
+    replay=$(sed -n 's/^  replay: //p' <<<"$explained")
+    invariant=$(sed -n 's/^seed .* (\([a-z]*\))$/\1/p' <<<"$explained")
+    exits "$bug: the command replays the failure" 1 "VIOLATED $invariant," bash -c "$replay"
+}
+
+# The time limit is never reached, so the result does not depend on the machine. Without KV_LONG, only two runs are shrunk.
+LIMIT=3600
+[ -n "${KV_LONG:-}" ] && MAYBE=$LIMIT || MAYBE=0
+SMALL=(--ops 300 --seconds 10)
+
+explains quorum_off_by_one $LIMIT 'The write quorum is 2 of the 3 replicas' "${SMALL[@]}"
+matches "it shrinks to at most two operations" ' to [12] operations? and 0 faults' "$explained"
+explains drop_write_back $LIMIT 'The get did no read repair' "${SMALL[@]}" --faults full_disk,pause
+matches "it shrinks to a few operations and faults" ' to [1-5] operations? and [0-3] faults?' "$explained"
+explains ack_before_sync $MAYBE 'acknowledges the write before its disk has it' "${SMALL[@]}"
+explains no_stamp_round $MAYBE 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
+explains resurrect_tombstone $MAYBE 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
+explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash
+explains no_refutation $MAYBE 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
+
+run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --seeds 5
+exits "the replay line of a planted bug works as printed" 1 VIOLATED bash -c "$(sed -n 's/^  replay: //p' <<<"$out" | head -1)"
+
+exits "a passing run says so" 0 'the run passes' kvsim --ops 50 --seconds 2 --explain "$PAGE"
+exits "a file that cannot be written is refused" 2 "cannot write $TMP/none/why.html" kvsim --explain "$TMP/none/why.html"
+exits "a full disk is reported" 2 'cannot write /dev/full' kvsim --ops 50 --seconds 2 --explain /dev/full
+exits "--json is refused" 2 'cannot be combined' kvsim --explain "$PAGE" --json
+exits "a bad plan is refused" 2 "step '5 put k'" kvsim --plan '5 put k'
+
+done_testing
