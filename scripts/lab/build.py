@@ -75,7 +75,7 @@ class Toolchain:
         command = [*self.settings["compile"], "-include", str(self._assignment.header), "-c", "-o", str(result),
                    "-x", "c", str(source.resolve())]
         outcome = run_limited(command, result.with_suffix(".log"), COMPILE_CPU_SECONDS, dict(os.environ),
-                              is_compiler=True)
+                              has_children=True, limit_address_space=True)
         diagnostics = _shorten(outcome.head.replace(f"{source.resolve()}:", f"{source}:"))
         if outcome.status != 0:
             raise CompileError(diagnostics or "The compiler exceeded its limits of time or memory.")

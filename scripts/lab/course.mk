@@ -18,7 +18,7 @@ RUNNER_OBJ  := $(patsubst %.c,$(SANITIZED_OBJ)/%.o,$(HARNESS_SRC) $(ADAPTER_SRC)
 RUNNER_LIBS := $(LIBCMD) $(LIBSIM) $(LIBPURE) $(LIBWIRE) $(LIBCORE)
 
 PROGRAM_OBJ  := $(call obj-of,src/course/harness/program.c $(ADAPTER_SRC))
-PROGRAM_LIBS := $(LIBGATE) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
+PROGRAM_LIBS := $(LIBGATE) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBCLIENT) $(LIBSIM) $(LIBWIRE) $(LIBCORE)
 PROGRAM_LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS)
 
 # The starting file defines exactly the functions that the student must provide.

@@ -146,7 +146,7 @@ class _Grading:
     def draw_first_failure(self, scratch: Path, path: Path) -> None:
         for result in self._grade.failures:
             if result.verdict and result.verdict.drawable and result.seed is not None:
-                self._runner.run(result.check, result.seed, DIAGRAM_CPU_SECONDS * self._options.time_factor, scratch)
+                self._runner.draw(result.check, result.seed, DIAGRAM_CPU_SECONDS * self._options.time_factor, scratch)
                 if scratch.exists():
                     shutil.copyfile(scratch, path)
                     self._grade.diagram = path

@@ -64,20 +64,24 @@ def _watch(pid: int, blocked_seconds: float) -> Limit | None:
 
 
 def run_limited(command: list[str], log: Path, cpu_seconds: int, environment: dict[str, str], *,
-                is_compiler: bool = False) -> Outcome:
-    """Runs the command in the repository's root, with its output in the file `log`."""
+                has_children: bool = False, limit_address_space: bool = False) -> Outcome:
+    """Runs the command in the repository's root, with its output in the file `log`.
+
+    A process that has children sleeps while they work, and _watch() does not see their memory. A limit on the address
+    space covers the children, but AddressSanitizer cannot start under such a limit.
+    """
     def set_limits() -> None:
         resource.setrlimit(resource.RLIMIT_CPU, (cpu_seconds, cpu_seconds + 1))
         resource.setrlimit(resource.RLIMIT_FSIZE, (OUTPUT_MB << 20, OUTPUT_MB << 20))
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-        if is_compiler:  # Its work happens in child processes, whose memory _watch() does not see.
+        if limit_address_space:
             resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MB << 20, MEMORY_MB << 20))
 
     with log.open("w+b") as output:
         process = subprocess.Popen(command, cwd=TOP, env=environment, stdin=subprocess.DEVNULL, stdout=output,
                                    stderr=output, start_new_session=True, preexec_fn=set_limits)
         try:
-            exceeded = _watch(process.pid, 10.0 * cpu_seconds if is_compiler else BLOCKED_SECONDS)
+            exceeded = _watch(process.pid, 10.0 * cpu_seconds if has_children else BLOCKED_SECONDS)
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)

@@ -73,11 +73,12 @@ class Runner:
     def __init__(self, program: Path, source: Path, student: str) -> None:
         self._program, self._source, self._student = program, source, student
 
-    def _start(self, arguments: list[str], cpu_seconds: int) -> tuple[Outcome, list[tuple[str, str]]]:
+    def _start(self, arguments: list[str], cpu_seconds: int,
+               drawing: bool = False) -> tuple[Outcome, list[tuple[str, str]]]:
         result = self._program.with_suffix(".result")
         result.write_bytes(b"")
         outcome = run_limited([str(self._program), str(result), *arguments], self._program.with_suffix(".log"),
-                              cpu_seconds, {**os.environ, **ENVIRONMENT})
+                              cpu_seconds, {**os.environ, **ENVIRONMENT}, has_children=drawing)
         records = (record.partition(" ") for record in result.read_text("utf-8", "replace").split("\0")[:-1])
         return outcome, [(keyword, text) for keyword, _, text in records]
 
@@ -88,9 +89,11 @@ class Runner:
         rows = (text.split("\t") for _, text in records)
         return [Check(index, Stage(int(row[0])), int(row[1]), row[2], row[3]) for index, row in enumerate(rows)]
 
-    def run(self, check: Check, seed: int, cpu_seconds: int, diagram: Path | None = None) -> Verdict:
-        arguments = [str(check.index), str(seed), self._student, *([str(diagram)] if diagram else [])]
-        outcome, records = self._start(arguments, cpu_seconds)
+    def draw(self, check: Check, seed: int, cpu_seconds: int, diagram: Path) -> None:
+        self._start([str(check.index), str(seed), self._student, str(diagram)], cpu_seconds, drawing=True)
+
+    def run(self, check: Check, seed: int, cpu_seconds: int) -> Verdict:
+        outcome, records = self._start([str(check.index), str(seed), self._student], cpu_seconds)
         found = dict(records)
         if "passed" in found:
             notes = "\n".join(text for keyword, text in records if keyword == "note")
@@ -102,8 +105,9 @@ class Runner:
         else:
             kind, message = self._explain_crash(outcome)
         own_output = re.split(r"(?m)^(?:={20,}|AddressSanitizer:DEADLYSIGNAL|.*: runtime error: .*)$", outcome.tail)[0]
+        drawable = found.get("drawable") == "yes" and not outcome.exceeded
         return Verdict(kind, _printable(message.splitlines()[:MESSAGE_LINES]),
-                       _printable(own_output.splitlines()[-OUTPUT_LINES:]), outcome.cpu_seconds, "drawable" in found)
+                       _printable(own_output.splitlines()[-OUTPUT_LINES:]), outcome.cpu_seconds, drawable)
 
     def _explain_crash(self, outcome: Outcome) -> tuple[str, str]:
         report = outcome.tail.replace(f"{self._source.resolve()}:", f"{self._source}:")

@@ -1,0 +1,265 @@
+/* The checks of "quorum". In a simulated cluster, the student's code coordinates the strict requests. */
+#include "course/quorum/checks.h"
+
+#include <stdio.h>
+
+#include "course/harness/check.h"
+#include "kv_error.h"
+#include "model/limits.h"
+#include "sim/scenario.h"
+
+#define NODES        5u
+#define KEY          "key"
+#define ROUNDS       12u
+#define BUDGET_READS 100u
+
+/* The nodes that store KEY. */
+struct replicas {
+    uint32_t a, b, c;
+};
+
+static struct replicas replicas_of_key(struct run *r)
+{
+    uint32_t places[PREFERENCE_MAX];
+    places_of(r, KEY, places);
+    say(r, "the replicas of the key are n%u, n%u and n%u", places[0], places[1], places[2]);
+    return (struct replicas){places[0], places[1], places[2]};
+}
+
+static void play_write_then_read(struct run *r)
+{
+    expect_absent(r, KEY);
+    expect_put(r, KEY, "one", true);
+    expect_put(r, KEY, "two", true);
+    expect_value(r, KEY, "two", true);
+    expect(r, del(r, KEY, true) == KV_OK, "a delete succeeds");
+    expect_absent(r, KEY);
+}
+
+static void play_slow_replica(struct run *r)
+{
+    struct replicas nodes = replicas_of_key(r);
+    expect_put(r, KEY, "one", true);
+    clients_reach(r, 1u << nodes.a);
+    hold(r, nodes.b);
+    rest(r, 100);
+    expect_put(r, KEY, "two", true);
+    expect_value(r, KEY, "two", true);
+    resume(r, nodes.b);
+}
+
+static void play_quorum_lost(struct run *r)
+{
+    struct replicas nodes = replicas_of_key(r);
+    expect_put(r, KEY, "one", true);
+    hold(r, nodes.b);
+    hold(r, nodes.c);
+    expect(r, put(r, KEY, "two", true) != KV_OK, "a write fails while only one of three replicas replies");
+    expect(r, get(r, KEY, true, NULL) != KV_OK, "a read fails while only one of three replicas replies");
+    resume(r, nodes.b);
+    resume(r, nodes.c);
+}
+
+/* Makes the node the only coordinator that clients can reach, and pauses one replica. */
+static void choose_quorum(struct run *r, uint32_t coordinator, uint32_t paused)
+{
+    clients_reach(r, 1u << coordinator);
+    hold(r, paused);
+}
+
+/* A write that reaches only one replica: the other two refuse it, and no node can keep a hint. */
+static void write_to_one_replica(struct run *r, uint32_t replica, const char *value)
+{
+    for (uint32_t node = 1; node <= NODES; node++)
+        if (node != replica)
+            fill_disk(r, node, true);
+    expect(r, put(r, KEY, value, true) != KV_OK, "a write fails if only one replica can store it");
+    for (uint32_t node = 1; node <= NODES; node++)
+        if (node != replica)
+            fill_disk(r, node, false);
+}
+
+static void play_new_then_old(struct run *r)
+{
+    struct replicas nodes = replicas_of_key(r);
+    expect_put(r, KEY, "old", true);
+    rest(r, 100);
+    write_to_one_replica(r, nodes.a, "new");
+    choose_quorum(r, nodes.b, nodes.c);
+    expect_value(r, KEY, "new", true);
+    resume(r, nodes.c);
+    choose_quorum(r, nodes.b, nodes.a);
+    expect_value(r, KEY, "new", true);
+    resume(r, nodes.a);
+}
+
+static void play_stale_replica(struct run *r)
+{
+    struct replicas nodes = replicas_of_key(r);
+    expect_put(r, KEY, "old", true);
+    rest(r, 100);
+    fill_disk(r, nodes.a, true);
+    expect_put(r, KEY, "new", true);
+    rest(r, 100);
+    fill_disk(r, nodes.a, false);
+    choose_quorum(r, nodes.a, nodes.b);
+    expect_value(r, KEY, "new", true);
+    resume(r, nodes.b);
+}
+
+static const struct scenario write_then_read = {"write_then_read", "a client writes, reads and deletes a key",
+                                                NODES, play_write_then_read};
+static const struct scenario slow_replica = {"slow_replica", "one of three replicas does not reply", NODES,
+                                             play_slow_replica};
+static const struct scenario quorum_lost = {"quorum_lost", "two of three replicas do not reply", NODES,
+                                            play_quorum_lost};
+static const struct scenario stale_replica = {
+    "stale_replica", "a read quorum includes a replica that missed a write", NODES, play_stale_replica};
+static const struct scenario new_then_old = {
+    "new_then_old", "a write reaches one replica, and then two reads use different quorums", NODES,
+    play_new_then_old};
+
+/* Random faults rarely leave a write on one replica for long, so this scenario does so in every round. It expects no
+ * particular values: the simulator checks that the history is linearizable. */
+static void play_random_quorums(struct run *r)
+{
+    struct prng *prng = sim_prng(sim_of(r));
+    uint32_t nodes[PREFERENCE_MAX];
+    places_of(r, KEY, nodes);
+    for (uint32_t round = 1; round <= ROUNDS; round++) {
+        char value[16];
+        snprintf(value, sizeof value, "v%u", round);
+        prng_shuffle_u32(prng, nodes, 3);
+        clients_reach(r, 1u << nodes[0]);
+        if (prng_below(prng, 3) == 0)
+            (void)put(r, KEY, value, true);
+        else
+            write_to_one_replica(r, nodes[1], value);
+        for (uint32_t read = 0; read < 2; read++) {
+            prng_shuffle_u32(prng, nodes, 3);
+            choose_quorum(r, nodes[0], nodes[1]);
+            (void)get(r, KEY, true, NULL);
+            resume(r, nodes[1]);
+        }
+    }
+}
+
+static const struct scenario random_quorums = {
+    "random_quorums", "writes fail halfway, and reads use random quorums", NODES, play_random_quorums};
+
+static void crashes_and_partitions(void)
+{
+    uint32_t faults = FAULT_BIT(CRASH) | FAULT_BIT(PARTITION) | FAULT_BIT(PARTIAL) | FAULT_BIT(ONE_WAY) |
+                      FAULT_BIT(DELAY) | FAULT_BIT(PAUSE) | FAULT_BIT(SLOW_DISK) | FAULT_BIT(FULL_DISK);
+    check_simulate((struct run_config){.nodes = NODES, .classes = faults, .ops = 600});
+}
+
+static uint64_t replica_messages(void)
+{
+    return check_messages(MSG_READ) + check_messages(MSG_WRITE);
+}
+
+static uint64_t messages_of_reads;
+
+static void play_many_reads(struct run *r)
+{
+    expect_put(r, KEY, "one", true);
+    rest(r, 100);
+    uint64_t before = replica_messages();
+    for (uint32_t i = 0; i < BUDGET_READS; i++)
+        expect_value(r, KEY, "one", true);
+    messages_of_reads = replica_messages() - before;
+}
+
+static void reads_without_repair(void)
+{
+    static const struct scenario many_reads = {
+        "many_reads", "a client reads a key on which all replicas agree", NODES, play_many_reads};
+    check_simulate((struct run_config){.scenario = &many_reads});
+    check_budget("READ and WRITE messages for 100 reads", messages_of_reads, BUDGET_READS * 33 / 10);
+}
+
+const struct check assignment_checks[] = {
+    {STAGE_UNIT, "write_waits_for_quorum",
+     "A write needs W acknowledgements, no fewer. Until then it waits: a BUSY replica may still reply.",
+     .run = write_waits_for_quorum},
+    {STAGE_UNIT, "write_goes_to_all",
+     "Send the WRITE to all n replicas at once, so that a slow one delays nothing. Do not send it to a BUSY "
+     "replica again.",
+     .run = write_goes_to_all},
+    {STAGE_UNIT, "write_succeeds_at_quorum",
+     "Succeed at request->quorum acknowledgements; do not wait for all replicas.",
+     .run = write_succeeds_at_quorum},
+    {STAGE_UNIT, "write_survives_a_failure",
+     "An acknowledgement counts even if its replica is DOWN afterwards. A replica that is READY again needs "
+     "the WRITE.",
+     .run = write_survives_a_failure},
+    {STAGE_UNIT, "write_fails_early",
+     "Add the replicas that have acknowledged to those that still can. If the sum is below W, waiting is "
+     "useless.",
+     .run = write_fails_early},
+    {STAGE_UNIT, "versions_are_ordered",
+     "The timestamp decides, and then the higher writer id. A difference of two fields does not fit in an "
+     "int.",
+     .run = versions_are_ordered},
+    {STAGE_UNIT, "read_waits_for_quorum",
+     "Ask all n replicas, and succeed at exactly request->quorum replies.", .run = read_waits_for_quorum},
+    {STAGE_UNIT, "read_returns_newest",
+     "A read quorum may share only one replica with the last write quorum, so the newest version wins, not "
+     "the most "
+     "frequent one.",
+     .run = read_returns_newest},
+    {STAGE_UNIT, "read_of_unwritten_key",
+     "A reply of {0, 0} counts like any other. Use the field `replied` to tell it from a missing reply.",
+     .run = read_of_unwritten_key},
+    {STAGE_UNIT, "read_fails_early",
+     "Fail only if R replies are impossible. A reply counts even if its replica is DOWN afterwards.",
+     .run = read_fails_early},
+    {STAGE_UNIT, "repair_is_sent",
+     "If the newest version is on a minority, a later read could miss it. Write it to the stale replicas, "
+     "and wait for "
+     "the acknowledgements before you answer.",
+     .run = repair_is_sent},
+    {STAGE_UNIT, "repair_is_awaited",
+     "A WRITE in flight can still be lost. Succeed exactly when the table shows the version on a majority.",
+     .run = repair_is_awaited},
+    {STAGE_UNIT, "repair_survives_a_failure",
+     "A replica that has not replied yet can be repaired later. A DOWN replica that has the version still "
+     "counts.",
+     .run = repair_survives_a_failure},
+    {STAGE_UNIT, "repair_follows_newest",
+     "A late reply can bring a newer version. Find the newest version in every call.",
+     .run = repair_follows_newest},
+    {STAGE_UNIT, "repair_reaches_majority",
+     "A linearizable read needs R replies, and the version on a majority: more than half of n, whatever R "
+     "is.",
+     .run = repair_reaches_majority},
+
+    {STAGE_SCENARIOS, "write_then_read",
+     "A write first reads the newest version, to choose a higher timestamp. It therefore needs both of your "
+     "functions.",
+     .scenario = &write_then_read},
+    {STAGE_SCENARIOS, "slow_replica", "A quorum is enough. Do not wait for every replica.",
+     .scenario = &slow_replica},
+    {STAGE_SCENARIOS, "quorum_lost", "Without a quorum, a request must not succeed.",
+     .scenario = &quorum_lost},
+    {STAGE_SCENARIOS, "stale_replica",
+     "The first reply may be stale. Wait for R replies, and take the newest version.",
+     .scenario = &stale_replica},
+    {STAGE_SCENARIOS, "new_then_old",
+     "After one read has returned a version, no later read may return an older one. This needs read repair.",
+     .scenario = &new_then_old},
+
+    {STAGE_SEEDS, "random_quorums",
+     "A read may return a version only after a majority of the replicas stores it.",
+     .scenario = &random_quorums, .seeds = 10},
+    {STAGE_SEEDS, "crashes_and_partitions",
+     "Every version that a client has seen must be on a majority of the replicas. In the diagram, find the "
+     "answer that "
+     "came before this was true.",
+     .run = crashes_and_partitions, .seeds = 15},
+
+    {STAGE_BUDGET, "reads_without_repair",
+     "A read needs no WRITE if a majority already has the newest version.", .run = reads_without_repair},
+    {0},
+};
