@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/kvsim/explain.h"
 #include "course/harness/check.h"
 #include "course/harness/steps.h"
 #include "course/harness/student.h"
@@ -20,6 +21,7 @@
 
 #define DEFAULT_OPS     400u
 #define DEFAULT_SECONDS 20u
+#define SHRINK_SECONDS  5u
 #define MESSAGE_TYPES   256u
 
 static struct {
@@ -93,18 +95,30 @@ static const char *invariant_text(const char *invariant)
     return invariant;
 }
 
+/* Returns if the run passes, because a later simulation of the same check must then be the one that failed. */
+static void draw_if_failing(const struct run_config *config)
+{
+    struct explain_options options = {.path = runner.diagram_path, .seconds = SHRINK_SECONDS};
+    if (kvsim_explain(config, &options) != 0)
+        exit(EXIT_FAILURE);
+    remove(runner.diagram_path);
+}
+
 void check_simulate(struct run_config config)
 {
     struct run_result result;
     config.seed = runner.seed;
     config.ops = config.ops ? config.ops : DEFAULT_OPS;
     config.seconds = config.seconds ? config.seconds : DEFAULT_SECONDS;
+    if (runner.diagram_path)
+        draw_if_failing(&config);
+    check_offer_diagram(); /* A crash in the simulation can be drawn too. */
     run_seed(&config, &result);
     if (!result.invariant) {
+        record("drawable", "no");
         run_result_deinit(&result);
         return;
     }
-    check_offer_diagram();
     const char *evidence = (const char *)result.story.data;
     if (strcmp(result.invariant, "scenario") == 0)
         check_fail("The scenario (%s) failed: %s", config.scenario->text, evidence);

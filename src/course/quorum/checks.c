@@ -6,7 +6,7 @@
 #include "course/harness/check.h"
 #include "kv_error.h"
 #include "model/limits.h"
-#include "sim/scenario.h"
+#include "sim/run_internal.h"
 
 #define NODES        5u
 #define KEY          "key"
@@ -73,7 +73,12 @@ static void write_to_one_replica(struct run *r, uint32_t replica, const char *va
     for (uint32_t node = 1; node <= NODES; node++)
         if (node != replica)
             fill_disk(r, node, true);
-    expect(r, put(r, KEY, value, true) != KV_OK, "a write fails if only one replica can store it");
+    /* The short timeout keeps the client's retries from filling the diagram. */
+    struct workload_ask write = {
+        .kind = HISTORY_PUT, .key = KEY, .value = value, .strict = true, .timeout_ms = 15};
+    workload_ask(r->workload, &write, &r->answer);
+    rest(r, 100);
+    expect(r, r->answer.status != KV_OK, "a write fails if only one replica can store it");
     for (uint32_t node = 1; node <= NODES; node++)
         if (node != replica)
             fill_disk(r, node, false);
