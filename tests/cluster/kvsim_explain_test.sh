@@ -34,7 +34,7 @@ explains quorum_off_by_one $LIMIT 'The write quorum is 2 of the 3 replicas' "${S
 matches "it shrinks to at most two operations" ' to [12] operations? and 0 faults' "$explained"
 explains drop_write_back $LIMIT 'The get did no read repair' "${SMALL[@]}" --faults full_disk,pause
 matches "it shrinks to a few operations and faults" ' to [1-5] operations? and [0-3] faults?' "$explained"
-explains ack_before_sync $MAYBE 'acknowledges the write before its disk has it' "${SMALL[@]}"
+explains ack_before_sync $MAYBE 'acknowledges the write before it has stored it' "${SMALL[@]}"
 explains no_stamp_round $MAYBE 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
 explains resurrect_tombstone $MAYBE 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
 explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash

@@ -83,7 +83,7 @@ static void explain_failure(const struct run_config *config, const struct plan *
 
     struct journal *journal = trial_share(sizeof *journal);
     journal->focus = shrunk.outcome.focus;
-    journal->with_anti_entropy = strcmp(failure->invariant, "converged") == 0;
+    journal->invariant = failure->invariant;
     struct outcome again;
     trial_run(&drawn, journal, 0, &again);
 

@@ -6,7 +6,7 @@
 
 struct explain_options {
     const char *path;
-    uint32_t seconds;    /* the time limit for shrinking; 0: draw the run as it is */
+    uint32_t seconds;    /* the CPU time for shrinking; 0: draw the run as it is */
     const char *command; /* replays the run, without --plan and --timing; NULL: no command is shown */
 };
 

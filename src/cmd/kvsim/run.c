@@ -56,7 +56,7 @@ static const struct argp_option option_table[] = {
     {"explain", LONG('x'), "FILE.html", 0,
      "Shrink the first failing run, and write its sequence diagram to FILE.html", 0},
     {"explain-seconds", LONG('X'), "N", 0,
-     "Time limit for the shrinking of --explain; 0 draws the run as it is (default: 10)", 0},
+     "CPU seconds for the shrinking of --explain; 0 draws the run as it is (default: 10)", 0},
     {"plan", LONG('p'), "STEPS", 0,
      "Run these operations and faults instead of random ones; --explain prints such a plan", 0},
     {"timing", LONG('i'), "N", 0, "Seed of the message and disk delays in a run with --plan (default: 0)", 0},

@@ -11,7 +11,7 @@ struct hunt_usage {
 };
 
 /* The student's hunt_scenario() as a scenario of the simulator. */
-const struct scenario *hunt_as_scenario(enum expectations expectations);
+const struct scenario *hunt_as_scenario(enum expectations wanted);
 
 /* The steps of the last run. */
 struct hunt_usage hunt_usage(void);

@@ -3,6 +3,8 @@
 #ifndef CMD_KVSIM_EXPLAIN_JOURNAL_H
 #define CMD_KVSIM_EXPLAIN_JOURNAL_H
 
+#include <string.h>
+
 #include "base/buf.h"
 #include "cmd/kvsim/explain/focus.h"
 
@@ -43,10 +45,10 @@ struct entry {
 };
 
 struct journal {
-    struct focus focus;     /* set by the caller */
-    bool with_anti_entropy; /* set by the caller: also record the repair messages that do not carry the key */
-    uint32_t replicas;      /* of the key, at the time of the failure */
-    bool syncs_later;       /* The nodes of this run acknowledge writes before they sync them. */
+    struct focus focus;    /* set by the caller */
+    const char *invariant; /* the violated one; set by the caller */
+    uint32_t replicas;     /* of the key, at the time of the failure */
+    bool syncs_later;      /* The nodes of this run acknowledge writes before they sync them. */
     uint32_t count;
     struct entry entries[JOURNAL_ENTRIES_MAX];
 };
@@ -54,6 +56,11 @@ struct journal {
 static inline const struct entry *journal_end(const struct journal *journal)
 {
     return journal->entries + journal->count;
+}
+
+static inline bool journal_is_about(const struct journal *journal, const char *invariant)
+{
+    return strcmp(journal->invariant, invariant) == 0;
 }
 
 /* Orders views as SWIM does: by generation, then incarnation, then state. */

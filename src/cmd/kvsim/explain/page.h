@@ -16,7 +16,7 @@ struct explanation {
     const char *replay; /* may be NULL */
 };
 
-void page_write_failure(const struct explanation *explanation, struct buf *out);
+void page_write_failure(const struct explanation *x, struct buf *out);
 void page_write_success(const struct run_config *config, struct buf *out);
 
 #endif

@@ -276,13 +276,15 @@ static void record_bulk_message(struct recorder *recorder, const struct sim_even
                               : m->type == MSG_FOLLOWED ? m->followed.pack
                                                         : NULL;
     struct packed_row found;
+    if (m->type == MSG_FOLLOWED && !journal_is_about(recorder->journal, "followed"))
+        return;
     if (find_in_pack(pack, focus_key(recorder), &found)) {
         found.row.payload = found.payload.len ? blob_copy(found.payload) : NULL;
         text_printf(&recorder->text, "%s: ", m->type == MSG_FOLLOWED ? "watch" : "anti-entropy");
         describe_row(&found.row, &recorder->names, &recorder->text);
         set_version(recorder_add(recorder, e, 0), &found.row);
         row_release(&found.row);
-    } else if (recorder->journal->with_anti_entropy && message_topic(m->type) == TOPIC_REPAIR &&
+    } else if (journal_is_about(recorder->journal, "converged") && message_topic(m->type) == TOPIC_REPAIR &&
                recorder->journal->replicas & node_bit(e->party) &&
                recorder->journal->replicas & node_bit(e->peer)) {
         describe_message(m, &recorder->names, &recorder->text);
@@ -406,7 +408,8 @@ void record_key(struct recorder *recorder, const struct sim_event *e)
         recorder->key->unsynced &= ~node_bit(e->party);
         break;
     case SIM_RING_ADOPTED:
-        if (e->ring->epoch > 1) {
+        if (e->ring->epoch > 1 &&
+            (journal_is_about(journal, "crossed") || journal_is_about(journal, "settled"))) {
             text_printf(&recorder->text, "adopts ring epoch %llu ", (unsigned long long)e->ring->epoch);
             describe_ring(e->ring, &recorder->text);
             (void)recorder_add(recorder, e, 0);

@@ -41,7 +41,7 @@ void recorder_destroy(struct recorder *recorder)
 
 void group_map_set(struct map *map, uint64_t key, uint32_t group)
 {
-    if (group)
+    if (group) /* NOLINTNEXTLINE(performance-no-int-to-ptr): the pointer only carries the number. */
         KV_ASSERT(map_set(map, key, (void *)(uintptr_t)group) == KV_OK);
 }
 

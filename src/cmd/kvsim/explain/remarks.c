@@ -66,7 +66,7 @@ static void ack_before_disk(const struct journal *j, const struct entry *ack, st
             continue;
         if (!has_stored(j, ack->party, e->version, ack))
             text_printf(out,
-                        "n%u acknowledges the write before its disk has it. If n%u crashed now, the "
+                        "n%u acknowledges the write before it has stored it. If n%u crashed now, the "
                         "acknowledged write would be gone from this replica.",
                         ack->party, ack->party);
         return;
@@ -143,9 +143,7 @@ static void result_not_on_quorum(const struct journal *j, const struct entry *en
         return;
     text_printf(out, "The operation has returned, but its value is not on the disks of ");
     describe_nodes(lack, out);
-    text_printf(
-        out,
-        ". These replicas form a read quorum, so a later get that asks them would return an older value.");
+    text_printf(out, ". These replicas form a read quorum, so a later get that asks them would miss it.");
     if (end->flags & ENTRY_READS && !(end->flags & ENTRY_COLLAPSED) && !group_has(j, end, MSG_WRITE, 0))
         text_printf(
             out,
@@ -179,24 +177,13 @@ static void timestamp_too_low(const struct journal *j, const struct entry *end, 
 
 static void failure_is_not_certain(const struct journal *j, const struct entry *end, struct buf *out)
 {
-    if (end->type != SIM_OPERATION_ENDED ||
-        (end->flags & (ENTRY_WRITES | ENTRY_FAILED | ENTRY_UNKNOWN)) != (ENTRY_WRITES | ENTRY_FAILED))
-        return;
-    for (const struct entry *sent = j->entries; sent < end; sent++) {
-        if (sent->group != end->group || sent->type != SIM_MESSAGE_SENT || sent->party != end->party ||
-            stamp_is_zero(sent->version))
-            continue;
-        for (const struct entry *e = sent; e < journal_end(j); e++) {
-            if (e->type != SIM_ROW_STORED || stamp_cmp(e->version, sent->version) != 0)
-                continue;
-            text_printf(out,
-                        "The client reports that nothing was written, but n%u %s this write, and a get can "
-                        "return it. A timeout does not prove that a write failed: the "
-                        "outcome must be reported as unknown.",
-                        e->party, e < end ? "has stored" : "later stores");
-            return;
-        }
-    }
+    const struct entry *stored = journal_effect_of_refused(j, end);
+    if (stored)
+        text_printf(out,
+                    "The client reports that nothing was written, but n%u %s this write, so it can replace "
+                    "older versions and a get can see it. A timeout does not prove that a write failed: the "
+                    "outcome must be reported as unknown.",
+                    stored->party, stored < end ? "has stored" : "later stores");
 }
 
 static void two_timestamps(const struct journal *j, const struct entry *sent, struct buf *out)

@@ -35,6 +35,22 @@ static bool is_message(const struct entry *e)
     return e->type == SIM_MESSAGE_SENT;
 }
 
+const struct entry *journal_effect_of_refused(const struct journal *journal, const struct entry *end)
+{
+    if (end->type != SIM_OPERATION_ENDED ||
+        (end->flags & (ENTRY_WRITES | ENTRY_FAILED | ENTRY_UNKNOWN)) != (ENTRY_WRITES | ENTRY_FAILED))
+        return NULL;
+    for (const struct entry *sent = journal->entries; sent < end; sent++) {
+        if (sent->group != end->group || !is_message(sent) || sent->party != end->party ||
+            stamp_is_zero(sent->version))
+            continue;
+        for (const struct entry *e = sent; e < journal_end(journal); e++)
+            if (e->type == SIM_ROW_STORED && stamp_cmp(e->version, sent->version) == 0)
+                return e;
+    }
+    return NULL;
+}
+
 static void show(struct selector *s, const struct entry *entry)
 {
     if (!entry || entry_is_shown(entry) || (is_message(entry) && s->result.arrows == ARROWS_MAX))
@@ -159,8 +175,40 @@ static void show_disk_writes(struct selector *s)
         bool is_detail =
             e->type == SIM_ROW_IGNORED || e->type == SIM_ROW_REMOVED || e->type == SIM_HINT_STORED;
         bool in_time = e->at_us <= s->result.failure_us || (is_write && e->at_us < last[-1].at_us + 500000);
+        if (e->type == SIM_ROW_IGNORED && stamp_cmp(e->version, e->previous) == 0)
+            continue;
         if ((is_write || is_detail) && in_time && is_version_shown(s, e->version))
             show(s, e);
+    }
+}
+
+/* A checker ignores a write that was reported as not applied, so it cannot name such a write as an offender. */
+static void show_false_refusal(struct selector *s)
+{
+    for (const struct entry *e = s->end; e-- > s->begin;) {
+        if (journal_effect_of_refused(s->journal, e)) {
+            show_operation(s, journal_find(s->journal, SIM_OPERATION_BEGAN, e->group), ENTRY_OFFENDS);
+            return;
+        }
+    }
+}
+
+static void show_other_operations(struct selector *s, bool scripted)
+{
+    enum { UNKNOWN_WRITE, WRITE, READ };
+    bool has_proof = s->journal->focus.offender_count > 1;
+    for (int wanted = UNKNOWN_WRITE; wanted <= READ; wanted++) {
+        for (const struct entry *e = s->end; e-- > s->begin;) {
+            if (e->type != SIM_OPERATION_BEGAN || (e->party == SIM_PARTY_CLIENT && !scripted))
+                continue;
+            const struct entry *end =
+                s->operations < OPERATIONS_MAX ? journal_find(s->journal, SIM_OPERATION_ENDED, e->group) : e;
+            bool is_unknown = !end || end->flags & ENTRY_UNKNOWN;
+            int kind = e->flags & ENTRY_READS ? READ : is_unknown ? UNKNOWN_WRITE : WRITE;
+            if (kind == wanted && (kind != READ || !has_proof))
+                show_operation(s, e, has_proof && kind == WRITE ? ENTRY_COLLAPSED : 0);
+            s->result.hidden_operations += wanted == READ && !entry_is_shown(e);
+        }
     }
 }
 
@@ -176,19 +224,13 @@ static void select_key(struct selector *s, bool scripted)
     }
     if (in_place && s->journal->focus.in_history)
         end_at(s, last_us);
+    show_false_refusal(s);
     for (const struct entry *e = s->end; e-- > s->begin;)
         if (entry_is_shown(e) && !stamp_is_zero(e->version))
             show_operation(s, writer_of(s, e->version), 0);
-    for (const struct entry *e = s->end; e-- > s->begin;) {
-        if (e->type != SIM_OPERATION_BEGAN || (e->party == SIM_PARTY_CLIENT && !scripted))
-            continue;
-        const struct entry *end = journal_find(s->journal, SIM_OPERATION_ENDED, e->group);
-        bool is_routine = s->journal->focus.offender_count > 1 && end && !(end->flags & ENTRY_FAILED);
-        show_operation(s, e, is_routine ? ENTRY_COLLAPSED : 0);
-        s->result.hidden_operations += !entry_is_shown(e);
-    }
+    show_other_operations(s, scripted);
     show_background(s, first_shown(s), true);
-    if (s->journal->with_anti_entropy)
+    if (journal_is_about(s->journal, "converged"))
         show_background(s, first_shown(s), false);
     show_disk_writes(s);
 }

@@ -27,4 +27,7 @@ const struct entry *journal_find(const struct journal *journal, enum sim_event_t
 /* The entry that reports the delivery or the loss of a sent message; NULL if the message never arrived. */
 const struct entry *journal_arrival(const struct journal *journal, const struct entry *sent);
 
+/* If `end` reports that a write did nothing, returns the first entry that stores this write nevertheless; else NULL. */
+const struct entry *journal_effect_of_refused(const struct journal *journal, const struct entry *end);
+
 #endif

@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
+#include <sys/times.h>
+#include <unistd.h>
 
 #include "cmd/shared/human.h"
 #include "sim/describe.h"
@@ -24,16 +25,18 @@ struct shrinker {
 
 typedef bool step_filter(const struct plan_step *step, const struct focus *focus);
 
-static uint64_t now_ms(void)
+/* The effort is measured in CPU time, so that a busy machine gets the same result as an idle one. */
+static uint64_t spent_ms(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+    struct tms spent;
+    (void)times(&spent);
+    clock_t ticks = spent.tms_utime + spent.tms_stime + spent.tms_cutime + spent.tms_cstime;
+    return (uint64_t)ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
 }
 
 static bool has_time(const struct shrinker *s)
 {
-    return now_ms() < s->deadline_ms;
+    return spent_ms() < s->deadline_ms;
 }
 
 void shrink_describe_size(const struct plan *plan, struct buf *out)
@@ -49,9 +52,9 @@ void shrink_describe_size(const struct plan *plan, struct buf *out)
 
 static void report_progress(struct shrinker *s)
 {
-    if (now_ms() < s->progress_ms)
+    if (spent_ms() < s->progress_ms)
         return;
-    s->progress_ms = now_ms() + PROGRESS_EVERY_MS;
+    s->progress_ms = spent_ms() + PROGRESS_EVERY_MS;
     struct buf size = {0};
     shrink_describe_size(&s->best->plan, &size);
     (void)fprintf(stderr, "shrinking: %s after %u runs\n", (const char *)size.data, s->best->runs);
@@ -61,7 +64,7 @@ static void report_progress(struct shrinker *s)
 /* Runs the candidate, and makes it the best plan if it fails in the same way. */
 static bool try_candidate(struct shrinker *s, uint64_t timing)
 {
-    uint64_t began_ms = now_ms();
+    uint64_t began_ms = spent_ms();
     if (began_ms >= s->deadline_ms)
         return false;
     struct outcome outcome;
@@ -232,8 +235,8 @@ void shrink(const struct run_config *config, const struct plan *original, const 
         return;
     struct shrinker s = {.config = *config, .best = out, .candidate = copy_plan(original)};
     s.config.plan = &s.candidate;
-    s.deadline_ms = now_ms() + UINT64_C(1000) * seconds;
-    s.progress_ms = now_ms() + PROGRESS_EVERY_MS;
+    s.deadline_ms = spent_ms() + UINT64_C(1000) * seconds;
+    s.progress_ms = spent_ms() + PROGRESS_EVERY_MS;
     out->end = config->plan ? SHRINK_OUT_OF_TIME : SHRINK_NOT_REPRODUCED;
     if (config->plan || reproduce(&s))
         minimise(&s);

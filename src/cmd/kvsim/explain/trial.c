@@ -72,13 +72,13 @@ static void set_timer(int which, uint64_t ms)
 
 static void prepare_child(const struct run_config *config, uint64_t limit_ms, int output)
 {
-    static const int defaults[] = {SIGABRT, SIGALRM, SIGINT, SIGTERM};
+    static const int defaults[] = {SIGABRT, SIGVTALRM, SIGINT, SIGTERM};
     for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++)
         (void)signal(defaults[i], SIG_DFL);
     KV_ASSERT(dup2(output, STDOUT_FILENO) >= 0 && dup2(output, STDERR_FILENO) >= 0);
     (void)signal(SIGPROF, on_stall_check);
     set_timer(ITIMER_PROF, STALL_MS + config->ops / STALL_OPS_PER_MS);
-    set_timer(ITIMER_REAL, limit_ms);
+    set_timer(ITIMER_VIRTUAL, limit_ms);
 }
 
 static void run_child(struct run_config config, struct journal *journal, struct report *report)
@@ -127,7 +127,7 @@ static bool read_last_words(FILE *output, struct outcome *out)
 
 static void judge_death(int status, FILE *output, struct outcome *out)
 {
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
         return;
     (void)snprintf(out->invariant, sizeof out->invariant, "crash");
     (void)snprintf(out->detail, sizeof out->detail, "the program ended: %s",

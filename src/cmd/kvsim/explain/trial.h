@@ -14,7 +14,7 @@ struct outcome {
 
 struct journal;
 
-/* Runs `config`, and gives up after `limit_ms` (0: no limit). If `journal` is not NULL, the run is recorded in it.
+/* Runs `config`, and gives up after `limit_ms` of CPU time (0: no limit). If `journal` is not NULL, the run is recorded in it.
  * The journal and config->record must be in memory from trial_share. */
 void trial_run(const struct run_config *config, struct journal *journal, uint64_t limit_ms,
                struct outcome *out);
