@@ -186,7 +186,8 @@ static void write_diagram(const struct explanation *x, const struct guarantee *g
              "and arrives at its "
              "arrowhead; a dashed message does not arrive. A grey bar marks a node that is down or paused. ");
     if (focus->kind == FOCUS_KEY)
-        text_printf(out, "Each version has its own colour. <span class='offender'>offending operation</span> "
+        text_printf(out, "Each version has its own colour. The lanes name the replicas at the time of the "
+                         "failure. <span class='offender'>offending operation</span> "
                          "<span class='operation'>other operation</span> ");
     text_printf(out, "<span class='disk'>disk</span> <span class='fault'>fault</span> The terms are <a "
                      "href='#background'>explained below</a>.</p>\n");

@@ -330,6 +330,16 @@ static void record_message(struct recorder *recorder, const struct sim_event *e)
         entry->flags |= ENTRY_READS;
 }
 
+/* The simulator decides only after a crash which of the unfinished writes had reached the disk. */
+static bool is_crashing(const struct journal *journal, const struct sim_event *e)
+{
+    for (const struct entry *entry = journal_end(journal);
+         entry-- > journal->entries && entry->at_us == e->at_us;)
+        if (entry->party == e->party && entry->type == SIM_NODE_DOWN)
+            return true;
+    return false;
+}
+
 static void describe_disk_event(struct recorder *recorder, const struct sim_event *e)
 {
     struct buf *text = &recorder->text;
@@ -337,7 +347,12 @@ static void describe_disk_event(struct recorder *recorder, const struct sim_even
     bool is_duplicate = kept && stamp_cmp(kept->stamp, e->row->stamp) == 0;
     switch (e->type) {
     case SIM_ROW_READ: text_printf(text, "reads its disk: "); break;
-    case SIM_ROW_STORED: text_printf(text, "%s", e->amount ? "syncs to disk: " : "stores, unsynced: "); break;
+    case SIM_ROW_STORED:
+        text_printf(text, "%s",
+                    is_crashing(recorder->journal, e) ? "had just stored "
+                    : e->amount                       ? "syncs to disk: "
+                                                      : "stores, unsynced: ");
+        break;
     case SIM_ROW_IGNORED: text_printf(text, "%s", is_duplicate ? "already has " : "discards "); break;
     case SIM_ROW_LOST: text_printf(text, "loses "); break;
     case SIM_ROW_REMOVED: text_printf(text, "removes "); break;
