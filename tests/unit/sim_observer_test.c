@@ -14,7 +14,7 @@
 
 struct seen {
     uint64_t counts[SIM_VERDICT + 1];
-    struct map in_flight; /* by message id: the sender */
+    struct map in_flight; /* the ids of the messages that have not arrived */
     struct buf text;
 };
 
@@ -23,9 +23,9 @@ static void on_event(const struct sim_event *e, void *arg)
     struct seen *seen = arg;
     seen->counts[e->type]++;
     if (e->type == SIM_MESSAGE_SENT)
-        assert_int_equal(map_set(&seen->in_flight, e->id, (void *)(uintptr_t)e->party), 0);
+        assert_int_equal(map_set(&seen->in_flight, e->id, seen), 0);
     if (e->type == SIM_MESSAGE_DELIVERED || e->type == SIM_MESSAGE_DROPPED)
-        assert_int_equal((uintptr_t)map_remove(&seen->in_flight, e->id), e->party);
+        assert_non_null(map_remove(&seen->in_flight, e->id));
     if (!e->message)
         return;
     buf_clear(&seen->text);
