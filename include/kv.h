@@ -270,6 +270,8 @@ struct kv_trace {
     uint32_t at_us; /* since the call */
     uint8_t kind;   /* enum kv_trace_kind */
     uint8_t client; /* 1: seen by this library, 0: told by the coordinator */
+    /* Since 0.4.0. 1: the event belongs to the first round of a strict write. That round only reads the newest version. */
+    uint8_t version_round;
     int status;
     const char *node; /* its name, or address while the name is not known; "" : none */
     const char *other;

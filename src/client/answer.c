@@ -139,6 +139,7 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         return;
     }
     if (r->round == ROUND_STAMP) {
+        client_trace_coordinator(c, r, t, m);
         client_request_next_round(c, now_us, r);
         return;
     }

@@ -43,7 +43,7 @@ static struct kv_trace *add_trace(struct client_request *r)
     if (!r->trace || r->trace_count == CLIENT_TRACE_MAX)
         return NULL;
     struct kv_trace *line = &r->trace[r->trace_count++];
-    *line = (struct kv_trace){.node = "", .other = ""};
+    *line = (struct kv_trace){.node = "", .other = "", .version_round = r->round == ROUND_STAMP};
     return line;
 }
 
@@ -71,8 +71,8 @@ void client_trace_answer(struct client_request *r, uint64_t now_us, const struct
 }
 
 /* The coordinator's lines count from when the request reached it; they are shown from when it was sent. */
-static void add_coordinator_trace(struct client *c, struct client_request *r, const struct try *t,
-                                  const struct msg_response *m)
+void client_trace_coordinator(struct client *c, struct client_request *r, const struct try *t,
+                              const struct msg_response *m)
 {
     for (uint32_t i = 0; i < m->trace_count; i++) {
         const struct trace_line *from = &m->trace[i];
@@ -147,7 +147,7 @@ void client_result_response(struct client *c, struct client_request *r, const st
                            ? client_member_name(c, m->coordinator, &r->arena)
                            : client_node_name(p);
     out->coordinator_us = m->us;
-    add_coordinator_trace(c, r, t, m);
+    client_trace_coordinator(c, r, t, m);
 }
 
 void client_result_coordinated(struct client *c, struct client_request *r, const struct client_node *p,

@@ -487,6 +487,8 @@ int client_result_value(struct client_request *r, const struct row *row);
 /* Time left until then, at least 1 ms; 0: for ever. */
 uint64_t client_ttl_left_ms(const struct client *c, uint64_t expires_hlc, uint64_t now_us);
 
+void client_trace_coordinator(struct client *c, struct client_request *r, const struct try *t,
+                              const struct msg_response *m);
 void client_result_response(struct client *c, struct client_request *r, const struct try *t,
                             const struct client_node *p, const struct msg_response *m, uint64_t now_us);
 int client_result_scan(struct client *c, struct client_request *r, const struct client_node *p,

@@ -255,6 +255,10 @@ exits "where" 0 'token +[0-9a-f]{16}.partition +[0-9]+.homes +n' kvcli where k
 exits "stats of a node" 0 'counters of n2.*rows_written +[0-9]+' kvcli stats n2
 exits "explain get" 0 "get k: ok, coordinated by n.*asks n.*answers ok, $stamp.*decides: ok.*2 of 2 needed" kvcli explain get k
 exits "explain put" 0 'put k: ok, coordinated by n.*asks n.*answers ok' kvcli explain put k w
+exits "explain shows both rounds of a strict put" 0 \
+    "round 1 of 2.*answers that it has $stamp.*nothing is written yet.*round 2 of 2.*answers ok, $stamp.*answers the client: ok" \
+    kvcli --strict explain put k w
+equals "only the second round is acknowledged" 1 "$(kvcli --strict explain put k w | grep -c 'answers the client: ok')"
 equals "which has put it" w "$(kvcli get k)"
 exits "--via of a name that is none" 6 'invalid: no node is named n9' kvcli --via n9 get k
 

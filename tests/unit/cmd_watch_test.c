@@ -287,6 +287,65 @@ static void who_is_named_no_more_is_forgotten(void **state)
     assert_int_equal(view.node_count, 3);
 }
 
+/* n1 reports these members. */
+static void lists(const struct kv_member *members, uint32_t count, uint64_t epoch)
+{
+    struct kv_status s = {.cluster = "clouds",
+                          .seen_by = "n1",
+                          .seen_by_id = 1,
+                          .epoch = epoch,
+                          .count = count,
+                          .members = members};
+    watch_heard_status(&view, now_us, &s);
+}
+
+static struct kv_member member(uint32_t id, const char *name)
+{
+    return (struct kv_member){
+        .id = id, .name = name, .address = "127.0.0.1:1", .zone = "", .in_ring = id != 0};
+}
+
+static void a_joining_node_is_listed_once(void **state)
+{
+    const struct kv_member asking[] = {member(1, "n1"), member(0, "n2")};
+    const struct kv_member admitted[] = {member(1, "n1"), member(2, "n2")};
+    const struct kv_member both[] = {member(1, "n1"), member(2, "n2"), member(0, "n2")};
+    watch_round_begin(&view);
+    lists(asking, 2, 1);
+    round_over();
+    lists(admitted, 2, 2);
+    assert_int_equal(view.node_count, 2);
+    lists(asking, 2, 1); /* a late answer */
+    lists(both, 3, 2);
+    assert_int_equal(view.node_count, 2);
+    assert_int_equal(view.nodes[view.order[1]].id, 2);
+    assert_string_equal(view.nodes[view.order[1]].ring, "normal");
+}
+
+/* Founders get their ids in the alphabetical order of their names. */
+static void names_are_in_natural_order(void **state)
+{
+    const struct kv_member members[] = {member(1, "n1"), member(2, "n10"), member(3, "n2")};
+    watch_round_begin(&view);
+    lists(members, 3, 1);
+    assert_string_equal(view.nodes[view.order[1]].name, "n2");
+    assert_string_equal(view.nodes[view.order[2]].name, "n10");
+}
+
+static void thirty_nodes_keep_the_summary_in_sight(void **state)
+{
+    static const char SUMMARY[] = "clouds: 30 nodes, 29 alive, 1 dead";
+    watch_round_begin(&view);
+    says(1, "aaaaaaaaaaaaaaaaaaaaaaaaaaaada", 1);
+    watch_round_end(&view);
+    const char *text = draw(80, 24, false, false);
+    assert_ptr_equal(strstr(text, SUMMARY), text);
+    assert_non_null(strstr(text, "\navailable "));
+    assert_non_null(strstr(text, "\nnodes 1-17 of 30   j k scroll   ? legend   q quits   n29 dead\n"));
+    text = draw(80, 0, false, false); /* --once */
+    assert_non_null(strstr(strstr(text, "\navailable "), SUMMARY));
+}
+
 static void a_page_in_words(void **state)
 {
     watch_round_begin(&view);
@@ -421,6 +480,9 @@ int main(void)
         cmocka_unit_test_setup(rates_come_from_two_samples_of_one_process, setup),
         cmocka_unit_test_setup(the_newest_ring_is_believed, setup),
         cmocka_unit_test_setup(who_is_named_no_more_is_forgotten, setup),
+        cmocka_unit_test_setup(a_joining_node_is_listed_once, setup),
+        cmocka_unit_test_setup(names_are_in_natural_order, setup),
+        cmocka_unit_test_setup(thirty_nodes_keep_the_summary_in_sight, setup),
         cmocka_unit_test_setup(a_page_in_words, setup),
         cmocka_unit_test_setup(a_change_is_on_the_page, setup),
         cmocka_unit_test_setup(a_page_fits_every_terminal, setup),

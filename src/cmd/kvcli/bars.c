@@ -18,7 +18,7 @@ static const char *what(const struct kv_trace *t)
     case KV_TRACE_ASK: return "asked";
     case KV_TRACE_HEDGE: return "hedge";
     case KV_TRACE_HINT: return "hint";
-    case KV_TRACE_WRITE_BACK: return "back";
+    case KV_TRACE_WRITE_BACK: return "repair";
     default: return NULL;
     }
 }

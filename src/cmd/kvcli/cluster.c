@@ -34,6 +34,19 @@ static void print_change(const struct kv_status *s)
     }
 }
 
+/* The member whose name follows that of `previous` in natural order (n2 before n10); the first one for NULL. */
+static const struct kv_member *next_by_name(const struct kv_member *members, uint32_t count,
+                                            const struct kv_member *previous)
+{
+    const struct kv_member *next = NULL;
+    for (const struct kv_member *m = members; m < members + count; m++) {
+        int order = previous ? strverscmp(m->name, previous->name) : 1;
+        if ((order > 0 || (order == 0 && m > previous)) && (!next || strverscmp(m->name, next->name) < 0))
+            next = m;
+    }
+    return next;
+}
+
 static void print_status(const struct kv_status *s)
 {
     printf("cluster %s, seen by %s", s->cluster, s->seen_by);
@@ -42,8 +55,7 @@ static void print_status(const struct kv_status *s)
     printf("\n");
     printf("%-8s %-21s %-6s %-7s %-7s %10s %6s %7s\n", "node", "address", "zone", "state", "ring",
            "partitions", "share", "rtt us");
-    for (uint32_t i = 0; i < s->count; i++) {
-        const struct kv_member *m = &s->members[i];
+    for (const struct kv_member *m = NULL; (m = next_by_name(s->members, s->count, m)) != NULL;) {
         printf("%-8s %-21s %-6s %-7s %-7s %10u %5.1f%% ", m->name, m->address, *m->zone ? m->zone : "-",
                state_text(m->state), ring_word(m), m->partitions, 100 * m->share);
         if (m->rtt_us)
@@ -97,8 +109,9 @@ static void on_ring(const struct kv_ring *r, void *arg)
                human_word(r->replicas, "replica", "replicas"), r->max_over_mean);
         printf("%-8s %-22s %6s %10s %7s\n", "node", "address", "weight", "partitions", "share");
     }
+    const struct kv_member *m = NULL;
     for (uint32_t i = 0; i < r->count; i++) {
-        const struct kv_member *m = &r->members[i];
+        m = tsv ? &r->members[i] : next_by_name(r->members, r->count, m);
         if (tsv)
             printf("%s\t%u\t%s\t%u\t%u\t%.4f\n", m->name, m->id, m->address, m->weight, m->partitions,
                    m->share);

@@ -17,9 +17,42 @@ static bool is_own(const struct kv_result *r)
     return false;
 }
 
+/* Prints events `from` to `to` (exclusive) as bars and as a list. The bars end at `end_us`. */
+static void print_events(const struct kv_result *r, uint32_t from, uint32_t to, uint32_t end_us)
+{
+    struct buf bars = {0};
+    if (from == to)
+        return;
+    if (bars_draw(r->trace + from, to - from, end_us, screen_utf8(), &bars) == KV_OK && bars.len > 0)
+        fwrite(bars.data, 1, bars.len, stdout);
+    buf_deinit(&bars);
+    for (uint32_t i = from; i < to; i++) {
+        char text[256];
+        const char *author = trace_author(r, i);
+        trace_text(&r->trace[i], text, sizeof text);
+        printf("  %8u us  %-8s %s\n", r->trace[i].at_us, *author ? author : "?", text);
+    }
+}
+
+/* A strict put has two rounds, and only the second one is acknowledged. Each round gets its own heading and bars. */
+static void print_rounds(const struct kv_result *r)
+{
+    uint32_t first_round = 0;
+    for (uint32_t i = 0; i < r->trace_count; i++)
+        if (r->trace[i].version_round)
+            first_round = i + 1;
+    if (first_round) {
+        printf("round 1 of 2: read the newest version from a quorum\n");
+        print_events(r, 0, first_round, r->trace[first_round - 1].at_us);
+    }
+    if (first_round && first_round < r->trace_count)
+        printf("round 2 of 2: write the value with a higher version to a quorum\n");
+    print_events(r, first_round, r->trace_count, r->us);
+}
+
 static void print_story(const char *what, const char *key, const struct kv_result *r)
 {
-    char text[256], stamp[40];
+    char stamp[40];
     printf("%s %s: %s", what, key, kv_error_word(r->status));
     if (is_own(r))
         printf(", coordinated by kvcli itself, %u us\n", r->us);
@@ -27,19 +60,7 @@ static void print_story(const char *what, const char *key, const struct kv_resul
         printf(", coordinated by %s, %u us (%u us there)\n", r->coordinator, r->us, r->coordinator_us);
     else
         printf(", no coordinator answered, %u us\n", r->us);
-    struct buf bars = {0};
-    if (bars_draw(r->trace, r->trace_count, r->us, screen_utf8(), &bars) == KV_OK && bars.len > 0)
-        fwrite(bars.data, 1, bars.len, stdout);
-    buf_deinit(&bars);
-    for (uint32_t i = 0; i < r->trace_count; i++) {
-        const struct kv_trace *t = &r->trace[i];
-        trace_text(t, text, sizeof text);
-        printf("  %8u us  %-8s %s\n", t->at_us,
-               t->client         ? "client"
-               : *r->coordinator ? r->coordinator
-                                 : "?",
-               text);
-    }
+    print_rounds(r);
     if (r->needed)
         printf("  asked %u, acknowledged %u of %u needed, %u hinted\n", r->asked, r->acked, r->needed,
                r->hinted);

@@ -26,6 +26,7 @@
 #define MATRIX_MIN    7u
 #define NAME_MIN      8u
 #define TABLE_COLUMNS 61u /* all columns of the table but names and matrix */
+#define SHORT_LINES   24u /* The assumed height of a terminal to which a page is printed once. */
 
 enum style { PLAIN, BOLD, DIM, GOOD, WARN, BAD };
 
@@ -284,7 +285,7 @@ static enum style ring_style(const char *word)
 
 static void draw_ring_word(struct canvas *c, const struct watch_node *n)
 {
-    put(c, ring_style(n->ring), " %-7s", n->ring);
+    put(c, ring_style(n->ring), " %-7s", strcmp(n->ring, "aside") == 0 ? "evicted" : n->ring);
     if (n->gains && n->gains > n->taken) /* its share is what it will be: show how far it is */
         put(c, WARN, " %5.1f%%", 100.0 * n->taken / n->gains);
     else
@@ -346,11 +347,8 @@ static void draw_header(struct canvas *c, const struct watch_view *v)
 }
 
 static void draw_table(struct canvas *c, const struct watch_view *v, const struct watch_total *t,
-                       uint32_t rows)
+                       uint32_t first, uint32_t rows)
 {
-    uint32_t first = c->page->first;
-    if (rows >= v->node_count || first > v->node_count - rows)
-        first = rows >= v->node_count ? 0 : v->node_count - rows;
     draw_header(c, v);
     for (uint32_t i = first; i < v->node_count && i - first < rows; i++)
         draw_node(c, v, v->order[i]);
@@ -468,6 +466,22 @@ static uint32_t lines_left(const struct canvas *c)
     return c->page->height > c->lines ? c->page->height - c->lines : 0;
 }
 
+/* Says which rows of a scrolled table are visible, and names the other nodes that are not alive. */
+static void draw_scroll_position(struct canvas *c, const struct watch_view *v, uint32_t first, uint32_t rows)
+{
+    put(c, DIM, "nodes %u-%u of %u   j k scroll   ? legend   q quits", first + 1, first + rows,
+        v->node_count);
+    const char *separator = "   ";
+    for (uint32_t i = 0; i < v->node_count; i++) {
+        if ((i >= first && i < first + rows) || watch_state(v, v->order[i]) == KV_ALIVE)
+            continue;
+        struct look look = look_at(v, v->order[i]);
+        put(c, look.style, "%s%s %s", separator, v->nodes[v->order[i]].name, look.word);
+        separator = ", ";
+    }
+    end_line(c);
+}
+
 int watch_draw(const struct watch_view *v, const struct watch_page *page, struct buf *out)
 {
     struct canvas c = {.page = page, .out = out};
@@ -485,13 +499,22 @@ int watch_draw(const struct watch_view *v, const struct watch_page *page, struct
     /* The header, the sums and two strips are always there; then come rows, a blank line, the other strips.
      */
     uint32_t left = lines_left(&c), rows = left > 5 ? left - 5 : 0;
-    rows = rows < v->node_count ? rows : v->node_count;
-    bool with_nodes = page->height == 0 || left >= 6 + 2 * v->node_count;
-    draw_table(&c, v, &t, rows);
-    if (lines_left(&c) > 2)
+    bool scrolls = rows < v->node_count && rows > 1;
+    rows = scrolls ? rows - 1 : rows < v->node_count ? rows : v->node_count;
+    uint32_t first = page->first < v->node_count - rows ? page->first : v->node_count - rows;
+    bool with_nodes = (page->height ? left : SHORT_LINES) >= 6 + 2 * v->node_count;
+    draw_table(&c, v, &t, first, rows);
+    if (!scrolls && lines_left(&c) > 2)
         end_line(&c);
     draw_timeline(&c, v, &t, with_nodes);
-    if (page->live && lines_left(&c) > 1) {
+    if (scrolls) {
+        draw_scroll_position(&c, v, first, rows);
+    } else if (page->height == 0 && c.lines >= SHORT_LINES) {
+        /* The first lines of a long printed page have scrolled out of the terminal. */
+        end_line(&c);
+        draw_title(&c, v, &t);
+        draw_trouble(&c, v);
+    } else if (page->live && lines_left(&c) > 1) {
         end_line(&c);
         put(&c, DIM, "? legend   q quits");
         end_line(&c);

@@ -10,11 +10,45 @@ static const char *who(const char *name)
     return *name ? name : "?";
 }
 
+/* The first round of a strict write stores nothing, so its events must not read like acknowledgements. Returns false
+ * for an event that needs no other wording. */
+static bool version_round_text(const struct kv_trace *t, const char *version, char *out, size_t size)
+{
+    bool answered = t->status == KV_OK || t->status == KV_E_NOT_FOUND;
+    if (t->kind == KV_TRACE_SEND)
+        (void)snprintf(out, size, "client asks %s for the key's newest version", who(t->node));
+    else if (t->kind == KV_TRACE_ASK)
+        (void)snprintf(out, size, "asks %s for its version", who(t->node));
+    else if (t->kind == KV_TRACE_ANSWER && answered)
+        (void)snprintf(out, size, "%s answers that it has %s", who(t->node), version);
+    else if (t->kind == KV_TRACE_DECIDE && answered)
+        (void)snprintf(out, size, "has a read quorum, and finds %s", version);
+    else if (t->kind == KV_TRACE_REPLY && answered)
+        (void)snprintf(out, size, "%s answers the client; nothing is written yet", who(t->node));
+    else
+        return false;
+    return true;
+}
+
+const char *trace_author(const struct kv_result *r, uint32_t index)
+{
+    const struct kv_trace *t = &r->trace[index];
+    if (t->client)
+        return "client";
+    /* Each round of a strict write has its own coordinator, which the round's decision names. */
+    for (uint32_t i = 0; t->version_round && i < r->trace_count; i++)
+        if (r->trace[i].version_round && r->trace[i].kind == KV_TRACE_DECIDE)
+            return r->trace[i].node;
+    return r->coordinator;
+}
+
 void trace_text(const struct kv_trace *t, char *out, size_t size)
 {
     char stamp[40] = "no version";
     if (t->stamp.hlc)
         stamp_text(t->stamp, stamp);
+    if (t->version_round && version_round_text(t, stamp, out, size))
+        return;
     switch (t->kind) {
     case KV_TRACE_SEND: snprintf(out, size, "client sends the request to %s", who(t->node)); break;
     case KV_TRACE_ASK:
@@ -55,9 +89,11 @@ json_t *json_trace(const struct kv_result *r)
         const struct kv_trace *t = &r->trace[i];
         char text[256], stamp[40];
         trace_text(t, text, sizeof text);
-        json_t *o = json_pack("{s:i, s:s, s:s, s:s}", "at_us", (int)t->at_us, "by",
-                              t->client ? "client" : r->coordinator, "node", t->node, "text", text);
+        json_t *o = json_pack("{s:i, s:s, s:s, s:s}", "at_us", (int)t->at_us, "by", trace_author(r, i),
+                              "node", t->node, "text", text);
         json_object_set_new(o, "kind", json_string(t->kind <= KV_TRACE_REPLY ? KINDS[t->kind] : "?"));
+        if (t->version_round)
+            json_object_set_new(o, "version_round", json_true());
         if (*t->other)
             json_object_set_new(o, "other", json_string(t->other));
         if (t->status)

@@ -20,18 +20,20 @@ void watch_view_init(struct watch_view *v)
 
 uint32_t watch_find(const struct watch_view *v, uint32_t id, const char *name)
 {
-    for (uint32_t i = 0; i < WATCH_NODES_MAX; i++)
-        if (v->nodes[i].used && v->nodes[i].id == id && (id || strcmp(v->nodes[i].name, name) == 0))
-            return i;
-    return WATCH_NODES_MAX;
+    uint32_t named = WATCH_NODES_MAX;
+    for (uint32_t i = 0; i < v->node_count; i++) {
+        const struct watch_node *n = &v->nodes[v->order[i]];
+        if (id && n->id == id)
+            return v->order[i];
+        if (strcmp(n->name, name) == 0)
+            named = v->order[i];
+    }
+    return named;
 }
 
 static bool before(const struct watch_node *a, const struct watch_node *b)
 {
-    /* Who has no id yet comes last. */
-    if (a->id != b->id)
-        return a->id - 1 < b->id - 1;
-    return strcmp(a->name, b->name) < 0;
+    return strverscmp(a->name, b->name) < 0;
 }
 
 static void sort_in(struct watch_view *v, uint32_t slot)
@@ -185,12 +187,23 @@ static void name_member(struct watch_view *v, uint32_t slot, const struct kv_mem
     n->named_epoch = epoch > n->named_epoch ? epoch : n->named_epoch;
     if (!newest)
         return;
+    if (m->id)
+        n->id = m->id;
     (void)snprintf(n->address, sizeof n->address, "%s", m->address);
     n->ring = ring_word(m);
     n->partitions = m->partitions;
     n->share = m->share;
     n->taken = m->partitions_done;
     n->gains = m->partitions_total;
+}
+
+/* Whether the status lists member `index`, which has no id, a second time with an id. */
+static bool is_listed_with_id(const struct kv_status *s, uint32_t index)
+{
+    for (uint32_t i = 0; !s->members[index].id && i < s->count; i++)
+        if (s->members[i].id && strcmp(s->members[i].name, s->members[index].name) == 0)
+            return true;
+    return false;
 }
 
 void watch_heard_status(struct watch_view *v, uint64_t now_us, const struct kv_status *s)
@@ -202,6 +215,9 @@ void watch_heard_status(struct watch_view *v, uint64_t now_us, const struct kv_s
     uint32_t slots[WATCH_NODES_MAX], count = s->count < WATCH_NODES_MAX ? s->count : WATCH_NODES_MAX;
     for (uint32_t i = 0; i < count; i++) {
         const struct kv_member *m = &s->members[i];
+        slots[i] = WATCH_NODES_MAX;
+        if (is_listed_with_id(s, i))
+            continue;
         slots[i] = watch_find(v, m->id, m->name);
         if (slots[i] == WATCH_NODES_MAX)
             slots[i] = add_node(v, m->id, m->name);

@@ -63,7 +63,7 @@ struct watch_view {
     uint64_t ended;                           /* the last one that is over: what the timeline ends with */
     struct watch_node nodes[WATCH_NODES_MAX]; /* a slot keeps its place while it is used */
     uint32_t node_count;
-    uint32_t order[WATCH_NODES_MAX]; /* slots in order of id, then name */
+    uint32_t order[WATCH_NODES_MAX]; /* slots in natural order of names: n2 comes before n10 */
     uint64_t heard_round;            /* 0: no node has answered yet */
     /* From the answer with the newest ring. */
     char cluster[64];
@@ -99,7 +99,8 @@ void watch_heard_stats(struct watch_view *v, uint32_t slot, uint64_t now_us, con
 /* No node answered. */
 void watch_heard_nobody(struct watch_view *v, const char *why);
 
-/* The slot of a node that is shown; WATCH_NODES_MAX: none. */
+/* The slot of the node with this id, or else with this name: a joining node gets its id only when it is admitted.
+ * WATCH_NODES_MAX: none. */
 uint32_t watch_find(const struct watch_view *v, uint32_t id, const char *name);
 
 /* What most nodes that answered in this round say of it, itself included; the worse of equals. WATCH_UNKNOWN:
