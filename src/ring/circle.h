@@ -1,4 +1,4 @@
-/* The circle of points that preference lists walk on (Karger et al. 1997). Inside ring/ only.
+/* The circle of points that preference lists walk on (Karger et al. 1997).
  *
  * A point is the hash of (member id, index), index 0 .. RING_POINTS x weight - 1. The id and nothing else:
  * names and addresses may change without moving a row, and a member that gains weight keeps the points it

@@ -10,7 +10,7 @@ if [ -z "$browser" ] || [ ! -e "$node/node_modules/playwright-core" ]; then
     skip "the page, in a browser" "no chromium, or no playwright-core; scripts/deps.sh --web installs them"
     done_testing
 fi
-cp "$TOP"/tests/gate/{browser,page,beside}.mjs "$TMP/"
+cp "$TOP"/tests/gate/{browser,page,beside,tour}.mjs "$TMP/"
 ln -s "$node/node_modules" "$TMP/node_modules"
 
 # in_browser CASE...
@@ -21,17 +21,21 @@ in_browser() {
 first_page() {
     for case; do tap node "$TMP/beside.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 }
+# tour_case ADDRESS CASE
+tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
 
 echo 'MemAvailable: 100000 kB' >"$TMP/meminfo"
 export KV_MEMINFO=$TMP/meminfo
 up page
 first_page little lesson pictures viewers
+for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
 in_browser findKey oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger strangers
 matches "the gate ends what browsers say to its Redis port" 'event=client_closed' "$(cat "$DIR/n1/gate.log")"
 in_browser deaths grow
 must cluster clean
 equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"
-up central --topology central
+KVD_ARGS_n1='--zone rack' KVD_ARGS_n2='--zone rack' up central --topology central
+tour_case "http://localhost:$(http_port 1)/" zones
 in_browser hub
-must cluster start 1
+KVD_ARGS_n1='--zone rack' must cluster start 1
 done_testing

@@ -1,5 +1,5 @@
 // For the gate's page, and for its tests.
-const browser = ['AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
+const browser = ['AbortController', 'AbortSignal', 'DOMPoint', 'EventSource', 'Image', 'ResizeObserver', 'URLSearchParams', 'WebSocket', 'confirm', 'document', 'fetch', 'history', 'innerWidth', 'location', 'matchMedia', 'navigator', 'scrollTo', 'scrollY', 'setTimeout'];
 const node = ['URL', 'console', 'process'];
 
 export default [{

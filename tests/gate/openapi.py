@@ -127,7 +127,7 @@ def watch():
 
 
 def cluster_and_page():
-    for target in ("/status /ring /where/app/1 /copies/app/1 /stats /stats/n2 /view /healthz /readyz /metrics / "
+    for target in ("/status /ring /where/app/1 /copies/app/1 /stats /stats/n2 /view /vnodes /healthz /readyz /metrics / "
                    "/openapi.json /page/main.js /load").split():
         conforms("GET", target, 200)
     token = {"Gureum-Token": conforms("GET", "/lab", 200).json["token"]}

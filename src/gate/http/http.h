@@ -24,6 +24,7 @@
  *     http_view.c      /view: the cluster as kvcli watch sees it
  *     http_openapi.c   /openapi.json: the description of all routes
  *     http_copies.c    /copies: what each home has of a key
+ *     http_vnodes.c    /vnodes: the virtual nodes of the ring
  *     http_load.c      /load, /beside: requests of the gate's own, to have something to watch (load.h)
  *     http_lab.c       /lab: orders to the cluster
  */
@@ -181,6 +182,7 @@ void http_page(struct http_request *q);
 void http_view(struct http_request *q);
 void http_copies(struct http_request *q);
 void http_openapi(struct http_request *q);
+void http_vnodes(struct http_request *q);
 void http_load(struct http_request *q);
 void http_set_load(struct http_request *q);
 void http_beside(struct http_request *q);

@@ -29,6 +29,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/page/", http_page, "GET /", NULL},
     {"GET", "/view", http_view, "GET /view", NULL},
     {"GET", "/copies/", http_copies, "GET /copies/KEY", " key "},
+    {"GET", "/vnodes", http_vnodes, "GET /vnodes", NULL},
     {"GET", "/load", http_load, "GET /load", " after "},
     {"POST", "/load", http_set_load, "POST /load", " rate "},
     {"GET", "/lab", http_lab, "GET /lab", NULL},

@@ -17,6 +17,8 @@ BUILT_IN(page_load, "load.js");
 BUILT_IN(page_keys, "keys.js");
 BUILT_IN(page_lab, "lab.js");
 BUILT_IN(page_tour, "tour.js");
+BUILT_IN(page_steps, "steps.js");
+BUILT_IN(page_placement, "placement.js");
 BUILT_IN(page_beside, "beside.js");
 BUILT_IN(page_network, "network.js");
 BUILT_IN(page_ways, "ways.js");
@@ -33,6 +35,8 @@ static const struct {
     {"keys.js", "text/javascript; charset=utf-8", page_keys, page_keys_end},
     {"lab.js", "text/javascript; charset=utf-8", page_lab, page_lab_end},
     {"tour.js", "text/javascript; charset=utf-8", page_tour, page_tour_end},
+    {"steps.js", "text/javascript; charset=utf-8", page_steps, page_steps_end},
+    {"placement.js", "text/javascript; charset=utf-8", page_placement, page_placement_end},
     {"beside.js", "text/javascript; charset=utf-8", page_beside, page_beside_end},
     {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},
     {"ways.js", "text/javascript; charset=utf-8", page_ways, page_ways_end},

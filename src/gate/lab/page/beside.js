@@ -10,6 +10,7 @@ const MISSES = 4; // answers in a row that did not come
 const centre = makeNetwork('With a centre', 'n1', flip);
 const ring = makeNetwork('Without a centre', '', flip);
 const both = [centre, ring];
+export const networks = { centre, ring };
 
 let clock = 0; // of the gate: ways after this are new
 let trouble = ''; // why there is no network with a centre

@@ -2,7 +2,8 @@
 import { addressOf, byId, get, html, send, setText, valueText } from './api.js';
 import { clearStory, drawStory } from './ring.js';
 
-export const shown = { homes: [], fallbacks: [] };
+// `place` is the last answer of GET /copies, or null while there is no key.
+export const shown = { place: null };
 
 const keyField = byId('key');
 
@@ -20,14 +21,13 @@ function drawCopies(place) {
 export async function refresh() {
     const key = keyField.value;
     if (!key) {
-        shown.homes = shown.fallbacks = [];
+        shown.place = null;
         byId('copies').replaceChildren();
         return;
     }
     const place = await get(addressOf('copies', key));
     if (!place.homes || key !== keyField.value) return;
-    shown.homes = place.homes;
-    shown.fallbacks = place.fallbacks;
+    shown.place = place;
     drawCopies(place);
 }
 
@@ -40,32 +40,53 @@ function say(order, answer) {
     const ms = (answer.us / 1000).toFixed(1);
     const value = order === 'get' && answer.status === 'ok' ? `: ${valueText(answer.value)}` : '';
     setText(byId('answer'), answer.status === 'ok' ? `${order}: ok${value} (${ms} ms)` : `${order}: ${answer.message ?? answer.status}`);
-    byId('story').replaceChildren(...(answer.trace ?? []).map((step) =>
-        html('li', {}, html('time', {}, `${(step.at_us / 1000).toFixed(2)} ms`), ` ${lineOf(step)}`)));
-    drawStory(answer.trace ?? []);
+    const trace = answer.trace ?? [];
+    const roundOf = (step) => (trace.some((it) => it.version_round) ? `round ${step.version_round ? 1 : 2}: ` : '');
+    byId('story').replaceChildren(...trace.map((step) =>
+        html('li', {}, html('time', {}, `${(step.at_us / 1000).toFixed(2)} ms`), ` ${roundOf(step)}${lineOf(step)}`)));
+    drawStory(trace.filter((step) => !step.version_round));
+}
+
+// Sends a get, put or delete, shows its trace, and returns the gateway's answer.
+export async function request({ order, key, value, via, strict }) {
+    const answer = await send(order.toUpperCase(), key, { explain: 1, strict: strict ? 1 : 0, ...(via && { via }) }, order === 'put' ? value : undefined);
+    say(order, answer);
+    await refresh();
+    return answer;
+}
+
+function forgetRequest() {
+    clearStory('');
+    byId('story').replaceChildren();
+    setText(byId('answer'), '');
+}
+
+// Shows where a key is placed, and returns that place. An empty key clears the panel.
+export async function locate(key) {
+    keyField.value = key;
+    shown.place = null;
+    forgetRequest();
+    await refresh();
+    return shown.place;
 }
 
 byId('key-form').addEventListener('submit', async (event) => {
     event.preventDefault();
     const order = event.submitter?.value ?? 'get';
-    const query = { explain: 1, strict: byId('strict').checked ? 1 : 0 };
     if (!keyField.value) {
         setText(byId('answer'), 'Enter a key.');
         keyField.focus();
         return;
     }
-    if (byId('via').value) query.via = byId('via').value;
     try {
-        say(order, await send(order.toUpperCase(), keyField.value, query, order === 'put' ? byId('value').value : undefined));
-        await refresh();
+        await request({ order, key: keyField.value, value: byId('value').value, via: byId('via').value, strict: byId('strict').checked });
     } catch {
         setText(byId('answer'), `${order}: no answer from the gateway`);
     }
 });
 
 keyField.addEventListener('input', () => {
-    clearStory('');
-    byId('story').replaceChildren();
+    forgetRequest();
     refresh().catch(() => {});
 });
 

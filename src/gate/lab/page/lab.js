@@ -8,7 +8,7 @@ let busy = false;
 let view = { nodes: [], lines: [] };
 
 const numberOf = (name) => name.replace(/^n/, '');
-const lineOf = (a, b, delay, loss) => `lab/line?${new URLSearchParams({ a: numberOf(a), b: numberOf(b), delay, loss })}`;
+export const lineOf = (a, b, delay, loss) => `lab/line?${new URLSearchParams({ a: numberOf(a), b: numberOf(b), delay, loss })}`;
 
 export const mayOrder = () => allowed && !busy;
 
@@ -83,6 +83,11 @@ function drawNode(node) {
     setText(byId('node-text'), `${facts.filter(Boolean).join(', ')}.`);
 }
 
+function drawNoNode() {
+    setText(byId('node-title'), 'Node');
+    setText(byId('node-text'), 'Choose a node in the ring.');
+}
+
 // What cannot be undone is asked about first.
 function deed(id, name) {
     if (id === 'back') bringBack(name);
@@ -102,6 +107,7 @@ export function draw(next = view) {
     const deeds = node && allowed ? DEEDS.filter(([, , may]) => may(node)) : [];
     const state = JSON.stringify([name, allowed, busy, deeds.map(([id]) => id), view.nodes.map((it) => it.name)]);
     if (node) drawNode(node);
+    else drawNoNode();
     if (state === buttons) return; // else a click could meet a new element
     buttons = state;
     replaceControls(byId('node-buttons'), ...deeds.map(([id, text]) =>
@@ -127,6 +133,6 @@ byId('line-form').addEventListener('submit', (event) => {
 
 export function allow(yes) {
     allowed = yes;
-    setText(byId('ring-hint'), yes ? 'Choose a node to kill, pause or remove it. Drag a line across the ring with the mouse to partition the network.' : 'Choose a node.');
+    setText(byId('ring-hint'), `Each tick is a virtual node. Choose a node to see its ticks${yes ? ', or to kill or pause it. Drag a line across the ring with the mouse to partition the network' : ''}.`);
     draw();
 }

@@ -26,6 +26,15 @@ export function note(text, at = Date.now() / 1000) {
     byId('events').prepend(html('li', {}, `${time}  ${text}`));
 }
 
+export const gatewayTime = () => now;
+
+// The requests since the gateway's clock showed `start`, and the number of seconds in which there were any.
+export function tallySince(start) {
+    const counted = seconds.filter(([at]) => at >= start);
+    const sum = (column) => counted.reduce((all, second) => all + (second[column] ?? 0), 0);
+    return { seconds: counted.length, answered: sum(1), all: sum(1) + sum(2) + sum(4) };
+}
+
 // "100 %" only for all of it.
 export function percent(part, whole) {
     const value = (part / whole) * 100;
@@ -89,7 +98,7 @@ export async function refresh() {
 
 export async function setRate(to) {
     await post(`load?rate=${to}`);
-    note(to ? `${to} requests per second` : 'requests stopped');
+    if (to || rate) note(to ? `${to} requests per second` : 'requests stopped');
     await refresh();
 }
 

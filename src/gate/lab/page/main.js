@@ -4,8 +4,9 @@ import { byId, get, html, meet, setText } from './api.js';
 import * as keys from './keys.js';
 import * as lab from './lab.js';
 import * as load from './load.js';
+import * as placement from './placement.js';
 import { drawRing, listen, sidesOf, wordOf } from './ring.js';
-import { drawPrice } from './tour.js';
+import * as tour from './tour.js';
 
 const EVERY_MS = 500;
 const HIDDEN_MS = 5000;
@@ -57,10 +58,11 @@ function draw() {
     noteChanges();
     setText(byId('summary'), summary());
     setText(byId('health'), view.health);
-    drawRing(view, keys.shown.homes, keys.shown.fallbacks);
+    drawRing(view, keys.shown.place);
+    placement.drawWalk(keys.shown.place);
     lab.draw(view);
     keys.setNodes(view.nodes.map((node) => node.name));
-    drawPrice(view);
+    tour.observe(view);
 }
 
 // ---- another gate ----
@@ -120,6 +122,7 @@ async function beat() {
         const [next] = await Promise.all([get('view'), load.refresh(), keys.refresh()]);
         if (next.nodes) {
             next.nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+            await placement.refresh(next.ring_hash);
             view = next;
             draw();
         } else {
@@ -145,12 +148,15 @@ about = await meet();
 const inside = byId('inside');
 if (about.beside) {
     inside.addEventListener('toggle', open, { once: true });
-    (await import('./beside.js')).start((gone) => {
+    const beside = await import('./beside.js');
+    tour.attach(about, beside.networks);
+    beside.start((gone) => {
         byId('gone').hidden = !gone;
         if (gone) showHelp();
         else setText(byId('gone'), '');
     });
 } else {
+    tour.attach(about, null);
     inside.open = true;
     inside.classList.add('alone');
     open();

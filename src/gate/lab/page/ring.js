@@ -1,21 +1,24 @@
-// The ring: nodes on a circle, each in the middle of the arc that is its share. In a node's circle stands what is true of it,
-// on its arc what the others think. Between them a key's homes, the ways of requests, and what is wrong with the network.
+// The ring: its virtual nodes as ticks, and a key's position among them. The nodes are drawn inside, evenly spaced, because a
+// node has no single position on the ring. Between the nodes run the paths of requests and the faults of the network.
 import { byId, html, setText, svg } from './api.js';
+import { colourOf, currentRing, positionOf } from './placement.js';
 import { dotsOver } from './ways.js';
 
-export const SIGNS = { alive: '●', suspect: '?', dead: '✕', joining: '+', leaving: '→', stopped: '–', unknown: '…' };
+export const SIGNS = { alive: '✓', suspect: '?', dead: '✕', joining: '+', leaving: '→', stopped: '–', unknown: '…' };
 
-const ARC = 280; // its radius
+const ARC = 274; // The radius of the ring.
+const TICK = 10; // Half the length of a virtual node's tick.
 const HALF = 320; // of the drawing
 
 const element = byId('ring');
-const arcs = svg('g');
+const ticks = svg('g', { class: 'vnodes' });
+const keyMark = svg('g');
 const faults = svg('g');
 const steps = svg('g');
 const nodes = svg('g');
 const knife = svg('line', { class: 'knife', hidden: true });
 const middle = svg('text', { class: 'middle' });
-element.append(arcs, faults, steps, middle, nodes, knife);
+element.append(svg('circle', { class: 'circle', r: ARC }), ticks, keyMark, faults, steps, middle, nodes, knife);
 const dots = dotsOver(byId('ring-dots'), 2 * HALF);
 
 const drawn = new Map(); // by name: its elements, and where it is
@@ -23,7 +26,7 @@ let shape = '';
 let chosen = '';
 let listeners = { choose() {}, cut() {} };
 
-let radius = 215; // of the circle of nodes, close to the arcs
+let radius = 215; // of the circle of nodes, inside the ring
 
 const at = (angle, distance) => [distance * Math.sin(angle), -distance * Math.cos(angle)];
 
@@ -35,8 +38,9 @@ export function wordOf(node) {
     return node.state === 'alive' && ['joining', 'leaving'].includes(node.ring) ? node.ring : spoken(node.state);
 }
 
-function choose(name) {
+export function choose(name) {
     chosen = name;
+    drawTicks();
     for (const [other, it] of drawn) it.group.setAttribute('aria-pressed', other === name);
     listeners.choose(name);
 }
@@ -74,55 +78,89 @@ function onKey(event, name) {
 
 function addNode(name) {
     const group = svg('g', { class: 'node', role: 'button', tabindex: 0, 'aria-pressed': false, onclick: () => choose(name), onkeydown: (event) => onKey(event, name) });
-    const it = { group, circle: svg('circle'), name: svg('text', { class: 'name' }), word: svg('text'), arc: svg('path', { class: 'arc' }), belief: svg('text', { class: 'belief' }) };
+    const it = { group, halo: svg('circle', { class: 'halo' }), circle: svg('circle'), name: svg('text', { class: 'name' }), word: svg('text'), badge: svg('circle'), belief: svg('text', { class: 'belief' }) };
     it.name.textContent = name;
-    group.append(it.circle, it.name, it.word);
+    group.style.setProperty('--node', colourOf(name));
+    group.append(it.halo, it.circle, it.name, it.word, it.badge, it.belief);
     nodes.append(group);
-    arcs.append(it.arc, it.belief);
     drawn.set(name, it);
     return it;
 }
 
-// Where everything is, which changes only with the ring itself.
+// Where everything is, which changes only with the list of nodes.
 function place(list) {
-    const weight = (node) => Math.max(node.share, 0.02);
-    const sum = list.reduce((all, node) => all + weight(node), 0);
-    const size = Math.min(46, 640 / Math.max(list.length, 4));
-    radius = ARC - size - 24;
-    let from = 0;
+    const size = Math.min(46, 580 / Math.max(list.length, 4));
+    const span = (2 * Math.PI) / list.length;
+    const roomy = size >= 30; // A small circle has room only for the name.
+    radius = ARC - size - 30;
     for (const [name, it] of drawn) {
         if (list.some((node) => node.name === name)) continue;
         it.group.remove();
-        it.arc.remove();
-        it.belief.remove();
         drawn.delete(name);
     }
-    for (const node of list) {
+    list.forEach((node, i) => {
         const it = drawn.get(node.name) ?? addNode(node.name);
-        const span = (weight(node) / sum) * 2 * Math.PI;
-        const gap = Math.min(0.04, span / 6);
-        const [x1, y1] = at(from + gap, ARC);
-        const [x2, y2] = at(from + span - gap, ARC);
-        it.arc.setAttribute('d', `M${x1} ${y1}A${ARC} ${ARC} 0 ${span > Math.PI ? 1 : 0} 1 ${x2} ${y2}`);
-        [it.x, it.y] = at(from + span / 2, radius);
-        const [x, y] = at(from + span / 2, ARC);
-        it.belief.setAttribute('x', x);
-        it.belief.setAttribute('y', y);
-        it.from = from;
+        drawn.delete(node.name);
+        drawn.set(node.name, it); // `drawn` has the clockwise order.
+        it.from = i * span;
+        [it.x, it.y] = at(it.from + span / 2, radius);
         it.group.style.transform = `translate(${it.x}px, ${it.y}px)`;
+        it.halo.setAttribute('r', size + 7);
         it.circle.setAttribute('r', size);
-        it.name.setAttribute('font-size', size * 0.62);
-        it.name.setAttribute('y', -size * 0.15);
-        it.word.setAttribute('font-size', size * 0.4);
+        it.name.setAttribute('font-size', size * (roomy ? 0.62 : 0.8));
+        it.name.setAttribute('y', roomy ? -size * 0.15 : 0);
+        it.word.setAttribute('font-size', roomy ? size * 0.4 : 0);
         it.word.setAttribute('y', size * 0.45);
-        from += span;
-    }
+        const [x, y] = at(it.from + span / 2, size + (roomy ? 2 : 9));
+        for (const [name, value] of Object.entries({ cx: x, cy: y, r: roomy ? 13 : 9 })) it.badge.setAttribute(name, value);
+        for (const [name, value] of Object.entries({ x, y, 'font-size': roomy ? 18 : 13 })) it.belief.setAttribute(name, value);
+    });
 }
 
-export function drawRing(view, homes, fallbacks) {
-    const next = view.nodes.map((node) => `${node.name} ${node.share.toFixed(3)}`).join();
+const pointAt = (position, distance) => at(position * 2 * Math.PI, distance).map((it) => it.toFixed(1)).join(' ');
+
+// One path for each node. The ticks of the chosen node are longer, because colours cannot tell many nodes apart.
+function drawTicks() {
+    const ring = currentRing();
+    const next = `${ring?.ring_hash} ${chosen}`;
+    if (next === ticks.dataset.shown) return;
+    ticks.dataset.shown = next;
+    const paths = (ring?.members ?? []).map(() => '');
+    for (const [token, member] of ring?.vnodes ?? []) {
+        const outside = ring.members[member].name === chosen ? 2.4 * TICK : TICK;
+        paths[member] += `M${pointAt(positionOf(token), ARC - TICK)}L${pointAt(positionOf(token), ARC + outside)}`;
+    }
+    const anyChosen = ring?.members.some(({ name }) => name === chosen);
+    const width = Math.min(1.2, 2000 / (ring?.vnodes.length || 1)); // Wide ticks would hide the nodes that are drawn first.
+    ticks.replaceChildren(...paths.map((d, i) => {
+        const { name } = ring.members[i];
+        return svg('path', { d, 'data-node': name, stroke: colourOf(name), 'stroke-width': name === chosen ? 1.6 : width, opacity: anyChosen && name !== chosen ? 0.3 : 1 });
+    }));
+}
+
+// The key's position, and an arrow in the direction of the walk. The walk is too short to see here, so placement.js magnifies it.
+function drawKey(key) {
+    if ((key?.token ?? '') === keyMark.dataset.shown) return;
+    keyMark.dataset.shown = key?.token ?? '';
+    keyMark.replaceChildren();
+    if (!key) return;
+    const position = positionOf(key.token);
+    const outside = ARC + 26;
+    const [x, y] = at(position * 2 * Math.PI, outside);
+    const tip = pointAt(position + 0.03, outside);
+    const arrow = `M${x} ${y}A${outside} ${outside} 0 0 1 ${tip}M${pointAt(position + 0.024, outside + 7)}L${tip}L${pointAt(position + 0.024, outside - 7)}`;
+    keyMark.append(svg('path', { class: 'key-tick', d: `M${pointAt(position, ARC - TICK - 6)}L${x} ${y}${arrow}` }),
+        svg('circle', { class: 'key-disc', cx: x, cy: y, r: 19 }), svg('text', { class: 'key-name', x, y }, 'key'));
+}
+
+// `key` is the answer of GET /copies for the key that is shown, or null.
+export function drawRing(view, key) {
+    const { homes, fallbacks } = key ?? { homes: [], fallbacks: [] };
+    const next = view.nodes.map((node) => node.name).join();
     if (next !== shape) place(view.nodes);
     shape = next;
+    drawTicks();
+    drawKey(key);
     for (const node of view.nodes) {
         const it = drawn.get(node.name);
         const word = wordOf(node);
@@ -133,9 +171,8 @@ export function drawRing(view, homes, fallbacks) {
         it.label = label;
         it.group.setAttribute('class', `node${role}`);
         it.group.setAttribute('aria-label', label);
-        it.circle.setAttribute('class', truth ? `is-${truth.replace(' ', '-')}` : word);
-        it.arc.setAttribute('class', `arc ${word}`);
-        it.belief.setAttribute('class', `belief ${word}`);
+        it.circle.setAttribute('class', `body ${truth ? `is-${truth.replace(' ', '-')}` : word}`);
+        it.badge.setAttribute('class', `badge word-${word}`);
         setText(it.belief, SIGNS[word]);
         setText(it.word, truth || word);
     }
@@ -296,8 +333,9 @@ byId('step').addEventListener('click', takeStep);
 // ---- every sign ----
 
 const LEGEND = [
-    ['Arcs: the state that other nodes see', Object.entries(SIGNS).filter(([word]) => word !== 'unknown').map(([word, sign]) => [`word-${word}`, sign, word])],
-    ['Circles: the actual state', [['is runs', '', 'runs'], ['is paused', '', 'paused, slow, cut off'], ['is off', '', 'off'], ['is key-home', '', 'replica of the key'], ['is key-fallback', '', 'fallback node']]],
+    ['The ring', [['tick', '', 'virtual node'], ['is halo', '', 'replica of the key']]],
+    ['Badges: the state that other nodes see', Object.entries(SIGNS).filter(([word]) => word !== 'unknown').map(([word, sign]) => [`word-${word}`, sign, word])],
+    ['Outlines: the actual state', [['is runs', '', 'runs'], ['is paused', '', 'paused, slow, cut off'], ['is off', '', 'off']]],
     ['Lines', [['line cut', '', 'network partition'], ['line slow', '', 'slow or lossy link'], ['line hint', '', 'hinted handoff'], ['line failed', '', 'no answer']]],
     ['Dots are requests', [['spot ok', '', 'answered'], ['spot old', '', 'stale or missing value'], ['spot failed', '', 'failed'], ['spot you', '', 'the client']]],
 ];

@@ -1,75 +1,155 @@
-// The first six exercises of the class (docs/course/labs.md), as they are done in this page.
-import { byId, html } from './api.js';
+// The guided tour: a card at the bottom of the window with one instruction and the button that carries it out. Before each
+// step, the tour repairs whatever earlier steps or the user have done to the cluster. steps.js has the steps.
+import { byId, html, onPress, post, setText, valueText, waits } from './api.js';
+import * as keys from './keys.js';
+import { lineOf } from './lab.js';
+import * as load from './load.js';
+import { choose, slowLines } from './ring.js';
+import { stepsFor } from './steps.js';
 
-const EXERCISES = [
-    {
-        title: 'The managing host fails',
-        steps: ['Open the page whose address scripts/cluster.sh up prints. At its top, two clusters receive the same requests.', 'Switch off the centre of the left cluster.', 'Switch it on again after ten seconds, and switch off n1 in the right cluster.'],
-        look: 'the percentage of answered requests, and the bars for the last minute.',
-        ask: 'is there any node in the right cluster whose failure has the same effect as losing the centre?',
-    },
-    {
-        title: 'Who noticed?',
-        steps: ['Open “Each node’s view of the others” below the ring.', 'Choose n3 and kill it. Put a key immediately: the write succeeds before any node has detected the failure.', 'Pause n4. A hung node is worse than a crashed one, because requests to it time out instead of failing at once. Then resume n4.'],
-        look: 'the columns. Each shows one node’s view. Entries change to ? (suspect) and then to ✕ (dead) as gossip spreads the news.',
-        ask: 'why is a node suspected before it is declared dead?',
-    },
-    {
-        title: 'Where is my data?',
-        steps: ['Type course/53 as the key, any value, and put it. Its replicas light up.', 'Put it through another coordinator: the replicas are the same.', 'Kill one of the replicas, and put another value.', 'Bring that replica back, and watch its value.'],
-        look: 'the dashed line of the last put. It leads to the fallback node, which stores a hint for the replica that is down (hinted handoff).',
-        ask: 'which node chose the fallback?',
-    },
-    {
-        title: 'Two halves',
-        steps: ['Draw a line through the ring, with n1 and n2 on one side.', 'Put the key city through n1, with the value Seoul, and through n4 with Busan. Get it through both.', 'Heal the network, and get it once more.', 'Repeat these steps with “strict quorum” selected.'],
-        look: 'which puts succeed, and which value wins after the network has healed.',
-        ask: 'for which data would you choose a sloppy quorum, and for which a strict one?',
-    },
-    {
-        title: 'Growing under load',
-        steps: ['Start the requests.', 'Add two nodes. Each streams its share of the ring from the others.', 'Choose n6, and decommission it.'],
-        look: 'the arcs, which shrink from one fifth to one seventh, and whether any request fails during rebalancing.',
-        ask: 'how many keys would move if a key lived on node hash(key) mod n?',
-    },
-    {
-        title: 'The price',
-        steps: ['Stop the requests, and wait ten seconds.', 'Read below how much gossip traffic the idle nodes send.', 'Compare with a centralised design: scripts/cluster.sh contrast measures both in about ten minutes.'],
-        look: 'the rows of that table in which the centralised design wins.',
-        ask: 'at what size, and for what use, would you choose the centralised design?',
-        price: true,
-    },
-];
+const NODES_MIN = 5;
+const PATIENCE_MS = 120000;
 
-let at = 0;
+let view = null;
+let ownAddress = ''; // of the node whose gateway serves this page; empty if the page has a gateway of its own
+let networks = null; // the two clusters of the first page, if there is one
+let current = null; // the run of the step that is shown
+let finished = Promise.resolve(); // Resolves when the previous run has given its last command.
+let onView = () => {};
+let onButton = () => {};
 
-function draw() {
-    const it = EXERCISES[at];
-    const go = (to) => () => {
-        at = to;
-        draw();
-        byId('tour').querySelector('h2').focus();
+export function attach(about, both) {
+    ownAddress = about.beside ? '' : about.node;
+    networks = both;
+    byId('tour-button').hidden = !about.lab;
+}
+
+export function observe(next) {
+    view = next;
+    onView();
+}
+
+const numbersOf = (names) => names.map((name) => (Array.isArray(name) ? numbersOf(name) : name.slice(1))).join(Array.isArray(names[0]) ? '/' : ',');
+
+function offer(text, label, action) {
+    setText(byId('tour-text'), text);
+    setText(byId('tour-do'), label);
+    waits(byId('tour-do'), !action);
+    onButton = action;
+}
+
+// What a step can do. Every method that waits throws once the user has left the step, which ends the step.
+function makeRun() {
+    const left = new AbortController();
+    const abandoned = new Promise((resolve, reject) => { left.signal.onabort = () => reject(left.signal.reason); });
+    abandoned.catch(() => {});
+    const unlessAbandoned = (start) => (left.signal.aborted ? abandoned : Promise.race([abandoned, new Promise(start)]));
+    const run = {
+        abandon: () => left.abort(),
+        networks,
+        highlight: choose,
+        names: () => view.nodes.map((node) => node.name),
+        // The nodes that can fail without taking this page's gateway with them.
+        expendable: () => view.nodes.filter((node) => node.addr !== ownAddress).map((node) => node.name),
+        // Shows an instruction, and waits until the user presses its button.
+        async ask(text, label) {
+            await unlessAbandoned((resolve) => offer(text, label, resolve));
+            offer(text, 'Please wait …');
+        },
+        // Waits for a new view for which `holds` is true, and returns that view.
+        until: (holds) => unlessAbandoned((resolve, reject) => {
+            const deadline = Date.now() + PATIENCE_MS;
+            onView = () => {
+                try {
+                    if (holds(view)) resolve(view);
+                    else if (Date.now() > deadline) reject(new Error('the cluster did not reach the expected state'));
+                } catch {
+                    reject(new Error('the cluster has changed meanwhile'));
+                }
+            };
+        }),
+        // Runs a command of cluster.sh. `of` is 'centre' for the centralised cluster.
+        async command(order, nodes = [], of = '') {
+            const query = new URLSearchParams({ order, ...(nodes.length && { nodes: numbersOf(nodes) }), ...(of && { of }) });
+            left.signal.throwIfAborted();
+            if (!of) load.note(`${order} ${nodes.flat().join(' ')}`);
+            let answer = await post(`lab?${query}`);
+            while (answer.status === 'overloaded') { // Another command is still running.
+                await run.until(() => true);
+                answer = await post(`lab?${query}`);
+            }
+            if (answer.exit !== 0) throw new Error(valueText(answer.text).trim() || answer.message);
+        },
+        report(text) {
+            if (current !== run) return;
+            byId('tour-results').append(html('li', {}, text));
+            byId('tour-results').scrollTop = byId('tour-results').scrollHeight;
+        },
     };
-    byId('tour').replaceChildren(
-        html('h2', { tabindex: -1 }, `${at + 1} of ${EXERCISES.length}: ${it.title}`),
-        html('ol', {}, ...it.steps.map((step) => html('li', {}, step))),
-        ...(it.price ? [html('p', { id: 'price', role: 'status' })] : []),
-        html('p', {}, html('b', {}, 'Look for: '), it.look),
-        html('p', {}, html('b', {}, 'Ask: '), it.ask),
-        html('div', { class: 'buttons' },
-            html('button', { type: 'button', disabled: at === 0, onclick: go(at - 1) }, 'Back'),
-            html('button', { type: 'button', class: 'main', disabled: at === EXERCISES.length - 1, onclick: go(at + 1) }, 'Next')),
-    );
+    return run;
 }
 
-export function drawPrice(view) {
-    const price = byId('price');
-    if (price) price.textContent = `Now: ${Math.round(view.gossip_bytes_per_s / Math.max(view.nodes.length, 1))} bytes per second per node, for failure detection.`;
+async function repair(run, { is, cut }, of) {
+    const named = (state) => Object.keys(is).filter((name) => is[name] === state);
+    if (named('hangs').length) await run.command('resume', named('hangs'), of);
+    if (named('off').length) await run.command('start', named('off'), of);
+    if (cut) await run.command('heal', [], of);
 }
 
-byId('tour-button').addEventListener('click', (event) => {
-    const open = byId('tour').hidden;
-    byId('tour').hidden = !open;
-    event.currentTarget.setAttribute('aria-expanded', open);
-    if (open) draw();
-});
+const isHealthy = ({ phase, nodes }) => phase === 'stable' && nodes.every((node) =>
+    node.ring === 'normal' && Object.values(node.seen_by).filter((state) => state === 'alive').length === nodes.length - 1);
+
+async function setUp(run, step) {
+    await keys.locate('');
+    choose('');
+    byId('views').open = step.panel === 'views';
+    await load.setRate(0);
+    // The first view can have been requested before the previous step's last command ended.
+    await run.until(() => true);
+    await run.until(() => true);
+    if (view.hub || view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} or more nodes and no hub, as scripts/cluster.sh up starts them`);
+    await repair(run, view.lab);
+    for (const { from, to } of slowLines(view)) await post(lineOf(from, to, 0, 0));
+    if (networks?.centre.founded) await repair(run, networks.centre, 'centre');
+    await run.until(isHealthy);
+}
+
+function close() {
+    current?.abandon();
+    current = null;
+    delete document.body.dataset.tour;
+    byId('tour').hidden = true;
+    byId('tour-button').focus();
+}
+
+function begin(index) {
+    const steps = stepsFor(networks?.centre.founded);
+    const step = steps[index];
+    const run = makeRun();
+    current?.abandon();
+    current = run;
+    document.body.dataset.tour = step.panel;
+    byId('tour').hidden = false;
+    setText(byId('tour-title'), `${index + 1}. ${step.title}`);
+    [...byId('tour-steps').children].forEach((button, i) => button.setAttribute('aria-current', i === index ? 'step' : 'false'));
+    byId('tour-results').replaceChildren();
+    offer('Setting up: all nodes are started, and the network is healed.', 'Please wait …');
+    byId('tour-do').focus({ preventScroll: true });
+    scrollTo(0, 0);
+    finished = finished.then(async () => {
+        try {
+            await setUp(run, step);
+            await step.run(run);
+            const last = index === steps.length - 1;
+            if (current === run) offer(`Question: ${step.question}`, last ? 'End the tour' : 'Next step', last ? close : () => begin(index + 1));
+        } catch (error) {
+            if (current === run) offer(`This step stopped: ${error.message}.`, 'Start the step again', () => begin(index));
+        }
+    });
+}
+
+byId('tour-steps').append(...stepsFor(false).map(({ title }, i) =>
+    html('button', { type: 'button', title, 'aria-label': `Step ${i + 1}: ${title}`, onclick: () => begin(i) }, `${i + 1}`)));
+byId('tour-do').addEventListener('click', onPress(() => onButton()));
+byId('tour-close').addEventListener('click', close);
+byId('tour-button').addEventListener('click', () => begin(0));
