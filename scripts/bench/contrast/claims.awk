@@ -133,9 +133,9 @@ END {
         both_ways(R), both_ways(C), both_ways(D),
         judged(known("grow.seconds"), f["grow.seconds", R] + f["shrink.seconds", R] > 0 && f["grow.seconds", R] + f["shrink.seconds", R] <= 120, f["grow.seconds", C] + f["shrink.seconds", C] > 0 ? "holds; central is elastic too while its hub is up" : "holds", "does not hold"),
         "holds if the ring does it within two minutes")
-    say("i", "The ring is more available overall: requests answered over all phases of fixed length",
+    say("i", "The ring is more available than central: requests answered over all phases of fixed length",
         percent(f["whole.available", R]), percent(f["whole.available", C]), percent(f["whole.available", D]),
-        judged(known("whole.available"), f["whole.available", R] > f["whole.available", C], "holds", "does not hold"),
+        judged(known("whole.available"), f["whole.available", R] > f["whole.available", C], f["whole.available", D] > f["whole.available", R] ? "holds; directory answered more than both" : "holds", "does not hold"),
         "holds if the ring answered more than central")
     say("i", "Acknowledged writes lost; strict reads that were stale",
         wrongs(R), wrongs(C), wrongs(D),
