@@ -252,8 +252,7 @@ struct kv_stamp {
 };
 
 enum kv_trace_kind {
-    /* `client` 1 with KV_TRACE_ASK, _ANSWER and _DECIDE: the library coordinated, and asked replicas
-     * itself. */
+    /* `client` 1 with KV_TRACE_ASK, _ANSWER and _DECIDE: the library coordinated, and asked replicas itself. */
     KV_TRACE_SEND = 0,   /* this library sent the request to `node` */
     KV_TRACE_ASK = 1,    /* replica `node` was asked; `other`: beside it, for the key moves between the two */
     KV_TRACE_ANSWER,     /* and answered: `status`, `stamp` */
@@ -267,11 +266,10 @@ enum kv_trace_kind {
 };
 
 struct kv_trace {
-    uint32_t at_us; /* since the call */
-    uint8_t kind;   /* enum kv_trace_kind */
-    uint8_t client; /* 1: seen by this library, 0: told by the coordinator */
-    /* Since 0.4.0. 1: the event belongs to the first round of a strict write. That round only reads the newest version. */
-    uint8_t version_round;
+    uint32_t at_us;        /* since the call */
+    uint8_t kind;          /* enum kv_trace_kind */
+    uint8_t client;        /* 1: seen by this library, 0: told by the coordinator */
+    uint8_t version_round; /* Since 0.4.0. 1: from a strict write's first round, which reads the version. */
     int status;
     const char *node; /* its name, or address while the name is not known; "" : none */
     const char *other;
