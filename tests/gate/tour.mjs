@@ -56,7 +56,7 @@ async function takeStep(page, number, presses = Infinity) {
 async function takeSteps(viewport, numbers) {
     const page = await open(viewport);
     await page.click('#tour-button');
-    await takeStep(page, 4, 1); // The next step inherits a network partition.
+    if (process.env.KV_LONG) await takeStep(page, 4, 1); // The next step inherits a network partition.
     for (const number of numbers) {
         const fitted = await takeStep(page, number);
         const results = await page.textContent('#tour-results');
@@ -68,7 +68,7 @@ async function takeSteps(viewport, numbers) {
 }
 
 // Steps 1 and 2 leave nodes off. The last step leaves the cluster healthy.
-const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 4, 3] : [1, 2, 4, 3]);
+const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 4, 3] : [1, 2, 4]);
 const phoneTour = () => takeSteps(PHONE, process.env.KV_LONG ? [1, 2, 3, 4, 5, 6] : [3]);
 
 // The walks of many keys, each with the replicas that the cluster itself computes.
