@@ -7,6 +7,7 @@
 # shellcheck source-path=SCRIPTDIR source=pages.sh
 . "$(dirname "$0")/pages.sh"
 
+NOT_TYPED=('xdg-open *|it opens a browser')
 open_home
 follow "$TOP/docs/course/answers.md" 9 9
 done_testing
