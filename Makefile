@@ -325,6 +325,7 @@ test-all: ## run the remaining tests: all cluster tests, unit tests with sanitiz
 	@scripts/deps.sh --test-all
 	@scripts/deps.sh --deb || echo "the test of the Debian packages is skipped"
 	@scripts/deps.sh --web || echo "tests that need a browser are skipped"
+	@scripts/deps.sh --playground || echo "the test of the playground is skipped"
 	@scripts/deps.sh --dns-servers || echo "the tests with BIND and Knot DNS are skipped"
 	@scripts/deps.sh --container || echo "the test of the container is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all
@@ -340,5 +341,6 @@ help: ## print this list
 
 include scripts/check/develop.mk
 include scripts/packaging/install.mk
+include src/playground/playground.mk
 
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)

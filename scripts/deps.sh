@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers] [--user] [--list]
+usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers | --playground] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -24,6 +24,8 @@ exits with status 0 if nothing is missing.
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
+  --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
+               build/sources, for `make playground`
   --user       work without root: download the missing packages and their dependencies, and unpack them in the
                project's .deps/ directory, where the Makefile finds them. Nothing outside the project changes
   --list       print the package names and exit
@@ -69,6 +71,9 @@ DEB_PACKAGES=(
 WEB_PACKAGES=(
     chromium
 )
+PLAYGROUND_PACKAGES=(
+    clang lld wasi-libc libclang-rt-14-dev-wasm32
+)
 CONTRAST_PACKAGES=(
     gnuplot-nox # plots
 )
@@ -80,7 +85,7 @@ CONTAINER_PACKAGES=(
 )
 
 packages=("${BUILD_PACKAGES[@]}")
-user=no list=no web=no private=no
+user=no list=no web=no private=no sources=()
 for word; do
     case $word in
     --test) packages+=("${TEST_PACKAGES[@]}") ;;
@@ -91,6 +96,7 @@ for word; do
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=yes ;;
+    --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
     --list) list=yes ;;
     --help | -h) usage; exit 0 ;;
@@ -108,6 +114,8 @@ if [ "$web" = yes ] && command -v npm >/dev/null && ! cmp -s tests/gate/package.
     (cd build/node && cp ../../tests/gate/package.json . &&
         npm install --silent --no-audit --no-fund --no-package-lock) || rm -f build/node/package.json
 fi
+
+[ ${#sources[@]} = 0 ] || scripts/source-packages.sh build/sources "${sources[@]}"
 
 DEPS=.deps
 [ "$private" = no ] || DEPS=build/dns-servers
@@ -160,6 +168,8 @@ is_provided() {
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;
     clang-format-14 | clang-tidy-14) has "$1" || has "${1%-14}" ;;
     libclang-rt-14-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
+    wasi-libc | libclang-rt-14-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
+    lld) has wasm-ld ;;
     dpkg-dev) has dpkg-shlibdeps ;;
     gnuplot-nox) has gnuplot ;;
     *) has "$1" ;;

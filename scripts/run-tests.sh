@@ -201,7 +201,7 @@ run_checks() {
     ! wanted references || in_slots $SMALL_JOBS run_one references "$TIMEOUT_S" scripts/check/check-references.sh
     ! wanted checks_test || in_slots $SMALL_JOBS run_one checks_test "$TIMEOUT_S" tests/unit/checks_test.sh
     if wanted eslint && [ -e "$BUILD/node/node_modules/eslint" ]; then
-        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page tests/gate
+        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/playground/page tests/gate
     elif wanted eslint; then
         skip_one eslint "scripts/deps.sh --web installs it"
     fi

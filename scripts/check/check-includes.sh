@@ -39,6 +39,7 @@ declare -A MAY=(
     [storage]="base model rows store"
     [uv]="base model node rows wire store storage tls stream"
     [sim]="base model ring swim hub paxos coord repair node wire client"
+    [playground]="base model sim"
     [client]="base model ring wire tls stream"
     [cmd]="$PURE wire store storage uv sim client tls"
     [gate]="base cmd collection tls stream"
@@ -72,7 +73,7 @@ PURE_HEADERS="alloca.h ctype.h errno.h float.h inttypes.h limits.h math.h stdali
     stdint.h stdio.h stdlib.h string.h uthash.h utlist.h"
 
 # The simulator and the client's pure part live in simulated time; wire knows none.
-CLOCKLESS="sim client wire"
+CLOCKLESS="sim playground client wire"
 WORLD_HEADERS="time.h sys/time.h unistd.h pthread.h threads.h poll.h netdb.h signal.h fcntl.h
     sys/* arpa/* netinet/*"
 

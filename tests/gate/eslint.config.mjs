@@ -23,4 +23,10 @@ export default [{
         'prefer-const': 'error',
         'prefer-template': 'error',
     },
+}, {
+    files: ['src/playground/page/*.js', 'tests/gate/playground.mjs'],
+    languageOptions: {
+        globals: Object.fromEntries(['TextDecoder', 'TextEncoder', 'WebAssembly', 'cancelAnimationFrame', 'clearTimeout', 'performance',
+            'requestAnimationFrame', 'window'].map((name) => [name, 'readonly'])),
+    },
 }];

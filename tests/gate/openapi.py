@@ -135,6 +135,7 @@ def cluster_and_page():
     conforms("POST", "/lab/line?a=1&b=2&delay=0&loss=0", 200, headers=token)
     conforms("POST", "/lab?order=heal", 200, headers=token)
     conforms("POST", "/beside", 403)
+    conforms("GET", "/playground/missing.js", 404)
 
 
 def outage():

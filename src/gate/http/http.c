@@ -10,6 +10,7 @@
 #include "cmd/shared/json.h"
 #include "gate/http/http_access.h"
 #include "gate/http/http_slots.h"
+#include "gate/lab/http_playground.h"
 #include "gate/lab/load.h"
 
 #define HTTP_IDLE_S          120u   /* clients open another connection when they need one */
@@ -52,6 +53,13 @@ static const char PAGE_POLICY[] = "default-src 'none'; script-src 'self'; style-
                                   "https://localhost:* https://127.0.0.1:*; base-uri "
                                   "'none'; form-action 'none'; frame-ancestors 'none'";
 
+static const char *content_policy(const struct http_route *route)
+{
+    if (route && route->run == http_playground)
+        return PLAYGROUND_POLICY;
+    return route && route->run == http_page ? PAGE_POLICY : VALUE_POLICY;
+}
+
 void http_continue(struct http_request *q)
 {
     if (q->suspended)
@@ -69,8 +77,7 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
         http_header(q, MHD_HTTP_HEADER_CONTENT_TYPE, type);
     for (size_t i = 0; i < sizeof SAFE_HEADERS / sizeof *SAFE_HEADERS; i++)
         http_header(q, SAFE_HEADERS[i][0], SAFE_HEADERS[i][1]);
-    http_header(q, "Content-Security-Policy",
-                q->route && q->route->run == http_page ? PAGE_POLICY : VALUE_POLICY);
+    http_header(q, "Content-Security-Policy", content_policy(q->route));
     http_continue(q);
 }
 

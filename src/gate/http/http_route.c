@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "gate/http/http.h"
+#include "gate/lab/http_playground.h"
 #include "gate/word.h"
 
 /* What the queries of requests for a key may say. */
@@ -27,6 +28,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/openapi.json", http_openapi, "GET /openapi.json", NULL},
     {"GET", "/", http_page, "GET /", NULL},
     {"GET", "/page/", http_page, "GET /", NULL},
+    {"GET", "/playground/", http_playground, "GET /playground/FILE", NULL},
     {"GET", "/view", http_view, "GET /view", NULL},
     {"GET", "/copies/", http_copies, "GET /copies/KEY", " key "},
     {"GET", "/vnodes", http_vnodes, "GET /vnodes", NULL},

@@ -10,6 +10,7 @@
 
 #include "cmd/shared/json.h"
 #include "gate/http/http.h"
+#include "gate/lab/http_playground.h"
 
 #define TEXT_MAX 4096u
 #define ARGS_MAX 128u
@@ -267,6 +268,7 @@ void http_lab(struct http_request *q)
         json_pack("{s:s, s:b, s:s, s:i, s:b, s:b}", "token", http_token(q->http), "lab", lab, "node",
                   q->gate->own_node, "port", ntohs(((struct sockaddr_in *)&at)->sin_port), "busy",
                   http_laboratory(q->http, false)->busy, "beside", lab && o->lab_centre != NULL);
+    json_object_set_new(about, "playground", json_boolean(playground_is_built(q->gate)));
     if (lab && quote(o->lab, &up) == KV_OK && buf_append(&up, bytes_str(" up --dir")) == KV_OK &&
         quote(o->lab_dir, &up) == KV_OK)
         json_object_set_new(about, "up", json_bytes(up.data + 1, up.len - 1));

@@ -145,6 +145,7 @@ async function open() {
 }
 
 about = await meet();
+byId('playground').hidden = !about.playground;
 const inside = byId('inside');
 if (about.beside) {
     inside.addEventListener('toggle', open, { once: true });

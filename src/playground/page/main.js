@@ -1,0 +1,251 @@
+// Holds the state. A change to the actions simulates the whole run again; a change of time only draws another frame.
+import { byId, setText } from './dom.js';
+import { buildPanels, drawPanels, drawSettings } from './panels.js';
+import { frameAt, parseRecording } from './recording.js';
+import { load, record } from './simulator.js';
+import { buildStage, drawStage } from './stage.js';
+import {
+    ACTIONS_MAX, InputError, TIME_MAX_US, compileScript, emptyState, endOf, formatFragment, momentState, parseField, parseFragment,
+} from './state.js';
+
+const WAIT_US = 10e6;
+const SLOW_MOTION = 150;
+const STEP_MS = { min: 350, max: 1000 }; // of real time, however much simulated time lies between two steps
+const FIRST_FRAME_US = 8500; // The first example opens with three writes in flight.
+const URL_DELAY_MS = 400; // Browsers limit how often a page may change its address.
+
+let module = null;
+let state = null;
+let recording = null;
+let animation = 0; // the id of the next animation frame; 0: paused
+let urlTimer = 0;
+let queue = Promise.resolve();
+
+const commands = { act, disturb, remove, seek };
+
+function show(id, text) {
+    byId(id).hidden = !text;
+    setText(byId(id), text);
+}
+
+function draw() {
+    const frame = frameAt(recording, state);
+    drawStage(frame, selectMessage);
+    drawPanels(state, recording, frame, animation !== 0, commands);
+}
+
+// ---- the URL ----
+
+const link = () => new URL(`#${formatFragment(state)}`, location.href).href;
+
+function saveTimeSoon() {
+    clearTimeout(urlTimer);
+    urlTimer = setTimeout(() => history.replaceState(null, '', link()), URL_DELAY_MS);
+}
+
+async function share() {
+    pause();
+    history.replaceState(null, '', link());
+    try {
+        await navigator.clipboard.writeText(link());
+        setText(byId('share'), 'Copied');
+    } catch {
+        setText(byId('share'), 'Copy the address bar'); // Plain HTTP pages have no access to the clipboard.
+    }
+    setTimeout(() => setText(byId('share'), 'Copy link'), 3000);
+}
+
+async function openLink() {
+    const fragment = location.hash.slice(1);
+    let next = emptyState();
+    let problem = '';
+    try {
+        next = fragment ? parseFragment(fragment) : { ...momentState('quorum'), time: FIRST_FRAME_US };
+    } catch (error) {
+        if (!(error instanceof InputError)) throw error;
+        problem = `This link cannot be opened. ${error.message} Ask for the link again, or start with the empty cluster below.`;
+    }
+    await simulate(next);
+    byId('key').value = state.key;
+    show('error', problem);
+}
+
+// ---- time ----
+
+function stop() {
+    cancelAnimationFrame(animation);
+    animation = 0;
+    clearTimeout(urlTimer);
+}
+
+function seek(time) {
+    stop();
+    state.time = time;
+    saveTimeSoon();
+    draw();
+}
+
+function pause() {
+    if (animation) seek(state.time);
+}
+
+const nextStep = () => recording.steps.find((step) => step.time > state.time);
+
+function playStep() {
+    const from = state.time;
+    const to = nextStep()?.time;
+    if (to === undefined) {
+        seek(from);
+        return;
+    }
+    const duration = Math.min(STEP_MS.max, Math.max(STEP_MS.min, (to - from) / 1000 * SLOW_MOTION));
+    const began = performance.now();
+    const tick = () => {
+        const elapsed = (performance.now() - began) / duration;
+        const glides = !matchMedia('(prefers-reduced-motion: reduce)').matches;
+        state.time = elapsed >= 1 ? to : from + (glides ? Math.floor((to - from) * elapsed) : 0);
+        if (elapsed < 1) animation = requestAnimationFrame(tick);
+        else if (recording.verdicts.some((verdict) => verdict.time === to)) seek(to);
+        else playStep();
+        draw();
+    };
+    animation = requestAnimationFrame(tick);
+}
+
+function play() {
+    stop();
+    playStep();
+    draw();
+}
+
+function togglePlay() {
+    if (animation) {
+        pause();
+        return;
+    }
+    if (!nextStep()) state.time = 0;
+    play();
+}
+
+// ---- changes to the run ----
+
+// Changes run one after another, so that each one starts from the result of the one before.
+function enqueue(task) {
+    queue = queue.then(task).catch((error) => {
+        show(error instanceof InputError ? 'refusal' : 'error', error.message);
+        if (error instanceof InputError) byId('refusal').scrollIntoView({ block: 'nearest' });
+    });
+}
+
+async function simulate(next) {
+    const script = compileScript(next);
+    const output = await record(module, script.text);
+    stop();
+    recording = parseRecording(next, script, output);
+    state = { ...next, time: Math.min(next.time, endOf(next.actions)) };
+    show('error', '');
+    show('refusal', '');
+    drawSettings(state);
+    draw();
+}
+
+// The browser's Back button undoes a change.
+async function change(fields) {
+    await simulate({ ...state, ...fields });
+    history.pushState(null, '', link());
+}
+
+// The action happens after everything that is shown. Later actions stay, so an example can be run with one difference.
+function insert(action, afterUs = 1) {
+    const time = state.time + afterUs;
+    if (state.actions.length >= ACTIONS_MAX || time > TIME_MAX_US) {
+        throw new InputError(`A run is limited to ${ACTIONS_MAX} actions and ${TIME_MAX_US / 1e6} s. Remove an action, or choose “Empty cluster”.`);
+    }
+    const actions = [...state.actions, { ...action, time }].sort((a, b) => a.time - b.time);
+    return change({ actions, time, key: action.key ?? state.key, moment: '' });
+}
+
+function act(action) {
+    enqueue(async () => {
+        await insert(action);
+        byId('stage').scrollIntoView({ block: 'nearest' });
+        if (byId('autoplay').checked) play();
+    });
+}
+
+function disturb(type, { sender, receiver, kind, ordinal }) {
+    pause();
+    enqueue(async () => {
+        await insert({ type, sender, receiver, kind, ordinal });
+        if (type === 'drop') byId('step').focus(); // The button that had the focus is gone.
+    });
+}
+
+function remove(index) {
+    enqueue(async () => {
+        await change({ actions: state.actions.filter((_, i) => i !== index), moment: '' });
+        (byId('actions').children[index]?.lastChild ?? byId('autoplay')).focus();
+    });
+}
+
+function selectMessage(event, message) {
+    event.preventDefault(); // The click would take the focus away again.
+    pause();
+    byId(`message${message.id}`)?.querySelector('button').focus();
+}
+
+function sendRequest(event) {
+    event.preventDefault();
+    const type = event.submitter?.value ?? 'put';
+    const read = (name) => [name, parseField(name, byId(name).value)];
+    try {
+        const fields = Object.fromEntries(['client', 'node', 'key', ...type === 'put' ? ['value'] : []].map(read));
+        act({ type, quorum: byId('strict').checked ? 'strict' : 'plain', ...fields });
+    } catch (error) {
+        if (!(error instanceof InputError)) throw error;
+        show('refusal', error.message);
+    }
+}
+
+function openMoment(name) {
+    enqueue(async () => {
+        await change(name ? momentState(name) : emptyState());
+        byId('strict').checked = state.actions.some((action) => action.quorum === 'strict');
+        byId('lesson').scrollIntoView({ block: 'nearest' });
+        if (byId('autoplay').checked) play();
+    });
+}
+
+function listen() {
+    byId('play').onclick = togglePlay;
+    byId('step').onclick = () => seek(nextStep()?.time ?? state.time);
+    byId('back').onclick = () => seek(recording.steps.findLast((step) => step.time < state.time)?.time ?? 0);
+    byId('slider').oninput = ({ target }) => seek(recording.steps[target.value].time);
+    byId('flight').onpointerdown = pause;
+    byId('request').onsubmit = sendRequest;
+    byId('key').onchange = ({ target: { value } }) => enqueue(() => change({ key: parseField('key', value) }));
+    byId('moment').onchange = ({ target }) => openMoment(target.value);
+    byId('bug').onchange = ({ target: { value } }) => enqueue(() => change({ bug: value }));
+    byId('bug-example').onclick = () => openMoment(state.bug);
+    byId('background').onchange = ({ target: { checked } }) => enqueue(() => change({ background: checked }));
+    byId('wait').onclick = () => enqueue(() => insert({ type: 'wait' }, WAIT_US));
+    byId('share').onclick = share;
+    window.onhashchange = () => {
+        stop();
+        enqueue(openLink);
+    };
+    new ResizeObserver(draw).observe(byId('stage'));
+}
+
+try {
+    module = await load();
+    buildStage();
+    buildPanels();
+    document.querySelector('main').hidden = false;
+    await openLink();
+    listen();
+} catch (error) {
+    document.querySelector('main').hidden = true;
+    show('error', `The simulator could not start: ${error.message}.`);
+}
+byId('loading').hidden = true;

@@ -1,0 +1,119 @@
+// The controls and lists around the picture. `commands` are the functions of main.js that change the state.
+import { button, byId, element, setText, showList } from './dom.js';
+import { BUGS, MOMENTS, momentTitle } from './moments.js';
+import { seconds } from './recording.js';
+import { messageClass } from './stage.js';
+import { CLIENTS, DELAY_US, NODES } from './state.js';
+
+const option = (value, textContent) => element('option', { value, textContent });
+
+export function buildPanels() {
+    const group = (label, bugs) => element('optgroup', { label },
+        ...Object.keys(MOMENTS).filter((name) => Boolean(MOMENTS[name].bug) === bugs).map((name) => option(name, momentTitle(name))));
+    byId('moment').append(Object.assign(option('own', 'Your own run'), { hidden: true }), option('', 'Empty cluster'),
+        group('Examples', false), group('Planted bugs', true));
+    byId('bug').append(option('', 'No planted bug'), ...Object.entries(BUGS).map(([name, bug]) => option(name, `Bug: ${bug.title}`)));
+    byId('client').append(...CLIENTS.map((client) => option(client, client)));
+    byId('node').append(...NODES.map((node) => option(node, `n${node}`)));
+    byId('node').value = '5';
+    for (const node of NODES) {
+        byId('faults').append(element('b', { textContent: `n${node}` }),
+            ...['power', 'link'].map((kind) => element('button', { id: `${kind}${node}`, type: 'button', className: 'small' })));
+    }
+}
+
+// These parts change only when the run changes, not while time passes.
+export function drawSettings(state) {
+    const moment = MOMENTS[state.moment];
+    const bugIsOff = moment?.bug && moment.bug !== state.bug;
+    byId('moment').value = state.moment || (state.actions.length ? 'own' : '');
+    setText(byId('moment-text'), moment ? `${bugIsOff ? 'This run is without the example’s bug. ' : ''}${moment.text}`
+        : `Each node shows what its disk holds for the key “${state.key}”. N = 3 replicas, write quorum W = 2, read quorum R = 2.`);
+    byId('bug').value = state.bug;
+    byId('bug-about').hidden = !state.bug;
+    byId('bug-example').hidden = moment?.bug === state.bug;
+    setText(byId('bug-text'), BUGS[state.bug]?.text ?? '');
+    byId('background').checked = state.background;
+    if (document.activeElement !== byId('key')) byId('key').value = state.key;
+}
+
+function drawFaults(frame, commands) {
+    const draw = (id, node, active, text, type) => {
+        const target = byId(`${id}${node}`);
+        setText(target, text);
+        target.setAttribute('aria-label', `${text} n${node}`);
+        target.classList.toggle('active', Boolean(active));
+        target.onclick = () => commands.act({ type, node });
+    };
+    for (const [node, { down, isolated }] of frame.nodes) {
+        draw('power', node, down, down ? 'Restart' : 'Kill', down ? 'restart' : 'kill');
+        draw('link', node, isolated, isolated ? 'Rejoin' : 'Cut off', isolated ? 'reconnect' : 'isolate');
+    }
+}
+
+function drawFlight(frame, commands) {
+    const create = (message) => element('li', { id: `message${message.id}` },
+        element('i'), element('span', { textContent: message.title }),
+        button('Drop', `Drop ${message.title}`, () => commands.disturb('drop', message)),
+        button('Delay', `Delay by ${DELAY_US / 1e6} s: ${message.title}`, () => commands.disturb('delay', message)));
+    showList(byId('flight'), frame.messages, (message) => `${message.id} ${message.title}`, create, (item, message) => {
+        item.lastChild.hidden = frame.time >= message.held; // A blocked message waits already.
+        item.firstChild.className = `chip ${messageClass(message, frame.time)}`;
+    });
+}
+
+let currentAction = -1;
+
+// scrollIntoView would scroll the page as well.
+function followCurrentAction(index) {
+    const list = byId('actions');
+    const item = list.children[index];
+    if (item && index !== currentAction) list.scrollTop = item.offsetTop - list.offsetTop - list.clientHeight / 2;
+    currentAction = index;
+}
+
+function drawActions(state, recording, frame, commands) {
+    const title = (action) => recording.titles.get(action);
+    const create = (action) => {
+        const index = state.actions.indexOf(action);
+        return element('li', {},
+            button(seconds(action.time), `Go to ${seconds(action.time)}`, () => commands.seek(action.time)),
+            element('span', {}, title(action), ' ', element('b')),
+            button('×', `Remove: ${title(action)}`, () => commands.remove(index)));
+    };
+    const marked = new Set(frame.verdicts.flatMap((verdict) => verdict.actions));
+    showList(byId('actions'), state.actions, (action) => `${state.actions.indexOf(action)} ${action.time} ${title(action)}`, create, (item, action) => {
+        const result = frame.resultOf(action);
+        item.className = action.time > frame.time ? 'future' : marked.has(action) ? 'marked' : '';
+        setText(item.querySelector('b'), result ? `→\u00a0${result.text}` : '');
+    });
+    followCurrentAction(state.actions.findLastIndex((action) => action.time <= frame.time));
+}
+
+// Shows the latest verdict of each kind.
+function drawVerdicts(frame) {
+    const latest = [...new Map(frame.verdicts.map((verdict) => [verdict.title, verdict])).values()];
+    showList(byId('verdicts'), latest, (verdict) => `${verdict.time} ${verdict.title} ${verdict.text}`, (verdict) => element('p',
+        { className: verdict.violated ? 'violated' : 'allowed' }, element('b', { textContent: `${verdict.title}.` }), ` ${verdict.text}`));
+}
+
+function drawTransport(recording, frame, playing) {
+    const last = recording.steps.length - 1;
+    const slider = byId('slider');
+    slider.max = last;
+    slider.value = frame.step;
+    slider.setAttribute('aria-valuetext', `step ${frame.step} of ${last}, ${seconds(frame.time)}`);
+    setText(byId('clock'), seconds(frame.time));
+    setText(byId('caption'), recording.steps[frame.step].text);
+    setText(byId('play'), playing ? 'Pause' : frame.step === last && last > 0 ? 'Replay' : 'Play');
+    byId('back').setAttribute('aria-disabled', frame.time === 0);
+    byId('step').setAttribute('aria-disabled', frame.step === last);
+}
+
+export function drawPanels(state, recording, frame, playing, commands) {
+    drawTransport(recording, frame, playing);
+    drawVerdicts(frame);
+    drawFaults(frame, commands);
+    drawFlight(frame, commands);
+    drawActions(state, recording, frame, commands);
+}

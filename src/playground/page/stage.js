@@ -1,0 +1,130 @@
+// The picture: clients and nodes on an ellipse, the links between nodes, and the messages in flight.
+import { byId, element, setText, showList } from './dom.js';
+import { describeRequest, partyName, progress } from './recording.js';
+import { CLIENTS, NODES } from './state.js';
+
+// From 0 to 1 across the room that the cards' centres can use. Nodes come first, then clients.
+const PLACES = [[0, 0.7], [0.5, 1], [1, 0.7], [1, 0.33], [0, 0.33], [0.2, 0], [0.8, 0]];
+const BEND = 0.45; // Paths bend towards the middle, where there is room for labels.
+const NEIGHBOUR_BEND_PX = 210;
+const LANE_PX = 16; // Opposite directions use separate lanes.
+const REPLY_KINDS = [11, 31, 33]; // MSG_RESPONSE, MSG_WRITE_ACK and MSG_READ_REPLY
+
+const cards = new Map();
+
+export function buildStage() {
+    PLACES.forEach((_, i) => {
+        const party = i + 1;
+        const parts = Object.fromEntries(['role', 'value', 'note'].map((name) => [name, element('span', { className: name })]));
+        const name = element('b', { textContent: partyName(party) });
+        const box = element('div', { id: `party${party}`, role: 'listitem' }, element('span', { className: 'name' }, name, ' ', parts.role), parts.value, parts.note);
+        cards.set(party, { box, ...parts });
+        byId('parties').append(box);
+    });
+}
+
+function drawNode(card, node, frame) {
+    const { row, doubt } = node;
+    card.box.className = ['card', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated'].filter(Boolean).join(' ');
+    setText(card.role, node.replica ? 'replica' : 'fallback');
+    card.value.className = `value ${row ? (row.order < frame.newest ? 'older' : 'newest') : 'absent'}`;
+    setText(card.value, row ? (row.value === undefined ? 'deleted' : `“${row.value}”`) : 'no value');
+    const faults = [node.down && 'down', node.isolated && 'cut off'].filter(Boolean).join(', ');
+    const belief = doubt && (doubt.belief === 'dead' ? 'declared dead' : 'suspected');
+    // In a network partition, every node is dead to the other side. Only a doubt on the node's own side is news.
+    const doubted = doubt?.observers.some((observer) => Boolean(frame.nodes.get(observer).isolated) === Boolean(node.isolated));
+    setText(card.note, faults || (doubted && belief) || (row ? `@${row.version}` : ''));
+    card.box.title = [row && `${frame.key} has version @${row.version}`, doubt && `${belief} by ${doubt.observers.map(partyName).join(', ')}`].filter(Boolean).join('; ');
+}
+
+function drawClient(card, request, frame) {
+    const result = request && frame.resultOf(request);
+    card.box.className = 'card client';
+    card.value.className = `value ${result ? (result.failed ? 'failed' : 'result') : 'absent'}`;
+    setText(card.value, request ? result?.text ?? 'waiting …' : 'idle');
+    setText(card.note, request ? `${request.type} ${request.type === 'put' ? `“${request.value}”` : request.key}` : '');
+    card.box.title = request ? describeRequest(request) : '';
+}
+
+function layOut() {
+    const { clientWidth: width, clientHeight: height } = byId('stage');
+    const { offsetWidth: cardWidth, offsetHeight: cardHeight } = cards.get(1).box;
+    const inset = Math.max(0, (width - 1.7 * height) / 2);
+    const centres = new Map(PLACES.map(([x, y], i) => [i + 1, {
+        x: inset + cardWidth / 2 + x * (width - 2 * inset - cardWidth), y: cardHeight / 2 + y * (height - cardHeight),
+    }]));
+    for (const [party, { x, y }] of centres) cards.get(party).box.style.transform = `translate(${x - cardWidth / 2}px, ${y - cardHeight / 2}px)`;
+    return { centres, middle: { x: width / 2, y: height / 2 }, cardWidth, cardHeight };
+}
+
+// Points of a quadratic Bézier curve, without those that the two cards cover.
+function route(layout, message) {
+    const [from, to] = [layout.centres.get(message.sender), layout.centres.get(message.receiver)];
+    const length = Math.hypot(to.x - from.x, to.y - from.y);
+    const bend = length < 2 * layout.cardWidth ? NEIGHBOUR_BEND_PX / Math.hypot((from.x + to.x) / 2 - layout.middle.x, (from.y + to.y) / 2 - layout.middle.y) : BEND;
+    const control = {
+        x: (from.x + to.x) / 2 * (1 - bend) + layout.middle.x * bend - (to.y - from.y) / length * LANE_PX,
+        y: (from.y + to.y) / 2 * (1 - bend) + layout.middle.y * bend + (to.x - from.x) / length * LANE_PX,
+    };
+    const covers = (centre, point) => Math.abs(point.x - centre.x) < layout.cardWidth / 2 + 3 && Math.abs(point.y - centre.y) < layout.cardHeight / 2 + 3;
+    const along = (axis, t) => (1 - t) ** 2 * from[axis] + 2 * t * (1 - t) * control[axis] + t ** 2 * to[axis];
+    return Array.from({ length: 121 }, (_, i) => ({ x: along('x', i / 120), y: along('y', i / 120) }))
+        .filter((point) => !covers(from, point) && !covers(to, point));
+}
+
+function path(className, points) {
+    const made = document.createElementNS('http://www.w3.org/2000/svg', 'path');
+    made.setAttribute('class', className);
+    made.setAttribute('d', `M${points.map(({ x, y }) => `${x.toFixed(1)},${y.toFixed(1)}`).join('L')}`);
+    return made;
+}
+
+function arrow(className, points) {
+    const [before, tip] = points.slice(-2);
+    const angle = Math.atan2(tip.y - before.y, tip.x - before.x);
+    const barb = (turn) => ({ x: tip.x - 11 * Math.cos(angle + turn), y: tip.y - 11 * Math.sin(angle + turn) });
+    return [path(className, points), path(`${className} head`, [barb(0.45), tip, barb(-0.45), barb(0.45)])];
+}
+
+function links(layout, frame) {
+    const connected = (a, b) => !a.down && !b.down && Boolean(a.isolated) === Boolean(b.isolated);
+    return NODES.flatMap((a) => NODES.filter((b) => a < b && connected(frame.nodes.get(a), frame.nodes.get(b)))
+        .map((b) => path('link', [layout.centres.get(a), layout.centres.get(b)])));
+}
+
+export function messageClass(message, time) {
+    const role = REPLY_KINDS.includes(message.kind) ? 'reply' : 'request';
+    return `${message.background ? 'background' : message.repair ? 'repair' : role}${time >= message.held ? ' held' : ''}`;
+}
+
+// Moves a label off the cards at the sides, and then up or down until it covers no label that is already placed.
+function place(chip, wanted, layout, placed) {
+    const size = { width: chip.offsetWidth, height: chip.offsetHeight + 2 };
+    const clearance = { x: (layout.cardWidth + size.width) / 2 + 2, y: (layout.cardHeight + size.height) / 2 };
+    const side = NODES.map((node) => layout.centres.get(node)).find((centre) => Math.abs(centre.x - layout.middle.x) > clearance.x
+        && Math.abs(centre.x - wanted.x) < clearance.x && Math.abs(centre.y - wanted.y) < clearance.y);
+    const point = side ? { x: side.x + Math.sign(layout.middle.x - side.x) * clearance.x, y: wanted.y } : wanted;
+    const isFree = (y) => placed.every((other) => Math.abs(other.x - point.x) > (other.width + size.width) / 2 || Math.abs(other.y - y) >= size.height);
+    const y = [0, -1, 1, -2, 2].map((rows) => point.y + rows * size.height).find(isFree) ?? point.y;
+    placed.push({ x: point.x, y, width: size.width });
+    chip.style.transform = `translate(${point.x - size.width / 2}px, ${y - size.height / 2}px)`;
+}
+
+export function drawStage(frame, selectMessage) {
+    for (const node of NODES) drawNode(cards.get(node), frame.nodes.get(node), frame);
+    CLIENTS.forEach((_, i) => drawClient(cards.get(NODES.length + 1 + i), frame.requests[i], frame));
+    const layout = layOut();
+    const wires = links(layout, frame);
+    const placed = [];
+    showList(byId('chips'), frame.messages, (message) => `${message.id} ${message.title}`,
+        (message) => element('span', { textContent: message.label, title: message.title, onpointerdown: (event) => selectMessage(event, message) }),
+        (chip, message) => {
+            const points = route(layout, message);
+            const className = messageClass(message, frame.time);
+            chip.className = `chip ${className}`;
+            if (points.length < 2) return; // The window is so small that the cards overlap.
+            wires.push(...arrow(className, points));
+            place(chip, points[Math.floor((0.35 + 0.4 * progress(message, frame.time)) * points.length)], layout, placed);
+        });
+    byId('wires').replaceChildren(...wires);
+}

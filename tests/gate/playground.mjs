@@ -1,0 +1,235 @@
+// The playground in a real browser. URL is the folder build/playground, or the address of a cluster's page.
+import { readFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { PATIENCE_MS, browser, check, folder, run, url } from './browser.mjs';
+
+const SUB_PATH = '/some%20course/week-3/';
+const DESKTOP = { viewport: { width: 1400, height: 900 } };
+const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
+const problems = [];
+
+// A minimal web server: it serves below a sub-path, and does not know the media type of WebAssembly.
+async function serve() {
+    const types = { html: 'text/html', js: 'text/javascript', css: 'text/css' };
+    const server = createServer(async (request, response) => {
+        const name = request.url.startsWith(SUB_PATH) ? request.url.slice(SUB_PATH.length) || 'index.html' : 'outside';
+        const body = await readFile(`${url}/${name}`).catch(() => null);
+        response.writeHead(body ? 200 : 404, { 'Content-Type': types[name.split('.').pop()] ?? 'application/octet-stream' }).end(body);
+    });
+    await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+    return `http://127.0.0.1:${server.address().port}${SUB_PATH}`;
+}
+
+async function open(address, device = DESKTOP) {
+    const page = await browser.newPage(device);
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on('pageerror', (error) => problems.push(error.message));
+    page.on('console', (message) => message.type() === 'error' && problems.push(message.text()));
+    page.on('request', (request) => new URL(request.url()).origin !== new URL(address).origin && problems.push(request.url()));
+    await page.goto(address);
+    await page.waitForSelector('#loading', { state: 'hidden' });
+    return page;
+}
+
+const texts = (page, selector) => page.locator(selector).allTextContents();
+const disks = async (page) => (await texts(page, '.card .value')).slice(0, 5);
+const results = async (page) => (await texts(page, '#actions b')).filter(Boolean).map((text) => text.slice(2));
+const toEnd = (page) => page.press('#slider', 'End');
+const picture = (page, name) => folder && page.screenshot({ path: `${folder}/${name}.png` });
+
+// Every change of the run adds an entry to the browser's history when its simulation is shown.
+async function change(page, action) {
+    await page.evaluate(() => {
+        window.changed = new Promise((resolve) => {
+            history.pushState = (...args) => resolve(window.History.prototype.pushState.apply(history, args));
+        });
+    });
+    await action();
+    await page.evaluate(() => window.changed);
+}
+
+const choose = (page, id, value) => change(page, () => page.selectOption(id, value));
+const press = (page, name) => change(page, () => page.getByRole('button', { name, exact: typeof name === 'string' }).click());
+
+async function complete(page, name) {
+    await press(page, name);
+    await page.getByRole('button', { name: 'Step' }).click();
+    await toEnd(page);
+}
+
+async function firstScreen(page) {
+    check('the first screen shows a write on its way to three replicas',
+        [(await texts(page, '#flight span')).map((text) => text.split(' @')[0]).sort(), await texts(page, '.replica b')],
+        [[1, 2, 3].map((node) => `n5 → n${node}: write “hello”`), ['n1', 'n2', 'n3']]);
+    check('it fits without scrolling', await page.evaluate(() => document.documentElement.scrollHeight <= window.innerHeight));
+    await picture(page, 'desktop');
+    await toEnd(page);
+    await page.click('#back', { clickCount: 2 });
+    check('Back goes to the time before the result', await results(page), ['ok']);
+    await page.click('#play');
+    await page.waitForSelector('#play:text("Replay")');
+    check('Play runs the example to its end', await results(page), ['ok', '“hello”']);
+    await page.press('#slider', 'Home');
+    check('the slider goes back to empty disks', await disks(page), Array(5).fill('no value'));
+    const steps = Number(await page.getAttribute('#slider', 'max'));
+    await change(page, () => page.check('#background'));
+    check('gossip is hidden until it is switched on', Number(await page.getAttribute('#slider', 'max')) > 5 * steps);
+    await page.uncheck('#autoplay');
+}
+
+async function examples(page) {
+    const expected = {
+        stale: [['ok', 'ok', '“old”'], ['Stale read.']],
+        cap: [['ok', 'unavailable', '“old”'], []],
+        handoff: [['ok'], []],
+        repair: [['ok', 'ok', '“new”'], []],
+    };
+    for (const [name, outcome] of Object.entries(expected)) {
+        await choose(page, '#moment', name);
+        await toEnd(page);
+        check(`the example ${name} ends as it says`, [await results(page), await texts(page, '#verdicts b')], outcome);
+        if (name === 'stale') await picture(page, 'stale');
+        if (name === 'handoff') check('the hint reached n3 and left the fallback', await disks(page), [...Array(3).fill('“hello”'), 'no value', 'no value']);
+    }
+    const bugs = await page.locator('#bug option').evaluateAll((options) => options.map((option) => option.value).filter(Boolean));
+    check('there are planted bugs', bugs.length >= 5);
+    for (const bug of bugs) {
+        await choose(page, '#moment', bug);
+        await toEnd(page);
+        const violation = (await texts(page, '.violated b')).at(-1);
+        const unmatched = (await texts(page, '#actions span')).filter((text) => text.includes('not sent'));
+        if (bug === 'drop_write_back') await picture(page, 'bug');
+        await choose(page, '#bug', '');
+        await toEnd(page);
+        check(`${bug} violates a guarantee, and the same run without it does not`, [violation, unmatched, await texts(page, '#verdicts b')],
+            [`Guarantee violated: ${bug === 'ack_before_sync' ? 'durability' : 'linearizability'}.`, [], []]);
+    }
+}
+
+async function ownRun(page) {
+    await choose(page, '#moment', '');
+    await page.uncheck('#strict');
+    await page.fill('#value', 'one');
+    await press(page, 'Put');
+    await page.press('#step', 'Enter');
+    await change(page, () => page.getByRole('button', { name: /^Drop n5 → n1/ }).press('Enter'));
+    check('after Drop, the keyboard is on Step', await page.evaluate(() => document.activeElement.id), 'step');
+    await press(page, /^Delay .* n5 → n2/);
+    for (let i = 0; i < 3; i++) await page.press('#step', 'Space');
+    check('a dropped and a delayed write are not on disk', (await disks(page)).slice(0, 3), ['no value', 'no value', '“one”']);
+    check('the delayed write is still in flight', (await texts(page, '#flight span')).map((text) => text.split(':')[0]), ['n5 → n2']);
+
+    const shown = (tab) => Promise.all([disks(tab), texts(tab, '#flight span, #actions span, #caption, #clock')]);
+    await page.click('#share');
+    const other = await open(page.url());
+    check('the URL shows the same moment in another browser', await shown(other), await shown(page));
+    await other.close();
+
+    await toEnd(page);
+    await page.check('#strict');
+    await press(page, 'Kill n1');
+    await press(page, 'Cut off n2');
+    await press(page, 'Wait 10 s');
+    await complete(page, 'Get');
+    await press(page, 'Restart n1');
+    await toEnd(page);
+    await complete(page, 'Get');
+    await complete(page, 'Delete');
+    await complete(page, 'Get');
+    check('strict requests need two replicas', await results(page), ['ok', 'unavailable', '“one”', 'ok', 'not found']);
+    await page.goBack();
+    await page.waitForFunction(() => document.querySelectorAll('#actions li').length === 10);
+    check('the browser\'s Back button undoes an action', (await texts(page, '#actions span')).at(-1).includes('delete'));
+}
+
+async function oddInput(page) {
+    const [key, value] = ['<img src=x>,&=#%$& 구름', '<b>$1"0"</b>'];
+    await choose(page, '#moment', '');
+    await page.fill('#key', key);
+    await change(page, () => page.press('#key', 'Tab'));
+    await page.fill('#value', value);
+    await complete(page, 'Put');
+    await complete(page, 'Get');
+    await page.click('#share');
+    await page.reload();
+    await page.waitForSelector('#loading', { state: 'hidden' });
+    check('markup in keys and values stays text, also through the URL',
+        [await page.inputValue('#key'), await results(page), await page.locator('img').count()], [key, ['ok', `“${value}”`], 0]);
+    await page.fill('#value', '');
+    await page.getByRole('button', { name: 'Put', exact: true }).click();
+    check('an empty value is refused', await page.textContent('#refusal'), 'The value must have 1 to 16 characters, not 0.');
+}
+
+async function damagedLinks(page) {
+    const links = {
+        'v=1&t=0&do=0,ki': 'cut off',
+        'v=2&end': 'does not begin',
+        'v=1&do=0,kill,9&end': 'The node must be a number from 1 to 5, not “9”',
+        'v=1&do=0,constructor&end': 'The action “constructor” is unknown',
+        'v=1&do=0,put,A,1,plain,k&end': 'must have 7 fields',
+        'v=1&do=5,kill,1&do=4,kill,2&end': 'not in order',
+        'v=1&bug=%3Cb%3E&end': 'The bug “%3Cb%3E” is unknown',
+        'v=1&key=%E0&end': 'invalid % escape',
+        'v=1&key=a%0Ab&end': 'control characters',
+        'v=1&t=99000000&end': 'after the end',
+        [`v=1${'&do=0,wait'.repeat(101)}&end`]: '101 actions, and the limit is 100',
+        [`v=1&key=${'x'.repeat(1e6)}&end`]: 'the limit is 40000',
+    };
+    for (const [fragment, message] of Object.entries(links)) {
+        await page.evaluate((hash) => {
+            document.getElementById('error').textContent = '';
+            location.hash = hash;
+        }, fragment);
+        await page.waitForFunction(() => document.getElementById('error').textContent);
+        check(`a damaged link is explained: ${message}`, (await page.textContent('#error')).includes(message));
+    }
+}
+
+async function phone(address) {
+    const page = await open(address, PHONE);
+    await picture(page, 'phone');
+    const fits = () => {
+        const boxes = [...document.querySelectorAll('.card')].map((card) => card.getBoundingClientRect());
+        const apart = (a, b) => a === b || a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top;
+        return [document.documentElement.scrollWidth, boxes.every((a) => boxes.every((b) => apart(a, b))),
+            document.getElementById('step').getBoundingClientRect().bottom < window.innerHeight];
+    };
+    check('on a phone, the picture and its buttons fit on the first screen', await page.evaluate(fits), [390, true, true]);
+    await page.locator('#chips .chip').last().tap();
+    check('a tap on a message leads to its buttons', await page.evaluate(() => document.activeElement.textContent), 'Drop');
+    await change(page, () => page.locator(':focus').tap());
+    check('a tap drops the message', await page.locator('#chips .chip').count(), 2);
+}
+
+await run({
+    async page() {
+        const address = await serve();
+        const page = await open(address);
+        for (const part of [firstScreen, examples, ownRun, oddInput, damagedLinks]) await part(page);
+        await phone(address);
+        check('there was no error and no request to another site', problems, []);
+    },
+
+    // FOLDER/native has one line per run of the native build: SEED TOPOLOGY HASH [SCENARIO].
+    async traces() {
+        const page = await open(await serve());
+        const runs = (await readFile(`${folder}/native`, 'utf8')).trim().split('\n').map((line) => line.split(' '));
+        const different = await page.evaluate(async (native) => {
+            const { load, traceHash } = await import('./simulator.js');
+            const module = await load();
+            const found = [];
+            for (const [seed, topology, hash, scenario = ''] of native) {
+                if (await traceHash(module, Number(seed), topology, scenario) !== hash) found.push(`${seed} ${topology} ${scenario}`);
+            }
+            return found;
+        }, runs);
+        check(`${runs.length} runs have the same trace in the browser as natively`, different, []);
+    },
+
+    async gateway() {
+        const page = await open(url);
+        await page.click('#playground a');
+        await page.waitForSelector('#chips .chip');
+        check('the cluster\'s page links to the playground, which runs there', problems, []);
+    },
+});
