@@ -120,3 +120,14 @@ bool script_cache_put(struct script_cache *cache, const struct script_digest *di
     cache->bytes += code.len;
     return true;
 }
+
+void script_cache_visit(const struct script_cache *cache,
+                        bool (*visit)(const struct script_digest *digest, struct bytes code, void *arg),
+                        void *arg)
+{
+    for (const struct list *it = cache->by_use.prev; it != &cache->by_use; it = it->prev) {
+        const struct entry *e = container_of(it, struct entry, link);
+        if (!visit(&e->digest, bytes_of(e->code, e->len), arg))
+            return;
+    }
+}

@@ -35,4 +35,9 @@ bool script_cache_get(struct script_cache *cache, const struct script_digest *di
 /* Returns false if the code is larger than the cache, or if memory is short. */
 bool script_cache_put(struct script_cache *cache, const struct script_digest *digest, struct bytes code);
 
+/* Visits the entries, most recently used first, until `visit` returns false. */
+void script_cache_visit(const struct script_cache *cache,
+                        bool (*visit)(const struct script_digest *digest, struct bytes code, void *arg),
+                        void *arg);
+
 #endif

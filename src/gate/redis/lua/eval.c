@@ -9,6 +9,7 @@
 #include "gate/redis/lua/shebang.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
+#include "gate/redis/script_sharing.h"
 #include "gate/redis/step.h"
 #include "gate/word.h"
 
@@ -24,6 +25,7 @@
 struct scripts {
     struct script_cache sources;
     struct script_pool *pool;
+    struct script_sharing sharing;
 };
 
 struct scripts *scripts_new(struct gate *gate)
@@ -34,6 +36,7 @@ struct scripts *scripts_new(struct gate *gate)
         return NULL;
     }
     script_cache_init(&scripts->sources, CACHE_MAX_COUNT, SCRIPT_MESSAGE_BYTES);
+    script_sharing_start(&scripts->sharing, gate->peers, &scripts->sources);
     return scripts;
 }
 
@@ -330,6 +333,7 @@ static void end_load(struct script_job *job, enum script_outcome outcome, struct
     if (outcome != SCRIPT_RETURNED) {
         forward_reply(c, error);
     } else if (script_cache_put(cache_of(c), &e->digest, e->source)) {
+        script_sharing_send(&c->conn->redis->scripts->sharing, e->digest.scope, e->source);
         reply_text(command_reply(c), e->digest.hex);
         command_done(c);
     } else {
