@@ -2,7 +2,7 @@
 # Follows a page of the manual: types its commands just as they stand there, and compares what comes with what the page
 # shows. Sourced, after lib.sh.
 #
-# Commands stand in indented blocks, and in fenced ones other than ```text and ```c. Where lines begin with "$ ", those are the
+# Commands stand in indented blocks, and in fenced ones other than text and source code. Where lines begin with "$ ", those are the
 # commands, and what is below each is its output; `...` stands for any lines. Elsewhere every line is a command, which
 # must succeed. One with the comment "leave it running" does so until the cluster is deleted, or the page ends, and is told
 # to end by Ctrl-C then.
@@ -53,7 +53,7 @@ lines_of() {
             }
             n = 0
         }
-        /^ *```/ { flush(); fenced = !fenced; text = fenced && /```(text|c|mermaid)$/; next }
+        /^ *```/ { flush(); fenced = !fenced; text = fenced && /```(text|c|mermaid|python|js|go|java)$/; next }
         fenced { if (!text) block[++n] = $0; next }
         /^    / && (n || blank) { block[++n] = substr($0, 5); next }
         /^$/ && n { next_blank = 1 }
