@@ -244,19 +244,37 @@ print_pauses() {
     done
 }
 
+# Of the nodes, the gateways and their Lua workers.
+servers_cpu_us() {
+    local gateways
+    gateways=$(cat "$DIR"/n[1-9]/gate.pid | paste -sd,)
+    # shellcheck disable=SC2046,SC2086 # lists of process IDs
+    cpu_us $NODE_PIDS ${gateways//,/ } $(pgrep -P "$gateways")
+}
+
+# hot_key_round KIND PORTS: appends the rate, the percentage of failures and the CPU time per script.
+hot_key_round() {
+    local before result rate
+    before=$(servers_cpu_us)
+    # shellcheck disable=SC2086 # a list of ports
+    result=$(python3 scripts/bench/hot-key.py "$DURATION" $2) || die "the rate limiter failed"
+    rate=${result% *}
+    echo "$result $((($(servers_cpu_us) - before) / (rate * DURATION + 1)))" >>"$RESULTS/$1"
+}
+
 measure_hot_key() {
-    local kind rate low high failed
+    local kind rate low high failed cpu
     await_gateways
     for _ in 1 2 3; do
-        # shellcheck disable=SC2086 # lists of ports
-        python3 scripts/bench/hot-key.py "$DURATION" $PLAIN_PORTS >>"$RESULTS/plain" &&
-            python3 scripts/bench/hot-key.py "$DURATION" $CLUSTER_PORTS >>"$RESULTS/cluster" || die "the rate limiter failed"
+        hot_key_round plain "$PLAIN_PORTS"
+        hot_key_round cluster "$CLUSTER_PORTS"
     done
-    printf '\n%-22s %9s %15s %9s\n' "one key, 50 clients" scripts/s min-max "failed %"
+    printf '\n%-22s %9s %15s %9s %14s\n' "one key, 50 clients" scripts/s min-max "failed %" "CPU us/script"
     for kind in plain cluster; do
         read -r rate low high < <(spread 1 "$RESULTS/$kind")
         read -r failed _ < <(spread 2 "$RESULTS/$kind")
-        printf '%-22s %9.0f %15s %9.1f\n' "$kind ports" "$rate" "$low-$high" "$failed"
+        read -r cpu _ < <(spread 3 "$RESULTS/$kind")
+        printf '%-22s %9.0f %15s %9.1f %14.0f\n' "$kind ports" "$rate" "$low-$high" "$failed" "$cpu"
     done
 }
 

@@ -8,6 +8,7 @@ and the percentage of scripts that failed.
 
 example: hot-key.py 5 7751 7752 7753
 """
+import os
 import selectors
 import socket
 import sys
@@ -15,7 +16,8 @@ import time
 
 CLIENTS = 50
 SCRIPT = b"local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end return n"
-REQUEST = b"*4\r\n$4\r\nEVAL\r\n$%d\r\n%s\r\n$1\r\n1\r\n$7\r\nlimiter\r\n" % (len(SCRIPT), SCRIPT)
+KEY = b"limiter:%d" % os.getpid()  # The previous run may still have scripts in flight.
+REQUEST = b'EVAL "%s" 1 %s\r\n' % (SCRIPT, KEY)
 
 
 def add_client(selector: selectors.BaseSelector, port: int) -> None:
