@@ -414,6 +414,7 @@ struct kv_status {
     const char *const *older;  /* no node that stays down is evicted */
     const uint32_t *problems;  /* Since 0.4.0. For each of `members`, bits of enum kv_problem. */
     const char *note;          /* Since 0.4.0. Why a member that is down is not evicted, or "". */
+    const struct kv_gateways *gateways; /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
 };
 
 struct kv_ring {
@@ -596,5 +597,4 @@ uint64_t kv_time_ms(const struct kv *kv);
 #endif
 
 #include "kv_lab.h"
-
 #endif

@@ -105,7 +105,7 @@ union client_callback {
 /* What is asked for; all borrowed. */
 struct client_order {
     enum client_op op;
-    struct bytes key; /* get, put, del, where; the prefix of a scan */
+    struct bytes key; /* get, put, del, where; the prefix of a scan; status: a gateway's registration */
     struct bytes value;
     struct kv_cursor after;
     uint32_t limit;

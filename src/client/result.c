@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/state.h"
+#include "kv_gateway.h"
 #include "model/value.h"
 
 static const char *keep(struct client_request *r, const char *s)
@@ -243,12 +244,30 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     return KV_OK;
 }
 
+static const struct kv_gateways *keep_gateways(struct client_request *r, const struct msg_status *m)
+{
+    struct kv_gateways *out = array(r, 1, sizeof *out);
+    struct kv_registration *list = array(r, m->gateway_count, sizeof *list);
+    if (!out || !list)
+        return NULL;
+    for (uint32_t i = 0; i < m->gateway_count; i++) {
+        struct bytes copy = arena_copy(&r->arena, m->gateways[i]);
+        if (!copy.data)
+            return NULL;
+        list[i] = (struct kv_registration){copy.data, copy.len};
+    }
+    *out = (struct kv_gateways){m->gateway_count, list};
+    return out;
+}
+
 int client_result_status(struct client_request *r, const struct client_node *p, const struct msg_status *m)
 {
     struct kv_status *out = &r->done.status;
     struct kv_member *members = array(r, m->count, sizeof *members);
     uint64_t total = 0;
-    if (!members)
+    bool registered = blob_bytes(r->key).len > 0;
+    out->gateways = registered ? keep_gateways(r, m) : NULL;
+    if (!members || (registered && !out->gateways))
         return KV_E_NO_MEMORY;
     for (uint32_t i = 0; i < m->count; i++)
         total += m->members[i].partitions;

@@ -197,6 +197,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
             .strict_complete = (r->flags & KV_STRICT) != 0,
             .timeout_us = time_left_us(r, now_us),
         };
+    else if (m->type == MSG_STATUS_GET)
+        m->status_get.gateway = blob_bytes(r->key);
     else if (m->type == MSG_FAULT)
         fill_fault(&r->fault, &m->fault);
     else if (m->type == MSG_CHANGE)

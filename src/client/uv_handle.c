@@ -1,6 +1,7 @@
 /* The public calls, and the turn of the loop: see uv_handle.h. */
 #include "client/uv_handle.h"
 #include "client/value_limit.h"
+#include "kv_gateway.h"
 #include "kv_update.h"
 
 #include <sched.h>
@@ -494,6 +495,18 @@ int kv_status(struct kv *kv, const struct kv_request *request, kv_status_fn done
 {
     return submit(kv, &(struct client_order){
                           .op = CLIENT_STATUS, .request = request, .callback.status = done, .arg = arg});
+}
+
+int kv_register_gateway(struct kv *kv, struct kv_registration registration, const struct kv_request *request,
+                        kv_status_fn done, void *arg)
+{
+    if (registration.len < GATEWAY_ID_BYTES || registration.len > GATEWAY_REGISTRATION_MAX_BYTES)
+        return kv_refuse(KV_E_INVALID, "a gateway's registration must have 20 to 512 bytes");
+    return submit(kv, &(struct client_order){.op = CLIENT_STATUS,
+                                             .key = bytes_of(registration.data, registration.len),
+                                             .request = request,
+                                             .callback.status = done,
+                                             .arg = arg});
 }
 
 int kv_ring(struct kv *kv, const struct kv_request *request, kv_ring_fn done, void *arg)

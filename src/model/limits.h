@@ -63,4 +63,9 @@
 #define STORE_KEYS_MAX      256u       /* keys of one delete or query: other writes wait meanwhile */
 #define TREE_LEAVES         64u        /* of a partition's hash tree; a power of two */
 
+/* The directory of gateways at a node: node/gateways.h. */
+#define GATEWAYS_MAX                   256u
+#define GATEWAY_ID_BYTES               20u
+#define GATEWAY_REGISTRATION_MAX_BYTES 512u
+
 #endif

@@ -231,6 +231,10 @@ struct status_member {
     uint32_t problems;    /* Bits of enum problem. */
 };
 
+struct msg_status_get {
+    struct bytes gateway; /* The registration of the gateway that asks, or empty; see node/gateways.h. */
+};
+
 struct msg_status {
     const char *cluster;
     uint32_t seen_by;
@@ -251,6 +255,8 @@ struct msg_status {
     const char *note; /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
     uint32_t count;
     const struct status_member *members;
+    uint32_t gateway_count;
+    const struct bytes *gateways; /* Only in the reply to a registration. */
 };
 
 struct stat_value {
@@ -495,6 +501,7 @@ struct message {
         struct msg_scan_page scan_page;
         struct msg_follow follow;
         struct msg_followed followed;
+        struct msg_status_get status_get;
         struct msg_status status;
         struct msg_stats stats;
         struct msg_fault fault;

@@ -9,7 +9,7 @@
  *     addresses.c  the address book                   centre.c     the duties of the hub
  *     hlc.c        the hybrid logical clock           timing.c     round-trip times
  *     status.c     STATUS and STATS                   health.c     which members hold their share
- *     follow.c     watches
+ *     follow.c     watches                            gateways.c   the directory of gateways
  *
  *   ring_change/
  *     form.c       cluster bootstrap                  join.c       joining a cluster
@@ -49,6 +49,7 @@
 #include "node/centre.h"
 #include "node/conditional/deeds.h"
 #include "node/follow.h"
+#include "node/gateways.h"
 #include "node/health.h"
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
@@ -481,7 +482,7 @@ uint64_t requests_bytes(const struct node *n);
 
 /* ---- status.c ---- */
 
-void status_send(struct node *n, struct endpoint to, uint64_t id);
+void status_send(struct node *n, struct endpoint to, const struct message *request);
 void stats_send(struct node *n, struct endpoint to, uint64_t id);
 
 /* ---- the node ---- */
@@ -544,6 +545,7 @@ struct node {
     struct catchup catchup;
     struct snapshot snapshot;
     struct health health;
+    struct gateways gateways;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
     uint32_t row_age_max_ms;

@@ -8,7 +8,7 @@ static bool common_message(struct node *n, struct endpoint from, const struct me
 {
     switch (m->type) {
     case MSG_RING_GET: adopt_send(n, from, m->id); return true;
-    case MSG_STATUS_GET: status_send(n, from, m->id); return true;
+    case MSG_STATUS_GET: status_send(n, from, m); return true;
     case MSG_STATS_GET: stats_send(n, from, m->id); return true;
     default: return false;
     }

@@ -141,6 +141,7 @@ void node_destroy(struct node *n)
     if (!n)
         return;
     parts_deinit(n);
+    gateways_deinit(&n->gateways);
     free(n);
 }
 

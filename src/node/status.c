@@ -182,11 +182,11 @@ static void count_copies(const struct node *n, struct msg_status *s)
     s->copies_ms = (n->now.mono_us - n->standin.began_us) / 1000;
 }
 
-void status_send(struct node *n, struct endpoint to, uint64_t id)
+void status_send(struct node *n, struct endpoint to, const struct message *request)
 {
     uint32_t most = (n->ring ? n->ring->value.member_count : n->form.count) + 1 + NEWCOMERS_MAX;
     struct status_member *members = arena_alloc(&n->out->arena, most * sizeof *members);
-    struct message *m = outbox_send(n->out, to, MSG_STATUS, id);
+    struct message *m = outbox_send(n->out, to, MSG_STATUS, request->id);
     m->status = (struct msg_status){
         .cluster = n->cluster,
         .seen_by = n->self,
@@ -201,6 +201,9 @@ void status_send(struct node *n, struct endpoint to, uint64_t id)
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     count_copies(n, &m->status);
+    if (request->status_get.gateway.len)
+        m->status.gateway_count = gateways_register(&n->gateways, n->now.mono_us, request->status_get.gateway,
+                                                    &n->out->arena, &m->status.gateways);
     for (uint32_t i = 0; n->self && i < n->peers.count && !m->status.note; i++)
         m->status.note = aside_obstacle_text(n, n->peers.items[i].id);
 }

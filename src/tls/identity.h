@@ -19,7 +19,14 @@ struct identity {
     enum identity_role role; /* each may do what those before it may */
     char name[IDENTITY_NAME_MAX + 1];
     char prefix[IDENTITY_PREFIX_MAX + 1]; /* of the keys that a client may use; a NUL cannot be in it */
+    bool names_host;                      /* The certificate has a DNS name or an IP address. */
 };
+
+/* Whether the CA issued the certificate to a node or a gateway, rather than to an application or a person. */
+static inline bool identity_is_server(const struct identity *who)
+{
+    return who->role == IDENTITY_MEMBER || (who->role != IDENTITY_NONE && who->names_host);
+}
 
 /* KV_E_INVALID: the URI says nothing of the kind, or too much. */
 int identity_parse(struct bytes name, struct bytes uri, struct identity *out);

@@ -45,6 +45,10 @@ int tls_read_identity(X509 *cert, struct identity *out)
                                          (size_t)ASN1_STRING_length(one->d.uniformResourceIdentifier)),
                                 out);
     }
+    for (int i = 0; rc == KV_OK && i < sk_GENERAL_NAME_num(names); i++) {
+        int type = sk_GENERAL_NAME_value(names, i)->type;
+        out->names_host |= type == GEN_DNS || type == GEN_IPADD;
+    }
     GENERAL_NAMES_free(names);
     return rc;
 }

@@ -30,6 +30,8 @@ static bool may(const struct identity *who, const struct conn *c, const struct m
     case MSG_WRITE: return identity_may(who, true, m->write.key);
     case MSG_SCAN: return identity_may(who, false, m->scan.prefix);
     case MSG_FOLLOW: return m->follow.step != FOLLOW_BEGIN || identity_may(who, false, m->follow.prefix);
+    case MSG_STATUS_GET:
+        return m->status_get.gateway.len ? identity_is_server(who) : who->role >= IDENTITY_READER;
     case MSG_CHANGE:
     case MSG_REPAIR:
     case MSG_FAULT: return who->role >= IDENTITY_ADMIN;

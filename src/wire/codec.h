@@ -128,6 +128,7 @@ extern const struct codec codec_hello, codec_welcome, codec_refused, codec_ring,
 extern const struct codec codec_request, codec_response;                                 /* request.c */
 extern const struct codec codec_scan, codec_scan_page, codec_range, codec_range_page;    /* scan.c */
 extern const struct codec codec_status, codec_stats, codec_fault, codec_fault_reply;     /* operator.c */
+extern const struct codec codec_status_get;                                              /* operator.c */
 extern const struct codec codec_write, codec_write_ack, codec_read, codec_read_reply;    /* replica.c */
 extern const struct codec codec_follow, codec_followed;                                  /* follow.c */
 extern const struct codec codec_heartbeat, codec_list;                                   /* hub.c */

@@ -4,6 +4,27 @@
 #include "base/assert.h"
 #include "kv_error.h"
 
+static struct bytes registration_decode(struct decoder *d, ProtobufCBinaryData data)
+{
+    if (data.len >= GATEWAY_ID_BYTES && data.len <= GATEWAY_REGISTRATION_MAX_BYTES)
+        return bytes_of(data.data, data.len);
+    wire_fail(d, KV_E_MALFORMED);
+    return (struct bytes){NULL, 0};
+}
+
+static void status_get_encode(struct encoder *e, const struct message *m)
+{
+    Gureum__StatusGet body = GUREUM__STATUS_GET__INIT;
+    body.gateway = wire_bytes(m->status_get.gateway);
+    wire_put_body(e, &body);
+}
+
+static void status_get_decode(struct decoder *d, const void *body, struct message *m)
+{
+    const Gureum__StatusGet *b = body;
+    m->status_get.gateway = b->gateway.len ? registration_decode(d, b->gateway) : (struct bytes){NULL, 0};
+}
+
 static void status_member_encode(struct encoder *e, const struct status_member *member)
 {
     Gureum__Addr addr = wire_addr(&member->addr);
@@ -75,6 +96,12 @@ static void status_encode(struct encoder *e, const struct message *m)
         queue[i] = wire_text(status->queue[i]);
     body.n_queue = status->queue_count;
     body.queue = queue;
+    ProtobufCBinaryData gateways[GATEWAYS_MAX];
+    KV_ASSERT(status->gateway_count <= GATEWAYS_MAX);
+    for (uint32_t i = 0; i < status->gateway_count; i++)
+        gateways[i] = wire_bytes(status->gateways[i]);
+    body.n_gateways = status->gateway_count;
+    body.gateways = gateways;
     body.n_copies = status->copy_count;
     body.copies_due = status->copies_due;
     body.copies_made = status->copies_made;
@@ -120,6 +147,10 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .copies_ms = b->copies_ms,
         .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
     };
+    struct bytes *gateways = wire_take_list(d, b->n_gateways, GATEWAYS_MAX, sizeof *gateways);
+    for (size_t i = 0; gateways && i < b->n_gateways; i++)
+        gateways[m->status.gateway_count++] = registration_decode(d, b->gateways[i]);
+    m->status.gateways = gateways;
     for (size_t i = 0; i < b->n_copies && i <= REPLICAS_MAX; i++)
         m->status.copies[m->status.copy_count++] = b->copies[i];
 }
@@ -211,6 +242,7 @@ static void fault_reply_decode(struct decoder *d, const void *body, struct messa
     };
 }
 
+const struct codec codec_status_get = {&gureum__status_get__descriptor, status_get_encode, status_get_decode};
 const struct codec codec_status = {&gureum__status__descriptor, status_encode, status_decode};
 const struct codec codec_stats = {&gureum__stats__descriptor, stats_encode, stats_decode};
 const struct codec codec_fault = {&gureum__fault__descriptor, fault_encode, fault_decode};
