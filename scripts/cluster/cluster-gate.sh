@@ -6,6 +6,7 @@
 BESIDE=(gate dns) # kvNAME, its process in NAME.pid, its words in NAME.log
 
 redis_port() { echo $((BASE + 100 + $1)); }
+redis_cluster_port() { echo $((BASE + 150 + $1)); }
 dns_port() { echo $((BASE + 200 + $1)); }
 http_port() { echo $((BASE + 300 + $1)); }
 
@@ -25,6 +26,30 @@ find_gate() {
 
 # Earlier releases have no kvdns; and it has to follow keys, which a cluster with a central hub does not offer.
 has_gates() { [ "$GATES" = yes ] && [ -x "$BIN/kv${1:-gate}" ] && [ "$TOPOLOGY ${1:-}" != "central dns" ]; }
+
+# The Redis ports of the nodes after n50 are the Cluster ports of the first ones.
+CLUSTER_MODE_NODES_MAX=50
+# shellcheck disable=SC2034 # The other parts of cluster.sh print it.
+NO_CLUSTER_MODE="the gateways open no Redis Cluster ports, because those are the Redis ports of n51 and later nodes; Sentinel still works"
+
+# The gateways of releases before 0.4.0 have no Cluster mode.
+has_cluster_mode() {
+    [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] && has_gates && grep -qF announce-cluster-port "$BIN/kvgate"
+}
+
+# close_cluster_ports: restarts the gateways that have a Cluster port, one at a time and without it.
+close_cluster_ports() {
+    local i
+    for i in $(running); do
+        { find_gate "$i" && grep -qF -e --redis-cluster= "/proc/$PID/cmdline"; } || continue
+        kill -TERM "$PID" && kill -CONT "$PID"
+        wait_until "$(server_title "$i" gate) to stop" gate_gone "$i"
+        CLUSTER_MODE_NODES_MAX=0 launch_gate "$i"
+        wait_until "$(server_title "$i" gate)" gates_listen "$i"
+    done
+}
+
+gate_gone() { ! find_gate "$1"; }
 
 # Users of a cluster with keys have a password for the nodes' gates.
 launch_page() {
@@ -60,12 +85,13 @@ launch_dns() {
 
 launch_gate() {
     launch_dns "$1"
-    local i=$1 dir=$DIR/n$1 others secrets=()
+    local i=$1 dir=$DIR/n$1 others secrets=() cluster_mode=()
     has_gates && ! find_gate "$i" || return 0
+    ! has_cluster_mode || cluster_mode=(--redis-cluster="$(redis_cluster_port "$i")")
     [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i" --users="$DIR/keys/users")
     others=$(other_addrs "$i")
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
-    setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" \
+    setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${cluster_mode[@]}" \
         --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" ${KVGATE_ARGS:-} >>"$dir/gate.log" 2>&1 </dev/null 9>&- &
     echo $! >"$dir/gate.pid"
 }
@@ -74,7 +100,10 @@ launch_gate() {
 server_ports() {
     case $1/$2 in
     0/gate) http_port 0 ;;
-    */gate) redis_port "$1" && http_port "$1" ;;
+    */gate)
+        redis_port "$1" && http_port "$1"
+        ! has_cluster_mode || redis_cluster_port "$1"
+        ;;
     */dns) dns_port "$1" ;;
     esac
 }
@@ -135,6 +164,8 @@ gates_listen() {
             { read -r PID <"$DIR/n$i/$name.pid" && find_state && [ "$STATE" != Z ]; } 2>/dev/null ||
                 start_failed "$(server_title "$i" "$name")" "$DIR/n$i/$name.log" "${ports[@]}"
             for port in "${ports[@]}"; do
+                # A gateway that an earlier release started has no Cluster port.
+                [ "$port" != "$(redis_cluster_port "$i")" ] || grep -qsF "=$port" "/proc/$PID/cmdline" || continue
                 listens "$port" || { WHY="$(server_title "$i" "$name") does not listen on port $port"; return 1; }
             done
         done

@@ -91,6 +91,10 @@ cmd_add() {
     [ -n "$(observers)" ] || [ "$TOPOLOGY" = ring ] || die "the hub, n$HUB, is down; no node can join without it"
     i=$((NODES + 1))
     [ "$i" -le 99 ] || die "all 99 node numbers of this cluster have been used"
+    if [ "$i" -eq $((CLUSTER_MODE_NODES_MAX + 1)) ] && has_cluster_mode; then
+        say "restarting the gateways; from now on $NO_CLUSTER_MODE"
+        close_cluster_ports
+    fi
     problem=$(check_ports "$i") || die "$problem"
     keys_for "$i" || die "no node was added, because its certificate could not be created"
     NODES=$i

@@ -326,6 +326,7 @@ cmd_up() {
     cmd_status
     for i in kvgate kvdns; do [ -x "$BIN/$i" ] || say "note: $i was not started, because it is not in $BIN"; done
     ! few_nodes "$(node_count)" || say "note: $FEW"
+    ! has_gates || [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] || say "note: $NO_CLUSTER_MODE"
     cat <<EOT
 
 Try:

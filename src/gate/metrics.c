@@ -4,6 +4,7 @@
 
 #include "cmd/shared/series.h"
 #include "gate/gate.h"
+#include "gate/peers/metrics.h"
 #include "kv_error.h"
 
 /* Upper ends of the buckets, the last has none: from a cached read to a disk that stands still. */
@@ -89,6 +90,8 @@ int metrics_write(const struct gate *g, struct buf *out)
     rc = rc ? rc
             : write_one(out, "waiting_bytes", "gauge", "Bytes of incomplete requests and unread responses.",
                         (double)g->waiting_bytes);
+    if (g->peers)
+        rc = rc ? rc : peers_write_metrics(g->peers, out);
     if (g->keys)
         rc = rc ? rc
                 : write_one(out, "keys_end_seconds", "gauge",

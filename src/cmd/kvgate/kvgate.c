@@ -22,6 +22,7 @@
 extern const char *malloc_conf;
 __attribute__((visibility("default"))) const char *malloc_conf = "narenas:1,thp:always";
 
+#define DRAIN_MS    500u   /* Redis clients get this long to follow a redirection to another gateway. */
 #define STOP_MAX_MS 10000u /* then clients that still wait are cut off */
 
 /* What libkv says of nodes that fail. */
@@ -48,6 +49,18 @@ static void on_tick(uv_timer_t *timer)
         uv_stop(g->loop);
 }
 
+static void on_drained(uv_timer_t *timer)
+{
+    struct closing *c = timer->data;
+    struct gate *g = c->gate;
+    c->since_ms = uv_now(g->loop);
+    if (g->redis)
+        redis_stop(g->redis);
+    if (g->http)
+        http_stop(g->http);
+    uv_timer_start(&c->timer, on_tick, 0, 10);
+}
+
 static void on_stop(int times, void *arg)
 {
     struct closing *c = arg;
@@ -57,12 +70,8 @@ static void on_stop(int times, void *arg)
         return;
     }
     log_line(&g->log, LOG_INFO, "event=stopping");
-    c->since_ms = uv_now(g->loop);
-    if (g->redis)
-        redis_stop(g->redis);
-    if (g->http)
-        http_stop(g->http);
-    uv_timer_start(&c->timer, on_tick, 0, 10);
+    bool redirects = g->peers && peers_drain(g->peers) && !redis_stopped(g->redis);
+    uv_timer_start(&c->timer, on_drained, redirects ? DRAIN_MS : 0, 0);
 }
 
 /* ---- the run ---- */

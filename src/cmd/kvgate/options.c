@@ -7,7 +7,7 @@
 #include "cmd/shared/config.h"
 #include "cmd/shared/flag.h"
 #include "cmd/shared/version.h"
-#include "gate/peers/announce.h"
+#include "gate/peers/protocol.h"
 #include "kv_error.h"
 
 enum {
@@ -109,7 +109,7 @@ static const char *address(struct argp_state *state, const char *what, const cha
 
 static const char *announced_host(struct argp_state *state, const char *arg)
 {
-    if (!announce_host_is_valid(arg) || strcmp(arg, "0.0.0.0") == 0 || strcmp(arg, "::") == 0)
+    if (!host_is_valid(arg) || strcmp(arg, "0.0.0.0") == 0 || strcmp(arg, "::") == 0)
         argp_error(state,
                    "--announce '%s': expected the name or IP address of one host, without a port or "
                    "brackets; set the port with --announce-port",

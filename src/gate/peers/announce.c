@@ -4,18 +4,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "gate/gate.h"
-#include "tls/hmac.h"
-
-bool announce_host_is_valid(const char *host)
-{
-    static const char NAME_CHARACTERS[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-    struct in6_addr v6;
-    size_t len = strlen(host);
-    if (strchr(host, ':'))
-        return !strchr(host, '%') && uv_inet_pton(AF_INET6, host, &v6) == 0;
-    return len > 0 && len <= PEER_HOST_MAX && strspn(host, NAME_CHARACTERS) == len;
-}
+#include "tls/digest.h"
 
 static uint16_t port_of(const char *address)
 {
@@ -61,17 +52,37 @@ static bool address_towards_nodes(const char *nodes, int family, char *host, siz
     return found;
 }
 
-static void default_host(const struct gate_options *o, char *host, size_t size)
+static bool first_interface_address(int family, char *host, size_t size)
+{
+    uv_interface_address_t *list = NULL;
+    int count = 0;
+    bool found = false;
+    if (uv_interface_addresses(&list, &count) != 0)
+        return false;
+    for (int i = 0; i < count && !found; i++) {
+        const struct sockaddr *at = (const struct sockaddr *)&list[i].address;
+        bool link_local =
+            at->sa_family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&list[i].address.address6.sin6_addr);
+        found = !list[i].is_internal && !link_local && (family == AF_UNSPEC || family == at->sa_family) &&
+                uv_ip_name(at, host, size) == 0;
+    }
+    uv_free_interface_addresses(list, count);
+    return found;
+}
+
+static void find_listener_host(const struct gate_options *o, char *host, size_t size)
 {
     struct sockaddr_storage listener = {0};
     (void)address_parse(o->redis, &listener);
     (void)uv_ip_name((struct sockaddr *)&listener, host, size);
-    bool any_v4 = strcmp(host, "0.0.0.0") == 0, any_v6 = strcmp(host, "::") == 0;
-    if ((any_v4 || any_v6) && !address_towards_nodes(o->nodes, any_v4 ? AF_INET : AF_UNSPEC, host, size))
-        (void)snprintf(host, size, "%s", any_v4 ? "127.0.0.1" : "::1");
+    if (strcmp(host, "0.0.0.0") != 0 && strcmp(host, "::") != 0)
+        return;
+    int family = listener.ss_family == AF_INET ? AF_INET : AF_UNSPEC;
+    if (!address_towards_nodes(o->nodes, family, host, size) && !first_interface_address(family, host, size))
+        (void)snprintf(host, size, "%s", family == AF_INET ? "127.0.0.1" : "::1");
 }
 
-bool announce_host_is_loopback(const char *host)
+static bool is_loopback(const char *host)
 {
     struct sockaddr_storage at = {0};
     bool numeric = uv_ip4_addr(host, 0, (struct sockaddr_in *)&at) == 0 ||
@@ -80,33 +91,56 @@ bool announce_host_is_loopback(const char *host)
 }
 
 /* A loopback address is unique only on its machine, so the machine's name is part of such an id. */
-static void derive_id(struct peer *self)
+static bool derive_id(struct registration *self)
 {
     char machine[UV_MAXHOSTNAMESIZE] = "", text[sizeof machine + PEER_HOST_MAX + sizeof "  65535"];
     size_t size = sizeof machine;
-    uint8_t digest[HMAC_BYTES_MAX] = {0};
-    if (announce_host_is_loopback(self->host))
+    if (is_loopback(self->host))
         (void)uv_os_gethostname(machine, &size);
     (void)snprintf(text, sizeof text, "%s %s %u", machine, self->host, self->redis_port);
-    (void)hmac_of("sha256", bytes_str("gureum gateway id"), bytes_str(text), digest);
-    for (size_t i = 0; i < PEER_ID_DIGITS / 2; i++)
-        (void)snprintf(self->id + 2 * i, 3, "%02x", digest[i]);
+    _Static_assert(sizeof self->id == DIGEST_BYTES, "an id is a digest");
+    return digest_of(bytes_str(text), self->id) == KV_OK;
 }
 
-void announce_describe(const struct gate *g, struct peer *self)
+/* A client that is sent from one gateway to another must keep its login, its rights and its consistency guarantees, and
+ * must be able to reach the address. */
+static uint64_t profile_of(const struct gate *g, const char *host)
+{
+    const struct identity *who = g->keys ? tls_keys_own(g->keys) : NULL;
+    const uint8_t settings[] = {who != NULL,      !who || who->role >= IDENTITY_WRITER,
+                                g->users != NULL, g->o->strict,
+                                g->o->r,          g->o->w,
+                                is_loopback(host)};
+    return hash64_seeded(bytes_str(who ? who->prefix : ""), hash64(bytes_of(settings, sizeof settings)));
+}
+
+bool announce_register(const struct gate *g, struct registration *self)
 {
     const struct gate_options *o = g->o;
-    *self = (struct peer){
+    *self = (struct registration){
+        .started_ms = gate_now_ms(),
+        .node_hash = hash64(bytes_str(g->own_node)),
+        .tls = g->keys != NULL,
         .redis_port = o->announce.redis_port ? o->announce.redis_port : port_of(o->redis),
         .cluster_port = o->announce.cluster_port ? o->announce.cluster_port : port_of(o->redis_cluster),
-        .self = true,
-        .substitute = true,
+        .listener_port = port_of(o->redis),
     };
-    if (o->announce.host)
-        (void)snprintf(self->host, sizeof self->host, "%s", o->announce.host);
-    else
-        default_host(o, self->host, sizeof self->host);
-    if (g->keys)
-        memcpy(self->prefix, tls_keys_own(g->keys)->prefix, sizeof self->prefix);
-    derive_id(self);
+    find_listener_host(o, self->listener_host, sizeof self->listener_host);
+    (void)snprintf(self->host, sizeof self->host, "%s",
+                   o->announce.host ? o->announce.host : self->listener_host);
+    self->profile = profile_of(g, self->host);
+    if (uv_random(NULL, NULL, self->token, sizeof self->token, 0, NULL) != 0 ||
+        uv_random(NULL, NULL, &self->instance, sizeof self->instance, 0, NULL) != 0)
+        return false;
+    self->instance |= 1;
+    return derive_id(self);
+}
+
+void announce_to_peer(const struct registration *r, struct peer *out)
+{
+    *out = (struct peer){
+        .redis_port = r->redis_port, .cluster_port = r->cluster_port, .state = PEER_UNREACHABLE};
+    memcpy(out->host, r->host, sizeof out->host);
+    for (size_t i = 0; i < sizeof r->id; i++)
+        (void)snprintf(out->id + 2 * i, 3, "%02x", r->id[i]);
 }

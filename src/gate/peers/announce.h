@@ -1,17 +1,15 @@
-/* The address under which clients and other gateways reach this gateway. */
+/* How this gateway describes itself to clients and to the other gateways. */
 #ifndef GATE_PEERS_ANNOUNCE_H
 #define GATE_PEERS_ANNOUNCE_H
 
-#include "gate/peers/peer.h"
+#include "gate/peers/protocol.h"
 
 struct gate;
 
-/* Whether `host` is an IP address or has the form of a host name, and so is safe in replies and log lines. */
-bool announce_host_is_valid(const char *host);
+/* Derives the registration from the gateway's options and certificate. Returns false if there are no random numbers. */
+bool announce_register(const struct gate *g, struct registration *self);
 
-bool announce_host_is_loopback(const char *host);
-
-/* Describes this gateway, from its options and its certificate. */
-void announce_describe(const struct gate *g, struct peer *self);
+/* Describes a registered gateway that has not been reached yet. */
+void announce_to_peer(const struct registration *r, struct peer *out);
 
 #endif

@@ -5,11 +5,14 @@
 #ifndef GATE_PEERS_PEERS_H
 #define GATE_PEERS_PEERS_H
 
+#include <uv.h>
+
 #include "base/list.h"
 #include "gate/peers/peer.h"
 
 #define PEERS_MESSAGE_MAX_BYTES (16u << 20)
-#define PEERS_QUEUE_MAX_BYTES   (32u << 20) /* Unsent bytes of one link. */
+#define PEERS_QUEUE_MAX_BYTES   (32u << 20)  /* Unsent bytes of one link. */
+#define PEERS_QUEUES_MAX_BYTES  (256u << 20) /* Unsent bytes of all links. */
 
 struct gate;
 struct peers;
@@ -22,6 +25,10 @@ void peers_start(struct peers *p);
 bool peers_drain(struct peers *p);
 void peers_close(struct peers *p);
 void peers_destroy(struct peers *p);
+
+/* Offers a new connection to the Redis port. Returns true if another gateway has opened it. The link then continues on a
+ * duplicate of the socket, and the caller closes the original. */
+bool peers_accept(struct peers *p, const uv_tcp_t *socket, struct bytes first_bytes);
 
 /* ---- The view ---- */
 
@@ -36,9 +43,20 @@ const struct peer *peers_find(const struct peers *p, const char *id); /* NULL if
  * the isolated substitutes, and failing those for this gateway alone, so at least one gateway is always offered. */
 bool peers_offered(const struct peers *p, const struct peer *peer);
 
-/* The gateway that Sentinel names, never NULL, and a number that grows when a failover replaces it. */
+/* The gateway that Sentinel names, never NULL, and the epoch of that choice (view.h). */
 const struct peer *peers_master(const struct peers *p);
 uint64_t peers_master_epoch(const struct peers *p);
+
+/* The silence after which a gateway counts as unreachable. */
+uint32_t peers_timeout_ms(const struct peers *p);
+
+struct peers_counters {
+    uint64_t master_changes;
+    uint64_t links_lost, links_rejected, links_overflowed;
+    uint64_t messages_sent, messages_received;
+};
+
+const struct peers_counters *peers_counters(const struct peers *p);
 
 /* ---- Messages ---- */
 
@@ -53,13 +71,16 @@ enum peer_message {
  * is lost only if its link breaks, and the next link is then reported to `linked` on both sides.
  *
  * Returns KV_E_UNAVAILABLE if there is no link to `to`, KV_E_TOO_LARGE above PEERS_MESSAGE_MAX_BYTES, and KV_E_OVERLOADED
- * if the link's queue is full. Nothing is queued in these cases. */
+ * if the link's queue is full, which also resets the link. Nothing is queued in these cases. */
 int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
                uint32_t part_count);
 
 /* Sends to every linked gateway, and returns the number of gateways for which the message was queued. */
 uint32_t peers_broadcast(struct peers *p, enum peer_message type, const struct bytes *parts,
                          uint32_t part_count);
+
+/* The bytes that wait to be written to `to`. A sender can slow down before the queue is full. */
+size_t peers_queued_bytes(const struct peers *p, const struct peer *to);
 
 /* ---- Callbacks ---- */
 

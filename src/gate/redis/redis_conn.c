@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "cmd/shared/descriptors.h"
+#include "gate/peers/peers.h"
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/key_watch.h"
 #include "gate/redis/lua/eval.h"
@@ -273,7 +274,8 @@ static bool heard(struct stream *stream, struct bytes came)
     conn->heard_ms = uv_now(conn->gate->loop);
     list_remove(&conn->link);
     list_push_back(&conn->redis->conns, &conn->link);
-    bool welcome = begin(conn, came.data[0]);
+    bool is_link = !conn->begun && peers_accept(conn->gate->peers, &stream->tcp, came);
+    bool welcome = !is_link && begin(conn, came.data[0]);
     if (!welcome)
         close_conn(conn);
     return welcome;

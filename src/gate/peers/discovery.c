@@ -1,0 +1,187 @@
+#include "gate/peers/discovery.h"
+
+#include <stdlib.h>
+
+#include "gate/gate.h"
+#include "kv_gateway.h"
+
+#define PROBE_INTERVAL_MS 2000u
+#define PROBE_RETRY_MS \
+    200u /* The first interval after a start or a failure. It doubles up to the normal one. */
+#define REQUEST_TIMEOUT_MS 2000u
+#define ISOLATED_AFTER_MS  3000u
+#define ISOLATED_FAILURES  2u
+#define RENEW_INTERVAL_MS  10000u
+#define MEETING_POINTS     3u
+
+/* A probe asks any node for the member list. A round then registers at the meeting points. */
+struct probe {
+    bool pending;
+    uint64_t due_ms;
+    uint32_t interval_ms;
+    uint32_t failures;
+    uint64_t first_failure_ms;
+};
+
+struct round {
+    struct buf addresses; /* Of the nodes that are up, each followed by a NUL. */
+    size_t next;          /* The offset of the first address that has not been tried. */
+    uint32_t pending;
+    uint64_t due_ms;
+};
+
+struct discovery {
+    struct gate *gate;
+    const struct discovery_calls *calls;
+    void *arg;
+    struct buf registration;
+    struct probe probe;
+    struct round round;
+};
+
+struct discovery *discovery_create(struct gate *g, const struct registration *self,
+                                   const struct discovery_calls *calls, void *arg)
+{
+    struct discovery *d = calloc(1, sizeof *d);
+    if (!d || registration_encode(self, &d->registration) != KV_OK) {
+        free(d);
+        return NULL;
+    }
+    d->gate = g;
+    d->calls = calls;
+    d->arg = arg;
+    d->probe.interval_ms = PROBE_RETRY_MS;
+    return d;
+}
+
+void discovery_destroy(struct discovery *d)
+{
+    if (!d)
+        return;
+    buf_deinit(&d->registration);
+    buf_deinit(&d->round.addresses);
+    free(d);
+}
+
+static int register_at(struct discovery *d, const char *node, kv_status_fn done)
+{
+    struct kv_request request = {.timeout_ms = REQUEST_TIMEOUT_MS, .via = node};
+    struct kv_registration registration = {d->registration.data, d->registration.len};
+    return kv_register_gateway(d->gate->kv, registration, &request, done, d);
+}
+
+static void report_gateways(struct discovery *d, const struct kv_gateways *list)
+{
+    struct registration gateway;
+    for (uint32_t i = 0; i < list->count; i++)
+        if (registration_decode(bytes_of(list->registrations[i].data, list->registrations[i].len), &gateway))
+            d->calls->found(d->arg, &gateway);
+}
+
+/* ---- Rounds ---- */
+
+static void on_registered(const struct kv_status *status, void *arg);
+
+static void try_next_node(struct discovery *d)
+{
+    struct round *r = &d->round;
+    while (r->next < r->addresses.len) {
+        const char *address = (const char *)r->addresses.data + r->next;
+        r->next += strlen(address) + 1;
+        if (register_at(d, address, on_registered) == KV_OK) {
+            r->pending++;
+            return;
+        }
+    }
+}
+
+static void on_registered(const struct kv_status *status, void *arg)
+{
+    struct discovery *d = arg;
+    d->round.pending--;
+    if (status->status == KV_OK && status->gateways->count)
+        report_gateways(d, status->gateways);
+    else if (status->status != KV_E_CLOSED)
+        try_next_node(d);
+}
+
+/* In a cluster with a hub, the other nodes send clients to the hub. */
+static bool is_meeting_point(const struct kv_status *status, const struct kv_member *member)
+{
+    return member->state == KV_ALIVE && *member->address &&
+           (!*status->hub || strcmp(member->name, status->hub) == 0);
+}
+
+/* A round begins early when the list of nodes has changed, because the meeting points may have changed with it. */
+static void begin_round(struct discovery *d, const struct kv_status *status)
+{
+    struct round *r = &d->round;
+    struct buf addresses = {0};
+    uint64_t now_ms = uv_now(d->gate->loop);
+    if (r->pending)
+        return;
+    for (uint32_t i = 0; i < status->count; i++) {
+        const char *address = status->members[i].address;
+        if (is_meeting_point(status, &status->members[i]))
+            (void)buf_append(&addresses, bytes_of(address, strlen(address) + 1));
+    }
+    bool due = now_ms >= r->due_ms || !bytes_eq(buf_bytes(&addresses), buf_bytes(&r->addresses));
+    buf_deinit(&r->addresses);
+    r->addresses = addresses;
+    if (!due)
+        return;
+    r->next = 0;
+    r->due_ms = now_ms + RENEW_INTERVAL_MS;
+    for (uint32_t i = 0; i < MEETING_POINTS; i++)
+        try_next_node(d);
+}
+
+/* ---- Probes ---- */
+
+static void schedule_probe(struct discovery *d, uint32_t interval_max_ms)
+{
+    struct probe *p = &d->probe;
+    if (p->interval_ms > interval_max_ms)
+        p->interval_ms = interval_max_ms;
+    p->pending = false;
+    p->due_ms = uv_now(d->gate->loop) + p->interval_ms;
+    p->interval_ms *= 2;
+}
+
+static void probe_failed(struct discovery *d)
+{
+    struct probe *p = &d->probe;
+    uint64_t now_ms = uv_now(d->gate->loop);
+    if (p->failures++ == 0)
+        p->first_failure_ms = now_ms;
+    bool isolated = p->failures > ISOLATED_FAILURES && now_ms - p->first_failure_ms >= ISOLATED_AFTER_MS;
+    schedule_probe(d, isolated ? PROBE_INTERVAL_MS : PROBE_RETRY_MS);
+    d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
+    d->calls->health(d->arg, isolated ? HEALTH_ISOLATED : HEALTH_DOUBTFUL);
+}
+
+static void on_probed(const struct kv_status *status, void *arg)
+{
+    struct discovery *d = arg;
+    if (status->status != KV_OK) {
+        probe_failed(d);
+        return;
+    }
+    bool forming = status->epoch == 0 && d->probe.interval_ms < PROBE_INTERVAL_MS;
+    d->probe.failures = 0;
+    schedule_probe(d, forming ? 2 * PROBE_RETRY_MS : PROBE_INTERVAL_MS);
+    d->calls->health(d->arg, HEALTH_SERVING);
+    d->calls->answered(d->arg, status);
+    report_gateways(d, status->gateways);
+    begin_round(d, status);
+}
+
+void discovery_tick(struct discovery *d)
+{
+    if (d->probe.pending || uv_now(d->gate->loop) < d->probe.due_ms)
+        return;
+    d->probe.pending = true;
+    if (register_at(d, NULL, on_probed) !=
+        KV_OK) /* A handle that is full of requests is busy, not isolated. */
+        schedule_probe(d, PROBE_INTERVAL_MS);
+}

@@ -1,0 +1,29 @@
+/* Registers this gateway in the nodes' directory, reads the registrations of the others, and notices when no node answers.
+ *
+ * Every gateway registers at the first three nodes, in the order of the member list, that are up and have a directory. Two
+ * gateways therefore meet at some node, also within one side of a network partition. */
+#ifndef GATE_PEERS_DISCOVERY_H
+#define GATE_PEERS_DISCOVERY_H
+
+#include "gate/peers/protocol.h"
+#include "kv.h"
+
+struct gate;
+struct discovery;
+
+struct discovery_calls {
+    void (*found)(void *arg, const struct registration *gateway);
+    /* A node has answered with this status. */
+    void (*answered)(void *arg, const struct kv_status *status);
+    void (*health)(void *arg, enum health health);
+};
+
+/* Returns NULL if memory ran out. */
+struct discovery *discovery_create(struct gate *g, const struct registration *self,
+                                   const struct discovery_calls *calls, void *arg);
+/* Sends the requests that are due. */
+void discovery_tick(struct discovery *d);
+/* Only after the gateway's libkv handle has closed. */
+void discovery_destroy(struct discovery *d);
+
+#endif

@@ -1,0 +1,49 @@
+#include "gate/peers/metrics.h"
+
+#include "gate/peers/peers.h"
+#include "kv_error.h"
+
+static int write_states(const struct peers *p, struct buf *out)
+{
+    uint32_t counts[PEER_UNREACHABLE + 1] = {0};
+    for (uint32_t i = 0; i < peers_count(p); i++)
+        counts[peers_at(p, i)->state]++;
+    int rc = buf_printf(out, "# HELP gureum_gate_peers Gateways that this gateway knows, including itself.\n"
+                             "# TYPE gureum_gate_peers gauge\n");
+    for (enum peer_state state = PEER_LIVE; rc == KV_OK && state <= PEER_UNREACHABLE; state++)
+        rc = buf_printf(out, "gureum_gate_peers{state=\"%s\"} %u\n", peer_state_name(state), counts[state]);
+    return rc;
+}
+
+int peers_write_metrics(const struct peers *p, struct buf *out)
+{
+    const struct peers_counters *c = peers_counters(p);
+    uint64_t links = 0;
+    for (uint32_t i = 0; i < peers_count(p); i++)
+        links += peers_at(p, i)->linked;
+    const struct {
+        const char *name, *type, *help;
+        uint64_t value;
+    } series[] = {
+        {"gureum_gate_master", "gauge", "1 if this gateway names itself as the Sentinel master.",
+         peers_master(p)->self},
+        {"gureum_gate_master_changes_total", "counter", "Times that this gateway named another master.",
+         c->master_changes},
+        {"gureum_gate_peer_links", "gauge", "Links to other gateways.", links},
+        {"gureum_gate_peer_links_lost_total", "counter", "Links to other gateways that broke.",
+         c->links_lost},
+        {"gureum_gate_peer_links_rejected_total", "counter",
+         "Links that failed authentication or violated the protocol.", c->links_rejected},
+        {"gureum_gate_peer_links_overflowed_total", "counter",
+         "Links that were reset because their queue was full.", c->links_overflowed},
+        {"gureum_gate_peer_messages_sent_total", "counter",
+         "Messages sent to other gateways, without heartbeats.", c->messages_sent},
+        {"gureum_gate_peer_messages_received_total", "counter",
+         "Messages received from other gateways, without heartbeats.", c->messages_received},
+    };
+    int rc = write_states(p, out);
+    for (size_t i = 0; rc == KV_OK && i < sizeof series / sizeof *series; i++)
+        rc = buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s %llu\n", series[i].name, series[i].help,
+                        series[i].name, series[i].type, series[i].name, (unsigned long long)series[i].value);
+    return rc;
+}

@@ -1,0 +1,78 @@
+/* The failure detector and the choice of the master, as a pure state machine: it has no sockets and reads no clock.
+ *
+ * A member is reachable if this gateway hears it, or hears a substitute that does. The master is the subject of a claim,
+ * and every gateway adopts the highest claim whose master it can use. A gateway makes a new claim only when it can no longer
+ * use its master. docs/internals/failover.md gives the reasons. */
+#ifndef GATE_PEERS_VIEW_H
+#define GATE_PEERS_VIEW_H
+
+#include "gate/peers/protocol.h"
+
+#define VIEW_SELF      0u    /* The slot of this gateway. */
+#define VIEW_TICK_MS   100u  /* view_update must be called at least this often. */
+#define VIEW_GRACE_MS  500u  /* The time in which a broken link can be replaced without any effect. */
+#define VIEW_SETTLE_MS 3000u /* The time in which a new gateway expects to have found all others. */
+
+enum view_history {
+    VIEW_UNSEEN, /* The member has never been reachable. */
+    VIEW_SEEN,
+    VIEW_ENDED, /* The member's process is known to have ended. */
+};
+
+struct view_member {
+    uint64_t instance; /* 0 marks a free slot. */
+    uint64_t started_ms;
+    bool substitute;
+    enum peer_state state;
+    enum view_history history;
+    uint64_t heard_until_ms;
+    uint64_t distrust_until_ms; /* Until then, other members' reports that they hear this one are outdated. */
+    /* From the member's latest heartbeat: */
+    enum health health;
+    struct claim claim;
+    uint64_t hears[PEERS_MAX / 64]; /* One bit per slot. */
+};
+
+struct view {
+    struct view_member members[PEERS_MAX];
+    uint32_t slot_count; /* One more than the highest slot that was ever used. */
+    uint32_t master;     /* A slot, valid after view_update. */
+    uint64_t clock_ms; /* The time for which this gateway has been running. It stands still during a pause. */
+    uint64_t last_ms;
+    uint64_t recovering_until_ms;
+    uint32_t news; /* Bits of enum view_news. */
+};
+
+enum view_news {
+    VIEW_CHANGED = 1 << 0, /* A member's state or the master has changed. */
+    VIEW_URGENT = 1 << 1,  /* The other gateways should not have to wait for the next heartbeat. */
+};
+
+void view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms);
+
+/* Returns the new member's slot, or VIEW_SELF if the view is full. */
+uint32_t view_add(struct view *v, uint64_t instance, uint64_t started_ms, bool substitute);
+void view_remove(struct view *v, uint32_t slot);
+
+/* Passes the time of a monotonic clock. Call it before each of the events below. */
+void view_advance(struct view *v, uint64_t now_ms);
+
+void view_set_health(struct view *v, enum health health);
+void view_heartbeat_received(struct view *v, uint32_t slot, const struct heartbeat *h);
+/* Any traffic proves that a member runs. Its heartbeats may be queued behind a large message. */
+void view_traffic_received(struct view *v, uint32_t slot);
+void view_link_broke(struct view *v, uint32_t slot);
+/* The member's address refused a connection, or another process answered there. */
+void view_refused(struct view *v, uint32_t slot);
+
+/* Draws the conclusions from all events so far, and returns bits of enum view_news. */
+uint32_t view_update(struct view *v);
+
+void view_make_heartbeat(const struct view *v, struct heartbeat *out);
+bool view_hears(const struct view *v, uint32_t slot);
+
+/* The interval grows with the number of gateways, which bounds the rate of each gateway's heartbeats. */
+uint32_t view_interval_ms(const struct view *v);
+uint32_t view_timeout_ms(const struct view *v);
+
+#endif
