@@ -5,6 +5,7 @@
 #include "cmd/shared/series.h"
 #include "gate/gate.h"
 #include "gate/peers/metrics.h"
+#include "gate/redis/pubsub/pubsub.h"
 #include "kv_error.h"
 
 /* Upper ends of the buckets, the last has none: from a cached read to a disk that stands still. */
@@ -92,6 +93,8 @@ int metrics_write(const struct gate *g, struct buf *out)
                         (double)g->waiting_bytes);
     if (g->peers)
         rc = rc ? rc : peers_write_metrics(g->peers, out);
+    if (g->redis)
+        rc = rc ? rc : pubsub_write_metrics(g->redis, out);
     if (g->keys)
         rc = rc ? rc
                 : write_one(out, "keys_end_seconds", "gauge",

@@ -40,7 +40,7 @@ $refusals = [
     ['CROSSSLOT', 'EVAL', "redis.call('rpush', KEYS[1], 1) redis.call('rpush', KEYS[2], 1)", '2', 'php:a', 'php:b'],
     ['CROSSSLOT', 'EVAL', "return redis.call('rpush', KEYS[1] .. ':notify', 1)", '1', 'php:a'],
     ['UNSUPPORTED', 'XADD', 'php:a', '*', 'field', 'value'],
-    ['UNSUPPORTED', 'PUBLISH', 'channel', 'message'],
+    ['NOPERM', 'PUBLISH', '+switch-master', 'message'],
     ['UNSUPPORTED', 'CLIENT', 'PAUSE', '1'],
     ['UNSUPPORTED', 'CONFIG', 'SET', 'maxmemory', '1'],
     ['UNSUPPORTED', 'SET', '@db1/php', 'value'],

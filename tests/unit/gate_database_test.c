@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "gate/redis/database.h"
+#include "collection/database.h"
 
 static void a_key_belongs_to_one(void **state)
 {

@@ -52,7 +52,7 @@ void cell_deinit(struct cell *cell)
 
 size_t cell_bytes(const struct cell *cell)
 {
-    return cell->arena.used_bytes + cell->saved_arena.used_bytes;
+    return cell->arena.used_bytes + cell->saved_arena.used_bytes + cell->now.outbox_len;
 }
 
 static bool needs_encoding(const struct cell_state *state)
@@ -116,6 +116,7 @@ void cell_rollback(struct cell *cell)
 void cell_discard(struct cell *cell)
 {
     cell->now.changed = cell->saved.changed = false;
+    cell->now.outbox_len = cell->saved.outbox_len = 0;
 }
 
 void cell_compact(struct cell *cell)

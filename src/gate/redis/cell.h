@@ -20,6 +20,7 @@ struct cell_state {
     uint64_t ttl_ms;    /* 0: no TTL */
     bool until;         /* `ttl_ms` is a time, as with KV_UNTIL. */
     bool same_ttl;      /* The TTL is the stored one. */
+    size_t outbox_len;  /* The valid bytes of step_cell.outbox. */
 };
 
 /* A cell points into itself, so it must not be moved. */

@@ -114,13 +114,9 @@ size_t glob_bytes(const struct glob *g)
     return size_for(g->words);
 }
 
-bool glob_test(const struct glob *g, struct bytes text)
+/* Runs the automaton over the text behind the prefix. Returns false as soon as no state is active. */
+static bool advance(const struct glob *g, struct bytes text, uint64_t active[WORDS_MAX])
 {
-    uint64_t active[WORDS_MAX] = {1};
-    if (text.len < g->prefix.len + g->elements || !bytes_starts_with(text, g->prefix))
-        return false;
-    if (g->words == 0)
-        return g->stars[0] || text.len == g->prefix.len;
     for (size_t at = g->prefix.len; at < text.len; at++) {
         const uint64_t *accepts = &g->accepts[(size_t)text.data[at] * g->words];
         uint64_t carry = 0, any = 0;
@@ -133,7 +129,31 @@ bool glob_test(const struct glob *g, struct bytes text)
         if (!any)
             return false;
     }
-    return active[g->elements / 64] >> g->elements % 64 & 1;
+    return true;
+}
+
+bool glob_test(const struct glob *g, struct bytes text)
+{
+    uint64_t active[WORDS_MAX] = {1};
+    if (text.len < g->prefix.len + g->elements || !bytes_starts_with(text, g->prefix))
+        return false;
+    if (g->words == 0)
+        return g->stars[0] || text.len == g->prefix.len;
+    return advance(g, text, active) && active[g->elements / 64] >> g->elements % 64 & 1;
+}
+
+bool glob_may_begin_with(struct bytes pattern, struct bytes start)
+{
+    uint64_t active[WORDS_MAX] = {1};
+    struct bytes literal = bytes_of(pattern.data, glob_prefix(pattern));
+    if (literal.len >= start.len)
+        return bytes_starts_with(literal, start);
+    if (!bytes_starts_with(start, literal))
+        return false;
+    struct glob *g = glob_compile(pattern);
+    bool possible = !g || (g->words ? advance(g, start, active) : g->stars[0] != 0);
+    free(g);
+    return possible;
 }
 
 bool glob_matches(struct bytes pattern, struct bytes text)

@@ -26,6 +26,9 @@ struct glob *glob_compile(struct bytes pattern);
 size_t glob_bytes(const struct glob *g);
 bool glob_test(const struct glob *g, struct bytes text);
 
+/* Whether any text that begins with `start` can match. The answer is true if the pattern cannot be compiled. */
+bool glob_may_begin_with(struct bytes pattern, struct bytes start);
+
 /* Compiles the pattern for a single test. A pattern that cannot be compiled matches nothing. */
 bool glob_matches(struct bytes pattern, struct bytes text);
 

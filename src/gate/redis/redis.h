@@ -22,7 +22,8 @@
  *     redis_walk.c     commands on all keys
  *     redis_db.c       the numbered databases
  *     redis_server.c   commands about the connection and the gate
- *     redis_notify.c   SUBSCRIBE: what happens to keys
+ *     redis_notify.c   SUBSCRIBE and its variants
+ *     pubsub/          PUBLISH and PUBSUB, across all gateways
  *     redis_track.c    CLIENT TRACKING: what clients keep is old
  *     redis_track_client.c   the subcommands that configure it
  *     redis_own.c      NOLOOP: but not by their own changes
@@ -44,6 +45,7 @@
 #include "gate/gate.h"
 #include "gate/redis/redis_access.h"
 #include "gate/redis/multi.h"
+#include "gate/redis/pubsub/publish.h"
 #include "gate/redis/reply.h"
 #include "gate/redis/resp.h"
 #include "gate/redis/step.h"
@@ -161,6 +163,7 @@ struct redis_conn {
     struct multi multi;
     struct subscriber *subscriber; /* redis_notify.c */
     uint32_t subscribed_count;
+    struct held_messages held_messages;
     struct backlog backlog;
     struct track track;
     uint8_t r, w;
@@ -225,6 +228,7 @@ struct redis {
     size_t known_bytes;
     struct key_watches *key_watches;
     struct notifier *notifier; /* redis_notify.c */
+    struct pubsub *pubsub;
     struct tracks track;
     struct anonymous_pool anonymous;
     struct prng random;

@@ -465,7 +465,7 @@ static void on_timer(uv_timer_t *timer)
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
         if (idle_ms == 0 || now - conn->heard_ms < idle_ms)
             break;
-        if (list_empty(&conn->commands))
+        if (list_empty(&conn->commands) && conn->subscribed_count == 0)
             close_conn(conn);
     }
 }

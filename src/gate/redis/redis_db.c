@@ -2,7 +2,7 @@
 #include "base/failure.h"
 #include "cmd/shared/human.h"
 #include "gate/redis/cluster/cluster.h"
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/walk.h"
 #include "gate/word.h"

@@ -1,16 +1,17 @@
-/* Redis's keyspace notifications: SUBSCRIBE and PSUBSCRIBE to __keyspace@0__:KEY and __keyevent@0__:EVENT, where events are
- * set, del and expired. This file keeps the subscriptions of each connection; topic.h connects them to the cluster. */
+/* The SUBSCRIBE commands, and the subscriptions of each connection. A subscription receives the messages that clients publish
+ * (pubsub/pubsub.h), and the keyspace notifications of its topic (topic.h). */
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gate/redis/pubsub/relay.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/topic.h"
 #include "gate/watch_budget.h"
 #include "gate/word.h"
 #include "kv_keys.h"
 
-#define UNREAD_MAX_BYTES (8u << 20) /* of a client that does not take its notifications */
-#define SENT             "g$xKE"    /* as notify-keyspace-events has it */
+#define UNREAD_MAX_BYTES (32u << 20) /* A subscriber that falls further behind is disconnected. */
+#define SENT             "g$xKE"     /* as notify-keyspace-events has it */
 
 /* The limits of one connection. Patterns that are not simple have their own, because each change may be tested against
  * all of them. */
@@ -31,8 +32,12 @@ struct subscriber {
     struct list subscriptions; /* Oldest first, so the unconfirmed ones are at the end. */
     size_t name_bytes, counted;
     uint32_t automatons;
-    struct command *pending; /* A SUBSCRIBE that waits until its topics are ready. */
+    uint32_t counts[CHANNEL_KINDS];
+    struct command *pending; /* A SUBSCRIBE that waits for its topics and for the other gateways. */
     uint32_t awaited;        /* How many of those topics are not ready yet. */
+    struct relay_wait relay_wait;
+    /* Other gateways may count a subscription before it is confirmed. Its messages then wait here, and so do all later ones. */
+    struct buf early;
     bool lost_topic;
     struct list due;
 };
@@ -41,6 +46,7 @@ struct subscription {
     struct list in_subscriber, in_topic;
     struct subscriber *subscriber;
     struct topic *topic;
+    struct listener listener;
     bool confirmed;
 };
 
@@ -51,16 +57,20 @@ static struct reply begin_push(const struct redis_conn *conn, struct buf *to, si
     return r;
 }
 
-static bool is_pattern_command(const struct command *c)
+static enum channel_kind kind_of(const struct command *c)
 {
-    return c->info->name[0] == 'p';
+    const char *name = c->info->name;
+    if (name[0] == 'p')
+        return CHANNEL_PATTERN;
+    return strcmp(name, "ssubscribe") == 0 || strcmp(name, "sunsubscribe") == 0 ? CHANNEL_SHARD
+                                                                                : CHANNEL_PLAIN;
 }
 
 /* ---- subscriptions ---- */
 
-static struct subscription *find(const struct redis_conn *conn, struct bytes name, bool pattern)
+static struct subscription *find(const struct redis_conn *conn, struct bytes name, enum channel_kind kind)
 {
-    const struct topic *t = topic_find(conn->redis->notifier->topics, name, pattern);
+    const struct topic *t = topic_find(conn->redis->notifier->topics, name, kind);
     return t && conn->subscriber ? map_get(&conn->subscriber->by_topic, (uintptr_t)t) : NULL;
 }
 
@@ -69,12 +79,24 @@ static bool has_automaton(const struct topic *t)
     return t->pattern && !glob_is_simple(t->name);
 }
 
+uint32_t subscription_count(const struct redis_conn *conn, enum channel_kind kind)
+{
+    return conn->subscriber ? conn->subscriber->counts[kind] : 0;
+}
+
+/* The number in a confirmation. Redis counts the shard channels apart from the other subscriptions. */
+static uint32_t reported_count(const struct command *c)
+{
+    uint32_t shards = subscription_count(c->conn, CHANNEL_SHARD);
+    return kind_of(c) == CHANNEL_SHARD ? shards : c->conn->subscribed_count - shards;
+}
+
 static void recount(struct subscriber *who)
 {
     size_t each =
         2 * sizeof(struct subscription); /* The map's entry is about as large as the subscription. */
     who->conn->subscribed_count = (uint32_t)map_count(&who->by_topic);
-    watch_charge(who->conn->gate, &who->counted, who->conn->subscribed_count * each);
+    watch_charge(who->conn->gate, &who->counted, who->conn->subscribed_count * each + who->early.cap);
 }
 
 static void drop(struct subscription *s)
@@ -85,15 +107,31 @@ static void drop(struct subscription *s)
     list_remove(&s->in_topic);
     who->name_bytes -= s->topic->name.len;
     who->automatons -= has_automaton(s->topic);
+    who->counts[s->topic->kind]--;
+    pubsub_leave(who->conn->redis->pubsub, &s->listener);
     recount(who);
     topic_close_if_unused(s->topic);
     free(s);
 }
 
-static int add(struct subscriber *who, struct bytes name, bool pattern)
+static int join_directory(struct subscription *s)
+{
+    const struct redis_conn *conn = s->subscriber->conn;
+    struct interest_key key = {.kind = s->topic->kind, .name = s->topic->name};
+    if (key.kind == CHANNEL_PATTERN) {
+        struct bytes literal = bytes_of(key.name.data, glob_prefix(key.name));
+        if (literal.len > CHANNEL_MAX_BYTES) /* Only the notifications of a very long key can match. */
+            return KV_OK;
+        (void)pubsub_permitted_prefix(conn, &key.scope);
+        key.scope = literal.len > key.scope.len ? literal : key.scope;
+    }
+    return pubsub_join(conn->redis->pubsub, &s->listener, key);
+}
+
+static int add(struct subscriber *who, struct bytes name, enum channel_kind kind)
 {
     struct topic *t;
-    int rc = topic_open(who->conn->redis->notifier->topics, name, pattern, &t);
+    int rc = topic_open(who->conn->redis->notifier->topics, name, kind, &t);
     if (rc != KV_OK || map_get(&who->by_topic, (uintptr_t)t))
         return rc;
     struct subscription *s = malloc(sizeof *s);
@@ -108,8 +146,10 @@ static int add(struct subscriber *who, struct bytes name, bool pattern)
     who->name_bytes += name.len;
     who->automatons += has_automaton(t);
     who->awaited += !t->ready;
+    who->counts[kind]++;
     recount(who);
-    return watch_memory_exceeded(who->conn->gate) ? KV_E_NO_MEMORY : KV_OK;
+    rc = join_directory(s);
+    return watch_memory_exceeded(who->conn->gate) ? KV_E_NO_MEMORY : rc;
 }
 
 static struct subscription *newest(const struct subscriber *who)
@@ -119,11 +159,22 @@ static struct subscription *newest(const struct subscriber *who)
                : container_of(who->subscriptions.prev, struct subscription, in_subscriber);
 }
 
+static void end_wait(struct subscriber *who)
+{
+    list_remove(&who->relay_wait.link);
+    buf_deinit(&who->early);
+    recount(who);
+}
+
 /* A SUBSCRIBE that fails leaves none of its subscriptions behind. */
 static void roll_back(struct subscriber *who)
 {
+    bool loses_messages = who->early.len > 0;
     for (struct subscription *s; (s = newest(who)) && !s->confirmed;)
         drop(s);
+    if (loses_messages && who->conn->subscribed_count)
+        redis_disconnect(who->conn, "a subscription failed while messages were waiting for it");
+    end_wait(who);
     who->awaited = 0;
     who->pending = NULL;
 }
@@ -131,11 +182,13 @@ static void roll_back(struct subscriber *who)
 void notify_forget(struct redis_conn *conn)
 {
     struct subscriber *who = conn->subscriber;
+    held_messages_clear(&conn->held_messages);
     if (!who)
         return;
     struct command *c = who->pending;
     list_each_safe (it, &who->subscriptions)
         drop(container_of(it, struct subscription, in_subscriber));
+    end_wait(who);
     list_remove(&who->due);
     free(who);
     conn->subscriber = NULL;
@@ -158,19 +211,69 @@ static void confirm(struct command *c, const struct bytes *name, uint32_t count)
 static void confirm_pending(struct subscriber *who)
 {
     struct command *c = who->pending;
-    uint32_t count = c->conn->subscribed_count;
+    uint32_t count = reported_count(c);
     for (const struct list *it = who->subscriptions.prev;
          it != &who->subscriptions && !container_of(it, struct subscription, in_subscriber)->confirmed;
          it = it->prev)
         count--;
     for (uint32_t i = 1; i < c->argc; i++) {
-        struct subscription *s = find(c->conn, c->argv[i], is_pattern_command(c));
+        struct subscription *s = find(c->conn, c->argv[i], kind_of(c));
         count += !s->confirmed;
         s->confirmed = true;
         confirm(c, &c->argv[i], count);
     }
+    c->reply.failed |= buf_append(c->reply.to, buf_bytes(&who->early)) != KV_OK;
+    end_wait(who);
     who->pending = NULL;
     command_done(c);
+}
+
+static void confirm_if_ready(struct subscriber *who)
+{
+    if (who->pending && who->awaited == 0 && !list_linked(&who->relay_wait.link))
+        confirm_pending(who);
+}
+
+static void on_counted(struct relay_wait *w)
+{
+    confirm_if_ready(container_of(w, struct subscriber, relay_wait));
+}
+
+/* ---- messages ---- */
+
+static void push_message(const struct subscription *s, struct bytes channel, struct bytes payload)
+{
+    static const char *const TYPES[] = {
+        [CHANNEL_PLAIN] = "message", [CHANNEL_SHARD] = "smessage", [CHANNEL_PATTERN] = "pmessage"};
+    struct subscriber *who = s->subscriber;
+    struct redis_conn *conn = who->conn;
+    const struct topic *t = s->topic;
+    bool early = !s->confirmed || who->early.len;
+    struct reply r = begin_push(conn, early ? &who->early : redis_push(conn), t->pattern ? 4 : 3);
+    reply_text(&r, TYPES[t->kind]);
+    if (t->pattern)
+        reply_bytes(&r, t->name);
+    reply_bytes(&r, channel);
+    reply_bytes(&r, payload);
+    conn->redis->pubsub->delivered++;
+    if (early)
+        recount(who);
+    if (r.failed || r.to->len > UNREAD_MAX_BYTES || (early && watch_memory_exceeded(conn->gate))) {
+        conn->redis->pubsub->slow_subscribers++;
+        redis_disconnect(conn, "the subscriber does not read its messages fast enough");
+    }
+    (void)redis_count_bytes(conn);
+    if (!conn->turning) /* redis_touch moves the input buffer, into which the words of a running command point. */
+        redis_touch(conn);
+}
+
+/* The rights are checked again, because a RESP3 client may have logged in as another user since it subscribed. */
+void subscription_deliver(struct listener *l, const struct channel_message *m)
+{
+    const struct subscription *s = container_of(l, struct subscription, listener);
+    const struct redis_conn *conn = s->subscriber->conn;
+    if (!conn->closed && (!conn->who.prefix[0] || pubsub_may_read(conn, m->channel, m->kind)))
+        push_message(s, m->channel, m->payload);
 }
 
 /* ---- what topics report ---- */
@@ -179,20 +282,10 @@ static void on_message(struct topic *t, struct bytes stored_key, struct bytes ch
 {
     list_each (it, &t->subscriptions) {
         const struct subscription *s = container_of(it, struct subscription, in_topic);
-        struct redis_conn *conn = s->subscriber->conn;
-        if (!s->confirmed || conn->closed ||
-            (gate_asks_who(conn->gate) && !identity_may(&conn->who, false, stored_key)))
-            continue;
-        struct reply r = begin_push(conn, redis_push(conn), t->pattern ? 4 : 3);
-        reply_text(&r, t->pattern ? "pmessage" : "message");
-        if (t->pattern)
-            reply_bytes(&r, t->name);
-        reply_bytes(&r, channel);
-        reply_bytes(&r, payload);
-        if (r.failed || r.to->len > UNREAD_MAX_BYTES)
-            redis_disconnect(conn, "the client does not read its keyspace notifications");
-        (void)redis_count_bytes(conn);
-        redis_touch(conn);
+        const struct redis_conn *conn = s->subscriber->conn;
+        if (s->confirmed && !conn->closed &&
+            (!gate_asks_who(conn->gate) || identity_may(&conn->who, false, stored_key)))
+            push_message(s, channel, payload);
     }
 }
 
@@ -244,7 +337,7 @@ static void on_settle(void *arg)
         struct subscriber *who = container_of(it, struct subscriber, due);
         struct command *c = who->pending;
         if (!who->lost_topic) {
-            confirm_pending(who);
+            confirm_if_ready(who);
             continue;
         }
         who->lost_topic = false;
@@ -282,7 +375,8 @@ int notify_start(struct redis *redis)
         return KV_E_NO_MEMORY;
     list_init(&notifier->due);
     notifier->topics = topics_create(redis->gate, redis->key_watches, &calls, notifier);
-    return notifier->topics ? KV_OK : KV_E_NO_MEMORY;
+    redis->pubsub = pubsub_create(redis);
+    return notifier->topics && redis->pubsub ? KV_OK : KV_E_NO_MEMORY;
 }
 
 void notify_destroy(struct redis *redis)
@@ -290,14 +384,15 @@ void notify_destroy(struct redis *redis)
     if (redis->notifier)
         topics_destroy(redis->notifier->topics);
     free(redis->notifier);
+    pubsub_destroy(redis->pubsub);
 }
 
 /* ---- the commands ---- */
 
 /* What connections that speak RESP2 subscribe to, so that others can redirect to them. */
-static bool is_of_tracking(struct bytes name, bool pattern)
+static bool is_of_tracking(struct bytes name, enum channel_kind kind)
 {
-    return !pattern && bytes_eq(name, bytes_str("__redis__:invalidate"));
+    return kind == CHANNEL_PLAIN && bytes_eq(name, bytes_str("__redis__:invalidate"));
 }
 
 /* A user may subscribe to more than their own prefix, and then receives only the events of their own keys. The gateway
@@ -311,23 +406,21 @@ static bool is_permitted(const struct redis_conn *conn, const struct topic_scope
 }
 
 /* Returns the error reply for a channel or pattern, or NULL if it is acceptable. */
-static const char *check_name(const struct redis_conn *conn, struct bytes name, bool pattern)
+static const char *check_name(const struct redis_conn *conn, struct bytes name, enum channel_kind kind)
 {
     struct topic_scope scope;
-    if (is_of_tracking(name, pattern))
+    struct bytes literal = bytes_of(name.data, kind == CHANNEL_PATTERN ? glob_prefix(name) : name.len);
+    if (is_of_tracking(name, kind))
         return NULL;
-    if (topic_scope_of(name, pattern, &scope) != KV_OK)
-        return "UNSUPPORTED the key in a channel is limited to 4096 bytes";
-    if (scope.kind == SCOPE_NONE)
-        return "UNSUPPORTED only keyspace notifications are supported: SUBSCRIBE __keyspace@0__:KEY for "
-               "changes to a key, "
-               "or __keyevent@0__:expired for expirations";
-    if (pattern && glob_is_too_long(name))
+    if (kind == CHANNEL_PATTERN && glob_is_too_long(name))
         return GLOB_TOO_LONG;
-    if (!is_permitted(conn, &scope))
-        return "NOPERM not_permitted: a channel is outside the key prefix of this user or of the gateway's "
-               "certificate";
-    return NULL;
+    if (topic_scope_of(name, kind, &scope) != KV_OK)
+        return "UNSUPPORTED the key in a channel is limited to 4096 bytes";
+    if (scope.kind != SCOPE_NONE)
+        return is_permitted(conn, &scope) ? NULL : PUBSUB_OUTSIDE_PREFIX;
+    if (literal.len > CHANNEL_MAX_BYTES)
+        return PUBSUB_NAME_TOO_LONG;
+    return pubsub_may_read(conn, literal, kind) ? NULL : PUBSUB_OUTSIDE_PREFIX;
 }
 
 static const char TOO_MANY[] =
@@ -340,7 +433,7 @@ static const char *check_command(const struct command *c)
     size_t bytes = 0;
     for (uint32_t i = 1; i < c->argc && !why; i++) {
         bytes += c->argv[i].len;
-        why = bytes > NAMES_MAX_BYTES ? TOO_MANY : check_name(c->conn, c->argv[i], is_pattern_command(c));
+        why = bytes > NAMES_MAX_BYTES ? TOO_MANY : check_name(c->conn, c->argv[i], kind_of(c));
     }
     return why;
 }
@@ -357,7 +450,7 @@ static struct subscriber *subscriber_of(struct redis_conn *conn)
 static const char *add_all(struct subscriber *who, const struct command *c)
 {
     for (uint32_t i = 1; i < c->argc; i++) {
-        int rc = add(who, c->argv[i], is_pattern_command(c));
+        int rc = add(who, c->argv[i], kind_of(c));
         if (rc != KV_OK)
             return rc == KV_E_CLOSED
                        ? "CLOSING the gateway is stopping"
@@ -387,8 +480,8 @@ void run_subscribe(struct command *c)
         return;
     }
     who->pending = c;
-    if (who->awaited == 0)
-        confirm_pending(who);
+    relay_await(c->conn->redis->pubsub->relay, &who->relay_wait, on_counted);
+    confirm_if_ready(who);
 }
 
 /* Returns whether there was a subscription to end. */
@@ -397,9 +490,9 @@ static bool unsubscribe_all(struct command *c, struct subscriber *who)
     bool any = false;
     list_each_safe (it, &who->subscriptions) {
         struct subscription *s = container_of(it, struct subscription, in_subscriber);
-        if ((s->topic->pattern != NULL) != is_pattern_command(c))
+        if (s->topic->kind != kind_of(c))
             continue;
-        confirm(c, &s->topic->name, c->conn->subscribed_count - 1);
+        confirm(c, &s->topic->name, reported_count(c) - 1);
         drop(s);
         any = true;
     }
@@ -414,13 +507,13 @@ void run_unsubscribe(struct command *c)
         return;
     }
     for (uint32_t i = 1; i < c->argc; i++) {
-        struct subscription *s = find(conn, c->argv[i], is_pattern_command(c));
+        struct subscription *s = find(conn, c->argv[i], kind_of(c));
         if (s)
             drop(s);
-        confirm(c, &c->argv[i], conn->subscribed_count);
+        confirm(c, &c->argv[i], reported_count(c));
     }
     if (c->argc == 1 && !(conn->subscriber && unsubscribe_all(c, conn->subscriber)))
-        confirm(c, NULL, conn->subscribed_count);
+        confirm(c, NULL, reported_count(c));
     command_done(c);
 }
 
@@ -428,7 +521,8 @@ void run_unsubscribe(struct command *c)
 
 bool notify_refuses(struct command *c)
 {
-    static const char ALLOWED[] = " subscribe psubscribe unsubscribe punsubscribe ping quit reset ";
+    static const char ALLOWED[] =
+        " subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe ping quit reset ";
     char word[40];
     if (c->conn->subscribed_count == 0 || c->conn->resp3)
         return false;

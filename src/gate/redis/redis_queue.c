@@ -231,6 +231,8 @@ struct buf *redis_push(struct redis_conn *conn)
 /* A transaction on several keys has its answers one after the other (redis_multi.c). */
 static void count_members(struct redis_conn *conn, const struct command *c)
 {
+    if (conn->members)
+        publish_member_ended(c);
     if (conn->members && --conn->members == 0 && conn->pushed.len) {
         conn->closed |= buf_append(&conn->stream.out.bytes, buf_bytes(&conn->pushed)) != KV_OK;
         buf_deinit(&conn->pushed);

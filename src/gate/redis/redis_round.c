@@ -50,6 +50,7 @@ static void free_round(struct round *round)
 {
     cell_deinit(&round->step.cell);
     charge_clear(&round->step.charge);
+    buf_deinit(&round->step.outbox);
     line_release(round->line);
     free(round);
 }
@@ -67,6 +68,7 @@ static struct command *take_member(struct round *round)
 
 static void reply_to_all(struct round *round, const struct kv_result *r)
 {
+    publish_committed(&round->step);
     for (struct command *c; (c = take_member(round)) != NULL;) {
         struct reply *reply = command_reply(c);
         command_wrote(c, r);
@@ -164,7 +166,7 @@ static void commit(struct round *round)
         else
             reply_to_all(round, &round->read);
     } else if (cell_result(&step->cell, &u, &round->until, gate_now_ms()) != KV_OK ||
-               !charge_set(&step->charge, round->first->conn, u.value_len)) {
+               !charge_set(&step->charge, round->first->conn, u.value_len + step->cell.now.outbox_len)) {
         fail_for_memory(round);
     } else {
         u.condition = step->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT;

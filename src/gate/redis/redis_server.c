@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/time.h>
 
+#include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
@@ -162,13 +163,15 @@ static void say_client(const struct redis_conn *conn, struct buf *out)
     bool bound = uv_tcp_getsockname(&conn->stream.tcp, (struct sockaddr *)&local, &len) == 0;
     struct audit_address ours = audit_address(bound ? (struct sockaddr *)&local : NULL);
     (void)uv_fileno((const uv_handle_t *)&conn->stream.tcp, &fd);
-    (void)buf_printf(out,
-                     "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=N db=%u sub=0 psub=0 "
-                     "ssub=0 multi=%d ",
-                     (unsigned long long)conn->id, conn->session.address.text, ours.text, fd, conn->name,
-                     (unsigned long long)(now - conn->begun_ms) / 1000,
-                     (unsigned long long)(now - conn->heard_ms) / 1000, conn->database,
-                     conn->multi.on ? (int)conn->multi.count : -1);
+    (void)buf_printf(
+        out,
+        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%c db=%u sub=%u psub=%u "
+        "ssub=%u multi=%d ",
+        (unsigned long long)conn->id, conn->session.address.text, ours.text, fd, conn->name,
+        (unsigned long long)(now - conn->begun_ms) / 1000, (unsigned long long)(now - conn->heard_ms) / 1000,
+        conn->subscribed_count ? 'P' : 'N', conn->database, subscription_count(conn, CHANNEL_PLAIN),
+        subscription_count(conn, CHANNEL_PATTERN), subscription_count(conn, CHANNEL_SHARD),
+        conn->multi.on ? (int)conn->multi.count : -1);
     (void)buf_printf(out,
                      "qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu rbs=%zu rbp=%zu obl=%zu oll=%u "
                      "omem=%zu tot-mem=%zu ",

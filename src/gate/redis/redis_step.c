@@ -112,6 +112,8 @@ bool step_has(const struct command *c, struct bytes key)
     uint32_t end = command_key_end(c);
     if (c->info->run == run_eval || c->info->run == run_unwatch)
         return !(c->cell && c->cell->script);
+    if (c->info->run == run_publish)
+        return true;
     if (c->info->access == ACCESS_WALL || (c->info->first == 0 && c->info->access >= ACCESS_ALL))
         return false;
     for (size_t i = 0; i < sizeof NOT / sizeof *NOT; i++)

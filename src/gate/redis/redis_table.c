@@ -2,14 +2,16 @@
 #include <stdlib.h>
 
 #include "gate/redis/cluster/cluster.h"
+#include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
 
-#define READ  "readonly fast"
-#define WRITE "write denyoom"
-#define QUICK "write denyoom fast"
-#define ANY   "loading stale fast"
+#define READ   "readonly fast"
+#define WRITE  "write denyoom"
+#define QUICK  "write denyoom fast"
+#define ANY    "loading stale fast"
+#define PUBSUB "pubsub " ANY
 
 /* By name. */
 static const struct command_info TABLE[] = {
@@ -148,10 +150,13 @@ static const struct command_info TABLE[] = {
     {"pexpiretime", 2, 1, 1, 1, ACCESS_READ, run_ttl, READ, "generic", "Returns a key's expiry time, in ms"},
     {"ping", -1, 0, 0, 0, ACCESS_NONE, run_ping, "fast", "connection", "Answers"},
     {"psetex", 4, 1, 1, 1, ACCESS_PUT, run_setex, WRITE, "string", "Writes a value with a TTL in ms"},
-    {"psubscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, ANY, "pubsub",
-     "Subscribes to keyspace notifications by pattern"},
+    {"psubscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, PUBSUB, "pubsub",
+     "Subscribes to channels by pattern"},
     {"pttl", 2, 1, 1, 1, ACCESS_READ, run_ttl, READ, "generic", "Returns a key's TTL in ms"},
-    {"punsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, ANY, "pubsub", "Ends PSUBSCRIBE"},
+    {"publish", 3, 0, 0, 0, ACCESS_ALL, run_publish, PUBSUB, "pubsub", "Publishes a message on a channel"},
+    {"pubsub", -2, 0, 0, 0, ACCESS_NONE, run_pubsub, PUBSUB, "pubsub",
+     "Lists channels and counts subscribers"},
+    {"punsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, PUBSUB, "pubsub", "Ends PSUBSCRIBE"},
     {"quit", -1, 0, 0, 0, ACCESS_NONE, run_quit, ANY, "connection", "Ends the connection"},
     {"randomkey", 1, 0, 0, 0, ACCESS_ALL, run_randomkey, "readonly", "generic", "Returns a random key"},
     {"readonly", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
@@ -181,21 +186,23 @@ static const struct command_info TABLE[] = {
     {"smembers", 2, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "set", "Lists all members"},
     {"smismember", -3, 1, 1, 1, ACCESS_READ, run_type_read, READ, "set", "Checks which values are members"},
     {"spop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "set", "Pops random members"},
+    {"spublish", 3, 0, 0, 0, ACCESS_ALL, run_publish, PUBSUB, "pubsub", "Publishes on a shard channel"},
     {"srandmember", -2, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "set", "Returns random members"},
     {"srem", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "set", "Removes members"},
     {"sscan", -3, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "set", "Lists members that match"},
+    {"ssubscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, PUBSUB, "pubsub", "Subscribes to shard channels"},
     {"strlen", 2, 1, 1, 1, ACCESS_READ, run_strlen, READ, "string", "Returns the length of a value"},
-    {"subscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, ANY, "pubsub",
-     "Subscribes to keyspace notifications"},
+    {"subscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, PUBSUB, "pubsub", "Subscribes to channels"},
     {"substr", 4, 1, 1, 1, ACCESS_READ, run_getrange, "readonly", "string", "Reads a part of a value"},
     {"sunion", -2, 1, -1, 1, ACCESS_ALL, run_type_several, "readonly", "set", "Returns the union of sets"},
+    {"sunsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, PUBSUB, "pubsub", "Ends SSUBSCRIBE"},
     {"time", 1, 0, 0, 0, ACCESS_NONE, run_time, ANY, "server", "Returns the time"},
     {"touch", -2, 1, -1, 1, ACCESS_ALL, run_exists, READ, "generic", "Counts the given keys that exist"},
     {"ttl", 2, 1, 1, 1, ACCESS_READ, run_ttl, READ, "generic", "Returns a key's TTL in seconds"},
     {"type", 2, 1, 1, 1, ACCESS_READ, run_type, READ, "generic", "Returns a key's type"},
     {"unlink", -2, 1, -1, 1, ACCESS_ALL, run_del, "write fast", "generic",
      "Deletes keys and returns their number"},
-    {"unsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, ANY, "pubsub", "Ends SUBSCRIBE"},
+    {"unsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, PUBSUB, "pubsub", "Ends SUBSCRIBE"},
     {"unwatch", 1, 0, 0, 0, ACCESS_NONE, run_unwatch, ANY, "transactions", "Cancels WATCH"},
     {"wait", 3, 0, 0, 0, ACCESS_ALL, run_wait, "", "generic",
      "Counts the other replicas that have the last write"},

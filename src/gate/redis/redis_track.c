@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/redis/key_expiry.h"
 #include "gate/redis/redis_track.h"
 #include "gate/watch_budget.h"

@@ -1,5 +1,5 @@
 /* The subcommands of CLIENT that configure tracking: TRACKING, TRACKINGINFO, GETREDIR and CACHING. */
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/redis/redis_track.h"
 #include "gate/watch_budget.h"
 #include "gate/word.h"

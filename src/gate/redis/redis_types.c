@@ -1,6 +1,6 @@
 /* Hashes, lists, sets and sorted sets: each command is a function of types/, which is given what its key has. What it makes
  * of that is written if nothing came in between; if something did, it is called again with what is there then. */
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"

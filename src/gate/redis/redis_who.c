@@ -255,6 +255,8 @@ bool command_allowed(struct command *c)
 {
     const struct identity *who = &c->conn->who;
     bool writes = strstr(c->info->flags, "write") != NULL;
+    if (c->info->run == run_publish)
+        return publish_allowed(c);
     if (is_open_to_all(c))
         return true;
     if (who->role < (writes ? IDENTITY_WRITER : IDENTITY_READER)) {

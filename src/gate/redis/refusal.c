@@ -29,10 +29,6 @@ static const struct {
      "Redis's serialisation format is not supported. Use kvcli dump or kvcli backup to export data",
      " dump restore restore-asking migrate "},
     {"UNSUPPORTED",
-     "Pub/Sub between clients is not supported. To broadcast, SET a key and SUBSCRIBE __keyspace@0__:KEY; "
-     "for a queue, use LPUSH and BRPOP",
-     " publish spublish ssubscribe sunsubscribe pubsub "},
-    {"UNSUPPORTED",
      "a gateway sees only its own clients' commands. SUBSCRIBE __keyevent@0__:set reports the writes of all "
      "clients",
      " monitor "},
@@ -54,7 +50,7 @@ static const char MISSING_SUBCOMMANDS[] =
     "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots "
     "cluster|forget cluster|getkeysinslot cluster|help cluster|links cluster|meet cluster|replicate "
-    "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot ";
+    "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot pubsub|help ";
 
 const char *refusal_word(int status)
 {

@@ -39,6 +39,7 @@ struct step_cell {
     struct cell cell;
     struct kv_stamp stamp; /* The version that was read; zero if no value is stored. */
     struct charge charge;
+    struct buf outbox; /* The messages to publish if the step succeeds; see pubsub/publish.h. */
     char refusal[512]; /* The error of a part that failed in a way that Redis would not; otherwise empty. */
 };
 

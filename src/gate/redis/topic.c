@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/watch_budget.h"
 
 #define KEYSPACE     "__keyspace@"
@@ -35,22 +35,23 @@ struct topics {
 
 /* ---- names ---- */
 
-static bool may_begin_with(struct bytes literal, const char *head)
+static bool may_begin_with(struct bytes name, enum channel_kind kind, const char *head)
 {
-    return bytes_starts_with(bytes_str(head),
-                             bytes_of(literal.data, literal.len < HEAD_BYTES ? literal.len : HEAD_BYTES));
+    if (kind == CHANNEL_PATTERN)
+        return glob_may_begin_with(name, bytes_str(head));
+    return kind == CHANNEL_PLAIN && name.len > HEAD_BYTES && bytes_starts_with(name, bytes_str(head));
 }
 
-int topic_scope_of(struct bytes name, bool pattern, struct topic_scope *out)
+int topic_scope_of(struct bytes name, enum channel_kind kind, struct topic_scope *out)
 {
-    struct bytes literal = bytes_of(name.data, pattern ? glob_prefix(name) : name.len);
+    struct bytes literal = bytes_of(name.data, kind == CHANNEL_PATTERN ? glob_prefix(name) : name.len);
     size_t at = HEAD_BYTES;
     uint32_t database = 0;
-    bool keyspace = may_begin_with(literal, KEYSPACE);
-    bool known = (pattern || name.len > HEAD_BYTES) && (keyspace || may_begin_with(literal, KEYEVENT));
+    bool keyspace = may_begin_with(name, kind, KEYSPACE);
+    bool known = keyspace || may_begin_with(name, kind, KEYEVENT);
     out->kind = known ? SCOPE_PREFIX : SCOPE_NONE;
     out->len = 0;
-    if (literal.len > KV_KEY_MAX_BYTES + HEADER_BYTES)
+    if (known && literal.len > KV_KEY_MAX_BYTES + HEADER_BYTES)
         return KV_E_TOO_LARGE;
     if (!known || literal.len <= at)
         return KV_OK;
@@ -163,9 +164,9 @@ static void free_if_unused(struct prefix_source *source)
     free(source);
 }
 
-static uint64_t hash_of(struct bytes name, bool pattern)
+static uint64_t hash_of(struct bytes name, enum channel_kind kind)
 {
-    return hash64_seeded(name, pattern);
+    return hash64_seeded(name, kind);
 }
 
 /* Only a watch that is growing is ended, so that a new large watch cannot displace the established ones. */
@@ -256,31 +257,35 @@ static int join_source(struct topic *t)
 
 /* ---- topics ---- */
 
-struct topic *topic_find(const struct topics *all, struct bytes name, bool pattern)
+struct topic *topic_find(const struct topics *all, struct bytes name, enum channel_kind kind)
 {
-    for (struct map_link *it = map_get(&all->by_name, hash_of(name, pattern)); it; it = it->next) {
+    for (struct map_link *it = map_get(&all->by_name, hash_of(name, kind)); it; it = it->next) {
         struct topic *t = container_of(it, struct topic, same_hash);
-        if ((t->pattern != NULL) == pattern && bytes_eq(t->name, name))
+        if (t->kind == kind && bytes_eq(t->name, name))
             return t;
     }
     return NULL;
 }
 
 /* The name and the watched bytes follow the struct in one allocation. */
-static struct topic *make_topic(struct topics *all, struct bytes name, bool pattern, struct bytes watched)
+static struct topic *make_topic(struct topics *all, struct bytes name, enum channel_kind kind,
+                                struct bytes watched)
 {
     size_t size = sizeof(struct topic) + name.len + watched.len;
     struct topic *t = malloc(size);
     if (!t)
         return NULL;
     uint8_t *text = (uint8_t *)(t + 1);
-    *t = (struct topic){
-        .all = all, .name = bytes_of(text, name.len), .entry.prefix = bytes_of(text + name.len, watched.len)};
+    *t = (struct topic){.all = all,
+                        .kind = kind,
+                        .name = bytes_of(text, name.len),
+                        .entry.prefix = bytes_of(text + name.len, watched.len)};
     memcpy(text, name.data, name.len);
     memcpy(text + name.len, watched.data, watched.len);
     list_init(&t->subscriptions);
+    bool pattern = kind == CHANNEL_PATTERN;
     t->pattern = pattern ? glob_compile(t->name) : NULL;
-    if ((pattern && !t->pattern) || map_push(&all->by_name, hash_of(name, pattern), &t->same_hash) != KV_OK) {
+    if ((pattern && !t->pattern) || map_push(&all->by_name, hash_of(name, kind), &t->same_hash) != KV_OK) {
         free(t->pattern);
         free(t);
         return NULL;
@@ -289,13 +294,13 @@ static struct topic *make_topic(struct topics *all, struct bytes name, bool patt
     return t;
 }
 
-int topic_open(struct topics *all, struct bytes name, bool pattern, struct topic **out)
+int topic_open(struct topics *all, struct bytes name, enum channel_kind kind, struct topic **out)
 {
     struct topic_scope scope;
-    *out = topic_find(all, name, pattern);
+    *out = topic_find(all, name, kind);
     if (*out)
         return KV_OK;
-    int rc = topic_scope_of(name, pattern, &scope);
+    int rc = topic_scope_of(name, kind, &scope);
     if (rc != KV_OK)
         return rc;
     struct bytes watched = bytes_of(scope.bytes, scope.len), permitted = watch_permitted_prefix(all->gate);
@@ -303,7 +308,7 @@ int topic_open(struct topics *all, struct bytes name, bool pattern, struct topic
         watched = permitted;
     if (scope.kind != SCOPE_NONE && !bytes_starts_with(watched, permitted))
         return KV_E_NOT_PERMITTED;
-    struct topic *t = make_topic(all, name, pattern, watched);
+    struct topic *t = make_topic(all, name, kind, watched);
     if (!t)
         return KV_E_NO_MEMORY;
     if (scope.kind == SCOPE_KEY)
@@ -329,7 +334,7 @@ void topic_close_if_unused(struct topic *t)
         list_remove(&t->in_source);
         free_if_unused(t->source);
     }
-    map_drop(&t->all->by_name, hash_of(t->name, t->pattern != NULL), &t->same_hash);
+    map_drop(&t->all->by_name, hash_of(t->name, t->kind), &t->same_hash);
     watch_charge(t->all->gate, &t->counted, 0);
     free(t->pattern);
     free(t);

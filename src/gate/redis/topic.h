@@ -1,8 +1,8 @@
 /* The channels and patterns that clients have subscribed to, and the watches that feed them. A topic exists once, however
  * many clients subscribe to it. redis_notify.c keeps the subscribers.
  *
- * A channel of one key uses a key watch (key_watch.h). Any other topic is fed by a watch on a prefix, within the limits of
- * watch_budget.h. */
+ * A channel of one key uses a key watch (key_watch.h). Other notifications are fed by a watch on a prefix, within the limits of
+ * watch_budget.h. A topic that cannot carry keyspace notifications has no watch. */
 #ifndef GATE_REDIS_TOPIC_H
 #define GATE_REDIS_TOPIC_H
 
@@ -11,11 +11,13 @@
 #include "gate/prefix_index.h"
 #include "gate/redis/glob.h"
 #include "gate/redis/key_watch.h"
+#include "gate/redis/pubsub/channel.h"
 
 struct topics;
 
 struct topic {
     struct bytes name;
+    enum channel_kind kind;
     struct glob *pattern; /* NULL for a channel. */
     bool ready; /* Its changes are reported from now on, or the cluster is unreachable for a while. */
     struct list subscriptions; /* Owned by the caller. */
@@ -50,16 +52,16 @@ struct topic_scope {
 };
 
 /* Returns KV_E_TOO_LARGE if the name holds a key that is too long. */
-int topic_scope_of(struct bytes name, bool pattern, struct topic_scope *out);
+int topic_scope_of(struct bytes name, enum channel_kind kind, struct topic_scope *out);
 
 struct topics *topics_create(struct gate *g, struct key_watches *keys, const struct topic_calls *calls,
                              void *arg);
 void topics_destroy(struct topics *all); /* Call it after the loop's handles are closed. */
 
-struct topic *topic_find(const struct topics *all, struct bytes name, bool pattern);
+struct topic *topic_find(const struct topics *all, struct bytes name, enum channel_kind kind);
 
 /* Finds or creates a topic. A prefix is narrowed to what the gateway's certificate permits. */
-int topic_open(struct topics *all, struct bytes name, bool pattern, struct topic **out);
+int topic_open(struct topics *all, struct bytes name, enum channel_kind kind, struct topic **out);
 void topic_close_if_unused(struct topic *t);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 #include "gate/redis/cluster/slots.h"
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/gate.h"
 
 /* Some clients keep a cursor as a fraction, which is exact up to 53 bits. */

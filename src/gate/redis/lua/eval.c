@@ -231,7 +231,7 @@ static bool call_command(struct script_job *job, struct bytes *argv, uint32_t ar
     struct reply reply = {.to = to};
     if (info && is_forbidden(info, argc))
         reply_error(&reply, "ERR This Redis command is not allowed from script");
-    else if (info && e->read_only && strstr(info->flags, "write"))
+    else if (info && e->read_only && (strstr(info->flags, "write") || info->run == run_publish))
         reply_error(&reply, "ERR Write commands are not allowed from read-only scripts.");
     else
         return step_call(e->command, argv, argc, resp3, to);

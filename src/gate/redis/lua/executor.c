@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "gate/redis/database.h"
+#include "collection/database.h"
 #include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/protocol.h"
 #include "gate/redis/redis.h"

@@ -1,7 +1,7 @@
 /* Redis's numbered databases in one store. Those of number 0 are keys as they are, key `x` of number 1 is `@db1/x`: so
  * the other doors show it. */
-#ifndef GATE_DATABASE_H
-#define GATE_DATABASE_H
+#ifndef COLLECTION_DATABASE_H
+#define COLLECTION_DATABASE_H
 
 #include "base/bytes.h"
 

@@ -1,4 +1,4 @@
-#include "gate/redis/database.h"
+#include "collection/database.h"
 
 #define FIRST_BYTE      '@'
 #define ZONE_PREFIX     "dns/"

@@ -1,0 +1,133 @@
+#include "gate/redis/pubsub/pubsub.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "gate/redis/pubsub/relay.h"
+#include "gate/redis/redis.h"
+#include "gate/watch_budget.h"
+
+struct pubsub *pubsub_create(struct redis *redis)
+{
+    struct pubsub *p = calloc(1, sizeof *p);
+    if (!p)
+        return NULL;
+    p->gate = redis->gate;
+    directory_init(&p->directory);
+    p->relay = relay_create(p);
+    if (p->relay)
+        return p;
+    free(p);
+    return NULL;
+}
+
+void pubsub_destroy(struct pubsub *p)
+{
+    if (p)
+        relay_destroy(p->relay);
+    free(p);
+}
+
+/* ---- subscriptions ---- */
+
+int pubsub_join(struct pubsub *p, struct listener *l, struct interest_key key)
+{
+    l->interest = directory_acquire(&p->directory, key);
+    if (!l->interest)
+        return KV_E_NO_MEMORY;
+    list_push_back(&l->interest->listeners, &l->link);
+    l->interest->local++;
+    p->subscriptions++;
+    relay_note_change(p->relay, l->interest);
+    watch_charge(p->gate, &p->counted, p->directory.bytes);
+    return KV_OK;
+}
+
+void pubsub_leave(struct pubsub *p, struct listener *l)
+{
+    if (!l->interest)
+        return;
+    list_remove(&l->link);
+    l->interest->local--;
+    p->subscriptions--;
+    relay_note_change(p->relay, l->interest);
+    directory_release(&p->directory, l->interest);
+    l->interest = NULL;
+    watch_charge(p->gate, &p->counted, p->directory.bytes);
+}
+
+bool pubsub_permitted_prefix(const struct redis_conn *conn, struct bytes *out)
+{
+    struct bytes user = bytes_str(conn->who.prefix), gateway = watch_permitted_prefix(conn->gate);
+    *out = user.len > gateway.len ? user : gateway;
+    return bytes_starts_with(*out, user) && bytes_starts_with(*out, gateway);
+}
+
+bool pubsub_may_read(const struct redis_conn *conn, struct bytes name, enum channel_kind kind)
+{
+    struct bytes permitted;
+    if (kind != CHANNEL_SHARD && channel_is_sentinel(name))
+        return true;
+    return pubsub_permitted_prefix(conn, &permitted) &&
+           (bytes_starts_with(name, permitted) ||
+            (kind == CHANNEL_PATTERN && bytes_starts_with(permitted, name)));
+}
+
+/* ---- messages ---- */
+
+uint64_t pubsub_count(const struct pubsub *p, const struct channel_message *m)
+{
+    uint64_t count = 0;
+    for (const struct interest *it = NULL; (it = directory_match(&p->directory, m, it));)
+        count += (uint64_t)it->local + it->remote;
+    return count;
+}
+
+static void deliver_to(const struct interest *entry, const struct channel_message *m)
+{
+    list_each (it, &entry->listeners)
+        subscription_deliver(container_of(it, struct listener, link), m);
+}
+
+void pubsub_deliver(struct pubsub *p, const struct channel_message *m)
+{
+    for (const struct interest *it = NULL; (it = directory_match(&p->directory, m, it));)
+        deliver_to(it, m);
+}
+
+/* The index would skip the patterns of prefix-limited users. Events are rare, so this tests every entry instead. */
+void pubsub_announce(struct redis *redis, const char *channel, const char *text)
+{
+    struct channel_message m = {CHANNEL_PLAIN, bytes_str(channel), bytes_str(text)};
+    list_each (it, &redis->pubsub->directory.all) {
+        const struct interest *entry = container_of(it, struct interest, link);
+        if (entry->local && interest_covers(entry, m.channel))
+            deliver_to(entry, &m);
+    }
+}
+
+int pubsub_write_metrics(const struct redis *redis, struct buf *out)
+{
+    const struct pubsub *p = redis->pubsub;
+    const struct {
+        const char *name, *type, *help;
+        uint64_t value;
+    } metrics[] = {
+        {"subscriptions", "gauge", "Subscriptions of this gateway's clients.", p->subscriptions},
+        {"published_total", "counter", "Messages that this gateway's clients have published.", p->published},
+        {"delivered_total", "counter", "Messages sent to this gateway's subscribers.", p->delivered},
+        {"dropped_total", "counter", "Messages that could not be queued for another gateway.",
+         relay_dropped(p->relay)},
+        {"slow_subscribers_total", "counter", "Subscribers that were disconnected for unread messages.",
+         p->slow_subscribers},
+    };
+    int rc = KV_OK;
+    for (size_t i = 0; i < sizeof metrics / sizeof *metrics && rc == KV_OK; i++)
+        rc = buf_printf(
+            out,
+            "# HELP gureum_gate_pubsub_%s %s\n# TYPE gureum_gate_pubsub_%s %s\ngureum_gate_pubsub_%s %" PRIu64
+            "\n",
+            metrics[i].name, metrics[i].help, metrics[i].name, metrics[i].type, metrics[i].name,
+            metrics[i].value);
+    return rc;
+}
