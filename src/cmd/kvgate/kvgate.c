@@ -16,6 +16,7 @@
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/sentinel.h"
 
 /* jemalloc's settings, which it looks for under this name. Values come and go in large buffers, whose pages cost more
  * than their bytes: in pages of 2 MiB many large answers took a third of the time. */
@@ -133,6 +134,7 @@ static int open_doors(struct gate *g)
 static int run(const struct gate_options *o)
 {
     static struct gate gate;
+    static struct sentinel sentinel;
     struct gate *g = &gate;
     struct closing closing = {.gate = g};
     struct kv_options options = {.nodes = o->nodes,
@@ -156,8 +158,10 @@ static int run(const struct gate_options *o)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
-    if (g->peers)
+    if (g->peers) {
+        sentinel_start(&sentinel, g->redis);
         peers_start(g->peers);
+    }
     uv_timer_init(g->loop, &closing.timer);
     closing.timer.data = &closing;
     if (stop_watch(&closing.stop, g->loop, on_stop, &closing) != 0)

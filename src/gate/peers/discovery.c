@@ -98,11 +98,12 @@ static void try_next_node(struct discovery *d)
 static void on_registered(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
-    d->round.pending--;
     if (status->status == KV_OK && status->gateways->count)
         report_gateways(d, status->gateways);
     else if (status->status != KV_E_CLOSED)
         try_next_node(d);
+    if (--d->round.pending == 0)
+        d->calls->round_ended(d->arg);
 }
 
 /* In a cluster with a hub, the other nodes send clients to the hub. */
@@ -172,8 +173,13 @@ static void on_probed(const struct kv_status *status, void *arg)
     schedule_probe(d, forming ? 2 * PROBE_RETRY_MS : PROBE_INTERVAL_MS);
     d->calls->health(d->arg, HEALTH_SERVING);
     d->calls->answered(d->arg, status);
-    report_gateways(d, status->gateways);
     begin_round(d, status);
+    report_gateways(d, status->gateways);
+}
+
+bool discovery_has_searched(const struct discovery *d)
+{
+    return d->probe.due_ms != 0 && d->round.pending == 0;
 }
 
 void discovery_tick(struct discovery *d)

@@ -16,6 +16,7 @@ struct discovery_calls {
     /* A node has answered with this status. */
     void (*answered)(void *arg, const struct kv_status *status);
     void (*health)(void *arg, enum health health);
+    void (*round_ended)(void *arg);
 };
 
 /* Returns NULL if memory ran out. */
@@ -23,6 +24,8 @@ struct discovery *discovery_create(struct gate *g, const struct registration *se
                                    const struct discovery_calls *calls, void *arg);
 /* Sends the requests that are due. */
 void discovery_tick(struct discovery *d);
+/* Whether the first search has ended, with or without success. */
+bool discovery_has_searched(const struct discovery *d);
 /* Only after the gateway's libkv handle has closed. */
 void discovery_destroy(struct discovery *d);
 

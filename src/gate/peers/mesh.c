@@ -179,6 +179,16 @@ void mesh_found(struct peers *p, const struct registration *r)
     dial_if_due(p, m);
 }
 
+bool mesh_is_connecting(const struct peers *p)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct member *m = p->members[i];
+        if (p->view.members[m->slot].history == VIEW_UNSEEN && (m->link || m->redial.link))
+            return true;
+    }
+    return false;
+}
+
 void mesh_tick(struct peers *p)
 {
     links_tick(&p->links);

@@ -33,6 +33,7 @@ enum peers_phase { PEERS_ALONE, PEERS_RUNNING, PEERS_CLOSED };
 struct peers {
     struct gate *gate;
     enum peers_phase phase;
+    bool joining;
     struct member self;
     struct member *members[PEERS_MAX]; /* Sorted by id. */
     uint32_t count;
@@ -58,6 +59,8 @@ extern const struct link_calls MESH_LINK_CALLS;
 void mesh_found(struct peers *p, const struct registration *r);
 /* Dials, closes silent links and forgets departed gateways. */
 void mesh_tick(struct peers *p);
+/* Whether a first attempt to reach some gateway is still in progress. */
+bool mesh_is_connecting(const struct peers *p);
 struct member *mesh_find(const struct peers *p, const char *id);
 
 /* ---- peers.c ---- */

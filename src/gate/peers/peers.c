@@ -6,7 +6,8 @@
 #include "gate/peers/announce.h"
 #include "gate/peers/mesh.h"
 
-#define URGENT_PER_INTERVAL 8u         /* Bounds the heartbeats that are sent ahead of their time. */
+#define URGENT_PER_INTERVAL 8u /* Bounds the heartbeats that are sent ahead of their time. */
+#define JOIN_MAX_MS         1000u
 #define QUEUE_SMALL_BYTES   (1u << 20) /* A queue of this size is never blamed for a shortage of memory. */
 
 /* ---- The view ---- */
@@ -134,9 +135,24 @@ static void publish_member(struct peers *p, struct member *m)
     }
 }
 
+bool peers_joined(const struct peers *p)
+{
+    return !p->joining;
+}
+
+static void check_joined(struct peers *p)
+{
+    if (p->joining && (p->view.clock_ms >= JOIN_MAX_MS ||
+                       (discovery_has_searched(p->discovery) && !mesh_is_connecting(p)))) {
+        p->joining = false;
+        p->news |= VIEW_CHANGED;
+    }
+}
+
 void peers_refresh(struct peers *p)
 {
     p->news |= view_update(&p->view);
+    check_joined(p);
     for (uint32_t i = 0; i < p->count; i++)
         publish_member(p, p->members[i]);
     send_heartbeats_if_due(p);
@@ -251,6 +267,13 @@ static void on_found(void *arg, const struct registration *gateway)
         peers_refresh(p);
 }
 
+static void on_round_ended(void *arg)
+{
+    struct peers *p = arg;
+    if (p->phase == PEERS_RUNNING)
+        peers_refresh(p);
+}
+
 static void on_answered(void *arg, const struct kv_status *status)
 {
     struct peers *p = arg;
@@ -279,7 +302,7 @@ static void on_tick(uv_timer_t *timer)
 
 struct peers *peers_create(struct gate *g)
 {
-    static const struct discovery_calls calls = {on_found, on_answered, on_health};
+    static const struct discovery_calls calls = {on_found, on_answered, on_health, on_round_ended};
     struct peers *p = calloc(1, sizeof *p);
     if (!p || !announce_register(g, &p->self.registration) ||
         !(p->discovery = discovery_create(g, &p->self.registration, &calls, p))) {
@@ -313,6 +336,7 @@ void peers_start(struct peers *p)
         return;
     }
     p->phase = PEERS_RUNNING;
+    p->joining = true;
     uv_timer_start(&p->timer, on_tick, 0, VIEW_TICK_MS);
 }
 

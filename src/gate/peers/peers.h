@@ -21,6 +21,9 @@ struct peers;
 struct peers *peers_create(struct gate *g);
 /* Starts discovery, which needs `gate->kv`. */
 void peers_start(struct peers *p);
+/* Whether the first search for other gateways is over, which takes at most a second. Until then the view is incomplete, and
+ * clients must wait. The end is reported to `changed`. */
+bool peers_joined(const struct peers *p);
 /* Announces that this gateway is about to stop. Returns whether another gateway can take its clients. */
 bool peers_drain(struct peers *p);
 void peers_close(struct peers *p);

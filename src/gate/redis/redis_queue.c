@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "gate/peers/peers.h"
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
@@ -518,10 +519,12 @@ void redis_advance(struct redis_conn *conn)
         return;
     conn->turning = true;
     send_answers(conn);
-    if (!list_linked(&conn->turn.task.link))
+    bool joined =
+        peers_joined(conn->gate->peers); /* sentinel.c resumes the connections that wait for this. */
+    if (joined && !list_linked(&conn->turn.task.link))
         take_turn(conn);
     send_answers(conn);
-    conn->waits = conn->taken || is_asked_who(conn) || list_linked(&conn->turn.task.link);
+    conn->waits = !joined || conn->taken || is_asked_who(conn) || list_linked(&conn->turn.task.link);
     conn->turning = false;
     redis_touch(conn);
 }

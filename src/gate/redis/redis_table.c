@@ -5,6 +5,7 @@
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
+#include "gate/redis/sentinel.h"
 #include "gate/word.h"
 
 #define READ   "readonly fast"
@@ -162,6 +163,7 @@ static const struct command_info TABLE[] = {
     {"readonly", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
     {"readwrite", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
     {"reset", 1, 0, 0, 0, ACCESS_ALL, run_reset, ANY, "connection", "Resets the connection"},
+    {"role", 1, 0, 0, 0, ACCESS_NONE, run_role, "noscript " ANY, "server", "Reports the gateway as a master"},
     {"rpop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "list", "Pops the last elements"},
     {"rpush", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "list", "Appends elements"},
     {"rpushx", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "list",
@@ -173,6 +175,8 @@ static const struct command_info TABLE[] = {
     {"sdiff", -2, 1, -1, 1, ACCESS_ALL, run_type_several, "readonly", "set",
      "Returns the difference of sets"},
     {"select", 2, 0, 0, 0, ACCESS_NONE, run_select, ANY, "connection", "Chooses one of 16 databases"},
+    {"sentinel", -2, 0, 0, 0, ACCESS_NONE, run_sentinel, "noscript " ANY, "sentinel",
+     "Names the gateway that clients should use"},
     {"set", -3, 1, 1, 1, ACCESS_PUT, run_set, WRITE, "string", "Writes a value"},
     {"setbit", 4, 1, 1, 1, ACCESS_CHANGE, run_setbit, WRITE, "bitmap", "Writes a bit"},
     {"setex", 4, 1, 1, 1, ACCESS_PUT, run_setex, WRITE, "string", "Writes a value with a TTL in seconds"},

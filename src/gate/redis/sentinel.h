@@ -1,0 +1,26 @@
+/* Every gateway answers as a Redis Sentinel that monitors one service. Its master is the gateway that peers.h names, and the
+ * other gateways are its fellow sentinels. There are no replicas, because every gateway accepts writes. */
+#ifndef GATE_REDIS_SENTINEL_H
+#define GATE_REDIS_SENTINEL_H
+
+#include "gate/peers/peers.h"
+
+#define SENTINEL_SERVICE "gureum"
+
+struct command;
+struct redis;
+
+/* Publishes the events of a failover to this gateway's subscribers. */
+struct sentinel {
+    struct peers_observer observer;
+    struct redis *redis;
+    struct peer master; /* The master that the subscribers last heard of. */
+    bool joined;        /* The clients that waited for peers_joined have been resumed. */
+};
+
+void sentinel_start(struct sentinel *s, struct redis *redis);
+
+void run_sentinel(struct command *c);
+void run_role(struct command *c);
+
+#endif

@@ -1,0 +1,300 @@
+"""The cases of sentinel_test.sh. Usage: sentinel.py plain|secure|idle TOP CLUSTER_DIR FIRST_REDIS_PORT"""
+import contextlib
+import os
+import shutil
+import socket
+import ssl
+import struct
+import subprocess
+import sys
+import time
+import urllib.request
+
+from resp_client import CLOSED, PATIENCE_S, Redis, equals, soon
+
+MODE, TOP, DIR, FIRST = sys.argv[1], sys.argv[2], sys.argv[3], int(sys.argv[4])
+KEYS = DIR + "/keys"
+PORTS = [FIRST, FIRST + 1] if MODE == "secure" else [FIRST, FIRST + 1, FIRST + 2]
+EXTRA = FIRST + 20
+PREAMBLE = b"\xc7gureum1"
+CHALLENGE, RESPONSE, HELLO = 1, 2, 3
+
+
+def cluster(*words, directory=DIR):
+    subprocess.run([TOP + "/scripts/cluster.sh", *map(str, words), "--dir", directory], check=True, capture_output=True)
+
+
+def node_of(port):
+    return port - FIRST + 1
+
+
+def connect(port):
+    client = Redis(port)
+    if MODE == "secure":
+        with open(KEYS + "/password") as file:
+            client("AUTH", "admin", file.read().strip())
+    return client
+
+
+def ask(port, *words):
+    try:
+        return connect(port)(*words)
+    except ConnectionError:
+        return CLOSED
+
+
+def fields(reply):
+    return dict(zip(reply[::2], reply[1::2]))
+
+
+def master(port):
+    reply = ask(port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "gureum")
+    return None if reply == CLOSED else int(reply[1])
+
+
+def fellows(port):
+    reply = ask(port, "SENTINEL", "SENTINELS", "gureum")
+    return None if reply == CLOSED else sorted(int(fields(one)["port"]) for one in reply)
+
+
+def agree(text, ports):
+    """Waits until these gateways see exactly each other and name one of them, and returns that one."""
+    found = {}
+
+    def converged():
+        found.update({port: (master(port), fellows(port)) for port in ports})
+        named = found[ports[0]][0]
+        return named in ports and all(found[port] == (named, sorted(set(ports) - {port})) for port in ports)
+    equals(text, True, soon(converged) or found)
+    return found[ports[0]][0]
+
+
+def without(port):
+    return [other for other in PORTS if other != port]
+
+
+def metric(port, name):
+    with urllib.request.urlopen(f"http://127.0.0.1:{port + 200}/metrics", timeout=PATIENCE_S) as page:
+        return next(float(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
+
+
+def logged(path, text):
+    with open(path) as file:
+        return text in file.read()
+
+
+@contextlib.contextmanager
+def gateway(port, *options, nodes=os.environ["KV_NODES"]):
+    with open(f"{DIR}/gateway-{port}.log", "w") as log:
+        process = subprocess.Popen(["kvgate", f"--redis={port}", "--nodes", nodes, *options], stderr=log)
+    try:
+        soon(lambda: ask(port, "PING") != CLOSED)
+        yield process
+    finally:
+        process.terminate()
+        equals(f"the extra gateway {port - EXTRA + 1} stops cleanly", 0, process.wait())
+
+
+def subscribe(port):
+    client = connect(port)
+    client("SUBSCRIBE", "+sdown")
+    client("SUBSCRIBE", "+switch-master")
+    return client
+
+
+def check_events(text, subscriber, old, new):
+    equals(text, [["message", "+sdown", f"master gureum 127.0.0.1 {old}"],
+                  ["message", "+switch-master", f"gureum 127.0.0.1 {old} 127.0.0.1 {new}"]], [subscriber(), subscriber()])
+
+
+def first_byte(client, command):
+    client.socket.sendall(command + b"\r\n")
+    kind = client.file.peek(1)[:1]
+    client.read()
+    return kind
+
+
+def test_commands():
+    named = agree("all gateways name the same master", PORTS)
+    client = connect(FIRST)
+    details = client("SENTINEL", "MASTER", "gureum")
+    wanted = {"name": "gureum", "ip": "127.0.0.1", "port": str(named), "flags": "master", "num-slaves": "0",
+              "num-other-sentinels": "2", "runid": ask(named, "SENTINEL", "MYID")}
+    equals("MASTER has the fields that clients read", wanted, {name: fields(details).get(name) for name in wanted})
+    equals("MASTERS lists that master", [str(named)], [fields(one)["port"] for one in client("SENTINEL", "MASTERS")])
+    equals("there are no replicas", [[], []], [client("SENTINEL", word, "gureum") for word in ("REPLICAS", "slaves")])
+    equals("every gateway is a master by ROLE", [["master", 0, []]] * 3, [ask(port, "ROLE") for port in PORTS])
+    equals("ids are unique", 3, len({ask(port, "SENTINEL", "MYID") for port in PORTS}))
+    equals("CKQUORUM counts the gateways", "OK 3 usable", client("SENTINEL", "CKQUORUM", "gureum")[:11])
+    equals("an unknown service has no address", b"*", first_byte(client, b"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"))
+    for words, error in [("MASTER mymaster", "ERR No such master"), ("MASTER", "ERR wrong number"),
+                         ("MONITOR a b c d", "ERR unknown subcommand"), ("FAILOVER gureum", "UNSUPPORTED")]:
+        equals(f"SENTINEL {words} is refused", error, client("SENTINEL", words)[:len(error)])
+    equals("the Cluster port is no sentinel", "ERR SENTINEL is not", ask(FIRST + 50, "SENTINEL", "MASTERS")[:19])
+    equals("the registrations are not keys", 0, client("DBSIZE"))
+    equals("MASTER is an array in RESP2", b"*", first_byte(client, b"SENTINEL MASTER gureum"))
+    client("HELLO", 3)
+    equals("MASTER is a map in RESP3", b"%", first_byte(client, b"SENTINEL MASTER gureum"))
+
+
+def test_failover(title, fail, repair):
+    old = agree(f"before a master is {title}, the gateways agree", PORTS)
+    identity = ask(old, "SENTINEL", "MYID")
+    subscribers = [subscribe(port) for port in without(old)]
+    cluster(fail, node_of(old))
+    new = agree(f"the others replace a master that is {title}", without(old))
+    for subscriber in subscribers:
+        check_events("each publishes +sdown and +switch-master", subscriber, old, new)
+    cluster(repair, node_of(old))
+    if repair == "start":
+        equals("a restarted gateway's first answer names the new master", new, master(old))
+    equals("the old master does not take its role back", new, agree("the old master is reachable again", PORTS))
+    equals("it has kept its id", identity, ask(old, "SENTINEL", "MYID"))
+
+
+def test_drain():
+    old = agree("before a master stops, the gateways agree", PORTS)
+    subscriber = subscribe(old)
+    cluster("stop", node_of(old))
+    check_events("a stopping master tells its own subscribers", subscriber, old, agree("the others take over", without(old)))
+    cluster("start", node_of(old))
+
+
+def test_partition():
+    old = agree("before a network partition, the gateways agree", PORTS)
+    cluster("partition", node_of(old))
+    new = agree("the larger side names its own master", without(old))
+    agree("and so does the smaller side", [old])
+    cluster("heal")
+    equals("the larger side wins", new, agree("after healing, the gateways agree", PORTS))
+
+
+def test_cut_cable():
+    named = agree("before a cable is cut, the gateways agree", PORTS)
+    other = without(named)[0]
+    rule = ["kvcli", "fault", "drop", "--from", f"n{node_of(named)}", "--to", f"n{node_of(other)}", "--percent"]
+    subprocess.run(rule + ["100"], check=True, capture_output=True)
+    equals("a cut cable closes one link", True, soon(lambda: metric(other, "gureum_gate_peer_links") == 1))
+    equals("the master stays", named, agree("the third gateway vouches for both", PORTS))
+    subprocess.run(rule + ["0"], check=True, capture_output=True)
+    equals("the link returns", True, soon(lambda: metric(other, "gureum_gate_peer_links") == 2))
+
+
+def test_extra_gateways():
+    named = agree("before gateways are added, the others agree", PORTS)
+    with gateway(EXTRA), gateway(EXTRA + 1, "--strict"):
+        equals("a gateway apart from any node keeps the master", named, agree("it joins the others", PORTS + [EXTRA]))
+        equals("a strict gateway is linked", True, soon(lambda: metric(FIRST, "gureum_gate_peer_links") == 4))
+        agree("but its clients are not sent to sloppy gateways", [EXTRA + 1])
+    with gateway(EXTRA, "--announce", "localhost", "--announce-port", str(EXTRA + 2)):
+        equals("a gateway behind a port mapping is offered at its announced port", True,
+               soon(lambda: fellows(FIRST) == without(FIRST) + [EXTRA + 2]))
+
+
+def test_isolated_master():
+    """The certificates of two gateways are copies that get no revocation list, so a revocation cuts off only the nodes."""
+    ports, names = [EXTRA, EXTRA + 1], ["first", "second"]
+    with contextlib.ExitStack() as stack:
+        for port, name in zip(ports, names):
+            cluster("certs", "client", name, "--role", "write", "localhost", directory=KEYS)
+            copy = shutil.copytree(f"{KEYS}/{name}", f"{DIR}/{name}")
+            stack.enter_context(gateway(port, "--strict", "--tls-dir", copy, "--users", KEYS + "/users"))
+        old = agree("two strict gateways agree", ports)
+        client = connect(old)
+        cluster("certs", "revoke", names[ports.index(old)], directory=KEYS)
+        equals("a master that reaches no node is replaced", True, soon(lambda: old not in map(master, ports)))
+        equals("and it disconnects its clients", CLOSED, client())
+
+
+def frame(kind, body):
+    return struct.pack(">IB", len(body), kind) + body
+
+
+def open_link(port):
+    link = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S)
+    link.sendall(PREAMBLE)
+    assert link.recv(len(PREAMBLE), socket.MSG_WAITALL) == PREAMBLE
+    return link
+
+
+def rest_of(link):
+    try:
+        return link.makefile("rb").read()
+    except (ConnectionError, ssl.SSLError):
+        return b""
+
+
+def check_wrong_proof(text, link):
+    link.sendall(frame(CHALLENGE, bytes(16)))
+    response = link.makefile("rb").read(5 + 16 + 32)
+    link.sendall(frame(HELLO, response[-32:]))
+    equals(text, (RESPONSE, b""), (response[4], rest_of(link)))
+
+
+def test_link_guards():
+    check_wrong_proof("a link without the gateway's token is closed", open_link(FIRST))
+    for text, data in [("a message before the handshake", frame(16, b"x")), ("an oversized frame", b"\xff" * 5)]:
+        link = open_link(FIRST)
+        link.sendall(data)
+        equals(text + " closes the link", b"", rest_of(link))
+    equals("the rejections are counted", True, soon(lambda: metric(FIRST, "gureum_gate_peer_links_rejected_total") == 3))
+
+
+def tls_link(certificate):
+    context = ssl.create_default_context(cafile=KEYS + "/authority.pem")
+    context.load_cert_chain(f"{KEYS}/{certificate}/cert.pem", f"{KEYS}/{certificate}/key.pem")
+    return context.wrap_socket(open_link(FIRST), server_hostname="localhost")
+
+
+def test_secure():
+    agree("gateways with TLS and users agree", PORTS)
+    equals("SENTINEL needs a login", "NOAUTH", Redis(FIRST)("SENTINEL", "MASTERS")[:6])
+    cluster("certs", "client", "app", "--role", "admin", directory=KEYS)
+    cluster("certs", "client", "gate", "--role", "write", "localhost", directory=KEYS)
+    cluster("certs", "client", "tenant", "--role", "write", "--prefix", "a/", "localhost", directory=KEYS)
+    equals("an application's certificate opens no link", b"", rest_of(tls_link("app")))
+    check_wrong_proof("a gateway's certificate does not replace the token", tls_link("gate"))
+
+    def with_certificate(port, name):
+        return gateway(port, "--tls-dir", f"{KEYS}/{name}", "--users", KEYS + "/users")
+    with with_certificate(EXTRA, "gate"), with_certificate(EXTRA + 1, "tenant"), with_certificate(EXTRA + 2, "app"):
+        equals("a gateway with a prefix is linked", True,
+               soon(lambda: logged(DIR + "/n1/gate.log", f"port={EXTRA + 1} state=live role=other")))
+        agree("only the gateway with the same rights is a substitute", PORTS + [EXTRA])
+        agree("the gateway with a prefix names itself", [EXTRA + 1])
+        agree("a gateway with an application's certificate works alone", [EXTRA + 2])
+        equals("and it logs why", True, logged(f"{DIR}/gateway-{EXTRA + 2}.log", "event=peers_disabled"))
+        cluster("certs", "revoke", "gate", directory=KEYS)
+        agree("a revoked gateway is no longer offered", PORTS)
+
+
+def test_last_gateway():
+    old = agree("before the master is killed, the gateways agree", PORTS)
+    cluster("kill", node_of(old))
+    agree("the last gateway takes over", without(old))
+
+
+def test_idle():
+    agree("the gateways agree", PORTS)
+    names = ["gureum_gate_master_changes_total", "gureum_gate_peer_links_lost_total", "gureum_gate_connections_accepted_total"]
+    time.sleep(5)  # Links that were dialled from both ends at once are still being closed.
+    before = [metric(port, name) for port in PORTS for name in names]
+    time.sleep(600)
+    equals("ten idle minutes bring no switch and no reconnect", before, [metric(port, name) for port in PORTS for name in names])
+
+
+if MODE == "plain":
+    test_commands()
+    test_link_guards()
+    test_failover("killed", "kill", "start")
+    test_failover("paused", "pause", "resume")
+    test_drain()
+    test_partition()
+    test_cut_cable()
+    test_extra_gateways()
+elif MODE == "secure":
+    test_secure()
+    test_isolated_master()
+    test_last_gateway()
+else:
+    test_idle()
