@@ -255,7 +255,7 @@ static void test_a_stall_or_an_outage_of_all_gateways_changes_nothing(void **sta
         for (enum health health = HEALTH_DOUBTFUL; health <= HEALTH_ISOLATED; health++)
             for (uint32_t i = 0; i < count; i++) {
                 view_set_health(&gateways[i].view, health);
-                run_for(below(500));
+                run_for(500);
             }
         run_for(QUIET_MS);
         CHECK(master_of(0) == master);

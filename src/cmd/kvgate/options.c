@@ -194,8 +194,8 @@ static const char DOC[] = "Gateway that serves a Gureum cluster over the Redis p
                           "  curl localhost:7901/kv/greeting\n\n"
                           "A gateway stores no data, so you can run any number of them, next to the nodes\n"
                           "or next to your applications.\n\n"
-                          "SIGHUP reloads the certificates and the users file. SIGTERM completes the\n"
-                          "requests in flight and then stops the gateway.\n\n"
+                          "SIGHUP reloads the certificates and the users file. SIGTERM redirects Redis\n"
+                          "clients, completes the requests in flight and then stops the gateway.\n\n"
                           "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};

@@ -31,7 +31,7 @@ static uint32_t slot_of(const struct view *v, uint64_t instance)
 void view_init(struct view *v, uint64_t now_ms, uint64_t instance, uint64_t started_ms)
 {
     memset(v, 0, sizeof *v);
-    v->slot_count = 1;
+    v->slot_count = v->member_count = 1;
     v->last_ms = now_ms;
     v->members[VIEW_SELF] = (struct view_member){.instance = instance,
                                                  .started_ms = started_ms,
@@ -52,6 +52,7 @@ uint32_t view_add(struct view *v, uint64_t instance, uint64_t started_ms, bool s
         .instance = instance, .started_ms = started_ms, .substitute = substitute, .state = PEER_UNREACHABLE};
     if (slot >= v->slot_count)
         v->slot_count = slot + 1;
+    v->member_count++;
     v->news |= VIEW_CHANGED;
     return slot;
 }
@@ -59,6 +60,7 @@ uint32_t view_add(struct view *v, uint64_t instance, uint64_t started_ms, bool s
 void view_remove(struct view *v, uint32_t slot)
 {
     v->members[slot] = (struct view_member){.state = PEER_UNREACHABLE};
+    v->member_count--;
     for (uint32_t i = 0; i < v->slot_count; i++)
         put_bit(v->members[i].hears, slot, false);
     v->news |= VIEW_CHANGED;
@@ -66,9 +68,7 @@ void view_remove(struct view *v, uint32_t slot)
 
 uint32_t view_interval_ms(const struct view *v)
 {
-    uint32_t ms = 0;
-    for (uint32_t slot = 0; slot < v->slot_count; slot++)
-        ms += v->members[slot].instance ? INTERVAL_PER_MEMBER_MS : 0;
+    uint32_t ms = v->member_count * INTERVAL_PER_MEMBER_MS;
     return ms > INTERVAL_MIN_MS ? ms : INTERVAL_MIN_MS;
 }
 
@@ -188,13 +188,22 @@ static void update_states(struct view *v)
 
 /* ---- The master ---- */
 
+/* In a network partition, the members of the other side time out one after another. Those that have not timed out yet are
+ * overdue, and must count neither as good candidates nor towards a majority. */
+static bool is_punctual(const struct view *v, uint32_t slot)
+{
+    return slot == VIEW_SELF || v->members[slot].heard_until_ms > v->clock_ms + view_timeout_ms(v) / 2;
+}
+
 /* Lower is better. A member that cannot be the master at all has the rank HEALTH_DRAINING. */
 static enum health rank_of(const struct view *v, uint32_t slot)
 {
     const struct view_member *m = &v->members[slot];
     if (!m->substitute || m->state == PEER_UNREACHABLE)
         return HEALTH_DRAINING;
-    return view_hears(v, slot) ? m->health : HEALTH_SERVING;
+    if (!view_hears(v, slot) || (m->health == HEALTH_SERVING && !is_punctual(v, slot)))
+        return HEALTH_DOUBTFUL;
+    return m->health;
 }
 
 static bool is_older(const struct view *v, uint32_t a, uint32_t b)
@@ -225,13 +234,15 @@ static bool is_usable(const struct view *v, uint32_t slot, uint32_t best)
 
 static bool is_in_minority(const struct view *v)
 {
-    uint32_t reachable = 0, unreachable = 0;
+    uint32_t known = 0, present = 0;
     for (uint32_t slot = 0; slot < v->slot_count; slot++) {
         const struct view_member *m = &v->members[slot];
-        if (m->substitute && m->history == VIEW_SEEN)
-            *(m->state == PEER_UNREACHABLE ? &unreachable : &reachable) += 1;
+        if (m->substitute && m->history == VIEW_SEEN) {
+            known++;
+            present += is_punctual(v, slot);
+        }
     }
-    return reachable < unreachable;
+    return 2 * present < known;
 }
 
 /* A minority takes the even epoch just below the old claim. When the partition heals, its claim therefore loses, whether or

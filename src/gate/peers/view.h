@@ -35,6 +35,7 @@ struct view_member {
 
 struct view {
     struct view_member members[PEERS_MAX];
+    uint32_t member_count;
     uint32_t slot_count; /* One more than the highest slot that was ever used. */
     uint32_t master;     /* A slot, valid after view_update. */
     uint64_t clock_ms; /* The time for which this gateway has been running. It stands still during a pause. */
