@@ -123,6 +123,11 @@ def tls(client):
     equals("the client writes and reads over TLS", b"secret", client.get(b"app/1"))
     equals("a key outside the certificate's prefix is refused", "STATUS_NOT_PERMITTED",
            failure_of(client.put, b"other", b"x"))
+    node = Connection(ADDRESSES[0], client.clock, TLS_DIR)
+    equals("a plain status request reveals no gateway", [],
+           list(node.call(pb.MSG_STATUS_GET, pb.StatusGet())[0].gateways))
+    equals("an application cannot register as a gateway", "STATUS_NOT_PERMITTED",
+           failure_of(node.call, pb.MSG_STATUS_GET, pb.StatusGet(gateway=bytes(20))))
 
 
 if TLS_DIR:

@@ -75,7 +75,8 @@ def without(port):
 
 def metric(port, name):
     with urllib.request.urlopen(f"http://127.0.0.1:{port + 200}/metrics", timeout=PATIENCE_S) as page:
-        return next(float(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
+        lines = page.read().decode().splitlines()
+    return next(float(line.split()[1]) for line in lines if line.startswith(name + " "))
 
 
 def logged(path, text):
@@ -104,7 +105,8 @@ def subscribe(port):
 
 def check_events(text, subscriber, old, new):
     equals(text, [["message", "+sdown", f"master gureum 127.0.0.1 {old}"],
-                  ["message", "+switch-master", f"gureum 127.0.0.1 {old} 127.0.0.1 {new}"]], [subscriber(), subscriber()])
+                  ["message", "+switch-master", f"gureum 127.0.0.1 {old} 127.0.0.1 {new}"]],
+           [subscriber(), subscriber()])
 
 
 def first_byte(client, command):
@@ -156,7 +158,8 @@ def test_drain():
     old = agree("before a master stops, the gateways agree", PORTS)
     subscriber = subscribe(old)
     cluster("stop", node_of(old))
-    check_events("a stopping master tells its own subscribers", subscriber, old, agree("the others take over", without(old)))
+    new = agree("the others take over", without(old))
+    check_events("a stopping master notifies its own subscribers", subscriber, old, new)
     cluster("start", node_of(old))
 
 
@@ -192,7 +195,7 @@ def test_extra_gateways():
 
 
 def test_isolated_master():
-    """The certificates of two gateways are copies that get no revocation list, so a revocation cuts off only the nodes."""
+    """The gateways use copies of their certificates and get no revocation list, so only the nodes refuse the master."""
     ports, names = [EXTRA, EXTRA + 1], ["first", "second"]
     with contextlib.ExitStack() as stack:
         for port, name in zip(ports, names):
@@ -237,7 +240,8 @@ def test_link_guards():
         link = open_link(FIRST)
         link.sendall(data)
         equals(text + " closes the link", b"", rest_of(link))
-    equals("the rejections are counted", True, soon(lambda: metric(FIRST, "gureum_gate_peer_links_rejected_total") == 3))
+    equals("the rejections are counted", True,
+           soon(lambda: metric(FIRST, "gureum_gate_peer_links_rejected_total") == 3))
 
 
 def tls_link(certificate):
@@ -276,11 +280,13 @@ def test_last_gateway():
 
 def test_idle():
     agree("the gateways agree", PORTS)
-    names = ["gureum_gate_master_changes_total", "gureum_gate_peer_links_lost_total", "gureum_gate_connections_accepted_total"]
+    names = ["gureum_gate_master_changes_total", "gureum_gate_peer_links_lost_total",
+             "gureum_gate_connections_accepted_total"]
     time.sleep(5)  # Links that were dialled from both ends at once are still being closed.
     before = [metric(port, name) for port in PORTS for name in names]
     time.sleep(600)
-    equals("ten idle minutes bring no switch and no reconnect", before, [metric(port, name) for port in PORTS for name in names])
+    equals("ten idle minutes bring no switch and no reconnect", before,
+           [metric(port, name) for port in PORTS for name in names])
 
 
 if MODE == "plain":
