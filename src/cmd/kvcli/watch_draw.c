@@ -499,8 +499,8 @@ int watch_draw(const struct watch_view *v, const struct watch_page *page, struct
     /* The header, the sums and two strips are always there; then come rows, a blank line, the other strips.
      */
     uint32_t left = lines_left(&c), rows = left > 5 ? left - 5 : 0;
-    bool scrolls =
-        rows < v->node_count && rows > 3; /* A tiny terminal has no line to spare for the position. */
+    /* A tiny terminal has no line to spare for the scroll position. */
+    bool scrolls = rows < v->node_count && rows > 3;
     rows = scrolls ? rows - 1 : rows < v->node_count ? rows : v->node_count;
     uint32_t first = page->first < v->node_count - rows ? page->first : v->node_count - rows;
     bool with_nodes = (page->height ? left : SHORT_LINES) >= 6 + 2 * v->node_count;
