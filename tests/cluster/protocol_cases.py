@@ -102,7 +102,8 @@ def conditional_writes(client):
 def watches(client):
     kvcli("put", "--write-quorum", "3", "w/old", LARGE.decode())
     rows = watch(Connection(ADDRESSES[0], client.clock), b"w/")
-    equals("a watch lists the existing rows", {b"w/old": LARGE}, {key: value for key, _, value in iter(rows.__next__, None)})
+    equals("a watch lists the existing rows", {b"w/old": LARGE},
+           {key: value for key, _, value in iter(rows.__next__, None)})
     for text, value in ("a put", b"new"), ("a delete", None):
         client.put(b"w/new", value)
         equals(f"a watch reports {text}", True, any(row[::2] == (b"w/new", value) for row in rows))

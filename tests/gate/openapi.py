@@ -75,7 +75,7 @@ def conforms(method, target, status, body=None, headers=None):
     responses = DOCUMENT["paths"][template][method.lower()]["responses"]
     exercised.add((method, template))
     response = send(method, target, body, headers)
-    described = resolve(responses["default"] if status >= 400 and str(status) not in responses else responses[str(status)])
+    described = resolve(responses.get(str(status), responses["default"]) if status >= 400 else responses[str(status)])
     media_type = response.getheader("Content-Type", "").split(";")[0]
     content = described.get("content", {})
     problems = []
@@ -140,7 +140,7 @@ def cluster_and_page():
 
 def outage():
     for words in ["kill", "2", "3"], ["wait", "dead", "2"], ["wait", "dead", "3"]:
-        subprocess.run([f"{TOP}/scripts/cluster.sh", *words, "--dir", CLUSTER_DIR], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([f"{TOP}/scripts/cluster.sh", *words, "--dir", CLUSTER_DIR], check=True, capture_output=True)
     conforms("PUT", "/kv/app/1", 503, "")
     conforms("PUT", "/renew?ttl=1000", 503, '["app/1"]')
     conforms("GET", "/readyz", 503)
