@@ -328,6 +328,8 @@ test-all: ## run the remaining tests: all cluster tests, unit tests with sanitiz
 	@scripts/deps.sh --playground || echo "the test of the playground is skipped"
 	@scripts/deps.sh --dns-servers || echo "the tests with BIND and Knot DNS are skipped"
 	@scripts/deps.sh --container || echo "the test of the container is skipped"
+	@scripts/deps.sh --prometheus || echo "the test of the alert rules is skipped"
+	@scripts/deps.sh --kubernetes || echo "the validation of the Kubernetes objects is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all
 
 deps: ## install the packages that the build needs

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'TEXT'
-usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers | --playground] [--user] [--list]
+usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers |
+                       --prometheus | --kubernetes | --playground] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -24,6 +25,9 @@ exits with status 0 if nothing is missing.
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
+  --prometheus only unpack Prometheus in build/prometheus, in the same way, for the test of the alert rules
+  --kubernetes only install a Kubernetes API server in build/kubernetes, which validates scripts/deploy/kubernetes.yaml.
+               Debian has none, so this needs micromamba, and uses the channel conda-forge
   --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
                build/sources, for `make playground`
   --user       work without root: download the missing packages and their dependencies, and unpack them in the
@@ -82,10 +86,18 @@ DNS_SERVER_PACKAGES=(
 )
 CONTAINER_PACKAGES=(
     podman crun runc mmdebstrap
+    podman-compose python3-yaml catatonit iptables netavark aardvark-dns # scripts/deploy/
 )
 
+install_kubernetes() {
+    [ ! -x build/kubernetes/bin/kube-apiserver ] || return 0
+    command -v micromamba >/dev/null || { echo "deps.sh: micromamba is not installed" >&2; return 1; }
+    micromamba create -y -q -p "$PWD/build/kubernetes" -c conda-forge kubernetes-server kubernetes-client etcd
+}
+
 packages=("${BUILD_PACKAGES[@]}")
-user=no list=no web=no private=no sources=()
+user=no list=no web=no sources=()
+private= # The directory of servers that are unpacked instead of installed.
 for word; do
     case $word in
     --test) packages+=("${TEST_PACKAGES[@]}") ;;
@@ -95,7 +107,9 @@ for word; do
     --web) packages=("${WEB_PACKAGES[@]}"); web=yes ;;
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
-    --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=yes ;;
+    --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
+    --prometheus) packages=(prometheus); user=yes private=build/prometheus ;;
+    --kubernetes) install_kubernetes; exit ;;
     --playground) packages+=("${PLAYGROUND_PACKAGES[@]}"); sources=(lz4 protobuf-c) ;;
     --user) user=yes ;;
     --list) list=yes ;;
@@ -117,8 +131,7 @@ fi
 
 [ ${#sources[@]} = 0 ] || scripts/source-packages.sh build/sources "${sources[@]}"
 
-DEPS=.deps
-[ "$private" = no ] || DEPS=build/dns-servers
+DEPS=${private:-.deps}
 UNPACKED=$DEPS/packages # one name a line: what --user has put there
 
 has() { command -v "$1" >/dev/null; }
@@ -171,6 +184,7 @@ is_provided() {
     wasi-libc | libclang-rt-14-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
     lld) has wasm-ld ;;
     dpkg-dev) has dpkg-shlibdeps ;;
+    netavark | aardvark-dns) compgen -G "/usr/lib*/podman/$1" >/dev/null ;;
     gnuplot-nox) has gnuplot ;;
     *) has "$1" ;;
     esac
@@ -193,9 +207,9 @@ fi
 # Who began with --user has no root later either (`make test` calls without it).
 [ "$(id -u)" = 0 ] || [ ! -e "$UNPACKED" ] || user=yes
 
-# The tests need a private copy of an installed DNS server too, because the system's copy may read only its own directories.
+# The tests need a private copy of an installed server too, because the system's copy may read only its own directories.
 is_there() {
-    [[ $private = no && $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) = installed ]] ||
+    [[ -z $private && $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) = installed ]] ||
         grep -qxF "$1" "$UNPACKED" 2>/dev/null
 }
 
@@ -234,7 +248,7 @@ install_with_root() {
 # Prints the missing packages and those they need that are not installed, as apt would install them.
 new_packages() {
     local after='(' reinstall=() # an upgrade has [old version] after the name
-    [ "$private" = no ] || after='' reinstall=(--reinstall)
+    [ -z "$private" ] || after='' reinstall=(--reinstall)
     LC_ALL=C apt-get "${apt_options[@]}" install --simulate -q --no-install-recommends "${reinstall[@]}" "${missing[@]}" |
         sed -n "s/^Inst \([^ ]*\) $after.*/\1/p"
 }

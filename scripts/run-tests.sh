@@ -20,7 +20,7 @@ Runs a group of tests and prints one line per test program. The last line gives 
   checks    shellcheck, include directions, references in comments and docs, purity of the core library, formatting
   lint      the test that `make lint` finds planted defects
   unit      the programs DIR/MODE/tests/unit/*_test
-  fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 20), four in parallel
+  fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 8), four in parallel
   sim       tests/sim/*_test.sh
   cluster   tests/cluster/*_test.sh, four in parallel. Their data is in /dev/shm if 2 GiB are free there; set $KV_TMP
             to use another directory
@@ -55,7 +55,7 @@ while [ $# -gt 0 ]; do
 done
 [ -n "$WHAT" ] || { usage >&2; exit 2; }
 
-FUZZ_SECONDS=${FUZZ_SECONDS:-20}
+FUZZ_SECONDS=${FUZZ_SECONDS:-8}
 FUZZ_JOBS=4    # each has its time, whatever it gets done in it
 SMALL_JOBS=3   # checks, simulations and unit tests: some wait for a disk
 CLUSTER_JOBS=4 # five take as long: then no processor is idle

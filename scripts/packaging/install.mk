@@ -68,6 +68,7 @@ stage: all $(LIBKV_SO) $(MAN)
 	$(file >$(OUT)/libkv.pc,$(call LIBKV_PC,libkv))$(file >$(OUT)/libkvkeys.pc,$(call LIBKV_PC,libkvkeys,openssl))@$(call place,644,$(libdir)/pkgconfig,$(OUT)/libkv.pc $(OUT)/libkvkeys.pc)
 	@$(call place,644,$(includedir),$(wildcard include/*.h))
 	@$(call place,644,$(datadir)/gureum,proto/gureum.proto)
+	@$(call place,644,$(datadir)/gureum/deploy,scripts/deploy/*)
 	@$(call place,644,$(mandir)/man1,$(MAN))
 	@install -D -m 644 scripts/packaging/completion.bash '$(STAGE)$(datadir)/bash-completion/completions/kvcli'
 	@ln -s kvcli '$(STAGE)$(datadir)/bash-completion/completions/gureum'

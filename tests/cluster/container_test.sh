@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The image of scripts/Containerfile: it is built, five nodes run from it with 256 MiB each and more data than that, and
-# `gureum up` starts a cluster inside one container. No registry is asked: the base is made from Debian's packages.
+# `gureum up` starts a cluster inside one container. Then the Compose and Kubernetes files are started.
+# No registry is asked: the base is made from Debian's packages.
 # modes: release
 # long
 # shellcheck disable=SC2154 # lib.sh sets out
@@ -15,12 +16,14 @@ done
 # Images, containers and volumes are all below $STORE, and gone with it.
 STORE=$(mktemp -d "${TMPDIR:-/tmp}/gureum-container.XXXXXX")
 LIMITS=(--ulimit nofile=1024:1024 --ulimit nproc=1024:1024) # podman asks for more than a container may have in one
-pod() { podman --root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp" --runtime "$RUNTIME" "$@"; }
+PODMAN_OPTIONS=(--root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp")
+ISOLATED=() # The command that enters the network namespace of the deployment files.
+pod() { "${ISOLATED[@]}" podman "${PODMAN_OPTIONS[@]}" --runtime "$RUNTIME" "$@"; }
 tear_down() {
     pod rm --all --force --time 0 >/dev/null 2>&1
     pod volume rm --all --force >/dev/null 2>&1
     pod rmi --all --force >/dev/null 2>&1
-    umount "$STORE/root/overlay" 2>/dev/null
+    umount "$STORE/root/overlay" "$STORE/namespace" 2>/dev/null
     rm -rf "$STORE"
 }
 RUNTIME=runc
@@ -76,5 +79,8 @@ must pod rm --force --time 0 n1
 
 exits "gureum up works in it" 0 'hello, cloud' pod run --rm "${LIMITS[@]}" --network none --entrypoint bash gureum -c \
     'gureum up --timeout 120 && eval "$(gureum env)" && kvcli --timeout 20000 put a "hello, cloud" && gureum kill 1 && kvcli --timeout 20000 get a'
+
+# shellcheck source=../deploy/started.sh
+. "$TOP/tests/deploy/started.sh"
 
 done_testing

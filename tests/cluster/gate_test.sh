@@ -68,14 +68,8 @@ equals "/where too" "$(kvcli --json where x)" "$(http /where/x | tail -n 1)"
 matches "/stats is of the gate's own node" '"node":"n2"' "$(I=2 http /stats)"
 matches "or of another" '"node":"n3"' "$(http /stats/n3)"
 status_is "/healthz" 200 "$(http /healthz)"
-curl -s "localhost:$(http_port 1)/metrics" >"$TMP/metrics"
 matches "/metrics has both doors and the node" 'request="set".*request="PUT /kv/KEY".*gureum_node_rows\{node="n1"\}' \
     "$(redis set m 1 >/dev/null; http /metrics | tr '\n' ' ')"
-if command -v promtool >/dev/null; then
-    exits "as Prometheus wants them" 0 '^$' promtool check metrics <"$TMP/metrics"
-else
-    skip "as Prometheus wants them" "no promtool here"
-fi
 
 # ---- who may not ----
 

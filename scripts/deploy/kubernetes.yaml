@@ -1,0 +1,187 @@
+# Five pods, each with a node and a gateway. docs/operating/containers.md explains how to use this file.
+#
+# The headless service gives each pod a stable name. The names must resolve before a pod is ready, because the founders
+# need each other to become ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: gureum
+  labels: {app.kubernetes.io/name: gureum}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: gureum}
+  ports:
+    - {name: node, port: 7600}
+---
+# Applications connect to this service, which leads only to ready gateways.
+apiVersion: v1
+kind: Service
+metadata:
+  name: gureum-gateway
+  labels: {app.kubernetes.io/name: gureum}
+spec:
+  selector: {app.kubernetes.io/name: gureum}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+    - {name: redis-cluster, port: 6380, targetPort: redis-cluster}
+    - {name: http, port: 8080, targetPort: http}
+---
+# With three replicas, a second node that stops would leave some keys without a strict quorum.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: gureum
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: gureum}
+---
+# There is no TLS and no password, so only the cluster's own pods and labelled clients may connect.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: gureum
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: gureum}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: gureum}
+    - from:
+        - podSelector:
+            matchLabels: {gureum-client: "true"}
+      ports:
+        - {port: 6379}
+        - {port: 6380}
+        - {port: 8080}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: gureum
+spec:
+  serviceName: gureum
+  replicas: 5
+  podManagementPolicy: Parallel # The first ring needs all founders at once.
+  minReadySeconds: 30 # A restarted node receives its hints before an update stops the next one.
+  selector:
+    matchLabels: {app.kubernetes.io/name: gureum}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: gureum}
+    spec:
+      terminationGracePeriodSeconds: 30
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          # With five or more machines, make this rule required: replicas on one machine fail together.
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: gureum}
+      containers:
+        - name: node
+          image: gureum
+          imagePullPolicy: IfNotPresent
+          # The first five pods found the cluster, and later pods join it. The data is in a subdirectory, because the
+          # root of a new volume is not empty.
+          command:
+            - sh
+            - -c
+            - |
+              founders= addresses=
+              for i in 0 1 2 3 4; do
+                founders=$founders,gureum-$i=gureum-$i.gureum:7600
+                addresses=$addresses,gureum-$i.gureum:7600
+              done
+              case $POD in
+                gureum-[0-4]) set -- --initial "${founders#,}" ;;
+                *) set -- --join "${addresses#,}" ;;
+              esac
+              exec kvd --name "$POD" --data /data/store --listen 0.0.0.0:7600 --advertise "$POD.gureum:7600" \
+                --trust-network --log-format json "$@"
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: KV_NODES, value: "127.0.0.1:7600"}
+          ports:
+            - {name: node, containerPort: 7600}
+            - {name: gossip, containerPort: 7600, protocol: UDP}
+          # The probes ask only this node. `kvcli health` would fail in every pod as soon as one node is down.
+          startupProbe:
+            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 300
+          readinessProbe:
+            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            timeoutSeconds: 5
+          livenessProbe:
+            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: {cpu: 250m, memory: 1Gi}
+            limits: {memory: 1Gi} # The node sizes its caches from this limit.
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+        - name: gateway
+          image: gureum
+          imagePullPolicy: IfNotPresent
+          command: [kvgate]
+          args:
+            - --redis=0.0.0.0:6379
+            - --redis-cluster=0.0.0.0:6380
+            - --http=0.0.0.0:8080
+            - --announce=$(POD).gureum
+            - --host=gureum-gateway,gureum-gateway.$(NAMESPACE).svc,$(POD).gureum
+            - --nodes=$(POD).gureum:7600,gureum-0.gureum:7600,gureum-1.gureum:7600,gureum-2.gureum:7600
+            - --trust-network
+            - --log-format=json
+          env:
+            - name: POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: redis-cluster, containerPort: 6380}
+            - {name: http, containerPort: 8080}
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 3
+          # /healthz fails while no node answers, and restarting the gateway would not help then.
+          livenessProbe:
+            tcpSocket: {port: http}
+          resources:
+            requests: {cpu: 100m, memory: 256Mi}
+            limits: {memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

@@ -1,0 +1,65 @@
+# Alert rules for Prometheus. They expect one scrape job named gureum for each cluster, with one gateway for each node.
+# docs/operating/monitoring.md has the job, and explains what to do about each alert.
+groups:
+  - name: gureum
+    rules:
+      - alert: GureumGatewayDown
+        expr: up{job=~"gureum.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} does not answer."
+      - alert: GureumNodeDown
+        expr: gureum_node_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The node beside the gateway {{ $labels.instance }} does not answer."
+      - alert: GureumClusterDown
+        expr: max by (job) (up{job=~"gureum.*"}) unless on (job) gureum_node_up == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} answers."
+      # The most hopeful node counts, because a node that is cut off from the others sees all of them as down.
+      - alert: GureumNoRedundancy
+        expr: max by (job) (gureum_node_nodes_may_die) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "One more failure in {{ $labels.job }} can lose data."
+      - alert: GureumReplicasMissing
+        expr: min by (job) (gureum_node_partitions_short_of_copies) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have too few replicas."
+      - alert: GureumDiskFull
+        expr: gureum_node_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.node }} is full, and the node refuses writes."
+      - alert: GureumDiskDamaged
+        expr: max_over_time(gureum_node_partitions_damaged[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} has found damaged data on its disk."
+      - alert: GureumClockSkew
+        expr: max by (job) (gureum_node_members_clock_skew) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The wall clocks of the nodes of {{ $labels.job }} disagree."
+      - alert: GureumRequestsFailing
+        expr: >-
+          sum by (job) (rate(gureum_gate_errors_total[5m]))
+          / sum by (job) (rate(gureum_gate_request_duration_seconds_count[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail."
+      - alert: GureumCertificateExpiring
+        expr: min by (job, instance) ({__name__=~"gureum_(node|gate)_keys_end_seconds"}) - time() < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS certificate on {{ $labels.instance }} expires within 30 days."

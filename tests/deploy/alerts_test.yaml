@@ -1,0 +1,121 @@
+# `promtool test rules` runs these cases. Each alert fires when it should, and stays silent when it should not.
+rule_files: [../../scripts/deploy/prometheus-alerts.yaml]
+evaluation_interval: 1m
+
+tests:
+  - name: a restart is no alert, but a longer outage of one machine or one node is
+    interval: 1m
+    input_series:
+      - {series: 'up{job="gureum", instance="a"}', values: 1x20}
+      - {series: 'up{job="gureum", instance="b"}', values: 1 0 1 1 1 0x15}
+      - {series: 'up{job="gureum", instance="c"}', values: 1x20}
+      - {series: 'up{job="web", instance="w"}', values: 0x20}
+      - {series: 'gureum_node_up{job="gureum", instance="a"}', values: 1x20}
+      - {series: 'gureum_node_up{job="gureum", instance="c"}', values: 1 0 1 1 1 0x15}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: GureumGatewayDown}
+      - {eval_time: 1m, alertname: GureumNodeDown}
+      - {eval_time: 10m, alertname: GureumClusterDown}
+      - eval_time: 10m
+        alertname: GureumGatewayDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: b}
+            exp_annotations: {summary: The gateway b does not answer.}
+      - eval_time: 10m
+        alertname: GureumNodeDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: c}
+            exp_annotations: {summary: The node beside the gateway c does not answer.}
+
+  - name: a cluster is down whether or not its gateways answer, and a healthy cluster does not hide it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="gureum-a", instance="a"}', values: 0x5}
+      - {series: 'up{job="gureum-b", instance="b"}', values: 1x5}
+      - {series: 'gureum_node_up{job="gureum-b", instance="b"}', values: 0x5}
+      - {series: 'up{job="gureum-c", instance="c"}', values: 1x5}
+      - {series: 'gureum_node_up{job="gureum-c", instance="c"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: GureumClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gureum-a}
+            exp_annotations: {summary: No node of gureum-a answers.}
+          - exp_labels: {severity: critical, job: gureum-b}
+            exp_annotations: {summary: No node of gureum-b answers.}
+
+  - name: the view of one isolated node is no alert about replicas
+    interval: 1m
+    input_series:
+      - {series: 'gureum_node_nodes_may_die{job="gureum", node="n1"}', values: 0x40}
+      - {series: 'gureum_node_nodes_may_die{job="gureum", node="n2"}', values: 2x20 0x19}
+      - {series: 'gureum_node_partitions_short_of_copies{job="gureum", node="n1"}', values: 4096x40}
+      - {series: 'gureum_node_partitions_short_of_copies{job="gureum", node="n2"}', values: 0x20 900x19}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GureumNoRedundancy}
+      - {eval_time: 30m, alertname: GureumReplicasMissing}
+      - eval_time: 23m
+        alertname: GureumNoRedundancy
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gureum}
+            exp_annotations: {summary: One more failure in gureum can lose data.}
+      - eval_time: 40m
+        alertname: GureumReplicasMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations: {summary: 900 partitions of gureum have too few replicas.}
+
+  - name: disks and clocks; damage is reported although it was repaired at once
+    interval: 1m
+    input_series:
+      - {series: 'gureum_node_disk_full{job="gureum", node="n1"}', values: 0x4 1x20}
+      - {series: 'gureum_node_partitions_damaged{job="gureum", node="n2"}', values: 0 0 3 0x22}
+      - {series: 'gureum_node_members_clock_skew{job="gureum", node="n1"}', values: 0x4 1x20}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: GureumDiskFull}
+      - {eval_time: 20m, alertname: GureumDiskDamaged}
+      - {eval_time: 10m, alertname: GureumClockSkew}
+      - eval_time: 5m
+        alertname: GureumDiskFull
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gureum, node: n1}
+            exp_annotations: {summary: "The disk of n1 is full, and the node refuses writes."}
+      - eval_time: 8m
+        alertname: GureumDiskDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, node: n2}
+            exp_annotations: {summary: n2 has found damaged data on its disk.}
+      - eval_time: 20m
+        alertname: GureumClockSkew
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations: {summary: The wall clocks of the nodes of gureum disagree.}
+
+  - name: one failed request in a hundred is no alert, and one in ten is
+    interval: 1m
+    input_series:
+      - {series: 'gureum_gate_request_duration_seconds_count{job="gureum"}', values: 0+100x40}
+      - {series: 'gureum_gate_errors_total{job="gureum"}', values: 0+1x20 30+10x19}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GureumRequestsFailing}
+      - eval_time: 40m
+        alertname: GureumRequestsFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations: {summary: 10% of the requests to gureum fail.}
+
+  - name: the certificate of a node or of a gateway expires in 29 days, and the others in 31
+    interval: 1m
+    input_series:
+      - {series: 'gureum_node_keys_end_seconds{job="gureum", instance="a", node="n1"}', values: 2505600x2}
+      - {series: 'gureum_gate_keys_end_seconds{job="gureum", instance="a"}', values: 2678400x2}
+      - {series: 'gureum_gate_keys_end_seconds{job="gureum", instance="b"}', values: 2505600x2}
+      - {series: 'gureum_gate_keys_end_seconds{job="gureum", instance="c"}', values: 2678400x2}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: GureumCertificateExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, instance: a}
+            exp_annotations: {summary: A TLS certificate on a expires within 30 days.}
+          - exp_labels: {severity: warning, job: gureum, instance: b}
+            exp_annotations: {summary: A TLS certificate on b expires within 30 days.}

@@ -1,0 +1,79 @@
+# shellcheck shell=bash
+# Starts scripts/deploy/compose.yaml and the pods of scripts/deploy/kubernetes.yaml. tests/cluster/container_test.sh sources this
+# file once it has built the image. The containers' bridges and published ports are in a network namespace of this test.
+
+DEPLOY=$TOP/scripts/deploy
+
+isolate_podman() {
+    touch "$STORE/namespace" && unshare --net="$STORE/namespace" ip link set lo up || return
+    ISOLATED=(nsenter --net="$STORE/namespace")
+    cat >"$STORE/containers.conf" <<TEXT
+[containers]
+default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
+[network]
+network_config_dir = "$STORE/networks"
+TEXT
+    export CONTAINERS_CONF=$STORE/containers.conf
+    printf '#!/usr/bin/env bash\nexec %s "$@"\n' "$(printf '%q ' "${ISOLATED[@]}" podman "${PODMAN_OPTIONS[@]}" --runtime "$RUNTIME")" >"$STORE/podman"
+    chmod +x "$STORE/podman"
+    pod network create trial >/dev/null && pod run --rm --network trial base true
+}
+
+is_healthy() { # CONTAINER NODES
+    pod exec "$1" kvcli --nodes 127.0.0.1:7600 health &&
+        [ "$(pod exec "$1" kvcli --nodes 127.0.0.1:7600 status | grep -c ' alive .* normal ')" = "$2" ]
+}
+
+# redis_in CONTAINER PORT COMMAND...: the image has no Redis client, so this machine's client enters the container's network.
+redis_in() { nsenter --net="/proc/$(pod inspect -f '{{.State.Pid}}' "$1")/ns/net" redis-cli -p "${@:2}"; }
+
+lists_gateways() { # COUNT PATTERN COMMAND...
+    local found
+    found=$("${@:3}" cluster nodes)
+    echo "$found"
+    [ "$(grep -E "$2" <<<"$found" | grep -vc fail)" = "$1" ]
+}
+
+test_compose() {
+    compose() { GUREUM_HOST=localhost podman-compose --podman-path "$STORE/podman" -p demo -f "$DEPLOY/compose.yaml" "$@"; }
+    on_host() { "${ISOLATED[@]}" redis-cli "$@"; }
+    must compose up -d
+    soon "Compose: five nodes form a healthy cluster" 60 is_healthy demo_n1_1 5
+    check "Compose: the health check passes" pod healthcheck run demo_n1_1
+    soon "Compose: five gateways announce their published ports" 30 lists_gateways 5 ' localhost:775[1-5]@' on_host -p 7751
+    soon_exits "Compose: a cluster client on the host writes" 0 '^OK$' on_host -c -p 7751 set greeting hello
+    must pod rm --force --time 0 demo_n1_1 demo_gate1_1
+    soon_exits "Compose: Sentinel names a gateway that is left" 0 $'^localhost\n770[2-5]$' \
+        on_host -p 7702 sentinel get-master-addr-by-name gureum
+    soon_exits "Compose: HTTP serves the value without the first node" 0 '^hello$' "${ISOLATED[@]}" curl -sS 127.0.0.1:7903/kv/greeting
+    must pod rm --all --force --time 0
+}
+
+test_kubernetes() { # PYTHON
+    local python=$1 i container probe
+    pod_of() { "$python" "$TOP/tests/deploy/pods.py" "$DEPLOY/kubernetes.yaml" "$@"; }
+    play() { pod_of "$1" >"$TMP/pod.yaml" && pod kube play --network "trial:alias=gureum-$1.gureum" "$TMP/pod.yaml"; }
+    for i in 0 1 2 3 4; do must play $i; done
+    soon "Kubernetes: five pods form a healthy cluster" 60 is_healthy gureum-0-node 5
+    while read -r container probe; do
+        soon "Kubernetes: a probe of $container passes" 30 pod exec "$container" bash -c "$probe"
+    done < <(pod_of 3 probes)
+    soon_exits "Kubernetes: a Lua script runs in the restricted container" 0 '^OK$' \
+        redis_in gureum-1-gateway 6379 eval 'return redis.call("set", KEYS[1], "hello")' 1 greeting
+    must pod pod rm --force --time 0 gureum-1
+    must play 1
+    must play 5
+    soon "Kubernetes: a pod returns at a new address with its volume, and a sixth pod joins" 90 is_healthy gureum-1-node 6
+    soon "Kubernetes: six gateways announce their pods' names" 30 lists_gateways 6 ' gureum-[0-5]\.gureum:6380@' redis_in gureum-1-gateway 6380
+    equals "Kubernetes: the value is still there" hello "$(redis_in gureum-5-gateway 6379 get greeting)"
+    must pod pod rm --all --force --time 0
+}
+
+if ! python=$(python_with yaml) || ! command -v podman-compose >/dev/null; then
+    skip "the Compose and Kubernetes files" "scripts/deps.sh --container installs what they need"
+elif ! isolate_podman 2>"$TMP/isolate"; then
+    skip "the Compose and Kubernetes files" "podman has no network here: $(tail -n 1 "$TMP/isolate")"
+else
+    test_compose
+    test_kubernetes "$python"
+fi
