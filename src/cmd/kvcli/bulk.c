@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/shared/file.h"
 #include "cmd/shared/stop.h"
@@ -353,6 +354,9 @@ static int bulk_status(const struct bulk *b)
 static int bulk_run(struct cli *cli, const char *verb)
 {
     struct bulk b = {.cli = cli, .verb = verb, .request = cli_request(cli), .begun = seconds()};
+    if (is_redis_url(cli->argv[1]))
+        return cli_usage(cli,
+                         "this command reads a file; to copy the keys of a running Redis, use kvcli import");
     FILE *f = open_input(cli->argv[1], &b.size);
     if (!f)
         return EXIT_USAGE;

@@ -152,6 +152,7 @@ int cmd_scan(struct cli *cli);
 int cmd_follow(struct cli *cli);
 int cmd_renew(struct cli *cli);
 int cmd_load(struct cli *cli);
+int cmd_import(struct cli *cli);
 int cmd_dump(struct cli *cli);
 int cmd_check(struct cli *cli);
 int cmd_backup(struct cli *cli);

@@ -164,6 +164,11 @@ static int run_script(struct cli *cli)
     return worst;
 }
 
+static bool may_hold_redis_password(const char *line)
+{
+    return (strstr(line, "redis://") || strstr(line, "rediss://")) && strchr(line, '@');
+}
+
 int cli_prompt(struct cli *cli)
 {
     char path[4096];
@@ -179,7 +184,7 @@ int cli_prompt(struct cli *cli)
     puts("Gureum. 'help' lists the commands, 'quit' exits.");
     char *line;
     while ((line = readline("kv> ")) != NULL && !is_quit(line)) {
-        if (*line)
+        if (*line && !may_hold_redis_password(line))
             add_history(line);
         run_line(cli, line);
         free(line);

@@ -1,0 +1,51 @@
+/* Reads keys from Redis in pipelines, and converts their values to the form in which the gateway stores them. Redis may change a
+ * key between two commands, so any step can find that the key has vanished or has another type. */
+#ifndef CMD_KVCLI_IMPORT_FETCH_H
+#define CMD_KVCLI_IMPORT_FETCH_H
+
+#include "cmd/kvcli/import/source.h"
+#include "collection/collection.h"
+
+enum import_state {
+    IMPORT_LISTED,   /* Only the name is known. */
+    IMPORT_MEASURED, /* `kind` and `estimate` are known. */
+    IMPORT_FETCHED,  /* `value` and `expires_ms` are ready to be stored. */
+    IMPORT_STORED,
+    IMPORT_VANISHED, /* The key was deleted or has expired since it was listed. */
+    IMPORT_FAILED,   /* `reason` says why. */
+};
+
+struct import_key {
+    struct buf name;
+    enum import_state state;
+    enum collection_kind kind;
+    size_t estimate; /* Of the value's bytes. */
+    struct buf value;
+    uint64_t expires_ms; /* By the cluster's clock; 0: never. */
+    char reason[256];
+};
+
+struct import_keys {
+    struct import_key *at;
+    size_t count;
+};
+
+/* Returns the first key in `state` after `previous`, which may be NULL, or NULL if there is none. */
+struct import_key *import_keys_next(struct import_keys keys, enum import_state state,
+                                    const struct import_key *previous);
+
+void import_key_fail(struct import_key *key, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Advances the keys in IMPORT_LISTED. It reads no values, so a huge collection costs Redis nothing. */
+void fetch_sizes(struct source *s, struct import_keys keys);
+
+/* Advances the keys in IMPORT_MEASURED. A key whose type has changed returns to IMPORT_LISTED. TTLs are added to `now_ms`. */
+void fetch_values(struct source *s, struct import_keys keys, uint64_t now_ms);
+
+/* Whether the server has TTLs on hash fields, as Redis has from 7.4 on. */
+bool source_has_field_ttls(struct source *s);
+
+/* Adds the TTLs of fields to the hashes in IMPORT_FETCHED. */
+void fetch_field_ttls(struct source *s, struct import_keys keys, uint64_t now_ms);
+
+#endif

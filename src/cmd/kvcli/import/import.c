@@ -1,0 +1,396 @@
+/* kvcli import copies the keys of a running Redis. It takes one page of SCAN at a time, and divides the page into groups of
+ * bounded size. Reading a group and storing it do not overlap, so a slow Redis cannot make the cluster's requests time out. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cmd/kvcli/import/fetch.h"
+#include "cmd/kvcli/import/plan.h"
+#include "cmd/kvcli/key.h"
+#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/progress.h"
+#include "cmd/shared/human.h"
+#include "cmd/shared/stop.h"
+#include "collection/database.h"
+
+#define SCAN_ARGUMENTS    "COUNT 2000"
+#define GROUP_BYTES       (16u << 20)
+#define PUTS_IN_FLIGHT    512u
+#define ATTEMPTS          3u /* For a key that changes its type, or whose write fails for a reason that may pass. */
+#define SOURCE_TIMEOUT_MS 10000u
+#define SHOWN_KEY_BYTES   200u
+
+struct import {
+    struct cli *cli;
+    struct redis_url url;
+    struct import_plan plan;
+    struct import_failure failure;
+    struct source source;
+    uint32_t database;
+    bool field_ttls;
+    struct buf pattern; /* For SCAN's MATCH. */
+    struct buf text;
+    uint64_t imported, failed, vanished;
+    uint64_t begun_ms;
+    struct cli_progress progress;
+};
+
+/* ---- storing ---- */
+
+struct writer {
+    struct import *import;
+    struct import_keys keys;
+    size_t next;
+    uint32_t in_flight;
+    int outage; /* The status of the last write that failed because of the cluster rather than the key; or KV_OK. */
+    bool any_stored;
+};
+
+struct put {
+    struct writer *writer;
+    struct import_key *key;
+};
+
+static void send_puts(struct writer *w);
+
+static void note_result(struct writer *w, struct import_key *key, int status, const char *message)
+{
+    bool may_pass = status == KV_E_TIMEOUT || status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED ||
+                    status == KV_E_NO_NODE || status == KV_E_FULL;
+    w->any_stored |= status == KV_OK;
+    if (status == KV_OK) {
+        key->state = IMPORT_STORED;
+        return;
+    }
+    import_key_fail(key, "%s: %s", kv_error_word(status), message);
+    if (may_pass) {
+        w->outage = status;
+        key->state = IMPORT_FETCHED;
+    }
+}
+
+static void on_put(const struct kv_result *r, void *arg)
+{
+    struct put put = *(struct put *)arg;
+    free(arg);
+    put.writer->in_flight--;
+    note_result(put.writer, put.key, r->status, r->message);
+    send_puts(put.writer);
+}
+
+static void send_put(struct writer *w, struct import_key *key)
+{
+    struct import *im = w->import;
+    struct kv_request request = cli_request(im->cli);
+    if (key->expires_ms && key->expires_ms <= kv_time_ms(im->cli->kv)) {
+        key->state = IMPORT_VANISHED;
+        return;
+    }
+    request.ttl_ms = key->expires_ms;
+    request.flags |= key->expires_ms ? (unsigned)KV_UNTIL : 0U;
+    struct put *put = malloc(sizeof *put);
+    if (!put || buf_set(&im->text, database_prefix(im->database)) != KV_OK ||
+        buf_append(&im->text, buf_bytes(&key->name)) != KV_OK) {
+        import_key_fail(key, "%s", kv_error_text(KV_E_NO_MEMORY));
+        free(put);
+        return;
+    }
+    *put = (struct put){w, key};
+    int rc = kv_put(im->cli->kv, im->text.data, im->text.len, key->value.data, key->value.len, &request,
+                    on_put, put);
+    if (rc == KV_OK) {
+        w->in_flight++;
+        return;
+    }
+    note_result(w, key, rc, kv_reason());
+    free(put);
+}
+
+static void send_puts(struct writer *w)
+{
+    while (w->next < w->keys.count && w->in_flight < PUTS_IN_FLIGHT && !stop_signal()) {
+        struct import_key *key = &w->keys.at[w->next++];
+        if (key->state == IMPORT_FETCHED)
+            send_put(w, key);
+    }
+}
+
+/* If the cluster takes none of the keys, the import ends instead of waiting for the timeouts of all remaining keys. */
+static void store(struct import *im, struct import_keys keys)
+{
+    struct writer w = {.import = im, .keys = keys};
+    for (uint32_t attempt = 0; attempt < ATTEMPTS && (attempt == 0 || w.outage); attempt++) {
+        w.next = 0;
+        w.outage = KV_OK;
+        send_puts(&w);
+        while (w.in_flight)
+            kv_wait(im->cli->kv);
+    }
+    for (struct import_key *key = NULL;
+         !stop_signal() && (key = import_keys_next(keys, IMPORT_FETCHED, key));) {
+        key->state = IMPORT_FAILED;
+        if (w.any_stored)
+            continue;
+        im->failure.exit_status = cli_exit_of(w.outage);
+        (void)snprintf(im->failure.text, sizeof im->failure.text, "the cluster accepts no writes: %s",
+                       key->reason);
+    }
+}
+
+/* ---- reporting ---- */
+
+static void report_failed(struct import *im, const struct import_key *key)
+{
+    struct bytes name = buf_bytes(&key->name);
+    if (im->cli->json) {
+        json_print(json_pack("{s:s, s:I, s:o, s:o}", "status", "skipped", "database",
+                             (json_int_t)im->database, "key", json_bytes(name.data, name.len), "reason",
+                             json_bytes(key->reason, strlen(key->reason))));
+        return;
+    }
+    cli_progress_clear(&im->progress);
+    buf_clear(&im->text);
+    (void)key_print(bytes_of(name.data, name.len < SHOWN_KEY_BYTES ? name.len : SHOWN_KEY_BYTES), false,
+                    &im->text);
+    fprintf(stderr, "kvcli: database %u: %.*s%s: %s\n", im->database, (int)im->text.len,
+            im->text.len ? (const char *)im->text.data : "", name.len > SHOWN_KEY_BYTES ? "..." : "",
+            key->reason);
+}
+
+static void count_outcomes(struct import *im, struct import_keys keys)
+{
+    for (size_t i = 0; i < keys.count; i++) {
+        const struct import_key *key = &keys.at[i];
+        im->imported += key->state == IMPORT_STORED;
+        im->vanished += key->state == IMPORT_VANISHED;
+        im->failed += key->state == IMPORT_FAILED;
+        if (key->state == IMPORT_FAILED)
+            report_failed(im, key);
+    }
+}
+
+static int report_refusal(const struct import *im)
+{
+    if (im->cli->json)
+        json_print(json_pack("{s:s, s:b, s:o}", "status", "failed", "complete", false, "message",
+                             json_bytes(im->failure.text, strlen(im->failure.text))));
+    fprintf(stderr, "kvcli: %s. Nothing was imported\n", im->failure.text);
+    return im->failure.exit_status;
+}
+
+static int summarize(struct import *im)
+{
+    bool complete = im->failure.exit_status == EXIT_OK && !stop_signal();
+    double seconds = (double)(cli_now_ms() - im->begun_ms) / 1000;
+    cli_progress_clear(&im->progress);
+    if (!complete)
+        fprintf(stderr, "kvcli: incomplete: %s. Run the import again to copy all keys\n",
+                stop_signal() ? "interrupted" : im->failure.text);
+    if (im->cli->json) {
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:b}", "status",
+                             complete && !im->failed ? "ok" : "failed", "imported", (json_int_t)im->imported,
+                             "failed", (json_int_t)im->failed, "vanished", (json_int_t)im->vanished,
+                             "seconds", seconds, "complete", complete));
+    } else {
+        if (im->vanished)
+            fprintf(stderr, "kvcli: %" PRIu64 " %s deleted or expired during the import\n", im->vanished,
+                    human_word(im->vanished, "key was", "keys were"));
+        printf("%" PRIu64 " imported, %" PRIu64 " failed, %.1f s, %.0f/s\n", im->imported, im->failed,
+               seconds, (double)im->imported / (seconds > 0 ? seconds : 1));
+    }
+    if (!complete)
+        return im->failure.exit_status ? im->failure.exit_status : EXIT_UNAVAILABLE;
+    return im->failed ? EXIT_REFUSED : EXIT_OK;
+}
+
+/* ---- copying ---- */
+
+static bool goes_on(const struct import *im)
+{
+    return im->failure.exit_status == EXIT_OK && !stop_signal();
+}
+
+static void check_name(uint32_t database, struct import_key *key)
+{
+    struct bytes name = buf_bytes(&key->name);
+    if (database >= DATABASES) {
+        import_key_fail(key, "only the databases 0 to %u exist", DATABASES - 1);
+        return;
+    }
+    size_t room = KV_KEY_MAX_BYTES - database_prefix(database).len;
+    if (name.len > room || (database == 0 && name.len == 0))
+        import_key_fail(key, "a key must have 1 to %zu bytes, and this one has %zu", room, name.len);
+    else if (database == 0 && database_of(name) != 0)
+        import_key_fail(key, "the name is reserved for the keys of database %u", database_of(name));
+    else if (database == 0 && database_is_zone_key(name))
+        import_key_fail(key, "the name is reserved for DNS zones");
+}
+
+/* Returns the keys from `first` on whose values fit into GROUP_BYTES, but at least one key. */
+static struct import_keys group_at(struct import_keys page, size_t first)
+{
+    struct import_keys group = {page.at + first, 0};
+    for (size_t bytes = 0; first + group.count < page.count; group.count++) {
+        const struct import_key *key = &group.at[group.count];
+        bytes += key->state == IMPORT_MEASURED ? key->estimate : 0;
+        if (bytes > GROUP_BYTES && group.count)
+            break;
+    }
+    return group;
+}
+
+static void copy_group(struct import *im, struct import_keys group)
+{
+    fetch_values(&im->source, group, kv_time_ms(im->cli->kv));
+    if (im->field_ttls)
+        fetch_field_ttls(&im->source, group, kv_time_ms(im->cli->kv));
+    if (goes_on(im))
+        store(im, group);
+    for (size_t i = 0; i < group.count; i++)
+        buf_deinit(&group.at[i].value);
+}
+
+static void copy_page(struct import *im, struct import_keys page)
+{
+    for (uint32_t attempt = 0;
+         attempt < ATTEMPTS && goes_on(im) && import_keys_next(page, IMPORT_LISTED, NULL); attempt++) {
+        fetch_sizes(&im->source, page);
+        for (size_t first = 0; first < page.count && goes_on(im);) {
+            struct import_keys group = group_at(page, first);
+            copy_group(im, group);
+            first += group.count;
+        }
+    }
+    for (struct import_key *key = NULL; goes_on(im) && (key = import_keys_next(page, IMPORT_LISTED, key));)
+        import_key_fail(key, "its type keeps changing");
+    count_outcomes(im, page);
+    uint64_t done = im->imported + im->failed + im->vanished;
+    cli_progress_draw(&im->progress, done < im->plan.keys ? (double)done / (double)im->plan.keys : 1, done,
+                      "keys");
+}
+
+/* Replaces the cursor with the next one. The caller frees the page and its names. */
+static struct import_keys scan(struct import *im, struct buf *cursor)
+{
+    struct source *s = &im->source;
+    struct import_keys page = {0};
+    char command[64];
+    (void)snprintf(command, sizeof command, "SCAN %.*s MATCH", (int)cursor->len, (const char *)cursor->data);
+    source_send(s, command, buf_bytes(&im->pattern), SCAN_ARGUMENTS);
+    struct source_reply head = source_read(s);
+    if (head.type != SOURCE_ARRAY || head.number != 2)
+        source_reject(s, "SCAN", &head);
+    head = source_read(s);
+    buf_clear(cursor);
+    source_read_string(s, &head, cursor);
+    head = source_read(s);
+    if (head.type != SOURCE_ARRAY)
+        source_reject(s, "SCAN", &head);
+    else if (!(page.at = calloc((size_t)head.number + 1, sizeof *page.at)))
+        source_fail(s, EXIT_REFUSED, "out of memory");
+    for (; page.at && page.count < (size_t)head.number && source_is_ok(s); page.count++) {
+        struct source_reply name = source_read(s);
+        source_read_string(s, &name, &page.at[page.count].name);
+        if (source_is_ok(s))
+            check_name(im->database, &page.at[page.count]);
+    }
+    return page;
+}
+
+/* SCAN may list a key twice. The later copy then replaces the earlier one, so the keys need not be remembered. */
+static void copy_keyspace(struct import *im, const struct keyspace *keyspace, uint32_t timeout_ms)
+{
+    struct buf cursor = {0};
+    source_connect(&im->source, &im->url, keyspace->address, timeout_ms, &im->failure);
+    source_select(&im->source, keyspace->database);
+    im->database = keyspace->database;
+    im->field_ttls = source_has_field_ttls(&im->source);
+    if (buf_set(&cursor, bytes_str("0")) != KV_OK)
+        source_fail(&im->source, EXIT_REFUSED, "out of memory");
+    while (goes_on(im)) {
+        struct import_keys page = scan(im, &cursor);
+        copy_page(im, page);
+        for (size_t i = 0; i < page.count; i++)
+            buf_deinit(&page.at[i].name);
+        free(page.at);
+        if (bytes_eq(buf_bytes(&cursor), bytes_str("0")))
+            break;
+    }
+    import_plan_verify(&im->source, &im->plan);
+    source_disconnect(&im->source);
+    buf_deinit(&cursor);
+}
+
+/* ---- the command ---- */
+
+static int make_pattern(struct import *im)
+{
+    int rc = im->cli->prefix ? key_parse(im->cli->prefix, &im->text) : KV_OK;
+    for (size_t i = 0; i < im->text.len && rc == KV_OK; i++)
+        rc = buf_append(&im->pattern, bytes_of((uint8_t[]){'\\', im->text.data[i]}, 2));
+    return rc ? rc : buf_append_byte(&im->pattern, '*');
+}
+
+static int run(struct import *im)
+{
+    struct cli *cli = im->cli;
+    struct source_address address = {.port = im->url.port};
+    uint32_t timeout_ms = cli->timeout_ms ? cli->timeout_ms : SOURCE_TIMEOUT_MS;
+    (void)snprintf(address.host, sizeof address.host, "%s", im->url.host);
+    if (make_pattern(im) != KV_OK)
+        return cli_usage(cli, "--prefix '%s' is not a valid key", cli->prefix);
+    if (!cli_kv(cli))
+        return EXIT_USAGE;
+    if (cli_cluster_ms(cli) == 0)
+        return cli_fail_status(
+            cli, KV_E_NO_NODE,
+            "no node of the cluster answers; 'kvcli status' shows why. Nothing was imported");
+    source_connect(&im->source, &im->url, address, timeout_ms, &im->failure);
+    import_plan_make(&im->source, &im->url, &im->plan);
+    source_disconnect(&im->source);
+    if (im->failure.exit_status != EXIT_OK)
+        return report_refusal(im);
+    stop_hold();
+    im->progress.shown = isatty(STDERR_FILENO) && !cli->json;
+    const struct keyspace *keyspaces = (const struct keyspace *)(const void *)im->plan.keyspaces.data;
+    for (size_t i = 0; i < im->plan.keyspaces.len / sizeof *keyspaces && goes_on(im); i++)
+        copy_keyspace(im, &keyspaces[i], timeout_ms);
+    int status = summarize(im);
+    cli_end_stopped();
+    return status;
+}
+
+/* Other users of the machine can read a process's arguments. */
+static void hide_login(char *url)
+{
+    const char *end = strrchr(url, '@');
+    for (char *at = strchr(url, '/') + 2; end && at < end; at++)
+        *at = '*';
+}
+
+int cmd_import(struct cli *cli)
+{
+    struct import *im = calloc(1, sizeof *im);
+    char *text = strdup(cli->argv[1]);
+    int status;
+    const char *problem;
+    if (!im || !text) {
+        status = cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    } else if ((problem = redis_url_parse(text, &im->url))) {
+        status = cli_usage(cli, "%s", problem);
+    } else {
+        const char *password = getenv("REDISCLI_AUTH");
+        if (!im->url.password && password && *password)
+            im->url.password = password;
+        hide_login(cli->argv[1]);
+        im->cli = cli;
+        im->begun_ms = cli_now_ms();
+        status = run(im);
+        buf_deinit(&im->plan.keyspaces);
+        buf_deinit(&im->pattern);
+        buf_deinit(&im->text);
+    }
+    free(text);
+    free(im);
+    return status;
+}
