@@ -40,24 +40,33 @@ def fill(port):
         commands = [("SELECT", database)]
         for i in range(count):
             key, items = b"%d/%b" % (i, word()), range(dice.choice([1, 2, 5] * 10 + [200]))
-            commands.append([("SET", key, word()), ("HSET", key, *(word() for _ in items for _ in range(2))),
-                             ("RPUSH", key, *(word() for _ in items)), ("SADD", key, *(word() for _ in items)),
-                             ("ZADD", key, *(x for _ in items for x in (score(), word())))][i % 5])
+            commands.append([
+                ("SET", key, word()),
+                ("HSET", key, *(word() for _ in items for _ in range(2))),
+                ("RPUSH", key, *(word() for _ in items)),
+                ("SADD", key, *(word() for _ in items)),
+                ("ZADD", key, *(x for _ in items for x in (score(), word()))),
+            ][i % 5])
             if i % 3 == 0:
                 commands.append(("EXPIRE", key, HOUR_S * dice.randint(1, 100)))
         conn.require(commands)
-    conn.require([("SET", "", "an empty name"), ("SELECT", 0), ("SET", "k" * 4096, 1), ("SET", "large", b"x" * (8 << 20)),
-                  ("SADD", "numbers", *range(400)), ("RPUSH", "long", *range(100000)), ("SET", "[a]*", 1), ("SET", "a", 2)])
+    conn.require([("SET", "", "an empty name"), ("SELECT", 0), ("SET", "k" * 4096, 1),
+                  ("SET", "large", b"x" * (8 << 20)),
+                  ("SADD", "numbers", *range(400)), ("RPUSH", "long", *range(100000)), ("SET", "[a]*", 1),
+                  ("SET", "a", 2)])
     if has_field_ttls(conn):
-        for key, key_hours, fields in (("some", 0, "a"), ("all", 0, "ab"), ("key later", 9, "ab"), ("key sooner", 1, "ab")):
+        for key, key_hours, fields in (("some", 0, "a"), ("all", 0, "ab"), ("key later", 9, "ab"),
+                                       ("key sooner", 1, "ab")):
             conn.require([("HSET", key, "a", 1, "b", 2)] + [("EXPIRE", key, key_hours * HOUR_S)] * (key_hours > 0)
                          + [("HEXPIRE", key, (i + 2) * HOUR_S, "FIELDS", 1, field) for i, field in enumerate(fields)])
 
 
 def refused(port):
     Redis(int(port)).require([
-        ("XADD", "stream", "*", "a", 1), ("SET", "", 1), ("SET", "k" * 4097, 1), ("SET", "@db3/x", 1), ("SET", "dns//x", 1),
-        ("SET", "magic", b"\0gureumh" + bytes(20)), ("SET", "string", b"x" * (9 << 20)), ("HSET", "hash", "f", b"x" * (2 << 20)),
+        ("XADD", "stream", "*", "a", 1), ("SET", "", 1), ("SET", "k" * 4097, 1), ("SET", "@db3/x", 1),
+        ("SET", "dns//x", 1),
+        ("SET", "magic", b"\0gureumh" + bytes(20)), ("SET", "string", b"x" * (9 << 20)),
+        ("HSET", "hash", "f", b"x" * (2 << 20)),
         ("RPUSH", "list", *[b"x" * 1000] * 1100), ("ZADD", "two\nlines", *(x for i in range(120000) for x in (1, i))),
         ("SET", "good", 1), ("SELECT", 16), ("SET", "high", 1)])
 

@@ -45,6 +45,7 @@
 #include "gate/gate.h"
 #include "gate/redis/redis_access.h"
 #include "gate/redis/multi.h"
+#include "gate/redis/pubsub/pacing.h"
 #include "gate/redis/pubsub/publish.h"
 #include "gate/redis/reply.h"
 #include "gate/redis/resp.h"
@@ -164,6 +165,7 @@ struct redis_conn {
     struct subscriber *subscriber; /* redis_notify.c */
     uint32_t subscribed_count;
     struct held_messages held_messages;
+    struct pace pace;
     struct backlog backlog;
     struct track track;
     uint8_t r, w;

@@ -183,6 +183,7 @@ void notify_forget(struct redis_conn *conn)
 {
     struct subscriber *who = conn->subscriber;
     held_messages_clear(&conn->held_messages);
+    pace_resume(&conn->pace);
     if (!who)
         return;
     struct command *c = who->pending;

@@ -131,20 +131,18 @@ void run_publish(struct command *c)
     struct redis_conn *conn = c->conn;
     struct channel_message m = message_of(c);
     uint64_t receivers = pubsub_count(conn->redis->pubsub, &m);
-    bool accepted = true;
     if (conn->members && conn->held_messages.write_failed) {
         command_error(c,
                       "FAILED a write of this transaction has failed, so none of its messages was published");
         return;
     }
-    if (c->cell)
-        accepted = add_to_outbox(c, &m);
-    else if (conn->members)
-        accepted = hold(conn, &m);
-    else
+    if (!c->cell && !conn->members) {
         publish_now(conn->redis->pubsub, &m);
-    if (accepted)
+        pacer_reply(&conn->redis->pubsub->pacer, c, CHANNEL_HEADER_BYTES + m.channel.len + m.payload.len,
+                    receivers);
+    } else if (c->cell ? add_to_outbox(c, &m) : hold(conn, &m)) {
         command_integer(c, (int64_t)receivers);
-    else
+    } else {
         command_error(c, NO_MEMORY);
+    }
 }

@@ -15,10 +15,12 @@ struct pubsub *pubsub_create(struct redis *redis)
     p->gate = redis->gate;
     directory_init(&p->directory);
     p->relay = relay_create(p);
-    if (p->relay)
-        return p;
-    free(p);
-    return NULL;
+    if (!p->relay) {
+        free(p);
+        return NULL;
+    }
+    pacer_init(&p->pacer, p->gate);
+    return p;
 }
 
 void pubsub_destroy(struct pubsub *p)

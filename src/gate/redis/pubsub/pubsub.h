@@ -4,11 +4,13 @@
  *     publish.c          PUBLISH and SPUBLISH, also in transactions and scripts
  *     introspection.c    the PUBSUB command
  *     relay.c            sends messages and subscriber counts to the other gateways
+ *     pacing.c           slows down publishers that are faster than a link
  *     ../redis_notify.c  the SUBSCRIBE commands, and each connection's subscriptions */
 #ifndef GATE_PUBSUB_PUBSUB_H
 #define GATE_PUBSUB_PUBSUB_H
 
 #include "gate/redis/pubsub/directory.h"
+#include "gate/redis/pubsub/pacing.h"
 
 struct command;
 struct gate;
@@ -20,6 +22,7 @@ struct pubsub {
     struct directory directory;
     size_t counted; /* The directory's share of --memory. */
     struct relay *relay;
+    struct pacer pacer;
     uint64_t subscriptions, published, delivered, slow_subscribers;
 };
 
