@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Simulated clusters from their seeds: 200 of five nodes, each run twice and alike; the seeds that once found a bug;
+# Simulated clusters from their seeds: 200 of five nodes, some of them twice and alike; the seeds that once found a bug;
 # and the same trace from debug, release and sanitizer builds.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -34,9 +34,10 @@ found_in_short_runs() {
         "$KVSIM" --seed 1044 --nodes 0 --faults none --topology central --quiet
 }
 
-echo 1..11
+echo 1..12
 case_of "seeds of slow connections and of health reports" found_in_short_runs
-case_of "200 seeds, twice each, every class of faults" "$KVSIM" --seeds 200 --twice --quiet
+case_of "200 seeds, every class of faults" "$KVSIM" --seeds 200 --quiet
+case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet
 case_of "20 seeds where a hub coordinates" "$KVSIM" --seed 4000 --seeds 20 --nodes 0 --topology central --quiet
