@@ -4,6 +4,8 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
+#include "model/value.h"
+
 uint64_t requests_bytes(const struct node *n)
 {
     return n->replica.bytes + (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
@@ -45,6 +47,15 @@ static int check_row(struct node *n, const struct row *row)
     return replica_too_old(n, row->stamp.hlc) ? KV_E_STALE : KV_OK; /* no replica would take it */
 }
 
+/* A request may come from any implementation of the protocol. A value that does not decompress would fail every later read. */
+static int check_compressed(const struct node *n, const struct row *row)
+{
+    struct blob *value = NULL;
+    int rc = row->flags & ROW_LZ4 ? value_unpack(row, n->value_max_bytes, &value) : KV_OK;
+    blob_unref(value);
+    return rc == KV_E_CORRUPT ? KV_E_INVALID : rc;
+}
+
 static int check_request(struct node *n, const struct msg_request *q)
 {
     if (q->key.len > KEY_MAX_BYTES)
@@ -55,7 +66,10 @@ static int check_request(struct node *n, const struct msg_request *q)
         return KV_E_INVALID;
     if (((q->flags & REQ_LOCAL) && q->op != OP_GET) || ((q->flags & REQ_AGAIN) && q->op != OP_UPDATE))
         return KV_E_INVALID;
-    return q->op == OP_PUT || q->op == OP_UPDATE ? check_row(n, &q->row) : KV_OK;
+    if (q->op != OP_PUT && q->op != OP_UPDATE)
+        return KV_OK;
+    int rc = check_row(n, &q->row);
+    return rc == KV_OK ? check_compressed(n, &q->row) : rc;
 }
 
 static void refuse_request(struct node *n, struct endpoint to, const struct message *m, int status)

@@ -79,6 +79,12 @@ def refusals(client):
         row.hlc += shift_ms << 16
         equals(f"a version in the {text} is refused", status,
                failure_of(client.request, op=pb.OP_PUT, key=b"p/one", row=row))
+    row = client.new_row(b"\xff" * 20)
+    row.flags, row.raw_size = pb.ROW_LZ4, 100
+    equals("a value that is marked as compressed, but is no LZ4 block, is refused", "STATUS_INVALID",
+           failure_of(client.request, b"\xff" * 20, op=pb.OP_PUT, key=b"p/one", row=row))
+    equals("the client refuses a value above the node's limit", "STATUS_TOO_LARGE",
+           failure_of(client.put, b"p/one", bytes((8 << 20) + 1)))
     equals("another cluster's name is refused", "STATUS_WRONG_CLUSTER",
            failure_of(Connection, ADDRESSES[0], client.clock, cluster=b"another"))
 

@@ -55,7 +55,7 @@ class Connection:
             if ("URI", "gureum:member") not in self.socket.getpeercert()["subjectAltName"]:
                 raise Failure("STATUS_NOT_MEMBER")
         self.input = self.socket.makefile("rb")
-        self.call(pb.MSG_HELLO, pb.Hello(cluster=cluster))
+        self.value_max_bytes = self.call(pb.MSG_HELLO, pb.Hello(cluster=cluster))[0].value_max_bytes
 
     def send(self, kind, request_id, body, payload=b""):
         data = body.SerializeToString()
@@ -103,6 +103,8 @@ class Client:
         for attempt in range(3 * len(self.addresses)):
             try:
                 self.connection = self.connection or Connection(self.addresses[0], self.clock, self.tls_dir)
+                if len(payload) > self.connection.value_max_bytes:
+                    raise Failure("STATUS_TOO_LARGE")
                 reply, value = self.connection.call(kind, body, payload)
                 status = getattr(reply, "status", pb.STATUS_OK)
                 if status not in RETRIED:
@@ -119,6 +121,8 @@ class Client:
 
     def request(self, value=b"", **fields):
         """Returns the response and its value, which is None if the key does not exist."""
+        if not 1 <= len(fields["key"]) <= 4096:
+            raise Failure("STATUS_INVALID")
         reply, payload = self.call(pb.MSG_REQUEST, pb.Request(timeout_us=TIMEOUT_S * 900_000, **fields), value)
         self.clock.observe(reply.row.hlc)
         if reply.status == pb.STATUS_NOT_FOUND:
