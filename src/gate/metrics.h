@@ -5,7 +5,7 @@
 #include "base/buf.h"
 
 #define METRICS_BUCKETS   16u
-#define METRICS_CALLS_MAX 160u
+#define METRICS_CALLS_MAX 320u
 
 /* One kind of request: a Redis command, or a route of HTTP. */
 struct metrics_call {
