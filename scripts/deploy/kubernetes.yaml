@@ -151,7 +151,9 @@ spec:
             - --redis-cluster=0.0.0.0:6380
             - --http=0.0.0.0:8080
             - --announce=$(POD).gureum
-            - --host=gureum-gateway,gureum-gateway.$(NAMESPACE).svc,$(POD).gureum
+            - --host=gureum-gateway,gureum-gateway.$(NAMESPACE),gureum-gateway.$(NAMESPACE).svc
+            - --host=gureum-gateway.$(NAMESPACE).svc.cluster.local,$(POD).gureum,$(POD).gureum.$(NAMESPACE).svc
+            - --host=$(POD).gureum.$(NAMESPACE).svc.cluster.local
             - --nodes=$(POD).gureum:7600,gureum-0.gureum:7600,gureum-1.gureum:7600,gureum-2.gureum:7600
             - --trust-network
             - --log-format=json
@@ -168,6 +170,10 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
             timeoutSeconds: 3
+          # The service needs a moment to stop sending new connections to a pod that is ending.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           # /healthz fails while no node answers, and restarting the gateway would not help then.
           livenessProbe:
             tcpSocket: {port: http}

@@ -1,10 +1,12 @@
-# Alert rules for Prometheus. They expect one scrape job named gureum for each cluster, with one gateway for each node.
+# Alert rules for Prometheus. They expect one scrape job for each cluster, with one gateway for each node.
 # docs/operating/monitoring.md has the job, and explains what to do about each alert.
 groups:
   - name: gureum
     rules:
+      # A job counts as a cluster if it has had a gateway within the last day. Its name therefore does not matter, and
+      # targets that have vanished from service discovery are noticed too.
       - alert: GureumGatewayDown
-        expr: up{job=~"gureum.*"} == 0
+        expr: up == 0 and on (job) group by (job) (last_over_time(gureum_gate_info[1d]))
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -16,7 +18,7 @@ groups:
         annotations:
           summary: "The node beside the gateway {{ $labels.instance }} does not answer."
       - alert: GureumClusterDown
-        expr: max by (job) (up{job=~"gureum.*"}) unless on (job) gureum_node_up == 1
+        expr: group by (job) (last_over_time(gureum_gate_info[1d])) unless on (job) gureum_node_up == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -52,8 +54,8 @@ groups:
           summary: "The wall clocks of the nodes of {{ $labels.job }} disagree."
       - alert: GureumRequestsFailing
         expr: >-
-          sum by (job) (rate(gureum_gate_errors_total[5m]))
-          / sum by (job) (rate(gureum_gate_request_duration_seconds_count[5m])) > 0.05
+          sum by (job) (rate(gureum_gate_errors_total{request!~"GET /(healthz|readyz|metrics)"}[5m]))
+          / sum by (job) (rate(gureum_gate_request_duration_seconds_count{request!~"GET /(healthz|readyz|metrics)"}[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -9,7 +9,8 @@ tests:
       - {series: 'up{job="gureum", instance="a"}', values: 1x20}
       - {series: 'up{job="gureum", instance="b"}', values: 1 0 1 1 1 0x15}
       - {series: 'up{job="gureum", instance="c"}', values: 1x20}
-      - {series: 'up{job="web", instance="w"}', values: 0x20}
+      - {series: 'gureum_gate_info{job="gureum", instance="a"}', values: 1x20}
+      - {series: 'up{job="gureum-dns", instance="w"}', values: 0x20}
       - {series: 'gureum_node_up{job="gureum", instance="a"}', values: 1x20}
       - {series: 'gureum_node_up{job="gureum", instance="c"}', values: 1 0 1 1 1 0x15}
     alert_rule_test:
@@ -27,13 +28,14 @@ tests:
           - exp_labels: {severity: warning, job: gureum, instance: c}
             exp_annotations: {summary: The node beside the gateway c does not answer.}
 
-  - name: a cluster is down whether or not its gateways answer, and a healthy cluster does not hide it
+  - name: a cluster is down if its gateways have vanished or have no node, and a healthy cluster does not hide it
     interval: 1m
     input_series:
-      - {series: 'up{job="gureum-a", instance="a"}', values: 0x5}
-      - {series: 'up{job="gureum-b", instance="b"}', values: 1x5}
+      - {series: 'gureum_gate_info{job="gureum-a", instance="a"}', values: 1 stale}
+      - {series: 'gureum_node_up{job="gureum-a", instance="a"}', values: 1 stale}
+      - {series: 'gureum_gate_info{job="gureum-b", instance="b"}', values: 1x5}
       - {series: 'gureum_node_up{job="gureum-b", instance="b"}', values: 0x5}
-      - {series: 'up{job="gureum-c", instance="c"}', values: 1x5}
+      - {series: 'gureum_gate_info{job="gureum-c", instance="c"}', values: 1x5}
       - {series: 'gureum_node_up{job="gureum-c", instance="c"}', values: 1x5}
     alert_rule_test:
       - eval_time: 3m
@@ -91,10 +93,12 @@ tests:
           - exp_labels: {severity: warning, job: gureum}
             exp_annotations: {summary: The wall clocks of the nodes of gureum disagree.}
 
-  - name: one failed request in a hundred is no alert, and one in ten is
+  - name: one failed request in a hundred is no alert, and one in ten is; probes do not count
     interval: 1m
     input_series:
       - {series: 'gureum_gate_request_duration_seconds_count{job="gureum"}', values: 0+100x40}
+      - {series: 'gureum_gate_request_duration_seconds_count{job="gureum", request="GET /readyz"}', values: 0+30x40}
+      - {series: 'gureum_gate_errors_total{job="gureum", request="GET /readyz"}', values: 0+30x40}
       - {series: 'gureum_gate_errors_total{job="gureum"}', values: 0+1x20 30+10x19}
     alert_rule_test:
       - {eval_time: 20m, alertname: GureumRequestsFailing}

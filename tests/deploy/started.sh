@@ -24,8 +24,9 @@ is_healthy() { # CONTAINER NODES
         [ "$(pod exec "$1" kvcli --nodes 127.0.0.1:7600 status | grep -c ' alive .* normal ')" = "$2" ]
 }
 
-# redis_in CONTAINER PORT COMMAND...: the image has no Redis client, so this machine's client enters the container's network.
-redis_in() { nsenter --net="/proc/$(pod inspect -f '{{.State.Pid}}' "$1")/ns/net" redis-cli -p "${@:2}"; }
+# The image has no Redis or HTTP client, so this machine's clients enter the container's network.
+in_network_of() { nsenter --net="/proc/$(pod inspect -f '{{.State.Pid}}' "$1")/ns/net" "${@:2}"; }
+redis_in() { in_network_of "$1" redis-cli -p "${@:2}"; }
 
 lists_gateways() { # COUNT PATTERN COMMAND...
     local found
@@ -60,6 +61,8 @@ test_kubernetes() { # PYTHON
     done < <(pod_of 3 probes)
     soon_exits "Kubernetes: a Lua script runs in the restricted container" 0 '^OK$' \
         redis_in gureum-1-gateway 6379 eval 'return redis.call("set", KEYS[1], "hello")' 1 greeting
+    equals "Kubernetes: the gateway accepts the full name of its service" hello \
+        "$(in_network_of gureum-1-gateway curl -s -H 'Host: gureum-gateway.default.svc.cluster.local' 127.0.0.1:8080/kv/greeting)"
     must pod pod rm --force --time 0 gureum-1
     must play 1
     must play 5

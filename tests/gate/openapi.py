@@ -127,8 +127,8 @@ def watch():
 
 
 def cluster_and_page():
-    for target in ("/status /ring /where/app/1 /copies/app/1 /stats /stats/n2 /view /vnodes /healthz /readyz /metrics / "
-                   "/openapi.json /page/main.js /load").split():
+    for target in ("/status /ring /where/app/1 /copies/app/1 /stats /stats/n2 /view /vnodes /healthz /readyz "
+                   "/metrics / /openapi.json /page/main.js /load").split():
         conforms("GET", target, 200)
     token = {"Gureum-Token": conforms("GET", "/lab", 200).json["token"]}
     conforms("POST", "/load?rate=0", 200, headers=token)
