@@ -8,7 +8,7 @@ import itertools
 import subprocess
 import sys
 
-from resp_client import Redis, equals, soon
+from resp_client import CLOSED, Redis, equals, soon
 
 SLOTS = 16384
 CLUSTER_SH, CLUSTER_DIR = sys.argv[1:3]
@@ -185,9 +185,9 @@ def check_whole_keyspace(owners):
                 all(client("RANDOMKEY") in own for _ in range(9))))
         equals("INFO has a count for each port", (True, True),
                (f"db2:keys={len(own)}," in client("INFO"), f"db2:keys={left}," in plain("INFO")))
-        left -= len(own)
-        equals("a flush deletes only those keys", ("OK", left),
-               (client("FLUSHDB" if port == A else "FLUSHALL"), plain("DBSIZE")))
+    for command in ("FLUSHDB", "FLUSHALL"):
+        plain("MSET", *(f"{key} 1" for key in keys))
+        equals(f"{command} on one gateway deletes the keys of all slots", ("OK", 0), (client(command), plain("DBSIZE")))
 
 
 def check_failover(before):
@@ -196,12 +196,15 @@ def check_failover(before):
     equals("only the dead gateway's slots have moved", {C}, {old for old, new in zip(before, after) if old != new})
     queue, watched, queued = (new_key(lambda slot: (before[slot], after[slot]) == (C, A)) for _ in range(3))
     worker, watcher, queuer = Client(A), Client(A), Client(A)
+    listers = {line: Client(A) for line in ("SCAN 0", "KEYS *", "DBSIZE")}
     worker.send(f"BLPOP {queue} 0")
     equals("the new owner serves them", (True, "OK", "OK", "QUEUED"),
            (soon(lambda: is_blocked(A)), watcher("WATCH", watched), queuer("MULTI"), queuer("INCR", queued)))
     cluster("start", 3)
     equals("the gateway gets the same slots back", True, before == settle(*PORTS))
     equals("a blocked client is redirected", moved(queue, C), worker())
+    equals("a connection that may have a stale map cannot list keys", [("CLUSTERDOWN", CLOSED)] * 3,
+           [(str(client(line)).split()[0], client()) for line, client in listers.items()])
     equals("open transactions end where they began", ["OK", "QUEUED", [1], "QUEUED", [1, 2]],
            [watcher("MULTI"), watcher("INCR", watched), watcher("EXEC"), queuer("INCR", queued), queuer("EXEC")])
     equals("and the next command is redirected", moved(watched, C), watcher("GET", watched))

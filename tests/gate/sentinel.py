@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import signal
 import socket
 import ssl
 import struct
@@ -18,6 +19,7 @@ PORTS = [FIRST, FIRST + 1] if MODE == "secure" else [FIRST, FIRST + 1, FIRST + 2
 EXTRA = FIRST + 20
 PREAMBLE = b"\xc7gureum1"
 CHALLENGE, RESPONSE, HELLO = 1, 2, 3
+BLOCKING = ["BRPOP jobs 0", "BZPOPMIN ranks 1000", "BLMPOP 0 1 jobs LEFT"]
 
 
 def cluster(*words, directory=DIR):
@@ -49,12 +51,12 @@ def fields(reply):
 
 def master(port):
     reply = ask(port, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "gureum")
-    return None if reply == CLOSED else int(reply[1])
+    return int(reply[1]) if isinstance(reply, list) else None
 
 
 def fellows(port):
     reply = ask(port, "SENTINEL", "SENTINELS", "gureum")
-    return None if reply == CLOSED else sorted(int(fields(one)["port"]) for one in reply)
+    return sorted(int(fields(one)["port"]) for one in reply) if isinstance(reply, list) else None
 
 
 def agree(text, ports):
@@ -77,6 +79,14 @@ def metric(port, name):
     with urllib.request.urlopen(f"http://127.0.0.1:{port + 200}/metrics", timeout=PATIENCE_S) as page:
         lines = page.read().decode().splitlines()
     return next(float(line.split()[1]) for line in lines if line.startswith(name + " "))
+
+
+def is_ready(port):
+    try:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port + 200}/readyz", timeout=PATIENCE_S):
+            return True
+    except OSError:
+        return False
 
 
 def logged(path, text):
@@ -156,10 +166,18 @@ def test_failover(title, fail, repair):
 
 def test_drain():
     old = agree("before a master stops, the gateways agree", PORTS)
-    subscriber = subscribe(old)
+    subscriber, workers = subscribe(old), [connect(old) for _ in BLOCKING]
+    for worker, line in zip(workers, BLOCKING):
+        worker.socket.sendall(line.encode() + b"\r\nPING\r\n")
+    soon(lambda: f"blocked_clients:{len(workers)}" in ask(old, "INFO clients"))
+    with open(f"{DIR}/n{node_of(old)}/gate.pid") as file:
+        os.kill(int(file.read()), signal.SIGTERM)
+    first_event = subscriber()
+    equals("a draining gateway is not ready", False, is_ready(old))
+    equals("blocked clients are disconnected without a reply", [CLOSED] * len(workers), [one() for one in workers])
     cluster("stop", node_of(old))
     new = agree("the others take over", without(old))
-    check_events("a stopping master notifies its own subscribers", subscriber, old, new)
+    check_events("a stopping master notifies its own subscribers", iter([first_event, subscriber()]).__next__, old, new)
     cluster("start", node_of(old))
 
 
@@ -170,6 +188,23 @@ def test_partition():
     agree("and so does the smaller side", [old])
     cluster("heal")
     equals("the larger side wins", new, agree("after healing, the gateways agree", PORTS))
+
+
+def test_stranded():
+    agree("before two of three nodes are paused, the gateways agree", PORTS)
+    clients = [subscribe(FIRST), connect(FIRST + 50)]
+    cluster("pause", 2, 3)
+    equals("a gateway without a quorum that has lost the others refuses to name a master", True,
+           soon(lambda: ask(FIRST, "SENTINEL MASTERS")[:7] == "LOADING"))
+    while clients[0]() != CLOSED:  # The master may have changed first.
+        pass
+    equals("it disconnects its clients", CLOSED, clients[1]())
+    lines = ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"]
+    equals("it refuses in Cluster mode too", ["LOADING"] * 3, [ask(FIRST + 50, line)[:7] for line in lines])
+    equals("and closes a connection that sends a key", CLOSED, ask(FIRST + 50, "GET a"))
+    equals("and reports its state", ("NOQUORUM", "cluster_state:fail"),
+           (ask(FIRST, "SENTINEL CKQUORUM gureum").split()[0], ask(FIRST + 50, "CLUSTER INFO").split()[0]))
+    cluster("resume", 2, 3)
 
 
 def test_cut_cable():
@@ -192,6 +227,21 @@ def test_extra_gateways():
     with gateway(EXTRA, "--announce", "localhost", "--announce-port", str(EXTRA + 2)):
         equals("a gateway behind a port mapping is offered at its announced port", True,
                soon(lambda: fellows(FIRST) == without(FIRST) + [EXTRA + 2]))
+
+
+def test_duplicate_addresses():
+    address = f"127.0.0.1:{FIRST + 50}"
+    with gateway(EXTRA, f"--redis-cluster={EXTRA + 1}", f"--announce-cluster-port={FIRST + 50}"):
+        agree("a gateway with another's Cluster port joins", PORTS + [EXTRA])
+        equals("the duplicate is logged", True,
+               logged(DIR + "/n2/gate.log", f"event=peer_duplicate host=127.0.0.1 port={FIRST + 50}"))
+        equals("the address is listed once", 1, ask(FIRST + 51, "CLUSTER NODES").count(address))
+        client = connect(FIRST + 50)
+        equals("and never redirects to itself", [], [i for i in range(100) if address in str(client("GET", i))])
+    with gateway(EXTRA + 3), gateway(EXTRA + 4, f"--announce-port={EXTRA + 3}"):
+        logs = [f"{DIR}/gateway-{EXTRA + 3}.log"] + [f"{DIR}/n{node_of(port)}/gate.log" for port in PORTS]
+        equals("a duplicate Redis port is logged", True,
+               soon(lambda: any(logged(log, f"peer_duplicate host=127.0.0.1 port={EXTRA + 3}") for log in logs)))
 
 
 def test_isolated_master():
@@ -298,6 +348,9 @@ if MODE == "plain":
     test_partition()
     test_cut_cable()
     test_extra_gateways()
+    test_duplicate_addresses()
+    test_stranded()
+    agree("after the pause, the gateways agree", PORTS)
 elif MODE == "secure":
     test_secure()
     test_isolated_master()

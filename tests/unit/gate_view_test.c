@@ -258,8 +258,37 @@ static void test_a_stall_or_an_outage_of_all_gateways_changes_nothing(void **sta
                 run_for(500);
             }
         run_for(QUIET_MS);
-        CHECK(master_of(0) == master);
+        for (uint32_t i = 0, first = below(count); i < count; i++) {
+            view_set_health(&gateways[(first + i) % count].view, HEALTH_SERVING);
+            run_for(400);
+            for (uint32_t k = 0; k < count; k++)
+                CHECK(!self_of(k)->demoted && !view_is_stranded(&gateways[k].view));
+        }
+        run_for(QUIET_MS);
+        CHECK(check_converged() == master);
         check_switches(0, count);
+    }
+}
+
+static void test_only_an_isolated_gateway_that_has_lost_contact_is_stranded(void **state)
+{
+    (void)state;
+    for (seed = 0; seed < SEEDS; seed++) {
+        begin(2);
+        const struct view *v = &gateways[0].view;
+        partition(1);
+        run_for(QUIET_MS);
+        CHECK(!view_is_stranded(v));
+        inject(0, ISOLATE);
+        run_for(500);
+        CHECK(view_is_stranded(v));
+        partition(0);
+        run_for(QUIET_MS);
+        CHECK(!view_is_stranded(v) && self_of(0)->demoted);
+        for (uint32_t i = 1; i < count; i++)
+            inject(i, KILL);
+        run_for(500);
+        CHECK(!view_is_stranded(v));
     }
 }
 
@@ -332,6 +361,7 @@ int main(void)
         cmocka_unit_test(test_a_failed_master_is_replaced_once_and_does_not_return),
         cmocka_unit_test(test_one_broken_link_changes_nothing),
         cmocka_unit_test(test_a_stall_or_an_outage_of_all_gateways_changes_nothing),
+        cmocka_unit_test(test_only_an_isolated_gateway_that_has_lost_contact_is_stranded),
         cmocka_unit_test(test_each_side_of_a_partition_has_a_master_and_the_larger_side_wins),
         cmocka_unit_test(test_views_converge_after_any_faults),
         cmocka_unit_test(test_a_gateway_with_other_settings_is_never_the_master),

@@ -4,6 +4,7 @@
 
 #include "cmd/shared/quorums.h"
 #include "gate/http/http.h"
+#include "gate/peers/peers.h"
 
 #define READY_TIMEOUT_MS 1000u
 
@@ -74,5 +75,8 @@ static void on_status(const struct kv_status *s, void *arg)
 void http_ready(struct http_request *q)
 {
     struct kv_request request = {.timeout_ms = READY_TIMEOUT_MS};
-    http_sent(q, kv_status(q->gate->kv, &request, on_status, q));
+    if (q->gate->peers && peers_self(q->gate->peers)->state == PEER_DRAINING)
+        answer(q, "the gateway is stopping");
+    else
+        http_sent(q, kv_status(q->gate->kv, &request, on_status, q));
 }

@@ -2,12 +2,14 @@
 
 #include <stdlib.h>
 
+#include "cmd/shared/quorums.h"
 #include "gate/gate.h"
 #include "kv_gateway.h"
 
 #define PROBE_INTERVAL_MS 2000u
 #define PROBE_RETRY_MS \
     200u /* The first interval after a start or a failure. It doubles up to the normal one. */
+#define PROBE_ISOLATED_MS  500u
 #define REQUEST_TIMEOUT_MS 2000u
 #define ISOLATED_AFTER_MS  3000u
 #define ISOLATED_FAILURES  2u
@@ -156,22 +158,36 @@ static void probe_failed(struct discovery *d)
     if (p->failures++ == 0)
         p->first_failure_ms = now_ms;
     bool isolated = p->failures > ISOLATED_FAILURES && now_ms - p->first_failure_ms >= ISOLATED_AFTER_MS;
-    schedule_probe(d, isolated ? PROBE_INTERVAL_MS : PROBE_RETRY_MS);
-    d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
+    schedule_probe(d, isolated ? PROBE_ISOLATED_MS : PROBE_RETRY_MS);
     d->calls->health(d->arg, isolated ? HEALTH_ISOLATED : HEALTH_DOUBTFUL);
+}
+
+static void probe_succeeded(struct discovery *d)
+{
+    d->probe.failures = 0;
+    schedule_probe(d, PROBE_INTERVAL_MS);
+    d->calls->health(d->arg, HEALTH_SERVING);
+}
+
+static bool shows_quorum(const struct discovery *d, const struct kv_status *status)
+{
+    struct buf why = {0};
+    bool enough = quorums_sloppy(status, d->gate->o->r, d->gate->o->w, &why);
+    buf_deinit(&why);
+    return enough;
 }
 
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
-    if (status->status != KV_OK) {
+    if (status->status == KV_OK && shows_quorum(d, status))
+        probe_succeeded(d);
+    else
         probe_failed(d);
+    if (status->status != KV_OK) {
+        d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
         return;
     }
-    bool forming = status->epoch == 0 && d->probe.interval_ms < PROBE_INTERVAL_MS;
-    d->probe.failures = 0;
-    schedule_probe(d, forming ? 2 * PROBE_RETRY_MS : PROBE_INTERVAL_MS);
-    d->calls->health(d->arg, HEALTH_SERVING);
     d->calls->answered(d->arg, status);
     begin_round(d, status);
     report_gateways(d, status->gateways);

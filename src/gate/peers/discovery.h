@@ -1,4 +1,4 @@
-/* Registers this gateway in the nodes' directory, reads the registrations of the others, and notices when no node answers.
+/* Registers this gateway in the nodes' directory, reads the registrations of the others, and notices the loss of a quorum.
  *
  * Every gateway registers at the first three nodes, in the order of the member list, that are up and have a directory. Two
  * gateways therefore meet at some node, also within one side of a network partition. */

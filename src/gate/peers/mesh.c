@@ -95,6 +95,15 @@ static struct member *member_with_id(const struct peers *p, const struct registr
     return mesh_find(p, peer.id);
 }
 
+void mesh_report_duplicate(struct peers *p, const char *host, uint16_t port)
+{
+    if (log_allowed(now_ms(p) * 1000, &p->duplicate_log.last_us, &p->duplicate_log.suppressed))
+        log_line(&p->gate->log, LOG_WARN,
+                 "event=peer_duplicate host=%s port=%u text=\"two gateways announce this address, and only "
+                 "one is used; check their --announce options\"",
+                 host, port);
+}
+
 /* ---- Dialling ---- */
 
 static bool is_cut_off(const struct peers *p, const struct registration *r)
@@ -164,6 +173,8 @@ static void link_broke(struct peers *p, struct member *m, const char *reason)
 void mesh_found(struct peers *p, const struct registration *r)
 {
     struct member *m = member_with_id(p, r);
+    if (m == &p->self && r->started_ms > m->registration.started_ms)
+        mesh_report_duplicate(p, r->host, r->redis_port);
     if (m == &p->self || r->tls != p->self.registration.tls)
         return;
     if (m && m->registration.instance != r->instance) {
@@ -196,7 +207,9 @@ void mesh_tick(struct peers *p)
         struct member *m = p->members[i];
         if (m == &p->self)
             continue;
-        if (m->peer.state != PEER_UNREACHABLE)
+        bool may_serve = p->stranded && p->view.members[m->slot].history == VIEW_SEEN;
+        if (m->peer.state != PEER_UNREACHABLE ||
+            may_serve) /* To forget it would attract the clients again. */
             m->noticed_ms = now_ms(p);
         if (m->link && is_cut_off(p, &m->registration))
             link_close(m->link, "a fault rule cuts the link");
@@ -246,6 +259,8 @@ static void on_established(struct link *l, const struct registration *r)
     if (m && m->redial.link == l)
         m->redial.link = NULL;
     if (m == &p->self || is_cut_off(p, r) || (m && keeps_its_link(p, m, l, r))) {
+        if (m && m->link && m->registration.instance != r->instance)
+            mesh_report_duplicate(p, r->host, r->redis_port);
         link_close(l, "the link is not needed");
         return;
     }

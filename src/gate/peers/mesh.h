@@ -34,6 +34,7 @@ struct peers {
     struct gate *gate;
     enum peers_phase phase;
     bool joining;
+    bool stranded; /* As last published. */
     struct member self;
     struct member *members[PEERS_MAX]; /* Sorted by id. */
     uint32_t count;
@@ -47,7 +48,7 @@ struct peers {
     uint32_t news; /* Bits of enum view_news that have not been acted on. */
     uint64_t heartbeat_ms;
     struct log_rate rejection_rate;
-    struct log_limit full_log;
+    struct log_limit full_log, duplicate_log;
     struct peers_counters counters;
 };
 
@@ -61,6 +62,8 @@ void mesh_found(struct peers *p, const struct registration *r);
 void mesh_tick(struct peers *p);
 /* Whether a first attempt to reach some gateway is still in progress. */
 bool mesh_is_connecting(const struct peers *p);
+/* Logs that two running gateways announce this address. */
+void mesh_report_duplicate(struct peers *p, const char *host, uint16_t port);
 struct member *mesh_find(const struct peers *p, const char *id);
 
 /* ---- peers.c ---- */

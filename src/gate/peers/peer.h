@@ -10,7 +10,7 @@
 
 enum peer_state {
     PEER_LIVE,
-    PEER_ISOLATED,    /* The gateway runs, but reaches no node. */
+    PEER_ISOLATED,    /* The gateway runs, but reaches no quorum of nodes. */
     PEER_DRAINING,    /* The gateway has received SIGTERM and is about to stop. */
     PEER_UNREACHABLE, /* The gateway is dead, paused or behind a network partition. */
 };
@@ -26,7 +26,10 @@ struct peer {
     enum peer_state state;
     bool self;
     bool substitute; /* It serves the same clients in the same way as this gateway. True for `self`. */
+    bool demoted;    /* It is isolated while a substitute is not, so it gets no clients. */
     bool linked;     /* Messages can be sent to it. False for `self`. */
 };
+
+bool peer_shares_cluster_address(const struct peer *a, const struct peer *b);
 
 #endif

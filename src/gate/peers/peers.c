@@ -48,21 +48,27 @@ uint32_t peers_timeout_ms(const struct peers *p)
     return view_timeout_ms(&p->view);
 }
 
-static bool has_substitute_in(const struct peers *p, enum peer_state state)
+enum preference { PREFER_SERVING, PREFER_DEMOTED, PREFER_SELF, PREFER_NEVER };
+
+static enum preference preference_of(const struct peer *peer)
 {
-    for (uint32_t i = 0; i < p->count; i++)
-        if (p->members[i]->peer.substitute && p->members[i]->peer.state == state)
-            return true;
-    return false;
+    if (peer->substitute && peer->state <= PEER_ISOLATED)
+        return peer->demoted ? PREFER_DEMOTED : PREFER_SERVING;
+    return peer->self ? PREFER_SELF : PREFER_NEVER;
 }
 
 bool peers_offered(const struct peers *p, const struct peer *peer)
 {
-    if (!peer->substitute || peer->state == PEER_LIVE)
-        return peer->substitute;
-    if (has_substitute_in(p, PEER_LIVE))
-        return false;
-    return has_substitute_in(p, PEER_ISOLATED) ? peer->state == PEER_ISOLATED : peer->self;
+    enum preference preference = preference_of(peer);
+    for (uint32_t i = 0; preference != PREFER_SERVING && i < p->count; i++)
+        if (preference_of(&p->members[i]->peer) < preference)
+            return false;
+    return true;
+}
+
+bool peers_stranded(const struct peers *p)
+{
+    return p->stranded;
 }
 
 const struct peers_counters *peers_counters(const struct peers *p)
@@ -74,6 +80,11 @@ const char *peer_state_name(enum peer_state state)
 {
     static const char *const NAMES[] = {"live", "isolated", "draining", "unreachable"};
     return NAMES[state];
+}
+
+bool peer_shares_cluster_address(const struct peer *a, const struct peer *b)
+{
+    return a->cluster_port && a->cluster_port == b->cluster_port && strcmp(a->host, b->host) == 0;
 }
 
 void peers_observe(struct peers *p, struct peers_observer *o)
@@ -111,6 +122,15 @@ static void send_heartbeats_if_due(struct peers *p)
 
 /* ---- Publishing changes ---- */
 
+static void check_cluster_address(struct peers *p, const struct peer *peer)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct peer *other = &p->members[i]->peer;
+        if (other != peer && other->state <= PEER_ISOLATED && peer_shares_cluster_address(peer, other))
+            mesh_report_duplicate(p, peer->host, peer->cluster_port);
+    }
+}
+
 static void publish_member(struct peers *p, struct member *m)
 {
     const struct view_member *seen = &p->view.members[m->slot];
@@ -122,9 +142,12 @@ static void publish_member(struct peers *p, struct member *m)
         log_line(&p->gate->log, expected ? LOG_INFO : LOG_WARN, "event=peer host=%s port=%u state=%s role=%s",
                  peer->host, peer->redis_port, peer_state_name(seen->state), peer->self ? "self" : role);
     }
+    if (peer->state == PEER_UNREACHABLE && seen->state != PEER_UNREACHABLE)
+        check_cluster_address(p, peer);
     if (peer->linked != (m->link != NULL) || peer->substitute != seen->substitute)
         p->news |= VIEW_CHANGED;
     peer->state = seen->state;
+    peer->demoted = seen->demoted;
     peer->substitute = seen->substitute;
     peer->linked = m->link != NULL;
     if (m->slot == p->view.master && m != p->master) {
@@ -149,12 +172,23 @@ static void check_joined(struct peers *p)
     }
 }
 
+static void check_stranded(struct peers *p)
+{
+    if (p->stranded == view_is_stranded(&p->view))
+        return;
+    p->stranded = !p->stranded;
+    p->news |= VIEW_CHANGED;
+    log_line(&p->gate->log, p->stranded ? LOG_WARN : LOG_INFO, "event=stranded state=%s",
+             p->stranded ? "begun" : "ended");
+}
+
 void peers_refresh(struct peers *p)
 {
     p->news |= view_update(&p->view);
     check_joined(p);
     for (uint32_t i = 0; i < p->count; i++)
         publish_member(p, p->members[i]);
+    check_stranded(p);
     send_heartbeats_if_due(p);
     if (!(p->news & VIEW_CHANGED))
         return;

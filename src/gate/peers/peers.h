@@ -42,9 +42,14 @@ const struct peer *peers_at(const struct peers *p, uint32_t index);
 const struct peer *peers_self(const struct peers *p);
 const struct peer *peers_find(const struct peers *p, const char *id); /* NULL if the id is unknown. */
 
-/* Whether clients of this gateway may be sent to `peer`. That holds for the live substitutes. If there is none, it holds for
- * the isolated substitutes, and failing those for this gateway alone, so at least one gateway is always offered. */
+/* Whether clients of this gateway may be sent to `peer`. That holds for the substitutes that are live, or isolated
+ * but not demoted. If there is none, it holds for the demoted substitutes, and failing those for this gateway alone, so at
+ * least one gateway is always offered. */
 bool peers_offered(const struct peers *p, const struct peer *peer);
+
+/* Whether this gateway cannot serve requests and is cut off from the substitutes that might. Its clients should then ask
+ * another gateway where to go. A change is reported to `changed`. */
+bool peers_stranded(const struct peers *p);
 
 /* The gateway that Sentinel names, never NULL, and the epoch of that choice (view.h). */
 const struct peer *peers_master(const struct peers *p);
@@ -89,7 +94,7 @@ size_t peers_queued_bytes(const struct peers *p, const struct peer *to);
 
 /* Embed an observer in your state. Each callback may be NULL, and may send messages. */
 struct peers_observer {
-    /* A gateway was added or removed, its `state` or `linked` changed, or the master changed. */
+    /* A gateway was added or removed, its `state`, `demoted` or `linked` changed, or the master changed. */
     void (*changed)(struct peers_observer *o);
     /* A new link to `peer` is up, possibly in place of an earlier one. State that the peer needs must be sent again. */
     void (*linked)(struct peers_observer *o, const struct peer *peer);

@@ -63,8 +63,8 @@ bool host_is_valid(const char *host);
 /* A gateway's report on itself, from the best to the worst. */
 enum health {
     HEALTH_SERVING,
-    HEALTH_DOUBTFUL, /* No node has answered its latest request. */
-    HEALTH_ISOLATED, /* No node has answered for several seconds. */
+    HEALTH_DOUBTFUL, /* Its latest probe has found no quorum of nodes. */
+    HEALTH_ISOLATED, /* Its probes have found no quorum for several seconds. */
     HEALTH_DRAINING,
 };
 

@@ -105,6 +105,7 @@ void view_set_health(struct view *v, enum health health)
     if (self->health == health || self->health == HEALTH_DRAINING)
         return;
     self->health = health;
+    self->health_since_ms = v->clock_ms;
     v->news |= VIEW_URGENT;
 }
 
@@ -120,6 +121,8 @@ void view_heartbeat_received(struct view *v, uint32_t slot, const struct heartbe
     m->heard_until_ms = v->clock_ms + view_timeout_ms(v);
     m->distrust_until_ms = 0;
     m->history = VIEW_SEEN;
+    if (m->health != h->health)
+        m->health_since_ms = v->clock_ms;
     m->health = h->health;
     m->claim = h->claim;
     memset(m->hears, 0, sizeof m->hears);
@@ -160,8 +163,21 @@ static enum peer_state state_of(enum health health)
     return health == HEALTH_ISOLATED ? PEER_ISOLATED : PEER_LIVE;
 }
 
+/* The gateways notice the end of an outage of all nodes one after another, and the first must not take everyone's clients. */
+static bool has_steady_substitute(const struct view *v)
+{
+    for (uint32_t slot = 0; slot < v->slot_count; slot++) {
+        const struct view_member *m = &v->members[slot];
+        if (m->substitute && view_hears(v, slot) && m->health == HEALTH_SERVING &&
+            v->clock_ms - m->health_since_ms >= VIEW_RECOVERY_MS)
+            return true;
+    }
+    return false;
+}
+
 static void update_states(struct view *v)
 {
+    bool steady = has_steady_substitute(v);
     uint64_t reported[PEERS_MAX / 64] = {0}, *own = v->members[VIEW_SELF].hears;
     for (uint32_t slot = 1; slot < v->slot_count; slot++)
         if (v->members[slot].substitute && view_hears(v, slot))
@@ -174,16 +190,31 @@ static void update_states(struct view *v)
             state = state_of(m->health);
         else if (m->substitute && has_bit(reported, slot) && v->clock_ms >= m->distrust_until_ms)
             state = PEER_LIVE;
-        if (state != m->state)
+        bool demoted = state == PEER_ISOLATED && (m->demoted || steady);
+        if (state != m->state || demoted != m->demoted)
             v->news |= VIEW_CHANGED;
         m->state = state;
+        m->demoted = demoted;
         if (state != PEER_UNREACHABLE)
             m->history = VIEW_SEEN;
-        bool vouches = slot != VIEW_SELF && m->substitute && state == PEER_LIVE && view_hears(v, slot);
+        bool vouches =
+            slot != VIEW_SELF && m->substitute && state <= PEER_ISOLATED && !demoted && view_hears(v, slot);
         if (vouches != has_bit(own, slot))
             v->news |= VIEW_URGENT;
         put_bit(own, slot, vouches);
     }
+}
+
+bool view_is_stranded(const struct view *v)
+{
+    bool has_lost_one = false;
+    for (uint32_t slot = 1; slot < v->slot_count; slot++) {
+        const struct view_member *m = &v->members[slot];
+        if (m->substitute && m->state == PEER_LIVE)
+            return false;
+        has_lost_one |= m->substitute && m->state == PEER_UNREACHABLE && m->history == VIEW_SEEN;
+    }
+    return has_lost_one && v->members[VIEW_SELF].state == PEER_ISOLATED;
 }
 
 /* ---- The master ---- */
@@ -229,7 +260,9 @@ static bool is_usable(const struct view *v, uint32_t slot, uint32_t best)
     if (slot == NO_SLOT)
         return false;
     enum health rank = rank_of(v, slot);
-    return rank < HEALTH_ISOLATED || (rank == HEALTH_ISOLATED && rank_of(v, best) != HEALTH_SERVING);
+    if (rank == HEALTH_ISOLATED)
+        return !v->members[slot].demoted || rank_of(v, best) != HEALTH_SERVING;
+    return rank < HEALTH_ISOLATED;
 }
 
 static bool is_in_minority(const struct view *v)

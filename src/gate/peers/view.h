@@ -12,6 +12,8 @@
 #define VIEW_TICK_MS   100u  /* view_update must be called at least this often. */
 #define VIEW_GRACE_MS  500u  /* The time in which a broken link can be replaced without any effect. */
 #define VIEW_SETTLE_MS 3000u /* The time in which a new gateway expects to have found all others. */
+/* The time for which a gateway must have been serving before it takes the clients of an isolated one. */
+#define VIEW_RECOVERY_MS 4000u
 
 enum view_history {
     VIEW_UNSEEN, /* The member has never been reachable. */
@@ -24,7 +26,9 @@ struct view_member {
     uint64_t started_ms;
     bool substitute;
     enum peer_state state;
+    bool demoted; /* See struct peer. */
     enum view_history history;
+    uint64_t health_since_ms;
     uint64_t heard_until_ms;
     uint64_t distrust_until_ms; /* Until then, other members' reports that they hear this one are outdated. */
     /* From the member's latest heartbeat: */
@@ -70,6 +74,8 @@ void view_refused(struct view *v, uint32_t slot);
 uint32_t view_update(struct view *v);
 
 void view_make_heartbeat(const struct view *v, struct heartbeat *out);
+/* Whether this gateway is isolated and has no live substitute, but has lost contact with one that may still be serving. */
+bool view_is_stranded(const struct view *v);
 bool view_hears(const struct view *v, uint32_t slot);
 
 /* The interval grows with the number of gateways, which bounds the rate of each gateway's heartbeats. */

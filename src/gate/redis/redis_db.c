@@ -125,10 +125,14 @@ static void delete_page(struct flush *f)
     }
     if (f->in_flight)
         return;
-    if (f->status != KV_OK || f->walk.next == 0) {
+    if (f->status != KV_OK || (f->walk.next == 0 && !f->walk.by_slot)) {
         end_flush(f, f->status, kv_error_text(f->status));
         return;
     }
+    /* A client in Cluster mode may not know all gateways, so a second pass covers all slots. Gateways that flush at the same
+     * time have deleted their own shares by then. */
+    if (f->walk.next == 0)
+        f->walk.by_slot = false;
     walk_go_on(&f->walk);
 }
 

@@ -94,6 +94,9 @@ static void look_at_all(struct waiter *w)
 static void give_up(struct waiter *w)
 {
     struct command *c = w->command;
+    /* A null would tell the client that its timeout has expired, so a wait that the gateway ends gets no reply. */
+    if (c->conn->closing && !c->conn->ended && !c->released && strstr(c->info->flags, "blocking"))
+        c->conn->closed = true;
     reply_null_array(command_reply(c));
     command_done(c);
 }

@@ -8,20 +8,31 @@
 
 #define EVENT_MAX_BYTES (2u * (PEER_HOST_MAX + 32u))
 #define QUOTED_MAX      64u /* The part of a client's word that an error repeats. */
+#define STRANDED_TEXT   "this gateway reaches no quorum of nodes, and has lost contact with other gateways"
 
 /* ---- Events ---- */
 
 /* Some clients ask a sentinel again only after their connection has closed. An isolated gateway would otherwise keep them, and
  * fail all their requests. */
-static void release_clients(struct redis *redis)
+static void release_clients(struct redis *redis, bool all)
 {
     list_each_safe (it, &redis->conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
-        if (!conn->subscribed_count && !conn->cluster_mode) {
+        if (all || (!conn->subscribed_count && !conn->cluster_mode)) {
             conn->closing = true;
             redis_touch(conn);
         }
     }
+}
+
+/* redis-py tries the next address after no other error, and some clients only when the connection closes. */
+bool sentinel_refuses(struct command *c)
+{
+    if (!peers_stranded(c->gate->peers))
+        return false;
+    c->conn->closing = true;
+    command_error(c, "LOADING " STRANDED_TEXT "; ask another gateway");
+    return true;
 }
 
 /* +sdown is published whatever the reason for the switch, because it is the only event on which node-redis acts. */
@@ -38,14 +49,18 @@ static void report_switch(struct sentinel *s)
                    next->redis_port);
     pubsub_announce(s->redis, "+switch-master", text);
     if (old->self && peers_self(peers)->state == PEER_ISOLATED)
-        release_clients(s->redis);
+        release_clients(s->redis, false);
     s->master = *next;
 }
 
 static void on_changed(struct peers_observer *o)
 {
     struct sentinel *s = container_of(o, struct sentinel, observer);
+    bool stranded = peers_stranded(s->redis->gate->peers);
     report_switch(s);
+    if (stranded && !s->stranded)
+        release_clients(s->redis, true);
+    s->stranded = stranded;
     if (s->joined || !peers_joined(s->redis->gate->peers))
         return;
     s->joined = true;
@@ -159,6 +174,10 @@ static void reply_id(struct reply *r, const struct peers *peers)
 static void reply_quorum(struct reply *r, const struct peers *peers)
 {
     char text[sizeof "OK 4294967295 usable Sentinels. A failover needs no quorum"];
+    if (peers_stranded(peers)) {
+        reply_error(r, "NOQUORUM " STRANDED_TEXT);
+        return;
+    }
     (void)snprintf(text, sizeof text, "OK %u usable Sentinels. A failover needs no quorum",
                    count_fellows(peers) + 1);
     reply_simple(r, text);
@@ -208,6 +227,11 @@ static const struct subcommand *find_subcommand(struct bytes name)
     return NULL;
 }
 
+static bool directs_clients(const struct subcommand *sub)
+{
+    return sub->reply != reply_quorum && sub->reply != reply_id && sub->reply != reply_help;
+}
+
 static int quoted_length(struct bytes word)
 {
     return (int)(word.len < QUOTED_MAX ? word.len : QUOTED_MAX);
@@ -227,6 +251,8 @@ void run_sentinel(struct command *c)
                       c->argv[1].data);
     } else if (c->argc != 2u + sub->takes_service) {
         command_error(c, "ERR wrong number of arguments for 'sentinel|%s' command", sub->name);
+    } else if (directs_clients(sub) && sentinel_refuses(c)) {
+        return;
     } else if (!sub->takes_service || bytes_eq(c->argv[2], bytes_str(SENTINEL_SERVICE))) {
         sub->reply(command_reply(c), c->gate->peers);
         command_done(c);

@@ -16,9 +16,13 @@ struct sentinel {
     struct redis *redis;
     struct peer master; /* The master that the subscribers last heard of. */
     bool joined;        /* The clients that waited for peers_joined have been resumed. */
+    bool stranded;      /* The clients have been disconnected because of peers_stranded. */
 };
 
 void sentinel_start(struct sentinel *s, struct redis *redis);
+
+/* If this gateway is stranded, answers so that the client turns to another gateway, and returns true. */
+bool sentinel_refuses(struct command *c);
 
 void run_sentinel(struct command *c);
 void run_role(struct command *c);

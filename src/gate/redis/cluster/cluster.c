@@ -25,6 +25,17 @@ static bool is_needed(const struct peers *peers)
     return true;
 }
 
+/* Gateways that announce the same address share the entry of the lowest ID. Whichever of them really listens there then
+ * serves that entry's slots, instead of redirecting clients to itself. */
+static uint32_t enter_gateway(struct cluster *cluster, const struct peer *peer)
+{
+    for (uint32_t i = 0; i < cluster->gateway_count; i++)
+        if (peer_shares_cluster_address(peer, &cluster->gateways[i]))
+            return i;
+    cluster->gateways[cluster->gateway_count] = *peer;
+    return cluster->gateway_count++;
+}
+
 static void build_map(struct cluster *cluster)
 {
     const struct peers *peers = cluster->redis->gate->peers;
@@ -34,13 +45,22 @@ static void build_map(struct cluster *cluster)
         const struct peer *peer = peers_at(peers, i);
         if (!peer->self && !may_own_slots(peers, peer))
             continue;
-        uint32_t index = cluster->gateway_count++;
-        cluster->gateways[index] = *peer;
-        if (peer->self)
+        uint32_t index = enter_gateway(cluster, peer);
+        if (peer->self) {
             cluster->self = index;
+            cluster->gateways[index].self = true;
+        }
         if (!peer->self || cluster->role != CLUSTER_WITHDRAWN)
-            slot_map_add(&cluster->map, bytes_str(peer->id), index);
+            slot_map_add(&cluster->map, bytes_str(cluster->gateways[index].id), index);
     }
+}
+
+static bool has_shrunk(const struct slot_set *before, const struct slot_set *after)
+{
+    for (uint32_t i = 0; i < SLOT_BLOCKS; i++)
+        if (before->blocks[i] && !after->blocks[i])
+            return true;
+    return false;
 }
 
 static void update_map(struct cluster *cluster)
@@ -54,6 +74,8 @@ static void update_map(struct cluster *cluster)
     log_line(&cluster->redis->gate->log, LOG_INFO, "event=slots_changed slots=%u gateways=%u",
              slot_map_count(&cluster->map, cluster->self),
              cluster->gateway_count - (cluster->role == CLUSTER_WITHDRAWN));
+    if (cluster->joined && has_shrunk(&before, &after))
+        cluster->last_stale_id = cluster->redis->next_id;
     cluster->counts.counted_ms = 0;
     waits_redirect(cluster->redis);
 }
@@ -76,6 +98,7 @@ static void on_view_changed(struct peers_observer *observer)
         uv_timer_start(&cluster->leave_timer, on_left, LEAVE_MS, 0);
     }
     update_map(cluster);
+    cluster->joined = peers_joined(cluster->redis->gate->peers);
 }
 
 struct cluster *cluster_create(struct redis *redis)
@@ -108,6 +131,12 @@ bool cluster_redirects_key(struct command *c, struct bytes name)
     const struct cluster *cluster = c->conn->redis->cluster;
     if (!c->conn->cluster_mode || is_pinned(c))
         return false;
+    if (peers_stranded(
+            c->gate->peers)) { /* No error makes every client reload its map, but a broken connection does. */
+        c->conn->closed = true;
+        command_error(c, "UNAVAILABLE this gateway is stranded");
+        return true;
+    }
     uint32_t slot = slot_of(name), owner = slot_map_owner(&cluster->map, slot);
     if (owner == cluster->self)
         return false;
@@ -116,9 +145,24 @@ bool cluster_redirects_key(struct command *c, struct bytes name)
     return true;
 }
 
+/* These commands have no key that MOVED could name. A client that does not know a slot's new owner would silently miss that
+ * slot's keys, and a closed connection is the only other event on which clients reload their map. */
+static bool refuses_listing(struct command *c)
+{
+    bool lists = c->info->run == run_scan || c->info->run == run_keys || c->info->run == run_dbsize;
+    if (!lists || c->conn->id > c->conn->redis->cluster->last_stale_id || is_pinned(c) || c->conn->multi.on)
+        return false;
+    c->conn->closing = true;
+    command_error(
+        c, "CLUSTERDOWN slots have left this gateway since this connection was opened; reload the slot map");
+    return true;
+}
+
 bool cluster_redirects(struct command *c)
 {
     struct key_spec spec = key_spec_of(c->info);
+    if (refuses_listing(c))
+        return true;
     return key_spec_count(spec, c->argv, c->argc) > 0 && cluster_redirects_key(c, c->argv[spec.first]);
 }
 

@@ -28,6 +28,8 @@ struct cluster {
     uv_timer_t leave_timer;
     struct peers_observer observer;
     enum cluster_role role;
+    bool joined;              /* Clients may have seen the map. */
+    uint64_t last_stale_id;   /* Connections up to this ID were opened before the gateway last lost a slot. */
     struct key_counts counts; /* Of this gateway's slots. */
     struct slot_map map;      /* The owners are indexes of `gateways`. */
     uint32_t self, gateway_count;
@@ -37,8 +39,8 @@ struct cluster {
 /* Returns NULL if memory is short. The caller binds `listener`, and frees the result after the loop has closed the handles. */
 struct cluster *cluster_create(struct redis *redis);
 
-/* Answers MOVED and returns true if another gateway owns the command's first key. Call it before the keys are mapped into
- * the connection's database. */
+/* Answers MOVED and returns true if another gateway owns the command's first key. It also refuses a command that
+ * the client should repeat with a new slot map. Call it before the keys are mapped into the connection's database. */
 bool cluster_redirects(struct command *c);
 
 /* The same for one key, by its name in its database. */

@@ -2,6 +2,7 @@
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
+#include "gate/redis/sentinel.h"
 #include "gate/word.h"
 
 #define SUPPORTED "INFO, KEYSLOT, MYID, MYSHARDID, NODES, REPLICAS, SHARDS, SLAVES, SLOTS"
@@ -33,6 +34,8 @@ static void finish_text(struct command *c, bool complete)
 static void cluster_slots(struct command *c)
 {
     const struct cluster *cluster = cluster_of(c);
+    if (sentinel_refuses(c))
+        return;
     struct reply *reply = command_reply(c);
     reply_array(reply, count_ranges(cluster, SLOT_NO_OWNER));
     for (struct slot_range range = {0}; slot_map_next(&cluster->map, &range);) {
@@ -77,6 +80,8 @@ static void reply_shard_node(struct reply *reply, const struct peer *peer, bool 
 static void cluster_shards(struct command *c)
 {
     const struct cluster *cluster = cluster_of(c);
+    if (sentinel_refuses(c))
+        return;
     struct reply *reply = command_reply(c);
     reply_array(reply, cluster->gateway_count);
     for (uint32_t i = 0; i < cluster->gateway_count; i++) {
@@ -103,6 +108,8 @@ static void cluster_nodes(struct command *c)
     const struct cluster *cluster = cluster_of(c);
     struct buf *text = &c->scratch;
     bool ok = true;
+    if (sentinel_refuses(c))
+        return;
     for (uint32_t i = 0; ok && i < cluster->gateway_count; i++) {
         const struct peer *peer = &cluster->gateways[i];
         ok = buf_printf(text, "%s %s:%u@%u %smaster - 0 %llu %u connected", peer->id, peer->host,
@@ -118,15 +125,15 @@ static void cluster_nodes(struct command *c)
 static void cluster_info(struct command *c)
 {
     const struct cluster *cluster = cluster_of(c);
-    uint32_t owners = 0;
+    uint32_t owners = 0, failed = peers_stranded(c->gate->peers) ? SLOT_COUNT : 0;
     for (uint32_t i = 0; i < cluster->gateway_count; i++)
         owners += slot_map_count(&cluster->map, i) > 0;
     int rc = buf_printf(&c->scratch,
-                        "cluster_state:ok\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n"
-                        "cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%u\r\n"
+                        "cluster_state:%s\r\ncluster_slots_assigned:%u\r\ncluster_slots_ok:%u\r\n"
+                        "cluster_slots_pfail:0\r\ncluster_slots_fail:%u\r\ncluster_known_nodes:%u\r\n"
                         "cluster_size:%u\r\ncluster_current_epoch:%u\r\ncluster_my_epoch:%u\r\n",
-                        SLOT_COUNT, SLOT_COUNT, cluster->gateway_count, owners, cluster->gateway_count,
-                        cluster->self + 1);
+                        failed ? "fail" : "ok", SLOT_COUNT, SLOT_COUNT - failed, failed,
+                        cluster->gateway_count, owners, cluster->gateway_count, cluster->self + 1);
     finish_text(c, rc == KV_OK);
 }
 
