@@ -10,8 +10,8 @@ static const char *const RULES[CHECK_RULES] = {
     [CHECK_LINEAR_REFUSED] = "a get returned the value of a put that was reported as not applied",
     [CHECK_LINEAR_FUTURE] = "a get returned a value before its put began",
     [CHECK_LINEAR_ABSENT] =
-        "a get found nothing, though a value was there and no delete can have come between",
-    [CHECK_LINEAR_ORDER] = "no order of these operations explains what was read",
+        "a get found nothing, although a value had been written and was not deleted before the get",
+    [CHECK_LINEAR_ORDER] = "no sequential order of these operations explains what the gets returned",
     [CHECK_OWN_OLDER] = "a client read something older than its own put",
     [CHECK_OWN_BACK] = "a client read something older than what it had read before",
     [CHECK_ABSENT_DELETED] = "a value came back after its delete was acknowledged",
@@ -19,7 +19,7 @@ static const char *const RULES[CHECK_RULES] = {
     [CHECK_ABSENT_EXPIRED] = "a value was there after it had expired",
     [CHECK_DURABLE_ABSENT] = "an acknowledged put is lost: the key is absent in the end",
     [CHECK_DURABLE_OLDER] =
-        "an acknowledged put is lost: in the end the key holds what had ended before it began",
+        "an acknowledged put is lost: in the end the key holds the value of an earlier put",
     [CHECK_DURABLE_NOBODY] =
         "an acknowledged put is lost: in the end the key holds a value that was never put",
 };

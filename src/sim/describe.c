@@ -87,6 +87,11 @@ const char *describe_status(int status)
     }
 }
 
+const char *describe_outcome(int status)
+{
+    return status == KV_E_TIMEOUT ? "no quorum" : describe_status(status);
+}
+
 void describe_value(struct bytes value, struct buf *out)
 {
     size_t skipped = value.len > VALUE_SHOWN_BYTES ? value.len - VALUE_SHOWN_BYTES : 0;
@@ -101,8 +106,8 @@ void describe_timestamp(struct stamp stamp, struct buf *out)
 {
     uint64_t counter = stamp.hlc - hlc_from_ms(hlc_to_ms(stamp.hlc));
     text_printf(out, "t=%lld", (long long)hlc_to_ms(stamp.hlc) - (long long)SIM_WALL_MS);
-    if (counter)
-        text_printf(out, "+%llu", (unsigned long long)counter);
+    if (counter > 1) /* The first timestamp of a millisecond has the counter 1. */
+        text_printf(out, " (counter %llu)", (unsigned long long)counter);
 }
 
 static void describe_version(struct stamp stamp, const struct describe_names *names, struct buf *out)
@@ -151,19 +156,23 @@ void describe_gossip(const struct gossip *gossip, const struct describe_names *n
 void describe_ring(const struct ring_value *ring, struct buf *out)
 {
     static const char *const changes[] = {
-        [RING_JOIN] = "add",        [RING_LEAVE] = "drain", [RING_REMOVE] = "remove",
-        [RING_WEIGHT] = "reweight", [RING_ZONE] = "rezone", [RING_ASIDE] = "evict",
+        [RING_JOIN] = "add",
+        [RING_LEAVE] = "drain",
+        [RING_REMOVE] = "remove",
+        [RING_WEIGHT] = "change the weight of",
+        [RING_ZONE] = "change the zone of",
+        [RING_ASIDE] = "evict",
     };
-    static const char *const phases[] = {"stable", "streaming", "switching"};
-    text_printf(out, "[%s", ring->undo ? "undoing" : phases[ring->phase]);
+    static const char *const phases[] = {"about to", "streaming data to", "switching replicas to"};
+    text_printf(out, "[%u members", ring->member_count);
+    if (ring->queue_count)
+        text_printf(out, "; %s", ring->undo ? "undoing the attempt to" : phases[ring->phase]);
     for (uint32_t i = 0; i < ring->queue_count; i++) {
         const struct ring_change *change = &ring->queue[i];
         const struct member *member = ring_value_find(ring, change->member);
-        text_printf(out, "%s %s %s", i ? "," : ":", changes[change->kind],
+        text_printf(out, "%s %s %s", i ? "," : "", changes[change->kind],
                     member ? member->name : change->name);
     }
-    if (!ring->queue_count)
-        text_printf(out, ", %u members", ring->member_count);
     text_printf(out, "]");
 }
 
@@ -195,7 +204,7 @@ static void describe_request(const struct msg_request *request, const struct des
 static void describe_response(const struct msg_response *response, const struct describe_names *names,
                               struct buf *out)
 {
-    text_printf(out, "%s", describe_status(response->status));
+    text_printf(out, "%s", describe_outcome(response->status));
     if (response->status == KV_OK && !row_is_absent(&response->row)) {
         text_printf(out, ": ");
         describe_row(&response->row, names, out);

@@ -23,7 +23,7 @@ struct bytes message_key(const struct message *m);
 const struct row *message_row(const struct message *m);
 
 /* Optional names for the text. By default, a version reads "t=1250" (its timestamp in ms of virtual time, followed by
- * "+N" if its logical counter is not 0), and the member with id 3 reads "n3". */
+ * "(counter N)" if its logical counter is above 1), and the member with id 3 reads "n3". */
 struct describe_names {
     void (*version)(struct stamp stamp, struct buf *out, void *arg);
     void (*member)(uint32_t id, struct buf *out, void *arg);
@@ -42,6 +42,10 @@ void describe_value(struct bytes value, struct buf *out);
 
 /* An error code, for example "timeout" or "disk full". */
 const char *describe_status(int status);
+
+/* The result of a whole operation. KV_E_TIMEOUT reads "no quorum", because a coordinator also returns that code at once
+ * when some replicas have stored a write and the others have refused it. */
+const char *describe_outcome(int status);
 
 /* printf for text of the simulator, which treats a lack of memory as fatal. */
 void text_printf(struct buf *out, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -11,7 +11,6 @@
 #include "sim/plan.h"
 #include "sim/rings.h"
 
-#define DOOM_US       UINT64_C(40000) /* shorter than any fault */
 #define STOP_LIMIT_US UINT64_C(10000000)
 
 /* What befalls a change of the ring on purpose. */
@@ -129,13 +128,13 @@ static void strike(struct faults *f, const struct fault *one)
     case FAULT_CRASH:
         t->counts[TALLY_CRASH]++;
         if (one->class == FAULT_CRASH)
-            sim_doom(s, one->a, false, DOOM_US);
+            sim_doom(s, one->a, false, FAULT_CRASH_DELAY_US);
         else
             sim_kill(s, one->a);
         break;
     case FAULT_POWER:
         t->counts[TALLY_POWER_CUT]++;
-        sim_doom(s, one->a, true, DOOM_US);
+        sim_doom(s, one->a, true, FAULT_CRASH_DELAY_US);
         break;
     case FAULT_WIPE:
         sim_kill(s, one->a);

@@ -6,6 +6,9 @@
 
 #include "sim/cluster.h"
 
+/* A crash or a power cut waits this long for a disk write to interrupt. Every fault lasts longer. */
+#define FAULT_CRASH_DELAY_US UINT64_C(40000)
+
 /* name, word, text, what shows that it had an effect (tally.h) */
 #define FAULT_TABLE(X)                                                                                     \
     X(DELAY, "delay", "a link's messages take long, a few very long", DELAYED)                             \

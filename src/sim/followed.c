@@ -42,9 +42,9 @@ static void wrong(struct followed *f, const char *what, const struct kv_event *e
     if (f->wrong[0])
         return;
     snprintf(f->wrong, sizeof f->wrong,
-             "key %.*s: at %.3f ms a watcher was notified %s (t=%lld after t=%lld)", (int)e->key_len,
-             (const char *)e->key, (double)f->sim->now_us / 1e3, what, virtual_ms(e->stamp.hlc),
-             virtual_ms(before.hlc));
+             "for the key \"%.*s\", at %.3f ms a watcher was notified %s (t=%lld after t=%lld)",
+             (int)e->key_len, (const char *)e->key, (double)f->sim->now_us / 1e3, what,
+             virtual_ms(e->stamp.hlc), virtual_ms(before.hlc));
     observe_violation(f->sim, "followed", bytes_of(e->key, e->key_len), 0, 0);
     sim_say(f->sim, 0, "%s", f->wrong);
 }

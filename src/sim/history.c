@@ -159,7 +159,7 @@ static int put_client(uint32_t client, struct buf *out)
     return buf_printf(out, "client %u", number);
 }
 
-int history_text(const struct history *h, uint32_t op, struct buf *out)
+int history_action_text(const struct history *h, uint32_t op, struct buf *out)
 {
     static const char *const KINDS[] = {"get", "put", "delete"};
     static const char *const OUTCOMES[] = {"ok", "outcome unknown", "refused"};
@@ -177,6 +177,13 @@ int history_text(const struct history *h, uint32_t op, struct buf *out)
         rc = buf_printf(out, o->outcome == HISTORY_OK ? " -> absent" : " failed");
     if (rc == KV_OK && o->kind != HISTORY_GET)
         rc = buf_printf(out, " %s", OUTCOMES[o->outcome]);
+    return rc;
+}
+
+int history_text(const struct history *h, uint32_t op, struct buf *out)
+{
+    int rc = history_action_text(h, op, out);
+    const struct history_op *o = &h->ops[op];
     if (rc == KV_OK && o->ttl_ns)
         rc = buf_printf(out, ", for %llu ns", (unsigned long long)o->ttl_ns);
     if (rc == KV_OK && !o->final)

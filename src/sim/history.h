@@ -69,4 +69,7 @@ int history_sort(struct history *h);
 /* One operation as a line of text, without the key: "client 3 put c3-12 ok, 1000 to 2500 ns". */
 int history_text(const struct history *h, uint32_t op, struct buf *out);
 
+/* The same line without its times: "client 3 put c3-12 ok". */
+int history_action_text(const struct history *h, uint32_t op, struct buf *out);
+
 #endif

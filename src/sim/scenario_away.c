@@ -104,7 +104,7 @@ static void three_stay(struct run *r)
     expect_aside(r, 1, 120000);
     crash(r, 2);
     rest(r, 60000);
-    expect(r, ring_owned(sim_ring(sim_of(r)), 2) > 0, "of three members none is evicted");
+    expect(r, ring_owned(sim_ring(sim_of(r)), 2) > 0, "no node is evicted from a ring of three members");
     expect_value(r, "key", "value", true);
     start(r, 2);
     start(r, 1);
@@ -123,7 +123,8 @@ static void away_for_too_long(struct run *r)
     expect_aside(r, at[0], 120000);
     expect(r, del(r, "secret", true) == KV_OK, "a delete is acknowledged");
     rest(r, 10000);
-    expect(r, sim_member(sim_of(r), at[0]) > 0, "it may still come back with what it has");
+    expect(r, sim_member(sim_of(r), at[0]) > 0,
+           "the evicted node is still a member, so it may return with its data");
     expect_rows(r, "secret", 4, 1000);
     say(r, "when it no longer may, the key is forgotten");
     expect_rows(r, "secret", 1, 600000);

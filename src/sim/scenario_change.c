@@ -19,7 +19,7 @@ static void partition_during_join(struct run *r)
     rest(r, 1000);
     uint64_t epoch = epoch_of(r, 1) > epoch_of(r, 2) ? epoch_of(r, 1) : epoch_of(r, 2);
     rest(r, 30000);
-    expect(r, epoch_of(r, 1) <= epoch && epoch_of(r, 2) <= epoch, "the minority has changed nothing");
+    expect(r, epoch_of(r, 1) <= epoch && epoch_of(r, 2) <= epoch, "the minority has not changed the ring");
     heal(r);
     expect_members(r, 6, CHANGE_MS);
     expect(r, put(r, "key", "after", true) == KV_OK, "strict puts are taken again");
@@ -132,15 +132,17 @@ static void switch_half_known(struct run *r)
                 make_far(r, node, old);
     expect_phase(r, RING_SWITCH, 60000);
     split(r, behind);
-    expect(r, find_key_between(r, behind, key), "one of them hands over what the other remains a replica of");
+    expect(r, find_key_between(r, behind, key),
+           "some key moves away from one isolated node and stays on the other");
     rest(r, 10000);
     expect(r, sim_ring(s)->value.epoch > epoch_of(r, 2) && epoch_of(r, 2) == epoch_of(r, 3),
-           "they have not heard of it");
+           "the isolated nodes have not learned of the new ring");
     bool there = put(r, key, "value", true) == KV_OK;
     sim_cut(s, 0, 2, false);
     sim_cut(s, 2, 0, false);
     const struct sim_reply *reply = sim_wait(s, sim_get(s, client, 2, key, &options));
-    expect(r, !there || reply->status != KV_E_NOT_FOUND, "they do not deny what the others have taken");
+    expect(r, !there || reply->status != KV_E_NOT_FOUND,
+           "the isolated nodes do not report a key as absent that the others have stored");
     heal(r);
     expect_members(r, 6, CHANGE_MS);
     if (there)
@@ -240,7 +242,7 @@ static void source_behind(struct run *r)
     cut_one_way(r, 2, 4);
     expect_put(r, key, "meanwhile", true);
     expect(r, epoch_of(r, 2) == epoch && epoch_of(r, 3) < epoch && epoch_of(r, 4) < epoch,
-           "n2 knows of the change, and n3 and n4 took the put without");
+           "n2 knows the new ring, and n3 and n4 stored the put under the old ring");
     sim_cut(s, 1, 4, false);
     sim_cut(s, 2, 4, false);
     expect_phase(r, RING_SWITCH, 60000);
@@ -267,13 +269,13 @@ static void old_epoch_reader(struct run *r)
     expect_members(r, 6, CHANGE_MS);
     expect_put(r, "key", "new", true);
     const struct sim_reply *reply = sim_wait(s, sim_get(s, client, at[0], "key", &options));
-    expect(r, reply->status != KV_OK, "a node that was cut off all the time gives no strict answer");
+    expect(r, reply->status != KV_OK, "a node that was unreachable throughout does not answer a strict get");
     heal(r);
     expect_alive(r, at[0], 30000);
     rest(r, 3000); /* until it has dialled them, too */
     reply = sim_wait(s, sim_get(s, client, at[0], "key", &options));
     expect(r, reply->status == KV_OK && strcmp((const char *)reply->value.data, "new") == 0,
-           "and the newest when it is back");
+           "the node returns the newest value once it is reachable again");
 }
 const struct scenario scenario_old_epoch_reader = {
     "old_epoch_reader", "a replica is partitioned off during a whole ring change, and is queried meanwhile",

@@ -1,26 +1,32 @@
 /* The expectations that a scenario can state. */
+#include "sim/describe.h"
 #include "sim/run_internal.h"
 
 void expect(struct run *r, bool seen, const char *what)
 {
     say(r, "%s: %s", what, seen ? "yes" : "no");
     if (!seen)
-        run_violated(r, "scenario", "this expectation does not hold: %s", what);
+        run_violated(r, "scenario", "the expectation \"%s\" is false", what);
 }
 
 void expect_put(struct run *r, const char *key, const char *value, bool strict)
 {
     int rc = put(r, key, value, strict);
     if (rc != KV_OK)
-        run_violated(r, "scenario", "put %s %s ended as %s", key, value, kv_error_word(rc));
+        run_violated(r, "scenario", "a put of \"%s\" to \"%s\" should succeed, but it failed (%s)", value,
+                     key, describe_outcome(rc));
 }
 
 void expect_value(struct run *r, const char *key, const char *value, bool strict)
 {
     const char *found;
     int rc = get(r, key, strict, &found);
-    if (rc != KV_OK || strcmp(found, value) != 0)
-        run_violated(r, "scenario", "get %s: %s '%s', not '%s'", key, kv_error_word(rc), found, value);
+    if (rc != KV_OK)
+        run_violated(r, "scenario", "a get of \"%s\" should return \"%s\", but its result was \"%s\"", key,
+                     value, describe_outcome(rc));
+    else if (strcmp(found, value) != 0)
+        run_violated(r, "scenario", "a get of \"%s\" should return \"%s\", but it returned \"%s\"", key,
+                     value, found);
 }
 
 void expect_absent(struct run *r, const char *key)
@@ -55,7 +61,8 @@ void expect_rows(struct run *r, const char *key, uint32_t count, uint64_t ms)
         say(r, "%u stores have a row of %s, after %.3f s", count, key,
             (double)(sim_now_us(r->sim) - began_us) / 1e6);
     else
-        run_violated(r, "scenario", "after %llu ms not exactly %u stores have a row of %s",
+        run_violated(r, "scenario",
+                     "after %llu ms, exactly %u nodes should store the key \"%s\", but the number differs",
                      (unsigned long long)ms, count, key);
 }
 
@@ -141,9 +148,11 @@ void expect_members(struct run *r, uint32_t count, uint64_t ms)
         say(r, "the ring has %u members and is at rest, after %.3f s", count,
             (double)(sim_now_us(r->sim) - began_us) / 1e6);
     else
-        run_violated(r, "scenario", "after %llu ms epoch %llu, phase %u, has %u members and not %u at rest",
-                     (unsigned long long)ms, (unsigned long long)sim_ring(r->sim)->value.epoch,
-                     sim_ring(r->sim)->value.phase, sim_ring(r->sim)->value.member_count, count);
+        run_violated(
+            r, "scenario",
+            "after %llu ms the ring (epoch %llu, phase %u) has %u members; it should be stable with %u",
+            (unsigned long long)ms, (unsigned long long)sim_ring(r->sim)->value.epoch,
+            sim_ring(r->sim)->value.phase, sim_ring(r->sim)->value.member_count, count);
 }
 
 struct standing {
@@ -201,7 +210,8 @@ void expect_replaced(struct run *r, uint32_t node, uint32_t before, uint64_t ms)
     if (sim_run_until(r->sim, is_replaced, &w, ms * 1000))
         say(r, "n%u, that was member %u, is member %u", node, before, sim_member(r->sim, node));
     else
-        run_violated(r, "scenario", "after %llu ms n%u is not a new member: %u, and was %u",
+        run_violated(r, "scenario",
+                     "after %llu ms n%u has not rejoined as a new member (its id is %u, and was %u)",
                      (unsigned long long)ms, node, sim_member(r->sim, node), before);
 }
 
@@ -211,6 +221,6 @@ void expect_never_dead(struct run *r, uint32_t node)
         if (i != node && sim_node(r->sim, i) &&
             sim_look_sees(sim_node(r->sim, i), sim_member(r->sim, node)) == MEMBER_DEAD) {
             observe_violation(r->sim, "scenario", NO_KEY, i, node);
-            run_violated(r, "scenario", "n%u calls n%u dead", i, node);
+            run_violated(r, "scenario", "n%u wrongly believes that n%u is dead", i, node);
         }
 }

@@ -15,7 +15,7 @@ static void expect_others_spared(struct run *r, uint32_t node)
         for (uint32_t told = 1; told <= 5 && about != node; told++)
             spared = spared && !sim_logged(sim_of(r), told, text);
     }
-    expect(r, spared, "no other node was called dead");
+    expect(r, spared, "no other node was declared dead");
 }
 
 /* One dies while the hub is away. The restarted hub has to find that out by itself, and must not take members
@@ -53,7 +53,7 @@ static void expect_no_put(struct run *r)
     places_of(r, "key", at);
     uint32_t home = at[0] == 1 ? at[1] : at[0];
     const struct sim_reply *reply = sim_wait(s, sim_put(s, sim_client(s), home, "key", "never", &options));
-    expect(r, reply->status == KV_E_NOT_COORDINATOR, "a replica coordinates nothing, and says so");
+    expect(r, reply->status == KV_E_NOT_COORDINATOR, "a node that is not the hub refuses to coordinate");
     expect(r, put(r, "key", "never", true) != KV_OK, "no other node does while the hub is down");
 }
 

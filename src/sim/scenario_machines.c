@@ -60,7 +60,8 @@ static void clocks_set_right(struct run *r)
         shift_clock(r, node, 0);
     rest(r, 20000);
     for (uint32_t node = 1; node <= 5; node++)
-        expect(r, lead_of(r, node) < 250 && lead_of(r, node) > -250, "the clocks are seen to agree");
+        expect(r, lead_of(r, node) < 250 && lead_of(r, node) > -250,
+               "the nodes report that their clocks agree");
     expect_put(r, "key", "value", true);
     expect_value(r, "key", "value", true);
 }

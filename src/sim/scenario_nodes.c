@@ -209,7 +209,8 @@ static void two_catch_up(struct run *r)
     start(r, at[1]);
     for (int i = 0; i < 20 * MISSED; i++) {
         snprintf(key, sizeof key, "key %d", i % MISSED);
-        expect(r, get(r, key, false, &value) != KV_E_NOT_FOUND, "what was put meanwhile is there");
+        expect(r, get(r, key, false, &value) != KV_E_NOT_FOUND,
+               "a get finds the keys that were written while the replica was down");
         rest(r, 10);
     }
 }
@@ -247,7 +248,7 @@ static void back_before_they_know(struct run *r)
     rest(r, 300);
     for (int i = 0; i < 5; i++)
         expect(r, get(r, "key", false, NULL) != KV_E_NOT_FOUND || !was_proven(r),
-               "their word proves nothing");
+               "replicas that were unreachable do not report the key as certainly absent");
 }
 const struct scenario scenario_back_before_they_know = {
     "back_before_they_know",

@@ -34,7 +34,7 @@ static void zone_fails(struct run *r)
     expect(r, epoch_of(r, 1) == epoch,
            "no eviction begins, since each node would receive the other's partitions");
     expect(r, sim_logged(sim_of(r), 1, "n4 cannot be evicted while n5 is down") == 1,
-           "the log has the reason once");
+           "the reason is logged once");
     expect_put(r, "key", "meanwhile", true);
     say(r, "one node of the zone returns, and takes over from the other");
     start(r, 5);

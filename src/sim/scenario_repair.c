@@ -79,7 +79,7 @@ static void torn_home_alone(struct run *r)
     heal(r);
     expect_alive(r, at[2], 30000);
     int status = get(r, "key", true, &value);
-    expect(r, status != KV_OK || strcmp(value, "two") == 0, "the old value is not the answer");
+    expect(r, status != KV_OK || strcmp(value, "two") == 0, "a strict get does not return the old value");
 }
 const struct scenario scenario_torn_home_alone = {
     "torn_home_alone", "a replica that lost a put is left with only a replica that missed that put", 5,
@@ -102,7 +102,8 @@ static void torn_home_waits(struct run *r)
     other = compared_by(r, at[2]) - other;
     say(r, "in a minute it has compared %llu partitions, and n%u %llu", (unsigned long long)torn, at[2],
         (unsigned long long)other);
-    expect(r, torn <= 2 * other, "it compares no more than others do");
+    expect(r, torn <= 2 * other,
+           "the damaged node compares at most twice as many partitions as another node");
     expect_value(r, "key", "value", false);
 }
 const struct scenario scenario_torn_home_waits = {
@@ -146,7 +147,7 @@ static void tombstones_purged(struct run *r)
 {
     expect_put(r, "key", "value", true);
     expect_rows(r, "key", 3, 10000);
-    expect(r, del(r, "key", true) == KV_OK, "it is deleted");
+    expect(r, del(r, "key", true) == KV_OK, "the delete succeeds");
     expect_rows(r, "key", 0, PURGED_MS);
     expect_absent(r, "key");
     expect_put(r, "key", "again", true);
@@ -165,7 +166,7 @@ static void purge_waits_for_the_absent(struct run *r)
     say(r, "a node that is no home of it might have a row, too");
     crash(r, at[3]);
     expect_dead(r, at[3], 30000);
-    expect(r, del(r, "key", true) == KV_OK, "it is deleted");
+    expect(r, del(r, "key", true) == KV_OK, "the delete succeeds");
     rest(r, PURGED_MS);
     expect_rows(r, "key", 3, 1);
     start(r, at[3]);
@@ -184,7 +185,7 @@ static void home_misses_delete(struct run *r)
     expect_put(r, "key", "value", true);
     expect_rows(r, "key", 3, 10000);
     split(r, 1u << at[0]);
-    expect(r, del(r, "key", true) == KV_OK, "it is deleted while a replica is cut off");
+    expect(r, del(r, "key", true) == KV_OK, "the delete succeeds while a replica is unreachable");
     rest(r, PURGED_MS);
     heal(r);
     say(r, "the home has the old row; it must not bring it back");
@@ -208,7 +209,7 @@ static void clients_miss_a_home(struct run *r)
     link_of(r, 0, at[2])->clogged = link_of(r, 0, at[2])->patient = true;
     expect_put(r, "key", "value", false);
     expect_rows(r, "key", 3, 2000);
-    expect(r, del(r, "key", true) == KV_OK, "it is deleted");
+    expect(r, del(r, "key", true) == KV_OK, "the delete succeeds");
     expect_rows(r, "key", 0, 2 * PURGED_MS);
     heal(r);
     say(r, "the first put arrives at last; it must not bring the key back");

@@ -12,7 +12,8 @@ static void join_under_load(struct run *r)
     expect_phase(r, RING_PENDING, 30000);
     expect_put(r, "key", "meanwhile", true);
     expect_members(r, 6, 120000);
-    expect(r, ring_owned(sim_ring(sim_of(r)), sim_member(sim_of(r), joiner)) > 0, "it has a share");
+    expect(r, ring_owned(sim_ring(sim_of(r)), sim_member(sim_of(r), joiner)) > 0,
+           "the new node owns partitions");
     expect_value(r, "key", "meanwhile", true);
 }
 const struct scenario scenario_join_under_load = {"join_under_load", "a node joins under load", 5,

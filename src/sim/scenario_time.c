@@ -49,7 +49,7 @@ static void slow_replica_is_read(struct run *r)
         expect(r, put_via(r, client, at[1], "key", value, all)->status == KV_OK, "W=3 works");
         expect(r,
                reads_via(r, client, at[0], "key", value, (struct sim_options){.r = 1, .timeout_ms = 10000}),
-               "R=1 meets W=3");
+               "a read with R=1 sees a write with W=3");
     }
 }
 const struct scenario scenario_slow_replica_is_read = {"slow_replica_is_read",
@@ -103,7 +103,7 @@ static void far_conditional_writes(struct run *r)
                 delay(r, from, to, round_trip_ms / 2);
         expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 2,
                "the first write takes two round trips");
-        expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 1, "the next write takes one");
+        expect(r, round_trips_to_add(r, kv, key, round_trip_ms) == 1, "the next write takes one round trip");
     }
     sim_kv_destroy(kv);
     rest(r, 30000);
@@ -241,7 +241,7 @@ static void cluster_is_ahead(struct run *r)
     rest(r, 5000);
     expect(r,
            put_via(r, sim_client(r->sim), 1, "ahead", "tomorrow", (struct sim_options){0})->status == KV_OK,
-           "a put is stamped a day ahead");
+           "a put with a timestamp one day ahead succeeds");
     for (uint32_t node = 1; node <= 2; node++) {
         crash(r, node);
         shift_clock(r, node, 0);

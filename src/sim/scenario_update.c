@@ -51,7 +51,8 @@ static struct duel begin(struct run *r)
     struct duel d = {.client = sim_client(sim_of(r))};
     places_of(r, "list", d.homes);
     for (uint32_t home = 0; home < 3; home++)
-        expect(r, sim_wait(sim_of(r), append(r, &d, home, "."))->status == KV_OK, "it is");
+        expect(r, sim_wait(sim_of(r), append(r, &d, home, "."))->status == KV_OK,
+               "an append through each replica succeeds");
     rest(r, 300); /* the third home of the last one, too */
     return d;
 }
@@ -67,7 +68,7 @@ static void expect_in_the_end(struct run *r, const struct duel *d, const char *m
     const struct sim_reply *now = sim_wait(s, append(r, d, 2, "!"));
     say(r, "the list is %s", (const char *)now->value.data);
     expect(r, now->status == KV_OK && strstr((const char *)now->value.data, mark),
-           "it has what it had before");
+           "the list still has the earlier append");
 }
 
 static void promiser_restarts(struct run *r)
@@ -162,13 +163,13 @@ static void update_comes_again(struct run *r)
     crash(r, d.homes[0]);
     const struct sim_reply *again = append_again(r, &d, 1, one, true);
     expect(r, again->status == KV_OK && strcmp((const char *)again->value.data, "...one") == 0,
-           "it gets the answer that was lost");
+           "the retry gets the reply that was lost");
     expect(r, sim_wait(sim_of(r), append(r, &d, 2, "two"))->status == KV_OK, "another is made");
     rest(r, 50);
     (void)append_again(r, &d, 2, one, false); /* what was sent first, and is late */
     const struct sim_reply *now = sim_wait(sim_of(r), append(r, &d, 1, "!"));
     expect(r, now->status == KV_OK && strcmp((const char *)now->value.data, "...onetwo!") == 0,
-           "each is made once");
+           "each append is applied once");
 }
 const struct scenario scenario_update_comes_again = {
     "update_comes_again", "a conditional write is retried at another node, and then the original arrives", 5,

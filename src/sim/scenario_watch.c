@@ -176,7 +176,7 @@ static void watched_node_hangs(struct run *r)
     expect(r, put_for(r, KEY, "brief", 500) == KV_OK, "a key with a TTL of 0.5 s is written");
     rest(r, 10000);
     expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_EXPIRED] == 1,
-           "its put and its expiry are reported once");
+           "the put and the expiry of the key are each reported once");
     resume(r, at[0]);
     rest(r, 10000);
     expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_RESET] == 0, "nothing is reported again");

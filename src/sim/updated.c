@@ -56,7 +56,8 @@ static void found(struct updated *u, uint32_t key, const char *what, const struc
         return;
     u->offenders[key][0] = a;
     u->offenders[key][1] = b;
-    int len = snprintf(u->wrong[key], sizeof u->wrong[key], "key %s: %s", name_of(key, name), what);
+    int len =
+        snprintf(u->wrong[key], sizeof u->wrong[key], "for the key \"%s\", %s", name_of(key, name), what);
     for (const struct act *d = a; d && len < 400; d = d == a ? b : NULL)
         len += snprintf(u->wrong[key] + len, sizeof u->wrong[key] - (size_t)len,
                         "\n    client %u %s, %.6f to %.6f: %s, %.120s", d->client, d->mark,

@@ -1,7 +1,26 @@
 /* The invariants that are checked on the record of a run, without running the cluster any further. */
+#include "sim/describe.h"
 #include "sim/run_internal.h"
 
 typedef int (*checker)(const struct history *h, const struct check_options *o, struct check_report *out);
+
+/* Unlike check_text, which quotes the nanoseconds of a history file, this uses the milliseconds of traces and diagrams. */
+static void describe_violation(const struct history *h, const struct check_violation *v, struct buf *out)
+{
+    struct bytes key = history_names_text(&h->keys, v->key);
+    text_printf(out, "for the key \"%.*s\", %s\n", (int)key.len, (const char *)key.data,
+                check_rule_text(v->rule));
+    for (uint32_t i = 0; i < v->count; i++) {
+        const struct history_op *op = &h->ops[v->ops[i]];
+        text_printf(out, "    ");
+        KV_ASSERT(history_action_text(h, v->ops[i], out) == KV_OK);
+        if (op->ttl_ns)
+            text_printf(out, ", TTL %.0f ms", (double)op->ttl_ns / 1e6);
+        if (!op->final)
+            text_printf(out, ", %.3f to %.3f ms", (double)op->start_ns / 1e6, (double)op->end_ns / 1e6);
+        text_printf(out, "\n");
+    }
+}
 
 static void check(struct run *r, const struct history *h, const char *invariant, checker check_it)
 {
@@ -20,9 +39,9 @@ static void check(struct run *r, const struct history *h, const char *invariant,
         observe_offender(r->sim, op->final ? 0 : op->client, op->start_ns / 1000);
     }
     struct buf text = {0};
-    KV_ASSERT(check_text(h, first, &text) == KV_OK);
-    run_violated(r, invariant, "%.*s    (%llu violations in all)", (int)text.len, (const char *)text.data,
-                 (unsigned long long)report.found);
+    describe_violation(h, first, &text);
+    run_violated(r, invariant, "%.*s    (violations in this run: %llu)", (int)text.len,
+                 (const char *)text.data, (unsigned long long)report.found);
     buf_deinit(&text);
 }
 
@@ -59,7 +78,7 @@ static void verify_never(struct run *r, const struct table *seen, const char *in
         if (!workload_whole(r->workload, at->at.key))
             continue;
         observe_violation(r->sim, invariant, at->at.key, 0, 0);
-        run_violated(r, invariant, "key %.*s: %s (t=%lld)", (int)at->at.key.len,
+        run_violated(r, invariant, "for the key \"%.*s\", %s (t=%lld)", (int)at->at.key.len,
                      (const char *)at->at.key.data, what,
                      (long long)hlc_to_ms(at->stamp.hlc) - (long long)SIM_WALL_MS);
     }
@@ -86,7 +105,8 @@ void run_verify_safety(struct run *r)
         run_violated(r, "ring", "the eviction of n%u is begun and undone without end",
                      sim_eviction_loop(r->sim));
     if (sim_crossed(r->sim))
-        run_violated(r, "crossed", "n%u answered a request under another ring epoch than the request had",
+        run_violated(r, "crossed",
+                     "n%u answered a request although its ring epoch differed from the request's",
                      sim_crossed(r->sim));
     if (sim_gullible(r->sim))
         run_violated(r, "members", "n%u replaced its view of a member with an older incarnation",

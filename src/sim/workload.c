@@ -1,3 +1,4 @@
+#include "sim/rings.h"
 #include "sim/workload.h"
 
 #include <stdio.h>
@@ -64,12 +65,17 @@ static void look(struct workload *w, const struct act *op)
     if (w->unsettled[0] || stamp_is_zero(op->stamp) || !is_evidence(w, op->seen.key, false) ||
         !settled_broken(w->sim, key, op->stamp, &found))
         return;
-    snprintf(w->unsettled, sizeof w->unsettled,
-             "a strict %s of %.*s returned at %.3f ms, but at %.3f ms its value is on the disks of only %u "
-             "of the %u replicas (ring epoch %llu)",
-             op->seen.kind == HISTORY_PUT ? "put" : "get", (int)key.len, (const char *)key.data,
-             (double)op->seen.end_ns / 1e6, (double)w->sim->now_us / 1e3, found.have, found.homes,
-             (unsigned long long)found.epoch);
+    char when[48] = "", ring[48] = "";
+    if (w->sim->now_us != op->seen.end_ns / 1000)
+        snprintf(when, sizeof when, "at %.3f ms ", (double)w->sim->now_us / 1e3);
+    if (sim_ring(w->sim)->value.epoch > 1)
+        snprintf(ring, sizeof ring, " in the ring of epoch %llu", (unsigned long long)found.epoch);
+    snprintf(
+        w->unsettled, sizeof w->unsettled,
+        "a strict %s of \"%.*s\" returned at %.3f ms, but %sits value is on the disks of only %u of the %u "
+        "replicas%s",
+        op->seen.kind == HISTORY_PUT ? "put" : "get", (int)key.len, (const char *)key.data,
+        (double)op->seen.end_ns / 1e6, when, found.have, found.homes, ring);
     observe_violation(w->sim, "settled", key, 0, 0);
     observe_offender(w->sim, op->seen.client, op->seen.start_ns / 1000);
     sim_say(w->sim, 0, "%s", w->unsettled);

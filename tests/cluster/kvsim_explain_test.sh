@@ -34,14 +34,20 @@ explains quorum_off_by_one $LIMIT 'The write quorum is 2 of the 3 replicas' "${S
 matches "it shrinks to at most two operations" ' to [12] operations? and 0 faults' "$explained"
 explains drop_write_back $LIMIT 'The get did no read repair' "${SMALL[@]}" --faults full_disk,pause
 matches "it shrinks to a few operations and faults" ' to [1-5] operations? and [0-3] faults?' "$explained"
+matches "its faults are listed with their ends" ' until [0-9.]+ ms' "$(cat "$PAGE")"
 explains ack_before_sync $MAYBE 'acknowledges the write before it has stored it' "${SMALL[@]}"
+matches "a second acknowledgement is labelled" 'second reply to the same write' "$(cat "$PAGE")"
 explains no_stamp_round $MAYBE 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
+matches "a skewed timestamp has its source" 'client [0-9]+ has the time [0-9]+ ' "$(cat "$PAGE")"
 explains resurrect_tombstone $MAYBE 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
 explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash
 explains no_refutation $MAYBE 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
 
 run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --seeds 5
 exits "the replay line of a planted bug works as printed" 1 VIOLATED bash -c "$(sed -n 's/^  replay: //p' <<<"$out" | head -1)"
+
+run "$KVSIM" --bug resurrect_tombstone "${SMALL[@]}" --faults full_disk --seeds 10
+matches "a history is printed in milliseconds" '[0-9.]+ to [0-9.]+ ms' "$out"
 
 exits "a passing run says so" 0 'the run passes' kvsim --ops 50 --seconds 2 --explain "$PAGE"
 exits "a file that cannot be written is refused" 2 "cannot write $TMP/none/why.html" kvsim --explain "$TMP/none/why.html"

@@ -69,8 +69,35 @@ static void test_key_is_drawn_and_load_removed(void **state)
     assert_page_has("syncs to disk: ");
     assert_page_has("has a clock that is 300 ms ahead");
     assert_page_has(" crashes<");
+    assert_page_has("must sync a write to its disk");
+    assert_null(strstr(page, "may acknowledge"));
+    assert_null(strstr(page, "epoch"));
     assert_null(strstr(page, "<k>"));
     assert_null(strstr(page, "<test>"));
+}
+
+static void overlapping_puts_and_late_write(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    struct sim_options options = {0};
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    hold(r, at[2]);
+    uint32_t client = sim_client(s);
+    struct sim_call *first = sim_put(s, client, at[0], "key", "one", &options);
+    (void)sim_wait(s, sim_put(s, client, at[0], "key", "two", &options));
+    (void)sim_wait(s, first);
+    expect_value(r, "key", "three", true);
+    rest(r, 10);
+    resume(r, at[2]);
+    rest(r, 100);
+}
+
+static void test_overlaps_and_ends_of_faults_are_drawn(void **state)
+{
+    assert_int_equal(explain(overlapping_puts_and_late_write), 1);
+    assert_page_has("concurrent operation");
+    assert_page_has(" resumes<");
 }
 
 static void isolated_node_expected_alive(struct run *r)
@@ -97,7 +124,7 @@ static void test_paxos_is_drawn(void **state)
 {
     assert_int_equal(explain(wrong_member_count), 1);
     assert_page_has("promise ballot");
-    assert_page_has("[stable, 6 members]");
+    assert_page_has("[6 members]");
 }
 
 static void asserts(struct run *r)
@@ -137,6 +164,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_passing_run_says_so),
         cmocka_unit_test(test_key_is_drawn_and_load_removed),
+        cmocka_unit_test(test_overlaps_and_ends_of_faults_are_drawn),
         cmocka_unit_test(test_membership_is_drawn),
         cmocka_unit_test(test_paxos_is_drawn),
         cmocka_unit_test(test_runs_that_do_not_end_are_drawn),

@@ -68,7 +68,7 @@ static void test_message_text(void **state)
     m.write.row = (struct row){.stamp = {hlc_from_ms(SIM_WALL_MS + 1250) + 2, 1},
                                .payload = blob_copy(bytes_str("a\n"))};
     describe_message(&m, NULL, &text);
-    assert_string_equal((const char *)text.data, "read repair \"a?\" t=1250+2, hint for n3");
+    assert_string_equal((const char *)text.data, "read repair \"a?\" t=1250 (counter 2), hint for n3");
     message_release(&m);
     buf_deinit(&text);
 }

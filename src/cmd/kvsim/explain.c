@@ -99,6 +99,7 @@ static void explain_failure(const struct run_config *config, const struct plan *
                             .replay = (const char *)replay.data};
     x.selection = select_entries(journal, config->scenario != NULL);
     remarks_find(journal, &x.remarks);
+    remarks_mark_offenders(&x.remarks, journal);
     page_write_failure(&x, page);
     print_explanation(&x);
 

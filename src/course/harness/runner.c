@@ -121,7 +121,7 @@ void check_simulate(struct run_config config)
     }
     const char *evidence = (const char *)result.story.data;
     if (strcmp(result.invariant, "scenario") == 0)
-        check_fail("The scenario (%s) failed: %s", config.scenario->text, evidence);
+        check_fail("In this scenario, %s.\nIt failed because %s", config.scenario->text, evidence);
     check_fail("Violated guarantee: %s.\n%s", invariant_text(result.invariant), evidence);
 }
 

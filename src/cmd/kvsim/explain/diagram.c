@@ -23,6 +23,7 @@
 
 struct lane {
     uint32_t party;
+    uint32_t overlap; /* Overlapping operations of one client get the lanes 0, 1 and so on. */
     int x;
     int down_y;      /* since where the node is down; 0: it runs */
     uint32_t tracks; /* the vertical tracks beside the lane that messages occupy */
@@ -35,10 +36,17 @@ struct span {
     uint32_t track;
 };
 
+struct placement {
+    const struct entry *began;
+    uint32_t overlap;
+};
+
 struct diagram {
     const struct journal *journal;
     struct lane lanes[LANES_MAX];
     uint32_t lane_count;
+    struct placement placements[LANES_MAX];
+    uint32_t placement_count;
     struct span spans[2 * ARROWS_MAX];
     struct stamp coloured[COLOURS];
     int width, y;
@@ -73,36 +81,62 @@ void diagram_party_name(uint32_t party, struct buf *out)
         text_printf(out, "n%u", party);
 }
 
-static struct lane *lane_of(struct diagram *d, uint32_t party)
+static uint32_t overlap_of(const struct diagram *d, uint32_t party, uint32_t group)
 {
+    for (const struct placement *p = d->placements; p < d->placements + d->placement_count; p++)
+        if (p->began->party == party && p->began->group == group)
+            return p->overlap;
+    return 0;
+}
+
+/* The lane in which `party` takes part in the operation `group`. */
+static struct lane *lane_of(struct diagram *d, uint32_t party, uint32_t group)
+{
+    uint32_t overlap = overlap_of(d, party, group);
     for (uint32_t i = 0; i < d->lane_count; i++)
-        if (d->lanes[i].party == party)
+        if (d->lanes[i].party == party && d->lanes[i].overlap == overlap)
             return &d->lanes[i];
     return NULL;
 }
 
-static void add_lane(struct diagram *d, uint32_t party)
+static void add_lane(struct diagram *d, uint32_t party, uint32_t group)
 {
-    if (party && d->lane_count < LANES_MAX && !lane_of(d, party))
-        d->lanes[d->lane_count++].party = party;
+    if (party && d->lane_count < LANES_MAX && !lane_of(d, party, group))
+        d->lanes[d->lane_count++] = (struct lane){.party = party, .overlap = overlap_of(d, party, group)};
+}
+
+static void place_operation(struct diagram *d, const struct entry *began)
+{
+    uint32_t busy = 0;
+    for (const struct placement *p = d->placements; p < d->placements + d->placement_count; p++) {
+        const struct entry *end = journal_find(d->journal, SIM_OPERATION_ENDED, p->began->group);
+        if (p->began->party == began->party && (!end || end > began))
+            busy |= UINT32_C(1) << p->overlap;
+    }
+    if (d->placement_count < LANES_MAX)
+        d->placements[d->placement_count++] = (struct placement){began, (uint32_t)__builtin_ctz(~busy)};
 }
 
 /* Clients come first. */
 static int compare_lanes(const void *left, const void *right)
 {
-    uint32_t a = ((const struct lane *)left)->party - SIM_PARTY_CLIENT;
-    uint32_t b = ((const struct lane *)right)->party - SIM_PARTY_CLIENT;
-    return (a > b) - (a < b);
+    const struct lane *first = left, *second = right;
+    uint32_t a = first->party - SIM_PARTY_CLIENT, b = second->party - SIM_PARTY_CLIENT;
+    return a == b ? (int)first->overlap - (int)second->overlap : (a > b) - (a < b);
 }
 
 static void lay_out_lanes(struct diagram *d)
 {
     for (const struct entry *e = d->journal->entries; e < journal_end(d->journal); e++) {
-        add_lane(d, entry_is_shown(e) ? e->party : 0);
-        add_lane(d, entry_is_shown(e) ? e->peer : 0);
+        if (!entry_is_shown(e))
+            continue;
+        if (e->type == SIM_OPERATION_BEGAN)
+            place_operation(d, e);
+        add_lane(d, e->party, e->group);
+        add_lane(d, e->peer, e->group);
     }
     for (uint32_t node = 1; node <= JOURNAL_NODES_MAX; node++)
-        add_lane(d, d->journal->replicas & node_bit(node) ? node : 0);
+        add_lane(d, d->journal->replicas & node_bit(node) ? node : 0, 0);
     qsort(d->lanes, d->lane_count, sizeof *d->lanes, compare_lanes);
     int pitch = (PAGE_WIDTH - GUTTER) / (int)(d->lane_count ? d->lane_count : 1);
     pitch = pitch < LANE_WIDTH_MIN ? LANE_WIDTH_MIN : pitch > LANE_WIDTH_MAX ? LANE_WIDTH_MAX : pitch;
@@ -201,7 +235,7 @@ static struct span *find_span(struct diagram *d, const struct entry *end)
 
 static int receiver_x(struct diagram *d, const struct entry *sent)
 {
-    const struct lane *to = lane_of(d, sent->peer);
+    const struct lane *to = lane_of(d, sent->peer, sent->group);
     return to ? to->x : d->width - 4;
 }
 
@@ -209,7 +243,7 @@ static void draw_send(struct diagram *d, const struct entry *e, const struct lan
 {
     begin_row(d, e->at_us, ROW_HEIGHT + 4);
     struct span *span = open_span(d, e);
-    struct lane *to = lane_of(d, e->peer);
+    struct lane *to = lane_of(d, e->peer, e->group);
     if (to) {
         span->track = (uint32_t)__builtin_ctz(~to->tracks | UINT32_C(1) << 12);
         to->tracks |= UINT32_C(1) << span->track;
@@ -225,7 +259,8 @@ static void draw_send(struct diagram *d, const struct entry *e, const struct lan
 static void draw_flight(struct diagram *d, struct span *span, const struct entry *arrival)
 {
     const struct entry *sent = span->entry;
-    int from_x = lane_of(d, sent->party)->x, to_x = receiver_x(d, sent), side = to_x > from_x ? -1 : 1;
+    int from_x = lane_of(d, sent->party, sent->group)->x, to_x = receiver_x(d, sent),
+        side = to_x > from_x ? -1 : 1;
     int track_x = to_x + side * (16 + TRACK_WIDTH * (int)span->track);
     uint32_t colour = colour_of(d, sent);
     bool delivered = arrival && arrival->type == SIM_MESSAGE_DELIVERED;
@@ -240,8 +275,8 @@ static void draw_flight(struct diagram *d, struct span *span, const struct entry
         draw_label(d, fit(d, track_x + 10, text_width(arrival->text)), d->y + 4, "label lost", 0,
                    arrival->text);
     }
-    if (lane_of(d, sent->peer))
-        lane_of(d, sent->peer)->tracks &= ~(UINT32_C(1) << span->track);
+    if (lane_of(d, sent->peer, sent->group))
+        lane_of(d, sent->peer, sent->group)->tracks &= ~(UINT32_C(1) << span->track);
     span->entry = NULL;
 }
 
@@ -258,7 +293,7 @@ static void draw_bar(struct diagram *d, struct span *span)
 {
     const struct entry *began = span->entry;
     text_printf(&d->lines, "<rect x='%d' y='%d' width='8' height='%d' class='%s'/>",
-                lane_of(d, began->party)->x - 4, span->y, d->y - span->y,
+                lane_of(d, began->party, began->group)->x - 4, span->y, d->y - span->y,
                 began->flags & ENTRY_OFFENDS ? "offender" : "operation");
     span->entry = NULL;
 }
@@ -267,8 +302,9 @@ static void draw_operation(struct diagram *d, const struct entry *e, const struc
 {
     begin_row(d, e->at_us, ROW_HEIGHT);
     struct buf text = {0};
-    text_printf(&text, "%s%s", e->text,
-                e->type == SIM_OPERATION_BEGAN && e->flags & ENTRY_COLLAPSED ? " (messages not shown)" : "");
+    text_printf(&text, "%s", e->text);
+    if (e->type == SIM_OPERATION_BEGAN && e->flags & (ENTRY_COLLAPSED | ENTRY_ABRIDGED))
+        text_printf(&text, " (%s not shown)", e->flags & ENTRY_COLLAPSED ? "messages" : "retries");
     draw_box(d, lane->x, e->flags & ENTRY_OFFENDS ? "offender" : "operation", 0, (const char *)text.data);
     buf_deinit(&text);
     struct span *span = e->type == SIM_OPERATION_BEGAN ? NULL : find_span(d, e);
@@ -310,7 +346,8 @@ static void draw_note(struct diagram *d, const struct entry *e, struct lane *lan
         return;
     }
     struct buf text = {0}; /* A wide box can cover several lanes, so it names its node. */
-    text_printf(&text, "n%u %s", e->party, e->text);
+    diagram_party_name(e->party, &text);
+    text_printf(&text, " %s", e->text);
     draw_box(d, lane->x, note_class(e), colour_of(d, e), (const char *)text.data);
     buf_deinit(&text);
     if (e->type == SIM_NODE_STARTED || e->type == SIM_NODE_RESUMED)
@@ -321,7 +358,7 @@ static void draw_note(struct diagram *d, const struct entry *e, struct lane *lan
 
 static void draw_entry(struct diagram *d, const struct entry *e)
 {
-    struct lane *lane = lane_of(d, e->party);
+    struct lane *lane = lane_of(d, e->party, e->group);
     if (e->party && !lane)
         return;
     switch (e->type) {
@@ -348,7 +385,7 @@ static size_t line_length(const char *text, size_t most)
 static void draw_remark(struct diagram *d, const struct remark *remark, uint32_t number)
 {
     const int width = 520;
-    const struct lane *lane = lane_of(d, remark->entry->party);
+    const struct lane *lane = lane_of(d, remark->entry->party, remark->entry->group);
     int x = fit(d, lane ? lane->x - 30 : GUTTER, width), top = d->y + 13, lines = 0;
     struct buf body = {0};
     for (const char *text = (const char *)remark->text.data; *text; text += *text == ' ') {
@@ -415,7 +452,7 @@ static void write_header(const struct diagram *d, struct buf *out)
                 "<svg class='lanes' width='%d' height='%d'><text x='%d' y='30' class='time'>time (ms)</text>",
                 d->width, HEADER_HEIGHT, GUTTER - 8);
     for (const struct lane *lane = d->lanes; lane < d->lanes + d->lane_count; lane++) {
-        const char *role = role_of(d->journal, lane->party);
+        const char *role = lane->overlap ? "concurrent operation" : role_of(d->journal, lane->party);
         text_printf(out,
                     "<rect x='%d' y='6' width='132' height='38' rx='5' class='%s'/><text x='%d' y='%d' "
                     "class='boxed name'>",

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/kvsim/explain/journal.h"
 #include "sim/describe.h"
 
 static const struct guarantee guarantees[] = {
@@ -42,14 +41,16 @@ static const struct guarantee guarantees[] = {
     {"stamped", "A retry is not idempotent",
      "A put must keep one timestamp through all its retries, so that it counts as one write."},
     {"crossed", "A request was answered under the wrong ring",
-     "A replica must refuse a request that was made under another ring epoch. Otherwise two quorums may not "
+     "A replica must refuse a request that was made under a different ring epoch. Otherwise two quorums may "
+     "not "
      "overlap."},
     {"members", "Failure detection is wrong",
      "After all faults have ended, every node must see the live members as alive and the others as dead. "
      "Older gossip must never replace newer gossip."},
     {"ring", "Consensus on the ring is violated",
-     "Paxos must choose exactly one ring for each epoch (safety). After all faults have ended, every ring "
-     "change must finish on all nodes (liveness)."},
+     "Safety: Paxos must never choose two rings for one epoch. Liveness: after all faults have ended, every "
+     "ring "
+     "change must finish on all nodes."},
     {"formed", "The cluster did not start",
      "The founding nodes must agree on the first ring within 60000 ms."},
     {"clock", "A clock went backwards",
@@ -86,7 +87,7 @@ static const char *const fault_phrases[FAULT_CLASSES] = {
     [FAULT_DUPLICATE] = "UDP packets are duplicated between",
     [FAULT_REORDER] = "UDP packets are reordered between",
     [FAULT_ONE_WAY] = "no message gets from",
-    [FAULT_CUT] = "the link is cut between",
+    [FAULT_CUT] = "the link is broken between",
     [FAULT_PARTITION] = "the network is partitioned",
     [FAULT_RING] = "each node reaches only its two neighbours",
     [FAULT_CLOG] = "TCP stalls from",
@@ -98,21 +99,34 @@ static const char *const fault_phrases[FAULT_CLASSES] = {
     [FAULT_OFFSET] = "has a wrong clock",
     [FAULT_DRIFT] = "has a drifting clock",
     [FAULT_JUMP] = "has a clock that jumps and stays wrong",
-    [FAULT_CRASH] = "crashes and is down",
-    [FAULT_POWER] = "loses power and is down",
+    [FAULT_CRASH] = "crashes",
+    [FAULT_POWER] = "loses power",
     [FAULT_STOP] = "shuts down and is down",
     [FAULT_PAUSE] = "is paused",
     [FAULT_JOIN] = "a new node joins",
     [FAULT_LEAVE] = "is asked to leave the ring",
     [FAULT_REMOVE] = "is destroyed, and is removed from the ring",
     [FAULT_WEIGHT] = "gets another weight in the ring",
-    [FAULT_RESTORE] = "is backed up; it is restored from this backup after running",
+    [FAULT_RESTORE] = "is backed up for a later restore, and runs",
     [FAULT_MOVE] = "crashes, moves to another address and is down",
     [FAULT_DAMAGE] = "loses rows to disk damage",
     [FAULT_ZONE] = "and the rest of its zone crash and are down",
 };
 
-static void describe_fault(const struct plan_step *step, struct buf *out)
+static void describe_crash_time(const struct plan_step *step, const struct journal *journal, struct buf *out)
+{
+    for (const struct entry *e = journal->entries; e < journal_end(journal); e++) {
+        if (e->type == SIM_NODE_DOWN && e->party == step->node && e->at_us >= step->at_us &&
+            e->at_us <= step->at_us + FAULT_CRASH_DELAY_US) {
+            text_printf(out, " shortly afterwards, at %.3f ms, and is down", (double)e->at_us / 1e3);
+            return;
+        }
+    }
+    text_printf(out, " within %u ms and is down", (unsigned)(FAULT_CRASH_DELAY_US / 1000));
+}
+
+static void describe_fault(const struct plan *plan, const struct plan_step *step,
+                           const struct journal *journal, struct buf *out)
 {
     enum fault_class fault = step->fault;
     if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN) {
@@ -128,11 +142,17 @@ static void describe_fault(const struct plan_step *step, struct buf *out)
     if (fault == FAULT_OFFSET || fault == FAULT_JUMP)
         text_printf(out, " (%lld ms %s)", llabs(step->amount), step->amount > 0 ? "ahead" : "behind");
     bool lasts = fault != FAULT_JUMP && fault != FAULT_DAMAGE && (fault < FAULT_JOIN || fault > FAULT_WEIGHT);
+    if (fault == FAULT_CRASH || fault == FAULT_POWER)
+        describe_crash_time(step, journal, out);
+    uint64_t end_us = step->at_us + step->duration_us;
+    if (plan->heal_us && plan->heal_us < end_us)
+        end_us = plan->heal_us;
     if (lasts)
-        text_printf(out, " for %llu ms", (unsigned long long)(step->duration_us / 1000));
+        text_printf(out, " until %.3f ms", (double)end_us / 1e3);
 }
 
-void describe_step(const struct plan_step *step, const char *value, struct buf *out)
+void describe_step(const struct plan *plan, const struct plan_step *step, const char *value,
+                   const struct journal *journal, struct buf *out)
 {
     if (plan_is_operation(step))
         text_printf(out, "client %u: %s", step->client, step->strict ? "strict " : "");
@@ -143,7 +163,7 @@ void describe_step(const struct plan_step *step, const char *value, struct buf *
     case PLAN_UPDATE: text_printf(out, "conditional write or read of %s", step->key); break;
     case PLAN_SCANS: text_printf(out, "a client begins to scan repeatedly"); break;
     case PLAN_WATCH: text_printf(out, "clients begin to watch keys"); break;
-    case PLAN_FAULT: describe_fault(step, out); break;
+    case PLAN_FAULT: describe_fault(plan, step, journal, out); break;
     }
     if (step->ttl_ms)
         text_printf(out, " with a TTL of %u ms", step->ttl_ms);

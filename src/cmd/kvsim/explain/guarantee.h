@@ -2,6 +2,7 @@
 #ifndef CMD_KVSIM_EXPLAIN_GUARANTEE_H
 #define CMD_KVSIM_EXPLAIN_GUARANTEE_H
 
+#include "cmd/kvsim/explain/journal.h"
 #include "sim/plan.h"
 
 struct guarantee {
@@ -14,6 +15,7 @@ struct guarantee {
 const struct guarantee *guarantee_of(const char *invariant);
 
 /* Appends a step of a plan as a sentence without its time. `value` is what a put writes. */
-void describe_step(const struct plan_step *step, const char *value, struct buf *out);
+void describe_step(const struct plan *plan, const struct plan_step *step, const char *value,
+                   const struct journal *journal, struct buf *out);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "cmd/kvsim/explain/focus.h"
+#include "sim/cluster.h"
 
 #define JOURNAL_ENTRIES_MAX 100000u /* A full journal forgets its older half. */
 #define JOURNAL_NODES_MAX   31u     /* Sets of nodes are bit masks. */
@@ -17,12 +18,13 @@ enum entry_flag {
     ENTRY_STRICT = 1 << 2,    /* an operation */
     ENTRY_WRITES = 1 << 3,    /* a put or a delete */
     ENTRY_READS = 1 << 4,     /* a get */
-    ENTRY_TOMBSTONE = 1 << 5, /* `version` is a tombstone, or a row with a TTL */
+    ENTRY_TOMBSTONE = 1 << 5, /* `version` is a tombstone, or a row with a TTL; a get found nothing */
     ENTRY_NORMAL =
         1 << 6, /* a change back to normal: the network heals, a node starts, a clock is right again */
     ENTRY_SHOWN = 1 << 7,
-    ENTRY_OFFENDS = 1 << 8,   /* the beginning and the end of an operation that the checker names */
+    ENTRY_OFFENDS = 1 << 8, /* the beginning and the end of an operation that the checker or a remark names */
     ENTRY_COLLAPSED = 1 << 9, /* the beginning of an operation whose messages are not shown */
+    ENTRY_ABRIDGED = 1 << 10, /* the beginning of a write of which only the first attempt is shown */
 };
 
 struct entry {
@@ -48,7 +50,7 @@ struct journal {
     struct focus focus;    /* set by the caller */
     const char *invariant; /* the violated one; set by the caller */
     uint32_t replicas;     /* of the key, at the time of the failure */
-    bool syncs_later;      /* The nodes of this run acknowledge writes before they sync them. */
+    enum sim_sync sync;
     uint32_t count;
     struct entry entries[JOURNAL_ENTRIES_MAX];
 };

@@ -68,8 +68,8 @@ static bool describe_partition(struct sim *s, struct buf *out)
 
 static void describe_links(struct sim *s, enum trouble trouble, size_t start, struct buf *out)
 {
-    static const char *const names[TROUBLES] = {"cut",      "TCP stalls",     "slow",
-                                                "UDP loss", "UDP duplicates", "UDP reordering"};
+    static const char *const names[TROUBLES] = {"broken links", "TCP stalls",     "slow links",
+                                                "UDP loss",     "UDP duplicates", "UDP reordering"};
     uint32_t count = 0;
     for (uint32_t from = 0; from <= s->config.nodes; from++) {
         for (uint32_t to = 0; to <= s->config.nodes; to++) {

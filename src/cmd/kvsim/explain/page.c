@@ -41,23 +41,22 @@ static const char *const backgrounds[] = {
         "them. The "
         "<b>coordinator</b> of an operation, which is a node or the client itself, sends it to the replicas."
         "<li>Every write has a <b>version</b>, which is a timestamp: <i>t=1250</i> means that the writer's "
-        "clock showed "
-        "1250 ms, and <i>t=1250+1</i> is the next timestamp in that millisecond. Clients take their time "
-        "from the "
-        "nodes. A replica keeps the version with the highest timestamp (<b>last write wins</b>). A delete "
-        "writes a "
+        "clock "
+        "showed 1250 ms. Later timestamps in the same millisecond have a counter: <i>t=1250 (counter 2)</i>. "
+        "A "
+        "replica keeps the version with the highest timestamp (<b>last write wins</b>). A delete writes a "
         "<b>tombstone</b>, which is a version like any other."
         "<li>A <b>strict put</b> or delete first asks a quorum for the newest version, and chooses a higher "
-        "timestamp. "
-        "It succeeds when a quorum has acknowledged the write. A replica acknowledges only after its <b>disk "
-        "sync</b>."
+        "timestamp. It succeeds when a quorum has acknowledged the write."
         "<li>A <b>strict get</b> asks a quorum (some replicas only for their version) and takes the newest "
         "version. If a quorum does not have that "
         "version "
         "yet, the get writes it to the replicas before it returns (<b>read repair</b>)."
-        "<li>An operation that is not strict may use other nodes in the place of unreachable replicas "
-        "(<b>sloppy "
-        "quorum</b>). Such a node keeps a <b>hint</b>, and passes the write on later (<b>hinted handoff</b>)."
+        "<li>If a replica is unreachable or refuses a write, another node may store the write with a "
+        "<b>hint</b>, "
+        "and pass it on later (<b>hinted handoff</b>). An operation that is not strict counts such nodes "
+        "towards "
+        "its quorum (<b>sloppy quorum</b>). A strict write also leaves hints, but counts only replicas."
         "<li>A write that gets too few acknowledgements in time may still take effect, so its outcome is "
         "<b>unknown</b>.",
     [FOCUS_MEMBER] = "<li>The nodes detect failures with <b>SWIM</b>. A node pings a member. Without an ack, "
@@ -76,7 +75,8 @@ static const char *const backgrounds[] = {
     [FOCUS_RING] =
         "<li>The <b>ring</b> lists the members of the cluster. Each new ring has the next <b>epoch</b> "
         "number, and is "
-        "chosen by <b>Paxos</b>. A ring is shown as its phase and changes in brackets, followed by a hash."
+        "chosen by <b>Paxos</b>. A ring is shown in brackets, with its size and any change that is under "
+        "way; a hash follows."
         "<li>A proposer sends <b>prepare</b> with a <b>ballot</b>: <i>2.n1</i> is round 2 of n1. An acceptor "
         "<b>promises</b> to reject lower ballots, and reports the value that it has accepted, if any."
         "<li>With promises from a majority, the proposer sends <b>accept</b>. It must propose the reported "
@@ -87,11 +87,49 @@ static const char *const backgrounds[] = {
         "replies. A proposer is also an acceptor; its messages to itself are not drawn.",
     [FOCUS_CLOCK] = "<li>Each node has a <b>hybrid logical clock</b>: the maximum of its wall clock and of "
                     "all timestamps that it "
-                    "has seen. <i>t=1250+1</i> means 1250 ms and a logical counter of 1."
+                    "has seen. A logical counter orders the readings within one millisecond."
                     "<li>Every message carries the sender's clock. A node keeps an upper bound of its clock "
                     "on disk, and starts "
                     "from that bound after a restart.",
 };
+
+static const char *const sync_rules[] = {
+    [SIM_SYNC_ALWAYS] =
+        "In this run, a replica must sync a write to its disk before it acknowledges the write.",
+    [SIM_SYNC_INTERVAL] =
+        "In this run, a replica may acknowledge a write as soon as it has stored it, and syncs its disk "
+        "periodically. Only a power cut can undo an unsynced write, so syncs are drawn only for nodes that "
+        "lose power.",
+    [SIM_SYNC_NONE] = "In this run, a replica may acknowledge a write as soon as it has stored it, and "
+                      "leaves the disk sync to "
+                      "the operating system. Only a power cut can undo an unsynced write, so syncs are drawn "
+                      "only for nodes that lose power.",
+};
+
+/* Each of these terms is explained only on a page that uses it. */
+static const struct {
+    const char *term, *explanation;
+} rare_key_terms[] = {
+    {"epoch", "<li>The <b>ring</b> assigns keys to their replicas. Every change of the ring, such as a new "
+              "node, raises its "
+              "version number, the <b>epoch</b>."},
+    {"has the time",
+     "<li>A client does not use its own wall clock. Its time is the median of the nodes' clocks, or the "
+     "highest "
+     "timestamp that it has received in a message about any key, if that is later. A node lets its own clock "
+     "lead that median by at most 250 ms, however wrong its wall clock is."},
+};
+
+static void write_background(enum focus_kind kind, struct buf *out)
+{
+    struct buf rare = {0};
+    for (size_t i = 0; kind == FOCUS_KEY && i < sizeof rare_key_terms / sizeof rare_key_terms[0]; i++)
+        if (strstr((const char *)out->data, rare_key_terms[i].term))
+            text_printf(&rare, "%s", rare_key_terms[i].explanation);
+    text_printf(out, "<h2 id='background'>How the protocol should work</h2><ul>%s%s</ul>\n",
+                backgrounds[kind], rare.len ? (const char *)rare.data : "");
+    buf_deinit(&rare);
+}
 
 static void write_head(const char *title, const char *class, struct buf *out)
 {
@@ -181,10 +219,11 @@ static void write_diagram(const struct explanation *x, const struct guarantee *g
                     focus->kind == FOCUS_CLOCK ? "the clock of" : "what the nodes believe about",
                     focus->subject);
     }
-    text_printf(
-        out, "</h2><p class='key'>Time runs down, in ms, and is not to scale. A message leaves at its dot "
-             "and arrives at its "
-             "arrowhead; a dashed message does not arrive. A grey bar marks a node that is down or paused. ");
+    text_printf(out,
+                "</h2><p class='key'>Time runs down, in ms, and is not to scale. A message leaves at its dot "
+                "and arrives at its "
+                "arrowhead; a dashed message does not arrive within the diagram. A grey bar marks a node "
+                "that is down or paused. ");
     if (focus->kind == FOCUS_KEY)
         text_printf(out, "Each version has its own colour. The lanes name the replicas at the time of the "
                          "failure. <span class='offender'>offending operation</span> "
@@ -194,16 +233,13 @@ static void write_diagram(const struct explanation *x, const struct guarantee *g
     if (x->selection.hidden_operations)
         text_printf(out, "<p>Earlier or unrelated operations on this key that are not shown: %u.</p>\n",
                     x->selection.hidden_operations);
-    if (x->journal->syncs_later)
-        text_printf(out,
-                    "<p>In this run, the nodes are configured to sync their disks periodically. A replica "
-                    "may therefore acknowledge a write once it has stored it, even if it is unsynced.</p>\n");
+    if (focus->kind == FOCUS_KEY)
+        text_printf(out, "<p>%s</p>\n", sync_rules[x->journal->sync]);
     diagram_write(x->journal, &x->selection, &x->remarks, guarantee->title, out);
-    text_printf(out, "<h2 id='background'>How the protocol should work</h2><ul>%s</ul>\n",
-                backgrounds[focus->kind]);
+    write_background(focus->kind, out);
 }
 
-static void write_steps(const struct plan *plan, struct buf *out)
+static void write_steps(const struct plan *plan, const struct journal *journal, struct buf *out)
 {
     struct buf text = {0};
     uint32_t puts = 0;
@@ -213,7 +249,7 @@ static void write_steps(const struct plan *plan, struct buf *out)
         if (step->action == PLAN_PUT)
             plan_value(puts++, value);
         buf_clear(&text);
-        describe_step(step, value, &text);
+        describe_step(plan, step, value, journal, &text);
         text_printf(out, "<tr><td>%.3f ms<td>", (double)step->at_us / 1e3);
         html_text((const char *)text.data, out);
     }
@@ -245,7 +281,7 @@ static void write_run(const struct explanation *x, struct buf *out)
     }
     text_printf(out, "</p>\n");
     if (shrunk_has_plan(shrunk) && shrunk->plan.count <= STEPS_LISTED_MAX)
-        write_steps(&shrunk->plan, out);
+        write_steps(&shrunk->plan, x->journal, out);
     if (!x->replay)
         return;
     text_printf(out, "<p>This command replays the run:</p><pre>");

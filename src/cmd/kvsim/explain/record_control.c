@@ -135,7 +135,8 @@ void record_clock(struct recorder *recorder, const struct sim_event *e)
         return;
     struct stamp reading = {.hlc = e->message->hlc};
     describe_message(e->message, &recorder->names, &recorder->text);
-    text_printf(&recorder->text, "; clock ");
-    describe_timestamp(reading, &recorder->text);
+    uint64_t ms = hlc_to_ms(reading.hlc);
+    text_printf(&recorder->text, "; clock %lld ms, counter %llu", (long long)ms - (long long)SIM_WALL_MS,
+                (unsigned long long)(reading.hlc - hlc_from_ms(ms)));
     recorder_add(recorder, e, 0)->version = reading;
 }

@@ -11,8 +11,10 @@
 #include "sim/internal.h"
 #include "sim/rings.h"
 
-#define PENDING_MAX  64u
-#define NO_OPERATION UINT32_MAX /* in `requests`: a request for the key that no client operation caused */
+#define PENDING_MAX   64u
+#define SOURCES_MAX   64u
+#define SKEW_SHOWN_MS 20         /* The diagram explains a timestamp that is this far from the true time. */
+#define NO_OPERATION  UINT32_MAX /* in `requests`: a request for the key that no client operation caused */
 
 struct operation {
     uint32_t group; /* 0: The slot is free. */
@@ -22,10 +24,18 @@ struct operation {
     uint32_t flags, quorum;
     char value[32];
     bool has_sent;
+    struct stamp version; /* of the last write that the client sent */
+};
+
+/* The highest timestamp that a client has received. */
+struct clock_source {
+    uint64_t hlc, at_us;
+    uint32_t node;
 };
 
 struct key_recorder {
     struct operation pending[PENDING_MAX];
+    struct clock_source clock_sources[SOURCES_MAX];
     uint32_t last_group;
     struct map requests; /* by sender and request id */
     uint32_t
@@ -155,7 +165,7 @@ static void describe_result(const struct operation *op, const struct kv_result *
     } else if (result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION) {
         text_printf(text, "returns: %s", describe_status(result->status));
     } else {
-        text_printf(text, "fails: %s%s", describe_status(result->status),
+        text_printf(text, "fails: %s%s", describe_outcome(result->status),
                     op->flags & ENTRY_READS ? ""
                     : result->unknown       ? ", outcome unknown"
                                             : ", \"nothing was written\"");
@@ -175,6 +185,7 @@ static void end_operation(struct recorder *recorder, uint32_t party, uint64_t ha
     bool answered =
         result->status == KV_OK || result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION;
     entry->flags = op->flags | (answered ? 0 : ENTRY_FAILED) | (result->unknown ? ENTRY_UNKNOWN : 0);
+    entry->flags |= result->status == KV_E_NOT_FOUND ? ENTRY_TOMBSTONE : 0;
     entry->quorum = op->quorum;
     entry->version = (struct stamp){result->stamp.hlc, result->stamp.origin};
     entry->replicas = replicas_of(recorder);
@@ -302,6 +313,62 @@ static int status_of(const struct message *m)
     }
 }
 
+static struct clock_source *clock_source_of(struct key_recorder *key, uint32_t party)
+{
+    return party - SIM_PARTY_CLIENT < SOURCES_MAX ? &key->clock_sources[party - SIM_PARTY_CLIENT] : NULL;
+}
+
+static void note_clock_source(struct key_recorder *key, const struct sim_event *e)
+{
+    struct clock_source *source = clock_source_of(key, e->peer);
+    const struct row *row = message_row(e->message);
+    uint64_t hlc = hlc_merge(e->message->hlc, row ? row->stamp.hlc : 0);
+    if (source && hlc_to_ms(hlc) > hlc_to_ms(source->hlc))
+        *source = (struct clock_source){hlc, e->at_us, e->party};
+}
+
+/* A client learns the time from messages about any key, so the arrows alone do not explain a skewed timestamp. */
+static void record_client_clock(struct recorder *recorder, const struct sim_event *e, uint32_t group)
+{
+    const struct clock_source *source = clock_source_of(recorder->key, e->party);
+    const struct row *row = message_row(e->message);
+    struct operation *op = &recorder->key->pending[group % PENDING_MAX];
+    if (!source || !row || op->group != group || !(op->flags & ENTRY_WRITES) || stamp_is_zero(row->stamp) ||
+        stamp_cmp(op->version, row->stamp) == 0)
+        return;
+    op->version = row->stamp;
+    long long ms = (long long)hlc_to_ms(row->stamp.hlc) - (long long)SIM_WALL_MS;
+    long long skew_ms = ms - (long long)(e->at_us / 1000);
+    if (llabs(skew_ms) < SKEW_SHOWN_MS)
+        return;
+    text_printf(&recorder->text, "has the time %lld (%lld ms %s) from ", ms, llabs(skew_ms),
+                skew_ms > 0 ? "ahead" : "behind");
+    if (hlc_to_ms(source->hlc) == hlc_to_ms(row->stamp.hlc))
+        text_printf(&recorder->text, "a message of n%u that arrived at %.3f", source->node,
+                    (double)source->at_us / 1e3);
+    else
+        text_printf(&recorder->text, "the median of the nodes' clocks");
+    struct sim_event reading = {.type = SIM_CLOCK_OFFSET, .party = e->party, .at_us = e->at_us};
+    (void)recorder_add(recorder, &reading, group);
+}
+
+/* Whether the sender has already answered every write of this operation that it received from the addressee. */
+static bool is_duplicate_ack(const struct journal *journal, const struct sim_event *ack, uint32_t group)
+{
+    uint32_t writes = 0, acks = 0;
+    for (const struct entry *e = journal_end(journal); e-- > journal->entries;) {
+        if (e->group != group)
+            continue;
+        if (e->type == SIM_OPERATION_BEGAN)
+            break;
+        writes += e->type == SIM_MESSAGE_DELIVERED && e->message == MSG_WRITE && e->party == ack->peer &&
+                  e->peer == ack->party;
+        acks += e->type == SIM_MESSAGE_SENT && e->message == MSG_WRITE_ACK && e->party == ack->party &&
+                e->peer == ack->peer;
+    }
+    return writes && acks >= writes;
+}
+
 static void record_message(struct recorder *recorder, const struct sim_event *e)
 {
     const struct message *m = e->message;
@@ -322,7 +389,10 @@ static void record_message(struct recorder *recorder, const struct sim_event *e)
     if (m->type == MSG_READ_REPLY && last && last->type == SIM_ROW_READ && last->party == e->party &&
         last->at_us == e->at_us)
         journal->count--; /* The reply already shows what the replica has read. */
+    record_client_clock(recorder, e, group);
     describe_message(m, &recorder->names, &recorder->text);
+    if (m->type == MSG_WRITE_ACK && group != NO_OPERATION && is_duplicate_ack(journal, e, group))
+        text_printf(&recorder->text, " (second reply to the same write)");
     struct entry *entry = recorder_add(recorder, e, group == NO_OPERATION ? 0 : group);
     set_version(entry, message_row(m));
     entry->flags |= status_of(m) == KV_OK ? 0 : ENTRY_FAILED;
@@ -381,14 +451,13 @@ static void record_disk(struct recorder *recorder, const struct sim_event *e)
     set_version(entry, e->row);
     const struct row *before = sim_store_row(sim_store(e->sim, e->party), e->key);
     entry->previous = before ? before->stamp : (struct stamp){0};
-    if (e->type == SIM_ROW_STORED && !e->amount) {
+    if (e->type == SIM_ROW_STORED && !e->amount)
         key->unsynced |= node_bit(e->party);
-        recorder->journal->syncs_later = true;
-    }
 }
 
 static void record_delivery(struct recorder *recorder, const struct sim_event *e)
 {
+    note_clock_source(recorder->key, e);
     const struct receipt *receipt = node_bit(e->peer) ? &recorder->received[e->peer] : NULL;
     if (receipt && receipt->id == e->id && e->message->type == MSG_REQUEST)
         recorder->key->coordinating[e->peer] = receipt->group;

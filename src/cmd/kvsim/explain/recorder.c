@@ -153,6 +153,7 @@ void recorder_observe(struct recorder *recorder, const struct sim_event *e)
     if (e->at_us > focus->at_us + AFTERMATH_US)
         return;
     recorder->sim = e->sim;
+    recorder->journal->sync = e->sim->config.sync;
     switch (e->type) {
     case SIM_MESSAGE_DELIVERED:
     case SIM_MESSAGE_DROPPED: record_arrival(recorder, e); break;

@@ -56,6 +56,25 @@ static bool is_success(const struct entry *e, uint32_t flags)
     return e->type == SIM_OPERATION_ENDED && !(e->flags & ENTRY_FAILED) && (e->flags & flags) == flags;
 }
 
+static bool acknowledges_again(const struct journal *j, const struct entry *ack)
+{
+    for (const struct entry *e = ack + 1; e < journal_end(j); e++)
+        if (entry_is_shown(e) && is_sent(e, MSG_WRITE_ACK) && e->group == ack->group &&
+            e->party == ack->party)
+            return true;
+    return false;
+}
+
+/* The list of remarks stands apart from the diagram, so a remark must name its operation. */
+static void name_operation(const struct journal *j, const struct entry *end, struct buf *out)
+{
+    const struct entry *began = journal_find(j, SIM_OPERATION_BEGAN, end->group);
+    if (began)
+        text_printf(out, "The %s that began at %.3f ms", began->text, (double)began->at_us / 1e3);
+    else
+        text_printf(out, "The operation");
+}
+
 static void ack_before_disk(const struct journal *j, const struct entry *ack, struct buf *out)
 {
     if (!is_sent(ack, MSG_WRITE_ACK))
@@ -69,6 +88,9 @@ static void ack_before_disk(const struct journal *j, const struct entry *ack, st
                         "n%u acknowledges the write before it has stored it. If n%u crashed now, the "
                         "acknowledged write would be gone from this replica.",
                         ack->party, ack->party);
+        if (out->len && acknowledges_again(j, ack))
+            text_printf(
+                out, " Its second acknowledgement, after it has stored the write, is the only correct one.");
         return;
     }
 }
@@ -114,7 +136,8 @@ static void ignores_newer_reply(const struct journal *j, const struct entry *end
                          : is_sent(e, MSG_READ_REPLY) && had_received(j, decision->party, e, decision));
         if (!seen || stamp_cmp(e->version, end->version) <= 0)
             continue;
-        text_printf(out, "The get returns version ");
+        name_operation(j, end, out);
+        text_printf(out, " returns version ");
         describe_timestamp(end->version, out);
         text_printf(out, ", although n%u had reported the newer version ", e->party);
         describe_timestamp(e->version, out);
@@ -141,7 +164,8 @@ static void result_not_on_quorum(const struct journal *j, const struct entry *en
     if (!is_success(end, ENTRY_STRICT) || stamp_is_zero(end->version) ||
         2 * count_nodes(lack) <= count_nodes(end->replicas))
         return;
-    text_printf(out, "The operation has returned, but its value is not on the disks of ");
+    name_operation(j, end, out);
+    text_printf(out, " %s, but its value is not on the disks of ", end->text);
     describe_nodes(lack, out);
     text_printf(out, ". These replicas form a read quorum, so a later get that asks them would miss it.");
     if (end->flags & ENTRY_READS && !(end->flags & ENTRY_COLLAPSED) && !group_has(j, end, MSG_WRITE, 0))
@@ -159,9 +183,10 @@ static void timestamp_too_low(const struct journal *j, const struct entry *end, 
         if (!entry_is_shown(e) || !is_success(e, ENTRY_STRICT) || stamp_is_zero(end->version) ||
             stamp_cmp(e->version, end->version) <= 0)
             continue;
-        text_printf(out, "This write began after an operation with version ");
+        name_operation(j, end, out);
+        text_printf(out, " came after an operation with version ");
         describe_timestamp(e->version, out);
-        text_printf(out, " had ended, but it got the lower timestamp ");
+        text_printf(out, ", but it got the lower timestamp ");
         describe_timestamp(end->version, out);
         text_printf(out,
                     ": the clock of its client is behind the clock that made the earlier version. Last write "
@@ -259,11 +284,11 @@ static void ignores_accepted_value(const struct journal *j, const struct entry *
             (!highest || stamp_cmp(e->previous, highest->previous) > 0))
             highest = e;
     if (highest && highest->value != accept->value)
-        text_printf(
-            out,
-            "n%u proposes another value than the one that n%u reported as accepted. A proposer must adopt "
-            "the accepted value with the highest ballot, because that value may already be chosen.",
-            accept->party, highest->party);
+        text_printf(out,
+                    "n%u proposes a value that differs from the one that n%u reported as accepted. A "
+                    "proposer must adopt "
+                    "the accepted value with the highest ballot, because that value may already be chosen.",
+                    accept->party, highest->party);
 }
 
 static void breaks_promise(const struct journal *j, const struct entry *reply, struct buf *out)
@@ -293,9 +318,9 @@ static void second_ring(const struct journal *j, const struct entry *adopted, st
     for (const struct entry *e = j->entries; adopted->type == SIM_RING_ADOPTED && e < adopted && !out->len;
          e++)
         if (e->type == SIM_RING_ADOPTED && e->epoch == adopted->epoch && e->value != adopted->value)
-            text_printf(
-                out, "n%u adopts another ring for epoch %llu than n%u did. Paxos must choose only one value.",
-                adopted->party, (unsigned long long)e->epoch, e->party);
+            text_printf(out,
+                        "n%u and n%u adopt different rings for epoch %llu. Paxos must choose only one value.",
+                        adopted->party, e->party, (unsigned long long)e->epoch);
 }
 
 static void clock_goes_back(const struct journal *j, const struct entry *sent, struct buf *out)
@@ -343,6 +368,16 @@ void remarks_find(const struct journal *journal, struct remarks *out)
             used[i] = remark->text.len > 0;
             out->count += used[i];
         }
+    }
+}
+
+void remarks_mark_offenders(const struct remarks *remarks, struct journal *journal)
+{
+    for (uint32_t i = 0; i < remarks->count; i++) {
+        const struct entry *end = remarks->items[i].entry;
+        for (struct entry *e = journal->entries; end->type == SIM_OPERATION_ENDED && e <= end; e++)
+            if (e == end || (e->type == SIM_OPERATION_BEGAN && e->group == end->group))
+                e->flags |= ENTRY_OFFENDS;
     }
 }
 

@@ -16,6 +16,10 @@ struct remarks {
 };
 
 void remarks_find(const struct journal *journal, struct remarks *out);
+
+/* An operation that breaks a rule is an offender, even if the checker noticed only a later one. */
+void remarks_mark_offenders(const struct remarks *remarks, struct journal *journal);
+
 void remarks_deinit(struct remarks *remarks);
 
 #endif

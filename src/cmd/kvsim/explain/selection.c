@@ -4,8 +4,9 @@
 
 #define OPERATIONS_MAX 10u
 #define VIEWS_MAX      10u
-#define FAULTS_FEW     14u /* A run with so few fault entries is shown with all of them. */
-#define BACKGROUND_MAX 8u  /* messages that belong to no operation or ballot */
+#define FAULTS_FEW     14u             /* A run with so few fault entries is shown with all of them. */
+#define READ_ECHO_US   UINT64_C(50000) /* The messages of a get are shown for this long after its end. */
+#define BACKGROUND_MAX 8u              /* messages that belong to no operation or ballot */
 
 struct selector {
     struct journal *journal;
@@ -64,19 +65,46 @@ static void show(struct selector *s, const struct entry *entry)
         s->begin[arrival - s->begin].flags |= ENTRY_SHOWN;
 }
 
-static bool is_repeated(const struct selector *s, const struct entry *message)
+static bool is_repeated(const struct selector *s, const struct entry *entry)
 {
     for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
-        if (entry_is_shown(e) && is_message(e) && e->party == message->party && e->peer == message->peer &&
-            strcmp(e->text, message->text) == 0)
+        if (entry_is_shown(e) && e->type == entry->type && e->party == entry->party &&
+            e->peer == entry->peer && stamp_cmp(e->version, entry->version) == 0 &&
+            strcmp(e->text, entry->text) == 0)
             return true;
     return false;
+}
+
+/* The second request with which the client sends its write; the end of the journal if there is none. */
+static const struct entry *first_retry(const struct selector *s, const struct entry *began)
+{
+    const struct entry *e = began;
+    for (uint32_t attempts = 0; e < journal_end(s->journal); e++)
+        if (is_message(e) && e->group == began->group && e->message == MSG_REQUEST &&
+            !stamp_is_zero(e->version) && ++attempts == 2)
+            break;
+    return e;
+}
+
+/* Where the drawn part of a group ends. A request that a broken link held back can be served long after its get. */
+static const struct entry *group_end(const struct selector *s, uint32_t group)
+{
+    const struct entry *began = journal_find(s->journal, SIM_OPERATION_BEGAN, group);
+    if (began && began->flags & ENTRY_ABRIDGED)
+        return first_retry(s, began);
+    const struct entry *e = journal_find(s->journal, SIM_OPERATION_ENDED, group);
+    if (!e || !(e->flags & ENTRY_READS))
+        return journal_end(s->journal);
+    uint64_t last_us = e->at_us + READ_ECHO_US;
+    while (e < journal_end(s->journal) && e->at_us <= last_us)
+        e++;
+    return e;
 }
 
 static bool group_fits(const struct selector *s, uint32_t group)
 {
     uint32_t arrows = s->result.arrows;
-    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+    for (const struct entry *e = s->begin, *end = group_end(s, group); e < end; e++)
         arrows += is_message(e) && e->group == group && !entry_is_shown(e);
     return arrows <= ARROWS_WANTED;
 }
@@ -84,10 +112,16 @@ static bool group_fits(const struct selector *s, uint32_t group)
 static void show_group(struct selector *s, uint32_t group)
 {
     bool fits = group_fits(s, group);
-    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
-        if (e->group == group && e->type != SIM_MESSAGE_DELIVERED && e->type != SIM_MESSAGE_DROPPED)
-            if (fits || !is_message(e) || s->result.arrows < ARROWS_WANTED || !is_repeated(s, e))
-                show(s, e);
+    const struct entry *end = group_end(s, group);
+    for (struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+        if (e->group != group)
+            continue;
+        if (e >= end && e >= s->end)
+            e->flags &= ~(uint32_t)ENTRY_SHOWN;
+        else if (e < end && e->type != SIM_MESSAGE_DELIVERED && e->type != SIM_MESSAGE_DROPPED &&
+                 (fits || !is_message(e) || s->result.arrows < ARROWS_WANTED || !is_repeated(s, e)))
+            show(s, e);
+    }
 }
 
 /* The newest messages outside all groups, from `first` on. */
@@ -114,6 +148,15 @@ static const struct entry *first_shown(const struct selector *s)
     return s->begin;
 }
 
+/* The entry behind the last one that is shown, or behind the failure if that is later. */
+static const struct entry *shown_end(const struct selector *s)
+{
+    const struct entry *end = journal_end(s->journal);
+    while (end > s->end && !entry_is_shown(end - 1))
+        end--;
+    return end;
+}
+
 static void end_at(struct selector *s, uint64_t failure_us)
 {
     s->result.failure_us = failure_us;
@@ -129,7 +172,9 @@ static void show_operation(struct selector *s, const struct entry *began, uint32
     if (!began || entry_is_shown(began) || s->operations == OPERATIONS_MAX)
         return;
     s->operations++;
-    bool expands = flags & ENTRY_OFFENDS || (!(flags & ENTRY_COLLAPSED) && group_fits(s, began->group));
+    if (!flags && began->flags & ENTRY_WRITES && !group_fits(s, began->group))
+        s->begin[began - s->begin].flags |= ENTRY_ABRIDGED;
+    bool expands = !(flags & ENTRY_COLLAPSED) && (flags & ENTRY_OFFENDS || group_fits(s, began->group));
     if (expands)
         show_group(s, began->group);
     for (struct entry *e = s->begin; e < journal_end(s->journal); e++)
@@ -137,14 +182,62 @@ static void show_operation(struct selector *s, const struct entry *began, uint32
             e->flags |= ENTRY_SHOWN | flags | (expands ? 0 : ENTRY_COLLAPSED);
 }
 
-static void show_offenders(struct selector *s)
+struct operation {
+    const struct entry *began, *ended; /* `ended` is NULL if the operation does not end. */
+};
+
+/* Returns the number of offenders, which are in the order of the checker. */
+static uint32_t find_offenders(const struct selector *s, struct operation out[OPERATIONS_MAX])
 {
     const struct focus *focus = &s->journal->focus;
-    for (uint32_t i = focus->offender_count; i-- > 0;)
-        for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < focus->offender_count; i++)
+        for (const struct entry *e = s->begin; e < journal_end(s->journal) && count < OPERATIONS_MAX; e++)
             if (e->type == SIM_OPERATION_BEGAN && e->party == focus->offenders[i].party &&
                 e->at_us == focus->offenders[i].began_us)
-                show_operation(s, e, ENTRY_OFFENDS);
+                out[count++] = (struct operation){e, journal_find(s->journal, SIM_OPERATION_ENDED, e->group)};
+    return count;
+}
+
+static bool succeeded(struct operation op, uint32_t kind)
+{
+    return op.ended && op.ended->flags & kind && !(op.ended->flags & ENTRY_FAILED);
+}
+
+/* If `get` returned a value that another offender had overwritten before the get began, returns the put of that value. */
+static const struct entry *overwritten_put(const struct operation *ops, uint32_t count, struct operation get)
+{
+    if (!succeeded(get, ENTRY_READS) || get.ended->flags & ENTRY_TOMBSTONE)
+        return NULL;
+    for (const struct operation *put = ops; put < ops + count; put++) {
+        if (!succeeded(*put, ENTRY_WRITES) || stamp_cmp(put->ended->version, get.ended->version) != 0)
+            continue;
+        for (const struct operation *later = ops; later < ops + count; later++)
+            if (succeeded(*later, ENTRY_WRITES) && put->ended < later->began && later->ended < get.began)
+                return put->began;
+    }
+    return NULL;
+}
+
+/* A checker's proof can include a correct get that comes after the stale one. The failure is then the stale get. */
+static void show_offenders(struct selector *s)
+{
+    struct operation ops[OPERATIONS_MAX];
+    uint32_t count = find_offenders(s, ops);
+    const struct entry *last = NULL, *overwritten = NULL;
+    bool any_ended = false;
+    for (uint32_t i = 0; i < count && !overwritten; i++) {
+        const struct entry *end = ops[i].ended ? ops[i].ended : ops[i].began;
+        overwritten = overwritten_put(ops, count, ops[i]);
+        last = overwritten || !last || end > last ? end : last;
+        any_ended = any_ended || ops[i].ended;
+    }
+    if (any_ended && s->journal->focus.in_history)
+        end_at(s, last->at_us);
+    for (uint32_t i = count; i-- > 0;)
+        if (!overwritten || ops[i].began < last)
+            show_operation(s, ops[i].began,
+                           ENTRY_OFFENDS | (ops[i].began == overwritten ? ENTRY_COLLAPSED : 0));
 }
 
 /* The operation that first sent this version. */
@@ -166,10 +259,7 @@ static bool is_version_shown(const struct selector *s, struct stamp version)
 
 static void show_disk_writes(struct selector *s)
 {
-    const struct entry *first = first_shown(s), *last = s->end;
-    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++)
-        if (entry_is_shown(e) && e >= last)
-            last = e + 1;
+    const struct entry *first = first_shown(s), *last = shown_end(s);
     for (const struct entry *e = first; e < journal_end(s->journal); e++) {
         bool is_write = e->type == SIM_ROW_STORED || e->type == SIM_ROW_LOST;
         bool is_detail =
@@ -177,7 +267,8 @@ static void show_disk_writes(struct selector *s)
         bool in_time = e->at_us <= s->result.failure_us || (is_write && e->at_us < last[-1].at_us + 500000);
         if (e->type == SIM_ROW_IGNORED && stamp_cmp(e->version, e->previous) == 0)
             continue;
-        if ((is_write || is_detail) && in_time && is_version_shown(s, e->version))
+        if ((is_write || is_detail) && in_time && is_version_shown(s, e->version) &&
+            (e->type != SIM_HINT_STORED || !is_repeated(s, e)))
             show(s, e);
     }
 }
@@ -212,22 +303,44 @@ static void show_other_operations(struct selector *s, bool scripted)
     }
 }
 
+/* A successful write that every replica stored before the failure needs no arrows to be understood. */
+static bool is_routine_write(const struct selector *s, const struct entry *began)
+{
+    struct operation op = {began, journal_find(s->journal, SIM_OPERATION_ENDED, began->group)};
+    if (!succeeded(op, ENTRY_WRITES))
+        return false;
+    uint32_t missing = op.ended->replicas;
+    for (const struct entry *e = began; e < s->end; e++)
+        if (e->type == SIM_ROW_STORED && stamp_cmp(e->version, op.ended->version) == 0)
+            missing &= ~node_bit(e->party);
+    return !missing;
+}
+
+static bool has_unknown_write(const struct selector *s)
+{
+    for (const struct entry *e = s->begin; e < s->end; e++)
+        if (e->flags & ENTRY_WRITES && e->flags & ENTRY_UNKNOWN)
+            return true;
+    return false;
+}
+
+/* A write that failed halfway explains more than a routine one, so the routine write leaves its arrows to it. */
+static void show_writers(struct selector *s)
+{
+    bool saves_arrows = has_unknown_write(s);
+    for (const struct entry *e = s->end; e-- > s->begin;) {
+        const struct entry *writer =
+            entry_is_shown(e) && !stamp_is_zero(e->version) ? writer_of(s, e->version) : NULL;
+        if (writer)
+            show_operation(s, writer, saves_arrows && is_routine_write(s, writer) ? ENTRY_COLLAPSED : 0);
+    }
+}
+
 static void select_key(struct selector *s, bool scripted)
 {
     show_offenders(s);
-    uint64_t last_us = 0;
-    bool in_place = false; /* whether the failure is visible at the end of an offender */
-    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++) {
-        if (e->flags & ENTRY_OFFENDS && e->at_us > last_us)
-            last_us = e->at_us;
-        in_place = in_place || (e->flags & ENTRY_OFFENDS && e->type == SIM_OPERATION_ENDED);
-    }
-    if (in_place && s->journal->focus.in_history)
-        end_at(s, last_us);
     show_false_refusal(s);
-    for (const struct entry *e = s->end; e-- > s->begin;)
-        if (entry_is_shown(e) && !stamp_is_zero(e->version))
-            show_operation(s, writer_of(s, e->version), 0);
+    show_writers(s);
     show_other_operations(s, scripted);
     show_background(s, first_shown(s), true);
     if (journal_is_about(s->journal, "converged"))
@@ -390,7 +503,7 @@ static enum channel channel_of(const struct entry *e)
     case SIM_NODE_STARTED:
     case SIM_NODE_RESUMED: return PROCESS_UP;
     case SIM_NODE_POWER_CUT: return POWER;
-    case SIM_CLOCK_OFFSET: return CLOCK;
+    case SIM_CLOCK_OFFSET: return sim_party_is_client(e->party) ? CHANNELS : CLOCK;
     case SIM_DISK_SLOW: return DISK_SPEED;
     case SIM_DISK_FULL: return DISK_SPACE;
     case SIM_DISK_REPLACED: return DISK_REPLACED;
@@ -414,34 +527,49 @@ static void forget_past(const struct entry *latest[CHANNELS])
             latest[channel] = NULL;
 }
 
-static void show_circumstances_of(struct selector *s, uint32_t node, const struct entry *first)
+/* Only a power cut can undo a write that is not synced. */
+static bool loses_power(const struct selector *s, uint32_t node)
+{
+    for (const struct entry *e = s->begin; e < s->end; e++)
+        if (e->type == SIM_NODE_POWER_CUT && e->party == node)
+            return true;
+    return false;
+}
+
+/* Faults are followed up to `end`, past the failure, so that no shown entry contradicts the state of its node. */
+static void show_circumstances_of(struct selector *s, uint32_t node, const struct entry *first,
+                                  const struct entry *end)
 {
     const struct entry *latest[CHANNELS] = {0};
-    for (const struct entry *e = s->begin; e <= s->end; e++) {
+    bool shows_syncs = loses_power(s, node);
+    for (const struct entry *e = s->begin; e <= end; e++) {
         if (e == first)
             forget_past(latest);
-        if (e < s->end && channel_of(e) != CHANNELS) {
-            if (e->party == node)
-                latest[channel_of(e)] = e;
-        } else if (e == s->end || entry_is_shown(e)) {
-            for (enum channel channel = 0; channel < CHANNELS; channel++)
-                if (channel != RING || (e < s->end && e->group))
-                    show(s, latest[channel]);
-        }
+        enum channel own = e < end ? channel_of(e) : CHANNELS;
+        if (own != CHANNELS && e->party == node && (own < ROW || e < s->end) && (own != SYNC || shows_syncs))
+            latest[own] = e;
+        bool is_late_write = own == ROW && e >= s->end;
+        if (e != end && e != s->end && !(entry_is_shown(e) && (own == CHANNELS || is_late_write)))
+            continue;
+        for (enum channel channel = 0; channel < CHANNELS; channel++)
+            if (channel != RING || (e < s->end && e->group))
+                show(s, latest[channel]);
     }
 }
 
 static void show_circumstances(struct selector *s)
 {
-    const struct entry *first = first_shown(s);
+    const struct entry *first = first_shown(s), *end = shown_end(s);
     uint32_t nodes = s->journal->replicas | node_bit(0) | node_bit(s->journal->focus.subject), faults = 0;
-    for (const struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+    for (const struct entry *e = s->begin; e < end; e++) {
         nodes |= entry_is_shown(e) ? node_bit(e->party) | node_bit(e->peer) : 0;
         faults += e < s->end && channel_of(e) < ROW;
     }
+    for (const struct entry *e = s->begin; e < s->end && faults <= FAULTS_FEW; e++)
+        nodes |= channel_of(e) < ROW ? node_bit(e->party) : 0;
     for (uint32_t node = 0; node <= JOURNAL_NODES_MAX; node++)
         if (nodes & node_bit(node))
-            show_circumstances_of(s, node, first);
+            show_circumstances_of(s, node, first, end);
     for (const struct entry *e = s->begin; e < s->end && faults <= FAULTS_FEW; e++)
         if (channel_of(e) < ROW)
             show(s, e);
