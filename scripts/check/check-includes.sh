@@ -118,7 +118,7 @@ check_own_header() {
     elif [ "$target" != "$folder" ] && ! one_of "$target" ${MAY[$folder]}; then
         breach "$at: $folder/ may not include $target/ (it may: ${MAY[$folder]:-nothing})"
     fi
-    if [ "$target" = cmd ] && [ "$folder:$header" != course:cmd/kvsim/explain.h ] && ! one_of "$header" 'cmd/shared/*' "$(cut -d/ -f2,3 <<<"$file")/*"; then
+    if [ "$target" = cmd ] && ! one_of "$folder:$header" course:cmd/kvsim/explain.h course:cmd/kvsim/explain/trial.h && ! one_of "$header" 'cmd/shared/*' "$(cut -d/ -f2,3 <<<"$file")/*"; then
         breach "$at: $header belongs to another program; what programs share is in cmd/shared/"
     fi
     if [ "$target:$folder" = stream:client ] && ! is_client_shell "$file"; then

@@ -20,6 +20,7 @@ class Assignment:
     mode: str                  # the MODE of the Makefile whose archives the runner links
     programs: tuple[str, ...]  # the programs that `run` links with the student's code
     needs_student: bool
+    example: str               # a command that makes real nodes call the student's code
 
     @property
     def folder(self) -> Path:
@@ -40,7 +41,7 @@ def _load(path: Path) -> Assignment:
     section = parser["assignment"]
     return Assignment(name=path.parent.name, title=section["title"], order=int(section["order"]),
                       mode=section.get("mode", "release"), programs=tuple(section.get("programs", "kvd").split()),
-                      needs_student=section.get("student") == "required")
+                      needs_student=section.get("student") == "required", example=section.get("example", ""))
 
 
 def all_assignments() -> list[Assignment]:

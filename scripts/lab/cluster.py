@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import hashlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -26,7 +27,15 @@ def _link_programs(assignment: Assignment, toolchain: Toolchain, source: Path, f
 
 
 def _cluster(*arguments: str) -> bool:
-    return subprocess.run([str(CLUSTER_SCRIPT), *arguments], check=False).returncode == 0
+    """Runs cluster.sh, and shows its output without its suggestions, which need not reach the student's code.
+
+    The output goes through a file, so that a reader who closes our standard output cannot interrupt cluster.sh.
+    """
+    with tempfile.TemporaryFile("w+", errors="replace") as output:
+        status = subprocess.run([str(CLUSTER_SCRIPT), *arguments], stdout=output, check=False).returncode
+        output.seek(0)
+        print(re.sub(r"\nTry:\n(?:  .*\n)*", "", output.read()), end="")
+    return status == 0
 
 
 def start_cluster(assignment: Assignment, source: Path, build_dir: str, cluster_dir: Path, base_port: str) -> bool:

@@ -41,6 +41,7 @@ class CheckResult:
     verdict: Verdict | None = None  # of the first failure, or else of the last run
     seed: int | None = None         # of that verdict
     skipped: str = ""               # why some or all runs were left out
+    hint: str = ""                  # for the first failure
 
     @property
     def status(self) -> str:
@@ -129,6 +130,15 @@ class _Grading:
             return f"grading has used up its {TOTAL_CPU_SECONDS * self._options.time_factor} s of CPU time"
         return ""
 
+    def _hint(self, check: Check, verdict: Verdict) -> str:
+        """A simulation's own hint assumes that the unit cases pass. Otherwise that hint may point the wrong way."""
+        if verdict.kind != "wrong_result":
+            return ""
+        failed_units = [result.check.name for result in self._grade.failures if result.check.stage == Stage.UNIT]
+        if not verdict.hint and check.stage != Stage.UNIT and failed_units:
+            return f"Make the unit case {failed_units[0]} pass first. This failure may have the same cause."
+        return verdict.hint or check.hint
+
     def run_check(self, stage: StageResult, result: CheckResult) -> None:
         limit = (UNIT_CPU_SECONDS if stage.stage == Stage.UNIT else SIMULATION_CPU_SECONDS) * self._options.time_factor
         for seed in _seeds(result.check, self._options):
@@ -139,7 +149,7 @@ class _Grading:
             self._grade.cpu_seconds += verdict.cpu_seconds
             result.passed += verdict.passed
             if result.status != "failed":
-                result.verdict, result.seed = verdict, seed
+                result.verdict, result.seed, result.hint = verdict, seed, self._hint(result.check, verdict)
             if verdict.hit_limit:
                 return
 

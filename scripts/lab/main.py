@@ -138,7 +138,8 @@ def run_command(args: argparse.Namespace) -> int:
               f"Stop the remaining processes and delete their data: {cluster_line('clean')}", file=sys.stderr)
         return 1
     print(f"\nThe nodes are running the code of {source}. After you edit that file, repeat this command.\n"
-          f"  Use them:       eval \"$({cluster_line('env')})\"; kvcli put greeting hello\n"
+          f"  Set up a shell: eval \"$({cluster_line('env')})\"\n"
+          f"  Use your code:  {assignment.example}\n"
           f"  Crash a node:   {cluster_line('kill', '2')}\n"
           f"  Read its log:   {cluster_line('logs', '2')}\n"
           f"  Stop them all:  {cluster_line('clean')}")

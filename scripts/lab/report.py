@@ -6,8 +6,7 @@ import textwrap
 from grade import CheckResult, Grade, StageResult
 from runner import Stage
 
-TITLES = {Stage.UNIT: "Unit cases", Stage.SCENARIOS: "Scenarios", Stage.SEEDS: "Random seeds",
-          Stage.BUDGET: "Message budget"}
+TITLES = {Stage.UNIT: "Unit cases", Stage.SCENARIOS: "Scenarios", Stage.SEEDS: "Random seeds", Stage.BUDGET: "Budget"}
 MARKS = {"passed": "ok", "failed": "FAIL", "skipped": "skip"}
 EXPLAINED_PER_STAGE = 3
 COLUMNS = 100
@@ -30,8 +29,8 @@ def _check_lines(result: CheckResult, explain: bool) -> list[str]:
     lines = [title + (f" (seed {result.seed} failed)" if result.runs > 1 else "")]
     if explain:
         lines += _paragraphs(result.verdict.message)
-        if result.verdict.kind == "wrong_result" and result.check.hint:
-            lines += _paragraphs(f"Hint: {result.check.hint}")
+        if result.hint:
+            lines += _paragraphs(f"Hint: {result.hint}")
         if result.verdict.output:
             lines += [f"{INDENT}The last lines of output:", textwrap.indent(result.verdict.output, f"{INDENT}| ")]
     return lines
@@ -52,7 +51,7 @@ def _check_json(result: CheckResult) -> dict[str, object]:
         return {**fields, "message": result.skipped}
     fields["message"] = result.verdict.message
     if result.status == "failed":
-        fields.update(kind=result.verdict.kind, seed=result.seed, hint=result.check.hint, output=result.verdict.output)
+        fields.update(kind=result.verdict.kind, seed=result.seed, hint=result.hint, output=result.verdict.output)
     return fields
 
 

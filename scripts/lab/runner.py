@@ -12,7 +12,7 @@ from assignment import LabError
 from limits import MEMORY_MB, OUTPUT_MB, Limit, Outcome, run_limited
 
 OUTPUT_LINES = 12
-MESSAGE_LINES = 30
+MESSAGE_LINES = 60
 
 # The leak detector needs ptrace(), which containers often forbid. The limit on memory catches the leaks that matter.
 ENVIRONMENT = {
@@ -46,6 +46,7 @@ class Verdict:
     output: str = ""
     cpu_seconds: float = 0.0
     drawable: bool = False
+    hint: str = ""  # from check_hint()
 
     @property
     def passed(self) -> bool:
@@ -107,7 +108,8 @@ class Runner:
         own_output = re.split(r"(?m)^(?:={20,}|AddressSanitizer:DEADLYSIGNAL|.*: runtime error: .*)$", outcome.tail)[0]
         drawable = found.get("drawable") == "yes" and not outcome.exceeded
         return Verdict(kind, _printable(message.splitlines()[:MESSAGE_LINES]),
-                       _printable(own_output.splitlines()[-OUTPUT_LINES:]), outcome.cpu_seconds, drawable)
+                       _printable(own_output.splitlines()[-OUTPUT_LINES:]), outcome.cpu_seconds, drawable,
+                       found.get("hint", ""))
 
     def _explain_crash(self, outcome: Outcome) -> tuple[str, str]:
         report = outcome.tail.replace(f"{self._source.resolve()}:", f"{self._source}:")

@@ -59,7 +59,7 @@ def read_mistakes(path: Path) -> list[Mistake]:
 def _first_failure(grade: Grade) -> str:
     for result in grade.failures:
         if result.verdict:
-            return f"{result.check.name} (seed {result.seed}): {result.verdict.message} Hint: {result.check.hint}"
+            return f"{result.check.name} (seed {result.seed}): {result.verdict.message} Hint: {result.hint}"
     return grade.compile_error or f"the score is {grade.score}, and no check failed"
 
 

@@ -52,6 +52,8 @@ const char *client_counted(struct client *c, struct client_request *r, const str
     if (m->trace_count == 0 || m->needed == 0)
         return NULL;
     const char *there = name_all(c, r, m, TRACE_ASK), *away = name_all(c, r, m, TRACE_SKIP);
+    if (m->asked == 0 && m->reachable >= m->needed)
+        return arena_printf(&r->arena, "enough %s can be reached, but the coordinator asked none", nodes);
     if (m->asked == 0)
         return arena_printf(&r->arena, "%u of %u needed %s can be reached%s%s%s%s%s", m->reachable, m->needed,
                             nodes, *there ? ": " : "", there, *away ? "; " : "", away,

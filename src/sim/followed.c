@@ -244,6 +244,8 @@ bool followed_equal(const struct followed *f, uint64_t *judged, char text[300])
     struct comparison c = {.all = f, .text = text};
     for (uint32_t i = 0; i < FOLLOWERS && !c.differs; i++) {
         c.follower = &f->followers[i];
+        if (!c.follower->kv)
+            continue; /* A shrunk run can end before this watcher begins. */
         if (sim_kv_lost_hub(c.follower->kv))
             continue; /* it has moved, and other nodes do not send the ring */
         if (!c.follower->ready) {

@@ -33,7 +33,8 @@ void expect_absent(struct run *r, const char *key)
 {
     int rc = get(r, key, true, NULL);
     if (rc != KV_E_NOT_FOUND)
-        run_violated(r, "scenario", "get %s: %s, not not_found", key, kv_error_word(rc));
+        run_violated(r, "scenario", "get %s returned %s, but the key should be absent", key,
+                     kv_error_word(rc));
 }
 
 struct copies {

@@ -19,9 +19,9 @@ verify() {
 start_nodes() {
     DIR=$TMP/$1
     CLUSTERS+=("$DIR")
-    run lab run "$1" --file "$TOP/src/course/$1/$2" --dir "$DIR" --base-port auto
-    [ "$status" = 0 ] || die "$1: real nodes start on $2" "$out" "$err"
-    matches "$1: real nodes start on $2" 'Stop them all' "$out"
+    run lab run "$1" --file "$2" --dir "$DIR" --base-port auto
+    [ "$status" = 0 ] || die "$1: real nodes start on ${2##*/}" "$out" "$err"
+    matches "$1: real nodes start on ${2##*/}" 'Stop them all' "$out"
     use "$1"
     programs=$(. "$DIR/cluster.conf" && echo "$BIN")
 }
@@ -40,21 +40,25 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
         continue
     fi
 
-    start_nodes "$name" solution.c
+    start_nodes "$name" "$TOP/src/course/$name/solution.c"
     soon_exits "$name: a strict put succeeds" 0 '' student_kvcli put key value --strict
     soon_exits "$name: a strict get returns it" 0 '^value$' student_kvcli get key --strict
     equals "$name: no node has logged an error" "" "$(bad_log_lines)"
     case $name in
     paxos)
         check "paxos: the solution chooses a new ring" student_kvcli node weight n1 2
-        start_nodes paxos start.c
+        start_nodes paxos "$TOP/src/course/paxos/start.c"
         run student_kvcli node weight n1 3
         soon "paxos: the empty file is called instead" 30 grep -q 'proposer_begin() returned' "$DIR"/n?/log
         ;;
     quorum)
-        start_nodes quorum start.c
+        sed '1i #include <stdio.h>
+             /^struct quorum_step coordinate_read/{n;s/$/ puts("my own line");/}' "$TOP/src/course/quorum/start.c" >"$TMP/prints.c"
+        start_nodes quorum "$TMP/prints.c"
         soon_exits "quorum: the restarted nodes have kept their data" 0 '^value$' student_kvcli get key
-        exits "quorum: the empty file answers no strict get" 3 '' student_kvcli get key --strict --timeout 300
+        exits "quorum: the empty file answers no strict get" 3 'the coordinator asked none' \
+            student_kvcli get key --strict --timeout 300
+        soon "quorum: printf() reaches the log of a running node" 30 grep -q 'my own line' "$DIR"/n?/log
         ;;
     esac
     must cluster clean

@@ -57,6 +57,13 @@ between "a solution without read repair gets partial credit" 40 "$(json 'grade["
 check "its failure is drawn" grep -q '<svg' "$(json 'grade["diagram"]')"
 seed=$(json '[c["seed"] for c in grade["stages"][1]["checks"] if c["name"] == "new_then_old"][0]')
 check "a secret changes the seeds" test "$seed" -gt 1000
+sed 's/repair(request, &step);/repair(request, \&step), step.outcome = QUORUM_SUCCEED;/' "$SOLUTION" >$FILE
+exits "new_then_old fails if read repair is not awaited" 1 'FAIL +new_then_old' grade --only new_then_old
+sed 's/replica->replied && replica->status == REPLICA_READY && !stores/replica->replied \&\& !stores/' "$SOLUTION" >$FILE
+run grade --only new_then_old --json
+matches "a broken rule has its own hint" '^Only a READY replica' "$(json 'grade["stages"][0]["checks"][0]["hint"]')"
+matches "the diagram shows the rule and the key" 'broke a rule.*Only a READY replica.*diagram of the key "key"' \
+    "$(cat assignments/quorum-failure.html)"
 cp "$SOLUTION" $FILE
 exits "the corrected file passes with that seed" 0 'passed' grade --only new_then_old --seed "$seed"
 check "the outdated diagram is gone" test ! -e assignments/quorum-failure.html

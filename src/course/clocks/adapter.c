@@ -19,7 +19,8 @@ static struct timestamp unpack(uint64_t hlc)
 static uint64_t pack(struct timestamp t, const char *function)
 {
     if (t.ms > hlc_to_ms(UINT64_MAX))
-        student_error("%s produced a timestamp with ms = %" PRIu64 ", which is not below 2^48", function,
+        student_error("Take ms from the physical time or from a timestamp that you were given.",
+                      "%s produced a timestamp with ms = %" PRIu64 ", which is not below 2^48", function,
                       t.ms);
     return hlc_from_ms(t.ms) | t.counter;
 }
@@ -41,9 +42,11 @@ uint64_t hlc_next(uint64_t hlc, uint64_t wall_ms)
     struct timestamp clock = unpack(hlc);
     uint64_t issued = pack(hybrid_tick(&clock, wall_ms), "hybrid_tick");
     if (issued != pack(clock, "hybrid_tick"))
-        student_error("hybrid_tick must store the timestamp that it returns in *clock");
+        student_error("The next tick must start from the timestamp that this tick has returned.",
+                      "hybrid_tick must store the timestamp that it returns in *clock");
     if (issued == 0)
-        student_error("hybrid_tick returned {0, 0} at the physical time %" PRIu64, wall_ms);
+        student_error("A tick must return a timestamp that is higher than the clock was before.",
+                      "hybrid_tick returned {0, 0} at the physical time %" PRIu64, wall_ms);
     return issued;
 }
 
@@ -69,7 +72,8 @@ bool row_wins(const struct row *a, const struct row *b)
     if (stamp_cmp(version, b->stamp) == 0)
         return false;
     if (stamp_cmp(version, a->stamp) != 0)
-        student_error("lww_merge must return one of its two records, but it returned another version");
+        student_error("Return the winner as a whole; do not combine the fields of both records.",
+                      "lww_merge must return one of its two records, but it returned another version");
     return true;
 }
 

@@ -30,15 +30,19 @@ static struct table_entry entry_of(const struct swim_member *m)
 static void validate(const struct swim *s, const struct table_entry *entry, const char *function)
 {
     if ((unsigned)entry->claim.status > LEFT)
-        student_error("%s set the status to %d, which is not an enum liveness", function,
+        student_error("Initialise every field of a claim that you build.",
+                      "%s set the status to %d, which is not an enum liveness", function,
                       (int)entry->claim.status);
     if (entry->claim.status != SUSPECT)
         return;
     if (entry->accuser_count < 1 || entry->accuser_count > MAX_ACCUSERS)
-        student_error("%s left a suspect with %zu accusers, but a suspect must have 1 to %d", function,
-                      entry->accuser_count, MAX_ACCUSERS);
+        student_error(
+            "A new suspicion begins with one accuser. Add further accusers only while there is room.",
+            "%s left a suspect with %zu accusers, but a suspect must have 1 to %d", function,
+            entry->accuser_count, MAX_ACCUSERS);
     if (entry->suspected_at_us > s->now_us)
-        student_error("%s set suspected_at_us to %" PRIu64 ", which is later than now_us, %" PRIu64, function,
+        student_error("Store the time at which the suspicion began, not the time at which it ends.",
+                      "%s set suspected_at_us to %" PRIu64 ", which is later than now_us, %" PRIu64, function,
                       entry->suspected_at_us, s->now_us);
 }
 
@@ -95,7 +99,8 @@ uint64_t swim_remaining_suspicion_us(uint32_t confirmed, uint32_t wanted, uint64
 {
     uint64_t timeout_us = gossip_timeout_us((struct timeout_policy){min_us, max_us, wanted}, confirmed);
     if (timeout_us > max_us + ROUNDING_US)
-        student_error("gossip_timeout_us returned %" PRIu64 " for C = %u and K = %u, but max_us is %" PRIu64,
+        student_error("The timeout must lie between min_us and max_us.",
+                      "gossip_timeout_us returned %" PRIu64 " for C = %u and K = %u, but max_us is %" PRIu64,
                       timeout_us, confirmed, wanted, max_us);
     return elapsed_us < timeout_us ? timeout_us - elapsed_us : 0;
 }

@@ -13,7 +13,7 @@ enum stage { STAGE_UNIT, STAGE_SCENARIOS, STAGE_SEEDS, STAGE_BUDGET };
 struct check {
     enum stage stage;
     const char *name;
-    const char *hint;                /* printed after a failure: the rule that the student should look at */
+    const char *hint;                /* the rule to look at after a failure, unless check_hint() names one */
     void (*run)(void);               /* The check passes if this function returns. */
     const struct scenario *scenario; /* instead of `run`: simulate this scenario */
     uint32_t seeds;                  /* The check runs once for each of so many seeds; 0 means once. */
@@ -26,6 +26,12 @@ extern const struct check assignment_checks[];
 _Noreturn void check_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 #define CHECK(condition, ...) ((condition) ? (void)0 : check_fail(__VA_ARGS__))
+
+/* Replaces the hint of the running check. A check can fail for several reasons, and the hint must match the reason. */
+void check_hint(const char *hint);
+
+#define CHECK_HINTED(condition, hint, ...) \
+    ((condition) ? (void)0 : (check_hint(hint), check_fail(__VA_ARGS__)))
 
 /* The seed of this run. A teacher's secret changes all seeds, so a correct solution must pass with any seed. */
 uint64_t check_seed(void);

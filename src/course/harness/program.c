@@ -1,17 +1,33 @@
-/* student_error() for real programs. Their standard error is their log. */
+/* student.h for real programs. A node's standard output and standard error are its log. */
 #include "course/harness/student.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-void student_error(const char *format, ...)
+int __real_setvbuf(FILE *stream, char *buffer, int mode, size_t size);
+
+/* Gureum's programs buffer their standard output fully, which would keep a student's printf() out of a running node's log. */
+int __wrap_setvbuf(FILE *stream, char *buffer, int mode, size_t size)
+{
+    return __real_setvbuf(stream, buffer, stream == stdout && mode == _IOFBF ? _IOLBF : mode, size);
+}
+
+void student_error(const char *rule, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
     fputs("error in the assignment's code: ", stderr);
     vfprintf(stderr, format, args);
-    fputc('\n', stderr);
+    fprintf(stderr, ". %s\n", rule);
     va_end(args);
     abort();
 }
+
+/* A real program draws no diagram. */
+void student_works_on_key(struct bytes key)
+{
+    (void)key;
+}
+
+void student_works_on_ring(void) {}

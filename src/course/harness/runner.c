@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "cmd/kvsim/explain.h"
+#include "cmd/kvsim/explain/trial.h"
 #include "course/harness/check.h"
 #include "course/harness/steps.h"
 #include "course/harness/student.h"
@@ -28,6 +29,8 @@ static struct {
     FILE *result;
     uint64_t seed;
     const char *student, *diagram_path;
+    struct bytes key;
+    const struct bytes *subject; /* for trial_end_by_contract() */
     uint64_t messages[MESSAGE_TYPES];
 } runner;
 
@@ -57,14 +60,36 @@ void check_fail(const char *format, ...)
     exit(EXIT_FAILURE);
 }
 
-void student_error(const char *format, ...)
+void check_hint(const char *hint)
 {
+    record("hint", "%s", hint);
+}
+
+void student_works_on_key(struct bytes key)
+{
+    runner.key = key;
+    runner.subject = &runner.key;
+}
+
+void student_works_on_ring(void)
+{
+    student_works_on_key((struct bytes){0});
+}
+
+void student_error(const char *rule, const char *format, ...)
+{
+    char message[256], detail[512];
     va_list args;
     va_start(args, format);
-    record("steps", "%s", check_steps_text());
-    record_list("failed", format, args);
+    vsnprintf(message, sizeof message, format, args);
     va_end(args);
-    exit(EXIT_FAILURE);
+    /* The page capitalises the first word, and adds the final full stop. */
+    snprintf(detail, sizeof detail, "In the last step, %s. %.*s", message, (int)strlen(rule) - 1, rule);
+    trial_end_by_contract(detail, runner.subject);
+    check_hint(rule);
+    if (runner.key.len)
+        check_fail("For the key \"%.*s\", %s.", (int)runner.key.len, (const char *)runner.key.data, message);
+    check_fail("%s.", message);
 }
 
 uint64_t check_seed(void)

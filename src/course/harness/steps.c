@@ -3,17 +3,23 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define LINES_KEPT 24u
-#define LINE_BYTES 256u
+#define FIRST_LINES 2u /* They describe the case. */
+#define LAST_LINES  46u
+#define LINE_BYTES  256u
 
-static char lines[LINES_KEPT][LINE_BYTES];
+static char lines[FIRST_LINES + LAST_LINES][LINE_BYTES];
 static unsigned line_count;
+
+static char *line_at(unsigned index)
+{
+    return lines[index < FIRST_LINES ? index : FIRST_LINES + (index - FIRST_LINES) % LAST_LINES];
+}
 
 void check_step(const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    vsnprintf(lines[line_count++ % LINES_KEPT], LINE_BYTES, format, args);
+    vsnprintf(line_at(line_count++), LINE_BYTES, format, args);
     va_end(args);
 }
 
@@ -24,10 +30,15 @@ void check_steps_clear(void)
 
 const char *check_steps_text(void)
 {
-    static char text[LINES_KEPT * (LINE_BYTES + sizeof "4294967295. \n")];
+    static char text[(FIRST_LINES + 1 + LAST_LINES) * (LINE_BYTES + sizeof "4294967295. \n")];
     char *end = text;
     *end = '\0';
-    for (unsigned i = line_count > LINES_KEPT ? line_count - LINES_KEPT : 0; i < line_count; i++)
-        end += sprintf(end, "%u. %s\n", i + 1, lines[i % LINES_KEPT]);
+    for (unsigned i = 0; i < line_count; i++) {
+        if (i == FIRST_LINES && line_count > FIRST_LINES + LAST_LINES) {
+            i = line_count - LAST_LINES;
+            end += sprintf(end, "(Steps %u to %u are omitted.)\n", FIRST_LINES + 1, i);
+        }
+        end += sprintf(end, "%u. %s\n", i + 1, line_at(i));
+    }
     return text;
 }

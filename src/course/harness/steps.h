@@ -3,13 +3,13 @@
 #ifndef COURSE_HARNESS_STEPS_H
 #define COURSE_HARNESS_STEPS_H
 
-/* Adds a line. A failure shows the last lines before its message. */
+/* Adds a line. A failure shows the lines before its message. */
 void check_step(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Forgets all lines, for a case that begins another example. */
 void check_steps_clear(void);
 
-/* Returns the last lines, numbered. Each ends with a newline. */
+/* Returns the lines, numbered. Each ends with a newline. The middle of a long list is omitted. */
 const char *check_steps_text(void);
 
 #endif

@@ -2,7 +2,14 @@
 #ifndef COURSE_HARNESS_STUDENT_H
 #define COURSE_HARNESS_STUDENT_H
 
-/* Under the grader, the running check fails with this message. A real program logs the message and aborts. */
-_Noreturn void student_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+#include "base/bytes.h"
+
+/* The message states what the code did, without a final full stop, and `rule` states what the header requires. Under the
+ * grader, the running check fails, with the rule as its hint. A real program logs both and aborts. */
+_Noreturn void student_error(const char *rule, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Choose what the diagram of a student_error() shows. The key is borrowed until the adapter has checked the result. */
+void student_works_on_key(struct bytes key);
+void student_works_on_ring(void);
 
 #endif

@@ -35,7 +35,7 @@ static const struct {
     {BUG(strict_counts_fallbacks), "Let too few replicas take a write, while the other nodes could take it."},
     {BUG(expiry_before_winner),
      "Let one replica miss a value that expires, and make sure that a get asks this replica."},
-    {BUG(no_refutation), "Make the others give up on a node that never stopped running."},
+
     {BUG(clock_back), "Let a node restart with a wall clock that shows an earlier time than before."},
 };
 
@@ -93,11 +93,12 @@ const struct check assignment_checks[] = {
      "may fail, and a sloppy get may return an old value.",
      .run = passes_on_correct_code},
     {STAGE_SCENARIOS, "exposes_the_bug",
-     "Aim the faults at the replicas of your key (hunt_node), and keep them in effect during the operations.",
+     "Aim each fault at a node that takes part in the reported symptom, and keep the fault in effect until "
+     "the bug has shown.",
      .run = exposes_the_bug},
     {STAGE_SCENARIOS, "violates_a_guarantee",
-     "Carry the scenario on until the bug does harm. Use strict operations, because sloppy ones guarantee "
-     "little.",
+     "Carry the scenario on until the bug does harm. The handout lists the guarantees that the simulator "
+     "checks.",
      .run = violates_a_guarantee},
     {STAGE_SEEDS, "works_with_any_timing",
      "Each seed has other message and disk delays. Force the order of events with faults and hunt_sleep, "

@@ -69,13 +69,6 @@ static void expired_row_ignored(void)
     hunt_get(c, KEY, HUNT_STRICT);
 }
 
-/* The node is declared dead without a restart, so only a refutation can bring it back. */
-static void suspicion_not_refuted(void)
-{
-    hunt_isolate(a);
-    hunt_sleep(20000);
-}
-
 /* After the restart, the wall clock is behind the times that the node has already sent. */
 static void clock_forgotten(void)
 {
@@ -98,7 +91,7 @@ void hunt_scenario(void)
         timeout_reported_as_failure,
         strict_quorum_is_sloppy,
         expired_row_ignored,
-        suspicion_not_refuted,
+
         clock_forgotten,
     };
     a = hunt_node(KEY, 0);

@@ -22,6 +22,7 @@ uint64_t remote_hash(struct remote_tree *remote, size_t index)
 {
     if (index < 1 || index >= 2 * remote->leaf_count)
         student_error(
+            "The root is element 1, and a leaf has no children.",
             "remote_hash was called for element %zu, but a tree with %zu leaves has the elements 1 to %zu",
             index, remote->leaf_count, 2 * remote->leaf_count - 1);
     remote->calls++;
@@ -46,10 +47,12 @@ uint64_t tree_differing_leaves(const uint64_t mine[TREE_LEAVES], const uint64_t 
     merkle_build(theirs, TREE_LEAVES, peer);
     size_t count = merkle_diff_leaves(own, TREE_LEAVES, &(struct remote_tree){peer, TREE_LEAVES, 0}, leaves);
     if (count > TREE_LEAVES)
-        student_error("merkle_diff_leaves returned %zu for a tree with %u leaves", count, TREE_LEAVES);
+        student_error("Return the number of leaves that differ, and report each of them once.",
+                      "merkle_diff_leaves returned %zu for a tree with %u leaves", count, TREE_LEAVES);
     for (size_t i = 0; i < count; i++) {
         if (leaves[i] >= TREE_LEAVES)
-            student_error("merkle_diff_leaves reported leaf %zu, but the leaves are numbered from 0 to %u",
+            student_error("Report a leaf's number, not its index among the elements of the tree.",
+                          "merkle_diff_leaves reported leaf %zu, but the leaves are numbered from 0 to %u",
                           leaves[i], TREE_LEAVES - 1);
         differing |= UINT64_C(1) << leaves[i];
     }
@@ -120,6 +123,7 @@ static uint32_t position_of(const struct side *side, uint64_t key, const char *l
     const struct row_summary *row = bsearch(&wanted, side->rows, side->count, sizeof wanted, compare_keys);
     if (!row)
         student_error(
+            "Check which list has the key, and choose the kind accordingly.",
             "merkle_diff_rows reported a difference which implies that the %s list has the key %" PRIu64
             ", but it does not",
             list, key);
@@ -139,7 +143,8 @@ static void apply(struct row_difference d, const struct side *local, const struc
         return;
     }
     }
-    student_error("merkle_diff_rows reported the kind %d, which is not an enum difference_kind", (int)d.kind);
+    student_error("Set the kind of every difference that you report.",
+                  "merkle_diff_rows reported the kind %d, which is not an enum difference_kind", (int)d.kind);
 }
 
 /* The rows arrive page by page. A digest of the peer that one page lacks is offered again with the next page. */
@@ -165,7 +170,8 @@ void digest_set_judge(struct digest_set *set, const struct page_entry *entries, 
     KV_ASSERT(differences);
     size_t found = merkle_diff_rows(local.rows, local.count, remote.rows, remote.count, differences);
     if (found > room)
-        student_error("merkle_diff_rows returned %zu for lists of %zu and %zu rows", found, local.count,
+        student_error("Return the number of differences, and report each key at most once.",
+                      "merkle_diff_rows returned %zu for lists of %zu and %zu rows", found, local.count,
                       remote.count);
     for (size_t i = 0; i < found; i++)
         apply(differences[i], &local, &remote, set, verdicts, indexes);

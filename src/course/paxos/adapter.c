@@ -29,7 +29,8 @@ paxos_value adapter_handle(struct paxos *p, struct bytes value)
 struct blob *adapter_value(const struct paxos *p, paxos_value handle)
 {
     if (handle > p->value_count)
-        student_error("Your code produced the value %u, which no node has proposed.", handle);
+        student_error("A value is a handle: copy it, but do not compute with it.",
+                      "your code produced the value %u, which no node has proposed", handle);
     return handle == PAXOS_NO_VALUE ? NULL : p->values[handle - 1];
 }
 
@@ -56,6 +57,7 @@ int paxos_create(uint32_t self, uint64_t seed, const char *meta, struct paxos **
     struct paxos *p = calloc(1, sizeof *p);
     if (!p)
         return KV_E_NO_MEMORY;
+    student_works_on_ring();
     p->self = self;
     p->meta = meta;
     prng_init(&p->prng, seed);

@@ -7,7 +7,7 @@
 #define COURSE_PAXOS_ADAPTER_H
 
 #include "base/prng.h"
-#include "course/paxos/paxos.h"
+#include "course/paxos/rules.h"
 #include "paxos/paxos.h"
 
 #define REQUEST_QUEUE_MAX 16u
@@ -70,11 +70,6 @@ static inline struct paxos_ballot ballot_for_student(struct ballot b)
 static inline struct ballot ballot_from_student(struct paxos_ballot b)
 {
     return (struct ballot){b.round, b.node};
-}
-
-static inline bool same_ballot(struct paxos_ballot a, struct paxos_ballot b)
-{
-    return a.round == b.round && a.node == b.node;
 }
 
 /* Returns voter_count if the member is no acceptor. */

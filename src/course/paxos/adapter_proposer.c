@@ -43,10 +43,15 @@ static void begin_attempt(struct paxos *p, struct now now, struct outbox *out)
 {
     struct paxos_ballot ballot = proposer_begin(&p->proposer.student, p->acceptor.durable.promised);
     if (ballot.round == 0 || ballot.round > ROUND_MAX || ballot.node != p->self)
-        student_error("proposer_begin() returned the ballot (round %" PRIu64
-                      ", node %u) on node %u. A ballot needs "
-                      "the node's own id, and a round from 1 to 2^56 - 1.",
+        student_error("A ballot needs the node's own id, and a round from 1 to 2^56 - 1.",
+                      "proposer_begin() returned the ballot (%" PRIu64 ",%u) on the node with the id %u",
                       ballot.round, ballot.node, p->self);
+    struct paxos_ballot promised = p->acceptor.durable.promised;
+    if (!ballot_below(promised, ballot))
+        student_error(RULE_LOCAL_PROMISE,
+                      "proposer_begin() returned the ballot (%" PRIu64
+                      ",%u) although local_promise is (%" PRIu64 ",%u)",
+                      ballot.round, ballot.node, promised.round, promised.node);
     p->proposer.ballot = ballot;
     p->counters.rounds++;
     enter_stage(p, now, SHELL_PREPARING, out);
@@ -63,7 +68,8 @@ void adapter_proposer_start(struct paxos *p, struct now now, paxos_value value, 
 static void take_value(struct paxos *p, paxos_value value)
 {
     if (!adapter_value(p, value))
-        student_error("The proposer returned PAXOS_SEND_ACCEPT or PAXOS_CHOSEN without a value.");
+        student_error("Set the field `value` of the action.",
+                      "the proposer returned PAXOS_SEND_ACCEPT or PAXOS_CHOSEN without a value");
     p->proposer.value = value;
 }
 
@@ -78,6 +84,10 @@ static void act(struct paxos *p, struct now now, struct paxos_action action, str
         enter_stage(p, now, SHELL_ACCEPTING, out);
         return;
     case PAXOS_CHOSEN:
+        if (s->stage == SHELL_ACCEPTING && action.value != s->value)
+            student_error(
+                RULE_CHOSEN_VALUE,
+                "the proposer returned PAXOS_CHOSEN with another value than it had sent in its ACCEPT");
         take_value(p, action.value);
         s->stage = SHELL_DECIDED;
         p->counters.decisions++;
@@ -88,7 +98,8 @@ static void act(struct paxos *p, struct now now, struct paxos_action action, str
                     prng_below(&p->prng, doubled(PAXOS_BACKOFF_US, s->attempts++, PAXOS_BACKOFF_MAX_US));
         return;
     }
-    student_error("The proposer returned an action of the unknown kind %d.", (int)action.kind);
+    student_error("Set the field `kind` of the action.",
+                  "the proposer returned an action of the unknown kind %d", (int)action.kind);
 }
 
 void adapter_proposer_reply(struct paxos *p, struct now now, const struct message *m, paxos_value value,

@@ -33,11 +33,30 @@ static void play_one_proposer(struct run *r)
     expect_new_ring(r, epoch);
 }
 
-static void play_rival_proposers(struct run *r)
+static void play_five_proposers(struct run *r)
 {
     uint64_t epoch = epoch_of(r, 2);
     for (uint32_t node = 1; node <= NODES; node++)
         propose_at(r, node);
+    expect_new_ring(r, epoch);
+}
+
+/* n5 gets promises for a high ballot, and stalls. n1 has missed that ballot, so n1 can succeed only by a retry. */
+static void play_rival_proposers(struct run *r)
+{
+    uint64_t epoch = epoch_of(r, 2);
+    cut(r, 1, NODES);
+    for (uint32_t node = 2; node < NODES; node++)
+        cut_one_way(r, node, NODES);
+    propose_at(r, NODES);
+    rest(r, 50);
+    hold(r, NODES);
+    propose_at(r, 1);
+    rest(r, 2000);
+    expect(r, epoch_of(r, 2) > epoch,
+           "n1 is rejected, retries with a higher ballot, and gets its ring chosen within 2 s");
+    heal(r);
+    resume(r, NODES);
     expect_new_ring(r, epoch);
 }
 
@@ -68,7 +87,10 @@ static void play_chosen_in_secret(struct run *r)
 static const struct scenario one_proposer = {"one_proposer", "one node proposes a new ring", NODES,
                                              play_one_proposer};
 static const struct scenario rival_proposers = {
-    "rival_proposers", "five nodes propose different rings at once", NODES, play_rival_proposers};
+    "rival_proposers", "a node proposes after a rival with a higher ballot has stalled", NODES,
+    play_rival_proposers};
+static const struct scenario five_proposers = {"five_proposers", "five nodes propose different rings at once",
+                                               NODES, play_five_proposers};
 static const struct scenario chosen_in_secret = {
     "chosen_in_secret", "a ring is chosen, but its proposer cannot announce it, and another node proposes",
     NODES, play_chosen_in_secret};
@@ -83,11 +105,12 @@ static void ring_changes_under_faults(void)
 
 static void messages_of_rivals(void)
 {
-    check_simulate((struct run_config){.scenario = &rival_proposers});
+    check_simulate((struct run_config){.scenario = &five_proposers});
     check_budget("PREPARE and ACCEPT messages", check_messages(MSG_PREPARE) + check_messages(MSG_ACCEPT),
                  600);
 }
 
+/* The proposer's unit cases choose most hints according to the failure. A hint in this table is for a wrong value. */
 const struct check assignment_checks[] = {
     {STAGE_UNIT, "ballots_are_ordered",
      "The round decides; between equal rounds, the node id decides. A difference of two fields may not fit "
@@ -109,42 +132,30 @@ const struct check assignment_checks[] = {
     {STAGE_UNIT, "acceptor_accepts_unprepared",
      "Accepting a ballot also promises it, even if the PREPARE of that ballot was lost.",
      .run = acceptor_accepts_unprepared},
-    {STAGE_UNIT, "proposer_picks_ballot",
-     "Take a round above all rounds that this node knows of, and the node's own id.",
-     .run = proposer_picks_ballot},
-    {STAGE_UNIT, "proposer_alone", "Each phase needs its own majority. Begin phase 2 with an empty count.",
-     .run = proposer_alone},
-    {STAGE_UNIT, "proposer_needs_majority",
-     "A majority is more than half, so that any two majorities share an acceptor.",
-     .run = proposer_needs_majority},
-    {STAGE_UNIT, "proposer_ignores_duplicates",
-     "Count acceptors, not messages. A promise does not count in phase 2.",
-     .run = proposer_ignores_duplicates},
+    {STAGE_UNIT, "proposer_picks_ballot", .run = proposer_picks_ballot},
+    {STAGE_UNIT, "proposer_alone", .run = proposer_alone},
+    {STAGE_UNIT, "proposer_needs_majority", .run = proposer_needs_majority},
+    {STAGE_UNIT, "proposer_ignores_duplicates", .run = proposer_ignores_duplicates},
     {STAGE_UNIT, "proposer_adopts_value",
      "A value that a promise reports may already be chosen, so the proposer must propose that value instead "
-     "of its own. "
-     "Once phase 2 has begun, the value is fixed.",
+     "of its own.",
      .run = proposer_adopts_value},
     {STAGE_UNIT, "proposer_adopts_highest",
      "Among the reported proposals, take the one with the highest ballot: not the first, the last or the "
      "most frequent.",
      .run = proposer_adopts_highest},
-    {STAGE_UNIT, "proposer_retries",
-     "A REJECT ends the attempt in either phase. The next attempt needs a ballot above the one in the "
-     "REJECT.",
-     .run = proposer_retries},
-    {STAGE_UNIT, "proposer_ignores_old_replies",
-     "A reply to an earlier attempt says nothing about the current ballot. Compare the ballot of every "
-     "reply.",
-     .run = proposer_ignores_old_replies},
+    {STAGE_UNIT, "proposer_retries", .run = proposer_retries},
+    {STAGE_UNIT, "proposer_ignores_old_replies", .run = proposer_ignores_old_replies},
     {STAGE_UNIT, "proposer_starts_afresh",
      "Each attempt chooses its value afresh. Reset the count, the value and that value's ballot together.",
      .run = proposer_starts_afresh},
 
-    {STAGE_SCENARIOS, "one_proposer", "Make the unit cases up to proposer_needs_majority pass first.",
+    {STAGE_SCENARIOS, "one_proposer", "Without rivals, one PREPARE and one ACCEPT must get a value chosen.",
      .scenario = &one_proposer},
     {STAGE_SCENARIOS, "rival_proposers", "A rejected proposer must retry with a higher ballot.",
      .scenario = &rival_proposers},
+    {STAGE_SCENARIOS, "five_proposers", "Of several simultaneous proposals, exactly one must be chosen.",
+     .scenario = &five_proposers},
     {STAGE_SCENARIOS, "chosen_in_secret",
      "The second proposer must learn the chosen value from the promises, and propose that value again.",
      .scenario = &chosen_in_secret},
@@ -155,10 +166,7 @@ const struct check assignment_checks[] = {
      "A minority must choose nothing, and must catch up afterwards.",
      .scenario = &scenario_partition_during_join},
 
-    {STAGE_SEEDS, "random_schedules",
-     "Find the first ACCEPT with the second value. Which promise should have told its proposer of the first "
-     "value?",
-     .run = random_schedules, .seeds = 10},
+    {STAGE_SEEDS, "random_schedules", .run = random_schedules, .seeds = 10},
     {STAGE_SEEDS, "ring_changes_under_faults",
      "Nodes join and leave during crashes and network partitions. Each epoch must get exactly one ring.",
      .run = ring_changes_under_faults, .seeds = 10},

@@ -4,22 +4,11 @@
 
 #include <inttypes.h>
 
-#include "course/paxos/paxos.h"
+#include "course/paxos/rules.h"
 
 /* Messages show a ballot as (round,node). */
 #define BALLOT         "(%" PRIu64 ",%" PRIu32 ")"
 #define BALLOT_ARGS(b) (b).round, (b).node
-
-/* The checks cannot rely on the student's compare_ballots(). */
-static inline bool ballot_below(struct paxos_ballot a, struct paxos_ballot b)
-{
-    return a.round < b.round || (a.round == b.round && a.node < b.node);
-}
-
-static inline bool ballot_equal(struct paxos_ballot a, struct paxos_ballot b)
-{
-    return a.round == b.round && a.node == b.node;
-}
 
 /* checks_unit.c */
 void ballots_are_ordered(void);

@@ -59,7 +59,7 @@ static struct paxos_reply send_accept(struct paxos_acceptor *acceptor, struct pa
 static void expect_promise(struct paxos_reply reply, struct paxos_ballot accepted, paxos_value value)
 {
     expect_reply(reply, PAXOS_PROMISE);
-    CHECK(ballot_equal(reply.accepted_ballot, accepted) && reply.accepted_value == value,
+    CHECK(same_ballot(reply.accepted_ballot, accepted) && reply.accepted_value == value,
           "The last promise reports the accepted ballot " BALLOT " and value %u; expected " BALLOT
           " and value %u.",
           BALLOT_ARGS(reply.accepted_ballot), reply.accepted_value, BALLOT_ARGS(accepted), value);
@@ -68,7 +68,7 @@ static void expect_promise(struct paxos_reply reply, struct paxos_ballot accepte
 static void expect_reject(struct paxos_reply reply, struct paxos_ballot promised)
 {
     expect_reply(reply, PAXOS_REJECT);
-    CHECK(ballot_equal(reply.promised, promised),
+    CHECK(same_ballot(reply.promised, promised),
           "The last REJECT reports the promise " BALLOT "; expected " BALLOT ".", BALLOT_ARGS(reply.promised),
           BALLOT_ARGS(promised));
 }
@@ -78,7 +78,7 @@ void acceptor_promises(void)
     struct paxos_acceptor a = {0};
     expect_promise(send_prepare(&a, ballot(1, 2)), none, PAXOS_NO_VALUE);
     expect_promise(send_prepare(&a, ballot(3, 2)), none, PAXOS_NO_VALUE);
-    CHECK(ballot_equal(a.promised, ballot(3, 2)), "acceptor->promised is " BALLOT "; expected (3,2).",
+    CHECK(same_ballot(a.promised, ballot(3, 2)), "acceptor->promised is " BALLOT "; expected (3,2).",
           BALLOT_ARGS(a.promised));
     expect_reject(send_prepare(&a, ballot(2, 5)), ballot(3, 2));
     expect_reject(send_prepare(&a, ballot(3, 1)), ballot(3, 2));
@@ -124,10 +124,56 @@ void acceptor_accepts_unprepared(void)
 
 /* ---- The proposer */
 
+/* What a correct proposer knows of its attempt. The hint of a failure is derived from this state. */
+static struct attempt {
+    struct paxos_ballot ballot;
+    enum paxos_phase phase;
+    bool replied[PAXOS_ACCEPTORS_MAX];
+    const char *reason_to_wait; /* after the last reply */
+} attempt;
+
+static void note_reply(enum paxos_reply_kind kind, uint32_t from, struct paxos_ballot b)
+{
+    if (!same_ballot(b, attempt.ballot)) {
+        attempt.reason_to_wait = "A reply to an earlier attempt says nothing about the current ballot. "
+                                 "Compare the ballot of every reply.";
+    } else if (attempt.phase == PAXOS_IDLE) {
+        attempt.reason_to_wait =
+            "After PAXOS_RETRY the attempt is over. Ignore all replies until proposer_begin() is called.";
+    } else if (kind == PAXOS_PROMISE && attempt.phase == PAXOS_ACCEPTING) {
+        attempt.reason_to_wait = "Ignore a PROMISE that arrives in phase 2.";
+    } else if (attempt.replied[from]) {
+        attempt.reason_to_wait =
+            "Count acceptors, not messages. This acceptor has already replied in this phase.";
+    } else {
+        attempt.replied[from] = true;
+        attempt.reason_to_wait =
+            "A majority is more than half of the acceptors. Each phase of each attempt counts from zero.";
+    }
+}
+
+static const char *hint_for_action(enum paxos_action_kind expected)
+{
+    switch (expected) {
+    case PAXOS_SEND_ACCEPT:
+        return "More than half of the acceptors have promised this ballot, which is enough. Each attempt "
+               "must begin with a "
+               "count of zero and with all of replied[] cleared. A reply to an earlier attempt must change "
+               "nothing.";
+    case PAXOS_CHOSEN:
+        return "More than half of the acceptors have accepted, which is enough. Clear all of replied[] when "
+               "phase 2 begins, "
+               "and keep late promises out of it, so that an acceptor that has promised counts again.";
+    case PAXOS_RETRY: return "A REJECT of the current ballot ends the attempt, in either phase.";
+    default: return attempt.reason_to_wait;
+    }
+}
+
 static struct paxos_proposer new_proposer(uint32_t acceptors)
 {
     check_steps_clear();
-    check_step("Node %u wants to propose the value %u to %u acceptors.", NODE, OWN, acceptors);
+    check_step("Node %u wants to propose the value %u to %u acceptor%s.", NODE, OWN, acceptors,
+               acceptors == 1 ? "" : "s");
     return (struct paxos_proposer){.node = NODE, .acceptor_count = acceptors, .own_value = OWN};
 }
 
@@ -136,20 +182,32 @@ static struct paxos_ballot begin(struct paxos_proposer *p, struct paxos_ballot l
     struct paxos_ballot b = proposer_begin(p, local_promise);
     check_step("proposer_begin() with the local promise " BALLOT " returns the ballot " BALLOT ".",
                BALLOT_ARGS(local_promise), BALLOT_ARGS(b));
-    CHECK(b.node == NODE && b.round > 0, "That ballot needs a round of at least 1, and the node id %u.",
-          NODE);
-    CHECK(ballot_below(local_promise, b), "That ballot must be higher than the local promise.");
+    CHECK_HINTED(b.node == NODE && b.round > 0,
+                 "Take a round above all rounds that this node knows of, and the node's own id.",
+                 "That ballot needs a round of at least 1, and the node id %u.", NODE);
+    CHECK_HINTED(ballot_below(local_promise, b), RULE_LOCAL_PROMISE,
+                 "That ballot must be higher than the local promise.");
+    attempt = (struct attempt){.ballot = b, .phase = PAXOS_PREPARING};
     return b;
 }
 
 static void expect_action(struct paxos_action action, enum paxos_action_kind kind, paxos_value value)
 {
     static const char *const names[] = {"PAXOS_WAIT", "PAXOS_SEND_ACCEPT", "PAXOS_CHOSEN", "PAXOS_RETRY"};
-    CHECK(action.kind == kind, "In the last step, the proposer returned %s; expected %s.",
-          action.kind <= PAXOS_RETRY ? names[action.kind] : "an unknown kind", names[kind]);
-    CHECK(value == PAXOS_NO_VALUE || action.value == value,
-          "In the last step, the proposer returned %s with the value %u; expected the value %u.", names[kind],
-          action.value, value);
+    CHECK_HINTED(action.kind == kind, hint_for_action(kind),
+                 "In the last step, the proposer returned %s; expected %s.",
+                 action.kind <= PAXOS_RETRY ? names[action.kind] : "an unknown kind", names[kind]);
+    if (value != PAXOS_NO_VALUE && action.value != value) {
+        if (kind == PAXOS_CHOSEN)
+            check_hint(RULE_CHOSEN_VALUE);
+        else if (value == OWN)
+            check_hint("If no promise reports an accepted proposal, propose own_value.");
+        check_fail("In the last step, the proposer returned %s with the value %u; expected the value %u.",
+                   names[kind], action.value, value);
+    }
+    if (kind != PAXOS_WAIT)
+        attempt = (struct attempt){.ballot = attempt.ballot,
+                                   .phase = kind == PAXOS_SEND_ACCEPT ? PAXOS_ACCEPTING : PAXOS_IDLE};
 }
 
 static void expect_wait(struct paxos_action action)
@@ -162,18 +220,21 @@ static struct paxos_action promise_with(struct paxos_proposer *p, uint32_t from,
 {
     check_step("Acceptor %u promises " BALLOT "; it has accepted the value %u under " BALLOT ".", from,
                BALLOT_ARGS(b), value, BALLOT_ARGS(accepted_ballot));
+    note_reply(PAXOS_PROMISE, from, b);
     return proposer_on_promise(p, from, b, accepted_ballot, value);
 }
 
 static struct paxos_action promise(struct paxos_proposer *p, uint32_t from, struct paxos_ballot b)
 {
     check_step("Acceptor %u promises " BALLOT "; it has accepted nothing.", from, BALLOT_ARGS(b));
+    note_reply(PAXOS_PROMISE, from, b);
     return proposer_on_promise(p, from, b, none, PAXOS_NO_VALUE);
 }
 
 static struct paxos_action accepted(struct paxos_proposer *p, uint32_t from, struct paxos_ballot b)
 {
     check_step("Acceptor %u has accepted " BALLOT ".", from, BALLOT_ARGS(b));
+    note_reply(PAXOS_ACCEPTED, from, b);
     return proposer_on_accepted(p, from, b);
 }
 
@@ -182,6 +243,7 @@ static struct paxos_action rejected(struct paxos_proposer *p, uint32_t from, str
 {
     check_step("Acceptor %u rejects " BALLOT "; it has promised " BALLOT ".", from, BALLOT_ARGS(b),
                BALLOT_ARGS(promised));
+    note_reply(PAXOS_REJECT, from, b);
     return proposer_on_reject(p, from, b, promised);
 }
 
@@ -191,7 +253,9 @@ static struct paxos_ballot preempt(struct paxos_proposer *p, uint32_t from, stru
     struct paxos_ballot rival = ballot(b.round + 10, NODE + 1);
     expect_action(rejected(p, from, b, rival), PAXOS_RETRY, PAXOS_NO_VALUE);
     struct paxos_ballot next = begin(p, b);
-    CHECK(ballot_below(rival, next), "That ballot must be higher than the promise in the REJECT.");
+    CHECK_HINTED(ballot_below(rival, next),
+                 "Remember the ballot in a REJECT, and take a higher round in the next attempt.",
+                 "That ballot must be higher than the promise in the REJECT.");
     return next;
 }
 
@@ -216,7 +280,7 @@ void proposer_alone(void)
 
 void proposer_needs_majority(void)
 {
-    static const uint32_t sizes[] = {1, 2, 4, 5, 99};
+    static const uint32_t sizes[] = {1, 2, 4, 5, 11, 99};
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         uint32_t last = sizes[i] - 1, half = sizes[i] / 2;
         struct paxos_proposer p = new_proposer(sizes[i]);

@@ -12,6 +12,8 @@
  * You write the decisions. The framework does the I/O:
  *   - It delivers messages, which can be lost, delayed, reordered and duplicated, but not corrupted.
  *   - It repeats a PREPARE or an ACCEPT for acceptors that have not replied, so you need no timers.
+ *   - It ends an instance of Paxos as soon as the node learns of a chosen value, even from another proposer. A node that
+ *     still wants its change proposes it again in the next instance, with a new proposer and a new acceptor.
  *   - It writes `struct paxos_acceptor` to disk before it sends your reply. The proposer is lost in a crash.
  *
  * Keep all state in the two structs. The simulated nodes share one process, and would share your global variables. */
@@ -108,8 +110,8 @@ struct paxos_action {
 struct paxos_ballot proposer_begin(struct paxos_proposer *proposer, struct paxos_ballot local_promise);
 
 /* The next three functions handle a reply from the acceptor with the index `from`. `ballot` is the ballot of the request
- * that the acceptor replied to. The reply may be a duplicate, or belong to an earlier phase or an earlier attempt; return
- * PAXOS_WAIT for such a reply. */
+ * that the acceptor replied to. Return PAXOS_WAIT for any reply to an earlier attempt, for a duplicate, and for a PROMISE
+ * that arrives in phase 2. */
 
 /* Handles a PROMISE. `accepted_ballot` and `accepted_value` are the acceptor's last accepted proposal, or {0, 0} and
  * PAXOS_NO_VALUE. Returns PAXOS_SEND_ACCEPT once per attempt, as soon as a majority has promised. Choosing the value
@@ -122,8 +124,9 @@ struct paxos_action proposer_on_promise(struct paxos_proposer *proposer, uint32_
 struct paxos_action proposer_on_accepted(struct paxos_proposer *proposer, uint32_t from,
                                          struct paxos_ballot ballot);
 
-/* Handles a REJECT, in either phase. `promised` is the higher ballot that the acceptor has promised. Returns PAXOS_RETRY
- * for the first REJECT of the current attempt; that attempt is then over, and its other replies are ignored. */
+/* Handles a REJECT. `promised` is the higher ballot that the acceptor has promised. Returns PAXOS_RETRY for the first
+ * REJECT of the current ballot, in either phase. A late REJECT of the PREPARE therefore ends phase 2 as well. The attempt
+ * is then over, and its other replies are ignored. */
 struct paxos_action proposer_on_reject(struct paxos_proposer *proposer, uint32_t from,
                                        struct paxos_ballot ballot, struct paxos_ballot promised);
 

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "client/state.h"
 #include "coord/internal.h"
+#include "course/harness/student.h"
 #include "model/quorum.h"
 
 _Static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");
@@ -112,6 +113,7 @@ static struct quorum_step ask_student(const struct request *r, enum quorum_opera
         const struct target *g = &r->targets[i];
         table.replicas[i] = (struct replica){status_of(r, g), g->ok, {g->held.hlc, g->held.origin}};
     }
+    student_works_on_key(bytes_of(r->key.data, r->key.len));
     return quorum_next_step(&table, operation);
 }
 

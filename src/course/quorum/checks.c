@@ -26,10 +26,21 @@ static struct replicas replicas_of_key(struct run *r)
     return (struct replicas){places[0], places[1], places[2]};
 }
 
+/* A scenario's own hint would mislead if even this write fails. */
+static void first_write(struct run *r, const char *value)
+{
+    bool written = put(r, KEY, value, true) == KV_OK;
+    if (!written)
+        check_hint("A client's write first reads the newest version, to choose a higher timestamp. It "
+                   "therefore needs both "
+                   "coordinate_read() and coordinate_write().");
+    expect(r, written, "a write succeeds while all replicas are up");
+}
+
 static void play_write_then_read(struct run *r)
 {
-    expect_absent(r, KEY);
-    expect_put(r, KEY, "one", true);
+    first_write(r, "one");
+    expect_absent(r, "unwritten");
     expect_put(r, KEY, "two", true);
     expect_value(r, KEY, "two", true);
     expect(r, del(r, KEY, true) == KV_OK, "a delete succeeds");
@@ -39,7 +50,7 @@ static void play_write_then_read(struct run *r)
 static void play_slow_replica(struct run *r)
 {
     struct replicas nodes = replicas_of_key(r);
-    expect_put(r, KEY, "one", true);
+    first_write(r, "one");
     clients_reach(r, 1u << nodes.a);
     hold(r, nodes.b);
     rest(r, 100);
@@ -51,7 +62,7 @@ static void play_slow_replica(struct run *r)
 static void play_quorum_lost(struct run *r)
 {
     struct replicas nodes = replicas_of_key(r);
-    expect_put(r, KEY, "one", true);
+    first_write(r, "one");
     hold(r, nodes.b);
     hold(r, nodes.c);
     expect(r, put(r, KEY, "two", true) != KV_OK, "a write fails while only one of three replicas replies");
@@ -87,7 +98,7 @@ static void write_to_one_replica(struct run *r, uint32_t replica, const char *va
 static void play_new_then_old(struct run *r)
 {
     struct replicas nodes = replicas_of_key(r);
-    expect_put(r, KEY, "old", true);
+    first_write(r, "old");
     rest(r, 100);
     write_to_one_replica(r, nodes.a, "new");
     choose_quorum(r, nodes.b, nodes.c);
@@ -96,12 +107,24 @@ static void play_new_then_old(struct run *r)
     choose_quorum(r, nodes.b, nodes.a);
     expect_value(r, KEY, "new", true);
     resume(r, nodes.a);
+
+    /* This time the stale replica refuses the repair, so only a read that does not wait for the repair succeeds. */
+    rest(r, 100);
+    write_to_one_replica(r, nodes.a, "newer");
+    fill_disk(r, nodes.b, true);
+    choose_quorum(r, nodes.b, nodes.c);
+    (void)get(r, KEY, true, NULL);
+    resume(r, nodes.c);
+    fill_disk(r, nodes.b, false);
+    choose_quorum(r, nodes.b, nodes.a);
+    (void)get(r, KEY, true, NULL);
+    resume(r, nodes.a);
 }
 
 static void play_stale_replica(struct run *r)
 {
     struct replicas nodes = replicas_of_key(r);
-    expect_put(r, KEY, "old", true);
+    first_write(r, "old");
     rest(r, 100);
     fill_disk(r, nodes.a, true);
     expect_put(r, KEY, "new", true);
@@ -168,7 +191,7 @@ static uint64_t messages_of_reads;
 
 static void play_many_reads(struct run *r)
 {
-    expect_put(r, KEY, "one", true);
+    first_write(r, "one");
     rest(r, 100);
     uint64_t before = replica_messages();
     for (uint32_t i = 0; i < BUDGET_READS; i++)
@@ -184,65 +207,30 @@ static void reads_without_repair(void)
     check_budget("READ and WRITE messages for 100 reads", messages_of_reads, BUDGET_READS * 33 / 10);
 }
 
+/* The unit cases choose their hints according to the failure. */
 const struct check assignment_checks[] = {
-    {STAGE_UNIT, "write_waits_for_quorum",
-     "A write needs W acknowledgements, no fewer. Until then it waits: a BUSY replica may still reply.",
-     .run = write_waits_for_quorum},
-    {STAGE_UNIT, "write_goes_to_all",
-     "Send the WRITE to all n replicas at once, so that a slow one delays nothing. Do not send it to a BUSY "
-     "replica again.",
-     .run = write_goes_to_all},
-    {STAGE_UNIT, "write_succeeds_at_quorum",
-     "Succeed at request->quorum acknowledgements; do not wait for all replicas.",
-     .run = write_succeeds_at_quorum},
-    {STAGE_UNIT, "write_survives_a_failure",
-     "An acknowledgement counts even if its replica is DOWN afterwards. A replica that is READY again needs "
-     "the WRITE.",
-     .run = write_survives_a_failure},
-    {STAGE_UNIT, "write_fails_early",
-     "Add the replicas that have acknowledged to those that still can. If the sum is below W, waiting is "
-     "useless.",
-     .run = write_fails_early},
+    {STAGE_UNIT, "write_waits_for_quorum", .run = write_waits_for_quorum},
+    {STAGE_UNIT, "write_goes_to_all", .run = write_goes_to_all},
+    {STAGE_UNIT, "write_succeeds_at_quorum", .run = write_succeeds_at_quorum},
+    {STAGE_UNIT, "write_survives_a_failure", .run = write_survives_a_failure},
+    {STAGE_UNIT, "write_fails_early", .run = write_fails_early},
     {STAGE_UNIT, "versions_are_ordered",
      "The timestamp decides, and then the higher writer id. A difference of two fields does not fit in an "
      "int.",
      .run = versions_are_ordered},
-    {STAGE_UNIT, "read_waits_for_quorum",
-     "Ask all n replicas, and succeed at exactly request->quorum replies.", .run = read_waits_for_quorum},
-    {STAGE_UNIT, "read_returns_newest",
-     "A read quorum may share only one replica with the last write quorum, so the newest version wins, not "
-     "the most "
-     "frequent one.",
-     .run = read_returns_newest},
-    {STAGE_UNIT, "read_of_unwritten_key",
-     "A reply of {0, 0} counts like any other. Use the field `replied` to tell it from a missing reply.",
-     .run = read_of_unwritten_key},
-    {STAGE_UNIT, "read_fails_early",
-     "Fail only if R replies are impossible. A reply counts even if its replica is DOWN afterwards.",
-     .run = read_fails_early},
-    {STAGE_UNIT, "repair_is_sent",
-     "If the newest version is on a minority, a later read could miss it. Write it to the stale replicas, "
-     "and wait for "
-     "the acknowledgements before you answer.",
-     .run = repair_is_sent},
-    {STAGE_UNIT, "repair_is_awaited",
-     "A WRITE in flight can still be lost. Succeed exactly when the table shows the version on a majority.",
-     .run = repair_is_awaited},
-    {STAGE_UNIT, "repair_survives_a_failure",
-     "A replica that has not replied yet can be repaired later. A DOWN replica that has the version still "
-     "counts.",
-     .run = repair_survives_a_failure},
-    {STAGE_UNIT, "repair_follows_newest",
-     "A late reply can bring a newer version. Find the newest version in every call.",
-     .run = repair_follows_newest},
-    {STAGE_UNIT, "repair_reaches_majority",
-     "A linearizable read needs R replies, and the version on a majority: more than half of n, whatever R "
-     "is.",
-     .run = repair_reaches_majority},
+    {STAGE_UNIT, "read_waits_for_quorum", .run = read_waits_for_quorum},
+    {STAGE_UNIT, "read_returns_newest", .run = read_returns_newest},
+    {STAGE_UNIT, "read_of_unwritten_key", .run = read_of_unwritten_key},
+    {STAGE_UNIT, "read_fails_early", .run = read_fails_early},
+    {STAGE_UNIT, "repair_is_sent", .run = repair_is_sent},
+    {STAGE_UNIT, "repair_is_awaited", .run = repair_is_awaited},
+    {STAGE_UNIT, "repair_survives_a_failure", .run = repair_survives_a_failure},
+    {STAGE_UNIT, "repair_keeps_reading", .run = repair_keeps_reading},
+    {STAGE_UNIT, "repair_follows_newest", .run = repair_follows_newest},
+    {STAGE_UNIT, "repair_reaches_majority", .run = repair_reaches_majority},
 
     {STAGE_SCENARIOS, "write_then_read",
-     "A write first reads the newest version, to choose a higher timestamp. It therefore needs both of your "
-     "functions.",
+     "A read returns the newest version among R replies, even if that version is {0, 0}.",
      .scenario = &write_then_read},
     {STAGE_SCENARIOS, "slow_replica", "A quorum is enough. Do not wait for every replica.",
      .scenario = &slow_replica},
@@ -252,7 +240,8 @@ const struct check assignment_checks[] = {
      "The first reply may be stale. Wait for R replies, and take the newest version.",
      .scenario = &stale_replica},
     {STAGE_SCENARIOS, "new_then_old",
-     "After one read has returned a version, no later read may return an older one. This needs read repair.",
+     "After one read has returned a version, no later read may return an older one. A read must therefore "
+     "repair the stale replicas, and wait for their acknowledgements.",
      .scenario = &new_then_old},
 
     {STAGE_SEEDS, "random_quorums",

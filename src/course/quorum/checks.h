@@ -15,6 +15,7 @@ void read_fails_early(void);
 void repair_is_sent(void);
 void repair_is_awaited(void);
 void repair_survives_a_failure(void);
+void repair_keeps_reading(void);
 void repair_follows_newest(void);
 void repair_reaches_majority(void);
 

@@ -23,6 +23,94 @@ struct play {
     struct version written[QUORUM_REPLICAS_MAX];        /* the version in that message */
 };
 
+static struct version newest_reply(const struct quorum_request *table)
+{
+    struct version found = unwritten;
+    for (uint32_t i = 0; i < table->n; i++) {
+        struct version v = table->replicas[i].version;
+        if (v.timestamp > found.timestamp || (v.timestamp == found.timestamp && v.writer > found.writer))
+            found = v;
+    }
+    return found;
+}
+
+static const char *hint_for_result(const struct play *p, struct version got)
+{
+    if (got.timestamp == newest_reply(&p->table).timestamp)
+        return "Among the replies, the newest version wins. Between equal timestamps, that is the one with "
+               "the higher writer id.";
+    return "A read quorum may share only one replica with the last write quorum, so the newest version wins. "
+           "A late reply "
+           "can bring a newer version: find the newest one in every call.";
+}
+
+static const char *hint_for_early_success(const struct play *p)
+{
+    struct version wanted = newest_reply(&p->table);
+    uint32_t replied = 0, holders = 0, same_timestamp = 0, repairs = 0;
+    for (uint32_t i = 0; i < p->table.n; i++) {
+        const struct replica *replica = &p->table.replicas[i];
+        replied += replica->replied;
+        holders += replica->replied && same_version(replica->version, wanted);
+        same_timestamp += replica->replied && replica->version.timestamp == wanted.timestamp;
+        repairs += p->in_flight[i] == SEND_WRITE && same_version(p->written[i], wanted);
+    }
+    if (p->operation == OPERATION_WRITE)
+        return "A write needs W acknowledgements, no fewer. Count the replicas whose `replied` is true.";
+    if (replied < p->table.quorum)
+        return "A read needs R replies, no fewer. Count the replicas whose `replied` is true.";
+    if (!same_version(p->step.version, wanted))
+        return hint_for_result(p, p->step.version);
+    if (repairs)
+        return "A WRITE in flight can still be lost, so wait for the acknowledgements. Succeed only when the "
+               "table shows "
+               "the version on a majority.";
+    if (same_timestamp > p->table.n / 2)
+        return "Versions with the same timestamp differ if their writers differ. Count the replicas that "
+               "have the newest "
+               "version with compare_versions().";
+    if (2 * holders == p->table.n)
+        return "A majority is more than half of n.";
+    return "The newest version is on a minority, so a later read could miss it. Write it to the stale "
+           "replicas before you answer.";
+}
+
+static const char *hint_for_outcome(const struct play *p, enum quorum_outcome expected)
+{
+    if (p->step.outcome == QUORUM_SUCCEED)
+        return hint_for_early_success(p);
+    if (p->step.outcome == QUORUM_FAIL)
+        return "Fail only if success is impossible. A READY or BUSY replica may still reply, or be repaired. "
+               "A reply counts "
+               "even if its replica is DOWN afterwards.";
+    if (expected == QUORUM_FAIL)
+        return "Add the replicas that are done to those that are not done and not DOWN. If the sum is below "
+               "the number "
+               "that you need, waiting is useless.";
+    if (p->operation == OPERATION_LINEARIZABLE_READ)
+        return "Succeed once R replicas have replied and a majority has the newest version: more than half "
+               "of n, whatever R "
+               "is. A reply of {0, 0} counts, and so does the reply of a replica that is DOWN now.";
+    if (p->operation == OPERATION_READ)
+        return "If `linearizable` is false, succeed at R replies, even if a replica that has replied is DOWN "
+               "now. Do read repair only if `linearizable` is true, and do not wait for all replicas.";
+    return "Succeed once request->quorum replicas have `replied` set, even if some are DOWN now; do not wait "
+           "for all replicas.";
+}
+
+static const char *hint_for_missing(const struct play *p, enum quorum_message message)
+{
+    if (p->operation == OPERATION_WRITE)
+        return "In every call, send the WRITE to each READY replica that has not acknowledged it, not only "
+               "to W replicas.";
+    if (message == SEND_READ)
+        return "In every call, send a READ to each READY replica that has not replied, even during read "
+               "repair.";
+    return "Send the newest version to each READY replica that has replied with an older version, as "
+           "compare_versions() "
+           "orders them.";
+}
+
 /* Calls the student's function, and requires the outcome. */
 static void decide(struct play *p, enum quorum_outcome expected)
 {
@@ -39,13 +127,14 @@ static void decide(struct play *p, enum quorum_outcome expected)
                  p->step.send[i] == SEND_READ ? "READ" : "WRITE", i);
     }
     check_step("  Your step: %s%s.", outcome_names[p->step.outcome], sent);
-    CHECK(p->step.outcome == expected, "The last step should have the outcome %s.", outcome_names[expected]);
+    CHECK_HINTED(p->step.outcome == expected, hint_for_outcome(p, expected),
+                 "The last step should have the outcome %s.", outcome_names[expected]);
 }
 
 static void expect_in_flight(const struct play *p, uint32_t i, enum quorum_message message)
 {
-    CHECK(p->in_flight[i] == message, "Replica %u should have been sent a %s by now.", i,
-          message == SEND_READ ? "READ" : "WRITE");
+    CHECK_HINTED(p->in_flight[i] == message, hint_for_missing(p, message),
+                 "Replica %u should have been sent a %s by now.", i, message == SEND_READ ? "READ" : "WRITE");
 }
 
 static struct play prepare(enum quorum_operation operation, uint32_t n, uint32_t quorum)
@@ -99,17 +188,17 @@ static void lose_replica(struct play *p, uint32_t i, enum quorum_outcome expecte
 
 static void expect_result(const struct play *p, struct version version)
 {
-    CHECK(same_version(p->step.version, version),
-          "The read returned the version " VERSION "; expected " VERSION ".", VERSION_ARGS(p->step.version),
-          VERSION_ARGS(version));
+    CHECK_HINTED(same_version(p->step.version, version), hint_for_result(p, p->step.version),
+                 "The read returned the version " VERSION "; expected " VERSION ".",
+                 VERSION_ARGS(p->step.version), VERSION_ARGS(version));
 }
 
 static void expect_repair(const struct play *p, uint32_t i, struct version version)
 {
     expect_in_flight(p, i, SEND_WRITE);
-    CHECK(same_version(p->written[i], version),
-          "Replica %u was sent the version " VERSION "; expected " VERSION ".", i,
-          VERSION_ARGS(p->written[i]), VERSION_ARGS(version));
+    CHECK_HINTED(same_version(p->written[i], version), hint_for_result(p, p->written[i]),
+                 "Replica %u was sent the version " VERSION "; expected " VERSION ".", i,
+                 VERSION_ARGS(p->written[i]), VERSION_ARGS(version));
 }
 
 /* ---- Writes */
@@ -272,6 +361,17 @@ void repair_survives_a_failure(void)
     p = begin_repair();
     lose_replica(&p, 1, QUORUM_WAIT);
     lose_replica(&p, 2, QUORUM_FAIL);
+}
+
+void repair_keeps_reading(void)
+{
+    struct play p = begin_repair();
+    lose_replica(&p, 2, QUORUM_WAIT);
+    set_status(&p, 2, REPLICA_READY);
+    decide(&p, QUORUM_WAIT);
+    lose_replica(&p, 1, QUORUM_WAIT);
+    reply(&p, 2, newer, QUORUM_SUCCEED);
+    expect_result(&p, newer);
 }
 
 void repair_follows_newest(void)

@@ -46,7 +46,7 @@ struct replica {
     bool replied;
 
     /* Only in a read, and only if `replied` is true: the version in the replica's reply. When the replica acknowledges a
-     * WRITE of read repair, the framework raises this field to the repaired version. */
+     * WRITE of read repair, the framework raises this field to the repaired version. Otherwise the field holds garbage. */
     struct version version;
 };
 
@@ -65,7 +65,8 @@ enum quorum_outcome {
 
 enum quorum_message { SEND_NOTHING, SEND_READ, SEND_WRITE };
 
-/* A step that is all zero waits and sends nothing. Messages are sent whatever the outcome is. */
+/* A step that is all zero waits and sends nothing. A step that succeeds or fails may also send messages, but need not: the
+ * framework sends them, and does not call you for their replies. */
 struct quorum_step {
     enum quorum_outcome outcome;
     enum quorum_message
@@ -79,20 +80,24 @@ struct quorum_step {
 /* Decides the next step of a write. SEND_WRITE sends the client's new version.
  *
  * Send the WRITE to every replica that has not acknowledged it, not only to W of them. Succeed as soon as W replicas have
- * acknowledged. Fail as soon as W acknowledgements are impossible without a replica that is DOWN. */
+ * acknowledged. Fail as soon as fewer than W replicas have acknowledged or still can. Of the replicas that have not
+ * acknowledged, those that are READY or BUSY still can, and those that are DOWN cannot. */
 struct quorum_step coordinate_write(const struct quorum_request *request);
 
 /* Decides the next step of a read. SEND_READ may go only to a replica that has not replied, and SEND_WRITE only to a
  * replica that has.
  *
- * Send a READ to every replica. Once R replicas have replied, the result is the newest version in the table; that can be
- * {0, 0}. Fail as soon as R replies are impossible without a replica that is DOWN.
+ * Every step that waits must send a READ to each READY replica that has not replied. This includes a replica that was DOWN
+ * and is READY again, and it continues during read repair. Once R replicas have replied, the result is the newest version
+ * among the replies; that can be {0, 0}. Fail as soon as fewer than R replicas have replied or still can, as in a write.
  *
  * If `linearizable` is false, succeed with that result at once, and send no WRITE.
  *
- * If `linearizable` is true, R is at least a majority, that is more than half of n. Succeed only when the table shows the
- * newest version on a majority of the n replicas. Until then, do read repair: send that version to the replicas that
- * have replied with an older one. Fail as soon as a majority is impossible without a replica that is DOWN. */
+ * If `linearizable` is true, R is at least a majority, that is more than half of n. Succeed only when R replicas have
+ * replied and the table shows the newest version on a majority of the n replicas. Until then, do read repair: send that
+ * version to the READY replicas that have replied with an older one. Repair must begin once R replicas have replied, and
+ * may begin earlier. During repair, fail as soon as fewer than a majority have that version or can still get it. Any
+ * replica that is not DOWN can still get it, even one that has not replied yet. */
 struct quorum_step coordinate_read(const struct quorum_request *request, bool linearizable);
 
 #endif

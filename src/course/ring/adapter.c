@@ -45,11 +45,13 @@ static struct virtual_node *build(const struct ring_value *value, struct physica
         return NULL;
     size_t count = build_ring(nodes, value->member_count, RING_POINTS, points);
     if (count != expected)
-        student_error("build_ring returned %zu for %u nodes with %zu virtual nodes in total", count,
+        student_error("Return the number of virtual nodes that you have written.",
+                      "build_ring returned %zu for %u nodes with %zu virtual nodes in total", count,
                       value->member_count, expected);
     for (size_t i = 0; i < count; i++)
         if (points[i].owner >= value->member_count)
             student_error(
+                "The owner is the node's index in the array, not the node's id.",
                 "build_ring gave a virtual node the owner %zu, but the indexes of the nodes are 0 to %u",
                 points[i].owner, value->member_count - 1);
     *ring = (struct hash_ring){nodes, value->member_count, points, count};
@@ -63,11 +65,13 @@ static void place_partition(struct ring_lists *lists, const struct hash_ring *ri
     preference_list(ring, partition_first_token(partition, lists->of.partitions), lists->homes, list);
     for (uint32_t i = 0; i < lists->width; i++) {
         if (list[i] >= ring->node_count)
-            student_error("preference_list must list all %zu nodes, but list[%u] is not the index of a node",
+            student_error("Walk on until the list is full, and store the owner of each virtual node.",
+                          "preference_list must list all %zu nodes, but list[%u] is not the index of a node",
                           ring->node_count, i);
         for (uint32_t earlier = 0; earlier < i; earlier++)
             if (list[earlier] == list[i])
-                student_error("preference_list listed the node with index %zu twice", list[i]);
+                student_error("Skip a virtual node whose owner is already in the list.",
+                              "preference_list listed the node with index %zu twice", list[i]);
         lists->table[(size_t)partition * lists->width + i] = (uint16_t)list[i];
         lists->owned[list[i]] += i < lists->homes;
     }

@@ -102,6 +102,33 @@ static void note_operation(struct focus_finder *finder, const struct sim_event *
     free(operation);
 }
 
+struct pending_search {
+    struct focus wanted;
+    const struct focus *found;
+    uint32_t count;
+};
+
+static void match_pending(uint64_t id, void *value, void *arg)
+{
+    (void)id;
+    const struct focus *operation = value;
+    struct pending_search *search = arg;
+    if (strcmp(operation->key, search->wanted.key) == 0) {
+        search->found = operation;
+        search->count++;
+    }
+}
+
+/* An operation is marked as the offender only if no other operation on its key is pending. */
+void focus_finder_blame(struct focus_finder *finder, struct bytes key)
+{
+    struct pending_search search = {.wanted = key.len ? on_key(key) : (struct focus){.kind = FOCUS_RING}};
+    uint64_t at_us = finder->out->at_us;
+    map_each(&finder->operations, match_pending, &search);
+    *finder->out = search.count == 1 ? *search.found : search.wanted;
+    finder->out->at_us = at_us;
+}
+
 static void note_key(struct focus_finder *finder, uint32_t node, struct bytes key)
 {
     if (sim_party_is_client(node))

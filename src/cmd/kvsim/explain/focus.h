@@ -37,6 +37,9 @@ struct focus_finder *focus_finder_create(struct focus *out);
 void focus_finder_observe(struct focus_finder *finder, const struct sim_event *event);
 void focus_finder_destroy(struct focus_finder *finder);
 
+/* Sets the focus to the key, or to the ring if the key is empty. */
+void focus_finder_blame(struct focus_finder *finder, struct bytes key);
+
 /* The key of a single-key operation; empty for a scan or an administrative request. */
 struct bytes focus_operation_key(const struct client_order *order);
 

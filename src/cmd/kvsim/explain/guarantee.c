@@ -66,6 +66,10 @@ static const struct guarantee guarantees[] = {
     {"assertion", "An assertion failed",
      "The code must never reach a state that it declares impossible. The diagram shows what led up to the "
      "failure."},
+    {"contract", "Your code broke a rule of its interface",
+     "Every result of your functions must be one that the assignment's header allows. The run ends at the "
+     "first "
+     "result that is not allowed, and the diagram shows what led up to that call."},
     {"crash", "The code crashed",
      "The code must handle every message and timeout. The diagram shows what led up to the crash."},
     {"endless", "The code is in an endless loop",

@@ -33,6 +33,12 @@ struct watchers {
 
 static atomic_bool time_advanced;
 
+/* Set only in the child process. */
+static struct {
+    struct report *report;
+    struct focus_finder *finder;
+} running;
+
 void *trial_share(size_t size)
 {
     void *memory =
@@ -86,6 +92,8 @@ static void run_child(struct run_config config, struct journal *journal, struct 
     struct outcome *outcome = &report->outcome;
     struct watchers watchers = {.finder = focus_finder_create(&outcome->focus),
                                 .recorder = journal ? recorder_create(journal) : NULL};
+    running.report = report;
+    running.finder = watchers.finder;
     config.log = NULL;
     config.observer = (struct sim_observer){on_event, &watchers};
     struct run_result result;
@@ -99,6 +107,19 @@ static void run_child(struct run_config config, struct journal *journal, struct 
     run_result_deinit(&result);
     recorder_destroy(watchers.recorder);
     focus_finder_destroy(watchers.finder);
+}
+
+void trial_end_by_contract(const char *detail, const struct bytes *subject)
+{
+    if (!running.report)
+        return;
+    struct outcome *outcome = &running.report->outcome;
+    (void)snprintf(outcome->invariant, sizeof outcome->invariant, "contract");
+    (void)snprintf(outcome->detail, sizeof outcome->detail, "%s", detail);
+    if (subject)
+        focus_finder_blame(running.finder, *subject);
+    running.report->finished = true;
+    _exit(0);
 }
 
 /* Takes the line of an assertion or a sanitizer from the child's output, and returns whether there is one. Otherwise
@@ -177,7 +198,8 @@ bool trial_same_failure(const struct outcome *a, const struct outcome *b)
         return false;
     if (strcmp(a->invariant, "assertion") == 0)
         return strcmp(a->detail, b->detail) == 0;
-    if (strcmp(a->invariant, "scenario") == 0)
+    if (strcmp(a->invariant, "scenario") == 0 || strcmp(a->invariant, "crash") == 0 ||
+        strcmp(a->invariant, "contract") == 0)
         return strncmp(a->detail, b->detail, constant_part(a->detail)) == 0;
     return (a->focus.epoch != 0) == (b->focus.epoch != 0);
 }

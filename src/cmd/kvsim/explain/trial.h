@@ -6,7 +6,8 @@
 #include "sim/run.h"
 
 struct outcome {
-    /* The violated invariant, or "assertion", "crash" or "endless". Empty if the run passed or was cut short. */
+    /* The violated invariant, or "assertion", "contract", "crash" or "endless". Empty if the run passed or was cut
+     * short. */
     char invariant[24];
     char detail[400]; /* one sentence on what was observed */
     struct focus focus;
@@ -18,6 +19,10 @@ struct journal;
  * The journal and config->record must be in memory from trial_share. */
 void trial_run(const struct run_config *config, struct journal *journal, uint64_t limit_ms,
                struct outcome *out);
+
+/* Inside a trial, ends the run with the outcome "contract"; otherwise returns. `subject` is passed to
+ * focus_finder_blame(). If it is NULL, the focus follows from the last events. */
+void trial_end_by_contract(const char *detail, const struct bytes *subject);
 
 /* Whether two outcomes are the same failure. */
 bool trial_same_failure(const struct outcome *a, const struct outcome *b);
