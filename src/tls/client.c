@@ -16,7 +16,7 @@ const char *tls_client_error(void)
     unsigned long error = ERR_peek_error();
     const char *reason =
         ERR_SYSTEM_ERROR(error) ? strerror(ERR_GET_REASON(error)) : ERR_reason_error_string(error);
-    return reason ? reason : "the server did not answer; does it use TLS on this port?";
+    return reason ? reason : "the server did not answer";
 }
 
 /* Returns the name of the file that cannot be used, or NULL. */
@@ -47,23 +47,32 @@ static bool shake_hands(struct tls_client *c, int fd, const char *host)
     return c->ssl && expect_host(c->ssl, host) && SSL_set_fd(c->ssl, fd) == 1 && SSL_connect(c->ssl) == 1;
 }
 
-struct tls_client *tls_client_start(int fd, const char *host, const struct tls_client_files *files, char *why,
-                                    size_t why_size)
+static void fail_handshake(struct tls_client_failure *why)
+{
+    why->in_handshake = true;
+    (void)snprintf(why->text, sizeof why->text,
+                   "the TLS handshake failed: %s; check that the server uses TLS on this port",
+                   tls_client_error());
+}
+
+struct tls_client *tls_client_start(int fd, const char *host, const struct tls_client_files *files,
+                                    struct tls_client_failure *why)
 {
     struct tls_client *c = calloc(1, sizeof *c);
     const char *bad_file;
     ERR_clear_error();
+    why->in_handshake = false;
     if (!c || !(c->context = SSL_CTX_new(TLS_client_method())))
-        (void)snprintf(why, why_size, "out of memory");
+        (void)snprintf(why->text, sizeof why->text, "out of memory");
     else if ((bad_file = load_files(c->context, files)))
-        (void)snprintf(why, why_size, "cannot use %s: %s", bad_file, tls_client_error());
+        (void)snprintf(why->text, sizeof why->text, "cannot use %s: %s", bad_file, tls_client_error());
     else if (shake_hands(c, fd, host))
         return c;
     else if (c->ssl && SSL_get_verify_result(c->ssl) != X509_V_OK)
-        (void)snprintf(why, why_size, "the server's certificate is not trusted: %s",
+        (void)snprintf(why->text, sizeof why->text, "the server's certificate is not trusted: %s",
                        X509_verify_cert_error_string(SSL_get_verify_result(c->ssl)));
     else
-        (void)snprintf(why, why_size, "the TLS handshake failed: %s", tls_client_error());
+        fail_handshake(why);
     tls_client_free(c);
     return NULL;
 }

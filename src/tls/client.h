@@ -16,10 +16,16 @@ struct tls_client_files {
     const char *private_key; /* By default, it is read from the certificate's file. */
 };
 
+struct tls_client_failure {
+    bool
+        in_handshake; /* The handshake broke off. Otherwise a file or the server's certificate is at fault. */
+    char text[400];
+};
+
 /* Performs the handshake on a connected socket, which remains the caller's. Returns NULL and writes the reason to `why` if
  * that fails. */
-struct tls_client *tls_client_start(int fd, const char *host, const struct tls_client_files *files, char *why,
-                                    size_t why_size);
+struct tls_client *tls_client_start(int fd, const char *host, const struct tls_client_files *files,
+                                    struct tls_client_failure *why);
 void tls_client_free(struct tls_client *c); /* Accepts NULL. */
 
 /* Both work like read(2) and write(2). EPROTO stands for an error of the TLS layer. */

@@ -27,17 +27,19 @@ exits "an empty Redis is imported" 0 '^0 imported, 0 failed' kvcli import "$url"
 must helper fill "$source"
 exits "a URL can name one database" 0 '^50 imported, 0 failed' kvcli import "$url/1"
 exits "--prefix is literal" 0 '^1 imported' kvcli import "$url" --prefix '[a]'
+exits "a prefix that matches nothing is reported" 0 'warning: no key .*database in the URL' kvcli import "$url" --prefix @db1/
 exits "all databases are imported" 0 '^25[0-9]{2} imported, 0 failed' kvcli import "$url"
 check "every key has the type, value and TTL that it has in Redis" helper compare "$gateway" "$source"
 
 reset
 must helper refused "$source"
-exits "keys that cannot be copied make the import fail" 6 '^1 imported, 11 failed' kvcli import "$url"
+exits "keys that cannot be copied make the import fail" 6 '^1 imported, 13 failed' kvcli import "$url"
 for expected in 'stream: the type stream' "\\$'': a key must have" 'kkk\.\.\.: .*has 4097' '@db3/x: .*reserved' 'dns//x: .*DNS' \
-    'magic: .*reserved' 'string: too_large' 'hash: too large' 'list: too large' "two.nlines': too large" '16: high: only'; do
+    'magic: .*reserved' 'string: too large.* 8 MiB' 'huge: too large.* 8 MiB' 'eternal: .*year 10889' \
+    'hash: too large' 'list: too large' "two.nlines': too large" '16: high: only'; do
     check "the list has /$expected/" grep -qE "$expected" <<<"$err"
 done
-exits "--json lists them too" 6 '"database":16,"key":"high".*"imported":1,"failed":11.*"complete":true' kvcli --json import "$url"
+exits "--json lists them too" 6 '"database":16,"key":"high".*"imported":1,"failed":13.*"complete":true' kvcli --json import "$url"
 
 through_proxy() { # FAULT TEXT STATUS PATTERN
     take_port
@@ -55,6 +57,19 @@ through_proxy duplicates "SCAN may repeat keys" 0 ' 0 failed'
 check "and a list is not doubled" helper compare "$gateway" "$source"
 through_proxy close "a source that dies makes the import incomplete" 3 '^0 imported.*incomplete: .*connection'
 through_proxy garbage "and so does a reply that is not RESP" 6 'incomplete: .*Redis protocol'
+through_proxy loading "and a source that begins to load its data" 3 ' 0 failed.*incomplete: .*LOADING'
+start_redis --replicaof 127.0.0.1 "$source" --masteruser nobody --masterauth wrong --dbfilename replica.rdb
+replica=$port
+exits "a replica that is not in sync is refused" 3 'not in sync.*Nothing was imported' kvcli import "redis://127.0.0.1:$replica"
+must redis config set repl-diskless-sync yes repl-diskless-sync-delay 0
+must redis-cli -p "$replica" config set masteruser '' masterauth ''
+is_synced() { redis-cli -p "$replica" info replication | grep -q master_link_status:up; }
+within 30 is_synced || die "the replica connects"
+exits "a replica that is in sync is imported" 0 '^2 imported' kvcli import "redis://127.0.0.1:$replica"
+must redis-cli -p "$replica" acl setuser default -info
+exits "unless its state is hidden" 6 'replica.*\+info' kvcli import "redis://127.0.0.1:$replica"
+kill "$job"
+exits "rediss:// to a plain port is reported" 3 'uses TLS on this port\. Nothing' kvcli --timeout 500 import "rediss://127.0.0.1:$source"
 exits "a source that is down is reported" 3 'cannot connect.*Nothing was imported' kvcli import "redis://127.0.0.1:$next_port"
 exits "a gateway is refused as the source" 2 'Gureum gateway' kvcli import "redis://127.0.0.1:$gateway"
 exits "a database that Redis lacks is reported" 6 'SELECT failed.*out of range' kvcli import "$url/99"
@@ -72,6 +87,8 @@ secretly "a wrong password is reported" 6 'rejected the user or the password' kv
 secretly "the password can be in the URL" 0 '^2 imported' kvcli import "redis://:s3cret@127.0.0.1:$source"
 secretly "or in the environment" 0 '^2 imported' env REDISCLI_AUTH=s3cret kvcli import "$url"
 secretly "a read-only ACL user suffices" 0 '^2 imported' kvcli import "redis://reader:s3cr@t/%25@127.0.0.1:$source"
+secretly "the URL can name only the user" 0 '^2 imported' env REDISCLI_AUTH=s3cr@t/% kvcli import "redis://reader@127.0.0.1:$source"
+secretly "or only the password" 0 '^2 imported' kvcli import "redis://s3cret@127.0.0.1:$source"
 secretly "keys that the user may not read are listed" 6 '^1 imported, 1 failed.*retyped: .*NOPERM' \
     kvcli import "redis://narrow:s3cret@127.0.0.1:$source"
 for bad in redis://:s3cret@ redis://:s3cret@127.0.0.1:80800 redis://user:s3cret redis://:s3cret%@127.0.0.1 :s3cret@127.0.0.1 \
@@ -118,7 +135,15 @@ exits "a migration between masters is refused" 3 'migrating slots' kvcli import 
 must redis-cli -p "${masters[1]}" cluster setslot 9000 stable
 
 exits "writes that the cluster refuses are listed" 6 '^0 imported, [0-9]+ failed' kvcli import "$url" -w 7
-must cluster down
+start_redis
+source=$port
+must redis mset a 1 b 2 c 3
+take_port
+start_job python3 "$TOP/tests/gate/redis_import.py" proxy "$port" "$source" outage "$TOP/scripts/cluster.sh" down --dir "$DIR" 2>/dev/null
+within 10 redis-cli -p "$port" ping || die "the proxy starts"
+run kvcli import "redis://127.0.0.1:$port/0"
+check "an outage of the cluster fails the import" test "$status" -ne 0
+equals "with one message, and not one for each key" "1 1" "$(grep -c 'incomplete: writes to the cluster' <<<"$err") $(wc -l <<<"$err")"
 exits "a cluster that is down is reported" 7 'Nothing was imported' kvcli --timeout 500 import "$url"
 for job in "${JOBS[@]}"; do ! is_own_process "$job" || kill "$job"; done
 wait

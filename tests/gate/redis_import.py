@@ -6,11 +6,13 @@ usage: redis_import.py fill REDIS_PORT              stores keys of every type, i
        redis_import.py compare GATEWAY_PORT REDIS_PORT...   prints the differences, and exits with 1 if there are any
        redis_import.py proxy PORT REDIS_PORT FAULT  forwards to Redis, and causes FAULT during the import
 
-FAULT is `change` (keys change between two commands), `duplicates` (SCAN repeats a page), `close` or `garbage`.
+FAULT is `change` (keys change between two commands), `duplicates` (SCAN repeats a page), `close`, `garbage`,
+`loading`, or `outage` (the command that follows FAULT runs before the first value is read).
 """
 import os
 import random
 import socketserver
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -68,6 +70,7 @@ def refused(port):
         ("SET", "magic", b"\0gureumh" + bytes(20)), ("SET", "string", b"x" * (9 << 20)),
         ("HSET", "hash", "f", b"x" * (2 << 20)),
         ("RPUSH", "list", *[b"x" * 1000] * 1100), ("ZADD", "two\nlines", *(x for i in range(120000) for x in (1, i))),
+        ("SETRANGE", "huge", 65 << 20, "x"), ("SET", "eternal", 1, "PXAT", 1 << 60),
         ("SET", "good", 1), ("SELECT", 16), ("SET", "high", 1)])
 
 
@@ -126,7 +129,7 @@ def encode_reply(reply):
     return b"$-1\r\n" if reply is None else b"$%d\r\n%b\r\n" % (len(reply), reply)
 
 
-def proxy(port, redis_port, fault):
+def proxy(port, redis_port, fault, *command):
     # What another client does just before a command of the import.
     changes = {
         (b"TYPE", b"deleted"): [("DEL", "deleted")],
@@ -134,6 +137,7 @@ def proxy(port, redis_port, fault):
         (b"PTTL", b"expired"): [("DEL", "expired")],
         (b"GET", b"retyped"): [("DEL", "retyped"), ("RPUSH", "retyped", "now a list")],
     } if fault == "change" else {}
+    outages = [command] if fault == "outage" else []
 
     class Handler(socketserver.StreamRequestHandler):
         def handle(self):
@@ -143,10 +147,14 @@ def proxy(port, redis_port, fault):
                 if words[0] == b"PTTL" and fault in ("close", "garbage"):
                     self.wfile.write(b"HTTP/1.1 400\r\n" if fault == "garbage" else b":-")
                     return
+                if words[0] == b"GET" and outages:
+                    subprocess.run(outages.pop(), check=True, stdout=subprocess.DEVNULL)
                 redis.require(changes.pop(tuple(words[:2]), []))
                 if words[0] == b"SCAN" and words[1] == b"999999":
                     words[1] = b"0"
                 reply = redis.call(*words)
+                if words[0] == b"GET" and fault == "loading":
+                    reply = Refusal("LOADING the data set")
                 if words[0] == b"SCAN" and repeat:
                     reply, repeat = [b"999999", reply[1] * 2], False
                 is_status = words[0] in (b"TYPE", b"SELECT") and not isinstance(reply, Refusal)

@@ -9,7 +9,8 @@
 #include "collection/expiry.h"
 #include "kv.h"
 
-#define TTL_MISSING (-2) /* From PTTL and HPTTL, if there is no such key or field. */
+#define EXPIRY_MAX_MS ((UINT64_C(1) << 48) - 1) /* The latest time that libkv accepts. */
+#define TTL_MISSING   (-2)                      /* From PTTL and HPTTL, if there is no such key or field. */
 
 static const struct redis_type {
     const char *name;
@@ -49,13 +50,17 @@ void import_key_fail(struct import_key *key, const char *format, ...)
     key->state = IMPORT_FAILED;
 }
 
-static void fail_as_too_large(struct import_key *key)
+static void fail_long_string(struct import_key *key, int64_t bytes, size_t max_bytes)
 {
-    if (key->kind == COLLECTION_NONE)
-        import_key_fail(key, "too large: a string is limited to %u MiB", KV_VALUE_MAX_BYTES >> 20);
-    else
-        import_key_fail(key, "too large: a %s is limited to %u MiB; split it into several keys",
-                        type_of(key)->name, COLLECTION_MAX_BYTES >> 20);
+    import_key_fail(
+        key, "too large: the string has %lld bytes, and this cluster accepts %zu MiB (kvd --value-max)",
+        (long long)bytes, max_bytes >> 20);
+}
+
+static void fail_large_collection(struct import_key *key)
+{
+    import_key_fail(key, "too large: a %s is limited to %u MiB; split it into several keys",
+                    type_of(key)->name, COLLECTION_MAX_BYTES >> 20);
 }
 
 /* Reads the head of a reply about `key`. If its type is not the expected one, this updates the key's state and returns
@@ -67,7 +72,7 @@ static bool expect(struct source *s, struct import_key *key, enum source_type ty
         return true;
     if (head->type == SOURCE_NULL)
         key->state = IMPORT_VANISHED;
-    else if (head->type != SOURCE_ERROR)
+    else if (head->type != SOURCE_ERROR || source_is_not_ready(head))
         source_reject(s, "a command", head);
     else if (strncmp(head->text, "WRONGTYPE", strlen("WRONGTYPE")) == 0)
         key->state = IMPORT_LISTED;
@@ -96,14 +101,15 @@ static void read_type(struct source *s, struct import_key *key)
         import_key_fail(key, "the type %s is not supported", reply.text);
 }
 
-static void read_size(struct source *s, struct import_key *key)
+static void read_size(struct source *s, struct import_key *key, size_t string_max_bytes)
 {
     struct source_reply length;
     bool is_string = key->kind == COLLECTION_NONE, known = expect(s, key, SOURCE_INTEGER, &length);
     size_t item_bytes = is_string ? 1 : collection_item_bytes(key->kind, &(struct collection_item){0});
-    if (known &&
-        (uint64_t)length.number > (is_string ? KV_VALUE_MAX_BYTES : COLLECTION_MAX_BYTES) / item_bytes)
-        fail_as_too_large(key);
+    if (known && is_string && (uint64_t)length.number > string_max_bytes)
+        fail_long_string(key, length.number, string_max_bytes);
+    else if (known && !is_string && (uint64_t)length.number > COLLECTION_MAX_BYTES / item_bytes)
+        fail_large_collection(key);
     key->estimate = (size_t)length.number;
     if (is_string)
         return;
@@ -125,19 +131,19 @@ void fetch_sizes(struct source *s, struct import_keys keys)
             source_send(s, "MEMORY USAGE", buf_bytes(&key->name), "");
     }
     for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_MEASURED, key));)
-        read_size(s, key);
+        read_size(s, key, keys.string_max_bytes);
 }
 
 /* ---- values ---- */
 
-static void read_string(struct source *s, struct import_key *key)
+static void read_string(struct source *s, struct import_key *key, size_t max_bytes)
 {
     struct source_reply head;
     if (!expect(s, key, SOURCE_STRING, &head))
         return;
-    if (head.number > KV_VALUE_MAX_BYTES) {
+    if ((uint64_t)head.number > max_bytes) {
         source_skip(s, &head);
-        fail_as_too_large(key);
+        fail_long_string(key, head.number, max_bytes);
         return;
     }
     source_read_string(s, &head, &key->value);
@@ -226,7 +232,7 @@ static void read_collection(struct source *s, struct import_key *key)
     int rc = d.status || !source_is_ok(s) ? d.status : encode(&d, key);
     key->state = IMPORT_FETCHED;
     if (rc == KV_E_TOO_LARGE)
-        fail_as_too_large(key);
+        fail_large_collection(key);
     else if (rc != KV_OK)
         import_key_fail(key, "%s", kv_error_text(rc));
     arena_deinit(&d.arena);
@@ -249,6 +255,9 @@ static void read_ttl(struct source *s, struct import_key *key, uint64_t now_ms)
     } else if (expect(s, key, SOURCE_INTEGER, &reply)) {
         key->state = reply.number == TTL_MISSING ? IMPORT_VANISHED : IMPORT_FETCHED;
         key->expires_ms = expiry_of(reply.number, now_ms);
+        if (key->expires_ms > EXPIRY_MAX_MS)
+            import_key_fail(key, "an expiry time is limited to the year 10889; shorten the TTL in Redis, or "
+                                 "remove it with PERSIST");
     }
 }
 
@@ -262,7 +271,7 @@ void fetch_values(struct source *s, struct import_keys keys, uint64_t now_ms)
     for (struct import_key *key = NULL; (key = import_keys_next(keys, IMPORT_MEASURED, key));) {
         buf_clear(&key->value);
         if (key->kind == COLLECTION_NONE)
-            read_string(s, key);
+            read_string(s, key, keys.string_max_bytes);
         else
             read_collection(s, key);
         read_ttl(s, key, now_ms);

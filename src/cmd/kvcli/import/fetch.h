@@ -28,6 +28,7 @@ struct import_key {
 struct import_keys {
     struct import_key *at;
     size_t count;
+    size_t string_max_bytes; /* The cluster's limit on values. */
 };
 
 /* Returns the first key in `state` after `previous`, which may be NULL, or NULL if there is none. */

@@ -12,6 +12,7 @@
 #include "cmd/shared/human.h"
 #include "cmd/shared/stop.h"
 #include "collection/database.h"
+#include "kv_update.h"
 
 #define SCAN_ARGUMENTS    "COUNT 2000"
 #define GROUP_BYTES       (16u << 20)
@@ -43,7 +44,6 @@ struct writer {
     size_t next;
     uint32_t in_flight;
     int outage; /* The status of the last write that failed because of the cluster rather than the key; or KV_OK. */
-    bool any_stored;
 };
 
 struct put {
@@ -57,7 +57,6 @@ static void note_result(struct writer *w, struct import_key *key, int status, co
 {
     bool may_pass = status == KV_E_TIMEOUT || status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED ||
                     status == KV_E_NO_NODE || status == KV_E_FULL;
-    w->any_stored |= status == KV_OK;
     if (status == KV_OK) {
         key->state = IMPORT_STORED;
         return;
@@ -115,7 +114,7 @@ static void send_puts(struct writer *w)
     }
 }
 
-/* If the cluster takes none of the keys, the import ends instead of waiting for the timeouts of all remaining keys. */
+/* An outage is no fault of the keys, so they are not listed. The import ends instead of waiting for the timeouts of the rest. */
 static void store(struct import *im, struct import_keys keys)
 {
     struct writer w = {.import = im, .keys = keys};
@@ -126,15 +125,11 @@ static void store(struct import *im, struct import_keys keys)
         while (w.in_flight)
             kv_wait(im->cli->kv);
     }
-    for (struct import_key *key = NULL;
-         !stop_signal() && (key = import_keys_next(keys, IMPORT_FETCHED, key));) {
-        key->state = IMPORT_FAILED;
-        if (w.any_stored)
-            continue;
-        im->failure.exit_status = cli_exit_of(w.outage);
-        (void)snprintf(im->failure.text, sizeof im->failure.text, "the cluster accepts no writes: %s",
-                       key->reason);
-    }
+    const struct import_key *left = import_keys_next(keys, IMPORT_FETCHED, NULL);
+    if (!left || stop_signal())
+        return;
+    im->failure.exit_status = cli_exit_of(w.outage);
+    (void)snprintf(im->failure.text, sizeof im->failure.text, "writes to the cluster fail: %s", left->reason);
 }
 
 /* ---- reporting ---- */
@@ -178,6 +173,14 @@ static int report_refusal(const struct import *im)
     return im->failure.exit_status;
 }
 
+static void warn_of_no_match(const struct import *im)
+{
+    fprintf(stderr, "kvcli: warning: no key in Redis begins with '%s'%s\n", im->cli->prefix,
+            database_of(bytes_str(im->cli->prefix)) ? "; --prefix applies to the names in Redis, so select "
+                                                      "the database in the URL instead, as in redis://HOST/2"
+                                                    : "");
+}
+
 static int summarize(struct import *im)
 {
     bool complete = im->failure.exit_status == EXIT_OK && !stop_signal();
@@ -186,6 +189,8 @@ static int summarize(struct import *im)
     if (!complete)
         fprintf(stderr, "kvcli: incomplete: %s. Run the import again to copy all keys\n",
                 stop_signal() ? "interrupted" : im->failure.text);
+    else if (im->cli->prefix && im->imported + im->failed + im->vanished == 0)
+        warn_of_no_match(im);
     if (im->cli->json) {
         json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:b}", "status",
                              complete && !im->failed ? "ok" : "failed", "imported", (json_int_t)im->imported,
@@ -229,7 +234,7 @@ static void check_name(uint32_t database, struct import_key *key)
 /* Returns the keys from `first` on whose values fit into GROUP_BYTES, but at least one key. */
 static struct import_keys group_at(struct import_keys page, size_t first)
 {
-    struct import_keys group = {page.at + first, 0};
+    struct import_keys group = {page.at + first, 0, page.string_max_bytes};
     for (size_t bytes = 0; first + group.count < page.count; group.count++) {
         const struct import_key *key = &group.at[group.count];
         bytes += key->state == IMPORT_MEASURED ? key->estimate : 0;
@@ -273,7 +278,8 @@ static void copy_page(struct import *im, struct import_keys page)
 static struct import_keys scan(struct import *im, struct buf *cursor)
 {
     struct source *s = &im->source;
-    struct import_keys page = {0};
+    size_t limit = kv_value_limit(im->cli->kv);
+    struct import_keys page = {.string_max_bytes = limit ? limit : KV_VALUE_MAX_BYTES};
     char command[64];
     (void)snprintf(command, sizeof command, "SCAN %.*s MATCH", (int)cursor->len, (const char *)cursor->data);
     source_send(s, command, buf_bytes(&im->pattern), SCAN_ARGUMENTS);
@@ -376,12 +382,9 @@ int cmd_import(struct cli *cli)
     const char *problem;
     if (!im || !text) {
         status = cli_fail_status(cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
-    } else if ((problem = redis_url_parse(text, &im->url))) {
+    } else if ((problem = redis_url_parse(text, getenv("REDISCLI_AUTH"), &im->url))) {
         status = cli_usage(cli, "%s", problem);
     } else {
-        const char *password = getenv("REDISCLI_AUTH");
-        if (!im->url.password && password && *password)
-            im->url.password = password;
         hide_login(cli->argv[1]);
         im->cli = cli;
         im->begun_ms = cli_now_ms();

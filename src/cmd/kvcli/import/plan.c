@@ -47,31 +47,57 @@ static uint64_t count_keys(struct source *s)
     return (uint64_t)reply.number;
 }
 
-/* ---- Redis Cluster ---- */
+/* ---- the kind of server ---- */
+
+struct server_kind {
+    bool cluster, replica;
+};
 
 /* Every user may run HELLO. Servers before Redis 6 lack it, but they also lack the ACLs that could deny INFO. */
-static bool is_cluster(struct source *s)
+static struct server_kind identify(struct source *s)
 {
     struct buf text = {0};
-    bool cluster = false;
+    struct server_kind kind = {0};
     struct source_reply head = source_call(s, "HELLO 2");
     for (int64_t i = 0; head.type == SOURCE_ARRAY && i < head.number && source_is_ok(s); i++) {
         bool is_mode = bytes_eq(buf_bytes(&text), bytes_str("mode"));
+        bool is_role = bytes_eq(buf_bytes(&text), bytes_str("role"));
         struct source_reply field = source_read(s);
         buf_clear(&text);
         if (field.type == SOURCE_STRING)
             source_read_string(s, &field, &text);
         else
             source_skip(s, &field);
-        cluster |= is_mode && bytes_eq(buf_bytes(&text), bytes_str("cluster"));
+        kind.cluster |= is_mode && bytes_eq(buf_bytes(&text), bytes_str("cluster"));
+        kind.replica |= is_role && !bytes_eq(buf_bytes(&text), bytes_str("master"));
     }
-    if (head.type == SOURCE_ERROR && (head = source_call(s, "INFO cluster")).type == SOURCE_STRING) {
+    if (head.type == SOURCE_ERROR && (head = source_call(s, "INFO")).type == SOURCE_STRING) {
         const char *info = read_text(s, &head, &text);
-        cluster = info && strstr(info, "cluster_enabled:1");
+        kind.cluster = info && strstr(info, "cluster_enabled:1");
+        kind.replica = info && strstr(info, "role:slave");
     }
     buf_deinit(&text);
-    return cluster;
+    return kind;
 }
+
+/* By default, a replica answers from whatever data it has, even if it has never reached its master. */
+static void require_synced(struct source *s)
+{
+    struct buf text = {0};
+    struct source_reply head = source_call(s, "INFO replication");
+    if (head.type == SOURCE_ERROR)
+        source_fail(s, EXIT_REFUSED,
+                    "the server is a replica, and INFO cannot confirm that it is in sync; import from its "
+                    "master, or give the user +info");
+    const char *info = read_text(s, &head, &text);
+    if (info && strstr(info, "master_link_status:down"))
+        source_fail(s, EXIT_UNAVAILABLE,
+                    "the server is a replica that is not in sync (master_link_status:down); wait for it, or "
+                    "import from its master");
+    buf_deinit(&text);
+}
+
+/* ---- Redis Cluster ---- */
 
 /* The field has the form IP:PORT@BUS_PORT[,HOSTNAME]. A certificate is more likely to name the host name than the IP. */
 static struct source_address parse_address(char *field, const struct source_address *asked)
@@ -143,6 +169,8 @@ static void list_masters(struct source *s, struct import_plan *out)
 void import_plan_verify(struct source *s, const struct import_plan *plan)
 {
     struct import_plan now = {0};
+    if (identify(s).replica)
+        require_synced(s);
     if (plan->slot_digest == 0)
         return;
     list_masters(s, &now);
@@ -207,7 +235,10 @@ void import_plan_make(struct source *s, const struct redis_url *url, struct impo
 {
     *out = (struct import_plan){0};
     refuse_gateway(s);
-    if (is_cluster(s)) {
+    struct server_kind kind = identify(s);
+    if (kind.replica && !kind.cluster)
+        require_synced(s);
+    if (kind.cluster) {
         survey_cluster(s, url, out);
     } else if (url->database == URL_ALL_DATABASES) {
         add_all_databases(s, out);

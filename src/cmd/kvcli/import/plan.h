@@ -19,7 +19,7 @@ struct import_plan {
 /* Both report problems through the failure of `s`, which is connected to the server that the URL names. */
 void import_plan_make(struct source *s, const struct redis_url *url, struct import_plan *out);
 
-/* Fails if the slots of a Redis Cluster have moved, since SCAN may then have missed their keys. */
+/* Fails if a replica is no longer in sync, or if the slots of a Redis Cluster have moved. SCAN may then have missed keys. */
 void import_plan_verify(struct source *s, const struct import_plan *plan);
 
 /* Appends the masters that own slots in a reply to CLUSTER NODES, which is modified. A master without a host is at `asked`.

@@ -37,12 +37,22 @@ void source_fail(struct source *s, int exit_status, const char *format, ...)
     va_end(args);
 }
 
+bool source_is_not_ready(const struct source_reply *reply)
+{
+    struct bytes text = bytes_str(reply->text);
+    return reply->type == SOURCE_ERROR && (bytes_starts_with(text, bytes_str("LOADING ")) ||
+                                           bytes_starts_with(text, bytes_str("MASTERDOWN ")));
+}
+
 void source_reject(struct source *s, const char *command, const struct source_reply *reply)
 {
     if (reply->type != SOURCE_ERROR)
         source_fail(s, EXIT_REFUSED, "the reply to %s has an unexpected form", command);
     else if (strncmp(reply->text, "NOAUTH", strlen("NOAUTH")) == 0)
         source_fail(s, EXIT_REFUSED, "the server needs a password; put it in the URL or in $REDISCLI_AUTH");
+    else if (source_is_not_ready(reply))
+        source_fail(s, EXIT_UNAVAILABLE, "the server is loading its data or has lost its master (%.*s)",
+                    (int)strcspn(reply->text, " "), reply->text);
     else
         source_fail(s, EXIT_REFUSED, "%s failed: %s", command, reply->text);
 }
@@ -145,19 +155,20 @@ static void log_in(struct source *s, const struct redis_url *url)
         source_fail(s, EXIT_REFUSED,
                     "the server has no password; remove it from the URL or from $REDISCLI_AUTH");
     else if (reply.type != SOURCE_STATUS)
-        source_fail(s, EXIT_REFUSED, "the server rejected the user or the password");
+        source_fail(s, EXIT_REFUSED,
+                    "the server rejected the user or the password; write redis://USER:PASSWORD@HOST, or "
+                    "redis://USER@HOST with the password in $REDISCLI_AUTH");
 }
 
 void source_connect(struct source *s, const struct redis_url *url, struct source_address address,
                     uint32_t timeout_ms, struct import_failure *failure)
 {
-    char why[400];
+    struct tls_client_failure why;
     *s = (struct source){.address = address, .failure = failure, .timeout_ms = timeout_ms, .fd = -1};
     if (source_is_ok(s))
         open_socket(s);
-    if (source_is_ok(s) && url->tls &&
-        !(s->tls = tls_client_start(s->fd, address.host, &url->files, why, sizeof why)))
-        source_fail(s, EXIT_REFUSED, "%s", why);
+    if (source_is_ok(s) && url->tls && !(s->tls = tls_client_start(s->fd, address.host, &url->files, &why)))
+        source_fail(s, why.in_handshake ? EXIT_UNAVAILABLE : EXIT_REFUSED, "%s", why.text);
     if (url->user || url->password)
         log_in(s, url);
 }

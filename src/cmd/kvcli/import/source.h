@@ -57,6 +57,9 @@ bool source_is_ok(const struct source *s);
 void source_fail(struct source *s, int exit_status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* Whether the reply is an error that concerns the whole server and will pass, such as LOADING. */
+bool source_is_not_ready(const struct source_reply *reply);
+
 /* Fails the connection because of a reply to `command` that the caller cannot use. */
 void source_reject(struct source *s, const char *command, const struct source_reply *reply);
 

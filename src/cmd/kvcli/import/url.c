@@ -46,15 +46,17 @@ static long parse_number(const char *text, long max)
     return isdigit((unsigned char)*text) && !*end && number <= max ? number : -1;
 }
 
-/* As in redis-cli, a single word before the @ is the password. */
+/* As in redis-cli, a single word before the @ is the password. If the password is already known, that word is the user. */
 static const char *parse_login(char *text, struct redis_url *out)
 {
     char *password = split(text, ':');
     if (!decode_percents(text) || (password && !decode_percents(password)))
         return "the user or the password has an invalid % escape; write a percent sign as %25";
-    out->user = password && *text ? text : NULL;
-    password = password ? password : text;
-    out->password = *password ? password : NULL;
+    bool names_user = password || out->password;
+    out->user = names_user && *text ? text : NULL;
+    password = names_user ? password : text;
+    if (password && *password)
+        out->password = password;
     return NULL;
 }
 
@@ -90,11 +92,12 @@ static const char *parse_query(char *text, struct redis_url *out)
 }
 
 /* The login ends at the last @, so that a password with an unescaped @, / or ? is not taken for a host and printed. */
-const char *redis_url_parse(char *text, struct redis_url *out)
+const char *redis_url_parse(char *text, const char *default_password, struct redis_url *out)
 {
     if (!is_redis_url(text))
         return "the URL must begin with redis:// or rediss://; to import a file, use kvcli load";
     *out = (struct redis_url){.tls = text[strlen("redis")] == 's', .database = URL_ALL_DATABASES};
+    out->password = default_password && *default_password ? default_password : NULL;
     char *login = strchr(text, '/') + 2, *at = strrchr(login, '@'), *address = at ? at + 1 : login;
     if (at)
         *at = '\0';

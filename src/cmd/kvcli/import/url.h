@@ -16,8 +16,8 @@ struct redis_url {
 };
 
 /* Splits and decodes `text` in place, and the result points into it. Returns NULL, or what is wrong with the URL. The
- * message never quotes the URL, because a mistyped one may have the password in any position. */
-const char *redis_url_parse(char *text, struct redis_url *out);
+ * message never quotes the URL, because a mistyped one may have the password in any position. `default_password` may be NULL. */
+const char *redis_url_parse(char *text, const char *default_password, struct redis_url *out);
 
 bool is_redis_url(const char *text);
 
