@@ -10,6 +10,7 @@ cluster_port() { echo $(($(redis_port "$1") + 50)); }
 
 up open --nodes 3
 pubsub commands "$(redis_port 1)" "$(redis_port 2)"
+pubsub bursts "$(redis_port 1)" "$(redis_port 2)" "$(http_port 1)"
 pubsub counts "$(redis_port 1)" "$(redis_port 2)" "$(cluster_port 1)" "$(cluster_port 2)"
 
 spare=$(($(http_port 1) + 50))
@@ -45,7 +46,7 @@ pubsub slow "$(redis_port 1)" "$(http_port 1)"
 must cluster down
 
 command -v openssl >/dev/null || { skip "access rules" "openssl is not installed"; done_testing; }
-up secure --secure --nodes 1
+KVGATE_ARGS="$KVGATE_ARGS --memory 64" up secure --secure --nodes 1
 KEYS=$DIR/keys
 PASSWORD=$(cat "$KEYS/password")
 keys() { must "$TOP/scripts/keys.sh" "$@" --dir "$KEYS" <<<"$PASSWORD"; }
@@ -53,6 +54,8 @@ keys user app --role write --prefix app/
 keys user viewer --role read
 keys client limited --role write --prefix app/ localhost 127.0.0.1
 keys client read-only --role read localhost 127.0.0.1
+pubsub fanout "$(redis_port 1)" "$PASSWORD"
+pubsub fanout "$(redis_port 1)" "$PASSWORD" "$KEYS/admin/authority.pem"
 ports=("$(redis_port 1)")
 gateways=()
 for name in limited read-only; do

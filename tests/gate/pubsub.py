@@ -4,6 +4,8 @@
 usage: pubsub.py commands PUBLISHER_PORT SUBSCRIBER_PORT
        pubsub.py compare PORT REDIS_PORT
        pubsub.py counts PORT PORT CLUSTER_PORT CLUSTER_PORT
+       pubsub.py bursts PUBLISHER_PORT SUBSCRIBER_PORT PUBLISHER_HTTP_PORT
+       pubsub.py fanout PORT PASSWORD [TLS_AUTHORITY]
        pubsub.py slow SMALL_PORT HTTP_PORT
        pubsub.py faults CLUSTER_SH DIR PORT PORT PORT
        pubsub.py access PORT LIMITED_PORT READ_ONLY_PORT PASSWORD
@@ -13,6 +15,7 @@ limited to app/, and the third gateway's certificate and the user `viewer` may o
 """
 import os
 import signal
+import ssl
 import subprocess
 import sys
 import threading
@@ -101,9 +104,6 @@ def delivery(p, port):
     check("a pipeline's messages arrive once and in order", drain(s, p, "a"), [b"%d" % i for i in range(5000)])
     p.call("PUBLISH", "a", b"x" * (8 << 20))
     check("the largest message arrives", len(s.read()[-1]), 8 << 20)
-    p.socket.sendall(encode("PUBLISH", "unheard", b"x" * (1 << 20)) * 100)
-    check("a burst of three times a link's queue is accepted", [p.read() for _ in range(100)], [0] * 100)
-    check("and does not cost other channels their messages", drain(s, p, "a"), [])
     check("a larger message and a longer name are refused",
           [first_word(p.call("PUBLISH", *words)) for words in (("a", b"x" * ((8 << 20) + 1)), ("c" * 4097, "x"))],
           ["UNSUPPORTED"] * 2)
@@ -187,6 +187,69 @@ def commands(publisher_port, port):
     atomicity(p, port)
 
 
+def metric(http_port, name):
+    with urllib.request.urlopen(f"http://127.0.0.1:{http_port}/metrics") as response:
+        return int(response.read().split(b"\ngureum_gate_%b " % name.encode())[1].split()[0])
+
+
+def bursts(publisher_port, port, http_port):
+    """Each burst is larger than a link's queue."""
+    p, other, s = connect(publisher_port), connect(publisher_port), subscriber(port, "SUBSCRIBE", "chat")
+    mib, last = b"x" * (1 << 20), ("PUBLISH", "chat", "last")
+    publishes = [("PUBLISH", "unheard", mib)] * 40 + [last]
+    script = "for i = 1, 40 do redis.call('PUBLISH', 'unheard', ARGV[1]) end redis.call('PUBLISH', 'chat', 'last')"
+    forms = {
+        "a pipeline": publishes,
+        "a transaction": [("MULTI",), *publishes, ("EXEC",)],
+        "a transaction on a key": [("MULTI",), ("INCR", "bursts"), *publishes, ("EXEC",)],
+        "a script": [("EVAL", script, 0, mib)],
+    }
+    for name, form in forms.items():
+        pipeline(p, *form)
+        check(f"40 MiB in {name} lose no message", drain(s, other, "chat"), [b"last"])
+
+    publishers, request = [connect(publisher_port) for _ in range(8)], encode("PUBLISH", "unheard", mib * 8)
+    for part in (request[:-1], request[-1:] + encode(*last)):
+        for conn in publishers:
+            conn.socket.sendall(part)
+    check("nor do eight of the largest messages at once",
+          ([(conn.read(), conn.read()) for conn in publishers], drain(s, other, "chat")), ([(0, 1)] * 8, [b"last"] * 8))
+    check("and no message is counted as dropped", metric(http_port, "pubsub_dropped_total"), 0)
+
+    sentinel_client = subscriber(port, "PSUBSCRIBE", "*")
+    notified = subscriber(port, "PSUBSCRIBE", "__key*__:wide")
+    p.call("SET", "wide", 1)
+    check("the pattern * receives no keyspace notifications",
+          (notified.read()[-1], drain(sentinel_client, p, "any")), (b"set", []))
+
+
+def fanout(port, password, authority=None):
+    """A copy for each subscriber would exceed the gateway's --memory 64."""
+    def open_connection():
+        conn = connect(port)
+        if authority:
+            context = ssl.create_default_context(cafile=authority)
+            conn.socket = context.wrap_socket(conn.socket, server_hostname="localhost")
+            conn.input = conn.socket.makefile("rb")
+        conn.require([("AUTH", "admin", password)])
+        return conn
+
+    def read_all(conn):
+        try:
+            return [conn.read()[-1] for _ in payloads] == payloads
+        except OSError:
+            return False
+
+    p, *subscribers = [open_connection() for _ in range(13)]
+    payloads = [b"first", os.urandom(6 << 20), b"between", os.urandom(20000), b"last"]
+    for conn in subscribers:
+        conn.call("SUBSCRIBE", "fan")
+    p.require(("PUBLISH", "fan", payload) for payload in payloads)
+    check("12 subscribers share a large message" + " over TLS" * bool(authority),
+          [read_all(conn) for conn in subscribers], [True] * 12)
+    check("and can send commands afterwards", subscribers[0].call("PING"), [b"pong", b""])
+
+
 def compare(port, redis_port):
     """Sends the same commands to the gateway and to Redis, and compares the bytes."""
     steps = ["SUNSUBSCRIBE", "SUBSCRIBE a b a", "SSUBSCRIBE a s", "PSUBSCRIBE a* [ab]", "> PUBLISH b 1",
@@ -240,9 +303,7 @@ def slow(port, http_port):
             break
     check(f"{len(stuck)} subscribers that never read are disconnected", receivers, 1)
     check("and the subscriber beside them misses nothing", lengths, {len(payload)})
-    with urllib.request.urlopen(f"http://127.0.0.1:{http_port}/metrics") as response:
-        check("the metrics count the remaining subscription",
-              b"\ngureum_gate_pubsub_subscriptions 1\n" in response.read(), True)
+    check("the metrics count the remaining subscription", metric(http_port, "pubsub_subscriptions"), 1)
 
 
 def faults(cluster_sh, directory, *ports):
@@ -332,7 +393,7 @@ def access(port, limited_port, read_only_port, password):
 
 
 SCENARIOS = {"commands": commands, "compare": compare, "counts": counts, "slow": slow, "faults": faults,
-             "access": access}
+             "access": access, "bursts": bursts, "fanout": fanout}
 if len(sys.argv) < 2 or sys.argv[1] not in SCENARIOS:
     sys.exit(__doc__)
 SCENARIOS[sys.argv[1]](*sys.argv[2:])

@@ -8,7 +8,7 @@
 
 /* Plain text that precedes the stream's own output. {0} is empty. */
 struct backlog {
-    struct buf plain;
+    struct output plain;
     size_t sent;
     struct task resume; /* For the owner, who must flush again while the backlog is not empty. */
 };

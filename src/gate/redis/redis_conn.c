@@ -82,7 +82,7 @@ static bool is_short_of_memory(const struct gate *g)
  * holds more than the asker's commands do. One that holds little is spared unless its client has fallen silent. */
 static bool may_shed(const struct redis_conn *conn, const struct redis_conn *asker)
 {
-    bool unfinished = stream_busy(&conn->stream) || conn->backlog.plain.len || conn->rest.len;
+    bool unfinished = stream_busy(&conn->stream) || output_size(&conn->backlog.plain) || conn->rest.len;
     bool stuck = unfinished && uv_now(conn->gate->loop) - conn->heard_ms > STUCK_MS;
     if (conn != asker && (!unfinished || conn->counted_bytes < asker->turn.charged_bytes))
         return false;
@@ -129,8 +129,9 @@ bool redis_count_bytes(struct redis_conn *conn)
     size_t untouched =
         conn->in.cap > GROW_MAX_BYTES ? conn->in.cap - conn->in.len : 0; /* See reserve_input. */
     size_t now = conn->in.cap - untouched + conn->stream.out.bytes.cap + conn->stream.writing.bytes.cap +
-                 conn->stream.sealed.cap + conn->backlog.plain.cap + conn->pushed.cap + conn->held_bytes +
-                 conn->argv_cap * sizeof *conn->argv + conn->resp.cap * sizeof *conn->resp.words,
+                 conn->stream.sealed.cap + conn->backlog.plain.bytes.cap + conn->pushed.cap +
+                 conn->held_bytes + conn->argv_cap * sizeof *conn->argv +
+                 conn->resp.cap * sizeof *conn->resp.words,
            before = conn->counted_bytes;
     if (conn->closed)
         return false;
@@ -335,11 +336,11 @@ static void flush(struct redis_conn *conn)
         return;
     }
     conn->stream.last = is_over(conn);
-    bool sliced = conn->backlog.plain.len > 0;
+    bool sliced = output_size(&conn->backlog.plain) > 0;
     if (backlog_flush(&conn->backlog, &conn->stream) != 0) {
         gate_stay_awake(conn->gate);
         end_input(conn, true);
-    } else if ((sliced || conn->backlog.plain.len) && !stream_busy(&conn->stream)) {
+    } else if ((sliced || output_size(&conn->backlog.plain)) && !stream_busy(&conn->stream)) {
         conn->backlog.resume.run = resume_flush;
         task_defer(&conn->redis->tasks, &conn->backlog.resume);
     }
@@ -359,11 +360,12 @@ void redis_touch(struct redis_conn *conn)
 /* Answers go out; those that made room for others let these begin. */
 static void serve(struct redis_conn *conn)
 {
-    bool full = conn->stream.out.bytes.len >= REDIS_OUTPUT_BYTES;
+    bool full = output_size(&conn->stream.out) >= REDIS_OUTPUT_BYTES;
     if (conn->ended || conn->closing)
         wait_leave(conn);
     flush(conn);
-    if (conn->closed || (is_over(conn) && stream_queued(&conn->stream) + conn->backlog.plain.len == 0)) {
+    if (conn->closed ||
+        (is_over(conn) && stream_queued(&conn->stream) + output_size(&conn->backlog.plain) == 0)) {
         close_conn(conn);
         return;
     }
@@ -371,7 +373,7 @@ static void serve(struct redis_conn *conn)
     trim(conn);
     if (!redis_count_bytes(conn))
         close_conn(conn);
-    else if (full && conn->stream.out.bytes.len == 0) {
+    else if (full && output_size(&conn->stream.out) == 0) {
         gate_stay_awake(conn->gate);
         redis_advance(conn);
     }

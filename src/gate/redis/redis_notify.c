@@ -183,7 +183,7 @@ void notify_forget(struct redis_conn *conn)
 {
     struct subscriber *who = conn->subscriber;
     held_messages_clear(&conn->held_messages);
-    pace_resume(&conn->pace);
+    list_remove(&conn->pace.link);
     if (!who)
         return;
     struct command *c = who->pending;
@@ -242,24 +242,37 @@ static void on_counted(struct relay_wait *w)
 
 /* ---- messages ---- */
 
-static void push_message(const struct subscription *s, struct bytes channel, struct bytes payload)
+static void push_shared(struct reply *r, struct output *out, struct blob *payload)
+{
+    r->failed = r->failed || buf_printf(&out->bytes, "$%u\r\n", payload->len) != KV_OK ||
+                output_add_payloads(out, out->bytes.len, &payload, 1) != KV_OK ||
+                buf_append(&out->bytes, bytes_str("\r\n")) != KV_OK;
+}
+
+static void push_message(const struct subscription *s, struct bytes channel, struct bytes payload,
+                         struct blob *shared)
 {
     static const char *const TYPES[] = {
         [CHANNEL_PLAIN] = "message", [CHANNEL_SHARD] = "smessage", [CHANNEL_PATTERN] = "pmessage"};
     struct subscriber *who = s->subscriber;
     struct redis_conn *conn = who->conn;
     const struct topic *t = s->topic;
+    struct output *out = &conn->stream.out;
     bool early = !s->confirmed || who->early.len;
     struct reply r = begin_push(conn, early ? &who->early : redis_push(conn), t->pattern ? 4 : 3);
     reply_text(&r, TYPES[t->kind]);
     if (t->pattern)
         reply_bytes(&r, t->name);
     reply_bytes(&r, channel);
-    reply_bytes(&r, payload);
+    if (shared && r.to == &out->bytes)
+        push_shared(&r, out, shared);
+    else
+        reply_bytes(&r, payload);
     conn->redis->pubsub->delivered++;
     if (early)
         recount(who);
-    if (r.failed || r.to->len > UNREAD_MAX_BYTES || (early && watch_memory_exceeded(conn->gate))) {
+    if (r.failed || r.to->len + out->cut_bytes > UNREAD_MAX_BYTES ||
+        (early && watch_memory_exceeded(conn->gate))) {
         conn->redis->pubsub->slow_subscribers++;
         redis_disconnect(conn, "the subscriber does not read its messages fast enough");
     }
@@ -269,12 +282,12 @@ static void push_message(const struct subscription *s, struct bytes channel, str
 }
 
 /* The rights are checked again, because a RESP3 client may have logged in as another user since it subscribed. */
-void subscription_deliver(struct listener *l, const struct channel_message *m)
+void subscription_deliver(struct listener *l, const struct channel_message *m, struct blob *shared)
 {
     const struct subscription *s = container_of(l, struct subscription, listener);
     const struct redis_conn *conn = s->subscriber->conn;
     if (!conn->closed && (!conn->who.prefix[0] || pubsub_may_read(conn, m->channel, m->kind)))
-        push_message(s, m->channel, m->payload);
+        push_message(s, m->channel, m->payload, shared);
 }
 
 /* ---- what topics report ---- */
@@ -286,7 +299,7 @@ static void on_message(struct topic *t, struct bytes stored_key, struct bytes ch
         const struct redis_conn *conn = s->subscriber->conn;
         if (s->confirmed && !conn->closed &&
             (!gate_asks_who(conn->gate) || identity_may(&conn->who, false, stored_key)))
-            push_message(s, channel, payload);
+            push_message(s, channel, payload, NULL);
     }
 }
 

@@ -277,8 +277,10 @@ static bool has_room(const struct redis_conn *conn)
     const struct gate *g = conn->gate;
     bool crowded =
         conn->turn.charged_bytes >= CHARGED_MAX_BYTES || g->waiting_bytes > (size_t)g->o->memory_mib << 20;
-    return conn->command_count < conn->window && !(crowded && conn->command_count) &&
-           stream_queued(&conn->stream) + conn->backlog.plain.len + conn->held_bytes < REDIS_OUTPUT_BYTES;
+    return !pace_waits(&conn->pace) && conn->command_count < conn->window &&
+           !(crowded && conn->command_count) &&
+           stream_queued(&conn->stream) + output_size(&conn->backlog.plain) + conn->held_bytes <
+               REDIS_OUTPUT_BYTES;
 }
 
 enum start {

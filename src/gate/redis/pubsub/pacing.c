@@ -1,64 +1,208 @@
 #include "gate/redis/pubsub/pacing.h"
 
+#include <stdlib.h>
+
 #include "gate/peers/peers.h"
 #include "gate/redis/redis.h"
 
-#define BURST_BYTES     (256u << 10) /* A connection may publish this much between two delays. */
-#define CONGESTED_BYTES (256u << 10)
-#define DELAY_MAX_MS    250u
-#define POLL_MS         1u
+#define BURST_BYTES         (256u << 10) /* A connection may queue this much between two waits. */
+#define CONGESTED_BYTES     (256u << 10) /* A link that holds more is given no further message. */
+#define QUEUE_MAX_BYTES     (256u << 20)
+#define SMALL_MESSAGE_BYTES 4096u /* Larger messages may fill only half of the queue. */
+#define POLL_MS             1u
 
-static bool is_congested(const struct peers *peers)
+struct queued_message {
+    struct list link;
+    uint64_t sequence;
+    uint32_t cursors; /* The number of cursors that have not passed the message. */
+    struct buf encoded;
+};
+
+/* The next message for one gateway. */
+struct cursor {
+    struct list link;
+    char id[PEER_ID_DIGITS + 1];
+    struct list *next;
+};
+
+static struct queued_message *queued_of(struct list *link)
 {
-    for (uint32_t i = 0; i < peers_count(peers); i++)
-        if (peers_at(peers, i)->linked && peers_queued_bytes(peers, peers_at(peers, i)) > CONGESTED_BYTES)
+    return container_of(link, struct queued_message, link);
+}
+
+static size_t memory_of(const struct queued_message *queued)
+{
+    return sizeof *queued + queued->encoded.len;
+}
+
+/* ---- links ---- */
+
+/* With many gateways, one large message for each of them would exceed the limit of all links together. */
+static bool link_has_room(const struct peers *peers, const struct peer *to, const struct channel_message *m)
+{
+    size_t total = m->payload.len;
+    if (peers_queued_bytes(peers, to) > CONGESTED_BYTES)
+        return false;
+    for (uint32_t i = 0; m->payload.len > CONGESTED_BYTES && i < peers_count(peers); i++)
+        total += peers_queued_bytes(peers, peers_at(peers, i));
+    return total <= PEERS_QUEUES_MAX_BYTES / 2;
+}
+
+/* Returns false if the message has to wait. */
+static bool offer(struct pacer *p, const struct peer *to, const struct channel_message *m)
+{
+    uint8_t header[CHANNEL_HEADER_BYTES];
+    const struct bytes parts[] = {channel_message_header(m, header), m->channel, m->payload};
+    if (!p->may_read(to, m->channel))
+        return true;
+    if (!link_has_room(p->gate->peers, to, m))
+        return false;
+    p->dropped += peers_send(p->gate->peers, to, PEER_MESSAGE_PUBLISH, parts, 3) != KV_OK;
+    return true;
+}
+
+/* ---- draining the queue ---- */
+
+/* If the gateway's link is gone, its messages are dropped. */
+static void advance(struct pacer *p, struct cursor *cursor)
+{
+    const struct peer *to = peers_find(p->gate->peers, cursor->id);
+    for (; cursor->next != &p->queue; cursor->next = cursor->next->next) {
+        struct queued_message *queued = queued_of(cursor->next);
+        struct bytes encoded = buf_bytes(&queued->encoded);
+        struct channel_message m;
+        if (!to || !to->linked || !channel_message_take(&encoded, &m))
+            p->dropped++;
+        else if (!offer(p, to, &m))
+            return;
+        queued->cursors--;
+    }
+    list_remove(&cursor->link);
+    free(cursor);
+}
+
+static void free_message(struct pacer *p, struct queued_message *queued)
+{
+    p->queued_bytes -= memory_of(queued);
+    list_remove(&queued->link);
+    buf_deinit(&queued->encoded);
+    free(queued);
+}
+
+static void resume_publishers(struct pacer *p)
+{
+    while (!list_empty(&p->waiting)) {
+        struct pace *oldest = container_of(p->waiting.next, struct pace, link);
+        if (!list_empty(&p->queue) && queued_of(p->queue.next)->sequence <= oldest->sequence)
+            return;
+        list_remove(&oldest->link);
+        oldest->bytes = 0;
+        redis_advance(container_of(oldest, struct redis_conn, pace));
+    }
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct pacer *p = timer->data;
+    list_each_safe (it, &p->cursors)
+        advance(p, container_of(it, struct cursor, link));
+    list_each_safe (it, &p->queue) {
+        if (queued_of(it)->cursors)
+            break;
+        free_message(p, queued_of(it));
+    }
+    if (list_empty(&p->queue))
+        (void)uv_timer_stop(timer);
+    resume_publishers(p);
+}
+
+/* ---- filling the queue ---- */
+
+static bool has_cursor(const struct pacer *p, const struct peer *peer)
+{
+    list_each (it, &p->cursors)
+        if (strcmp(container_of(it, struct cursor, link)->id, peer->id) == 0)
             return true;
     return false;
 }
 
-void pace_resume(struct pace *pace)
+static struct queued_message *enqueue(struct pacer *p, const struct channel_message *m)
 {
-    struct command *c = pace->delayed;
-    pace->delayed = NULL;
-    list_remove(&pace->link);
-    if (c)
-        command_integer(c, (int64_t)pace->receivers);
-}
-
-/* A resumed connection may congest the links again, so they are checked before each one. */
-static void on_timer(uv_timer_t *timer)
-{
-    struct pacer *p = timer->data;
-    while (!list_empty(&p->delayed)) {
-        struct pace *oldest = container_of(p->delayed.next, struct pace, link);
-        if (oldest->deadline_ms > uv_now(p->gate->loop) && is_congested(p->gate->peers))
-            return;
-        pace_resume(oldest);
+    struct queued_message *queued = calloc(1, sizeof *queued);
+    if (!queued || channel_message_put(&queued->encoded, m) != KV_OK) {
+        free(queued);
+        return NULL;
     }
-    (void)uv_timer_stop(timer);
-}
-
-void pacer_reply(struct pacer *p, struct command *c, size_t bytes, uint64_t receivers)
-{
-    struct pace *pace = &c->conn->pace;
-    bool burst_is_over = bytes >= BURST_BYTES - pace->bytes;
-    pace->bytes = burst_is_over ? 0 : pace->bytes + bytes;
-    if (!burst_is_over || c->conn->closed || !is_congested(p->gate->peers)) {
-        command_integer(c, (int64_t)receivers);
-        return;
-    }
-    *pace = (struct pace){
-        .delayed = c, .receivers = receivers, .deadline_ms = uv_now(p->gate->loop) + DELAY_MAX_MS};
-    if (list_empty(&p->delayed))
+    if (list_empty(&p->queue))
         (void)uv_timer_start(&p->timer, on_timer, POLL_MS, POLL_MS);
-    list_push_back(&p->delayed, &pace->link);
+    list_push_back(&p->queue, &queued->link);
+    queued->sequence = ++p->sequence;
+    p->queued_bytes += memory_of(queued);
+    list_each (it, &p->cursors)
+        queued->cursors++;
+    return queued;
 }
 
-void pacer_init(struct pacer *p, struct gate *g)
+static bool add_cursor(struct pacer *p, const struct peer *to, struct queued_message *first)
 {
-    p->gate = g;
-    list_init(&p->delayed);
+    struct cursor *cursor = calloc(1, sizeof *cursor);
+    if (!cursor)
+        return false;
+    memcpy(cursor->id, to->id, sizeof cursor->id);
+    cursor->next = &first->link;
+    first->cursors++;
+    list_push_back(&p->cursors, &cursor->link);
+    return true;
+}
+
+static void charge_publisher(struct pacer *p, struct pace *publisher, const struct queued_message *queued)
+{
+    publisher->bytes += memory_of(queued);
+    if (publisher->bytes < BURST_BYTES)
+        return;
+    publisher->sequence = queued->sequence;
+    list_remove(&publisher->link);
+    list_push_back(&p->waiting, &publisher->link);
+}
+
+void pacer_send(struct pacer *p, const struct channel_message *m, struct pace *publisher)
+{
+    const struct peers *peers = p->gate->peers;
+    struct queued_message *queued = NULL;
+    if (!list_empty(&p->cursors) && !(queued = enqueue(p, m)))
+        p->dropped++;
+    for (uint32_t i = 0; i < peers_count(peers); i++) {
+        const struct peer *to = peers_at(peers, i);
+        if (!to->linked || has_cursor(p, to) || offer(p, to, m))
+            continue;
+        queued = queued ? queued : enqueue(p, m);
+        p->dropped += !queued || !add_cursor(p, to, queued);
+    }
+    if (queued && publisher)
+        charge_publisher(p, publisher, queued);
+}
+
+bool pacer_has_room(const struct pacer *p, const struct channel_message *m)
+{
+    return p->queued_bytes < (m->payload.len > SMALL_MESSAGE_BYTES ? QUEUE_MAX_BYTES / 2 : QUEUE_MAX_BYTES);
+}
+
+void pacer_init(struct pacer *p, struct gate *g,
+                bool (*may_read)(const struct peer *peer, struct bytes channel))
+{
+    *p = (struct pacer){.gate = g, .may_read = may_read};
+    list_init(&p->queue);
+    list_init(&p->cursors);
+    list_init(&p->waiting);
     (void)uv_timer_init(g->loop, &p->timer);
     uv_unref((uv_handle_t *)&p->timer);
     p->timer.data = p;
+}
+
+void pacer_deinit(struct pacer *p)
+{
+    list_each_safe (it, &p->cursors)
+        free(container_of(it, struct cursor, link));
+    list_each_safe (it, &p->queue)
+        free_message(p, queued_of(it));
 }

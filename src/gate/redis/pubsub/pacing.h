@@ -1,36 +1,50 @@
-/* Slows down a publisher that is faster than a link to another gateway, so that a burst does not overflow the link's queue.
- * The delay is bounded and applies only to connections that publish much, so a slow gateway does not hold up the others. */
+/* Feeds published messages to the links no faster than the links take them, so that no burst overflows a link's queue.
+ *
+ * A message that a link cannot take yet waits in one queue, which all links share. A connection that publishes much begins its
+ * next command only when its messages have left that queue. */
 #ifndef GATE_PUBSUB_PACING_H
 #define GATE_PUBSUB_PACING_H
 
 #include <uv.h>
 
 #include "base/list.h"
+#include "gate/redis/pubsub/channel.h"
 
-struct command;
 struct gate;
+struct peer;
 
 /* The state of one connection. */
 struct pace {
-    size_t bytes;            /* Published since the links were last checked. */
-    struct command *delayed; /* A PUBLISH whose message is sent, and whose reply waits. */
-    uint64_t receivers;
-    uint64_t deadline_ms;
-    struct list link;
+    size_t bytes;      /* Queued since the connection last waited. */
+    uint64_t sequence; /* The message that the connection waits for. */
+    struct list link;  /* Linked while the connection waits. */
 };
 
 struct pacer {
     struct gate *gate;
-    struct list delayed; /* struct pace, the oldest first */
+    bool (*may_read)(const struct peer *peer, struct bytes channel);
+    struct list queue;   /* struct queued_message, the oldest first */
+    struct list cursors; /* One for each gateway that has not been sent the whole queue. */
+    struct list waiting; /* struct pace, by sequence */
+    size_t queued_bytes;
+    uint64_t sequence, dropped;
     uv_timer_t timer;
 };
 
-void pacer_init(struct pacer *p, struct gate *g);
+void pacer_init(struct pacer *p, struct gate *g,
+                bool (*may_read)(const struct peer *peer, struct bytes channel));
+void pacer_deinit(struct pacer *p);
 
-/* Ends a PUBLISH of `bytes` with the reply `receivers`, either now or when the links have drained. */
-void pacer_reply(struct pacer *p, struct command *c, size_t bytes, uint64_t receivers);
+/* Whether a new message should be accepted. Large messages are refused first, which leaves room for small ones. */
+bool pacer_has_room(const struct pacer *p, const struct channel_message *m);
 
-/* Ends the delay of a connection, if it has one. */
-void pace_resume(struct pace *pace);
+/* Sends or queues a message for every linked gateway that may read it. It accepts the message even without room, because the
+ * writes of its transaction have been applied. `publisher` is NULL if the connection is closed. */
+void pacer_send(struct pacer *p, const struct channel_message *m, struct pace *publisher);
+
+static inline bool pace_waits(const struct pace *pace)
+{
+    return list_linked(&pace->link);
+}
 
 #endif

@@ -25,6 +25,7 @@ static void deny(struct command *c, const char *reason, const char *error)
     command_error(c, "%s", error);
 }
 
+/* A released transaction is not refused for lack of room, because some of its writes may have been applied. */
 bool publish_allowed(struct command *c)
 {
     struct channel_message m = message_of(c);
@@ -51,15 +52,20 @@ bool publish_allowed(struct command *c)
     else if (!relay_may_publish(c->conn->redis->pubsub->relay, m.channel))
         deny(c, "gateway_certificate",
              "NOPERM not_permitted: the gateway's certificate does not allow it to publish on this channel");
+    else if (!c->conn->members && !pacer_has_room(&c->conn->redis->pubsub->pacer, &m))
+        command_error(c,
+                      "OVERLOADED too many messages are waiting for the links to other gateways; the message "
+                      "was not published, so try again later");
     else
         return true;
     return false;
 }
 
-static void publish_now(struct pubsub *p, const struct channel_message *m)
+static void publish_now(struct redis_conn *conn, const struct channel_message *m)
 {
+    struct pubsub *p = conn->redis->pubsub;
     p->published++;
-    relay_publish(p->relay, m);
+    pacer_send(&p->pacer, m, conn->closed ? NULL : &conn->pace);
     pubsub_deliver(p, m);
 }
 
@@ -93,7 +99,7 @@ void publish_member_ended(const struct command *c)
         return;
     struct bytes rest = buf_bytes(&held->messages);
     for (struct channel_message m; !held->write_failed && channel_message_take(&rest, &m);)
-        publish_now(c->conn->redis->pubsub, &m);
+        publish_now(c->conn, &m);
     held_messages_clear(held);
 }
 
@@ -120,7 +126,7 @@ void publish_committed(const struct step_cell *step)
     while (bytes_take(&rest, sizeof publisher, &header) == KV_OK && channel_message_take(&rest, &m)) {
         memcpy(&publisher, header.data, sizeof publisher);
         if (!publisher.conn->members)
-            publish_now(publisher.conn->redis->pubsub, &m);
+            publish_now(publisher.conn, &m);
         else if (!hold(publisher.conn, &m))
             redis_disconnect(publisher.conn, "the messages of a transaction exceed --memory");
     }
@@ -137,9 +143,8 @@ void run_publish(struct command *c)
         return;
     }
     if (!c->cell && !conn->members) {
-        publish_now(conn->redis->pubsub, &m);
-        pacer_reply(&conn->redis->pubsub->pacer, c, CHANNEL_HEADER_BYTES + m.channel.len + m.payload.len,
-                    receivers);
+        publish_now(conn, &m);
+        command_integer(c, (int64_t)receivers);
     } else if (c->cell ? add_to_outbox(c, &m) : hold(conn, &m)) {
         command_integer(c, (int64_t)receivers);
     } else {

@@ -16,8 +16,8 @@ struct held_messages {
     bool write_failed;
 };
 
-/* Checks the channel, the size and the user's rights, so that MULTI can refuse the command when it is queued. Returns false
- * after an answer. */
+/* Checks the channel, the size, the user's rights and the room for the message, so that MULTI can refuse the command when it is
+ * queued. Returns false after an answer. */
 bool publish_allowed(struct command *c);
 
 void run_publish(struct command *c);

@@ -19,14 +19,18 @@ struct pubsub *pubsub_create(struct redis *redis)
         free(p);
         return NULL;
     }
-    pacer_init(&p->pacer, p->gate);
+    pacer_init(&p->pacer, p->gate, relay_may_read);
+    payloads_init(&p->payloads, p->gate);
     return p;
 }
 
 void pubsub_destroy(struct pubsub *p)
 {
-    if (p)
-        relay_destroy(p->relay);
+    if (!p)
+        return;
+    relay_destroy(p->relay);
+    pacer_deinit(&p->pacer);
+    payloads_deinit(&p->payloads);
     free(p);
 }
 
@@ -85,16 +89,27 @@ uint64_t pubsub_count(const struct pubsub *p, const struct channel_message *m)
     return count;
 }
 
-static void deliver_to(const struct interest *entry, const struct channel_message *m)
+static void deliver_to(const struct interest *entry, const struct channel_message *m, struct blob *shared)
 {
     list_each (it, &entry->listeners)
-        subscription_deliver(container_of(it, struct listener, link), m);
+        subscription_deliver(container_of(it, struct listener, link), m, shared);
+}
+
+static struct blob *share_payload(struct pubsub *p, const struct channel_message *m)
+{
+    uint64_t subscribers = 0;
+    if (m->payload.len < PAYLOAD_SHARED_MIN_BYTES)
+        return NULL;
+    for (const struct interest *it = NULL; (it = directory_match(&p->directory, m, it));)
+        subscribers += it->local;
+    return subscribers > 1 ? payloads_share(&p->payloads, m->payload) : NULL;
 }
 
 void pubsub_deliver(struct pubsub *p, const struct channel_message *m)
 {
+    struct blob *shared = share_payload(p, m);
     for (const struct interest *it = NULL; (it = directory_match(&p->directory, m, it));)
-        deliver_to(it, m);
+        deliver_to(it, m, shared);
 }
 
 /* The index would skip the patterns of prefix-limited users. Events are rare, so this tests every entry instead. */
@@ -104,7 +119,7 @@ void pubsub_announce(struct redis *redis, const char *channel, const char *text)
     list_each (it, &redis->pubsub->directory.all) {
         const struct interest *entry = container_of(it, struct interest, link);
         if (entry->local && interest_covers(entry, m.channel))
-            deliver_to(entry, &m);
+            deliver_to(entry, &m, NULL);
     }
 }
 
@@ -118,8 +133,8 @@ int pubsub_write_metrics(const struct redis *redis, struct buf *out)
         {"subscriptions", "gauge", "Subscriptions of this gateway's clients.", p->subscriptions},
         {"published_total", "counter", "Messages that this gateway's clients have published.", p->published},
         {"delivered_total", "counter", "Messages sent to this gateway's subscribers.", p->delivered},
-        {"dropped_total", "counter", "Messages that could not be queued for another gateway.",
-         relay_dropped(p->relay)},
+        {"dropped_total", "counter", "Messages that were not sent to a gateway because its link broke.",
+         p->pacer.dropped},
         {"slow_subscribers_total", "counter", "Subscribers that were disconnected for unread messages.",
          p->slow_subscribers},
     };

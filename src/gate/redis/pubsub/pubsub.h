@@ -3,14 +3,16 @@
  *     pubsub.c           joins subscriptions to the directory, and delivers messages
  *     publish.c          PUBLISH and SPUBLISH, also in transactions and scripts
  *     introspection.c    the PUBSUB command
- *     relay.c            sends messages and subscriber counts to the other gateways
- *     pacing.c           slows down publishers that are faster than a link
+ *     relay.c            receives messages from the other gateways, and exchanges subscriber counts
+ *     pacing.c           sends messages to the other gateways, at the pace of each link
+ *     payloads.c         shares large messages between subscribers
  *     ../redis_notify.c  the SUBSCRIBE commands, and each connection's subscriptions */
 #ifndef GATE_PUBSUB_PUBSUB_H
 #define GATE_PUBSUB_PUBSUB_H
 
 #include "gate/redis/pubsub/directory.h"
 #include "gate/redis/pubsub/pacing.h"
+#include "gate/redis/pubsub/payloads.h"
 
 struct command;
 struct gate;
@@ -23,6 +25,7 @@ struct pubsub {
     size_t counted; /* The directory's share of --memory. */
     struct relay *relay;
     struct pacer pacer;
+    struct shared_payloads payloads;
     uint64_t subscriptions, published, delivered, slow_subscribers;
 };
 
@@ -67,8 +70,9 @@ void run_pubsub(struct command *c);
 
 /* ---- redis_notify.c ---- */
 
-/* Sends a message to the client of a subscription. It neither ends subscriptions nor runs commands. */
-void subscription_deliver(struct listener *l, const struct channel_message *m);
+/* Sends a message to the client of a subscription. It neither ends subscriptions nor runs commands. `shared` is NULL, or a
+ * copy of the payload to which the client's output may refer. */
+void subscription_deliver(struct listener *l, const struct channel_message *m, struct blob *shared);
 
 uint32_t subscription_count(const struct redis_conn *conn, enum channel_kind kind);
 

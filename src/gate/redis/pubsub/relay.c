@@ -45,7 +45,7 @@ struct relay {
     struct list remotes;
     struct list changed; /* Directory entries, each with a reference. */
     struct list waits;   /* The oldest first. */
-    uint64_t sequence, dropped;
+    uint64_t sequence;
     uv_timer_t flush_timer, wait_timer;
 };
 
@@ -74,24 +74,12 @@ bool relay_may_publish(const struct relay *r, struct bytes channel)
     return may_use(peers_self(r->gate->peers), true, channel);
 }
 
+bool relay_may_read(const struct peer *peer, struct bytes channel)
+{
+    return may_use(peer, false, channel);
+}
+
 /* ---- messages ---- */
-
-void relay_publish(struct relay *r, const struct channel_message *m)
-{
-    struct peers *peers = r->gate->peers;
-    uint8_t header[CHANNEL_HEADER_BYTES];
-    const struct bytes parts[] = {channel_message_header(m, header), m->channel, m->payload};
-    for (uint32_t i = 0; i < peers_count(peers); i++) {
-        const struct peer *peer = peers_at(peers, i);
-        if (peer != peers_self(peers) && peer->linked && may_use(peer, false, m->channel))
-            r->dropped += peers_send(peers, peer, PEER_MESSAGE_PUBLISH, parts, 3) != KV_OK;
-    }
-}
-
-uint64_t relay_dropped(const struct relay *r)
-{
-    return r->dropped;
-}
 
 static void receive_message(struct relay *r, const struct peer *from, struct bytes body)
 {

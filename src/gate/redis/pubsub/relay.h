@@ -19,8 +19,7 @@ void relay_destroy(struct relay *r);
 
 /* Whether the gateway's own certificate allows it to publish on the channel. */
 bool relay_may_publish(const struct relay *r, struct bytes channel);
-void relay_publish(struct relay *r, const struct channel_message *m);
-uint64_t relay_dropped(const struct relay *r);
+bool relay_may_read(const struct peer *peer, struct bytes channel);
 
 /* Call it when `entry->local` has changed. The new count is sent in the next iteration of the event loop. */
 void relay_note_change(struct relay *r, struct interest *entry);
