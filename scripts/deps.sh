@@ -29,7 +29,7 @@ exits with status 0 if nothing is missing.
   --kubernetes only install a Kubernetes API server in build/kubernetes, which validates scripts/deploy/kubernetes.yaml.
                Debian has none, so this needs micromamba, and uses the channel conda-forge
   --playground also install the WebAssembly toolchain, and unpack the Debian sources of lz4 and protobuf-c in
-               build/sources, for `make playground`
+               build/sources, for `make playground`. With --user, the toolchain must be installed already
   --user       work without root: download the missing packages and their dependencies, and unpack them in the
                project's .deps/ directory, where the Makefile finds them. Nothing outside the project changes
   --list       print the package names and exit
@@ -130,8 +130,6 @@ if [ "$web" = yes ] && command -v npm >/dev/null && ! cmp -s tests/gate/package.
         npm install --silent --no-audit --no-fund --no-package-lock) || rm -f build/node/package.json
 fi
 
-[ ${#sources[@]} = 0 ] || scripts/source-packages.sh build/sources "${sources[@]}"
-
 DEPS=${private:-.deps}
 UNPACKED=$DEPS/packages # one name a line: what --user has put there
 
@@ -191,6 +189,21 @@ is_provided() {
     esac
 }
 
+# Who began with --user has no root later either (`make test` calls without it).
+[ "$(id -u)" = 0 ] || [ ! -e "$UNPACKED" ] || user=yes
+
+if [ ${#sources[@]} -gt 0 ]; then
+    if [ "$user" = yes ] && ! is_provided wasi-libc; then
+        {
+            echo "deps.sh: the WebAssembly toolchain is missing, and cannot be installed without root, because Debian's clang"
+            echo "looks for wasi-libc in /usr. Run this command as root, or copy build/playground/ from another machine:"
+            echo "    apt-get install --no-install-recommends ${PLAYGROUND_PACKAGES[*]}"
+        } >&2
+        exit 1
+    fi
+    scripts/source-packages.sh build/sources "${sources[@]}"
+fi
+
 if ! has dpkg-query || ! has apt-get; then
     missing=()
     for package in "${packages[@]}"; do
@@ -204,9 +217,6 @@ if ! has dpkg-query || ! has apt-get; then
     } >&2
     exit 1
 fi
-
-# Who began with --user has no root later either (`make test` calls without it).
-[ "$(id -u)" = 0 ] || [ ! -e "$UNPACKED" ] || user=yes
 
 # The tests need a private copy of an installed server too, because the system's copy may read only its own directories.
 is_there() {

@@ -33,8 +33,8 @@ $(PLAYGROUND_PAGE): $(PLAYGROUND)/%: src/playground/page/%
 	$(Q)cp $< $@
 
 # The licences of the libraries in kvsim.wasm require that their notices accompany it.
-$(PLAYGROUND)/licenses.txt: $(wildcard LICENSE* /usr/share/doc/wasi-libc/copyright /usr/share/doc/libxxhash-dev/copyright \
-        /usr/share/doc/uthash-dev/copyright) $(WASM_SOURCES)/lz4/lib/LICENSE $(WASM_SOURCES)/protobuf-c/LICENSE
+$(PLAYGROUND)/licenses.txt: $(wildcard LICENSE* $(foreach usr,/usr .deps/usr,$(patsubst %,$(usr)/share/doc/%/copyright,wasi-libc \
+        libxxhash-dev uthash-dev))) $(WASM_SOURCES)/lz4/lib/LICENSE $(WASM_SOURCES)/protobuf-c/LICENSE
 	@mkdir -p $(@D)
 	$(Q)tail -n +1 $^ > $@
 

@@ -45,14 +45,11 @@ __attribute__((format(printf, 3, 4))) static void emit(struct recorder *r, const
     va_end(args);
 }
 
-/* A version is shown in milliseconds since the cluster started, plus the logical counter of the hybrid clock. */
+/* The digits have a fixed width, so that the page can sort versions as text. */
 static void describe_version(struct stamp version, struct buf *out, void *arg)
 {
     (void)arg;
-    uint64_t counter = version.hlc - hlc_from_ms(hlc_to_ms(version.hlc));
-    text_printf(out, "@%" PRIu64, hlc_to_ms(version.hlc) - SIM_WALL_MS);
-    if (counter)
-        text_printf(out, "+%" PRIu64, counter);
+    text_printf(out, "@%016" PRIx64 "%016" PRIx64, version.hlc, (uint64_t)version.origin);
 }
 
 static const struct describe_names NAMES = {.version = describe_version};

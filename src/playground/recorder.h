@@ -15,6 +15,8 @@
  *     undurable AT ACTION DISKS                 an acknowledged write is on fewer than W disks
  *     anomaly   AT ACTION allowed|forbidden ACTION...     the history is not linearizable
  *
+ * In a TEXT, a version is "@" and 32 hexadecimal digits.
+ *
  * A put stores the number of its action instead of the user's text, which the page substitutes. Thus the checker can
  * distinguish two puts of equal text. */
 #ifndef PLAYGROUND_RECORDER_H

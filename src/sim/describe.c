@@ -244,7 +244,7 @@ static void describe_read_reply(const struct msg_read_reply *reply, const struct
     text_printf(out, "%shas ", reply->promised ? "promise; " : "");
     describe_row(&reply->row, names, out);
     if (reply->behind)
-        text_printf(out, " (catching up)");
+        text_printf(out, " (may lack recent writes)");
 }
 
 static void describe_rumours(const struct gossip *gossip, uint32_t count, const struct describe_names *names,
@@ -322,10 +322,10 @@ static const char *fixed_text(enum message_type type)
     case MSG_REPAIR: return "start anti-entropy";
     case MSG_REPAIR_REPLY: return "anti-entropy started";
     case MSG_PURGE_REPLY: return "tombstone collection: reply";
-    case MSG_STATUS_GET:
-    case MSG_STATS_GET: return "status?";
-    case MSG_STATUS:
-    case MSG_STATS: return "status";
+    case MSG_STATUS_GET: return "which nodes are up?";
+    case MSG_STATUS: return "node states";
+    case MSG_STATS_GET: return "metrics?";
+    case MSG_STATS: return "metrics";
     default: return "administration";
     }
 }

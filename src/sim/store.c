@@ -401,7 +401,7 @@ static int hint_done(struct sim_store *st, const struct effect *e)
     remember(st, 0, key);
     table_drop(&st->hints, hint);
     if (r && newer == 0 && !is_hinted(st, key)) {
-        observe_row(st, SIM_ROW_REMOVED, key, &r->row, "its hint is finished");
+        observe_row(st, SIM_ROW_REMOVED, key, &r->row, "hinted handoff is complete");
         table_drop(&st->rows, r);
     }
     return KV_OK;

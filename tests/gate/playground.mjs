@@ -57,12 +57,20 @@ async function complete(page, name) {
     await toEnd(page);
 }
 
+async function firstPut(page) {
+    await press(page, 'Put');
+    await page.click('#step');
+}
+
 async function firstScreen(page) {
-    check('the first screen shows a write on its way to three replicas',
-        [(await texts(page, '#flight span')).map((text) => text.split(' @')[0]).sort(), await texts(page, '.replica b')],
-        [[1, 2, 3].map((node) => `n5 → n${node}: write “hello”`), ['n1', 'n2', 'n3']]);
+    await page.uncheck('#autoplay');
+    await firstPut(page);
+    check('the first Put is the only action, and sends a write to three replicas',
+        [await page.locator('#actions li').count(), (await texts(page, '#flight span')).sort(), await texts(page, '.replica b')],
+        [1, [1, 2, 3].map((node) => `n5 → n${node}: write “hi” v1`), ['n1', 'n2', 'n3']]);
     check('it fits without scrolling', await page.evaluate(() => document.documentElement.scrollHeight <= window.innerHeight));
     await picture(page, 'desktop');
+    await choose(page, '#moment', 'quorum');
     await toEnd(page);
     await page.click('#back', { clickCount: 2 });
     check('Back goes to the time before the result', await results(page), ['ok']);
@@ -74,7 +82,12 @@ async function firstScreen(page) {
     const steps = Number(await page.getAttribute('#slider', 'max'));
     await change(page, () => page.check('#background'));
     check('gossip is hidden until it is switched on', Number(await page.getAttribute('#slider', 'max')) > 5 * steps);
-    await page.uncheck('#autoplay');
+}
+
+async function overlap(page) {
+    const details = (await texts(page, '#actions small')).filter(Boolean).map((text) => text.replace(/^at \d\.\d{3} s/, 'END'));
+    check('a get that misses a concurrent put is explained', [await results(page), details, await texts(page, '#verdicts b')],
+        [['ok', 'ok', '“old”'], ['END', 'END; overlaps the get sent at 0.400 s', 'END; overlaps the put sent at 0.200 s'], ['Overlapping requests.']]);
 }
 
 async function examples(page) {
@@ -101,9 +114,16 @@ async function examples(page) {
         if (bug === 'drop_write_back') await picture(page, 'bug');
         await choose(page, '#bug', '');
         await toEnd(page);
-        check(`${bug} violates a guarantee, and the same run without it does not`, [violation, unmatched, await texts(page, '#verdicts b')],
+        check(`${bug} violates a guarantee, and the same run without it does not`, [violation, unmatched, await texts(page, '.violated, .allowed')],
             [`Guarantee violated: ${bug === 'ack_before_sync' ? 'durability' : 'linearizability'}.`, [], []]);
+        if (bug === 'quorum_off_by_one') await overlap(page);
     }
+    await choose(page, '#moment', 'quorum');
+    await choose(page, '#bug', 'drop_write_back');
+    await press(page, 'load an example that does');
+    await toEnd(page);
+    check('a bug that the run does not expose leads to its example', [await page.inputValue('#moment'), await page.isVisible('#unexposed')], ['drop_write_back', false]);
+    check('a node that is down still shows its version', await texts(page, '#party1 .version, #party1 .note'), ['v2', 'down']);
 }
 
 async function ownRun(page) {
@@ -173,7 +193,7 @@ async function damagedLinks(page) {
         'v=1&key=a%0Ab&end': 'control characters',
         'v=1&t=99000000&end': 'after the end',
         [`v=1${'&do=0,wait'.repeat(101)}&end`]: '101 actions, and the limit is 100',
-        [`v=1&key=${'x'.repeat(1e6)}&end`]: 'the limit is 40000',
+        [`v=1&key=${'x'.repeat(40000)}&end`]: 'the limit is 40000',
     };
     for (const [fragment, message] of Object.entries(links)) {
         await page.evaluate((hash) => {
@@ -187,49 +207,58 @@ async function damagedLinks(page) {
 
 async function phone(address) {
     const page = await open(address, PHONE);
+    await page.uncheck('#autoplay');
+    await firstPut(page);
+    await page.evaluate(() => window.scrollTo(0, 0));
     await picture(page, 'phone');
     const fits = () => {
         const boxes = [...document.querySelectorAll('.card')].map((card) => card.getBoundingClientRect());
         const apart = (a, b) => a === b || a.right <= b.left || b.right <= a.left || a.bottom <= b.top || b.bottom <= a.top;
         return [document.documentElement.scrollWidth, boxes.every((a) => boxes.every((b) => apart(a, b))),
-            document.getElementById('step').getBoundingClientRect().bottom < window.innerHeight];
+            document.getElementById('faults').getBoundingClientRect().bottom < window.innerHeight];
     };
-    check('on a phone, the picture and its buttons fit on the first screen', await page.evaluate(fits), [390, true, true]);
+    check('on a phone, the picture, the requests and the faults fit on the first screen', await page.evaluate(fits), [390, true, true]);
+    const coversArrow = (label) => {
+        const { left, right, top, bottom } = label.getBoundingClientRect();
+        return [...document.querySelectorAll('#wires .request')].some((arrow) => Array.from({ length: arrow.getTotalLength() },
+            (_, i) => arrow.getPointAtLength(i).matrixTransform(arrow.getScreenCTM())).some(({ x, y }) => x > left && x < right && y > top && y < bottom));
+    };
+    check('the label covers no arrow', await page.locator('#labels :visible').evaluate(coversArrow), false);
     await page.locator('#chips .chip').last().tap();
     check('a tap on a message leads to its buttons', await page.evaluate(() => document.activeElement.textContent), 'Drop');
     await change(page, () => page.locator(':focus').tap());
     check('a tap drops the message', await page.locator('#chips .chip').count(), 2);
 }
 
+// The file `native`, beside this script, has one line per run of the native build: SEED TOPOLOGY HASH [SCENARIO].
+async function traces(page) {
+    const runs = (await readFile(new URL('native', import.meta.url), 'utf8')).trim().split('\n').map((line) => line.split(' '));
+    const different = await page.evaluate(async (native) => {
+        const { load, traceHash } = await import('./simulator.js');
+        const module = await load();
+        const found = [];
+        for (const [seed, topology, hash, scenario = ''] of native) {
+            if (await traceHash(module, Number(seed), topology, scenario) !== hash) found.push(`${seed} ${topology} ${scenario}`);
+        }
+        return found;
+    }, runs);
+    check(`${runs.length} runs have the same trace in the browser as natively`, different, []);
+}
+
 await run({
     async page() {
         const address = await serve();
         const page = await open(address);
-        for (const part of [firstScreen, examples, ownRun, oddInput, damagedLinks]) await part(page);
+        for (const part of [firstScreen, examples, ownRun, oddInput, damagedLinks, traces]) await part(page);
         await phone(address);
         check('there was no error and no request to another site', problems, []);
-    },
-
-    // FOLDER/native has one line per run of the native build: SEED TOPOLOGY HASH [SCENARIO].
-    async traces() {
-        const page = await open(await serve());
-        const runs = (await readFile(`${folder}/native`, 'utf8')).trim().split('\n').map((line) => line.split(' '));
-        const different = await page.evaluate(async (native) => {
-            const { load, traceHash } = await import('./simulator.js');
-            const module = await load();
-            const found = [];
-            for (const [seed, topology, hash, scenario = ''] of native) {
-                if (await traceHash(module, Number(seed), topology, scenario) !== hash) found.push(`${seed} ${topology} ${scenario}`);
-            }
-            return found;
-        }, runs);
-        check(`${runs.length} runs have the same trace in the browser as natively`, different, []);
     },
 
     async gateway() {
         const page = await open(url);
         await page.click('#playground a');
-        await page.waitForSelector('#chips .chip');
+        await page.getByRole('button', { name: 'Put', exact: true }).click();
+        await page.waitForSelector('#actions li');
         check('the cluster\'s page links to the playground, which runs there', problems, []);
     },
 });

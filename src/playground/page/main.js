@@ -11,7 +11,6 @@ import {
 const WAIT_US = 10e6;
 const SLOW_MOTION = 150;
 const STEP_MS = { min: 350, max: 1000 }; // of real time, however much simulated time lies between two steps
-const FIRST_FRAME_US = 8500; // The first example opens with three writes in flight.
 const URL_DELAY_MS = 400; // Browsers limit how often a page may change its address.
 
 let module = null;
@@ -60,7 +59,7 @@ async function openLink() {
     let next = emptyState();
     let problem = '';
     try {
-        next = fragment ? parseFragment(fragment) : { ...momentState('quorum'), time: FIRST_FRAME_US };
+        if (fragment) next = parseFragment(fragment);
     } catch (error) {
         if (!(error instanceof InputError)) throw error;
         problem = `This link cannot be opened. ${error.message} Ask for the link again, or start with the empty cluster below.`;
@@ -145,7 +144,7 @@ async function simulate(next) {
     state = { ...next, time: Math.min(next.time, endOf(next.actions)) };
     show('error', '');
     show('refusal', '');
-    drawSettings(state);
+    drawSettings(state, recording);
     draw();
 }
 
@@ -188,9 +187,8 @@ function remove(index) {
     });
 }
 
-function selectMessage(event, message) {
-    event.preventDefault(); // The click would take the focus away again.
-    pause();
+// The focus scrolls the page, so this must wait for the click. Otherwise the click would hit whatever comes under the finger.
+function selectMessage(message) {
     byId(`message${message.id}`)?.querySelector('button').focus();
 }
 
@@ -221,11 +219,14 @@ function listen() {
     byId('step').onclick = () => seek(nextStep()?.time ?? state.time);
     byId('back').onclick = () => seek(recording.steps.findLast((step) => step.time < state.time)?.time ?? 0);
     byId('slider').oninput = ({ target }) => seek(recording.steps[target.value].time);
-    byId('flight').onpointerdown = pause;
+    byId('flight').onpointerdown = byId('chips').onpointerdown = pause;
     byId('request').onsubmit = sendRequest;
     byId('key').onchange = ({ target: { value } }) => enqueue(() => change({ key: parseField('key', value) }));
     byId('moment').onchange = ({ target }) => openMoment(target.value);
-    byId('bug').onchange = ({ target: { value } }) => enqueue(() => change({ bug: value }));
+    byId('bug').onchange = ({ target: { value } }) => enqueue(async () => {
+        await change({ bug: value });
+        byId('unexposed').scrollIntoView({ block: 'nearest' });
+    });
     byId('bug-example').onclick = () => openMoment(state.bug);
     byId('background').onchange = ({ target: { checked } }) => enqueue(() => change({ background: checked }));
     byId('wait').onclick = () => enqueue(() => insert({ type: 'wait' }, WAIT_US));

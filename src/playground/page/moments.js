@@ -45,7 +45,7 @@ export const MOMENTS = {
     },
     cap: {
         title: 'CAP: consistent but unavailable',
-        text: 'The same network partition, with strict requests. Only replicas count, so the write at n1 fails, and no read is stale.',
+        text: 'The network partition of “Stale read”, with strict requests. Only replicas count, so the write at n1 fails, and no read is stale.',
         script: splitBrain('strict'),
     },
     handoff: {
@@ -59,32 +59,35 @@ export const MOMENTS = {
         script: ['0,put,A,4,plain,status,old', '100000,put,A,4,plain,status,new', '109000,drop,4,3,30,2', '200000,get,B,3,plain,status'],
     },
     ack_before_sync: {
+        title: '“ok” with empty disks',
         bug: 'ack_before_sync',
         text: 'Watch the replicas’ disks at the moment when client A gets “ok”.',
         script: ['0,put,A,5,plain,status,hello'],
     },
     quorum_off_by_one: {
+        title: 'Disjoint quorums',
         bug: 'quorum_off_by_one',
-        text: 'Two of the three messages of the second write are delayed. Client B then reads from the two replicas that are behind.',
+        text: 'The second write is slow to reach n2 and n3. Meanwhile client B reads from these two replicas.',
         script: [...OVERWRITE, '243000,delay,1,2,30,2', '243001,delay,1,3,30,2',
             '300000,isolate,1', '400000,get,B,2,strict,status', '600000,reconnect,1'],
     },
     drop_write_back: {
+        title: 'Reads go back in time',
         bug: 'drop_write_back',
         text: 'A write has reached only n1. Client B reads it through n1. Then n1 dies, and client B reads again.',
         script: [...OVERWRITE, '243000,drop,1,2,30,2', '243001,drop,1,3,30,2',
             '300000,get,B,1,strict,status', '400000,kill,1', '450000,get,B,2,strict,status'],
     },
     strict_counts_fallbacks: {
+        title: 'A hidden write',
         bug: 'strict_counts_fallbacks',
         text: 'A write misses n2 and n3, so fallback nodes keep it. Then n1 dies, and client B reads from the remaining replicas.',
         script: [...OVERWRITE, '243000,drop,1,2,30,2', '243001,drop,1,3,30,2', '650000,kill,1', '700000,get,B,2,strict,status'],
     },
     resurrect_tombstone: {
+        title: 'A deleted value returns',
         bug: 'resurrect_tombstone',
         text: 'A delete misses n3. Client B then reads through n3, which still has the value.',
         script: ['0,put,A,1,strict,status,old', '200000,delete,A,1,strict,status', '243000,drop,1,3,30,2', '300000,get,B,3,strict,status'],
     },
 };
-
-export const momentTitle = (name) => MOMENTS[name].title ?? `Bug: ${BUGS[MOMENTS[name].bug].title}`;

@@ -1,7 +1,7 @@
 // The controls and lists around the picture. `commands` are the functions of main.js that change the state.
 import { button, byId, element, setText, showList } from './dom.js';
-import { BUGS, MOMENTS, momentTitle } from './moments.js';
-import { seconds } from './recording.js';
+import { BUGS, MOMENTS } from './moments.js';
+import { FAULT_NAMES, seconds } from './recording.js';
 import { messageClass } from './stage.js';
 import { CLIENTS, DELAY_US, NODES } from './state.js';
 
@@ -9,10 +9,10 @@ const option = (value, textContent) => element('option', { value, textContent })
 
 export function buildPanels() {
     const group = (label, bugs) => element('optgroup', { label },
-        ...Object.keys(MOMENTS).filter((name) => Boolean(MOMENTS[name].bug) === bugs).map((name) => option(name, momentTitle(name))));
+        ...Object.keys(MOMENTS).filter((name) => Boolean(MOMENTS[name].bug) === bugs).map((name) => option(name, MOMENTS[name].title)));
     byId('moment').append(Object.assign(option('own', 'Your own run'), { hidden: true }), option('', 'Empty cluster'),
-        group('Examples', false), group('Planted bugs', true));
-    byId('bug').append(option('', 'No planted bug'), ...Object.entries(BUGS).map(([name, bug]) => option(name, `Bug: ${bug.title}`)));
+        group('Examples', false), group('Examples with a planted bug', true));
+    byId('bug').append(option('', 'No planted bug'), ...Object.entries(BUGS).map(([name, bug]) => option(name, `Plant: ${bug.title}`)));
     byId('client').append(...CLIENTS.map((client) => option(client, client)));
     byId('node').append(...NODES.map((node) => option(node, `n${node}`)));
     byId('node').value = '5';
@@ -23,22 +23,24 @@ export function buildPanels() {
 }
 
 // These parts change only when the run changes, not while time passes.
-export function drawSettings(state) {
+export function drawSettings(state, recording) {
     const moment = MOMENTS[state.moment];
-    const bugIsOff = moment?.bug && moment.bug !== state.bug;
+    const bugNote = moment?.bug ? `The bug “${BUGS[moment.bug].title}” is ${moment.bug === state.bug ? 'on' : 'off'}. ` : '';
     byId('moment').value = state.moment || (state.actions.length ? 'own' : '');
-    setText(byId('moment-text'), moment ? `${bugIsOff ? 'This run is without the example’s bug. ' : ''}${moment.text}`
-        : `Each node shows what its disk holds for the key “${state.key}”. N = 3 replicas, write quorum W = 2, read quorum R = 2.`);
+    setText(byId('moment-text'), moment ? `${bugNote}${moment.text}`
+        : `${state.actions.length ? '' : 'Press Put, or choose an example. '}Each node shows what its disk holds for the key “${state.key}”. `
+            + 'A key has 3 replicas, and a quorum is 2.');
     byId('bug').value = state.bug;
     byId('bug-about').hidden = !state.bug;
-    byId('bug-example').hidden = moment?.bug === state.bug;
-    setText(byId('bug-text'), BUGS[state.bug]?.text ?? '');
+    byId('unexposed').hidden = !state.bug || recording.verdicts.some((verdict) => verdict.kind === 'violated');
+    setText(byId('bug-about'), BUGS[state.bug]?.text ?? '');
     byId('background').checked = state.background;
     if (document.activeElement !== byId('key')) byId('key').value = state.key;
 }
 
 function drawFaults(frame, commands) {
-    const draw = (id, node, active, text, type) => {
+    const draw = (id, node, active, type) => {
+        const text = FAULT_NAMES[type];
         const target = byId(`${id}${node}`);
         setText(target, text);
         target.setAttribute('aria-label', `${text} n${node}`);
@@ -46,8 +48,8 @@ function drawFaults(frame, commands) {
         target.onclick = () => commands.act({ type, node });
     };
     for (const [node, { down, isolated }] of frame.nodes) {
-        draw('power', node, down, down ? 'Restart' : 'Kill', down ? 'restart' : 'kill');
-        draw('link', node, isolated, isolated ? 'Rejoin' : 'Cut off', isolated ? 'reconnect' : 'isolate');
+        draw('power', node, down, down ? 'restart' : 'kill');
+        draw('link', node, isolated, isolated ? 'reconnect' : 'isolate');
     }
 }
 
@@ -72,13 +74,18 @@ function followCurrentAction(index) {
     currentAction = index;
 }
 
+function describeOverlaps([first, ...others]) {
+    if (!first) return '';
+    return `overlaps the ${first.type} sent at ${seconds(first.time)}${others.length ? ` and ${others.length} more` : ''}`;
+}
+
 function drawActions(state, recording, frame, commands) {
     const title = (action) => recording.titles.get(action);
     const create = (action) => {
         const index = state.actions.indexOf(action);
         return element('li', {},
             button(seconds(action.time), `Go to ${seconds(action.time)}`, () => commands.seek(action.time)),
-            element('span', {}, title(action), ' ', element('b')),
+            element('span', {}, title(action), ' ', element('b'), ' ', element('small')),
             button('×', `Remove: ${title(action)}`, () => commands.remove(index)));
     };
     const marked = new Set(frame.verdicts.flatMap((verdict) => verdict.actions));
@@ -86,6 +93,8 @@ function drawActions(state, recording, frame, commands) {
         const result = frame.resultOf(action);
         item.className = action.time > frame.time ? 'future' : marked.has(action) ? 'marked' : '';
         setText(item.querySelector('b'), result ? `→\u00a0${result.text}` : '');
+        const overlaps = (recording.overlaps.get(action) ?? []).filter((other) => Math.max(other.time, action.time) <= frame.time);
+        setText(item.querySelector('small'), [result && `at ${seconds(result.time)}`, describeOverlaps(overlaps)].filter(Boolean).join('; '));
     });
     followCurrentAction(state.actions.findLastIndex((action) => action.time <= frame.time));
 }
@@ -94,7 +103,7 @@ function drawActions(state, recording, frame, commands) {
 function drawVerdicts(frame) {
     const latest = [...new Map(frame.verdicts.map((verdict) => [verdict.title, verdict])).values()];
     showList(byId('verdicts'), latest, (verdict) => `${verdict.time} ${verdict.title} ${verdict.text}`, (verdict) => element('p',
-        { className: verdict.violated ? 'violated' : 'allowed' }, element('b', { textContent: `${verdict.title}.` }), ` ${verdict.text}`));
+        { className: verdict.kind }, element('b', { textContent: `${verdict.title}.` }), ` ${verdict.text}`));
 }
 
 function drawTransport(recording, frame, playing) {
@@ -106,6 +115,7 @@ function drawTransport(recording, frame, playing) {
     setText(byId('clock'), seconds(frame.time));
     setText(byId('caption'), recording.steps[frame.step].text);
     setText(byId('play'), playing ? 'Pause' : frame.step === last && last > 0 ? 'Replay' : 'Play');
+    byId('play').setAttribute('aria-disabled', last === 0);
     byId('back').setAttribute('aria-disabled', frame.time === 0);
     byId('step').setAttribute('aria-disabled', frame.step === last);
 }

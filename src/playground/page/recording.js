@@ -6,16 +6,25 @@ const WRITE_QUORUM = 2;
 const TRAVEL_US = 6000; // the longest network delay of playground/recorder.c
 const HOLD_LIMIT_US = 8e6; // SIM_HOLD_LIMIT_US: a connection breaks after this time in a network partition.
 const STARTUP_US = 1e6; // A node that starts considers its peers dead until it hears from them.
-const DETAILS = / @.*| \+ .*|(?<=^anti-entropy).*/; // The picture has no room for versions, hints and gossip.
+const DETAILS = / v\d.*| \(.*| \+ .*|(?<=^anti-entropy).*/; // The picture has no room for versions, hints and gossip.
 
+export const FAULT_NAMES = { kill: 'Kill', restart: 'Restart', isolate: 'Cut off', reconnect: 'Rejoin' };
 export const partyName = (party) => (party <= NODES.length ? `n${party}` : `client ${CLIENTS[party - NODES.length - 1]}`);
 export const seconds = (us) => `${(Math.floor(us / 1000) / 1000).toFixed(3)} s`;
 const capitalised = (text) => text[0].toUpperCase() + text.slice(1);
+const describeRead = (result) => (result.put ? `read ${result.text}` : 'found no value');
 const subject = (party) => partyName(party).replace('client', 'Client');
 
 export function describeRequest(action) {
     const value = action.type === 'put' ? ` = “${action.value}”` : '';
     return `${action.quorum === 'strict' ? 'strict ' : ''}${action.type} ${action.key}${value}`;
+}
+
+// A raw timestamp would not match the page's clock, because every party has a clock of its own. Only the order matters.
+function numberVersions(text) {
+    const timestamp = /@[0-9a-f]{32}/g;
+    const sorted = [...new Set(text.match(timestamp))].sort();
+    return text.replace(timestamp, (found) => `v${sorted.indexOf(found) + 1}`);
 }
 
 class Reader {
@@ -72,7 +81,11 @@ class Reader {
     }
 
     onDelivered(time, id) {
-        this.endMessage(time, id, (m) => `${subject(m.receiver)} receives from ${partyName(m.sender)}: ${m.text}.`);
+        const isWaiting = (party) => this.script.numbered.some((action) => action.client === CLIENTS[party - NODES.length - 1]
+            && action.time <= time && !this.results.has(action));
+        const isLate = (m) => !m.background && m.receiver > NODES.length && !isWaiting(m.receiver);
+        const remark = (m) => (isLate(m) ? ' This reply is too late, because the request has ended.' : '');
+        this.endMessage(time, id, (m) => `${subject(m.receiver)} receives from ${partyName(m.sender)}: ${m.text}.${remark(m)}`);
     }
 
     onLost(time, id, reason) {
@@ -89,9 +102,8 @@ class Reader {
 
     onStored(time, node, keyNumber, text, source) {
         const key = this.script.keys[keyNumber];
-        const [, number, version] = /^(?:"(\d+)"|tombstone) @(\S+)/.exec(text);
-        const [clock, counter = 0] = version.split('+').map(Number);
-        const row = { value: this.script.numbered[number]?.value, version, order: clock * 65536 + counter };
+        const [, number, version] = /^(?:"(\d+)"|tombstone) v(\d+)/.exec(text);
+        const row = { value: this.script.numbered[number]?.value, version: Number(version) };
         this.change(time, (frame) => key === frame.key && (frame.nodes.get(Number(node)).row = row));
         const cause = source === 'bulk' ? ', copied in the background by anti-entropy or re-replication' : '';
         this.note(time, `n${node} has ${key} = ${this.withValues(text)} on disk${cause}.`);
@@ -140,7 +152,7 @@ class Reader {
     onResult(time, number, outcome, status, put) {
         const action = this.script.numbered[number];
         const text = put ? `“${this.script.numbered[put].value}”` : status;
-        this.results.set(action, { time, text, failed: outcome !== 'ok' });
+        this.results.set(action, { time, text, put: this.script.numbered[put], failed: outcome !== 'ok' });
         const consequence = { unknown: ' The write may or may not take effect.', refused: ' Nothing was written.' }[action.type !== 'get' && outcome] ?? '';
         this.note(time, `Client ${action.client} gets the result of ${describeRequest(action)}: ${text}.${consequence}`);
     }
@@ -148,7 +160,7 @@ class Reader {
     onUndurable(time, number, disks) {
         const action = this.script.numbered[number];
         this.verdicts.push({
-            time, violated: true, actions: [action], title: 'Guarantee violated: durability',
+            time, kind: 'violated', actions: [action], title: 'Guarantee violated: durability',
             text: `Client ${action.client} got “ok” for ${describeRequest(action)} when the write was on ${disks === '1' ? 'one disk' : 'no disk'}. `
                 + `“ok” guarantees W = ${WRITE_QUORUM} disks, so that one crash cannot lose the write.`,
         });
@@ -158,12 +170,12 @@ class Reader {
         const action = this.script.numbered[number];
         const violated = verdict === 'forbidden';
         const seen = action.type === 'get'
-            ? `Client ${action.client} read ${this.results.get(action).text}, although a newer write had already been acknowledged or read.`
+            ? `Client ${action.client} ${describeRead(this.results.get(action))}, although a newer write had already been acknowledged or read.`
             : 'No order of the marked requests explains their results.';
         this.verdicts.push({
-            time, violated, actions: [action, ...proof.map((other) => this.script.numbered[other])],
+            time, kind: violated ? 'violated' : 'allowed', actions: [action, ...proof.map((other) => this.script.numbered[other])],
             title: violated ? 'Guarantee violated: linearizability' : 'Stale read',
-            text: `${seen} ${violated ? 'Strict requests must never allow this.' : 'This is allowed: a key with plain requests is only eventually consistent.'}`,
+            text: `${seen} ${violated ? 'Strict requests must never allow this.' : 'This is allowed: a key is only eventually consistent unless all of its requests are strict.'}`,
         });
     }
 
@@ -173,6 +185,29 @@ class Reader {
             this.lastTime = Number(time);
             this[`on${capitalised(type)}`](this.lastTime, ...fields);
         }
+    }
+
+    // The other requests for the same key that are in progress at some moment of this request. Two gets cannot conflict.
+    overlapping(action) {
+        const end = (request) => this.results.get(request)?.time ?? Infinity;
+        return this.script.numbered.filter((other) => other !== action && isRequest(other) && other.key === action.key
+            && (other.type !== 'get' || action.type !== 'get') && other.time < end(action) && action.time < end(other));
+    }
+
+    // A get that misses a concurrent write looks like a stale read in a list that is ordered by start time.
+    explainOverlaps() {
+        for (const [action, result] of this.results) {
+            const { time, put, failed } = result;
+            if (action.type !== 'get' || failed || this.verdicts.some((verdict) => verdict.actions[0] === action)) continue;
+            const missed = this.overlapping(action).findLast((write) => (write.type === 'put' ? write !== put : put));
+            if (!missed) continue;
+            this.verdicts.push({
+                time, kind: 'explained', actions: [], title: 'Overlapping requests',
+                text: `Client ${action.client} ${describeRead(result)} while ${describeRequest(missed)} was in progress. `
+                    + 'This is no violation: a get need only see the writes that ended before the get began.',
+            });
+        }
+        this.verdicts.sort((a, b) => a.time - b.time);
     }
 
     describeMessageFault(action) {
@@ -188,7 +223,7 @@ class Reader {
         if (isRequest(action)) return `Client ${action.client}: ${describeRequest(action)} via n${action.node}`;
         if (isMessageFault(action)) return this.describeMessageFault(action);
         if (action.type === 'wait') return 'Wait';
-        return action.type === 'isolate' ? `Cut off n${action.node}` : `${capitalised(action.type)} n${action.node}`;
+        return `${FAULT_NAMES[action.type]} n${action.node}`;
     }
 
     steps(showBackground) {
@@ -205,7 +240,8 @@ class Reader {
 
 export function parseRecording(state, script, { text, failure }) {
     const reader = new Reader(script);
-    reader.read(text);
+    reader.read(numberVersions(text));
+    reader.explainOverlaps();
     const titles = new Map(state.actions.map((action) => [action, reader.describeAction(action)]));
     for (const [action, title] of titles) {
         reader.note(action.time, `${title}.`);
@@ -214,12 +250,13 @@ export function parseRecording(state, script, { text, failure }) {
         }
     }
     if (failure) {
-        reader.verdicts.push({ time: reader.lastTime, violated: true, actions: [], title: 'The simulation stopped', text: failure });
+        reader.verdicts.push({ time: reader.lastTime, kind: 'violated', actions: [], title: 'The simulation stopped', text: failure });
         reader.note(reader.lastTime, 'The simulation stops here.');
     }
     const { placement, changes, results, verdicts } = reader;
     const messages = [...reader.messages.values()].filter((message) => state.background || !message.background);
-    return { placement, changes, results, verdicts, titles, messages, steps: reader.steps(state.background) };
+    const overlaps = new Map(state.actions.filter(isRequest).map((action) => [action, reader.overlapping(action)]));
+    return { placement, changes, results, overlaps, verdicts, titles, messages, steps: reader.steps(state.background) };
 }
 
 // How far a message has come, from 0 to 1.
@@ -235,7 +272,7 @@ export function frameAt(recording, state) {
     const replicas = recording.placement.get(key)?.slice(0, REPLICAS) ?? [];
     const frame = { time, key, nodes: new Map(NODES.map((node) => [node, { replica: replicas.includes(node) }])) };
     for (const change of recording.changes) if (change.time <= time) change.apply(frame);
-    frame.newest = Math.max(...[...frame.nodes.values()].map((node) => node.row?.order ?? -Infinity));
+    frame.newest = Math.max(...[...frame.nodes.values()].map((node) => node.row?.version ?? -Infinity));
     frame.messages = recording.messages.filter((message) => message.sent <= time && time < message.ends);
     frame.step = recording.steps.findLastIndex((step) => step.time <= time);
     frame.verdicts = recording.verdicts.filter((verdict) => verdict.time <= time);

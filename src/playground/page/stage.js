@@ -8,6 +8,8 @@ const PLACES = [[0, 0.7], [0.5, 1], [1, 0.7], [1, 0.33], [0, 0.33], [0.2, 0], [0
 const BEND = 0.45; // Paths bend towards the middle, where there is room for labels.
 const NEIGHBOUR_BEND_PX = 210;
 const LANE_PX = 16; // Opposite directions use separate lanes.
+const NARROW = matchMedia('(max-width: 620px)'); // as in style.css
+const GRID_PX = 6; // between the places that are tried for a label
 const REPLY_KINDS = [11, 31, 33]; // MSG_RESPONSE, MSG_WRITE_ACK and MSG_READ_REPLY
 
 const cards = new Map();
@@ -15,9 +17,10 @@ const cards = new Map();
 export function buildStage() {
     PLACES.forEach((_, i) => {
         const party = i + 1;
-        const parts = Object.fromEntries(['role', 'value', 'note'].map((name) => [name, element('span', { className: name })]));
+        const parts = Object.fromEntries(['role', 'value', 'version', 'note'].map((name) => [name, element('span', { className: name })]));
         const name = element('b', { textContent: partyName(party) });
-        const box = element('div', { id: `party${party}`, role: 'listitem' }, element('span', { className: 'name' }, name, ' ', parts.role), parts.value, parts.note);
+        const box = element('div', { id: `party${party}`, role: 'listitem' }, element('span', { className: 'name' }, name, ' ', parts.role),
+            element('span', { className: 'stored' }, parts.value, parts.version), parts.note);
         cards.set(party, { box, ...parts });
         byId('parties').append(box);
     });
@@ -27,14 +30,15 @@ function drawNode(card, node, frame) {
     const { row, doubt } = node;
     card.box.className = ['card', node.replica && 'replica', node.down && 'down', node.isolated && 'isolated'].filter(Boolean).join(' ');
     setText(card.role, node.replica ? 'replica' : 'fallback');
-    card.value.className = `value ${row ? (row.order < frame.newest ? 'older' : 'newest') : 'absent'}`;
+    card.value.className = `value ${row ? (row.version < frame.newest ? 'older' : 'newest') : 'absent'}`;
     setText(card.value, row ? (row.value === undefined ? 'deleted' : `“${row.value}”`) : 'no value');
+    setText(card.version, row ? `v${row.version}` : '');
     const faults = [node.down && 'down', node.isolated && 'cut off'].filter(Boolean).join(', ');
     const belief = doubt && (doubt.belief === 'dead' ? 'declared dead' : 'suspected');
     // In a network partition, every node is dead to the other side. Only a doubt on the node's own side is news.
     const doubted = doubt?.observers.some((observer) => Boolean(frame.nodes.get(observer).isolated) === Boolean(node.isolated));
-    setText(card.note, faults || (doubted && belief) || (row ? `@${row.version}` : ''));
-    card.box.title = [row && `${frame.key} has version @${row.version}`, doubt && `${belief} by ${doubt.observers.map(partyName).join(', ')}`].filter(Boolean).join('; ');
+    setText(card.note, faults || (doubted && belief) || '');
+    card.box.title = doubt ? `${belief} by ${doubt.observers.map(partyName).join(', ')}` : '';
 }
 
 function drawClient(card, request, frame) {
@@ -61,7 +65,7 @@ function layOut() {
 function route(layout, message) {
     const [from, to] = [layout.centres.get(message.sender), layout.centres.get(message.receiver)];
     const length = Math.hypot(to.x - from.x, to.y - from.y);
-    const bend = length < 2 * layout.cardWidth ? NEIGHBOUR_BEND_PX / Math.hypot((from.x + to.x) / 2 - layout.middle.x, (from.y + to.y) / 2 - layout.middle.y) : BEND;
+    const bend = length < 2 * layout.cardWidth ? Math.min(NEIGHBOUR_BEND_PX, layout.middle.x) / Math.hypot((from.x + to.x) / 2 - layout.middle.x, (from.y + to.y) / 2 - layout.middle.y) : BEND;
     const control = {
         x: (from.x + to.x) / 2 * (1 - bend) + layout.middle.x * bend - (to.y - from.y) / length * LANE_PX,
         y: (from.y + to.y) / 2 * (1 - bend) + layout.middle.y * bend + (to.x - from.x) / length * LANE_PX,
@@ -110,21 +114,58 @@ function place(chip, wanted, layout, placed) {
     chip.style.transform = `translate(${point.x - size.width / 2}px, ${y - size.height / 2}px)`;
 }
 
+// The free place nearest to `wanted`, or undefined. `taken` holds boxes, each given by its centre and size.
+function freePlace(size, wanted, layout, taken) {
+    const isFree = (x, y) => taken.every((box) => Math.abs(box.x - x) > (box.width + size.width) / 2 || Math.abs(box.y - y) > (box.height + size.height) / 2);
+    let best;
+    let nearest = Infinity;
+    for (let x = size.width / 2; x <= 2 * layout.middle.x - size.width / 2; x += GRID_PX) {
+        for (let y = size.height / 2; y <= 2 * layout.middle.y - size.height / 2; y += GRID_PX) {
+            const distance = Math.hypot(x - wanted.x, y - wanted.y);
+            if (distance < nearest && isFree(x, y)) [best, nearest] = [{ x, y, ...size }, distance];
+        }
+    }
+    return best;
+}
+
+// A narrow picture has no room for labels on the arrows. Its messages are dots, and each different label stands beside an arrow.
+function drawLabels(layout, frame, routes) {
+    const labelled = NARROW.matches ? [...new Map([...routes.keys()].map((message) => [message.label, message])).values()] : [];
+    const taken = [
+        ...[...layout.centres.values()].map((centre) => ({ ...centre, width: layout.cardWidth, height: layout.cardHeight })),
+        ...[...routes.values()].flat().map((point) => ({ ...point, width: 12, height: 12 })),
+    ];
+    showList(byId('labels'), labelled, (message) => message.label, (message) => element('span', { textContent: message.label }), (label, message) => {
+        const points = routes.get(message);
+        label.className = messageClass(message, frame.time);
+        const box = freePlace({ width: label.offsetWidth, height: label.offsetHeight }, points[points.length >> 1], layout, taken);
+        label.style.visibility = box ? '' : 'hidden';
+        if (!box) return;
+        taken.push(box);
+        label.style.transform = `translate(${box.x - box.width / 2}px, ${box.y - box.height / 2}px)`;
+    });
+}
+
 export function drawStage(frame, selectMessage) {
     for (const node of NODES) drawNode(cards.get(node), frame.nodes.get(node), frame);
     CLIENTS.forEach((_, i) => drawClient(cards.get(NODES.length + 1 + i), frame.requests[i], frame));
     const layout = layOut();
     const wires = links(layout, frame);
     const placed = [];
+    const routes = new Map();
     showList(byId('chips'), frame.messages, (message) => `${message.id} ${message.title}`,
-        (message) => element('span', { textContent: message.label, title: message.title, onpointerdown: (event) => selectMessage(event, message) }),
+        (message) => element('span', { textContent: message.label, title: message.title, onclick: () => selectMessage(message) }),
         (chip, message) => {
             const points = route(layout, message);
             const className = messageClass(message, frame.time);
             chip.className = `chip ${className}`;
             if (points.length < 2) return; // The window is so small that the cards overlap.
+            routes.set(message, points);
             wires.push(...arrow(className, points));
-            place(chip, points[Math.floor((0.35 + 0.4 * progress(message, frame.time)) * points.length)], layout, placed);
+            const point = points[Math.floor((0.35 + 0.4 * progress(message, frame.time)) * points.length)];
+            if (NARROW.matches) chip.style.transform = `translate(${point.x}px, ${point.y}px) translate(-50%, -50%)`;
+            else place(chip, point, layout, placed);
         });
+    drawLabels(layout, frame, routes);
     byId('wires').replaceChildren(...wires);
 }
