@@ -4,7 +4,7 @@ import { browser, check, folder, PATIENCE_MS, run, url } from './browser.mjs';
 const DESKTOP = { width: 1400, height: 900 };
 const PHONE = { width: 390, height: 844 };
 
-async function open(viewport) {
+async function open(viewport, tourFirst = false) {
     const context = await browser.newContext({ viewport, reducedMotion: 'reduce' });
     context.setDefaultTimeout(PATIENCE_MS);
     const page = await context.newPage();
@@ -13,9 +13,11 @@ async function open(viewport) {
     await page.waitForSelector('#beside:not([hidden]), #inside.alone');
     if (await page.isVisible('#beside')) {
         await page.waitForFunction(() => document.querySelectorAll('.minute .answered:not([d=""])').length === 2);
-        await page.click('#inside > summary');
+        await page.click(tourFirst ? '#first-tour-button' : '#inside > summary');
+    } else if (tourFirst) {
+        await page.click('#tour-button');
     }
-    await page.waitForSelector('#ring .vnodes path');
+    await page.waitForSelector('#ring .vnodes path', { state: 'attached' });
     return page;
 }
 
@@ -54,8 +56,7 @@ async function takeStep(page, number, presses = Infinity) {
 }
 
 async function takeSteps(viewport, numbers) {
-    const page = await open(viewport);
-    await page.click('#tour-button');
+    const page = await open(viewport, true);
     if (process.env.KV_LONG) await takeStep(page, 4, 1); // The next step inherits a network partition.
     for (const number of numbers) {
         const fitted = await takeStep(page, number);

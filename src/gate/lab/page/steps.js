@@ -35,10 +35,10 @@ async function killInBothClusters(tour) {
         await tour.until(() => network.is.n1 === 'off' && network.settled() && network.answered !== null);
         return percent(network.answered);
     };
-    await tour.ask('Both clusters receive the same requests. In the cluster with a centre, the hub n1 coordinates all of them.', 'Kill the hub');
+    await tour.ask('Both clusters receive the same requests. In the first cluster, the centre (also called the hub) coordinates all of them.', 'Kill the centre');
     await tour.command('kill', ['n1'], 'centre');
     tour.report(`With a centre: ${await answered(centre)} of the requests are answered, although four nodes are running.`);
-    await tour.ask('Now kill the same node in the decentralised cluster.', 'Kill n1');
+    await tour.ask('Now kill a node in the cluster without a centre.', 'Kill n1');
     await tour.command('kill', ['n1']);
     tour.report(`Without a centre: ${await answered(ring)} of the requests are answered.`);
 }
@@ -138,7 +138,7 @@ async function measureGossip(tour) {
     const end = Date.now() + MEASURED_S * 1000;
     await tour.until((view) => rates.push(view.gossip_bytes_per_s / view.nodes.length) && Date.now() >= end);
     const mean = rates.reduce((sum, rate) => sum + rate) / rates.length;
-    tour.report(`Each idle node sends and receives ${Math.round(mean)} bytes per second. To compare with a hub, run scripts/cluster.sh contrast.`);
+    tour.report(`Each idle node sends and receives ${Math.round(mean)} bytes per second. The manual’s page “Benchmarks” compares this with a centralised cluster.`);
 }
 
 // `panel` is the part of the page that the step shows: networks, views, key or load.

@@ -21,7 +21,7 @@ let onButton = () => {};
 export function attach(about, both) {
     ownAddress = about.beside ? '' : about.node;
     networks = both;
-    byId('tour-button').hidden = !about.lab;
+    byId('tour-button').hidden = byId('first-tour-button').hidden = !about.lab;
 }
 
 export function observe(next) {
@@ -107,7 +107,7 @@ async function setUp(run, step) {
     // The first view can have been requested before the previous step's last command ended.
     await run.until(() => true);
     await run.until(() => true);
-    if (view.hub || view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} or more nodes and no hub, as scripts/cluster.sh up starts them`);
+    if (view.hub || view.nodes.length < NODES_MIN) throw new Error(`the tour needs ${NODES_MIN} or more nodes and no hub, as in the default local cluster`);
     await repair(run, view.lab);
     for (const { from, to } of slowLines(view)) await post(lineOf(from, to, 0, 0));
     if (networks?.centre.founded) await repair(run, networks.centre, 'centre');
@@ -153,3 +153,7 @@ byId('tour-steps').append(...stepsFor(false).map(({ title }, i) =>
 byId('tour-do').addEventListener('click', onPress(() => onButton()));
 byId('tour-close').addEventListener('click', close);
 byId('tour-button').addEventListener('click', () => begin(0));
+byId('first-tour-button').addEventListener('click', () => {
+    byId('inside').open = true; // The page fetches views of the cluster only after this part has been opened.
+    begin(0);
+});
