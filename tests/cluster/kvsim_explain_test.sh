@@ -54,5 +54,6 @@ exits "a file that cannot be written is refused" 2 "cannot write $TMP/none/why.h
 exits "a full disk is reported" 2 'cannot write /dev/full' kvsim --ops 50 --seconds 2 --explain /dev/full
 exits "--json is refused" 2 'cannot be combined' kvsim --explain "$PAGE" --json
 exits "a bad plan is refused" 2 "step '5 put k'" kvsim --plan '5 put k'
+exits "a plan may end before a watcher begins" 0 'ok' kvsim --seed 6 --seconds 600 --plan '0 watch; 10 heal'
 
 done_testing
