@@ -2,4 +2,5 @@
 
 void hunt_scenario(void)
 {
+    /* Write your scenario here. */
 }

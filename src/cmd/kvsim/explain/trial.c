@@ -70,7 +70,7 @@ static void on_stall_check(int number)
         _exit(EXIT_ENDLESS);
 }
 
-static void set_timer(int which, uint64_t ms)
+static void set_timer(unsigned which, uint64_t ms)
 {
     struct timeval period = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
     KV_ASSERT(setitimer(which, &(struct itimerval){period, period}, NULL) == 0);
