@@ -89,11 +89,12 @@ static void free_message(struct pacer *p, struct queued_message *queued)
     free(queued);
 }
 
-static void resume_publishers(struct pacer *p)
+/* The messages up to the sequence number `sent` have left the queue. */
+static void resume_publishers(struct pacer *p, uint64_t sent)
 {
     while (!list_empty(&p->waiting)) {
         struct pace *oldest = container_of(p->waiting.next, struct pace, link);
-        if (!list_empty(&p->queue) && queued_of(p->queue.next)->sequence <= oldest->sequence)
+        if (oldest->sequence > sent)
             return;
         list_remove(&oldest->link);
         oldest->bytes = 0;
@@ -104,16 +105,18 @@ static void resume_publishers(struct pacer *p)
 static void on_timer(uv_timer_t *timer)
 {
     struct pacer *p = timer->data;
+    uint64_t sent = 0;
     list_each_safe (it, &p->cursors)
         advance(p, container_of(it, struct cursor, link));
     list_each_safe (it, &p->queue) {
         if (queued_of(it)->cursors)
             break;
+        sent = queued_of(it)->sequence;
         free_message(p, queued_of(it));
     }
     if (list_empty(&p->queue))
         (void)uv_timer_stop(timer);
-    resume_publishers(p);
+    resume_publishers(p, sent);
 }
 
 /* ---- filling the queue ---- */
