@@ -201,7 +201,8 @@ def test_stranded():
     equals("it disconnects its clients", CLOSED, clients[1]())
     lines = ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"]
     equals("it refuses in Cluster mode too", ["LOADING"] * 3, [ask(FIRST + 50, line)[:7] for line in lines])
-    equals("and closes a connection that sends a key", CLOSED, ask(FIRST + 50, "GET a"))
+    equals("and redirects keys to the gateways that it has lost", True,
+           ask(FIRST + 50, "GET a") in [f"MOVED 15495 127.0.0.1:{port + 50}" for port in without(FIRST)])
     equals("and reports its state", ("NOQUORUM", "cluster_state:fail"),
            (ask(FIRST, "SENTINEL CKQUORUM gureum").split()[0], ask(FIRST + 50, "CLUSTER INFO").split()[0]))
     cluster("resume", 2, 3)

@@ -23,12 +23,18 @@ static void answer(struct http_request *q, const char *why_not)
     buf_deinit(&text);
 }
 
+static void answer_failure(struct http_request *q, int status)
+{
+    bool silence = status == KV_E_TIMEOUT || status == KV_E_NO_NODE;
+    answer(q, silence ? "no node answers" : kv_error_text(status));
+}
+
 static void on_ring(const struct kv_ring *ring, void *arg)
 {
     struct strict_check *check = arg;
     const struct gate_options *o = check->request->gate->o;
     if (ring->status != KV_OK)
-        answer(check->request, "no node answers");
+        answer_failure(check->request, ring->status);
     else if (quorums_missing(ring, check->usable, check->count, o->r) ||
              quorums_missing(ring, check->usable, check->count, o->w))
         answer(check->request, "some partitions have no quorum for strict requests");
@@ -62,7 +68,7 @@ static void on_status(const struct kv_status *s, void *arg)
     const struct gate_options *o = q->gate->o;
     struct buf why = {0};
     if (s->status != KV_OK)
-        answer(q, "no node answers");
+        answer_failure(q, s->status);
     else if (!quorums_sloppy(s, o->r, o->w, &why))
         answer(q, buf_append_byte(&why, 0) == KV_OK ? (const char *)why.data : "too few nodes are up");
     else if (o->strict)

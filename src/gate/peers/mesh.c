@@ -95,13 +95,13 @@ static struct member *member_with_id(const struct peers *p, const struct registr
     return mesh_find(p, peer.id);
 }
 
-void mesh_report_duplicate(struct peers *p, const char *host, uint16_t port)
+void mesh_report_duplicate(struct peers *p, struct member *m, uint16_t port)
 {
-    if (log_allowed(now_ms(p) * 1000, &p->duplicate_log.last_us, &p->duplicate_log.suppressed))
+    if (log_allowed(now_ms(p) * 1000, &m->duplicate_log.last_us, &m->duplicate_log.suppressed))
         log_line(&p->gate->log, LOG_WARN,
                  "event=peer_duplicate host=%s port=%u text=\"two gateways announce this address, and only "
                  "one is used; check their --announce options\"",
-                 host, port);
+                 m->peer.host, port);
 }
 
 /* ---- Dialling ---- */
@@ -174,7 +174,7 @@ void mesh_found(struct peers *p, const struct registration *r)
 {
     struct member *m = member_with_id(p, r);
     if (m == &p->self && r->started_ms > m->registration.started_ms)
-        mesh_report_duplicate(p, r->host, r->redis_port);
+        mesh_report_duplicate(p, m, r->redis_port);
     if (m == &p->self || r->tls != p->self.registration.tls)
         return;
     if (m && m->registration.instance != r->instance) {
@@ -260,7 +260,7 @@ static void on_established(struct link *l, const struct registration *r)
         m->redial.link = NULL;
     if (m == &p->self || is_cut_off(p, r) || (m && keeps_its_link(p, m, l, r))) {
         if (m && m->link && m->registration.instance != r->instance)
-            mesh_report_duplicate(p, r->host, r->redis_port);
+            mesh_report_duplicate(p, m, r->redis_port);
         link_close(l, "the link is not needed");
         return;
     }

@@ -26,6 +26,7 @@ struct member {
     uint64_t linked_ms;
     uint64_t noticed_ms; /* When the gateway was last reachable or listed in a directory. */
     struct redial redial;
+    struct log_limit duplicate_log;
 };
 
 enum peers_phase { PEERS_ALONE, PEERS_RUNNING, PEERS_CLOSED };
@@ -48,7 +49,7 @@ struct peers {
     uint32_t news; /* Bits of enum view_news that have not been acted on. */
     uint64_t heartbeat_ms;
     struct log_rate rejection_rate;
-    struct log_limit full_log, duplicate_log;
+    struct log_limit full_log;
     struct peers_counters counters;
 };
 
@@ -62,8 +63,8 @@ void mesh_found(struct peers *p, const struct registration *r);
 void mesh_tick(struct peers *p);
 /* Whether a first attempt to reach some gateway is still in progress. */
 bool mesh_is_connecting(const struct peers *p);
-/* Logs that two running gateways announce this address. */
-void mesh_report_duplicate(struct peers *p, const char *host, uint16_t port);
+/* Logs that two running gateways announce `m`'s host with this port. */
+void mesh_report_duplicate(struct peers *p, struct member *m, uint16_t port);
 struct member *mesh_find(const struct peers *p, const char *id);
 
 /* ---- peers.c ---- */

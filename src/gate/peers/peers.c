@@ -122,12 +122,13 @@ static void send_heartbeats_if_due(struct peers *p)
 
 /* ---- Publishing changes ---- */
 
-static void check_cluster_address(struct peers *p, const struct peer *peer)
+static void check_cluster_address(struct peers *p, struct member *m)
 {
+    const struct peer *peer = &m->peer;
     for (uint32_t i = 0; i < p->count; i++) {
         const struct peer *other = &p->members[i]->peer;
         if (other != peer && other->state <= PEER_ISOLATED && peer_shares_cluster_address(peer, other))
-            mesh_report_duplicate(p, peer->host, peer->cluster_port);
+            mesh_report_duplicate(p, m, peer->cluster_port);
     }
 }
 
@@ -143,7 +144,7 @@ static void publish_member(struct peers *p, struct member *m)
                  peer->host, peer->redis_port, peer_state_name(seen->state), peer->self ? "self" : role);
     }
     if (peer->state == PEER_UNREACHABLE && seen->state != PEER_UNREACHABLE)
-        check_cluster_address(p, peer);
+        check_cluster_address(p, m);
     if (peer->linked != (m->link != NULL) || peer->substitute != seen->substitute)
         p->news |= VIEW_CHANGED;
     peer->state = seen->state;

@@ -126,21 +126,32 @@ static bool is_pinned(const struct command *c)
     return c->cell || c->released || watches || (m->on && !m->broken && m->key.len);
 }
 
+/* MOVED is the only reply after which every client reloads its map, so a stranded gateway names a gateway that it has lost.
+ * The client may still reach that one. Returns NULL if none has a Cluster port. */
+static const struct peer *lost_substitute(const struct peers *peers, uint32_t slot)
+{
+    const struct peer *lost[PEERS_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < peers_count(peers); i++) {
+        const struct peer *peer = peers_at(peers, i);
+        if (peer->substitute && peer->cluster_port && peer->state == PEER_UNREACHABLE &&
+            !peer_shares_cluster_address(peer, peers_self(peers)))
+            lost[count++] = peer;
+    }
+    return count ? lost[slot % count] : NULL;
+}
+
 bool cluster_redirects_key(struct command *c, struct bytes name)
 {
     const struct cluster *cluster = c->conn->redis->cluster;
     if (!c->conn->cluster_mode || is_pinned(c))
         return false;
-    if (peers_stranded(
-            c->gate->peers)) { /* No error makes every client reload its map, but a broken connection does. */
-        c->conn->closed = true;
-        command_error(c, "UNAVAILABLE this gateway is stranded");
-        return true;
-    }
     uint32_t slot = slot_of(name), owner = slot_map_owner(&cluster->map, slot);
-    if (owner == cluster->self)
+    const struct peer *peer = peers_stranded(c->gate->peers) ? lost_substitute(c->gate->peers, slot) : NULL;
+    if (!peer && owner == cluster->self)
         return false;
-    const struct peer *peer = &cluster->gateways[owner];
+    if (!peer)
+        peer = &cluster->gateways[owner];
     command_error(c, "MOVED %u %s:%u", slot, peer->host, peer->cluster_port);
     return true;
 }
