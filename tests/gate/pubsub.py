@@ -216,11 +216,11 @@ def bursts(publisher_port, port, http_port):
           ([(conn.read(), conn.read()) for conn in publishers], drain(s, other, "chat")), ([(0, 1)] * 8, [b"last"] * 8))
     check("and no message is counted as dropped", metric(http_port, "pubsub_dropped_total"), 0)
 
-    sentinel_client = subscriber(port, "PSUBSCRIBE", "*")
-    notified = subscriber(port, "PSUBSCRIBE", "__key*__:wide")
+    notified = subscriber(port, "PSUBSCRIBE", "*")
     p.call("SET", "wide", 1)
-    check("the pattern * receives no keyspace notifications",
-          (notified.read()[-1], drain(sentinel_client, p, "any")), (b"set", []))
+    check("the pattern * receives keyspace notifications, as in Redis and in 0.3.0",
+          any(notified.read()[-2:] == [b"__keyspace@0__:wide", b"set"] for _ in range(2)), True)
+    notified.socket.close()
 
 
 def fanout(port, password, authority=None):

@@ -35,12 +35,10 @@ struct topics {
 
 /* ---- names ---- */
 
-/* Lettuce subscribes to * at each Sentinel. If that pattern carried notifications, every such client would make the gateway
- * watch all keys, and would be sent every write. */
 static bool may_begin_with(struct bytes name, enum channel_kind kind, const char *head)
 {
     if (kind == CHANNEL_PATTERN)
-        return !bytes_eq(name, bytes_str("*")) && glob_may_begin_with(name, bytes_str(head));
+        return glob_may_begin_with(name, bytes_str(head));
     return kind == CHANNEL_PLAIN && name.len > HEAD_BYTES && bytes_starts_with(name, bytes_str(head));
 }
 
