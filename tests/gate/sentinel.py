@@ -190,22 +190,47 @@ def test_partition():
     equals("the larger side wins", new, agree("after healing, the gateways agree", PORTS))
 
 
-def test_stranded():
-    agree("before two of three nodes are paused, the gateways agree", PORTS)
+def check_stranded():
     clients = [subscribe(FIRST), connect(FIRST + 50)]
+    clients[0]("PSUBSCRIBE", "[-+]odown")
+    listeners = [connect(port) for port in (FIRST, FIRST, FIRST + 50)]
+    for listener, line in zip(listeners, ["SUBSCRIBE news", "PSUBSCRIBE n*", "SSUBSCRIBE news"]):
+        listener(line)
     cluster("pause", 2, 3)
     equals("a gateway without a quorum that has lost the others refuses to name a master", True,
            soon(lambda: ask(FIRST, "SENTINEL MASTERS")[:7] == "LOADING"))
     while clients[0]() != CLOSED:  # The master may have changed first.
         pass
     equals("it disconnects its clients", CLOSED, clients[1]())
+    ask(FIRST, "PUBLISH news hello")
+    ask(FIRST + 50, "SPUBLISH news hello")
+    equals("but it serves the subscribers of application channels", ["hello"] * 3, [one()[-1] for one in listeners])
     lines = ["CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"]
     equals("it refuses in Cluster mode too", ["LOADING"] * 3, [ask(FIRST + 50, line)[:7] for line in lines])
-    equals("and redirects keys to the gateways that it has lost", True,
-           ask(FIRST + 50, "GET a") in [f"MOVED 15495 127.0.0.1:{port + 50}" for port in without(FIRST)])
+    client = connect(FIRST + 50)
+    replies = [client("GET a") for _ in range(3)]
+    equals("it redirects only every second key, which ends a chain of redirects",
+           ["CLUSTERDOWN", "MOVED", "CLUSTERDOWN"], [reply.split()[0] for reply in replies])
+    equals("and names a gateway that it has lost", True,
+           replies[1] in [f"MOVED 15495 127.0.0.1:{port + 50}" for port in without(FIRST)])
     equals("and reports its state", ("NOQUORUM", "cluster_state:fail"),
            (ask(FIRST, "SENTINEL CKQUORUM gureum").split()[0], ask(FIRST + 50, "CLUSTER INFO").split()[0]))
-    cluster("resume", 2, 3)
+
+
+def test_stranded():
+    agree("before two of three nodes are paused, the gateways agree", PORTS)
+    with gateway(EXTRA, "-r1", "-w3"), gateway(EXTRA + 1, "-r1", "-w3") as silent:
+        agree("so do two gateways that read from one node", [EXTRA, EXTRA + 1])
+        silent.send_signal(signal.SIGSTOP)
+        try:
+            check_stranded()
+            events = [f"port={EXTRA} state=isolated", f"port={EXTRA + 1} state=unreachable"]
+            equals("an isolated gateway that can still serve reads is not stranded", True,
+                   soon(lambda: all(logged(f"{DIR}/gateway-{EXTRA}.log", event) for event in events)
+                        and master(EXTRA) == EXTRA))
+        finally:
+            silent.send_signal(signal.SIGCONT)
+            cluster("resume", 2, 3)
 
 
 def test_cut_cable():

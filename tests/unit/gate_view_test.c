@@ -292,6 +292,21 @@ static void test_only_an_isolated_gateway_that_has_lost_contact_is_stranded(void
     }
 }
 
+static void test_a_gateway_that_hears_a_majority_is_not_stranded(void **state)
+{
+    (void)state;
+    for (seed = 0; seed < SEEDS; seed++) {
+        begin(2);
+        uint32_t side = 1 + below(count - 1);
+        partition((1u << side) - 1);
+        for (uint32_t i = 0; i < count; i++)
+            inject(i, ISOLATE);
+        run_for(QUIET_MS);
+        for (uint32_t i = 0; i < count; i++)
+            CHECK(view_is_stranded(&gateways[i].view) == (2 * (i < side ? side : count - side) <= count));
+    }
+}
+
 static void test_each_side_of_a_partition_has_a_master_and_the_larger_side_wins(void **state)
 {
     (void)state;
@@ -362,6 +377,7 @@ int main(void)
         cmocka_unit_test(test_one_broken_link_changes_nothing),
         cmocka_unit_test(test_a_stall_or_an_outage_of_all_gateways_changes_nothing),
         cmocka_unit_test(test_only_an_isolated_gateway_that_has_lost_contact_is_stranded),
+        cmocka_unit_test(test_a_gateway_that_hears_a_majority_is_not_stranded),
         cmocka_unit_test(test_each_side_of_a_partition_has_a_master_and_the_larger_side_wins),
         cmocka_unit_test(test_views_converge_after_any_faults),
         cmocka_unit_test(test_a_gateway_with_other_settings_is_never_the_master),

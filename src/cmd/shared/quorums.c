@@ -34,25 +34,40 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
     return missing;
 }
 
+struct sloppy_counts {
+    uint32_t r, w, readable, writable;
+};
+
+static struct sloppy_counts count_sloppy(const struct kv_status *s, uint32_t r, uint32_t w)
+{
+    /* A node older than 0.3.0 does not report the replication factor. */
+    uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
+    uint32_t majority = majority_of(s->copy_count ? s->copy_count - 1 : assumed);
+    struct sloppy_counts n = {.r = r ? r : majority, .w = w ? w : majority};
+    for (uint32_t i = 0; i < s->count; i++) {
+        n.readable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE);
+        n.writable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
+    }
+    return n;
+}
+
 bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why)
 {
     if (!s->seen_by_id) {
         buf_printf(why, "%s is not a member of a cluster yet", s->seen_by);
         return false;
     }
-    /* A node older than 0.3.0 does not report the replication factor. */
-    uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
-    uint32_t majority = majority_of(s->copy_count ? s->copy_count - 1 : assumed), readable = 0, writable = 0;
-    r = r ? r : majority;
-    w = w ? w : majority;
-    for (uint32_t i = 0; i < s->count; i++) {
-        readable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE);
-        writable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
-    }
-    if (readable < r)
-        buf_printf(why, "reads need %u nodes, and %s reaches only %u", r, s->seen_by, readable);
-    else if (writable < w)
-        buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", w,
-                   human_word(w, "node", "nodes"), s->seen_by, writable);
-    return readable >= r && writable >= w;
+    struct sloppy_counts n = count_sloppy(s, r, w);
+    if (n.readable < n.r)
+        buf_printf(why, "reads need %u nodes, and %s reaches only %u", n.r, s->seen_by, n.readable);
+    else if (n.writable < n.w)
+        buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", n.w,
+                   human_word(n.w, "node", "nodes"), s->seen_by, n.writable);
+    return n.readable >= n.r && n.writable >= n.w;
+}
+
+bool quorums_sloppy_either(const struct kv_status *s, uint32_t r, uint32_t w)
+{
+    struct sloppy_counts n = count_sloppy(s, r, w);
+    return s->seen_by_id && (n.readable >= n.r || n.writable >= n.w);
 }

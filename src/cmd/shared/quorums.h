@@ -17,4 +17,7 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
  * reason is appended to `why`. */
 bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why);
 
+/* Whether enough members are up for sloppy reads, for sloppy writes, or for both. */
+bool quorums_sloppy_either(const struct kv_status *s, uint32_t r, uint32_t w);
+
 #endif

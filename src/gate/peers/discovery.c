@@ -16,13 +16,17 @@
 #define RENEW_INTERVAL_MS  10000u
 #define MEETING_POINTS     3u
 
+struct failures {
+    uint32_t count; /* In a row. */
+    uint64_t first_ms;
+};
+
 /* A probe asks any node for the member list. A round then registers at the meeting points. */
 struct probe {
     bool pending;
     uint64_t due_ms;
     uint32_t interval_ms;
-    uint32_t failures;
-    uint64_t first_failure_ms;
+    struct failures of_both, of_either; /* Probes that did not find both quorums, and that found neither. */
 };
 
 struct round {
@@ -151,22 +155,27 @@ static void schedule_probe(struct discovery *d, uint32_t interval_max_ms)
     p->interval_ms *= 2;
 }
 
-static void probe_failed(struct discovery *d)
+/* Records the outcome of a probe, and returns whether the failures have lasted long enough to act on. */
+static bool keeps_failing(struct failures *f, bool succeeded, uint64_t now_ms)
 {
-    struct probe *p = &d->probe;
-    uint64_t now_ms = uv_now(d->gate->loop);
-    if (p->failures++ == 0)
-        p->first_failure_ms = now_ms;
-    bool isolated = p->failures > ISOLATED_FAILURES && now_ms - p->first_failure_ms >= ISOLATED_AFTER_MS;
-    schedule_probe(d, isolated ? PROBE_ISOLATED_MS : PROBE_RETRY_MS);
-    d->calls->health(d->arg, isolated ? HEALTH_ISOLATED : HEALTH_DOUBTFUL);
+    f->count = succeeded ? 0 : f->count + 1;
+    if (f->count == 1)
+        f->first_ms = now_ms;
+    return f->count > ISOLATED_FAILURES && now_ms - f->first_ms >= ISOLATED_AFTER_MS;
 }
 
-static void probe_succeeded(struct discovery *d)
+static void end_probe(struct discovery *d, bool found_both, bool found_either)
 {
-    d->probe.failures = 0;
-    schedule_probe(d, PROBE_INTERVAL_MS);
-    d->calls->health(d->arg, HEALTH_SERVING);
+    uint64_t now_ms = uv_now(d->gate->loop);
+    bool isolated = keeps_failing(&d->probe.of_both, found_both, now_ms);
+    bool has_a_quorum = !keeps_failing(&d->probe.of_either, found_either, now_ms);
+    if (found_both) {
+        schedule_probe(d, PROBE_INTERVAL_MS);
+        d->calls->health(d->arg, HEALTH_SERVING, has_a_quorum);
+    } else {
+        schedule_probe(d, isolated ? PROBE_ISOLATED_MS : PROBE_RETRY_MS);
+        d->calls->health(d->arg, isolated ? HEALTH_ISOLATED : HEALTH_DOUBTFUL, has_a_quorum);
+    }
 }
 
 static bool shows_quorum(const struct discovery *d, const struct kv_status *status)
@@ -180,14 +189,12 @@ static bool shows_quorum(const struct discovery *d, const struct kv_status *stat
 static void on_probed(const struct kv_status *status, void *arg)
 {
     struct discovery *d = arg;
-    if (status->status == KV_OK && shows_quorum(d, status))
-        probe_succeeded(d);
-    else
-        probe_failed(d);
     if (status->status != KV_OK) {
+        end_probe(d, false, false);
         d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
         return;
     }
+    end_probe(d, shows_quorum(d, status), quorums_sloppy_either(status, d->gate->o->r, d->gate->o->w));
     d->calls->answered(d->arg, status);
     begin_round(d, status);
     report_gateways(d, status->gateways);

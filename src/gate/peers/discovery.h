@@ -15,7 +15,8 @@ struct discovery_calls {
     void (*found)(void *arg, const struct registration *gateway);
     /* A node has answered with this status. */
     void (*answered)(void *arg, const struct kv_status *status);
-    void (*health)(void *arg, enum health health);
+    /* An isolated gateway `has_a_quorum` if it can still serve either reads or writes. */
+    void (*health)(void *arg, enum health health, bool has_a_quorum);
     void (*round_ended)(void *arg);
 };
 

@@ -316,9 +316,11 @@ static void on_answered(void *arg, const struct kv_status *status)
         lab_cuts_learn_nodes(&p->cuts, status);
 }
 
-static void on_health(void *arg, enum health health)
+static void on_health(void *arg, enum health health, bool has_a_quorum)
 {
-    view_set_health(&((struct peers *)arg)->view, health);
+    struct peers *p = arg;
+    p->view.has_a_quorum = has_a_quorum;
+    view_set_health(&p->view, health);
 }
 
 /* ---- Starting and stopping ---- */

@@ -47,8 +47,8 @@ const struct peer *peers_find(const struct peers *p, const char *id); /* NULL if
  * least one gateway is always offered. */
 bool peers_offered(const struct peers *p, const struct peer *peer);
 
-/* Whether this gateway cannot serve requests and is cut off from the substitutes that might. Its clients should then ask
- * another gateway where to go. A change is reported to `changed`. */
+/* Whether this gateway can serve neither reads nor writes, and is cut off from the substitutes that might. Its clients should
+ * then ask another gateway where to go. A change is reported to `changed`. */
 bool peers_stranded(const struct peers *p);
 
 /* The gateway that Sentinel names, never NULL, and the epoch of that choice (view.h). */

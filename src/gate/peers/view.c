@@ -207,14 +207,15 @@ static void update_states(struct view *v)
 
 bool view_is_stranded(const struct view *v)
 {
-    bool has_lost_one = false;
+    uint32_t heard = 1, lost = 0;
     for (uint32_t slot = 1; slot < v->slot_count; slot++) {
         const struct view_member *m = &v->members[slot];
         if (m->substitute && m->state == PEER_LIVE)
             return false;
-        has_lost_one |= m->substitute && m->state == PEER_UNREACHABLE && m->history == VIEW_SEEN;
+        heard += m->substitute && m->state != PEER_UNREACHABLE;
+        lost += m->substitute && m->state == PEER_UNREACHABLE && m->history == VIEW_SEEN;
     }
-    return has_lost_one && v->members[VIEW_SELF].state == PEER_ISOLATED;
+    return lost >= heard && !v->has_a_quorum && v->members[VIEW_SELF].state == PEER_ISOLATED;
 }
 
 /* ---- The master ---- */

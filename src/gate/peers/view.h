@@ -45,7 +45,8 @@ struct view {
     uint64_t clock_ms; /* The time for which this gateway has been running. It stands still during a pause. */
     uint64_t last_ms;
     uint64_t recovering_until_ms;
-    uint32_t news; /* Bits of enum view_news. */
+    bool has_a_quorum; /* An input: this gateway can serve reads or writes, even if it is isolated. */
+    uint32_t news;     /* Bits of enum view_news. */
 };
 
 enum view_news {
@@ -74,7 +75,8 @@ void view_refused(struct view *v, uint32_t slot);
 uint32_t view_update(struct view *v);
 
 void view_make_heartbeat(const struct view *v, struct heartbeat *out);
-/* Whether this gateway is isolated and has no live substitute, but has lost contact with one that may still be serving. */
+/* Whether this gateway has neither quorum, has no live substitute, and hears at most half of the substitutes that may still
+ * run, itself included. */
 bool view_is_stranded(const struct view *v);
 bool view_hears(const struct view *v, uint32_t slot);
 

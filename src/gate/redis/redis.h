@@ -156,6 +156,7 @@ struct redis_conn {
     bool closing; /* after the answers that are due */
     bool closed;
     bool cluster_mode; /* It was accepted on the port of --redis-cluster. */
+    bool refused_key;  /* While stranded, the gateway answered its latest key with CLUSTERDOWN. */
     /* What the client said. */
     uint64_t id;
     char name[REDIS_NAME_MAX + 1], library[REDIS_NAME_MAX + 1], library_version[REDIS_NAME_MAX + 1];

@@ -84,6 +84,19 @@ uint32_t subscription_count(const struct redis_conn *conn, enum channel_kind kin
     return conn->subscriber ? conn->subscriber->counts[kind] : 0;
 }
 
+bool subscribes_to_application(const struct redis_conn *conn)
+{
+    if (!conn->subscriber)
+        return false;
+    list_each (it, &conn->subscriber->subscriptions) {
+        const struct interest *entry =
+            container_of(it, struct subscription, in_subscriber)->listener.interest;
+        if (entry && channel_is_application(entry->key.kind, entry->key.name))
+            return true;
+    }
+    return false;
+}
+
 /* The number in a confirmation. Redis counts the shard channels apart from the other subscriptions. */
 static uint32_t reported_count(const struct command *c)
 {

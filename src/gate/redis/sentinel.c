@@ -8,17 +8,17 @@
 
 #define EVENT_MAX_BYTES (2u * (PEER_HOST_MAX + 32u))
 #define QUOTED_MAX      64u /* The part of a client's word that an error repeats. */
-#define STRANDED_TEXT   "this gateway reaches no quorum of nodes, and has lost contact with other gateways"
 
 /* ---- Events ---- */
 
 /* Some clients ask a sentinel again only after their connection has closed. An isolated gateway would otherwise keep them, and
- * fail all their requests. */
-static void release_clients(struct redis *redis, bool all)
+ * fail all their requests. A stranded gateway has no better gateway to announce, so it keeps only the subscribers of application
+ * channels, which need no quorum. */
+static void release_clients(struct redis *redis, bool stranded)
 {
     list_each_safe (it, &redis->conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
-        if (all || (!conn->subscribed_count && !conn->cluster_mode)) {
+        if (stranded ? !subscribes_to_application(conn) : !conn->subscribed_count && !conn->cluster_mode) {
             conn->closing = true;
             redis_touch(conn);
         }

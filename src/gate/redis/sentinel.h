@@ -6,6 +6,7 @@
 #include "gate/peers/peers.h"
 
 #define SENTINEL_SERVICE "gureum"
+#define STRANDED_TEXT    "this gateway reaches no quorum of nodes, and has lost contact with other gateways"
 
 struct command;
 struct redis;

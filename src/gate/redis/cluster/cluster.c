@@ -5,6 +5,7 @@
 
 #include "gate/redis/key_spec.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/sentinel.h"
 
 /* A gateway redirects only to gateways that outrank it for the slot, so redirects cannot form a cycle even if all views
  * differ. A gateway that has withdrawn is the exception. It therefore waits this long before it gives up its slots, which
@@ -148,6 +149,12 @@ bool cluster_redirects_key(struct command *c, struct bytes name)
         return false;
     uint32_t slot = slot_of(name), owner = slot_map_owner(&cluster->map, slot);
     const struct peer *peer = peers_stranded(c->gate->peers) ? lost_substitute(c->gate->peers, slot) : NULL;
+    /* Stranded gateways name each other. A chain of redirects ends at a new connection, or at its second visit to an old one. */
+    c->conn->refused_key = peer && !c->conn->refused_key;
+    if (c->conn->refused_key) {
+        command_error(c, "CLUSTERDOWN " STRANDED_TEXT "; reload the slot map from another gateway");
+        return true;
+    }
     if (!peer && owner == cluster->self)
         return false;
     if (!peer)

@@ -37,6 +37,14 @@ bool channel_is_reserved(struct bytes name)
            bytes_eq(name, bytes_str("__redis__:invalidate")) || channel_is_sentinel(name);
 }
 
+bool channel_is_application(enum channel_kind kind, struct bytes name)
+{
+    /* node-redis subscribes to pairs of Sentinel's events with patterns such as "[-+]sdown". */
+    if (kind == CHANNEL_PATTERN && bytes_starts_with(name, bytes_str("[-+]")))
+        return false;
+    return kind == CHANNEL_SHARD || !channel_is_reserved(name);
+}
+
 struct bytes channel_message_header(const struct channel_message *m, uint8_t out[CHANNEL_HEADER_BYTES])
 {
     out[0] = (uint8_t)m->kind;

@@ -28,6 +28,9 @@ bool channel_is_sentinel(struct bytes name);
 /* Whether only the gateway itself publishes on this plain channel. */
 bool channel_is_reserved(struct bytes name);
 
+/* Whether a subscription to this channel or pattern is meant for messages that clients publish. */
+bool channel_is_application(enum channel_kind kind, struct bytes name);
+
 /* Writes and returns what precedes the channel and the payload of an encoded message: the kind and the two lengths. */
 struct bytes channel_message_header(const struct channel_message *m, uint8_t out[CHANNEL_HEADER_BYTES]);
 

@@ -76,4 +76,7 @@ void subscription_deliver(struct listener *l, const struct channel_message *m, s
 
 uint32_t subscription_count(const struct redis_conn *conn, enum channel_kind kind);
 
+/* Whether the connection subscribes to anything but the gateway's own channels. */
+bool subscribes_to_application(const struct redis_conn *conn);
+
 #endif
