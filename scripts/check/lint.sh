@@ -84,8 +84,8 @@ while IFS= read -r file; do
     [ -e "$file" ] || echo "lint.sh: note: $file was moved or deleted; update its line in $EXEMPT"
 done < <(grep -v '^#' $EXEMPT)
 
-failures=$(mktemp)
-trap 'rm -f "$failures"' EXIT
+failures=$(mktemp) mypy_cache=$(mktemp -d)
+trap 'rm -rf "$failures" "$mypy_cache"' EXIT
 
 # check NAME COMMAND...: prints the output in one piece, and only if the command fails.
 check() {
@@ -105,7 +105,7 @@ done
 wait
 [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"
 for file in "${typed_files[@]}"; do
-    check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null "$file"
+    check "mypy $file" mypy --strict --ignore-missing-imports --follow-imports=silent --cache-dir="$mypy_cache" "$file"
 done
 
 if [ -s "$failures" ]; then

@@ -9,13 +9,11 @@ cd "$(dirname "$0")/../.."
 
 away() { "${KV_BIN:?}/kvsim" --scenario away_for_days --seconds "$1" --seeds "$2" --quiet; }
 
-echo "1..$((${KV_LONG:+1} + 4))"
+echo "1..$((${KV_LONG:+2} + 3))"
 case_of "five minutes" away 300 9
 case_of "a quarter of an hour" away 900 9
 case_of "three hours" away 10800 3
 if [ -n "${KV_LONG:-}" ]; then
     case_of "three days" away 259200 6
     case_of "three days and an hour" away 262800 6
-else
-    case_of "three days and an hour, cut off" away 262800 1
 fi

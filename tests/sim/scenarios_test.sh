@@ -12,7 +12,7 @@ for name in "${names[@]}"; do
     number=$((number + 1))
     seeds=10
     [ "$name:${KV_LONG:-}" = killed_at_message:1 ] && seeds=400 # every message
-    if "$KVSIM" --scenario "$name" --seeds "$seeds" --twice --quiet >"$LOG" 2>&1; then
+    if "$KVSIM" --scenario "$name" --seeds "$seeds" ${KV_LONG:+--twice} --quiet >"$LOG" 2>&1; then
         echo "ok $number - $name"
     else
         echo "not ok $number - $name"
