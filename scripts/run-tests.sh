@@ -312,12 +312,17 @@ run_sim() {
     for script in tests/sim/*_test.sh; do in_slots $SMALL_JOBS run_scripts "$1" "$TIMEOUT_S" "$script"; done
 }
 
+# runs_in MODE FILE: whether `all` runs a cluster test in that build.
+runs_in() {
+    if marked "$2" modes; then grep -qE "^# modes:.*\<$1\>" "$2"; else [ "$1" = release ]; fi
+}
+
 # run_cluster MODE...
 run_cluster() {
     local mode script long=() short=()
     for mode; do
         for script in tests/cluster/*_test.sh; do
-            if [ "$WHAT" = all ] && [ "$mode" != release ] && ! grep -qE "^# modes:.*\<$mode\>" "$script"; then
+            if [ "$WHAT" = all ] && ! runs_in "$mode" "$script"; then
                 continue
             elif marked "$script" long; then
                 long+=("$mode:$script")

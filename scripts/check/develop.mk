@@ -16,7 +16,7 @@ test-long: all $(TOOLS) ## run the tests that take hours: malformed input, upgra
 	@for r in f693ebd 3e7f7cb; do KV_RELEASE=$$r scripts/run-tests.sh --build $(BUILD) --match upgrade cluster || exit; done
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
 	@$(MAKE) MODE=release unit
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --match playground cluster
+	@$(MAKE) MODE=release cluster-test
 	@$(MAKE) MODE=asan all tests
 	@scripts/run-tests.sh --build $(BUILD) --mode asan --match cli cluster
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan unit

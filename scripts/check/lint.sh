@@ -33,6 +33,8 @@ TIDY_CHECKS=(
 )
 # A failed cmocka assertion ends the test, but it is not declared noreturn. The analyzer would follow the path beyond it.
 TEST_CHECKS=(-clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullParamChecker)
+# The analyzer gives up on a function after this many states. Its default, which `make tidy` uses, takes three times as long.
+ANALYZER_BUDGET=(-Xclang -analyzer-config -Xclang max-nodes=50000)
 PYTHON_COLUMNS=120
 EXEMPT=scripts/check/lint-exempt.txt
 
@@ -100,7 +102,7 @@ for file in "${c_files[@]}"; do
     [[ $file != tests/* ]] || checks+=("${TEST_CHECKS[@]}")
     while [ "$(jobs -rp | wc -l)" -ge "$(nproc)" ]; do wait -n || true; done
     check "clang-tidy $file" "$tidy" --quiet --warnings-as-errors='*' --checks="$(IFS=,; echo "${checks[*]}")" \
-        "$file" -- -x c -std=gnu11 "${compiler_flags[@]}" &
+        "$file" -- -x c -std=gnu11 "${ANALYZER_BUDGET[@]}" "${compiler_flags[@]}" &
 done
 wait
 [ ${#python_files[@]} = 0 ] || check flake8 flake8 --isolated --max-line-length=$PYTHON_COLUMNS "${python_files[@]}"

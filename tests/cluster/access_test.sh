@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A gateway's access control: withdrawn rights end open connections, a prefix hides everything else, clients without a
 # login hold no memory, and the audit log records it all.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Long transactions, scripts and pipelines through the gateway: all or nothing, in few rounds, and without leaving memory counted.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

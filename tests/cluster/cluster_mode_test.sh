@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Cluster mode: the slot map, redirects, commands on all keys, and the errors on which clients retry.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Clients without a login cannot take a gateway's connections. A revoked certificate ends watches; an expired one does not.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # TSIG keys and their policy, reloading, the JSON log and the metrics of a DNS server.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A kvcli dns command does all that it was asked, or fails. Leases and health checks survive export and import.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Records that are stored but not served: a restore leaves none behind, and kvcli reports the others.
-# modes: release asan
+# modes: asan
 # shellcheck disable=SC2154 # lib.sh sets err
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

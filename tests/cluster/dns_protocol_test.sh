@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The DNS protocol at the sockets of kvdns: NOTIFY, IXFR, slow transfers, large updates, cookies and rotation.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The stored form of zones: what 0.3.0 wrote, serials, heartbeats, restores, lost keys, and compaction.
-# modes: release asan
+# modes: asan
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck disable=SC2154 # lib.sh sets job and err
 # shellcheck source-path=SCRIPTDIR source=lib.sh

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What is expired is absent on every node within a second of its time, and what is deleted stays so, though a node
 # that has it was down when it was deleted.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

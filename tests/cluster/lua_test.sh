@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lua scripts answer as they do in Redis, and run in worker processes where they cannot hurt the gateway.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

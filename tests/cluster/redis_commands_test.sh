@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Redis commands whose behaviour cannot be compared with Debian's Redis, on one node.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

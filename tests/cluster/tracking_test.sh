@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Client tracking keeps unchanged values cached, also when a node coordinates the read, and logs when it cannot.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

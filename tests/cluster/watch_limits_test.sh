@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A gateway uses a bounded number of watches whatever its clients ask for, and a watch outside the prefix of a certificate
 # or user is refused at once.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
