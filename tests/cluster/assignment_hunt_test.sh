@@ -4,7 +4,7 @@
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-STUDENTS=(s44 s4 s2 s8 s34 s6 s23 s3 s1) # These ids get the bug reports 1 to 9.
+STUDENTS=(s5 s1 s2 s14 s3 s6 s8 s4) # These ids get the bug reports 1 to 8.
 cd "$TOP" || exit
 
 grade() { scripts/lab.sh grade hunt --student "$1" --file "$2" "${@:3}"; }
@@ -19,6 +19,6 @@ for report in "${!STUDENTS[@]}"; do
 done
 
 sed 's/scenarios\[hunt_report() - 1\]/scenarios[1]/' src/course/hunt/solution.c >"$TMP/hunt.c"
-exits "another student's solution earns only the first check" 1 'Score: 17 of 100' grade s8 "$TMP/hunt.c"
+exits "another student's solution earns only the first check" 1 'Score: 17 of 100' grade "${STUDENTS[3]}" "$TMP/hunt.c"
 
 done_testing
