@@ -188,11 +188,15 @@ run_build() { # MODE TARGET...
 # Side by side; the caller waits for them.
 run_checks() {
     MODE=checks
-    local core=$BUILD/release/libcore.a scripts
+    # Following lib.sh from every cluster test takes minutes. Without it, shellcheck cannot tell which variables are set or
+    # used, so only `make test-long` checks those in the cluster tests.
+    local core=$BUILD/release/libcore.a scripts follow=('--exclude=SC1091,SC2034,SC2154')
+    [ -z "${KV_LONG:-}" ] || follow=(-x)
     if wanted shellcheck; then
         if command -v shellcheck >/dev/null; then
-            mapfile -t scripts < <(find .ci/run scripts tests -name run -o -name '*.sh' | sort)
+            mapfile -t scripts < <(find .ci/run scripts tests -name run -o -name '*.sh' ! -path 'tests/cluster/*_test.sh' | sort)
             in_slots $SMALL_JOBS run_one shellcheck "$TIMEOUT_S" shellcheck -x --severity=warning "${scripts[@]}"
+            in_slots $SMALL_JOBS run_one shellcheck_tests "$TIMEOUT_S" shellcheck --severity=warning "${follow[@]}" tests/cluster/*_test.sh
         else
             skip_one shellcheck "shellcheck is not installed"
         fi

@@ -5,7 +5,7 @@
 #
 #   KV_HOSTILE=N    frames and datagrams per port (20000)
 # long: begins first
-# modes: release asan
+# modes: asan
 # shellcheck disable=SC2154 # lib.sh sets job, out and status
 . "$(dirname "$0")/lib.sh"
 

@@ -27,11 +27,14 @@ tour_case() { tap node "$TMP/tour.mjs" "$browser" "$1" "$2"; }
 echo 'MemAvailable: 100000 kB' >"$TMP/meminfo"
 export KV_MEMINFO=$TMP/meminfo
 up page
-first_page little lesson pictures viewers
-for case in placement tour phoneTour; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
-in_browser findKey oddInput belowPath pictures seeItHold cutIt byKeyboard byFinger strangers
+first_page little lesson
+[ -z "${KV_LONG:-}" ] || first_page pictures viewers
+for case in placement tour ${KV_LONG:+phoneTour}; do tour_case "$(sed -n 's/^In a browser: //p' "$TMP/page.up")" "$case"; done
+in_browser findKey oddInput belowPath
+[ -z "${KV_LONG:-}" ] || in_browser pictures seeItHold cutIt byKeyboard byFinger
+in_browser strangers
 matches "the gate ends what browsers say to its Redis port" 'event=client_closed' "$(cat "$DIR/n1/gate.log")"
-in_browser deaths grow
+in_browser deaths ${KV_LONG:+grow}
 must cluster clean
 equals "the second cluster ends with the first" '' "$(pgrep -f -- "--data $DIR/")"
 KVD_ARGS_n1='--zone rack' KVD_ARGS_n2='--zone rack' up central --topology central

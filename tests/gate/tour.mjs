@@ -69,8 +69,8 @@ async function takeSteps(viewport, numbers) {
 }
 
 // Steps 1 and 2 leave nodes off. The last step leaves the cluster healthy.
-const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 4, 3] : [1, 2, 4]);
-const phoneTour = () => takeSteps(PHONE, process.env.KV_LONG ? [1, 2, 3, 4, 5, 6] : [3]);
+const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 4, 3] : [1, 2, 4, 3]);
+const phoneTour = () => takeSteps(PHONE, [1, 2, 3, 4, 5, 6]);
 
 // The walks of many keys, each with the replicas that the cluster itself computes.
 const walksOf = (page, count) => page.evaluate(async (keys) => {
