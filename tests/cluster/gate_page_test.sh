@@ -32,8 +32,9 @@ ask() { redis-cli -p $((KV_BASE_PORT + 101)) "$@"; }
 mapfile -t named < <(sed -n '/^## Commands/,/^## Errors/p' "$page" | grep '^| `[A-Z]' | cut -d'|' -f2,3 | grep -oE '^ (`[A-Z._]+` )+' | grep -oE '[A-Z._]+')
 unknown=() count=0
 for name in "${named[@]}"; do
-    # Running the command would not do, because redis-cli never returns from SUBSCRIBE.
-    [[ $(ask command info "$name") == "${name,,}"$'\n'* ]] || unknown+=("$name")
+    arguments=(a b c d e)
+    [[ $name != *SUBSCRIBE ]] || arguments=() # redis-cli would never return from a subscription.
+    ! ask "$name" "${arguments[@]}" | grep -q 'unknown command' || unknown+=("$name")
 done
 equals "the gate knows each command that the page names" "" "${unknown[*]:-}"
 for name in $(ask --json command | grep -oE '\["[a-z._]+",-?[0-9]' | grep -oE '[a-z._]{2,}'); do
