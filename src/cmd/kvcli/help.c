@@ -74,8 +74,8 @@ static bool is_listed(const struct argp_option *o)
     return !(o->flags & OPTION_HIDDEN);
 }
 
-/* Describes the options in `set` (enum cli_option). The empty set selects the global options. */
-static void print_options(unsigned set, int indent)
+/* Describes the options in `set` (OPT_ bits). The empty set selects the global options. */
+static void print_options(uint64_t set, int indent)
 {
     for (const struct argp_option *o = CLI_OPTIONS; o->name; o++) {
         if (!is_listed(o) || (set ? !(set & cli_option_of(o)) : cli_option_of(o) != 0))
@@ -89,7 +89,7 @@ static void print_options(unsigned set, int indent)
 }
 
 /* Names a command's own options below its line in the overview. */
-static void print_option_names(unsigned set)
+static void print_option_names(uint64_t set)
 {
     int column = 0;
     for (const struct argp_option *o = CLI_OPTIONS; o->name; o++) {
@@ -117,7 +117,7 @@ static void print_overview(const struct cli_command *c)
     if (strncmp(arguments, "[--", 3) == 0) /* the line of options shows it */
         arguments = "";
     print_wrapped(printf("  %s %s", c->name, arguments), SUMMARY_COLUMN, c->summary);
-    print_option_names(c->options & ~(unsigned)OPT_QUORUM);
+    print_option_names(c->options & ~OPT_QUORUM);
 }
 
 void cli_help_overview(void)
@@ -141,7 +141,7 @@ void cli_help_overview(void)
     fputs(CLOSING, stdout);
 }
 
-static void print_command(const struct cli_command *c, unsigned options)
+static void print_command(const struct cli_command *c, uint64_t options)
 {
     printf("%s%s%s\n", c->name, *c->arguments ? " " : "", c->arguments);
     print_wrapped(0, 4, c->summary);
@@ -174,7 +174,7 @@ int cmd_help(struct cli *cli)
     for (const struct cli_command *c = CLI_COMMANDS; c->name; c++) {
         if (c != CLI_COMMANDS)
             putchar('\n');
-        print_command(c, c->options & ~(unsigned)OPT_QUORUM);
+        print_command(c, c->options & ~OPT_QUORUM);
     }
     return EXIT_OK;
 }

@@ -16,40 +16,41 @@
 
 #define CLI_ARGS_MAX 64
 
-/* Options that only some commands take. */
-enum cli_option {
-    OPT_TTL = 1 << 0,
-    OPT_LITERAL = 1 << 1,
-    OPT_LOCAL = 1 << 2,
-    OPT_LIMIT = 1 << 3,
-    OPT_CURSOR = 1 << 4,
-    OPT_TSV = 1 << 5,
-    OPT_FAILED = 1 << 6,
-    OPT_FROM = 1 << 7,
-    OPT_TO = 1 << 8,
-    OPT_PERCENT = 1 << 9,
-    OPT_ONCE = 1 << 10,
-    OPT_PLAN = 1 << 11,
-    OPT_NO_WAIT = 1 << 12,
-    OPT_WEIGHT = 1 << 13,
-    OPT_ZONE = 1 << 14,
-    OPT_NULL = 1 << 15, /* -0 */
-    OPT_FORMAT = 1 << 16,
-    OPT_ENCODING = 1 << 17,
-    OPT_REPLACE = 1 << 18,
-    OPT_PARTIAL = 1 << 19,
-    OPT_IF_ABSENT = 1 << 20,
-    OPT_IF_STAMP = 1 << 21,
-    OPT_FROM_NOW = 1 << 22,
-    OPT_VALUES = 1 << 23,
-    OPT_PREFIX = 1 << 24,
-    OPT_EXEC = 1 << 25,
-    OPT_OK_TO_STOP = 1 << 26, /* the nodes are the arguments */
-    OPT_INTERVAL = 1 << 27,
-    OPT_EXPIRES = 1 << 28,
-    OPT_CHECK = 1 << 29,
-    OPT_QUORUM = 1 << 30, /* -r, -w, --strict */
-};
+/* Options that only some commands take, as bits of a set. An enum would hold only 31 of them. */
+#define OPT_BIT(n)     (UINT64_C(1) << (n))
+#define OPT_TTL        OPT_BIT(0)
+#define OPT_LITERAL    OPT_BIT(1)
+#define OPT_LOCAL      OPT_BIT(2)
+#define OPT_LIMIT      OPT_BIT(3)
+#define OPT_CURSOR     OPT_BIT(4)
+#define OPT_TSV        OPT_BIT(5)
+#define OPT_FAILED     OPT_BIT(6)
+#define OPT_FROM       OPT_BIT(7)
+#define OPT_TO         OPT_BIT(8)
+#define OPT_PERCENT    OPT_BIT(9)
+#define OPT_ONCE       OPT_BIT(10)
+#define OPT_PLAN       OPT_BIT(11)
+#define OPT_NO_WAIT    OPT_BIT(12)
+#define OPT_WEIGHT     OPT_BIT(13)
+#define OPT_ZONE       OPT_BIT(14)
+#define OPT_NULL       OPT_BIT(15) /* -0 */
+#define OPT_FORMAT     OPT_BIT(16)
+#define OPT_ENCODING   OPT_BIT(17)
+#define OPT_REPLACE    OPT_BIT(18)
+#define OPT_PARTIAL    OPT_BIT(19)
+#define OPT_IF_ABSENT  OPT_BIT(20)
+#define OPT_IF_STAMP   OPT_BIT(21)
+#define OPT_FROM_NOW   OPT_BIT(22)
+#define OPT_VALUES     OPT_BIT(23)
+#define OPT_PREFIX     OPT_BIT(24)
+#define OPT_EXEC       OPT_BIT(25)
+#define OPT_OK_TO_STOP OPT_BIT(26) /* the nodes are the arguments */
+#define OPT_INTERVAL   OPT_BIT(27)
+#define OPT_EXPIRES    OPT_BIT(28)
+#define OPT_CHECK      OPT_BIT(29)
+#define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
+#define OPT_CAUSAL     OPT_BIT(31)
+#define OPT_CONTEXT    OPT_BIT(32)
 
 /* What the options of a line ask for. */
 enum cli_line { LINE_RUN, LINE_HELP, LINE_INVALID };
@@ -67,7 +68,7 @@ struct cli {
     bool interactive;
     /* One command's. */
     enum cli_line line;
-    unsigned given; /* enum cli_option */
+    uint64_t given; /* OPT_ bits */
     uint64_t ttl_ms;
     uint32_t limit;
     const char *cursor;
@@ -96,7 +97,7 @@ struct cli_command {
     const char *summary; /* one line of --help */
     const char *help;    /* what `kvcli help` adds to the summary */
     int least, most;     /* arguments */
-    unsigned options;
+    uint64_t options;
     int (*run)(struct cli *cli);
 };
 
@@ -132,10 +133,10 @@ int cli_fail_status(const struct cli *cli, int status, const char *message);
 
 /* options.c: a line's words into `cli`. EXIT_OK, or EXIT_USAGE after a message. */
 int cli_parse(struct cli *cli, int argc, char **argv);
-const char *cli_option_word(unsigned set); /* the first of a set of enum cli_option, as it is typed */
+const char *cli_option_word(uint64_t set); /* the first of a set of OPT_ bits, as it is typed */
 
 extern const struct argp_option CLI_OPTIONS[];       /* ends with a NULL name */
-unsigned cli_option_of(const struct argp_option *o); /* its bit of enum cli_option; 0 for a global option */
+uint64_t cli_option_of(const struct argp_option *o); /* its OPT_ bit; 0 for a global option */
 
 /* help.c */
 void cli_help_overview(void);

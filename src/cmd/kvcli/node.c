@@ -472,7 +472,7 @@ int cmd_node(struct cli *cli)
     static const struct {
         const char *word, *arguments;
         int words; /* behind it */
-        unsigned options;
+        uint64_t options;
         int (*run)(struct cli *cli);
     } WORDS[] = {
         {"list", "", 0, OPT_TSV, list},

@@ -14,9 +14,9 @@ enum {
     KEY_TIMEOUT,
     KEY_KEYS,
     KEY_JSON,
-    KEY_OF = 0x200, /* and the number of the bit in enum cli_option: those of single commands */
+    KEY_OF = 0x200, /* and the number of the OPT_ bit: those of single commands */
 };
-#define KEY(option) (KEY_OF + __builtin_ctz(option))
+#define KEY(option) (KEY_OF + __builtin_ctzll(option))
 
 const struct argp_option CLI_OPTIONS[] = {
     {"nodes", 'n', "HOST:PORT,...", 0,
@@ -95,11 +95,11 @@ const struct argp_option CLI_OPTIONS[] = {
     {0},
 };
 
-unsigned cli_option_of(const struct argp_option *o)
+uint64_t cli_option_of(const struct argp_option *o)
 {
     if (o->key == 'r' || o->key == 'w' || o->key == KEY_STRICT)
         return OPT_QUORUM;
-    return o->key == '0' ? (unsigned)OPT_NULL : o->key >= KEY_OF ? 1u << (o->key - KEY_OF) : 0u;
+    return o->key == '0' ? OPT_NULL : o->key >= KEY_OF ? OPT_BIT(o->key - KEY_OF) : 0;
 }
 
 /* At the prompt argp_error returns, so a bad value must also be recorded, or the command would run with it. */
@@ -123,8 +123,8 @@ static const char *nonempty(struct argp_state *state, const char *flag, const ch
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct cli *c = state->input;
-    if (key >= KEY_OF && key < KEY_OF + 31)
-        c->given |= 1u << (key - KEY_OF);
+    if (key >= KEY_OF && key < KEY_OF + 64)
+        c->given |= OPT_BIT(key - KEY_OF);
     switch (key) {
     case 'n': c->nodes = nonempty(state, "--nodes", arg); break;
     case KEY_VIA: c->via = nonempty(state, "--via", arg); break;
@@ -231,7 +231,7 @@ int cli_parse(struct cli *cli, int argc, char **argv)
     return rc == 0 && cli->line != LINE_INVALID ? EXIT_OK : EXIT_USAGE;
 }
 
-const char *cli_option_word(unsigned set)
+const char *cli_option_word(uint64_t set)
 {
     const struct argp_option *o = CLI_OPTIONS;
     while (o->name && !(set & cli_option_of(o)))
