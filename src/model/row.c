@@ -12,12 +12,16 @@
 /* The very last hlc is refused because no clock could mint above it. */
 static bool fields_ok(const struct row *r)
 {
-    return r->kind == ROW_REGISTER && (r->flags & ~ROW_FLAGS) == 0 && r->stamp.hlc != 0 &&
-           r->stamp.hlc != UINT64_MAX;
+    bool kind_ok = row_is_mergeable(r)
+                       ? r->kind <= ROW_SET && (r->flags & ~ROW_TOMBSTONE) == 0 && r->expires_hlc == 0
+                       : r->kind == ROW_REGISTER && (r->flags & ~ROW_FLAGS) == 0;
+    return kind_ok && r->stamp.hlc != 0 && r->stamp.hlc != UINT64_MAX;
 }
 
 static bool sizes_agree(const struct row *r, size_t payload_bytes)
 {
+    if (row_is_mergeable(r))
+        return payload_bytes == r->raw_size;
     if (r->flags & ROW_TOMBSTONE)
         return !(r->flags & ROW_LZ4) && payload_bytes == 0 && r->raw_size == 0;
     if (r->flags & ROW_LZ4)

@@ -39,12 +39,11 @@ static inline bool stamp_is_zero(struct stamp s)
     return s.hlc == 0 && s.origin == 0;
 }
 
-/* Later kinds (causal keys, strong keys) bring merge laws of their own; between kinds the larger stamp wins.
- */
-enum row_kind { ROW_REGISTER = 1 };
+/* A register is a plain row. The other kinds are mergeable, and model/causal.h has their merge law. */
+enum row_kind { ROW_REGISTER = 1, ROW_CAUSAL = 2, ROW_COUNTER = 3, ROW_SET = 4 };
 
 enum row_flag {
-    ROW_TOMBSTONE = 1 << 0, /* a delete; the payload is empty */
+    ROW_TOMBSTONE = 1 << 0, /* a delete; only a mergeable row then has a payload */
     ROW_LZ4 = 1 << 1,       /* the payload is one lz4 block of raw_size bytes */
     ROW_UPDATED = 1 << 2,   /* written by an update (coord/update.h); clients are not told */
 };
@@ -82,7 +81,12 @@ static inline bool row_is_absent(const struct row *r)
     return stamp_is_zero(r->stamp);
 }
 
-/* The merge law: whether `a` replaces `b`. False for equal stamps (same write). */
+static inline bool row_is_mergeable(const struct row *r)
+{
+    return r->kind > ROW_REGISTER;
+}
+
+/* The merge law of plain rows: whether `a` replaces `b`. False for equal stamps (same write). */
 bool row_wins(const struct row *a, const struct row *b);
 
 /* The row reads as absent: absent, a tombstone, or expired at hybrid time `hlc`. */
