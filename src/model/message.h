@@ -133,6 +133,7 @@ struct msg_request {
     uint8_t flags;
     uint8_t r;
     uint8_t w;
+    bool wants_state;    /* A get returns the row as it is stored, even a dead one. See model/flatten.h. */
     uint32_t timeout_us; /* what is left of the client's deadline */
     struct bytes key;
     struct row row; /* put: with the client's stamp. Update: so too, and that is the request's id */
@@ -312,6 +313,7 @@ struct msg_write_ack {
 struct msg_read {
     struct bytes key;
     uint8_t stamp_only;   /* leave the payload out */
+    bool wants_state;     /* A client asks for the row as it is stored. Members always get that. */
     struct stamp promise; /* not zero: from now on accept no update of the key below it */
     uint32_t deed_count;
     const struct deed *deeds; /* whether these are in the row: by id */
@@ -430,6 +432,7 @@ struct msg_compare {
 struct compare_conflict {
     uint32_t index; /* of the digest */
     struct stamp stamp;
+    bool mergeable; /* The stamp does not show which row includes the other. */
 };
 
 struct msg_compared {

@@ -89,6 +89,7 @@ struct effect {
              * KV_E_AGAIN: it is newer by now, and the hint stays. Set when this node is no home of the key.
              */
             bool drop_row;
+            bool fallback; /* This node is no replica of the key. See model/handoff.h. */
         } hint_done;
         struct {
             struct cursor after;  /* {first token, no key}: from the first row of a run on */

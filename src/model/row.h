@@ -51,6 +51,8 @@ enum row_flag {
 struct row {
     uint8_t kind;
     uint8_t flags;
+    /* In an answer to a client: the kind of the mergeable row that this plain row stands for, or 0. Never stored. */
+    uint8_t flattened_from;
     uint32_t raw_size;    /* of the value, uncompressed, bytes */
     struct stamp stamp;   /* {0, 0}: no row at all (row_absent) */
     uint64_t expires_hlc; /* dead from this hybrid time on; 0: never */

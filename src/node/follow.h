@@ -16,6 +16,7 @@
 #ifndef NODE_FOLLOW_H
 #define NODE_FOLLOW_H
 
+#include "node/follow_merged.h"
 #include "node/node.h"
 
 #define FEEDS_MAX           2048u      /* followers of one node; more: overloaded. Gates share theirs */
@@ -29,7 +30,8 @@ struct feed {
     uint64_t id; /* of its last BEGIN */
     uint64_t op; /* the storage operation that it waits for; 0: none */
     uint64_t told, taken;
-    bool stale; /* The watcher must list again, but the outbox had no room for that notice. */
+    uint64_t told_at_list; /* `told` when the current page was requested from the store. */
+    bool stale;            /* The watcher must list again, but the outbox had no room for that notice. */
     struct buf prefix;
     struct buf partitions, lists; /* a bit for each */
 };
@@ -49,6 +51,7 @@ struct follow {
     bool unsure; /* rows that a full disk refused may turn up when it has room again */
     uint64_t changes, behind;
     struct log_limit refused;
+    struct follow_merged merged;
 };
 
 void follow_message(struct node *n, uint64_t conn, const struct message *m); /* FOLLOW */
@@ -61,6 +64,10 @@ void follow_pack(struct node *n, uint64_t op, struct blob *pack);
 /* EV_STORE_WRITTEN of any part; EV_STORE_HAS and EV_STORE_PAGE of ID_FOLLOW. */
 void follow_written(struct node *n, const struct event *in);
 void follow_stored(struct node *n, const struct event *in);
+
+/* Whether any watcher covers the key; and the notification of a pack of plain rows. */
+bool follow_wanted(const struct node *n, struct bytes key);
+void follow_notify(struct node *n, struct blob *pack);
 
 /* Makes every watcher list again, because the store has changed in a way that no notification describes. */
 void follow_relist(struct node *n);

@@ -421,8 +421,9 @@ struct replica_op {
     bool promised;      /* it does; READ: one was given */
     struct deed *asked; /* READ: what is to be recalled; NULL: nothing */
     uint32_t asked_count;
-    bool deletes; /* may go well on a full disk */
-    bool counts;  /* as a client's request */
+    bool deletes;     /* may go well on a full disk */
+    bool counts;      /* as a client's request */
+    bool wants_state; /* A client's read is not flattened. */
     uint8_t hint_count;
     uint32_t hints[HOLDERS_MAX];
 };

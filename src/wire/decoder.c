@@ -130,7 +130,8 @@ static int check_header(const struct row *row, uint32_t value_max_bytes)
     uint8_t header[ROW_HEADER_BYTES];
     struct row same;
     row_encode_header(row, header);
-    if (row_decode_header(bytes_of(header, sizeof header), &same) || (row->flags & ROW_TOMBSTONE))
+    if (row_decode_header(bytes_of(header, sizeof header), &same) ||
+        (row->flags & ROW_TOMBSTONE && !row_is_mergeable(row)))
         return KV_E_INVALID;
     return row->raw_size > value_max_bytes ? KV_E_TOO_LARGE : KV_OK;
 }
@@ -145,6 +146,7 @@ struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_ro
     struct row out = {
         .kind = wire_take_u8(d, row->kind, UINT8_MAX),
         .flags = wire_take_u8(d, row->flags, UINT8_MAX),
+        .flattened_from = wire_take_u8(d, row->flattened_from, kind == WIRE_ROW_WHOLE ? 0 : UINT8_MAX),
         .raw_size = row->raw_size,
         .stamp = {.hlc = row->hlc, .origin = row->origin},
         .expires_hlc = row->expires_hlc,

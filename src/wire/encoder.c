@@ -50,6 +50,7 @@ Gureum__Row *wire_row(const struct row *row, Gureum__Row *store)
     *store = (Gureum__Row)GUREUM__ROW__INIT;
     store->kind = row->kind;
     store->flags = row->flags;
+    store->flattened_from = row->flattened_from;
     store->raw_size = row->raw_size;
     store->hlc = row->stamp.hlc;
     store->origin = row->stamp.origin;

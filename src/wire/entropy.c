@@ -146,6 +146,7 @@ static void compared_encode(struct encoder *e, const struct message *m)
         item.index = compared->conflicts[i].index;
         item.hlc = compared->conflicts[i].stamp.hlc;
         item.origin = compared->conflicts[i].stamp.origin;
+        item.mergeable = compared->conflicts[i].mergeable;
         wire_put_item(e, &item);
     }
     wire_put_payload(e, compared->pack);
@@ -167,6 +168,7 @@ static void compared_decode(struct decoder *d, const void *body, struct message 
         conflicts[i] = (struct compare_conflict){
             .index = wire_take_u32(d, b->conflicts[i]->index, COMPARE_DIGESTS_MAX - 1),
             .stamp = {b->conflicts[i]->hlc, b->conflicts[i]->origin},
+            .mergeable = b->conflicts[i]->mergeable != 0,
         };
     m->compared = (struct msg_compared){
         .status = wire_take_status(d, b->status),

@@ -107,6 +107,7 @@ static void read_encode(struct encoder *e, const struct message *m)
     Gureum__Read body = GUREUM__READ__INIT;
     body.key = wire_key(e, m->read.key);
     body.stamp_only = m->read.stamp_only;
+    body.wants_state = m->read.wants_state;
     body.promise_hlc = m->read.promise.hlc;
     body.promise_origin = m->read.promise.origin;
     wire_put_body(e, &body);
@@ -119,6 +120,7 @@ static void read_decode(struct decoder *d, const void *body, struct message *m)
     m->read = (struct msg_read){
         .key = wire_take_key(d, b->key),
         .stamp_only = b->stamp_only != 0,
+        .wants_state = b->wants_state != 0,
         .promise = {b->promise_hlc, b->promise_origin},
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),

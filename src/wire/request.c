@@ -42,6 +42,7 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.flags = request->flags;
     body.r = request->r;
     body.w = request->w;
+    body.wants_state = request->wants_state;
     body.timeout_us = request->timeout_us;
     body.key = wire_key(e, request->key);
     body.row = wire_row(&request->row, &row);
@@ -65,6 +66,7 @@ static void request_decode(struct decoder *d, const void *body, struct message *
         .flags = wire_take_u8(d, b->flags, REQ_FLAGS),
         .r = wire_take_u8(d, b->r, UINT8_MAX),
         .w = wire_take_u8(d, b->w, UINT8_MAX),
+        .wants_state = b->wants_state != 0,
         .timeout_us = b->timeout_us,
         .key = wire_take_key(d, b->key),
         .row = wire_take_row(d, b->row, writes ? WIRE_ROW_WHOLE : WIRE_ROW_ANY),

@@ -226,7 +226,7 @@ static void too_many_questions_are_refused(void **state)
 static void lie(struct lab *lab, uint32_t from, uint32_t to, struct message *m)
 {
     static struct partition_leaves leaves[COMPARE_PARTITIONS_MAX + 1];
-    static struct compare_conflict conflict = {COMPARE_DIGESTS_MAX - 1, {1, 1}};
+    static struct compare_conflict conflict = {COMPARE_DIGESTS_MAX - 1, {1, 1}, false};
     (void)to;
     if (from != 2)
         return;

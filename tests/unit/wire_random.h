@@ -92,8 +92,8 @@ static const struct compare_conflict *random_conflicts(struct maker *k, uint32_t
     *count = list_count(k, COMPARE_DIGESTS_MAX);
     struct compare_conflict *conflicts = arena_alloc(k->arena, *count * sizeof *conflicts);
     for (uint32_t i = 0; i < *count; i++)
-        conflicts[i] =
-            (struct compare_conflict){up_to(k->p, COMPARE_DIGESTS_MAX - 1), {any_u64(k->p), any_u64(k->p)}};
+        conflicts[i] = (struct compare_conflict){
+            up_to(k->p, COMPARE_DIGESTS_MAX - 1), {any_u64(k->p), any_u64(k->p)}, i % 2 == 1};
     return conflicts;
 }
 
