@@ -12,6 +12,8 @@
 #define CAUSAL_SIBLINGS_WARN   25u
 #define CAUSAL_SIBLINGS_MAX    100u
 #define CAUSAL_STATE_MAX_BYTES (1u << 20)
+/* A larger plain value does not become a sibling. This is an eighth of the smallest --value-max. */
+#define CAUSAL_PLAIN_SIBLING_MAX_BYTES (128u << 10)
 /* The margin to 64 bits lets hundreds of partitioned replicas reach this limit at once without an overflow. */
 #define CAUSAL_COUNTER_MAX ((INT64_C(1) << 53) - 1)
 
@@ -103,6 +105,9 @@ int row_merge(struct row *row, const struct row *other, enum merge_result *resul
  * KV_E_NO_MEMORY. */
 int causal_check(struct row_view row);
 
+/* Makes a row from a saved payload. KV_E_INVALID, KV_E_NO_MEMORY. */
+int causal_row(uint8_t kind, struct bytes payload, struct row *out);
+
 /* Operations. */
 
 enum causal_verb {
@@ -135,7 +140,7 @@ enum causal_refusal {
     CAUSAL_BAD_OPERATION,     /* KV_E_INVALID */
     CAUSAL_BAD_CONTEXT,       /* KV_E_INVALID: damaged, of another key or kind, or from the future */
     CAUSAL_WRONG_TYPE,        /* KV_E_WRONG_TYPE */
-    CAUSAL_TOO_MANY_SIBLINGS, /* KV_E_TOO_LARGE */
+    CAUSAL_TOO_MANY_SIBLINGS, /* KV_E_SIBLINGS */
     CAUSAL_STATE_TOO_LARGE,   /* KV_E_TOO_LARGE */
     CAUSAL_OUT_OF_RANGE,      /* KV_E_TOO_LARGE: CAUSAL_COUNTER_MAX */
 };
@@ -194,7 +199,8 @@ int causal_context(struct bytes key, struct row_view row, struct buf *out);
  * for a bad context, KV_E_CORRUPT, KV_E_NO_MEMORY. */
 int causal_includes(struct bytes key, struct row_view row, struct bytes context, bool *includes);
 
-/* The text form of a context is base64url without padding, and never begins with a hyphen. Both functions append.
+/* The text form of a context is base64url without padding, and never begins with a hyphen. Both functions append,
+ * and the text is followed by a NUL.
  * KV_E_INVALID, KV_E_NO_MEMORY. */
 int causal_context_to_text(struct bytes context, struct buf *out);
 int causal_context_from_text(struct bytes text, struct buf *out);

@@ -1,0 +1,185 @@
+/* The merge law of mergeable rows, among themselves and with rows of other kinds. */
+#include "model/causal_internal.h"
+
+#include "kv_error.h"
+#include "model/value.h"
+
+#include <stdlib.h>
+
+/* If both rows have the same reset, a context that covered its value in either of them has covered it for good. */
+static void reset_merge(struct causal_reset *r, const struct causal_reset *other)
+{
+    int order = stamp_cmp(other->stamp, r->stamp);
+    if (order > 0 || (order == 0 && !other->is_sibling))
+        *r = *other;
+}
+
+/* A value that only one state has is new to the other, unless the other's vector covers its dot: then an operation
+ * there has replaced or removed it. */
+static bool survives(const struct causal_value *v, const struct causal_state *lacking)
+{
+    MUTANT(causal_keeps_replaced, return true);
+    MUTANT(causal_drops_sibling, if (vector_sum(&lacking->seen, UINT64_MAX).last_hlc > v->hlc) return false);
+    return !vector_covers(&lacking->seen, &v->actor, v->count);
+}
+
+static int values_merge(struct causal_state *s, const struct causal_state *other)
+{
+    if (s->value_count == 0 && other->value_count == 0)
+        return KV_OK;
+    struct causal_value *merged = malloc((s->value_count + other->value_count) * sizeof *merged);
+    if (!merged)
+        return KV_E_NO_MEMORY;
+    size_t len = 0;
+    for (size_t i = 0, j = 0; i < s->value_count || j < other->value_count;) {
+        int order = i == s->value_count       ? 1
+                    : j == other->value_count ? -1
+                                              : value_cmp(&s->values[i], &other->values[j]);
+        struct causal_value v = order <= 0 ? s->values[i] : other->values[j];
+        if (order == 0 && other->values[j].hlc > v.hlc)
+            v.hlc = other->values[j].hlc;
+        if (v.hlc > s->reset.stamp.hlc && (order == 0 || survives(&v, order < 0 ? other : s)))
+            merged[len++] = v;
+        i += order <= 0;
+        j += order >= 0;
+    }
+    free(s->values);
+    s->values = merged;
+    s->value_count = len;
+    return KV_OK;
+}
+
+int state_merge(struct causal_state *s, const struct causal_state *other)
+{
+    reset_merge(&s->reset, &other->reset);
+    int status = values_merge(s, other);
+    if (status == KV_OK)
+        status = vector_merge(&s->seen, &other->seen);
+    if (status == KV_OK)
+        status = vector_merge(&s->cancelled, &other->cancelled);
+    vector_forget(&s->seen, s->reset.stamp.hlc);
+    vector_forget(&s->cancelled, s->reset.stamp.hlc);
+
+    /* The reset can take a floor away, and every value must remain covered by the vector. */
+    size_t kept = 0;
+    for (size_t i = 0; i < s->value_count; i++)
+        if (vector_covers(&s->seen, &s->values[i].actor, s->values[i].count))
+            s->values[kept++] = s->values[i];
+    s->value_count = kept;
+    return status;
+}
+
+/* Writes of different kinds are ordered by time. At the same time, a plain write is the latest, and otherwise the kind
+ * with the higher number. */
+static struct stamp reset_stamp(const struct row *row, uint8_t kind)
+{
+    if (!row_is_mergeable(row))
+        return row->stamp;
+    if (row->kind > kind)
+        return (struct stamp){row->stamp.hlc, 0};
+    return row->stamp.hlc > 1 ? (struct stamp){row->stamp.hlc - 1, UINT64_MAX} : (struct stamp){0};
+}
+
+/* A sibling has no expiry time of its own, so a value with a TTL cannot become one. */
+static int keep_as_sibling(struct row_view row, struct causal_state *s)
+{
+    const struct row *head = &row.head;
+    if ((head->flags & ROW_TOMBSTONE) || head->expires_hlc || head->raw_size > CAUSAL_PLAIN_SIBLING_MAX_BYTES)
+        return KV_OK;
+    if (head->flags & ROW_LZ4) {
+        struct row packed = *head;
+        packed.payload = blob_copy(row.payload);
+        int status = packed.payload ? value_unpack(&packed, head->raw_size, &s->inflated) : KV_E_NO_MEMORY;
+        row_release(&packed);
+        if (status != KV_OK)
+            return status == KV_E_NO_MEMORY ? status : KV_OK;
+    }
+    s->reset.is_sibling = true;
+    s->reset.value = s->inflated ? blob_bytes(s->inflated) : row.payload;
+    return KV_OK;
+}
+
+int causal_decode_as(struct row_view row, uint8_t kind, struct causal_state *out)
+{
+    if (row.head.kind == kind && row_is_mergeable(&row.head))
+        return causal_decode(row, out);
+    *out = (struct causal_state){.kind = kind};
+    if (row_is_absent(&row.head))
+        return KV_OK;
+    out->reset.stamp = reset_stamp(&row.head, kind);
+    return kind == ROW_CAUSAL && !row_is_mergeable(&row.head) ? keep_as_sibling(row, out) : KV_OK;
+}
+
+static bool kind_wins(const struct row *a, const struct row *b)
+{
+    if (a->stamp.hlc != b->stamp.hlc)
+        return a->stamp.hlc > b->stamp.hlc;
+    return row_is_mergeable(b) && (!row_is_mergeable(a) || a->kind > b->kind);
+}
+
+static bool is_same_row(const struct row *a, const struct row *b)
+{
+    return a->kind == b->kind && stamp_cmp(a->stamp, b->stamp) == 0;
+}
+
+static int merge_as(uint8_t kind, struct row_view a, struct row_view b, enum merge_result *result,
+                    struct row *merged)
+{
+    struct causal_state x, y;
+    int x_status = causal_decode_as(a, kind, &x), y_status = causal_decode_as(b, kind, &y);
+    int status = x_status == KV_E_NO_MEMORY || y_status == KV_E_NO_MEMORY ? KV_E_NO_MEMORY : KV_OK;
+    if (x_status == KV_OK && y_status == KV_OK) {
+        status = state_merge(&x, &y);
+        if (status == KV_OK)
+            status = state_to_row(&x, merged);
+    }
+    if (!row_is_absent(merged)) {
+        *result = is_same_row(merged, &a.head)   ? MERGE_FIRST
+                  : is_same_row(merged, &b.head) ? MERGE_SECOND
+                                                 : MERGE_NEW;
+    } else {
+        bool second = x_status != y_status ? y_status == KV_OK : stamp_cmp(b.head.stamp, a.head.stamp) > 0;
+        *result = second ? MERGE_SECOND : MERGE_FIRST;
+    }
+    if (*result != MERGE_NEW)
+        row_release(merged);
+    causal_state_deinit(&x);
+    causal_state_deinit(&y);
+    return status;
+}
+
+int causal_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged)
+{
+    *merged = row_absent();
+    bool second;
+    if (row_is_absent(&a.head) || row_is_absent(&b.head)) {
+        second = !row_is_absent(&b.head);
+    } else if (!row_is_mergeable(&a.head) && !row_is_mergeable(&b.head)) {
+        second = row_wins(&b.head, &a.head);
+    } else if (stamp_cmp(a.head.stamp, b.head.stamp) == 0) {
+        second = b.head.kind > a.head.kind; /* a state outranks its own flattened copy */
+    } else {
+        second = kind_wins(&b.head, &a.head);
+        const struct row *latest = second ? &b.head : &a.head;
+        if (row_is_mergeable(latest))
+            return merge_as(latest->kind, a, b, result, merged);
+    }
+    *result = second ? MERGE_SECOND : MERGE_FIRST;
+    return KV_OK;
+}
+
+int row_merge(struct row *row, const struct row *other, enum merge_result *result)
+{
+    enum merge_result which = MERGE_FIRST;
+    struct row merged;
+    int status = causal_merge(row_view_of(row), row_view_of(other), &which, &merged);
+    if (status != KV_OK)
+        return status;
+    if (which != MERGE_FIRST) {
+        row_release(row);
+        *row = which == MERGE_NEW ? merged : row_ref(other);
+    }
+    if (result)
+        *result = which;
+    return KV_OK;
+}
