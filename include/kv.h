@@ -297,6 +297,7 @@ struct kv_result {
     uint32_t trace_count;    /* KV_EXPLAIN */
     const struct kv_trace *trace;
     bool from_homes; /* get: a connected replica of the key answered, so a cache may keep it (kv_follow.h) */
+    uint8_t kind;    /* Since 0.4.0. The enum kv_kind (kv_causal.h) of the key that a get has found. */
 };
 
 typedef void (*kv_result_fn)(const struct kv_result *result, void *arg);
@@ -595,6 +596,5 @@ uint64_t kv_time_ms(const struct kv *kv);
 #define kv_stats(...)  kv_call::kv_stats(__VA_ARGS__)
 #define kv_change(...) kv_call::kv_change(__VA_ARGS__)
 #endif
-
 #include "kv_lab.h"
 #endif

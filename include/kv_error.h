@@ -20,6 +20,8 @@
     X(KV_E_NO_NODE, -8, "no_node", "no node could be reached")                                            \
     X(KV_E_CONDITION, -9, "condition", "the condition does not hold; nothing was changed")                \
     X(KV_E_WRONG_TYPE, -10, "wrong_type", "the key holds another type of value; nothing was changed")     \
+    X(KV_E_SIBLINGS, -11, "siblings", "the key has too many siblings; nothing was changed")               \
+    X(KV_E_UNSUPPORTED, -12, "unsupported", "a member of the cluster does not support this request")      \
     /* Between nodes. */                                                                                  \
     X(KV_E_WRONG_RING, -20, "wrong_ring", "the sender has a different version of the ring")               \
     X(KV_E_WRONG_CLUSTER, -21, "wrong_cluster", "the node belongs to another cluster")                    \

@@ -78,7 +78,11 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
     note_refusal(r, p, status, n);
     switch (status) {
     case KV_E_UNAVAILABLE: elsewhere(c, now_us, r, ++r->unavailable >= CLIENT_UNAVAILABLE_MAX); break;
-    case KV_E_TIMEOUT: elsewhere(c, now_us, r, client_is_update(r) && (!p->recalls || !n.asked)); break;
+    case KV_E_TIMEOUT:
+        last = client_is_causal_write(r) ? !n.asked : client_is_update(r) && (!p->recalls || !n.asked);
+        elsewhere(c, now_us, r, last);
+        break;
+    case KV_E_UNSUPPORTED: elsewhere(c, now_us, r, ++r->unavailable >= CLIENT_UNAVAILABLE_MAX); break;
     case KV_E_NOT_COORDINATOR:
         elsewhere(c, now_us, r, r->via_node != NULL);
         break; /* the hub is known by now */
@@ -110,7 +114,7 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
 /* What an update says of the key, too, is an answer: it was looked at, in its turn. */
 static bool is_answer(const struct client_request *r, const struct msg_response *m)
 {
-    if (m->status == KV_OK || m->status == KV_E_NOT_FOUND)
+    if (m->status == KV_OK || m->status == KV_E_NOT_FOUND || (client_is_causal_write(r) && m->refusal))
         return true;
     return client_is_update(r) && m->asked && m->status != KV_E_TIMEOUT && m->status != KV_E_UNAVAILABLE;
 }
@@ -120,6 +124,21 @@ static bool may_lack(const struct client_request *r, const struct msg_response *
 {
     return r->done.op == CLIENT_GET && m->status == KV_E_NOT_FOUND && !m->proven && !r->via_node &&
            r->doubted < DOUBTS_MAX;
+}
+
+static int take_row(struct client *c, struct client_request *r, const struct msg_response *m, int *status)
+{
+    if (client_is_causal_write(r)) {
+        r->causal.number = m->number;
+        r->causal.refusal = m->refusal;
+        /* The node remembers a refusal, so no other attempt of this write is applied either. */
+        r->fate = m->refusal ? FATE_UNDONE : FATE_UNKNOWN;
+    }
+    if (r->done.is_causal)
+        return client_causal_result(c, r, &m->row, status);
+    bool has_value =
+        client_is_update(r) ? m->row.payload != NULL : r->done.op == CLIENT_GET && m->status == KV_OK;
+    return has_value ? client_result_value(r, &m->row) : KV_OK;
 }
 
 static void on_response(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
@@ -143,15 +162,14 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         client_request_next_round(c, now_us, r);
         return;
     }
-    bool has_value =
-        client_is_update(r) ? m->row.payload != NULL : r->done.op == CLIENT_GET && m->status == KV_OK;
-    if (has_value && client_result_value(r, &m->row) != KV_OK) {
+    int status = m->status;
+    if (take_row(c, r, m, &status) != KV_OK) {
         client_log(c, "node=%s event=damaged_value", client_node_name(p));
         refused(c, now_us, r, p, KV_E_CORRUPT, (struct numbers){0});
         return;
     }
     client_result_response(c, r, t, p, m, now_us);
-    client_request_finish(c, now_us, r, m->status);
+    client_request_finish(c, now_us, r, status);
 }
 
 static void on_ring(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,
@@ -208,6 +226,7 @@ static enum message_type expected(const struct client_request *r)
     case CLIENT_GET:
     case CLIENT_PUT:
     case CLIENT_DEL:
+    case CLIENT_CAUSAL:
     case CLIENT_UPDATE: break;
     }
     return MSG_RESPONSE;

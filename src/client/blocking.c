@@ -105,6 +105,11 @@ static void on_result(const struct kv_result *result, void *arg)
     keep(arg, container_of(result, struct client_done, result));
 }
 
+static void on_causal(const struct kv_causal_result *result, void *arg)
+{
+    keep(arg, container_of(result, struct client_done, causal));
+}
+
 static void on_page(const struct kv_scan_page *page, void *arg)
 {
     keep(arg, container_of(page, struct client_done, scan));
@@ -181,6 +186,18 @@ int kv_update_wait(struct kv *kv, const void *key, size_t key_len, const struct 
     struct call call = {.kv = kv};
     int rc = may_wait(kv);
     return result_of(&call, rc ? rc : kv_update(kv, key, key_len, update, request, on_result, &call), result);
+}
+
+int kv_causal_wait(struct kv *kv, const void *key, size_t key_len, const struct kv_causal_op *op,
+                   const struct kv_request *request, struct kv_causal_result *result)
+{
+    struct call call = {.kv = kv};
+    struct kv_result common;
+    int rc = may_wait(kv);
+    rc = result_of(&call, rc ? rc : kv_causal(kv, key, key_len, op, request, on_causal, &call), &common);
+    if (result)
+        *result = call.done ? call.done->causal : (struct kv_causal_result){.result = common, .context = ""};
+    return rc;
 }
 
 /* A page that did not come leaves the last one where it is: `after` is a cursor in it, and the way to go on.

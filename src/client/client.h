@@ -20,6 +20,7 @@
 #define CLIENT_CLIENT_H
 
 #include "kv.h"
+#include "kv_causal.h"
 #include "kv_follow.h"
 #include "kv_update.h"
 #include "model/message.h"
@@ -79,6 +80,7 @@ enum client_op {
     CLIENT_PUT,
     CLIENT_DEL,
     CLIENT_UPDATE,
+    CLIENT_CAUSAL, /* A write of kv_causal.h. Its reads are CLIENT_GET. */
     CLIENT_SCAN,
     CLIENT_STATUS,
     CLIENT_STATS,
@@ -92,6 +94,7 @@ enum client_op {
 /* The caller's callback, kept for the shell. */
 union client_callback {
     kv_result_fn result;
+    kv_causal_fn causal;
     kv_scan_fn scan;
     kv_status_fn status;
     kv_stats_fn stats;
@@ -112,10 +115,15 @@ struct client_order {
     struct kv_fault fault;
     const struct kv_change *change;
     const struct kv_update *update;
+    const struct kv_causal_op *causal;
     const struct kv_request *request; /* NULL: as the handle's options say */
     union client_callback callback;
     void *arg;
 };
+
+/* The order for a read or a write of kv_causal.h. It borrows its arguments. */
+struct client_order client_causal_order(struct bytes key, const struct kv_causal_op *op,
+                                        const struct kv_request *request, kv_causal_fn done, void *arg);
 
 /* KV_E_INVALID, KV_E_TOO_LARGE, KV_E_OVERLOADED, KV_E_CLOSED, KV_E_NO_MEMORY: nothing was begun. */
 int client_submit(struct client *c, uint64_t now_us, const struct client_order *order);
@@ -128,10 +136,12 @@ void client_order_why(const struct client *c, const struct client_order *order, 
 /* The result. Everything it points to is valid until client_done_release. */
 struct client_done {
     enum client_op op;
+    bool is_causal; /* The order came from client_causal_order, so `causal` and its callback apply. */
     union client_callback callback;
     void *arg;
     union {
         struct kv_result result;
+        struct kv_causal_result causal; /* It begins with `result`. */
         struct kv_scan_page scan;
         struct kv_status status;
         struct kv_stats stats;

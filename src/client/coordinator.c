@@ -144,7 +144,8 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
     }
     uint32_t values = r->round == ROUND_FINAL;
     if (values)
-        ask(c, now_us, r, 0, 1, MSG_READ)->read = (struct msg_read){.key = key};
+        ask(c, now_us, r, 0, 1, MSG_READ)->read =
+            (struct msg_read){.key = key, .wants_state = r->done.is_causal};
     if (values < count)
         ask(c, now_us, r, values, count, MSG_READ)->read = (struct msg_read){.key = key, .stamp_only = true};
 }
@@ -248,15 +249,21 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
     const struct row *row = &d->found;
     if (row_is_absent(row) && !quorum_proves_absence(d->ring_homes, d->acked)) {
         give_up(c, now_us, r); /* the other homes have to be asked */
-    } else if (row_is_absent(row) || row_is_dead(row, client_clock_peek(&c->clock, now_us))) {
-        finish(c, now_us, r, d->asked.homes[0], KV_E_NOT_FOUND,
-               quorum_proves_deletion(d->ring_homes, d->acked, d->acked));
-    } else if (client_result_value(r, row) != KV_OK) {
+        return;
+    }
+    bool dead = row_is_dead(row, client_clock_peek(&c->clock, now_us));
+    int status = dead ? KV_E_NOT_FOUND : KV_OK, rc = KV_OK;
+    if (r->done.is_causal)
+        rc = client_causal_result(c, r, row, &status);
+    else if (!dead)
+        rc = client_result_value(r, row);
+    if (rc != KV_OK) {
         client_log(c, "node=%s event=damaged_value", client_node_name(d->asked.homes[0]));
         give_up(c, now_us, r);
-    } else {
-        finish(c, now_us, r, d->asked.homes[0], KV_OK, false);
+        return;
     }
+    finish(c, now_us, r, d->asked.homes[0], status,
+           dead && quorum_proves_deletion(d->ring_homes, d->acked, d->acked));
 }
 
 static void read_answered(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,

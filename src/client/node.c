@@ -474,6 +474,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
         (uint32_t)min_u64(now_us - min_u64(p->dialled_us + p->round_trip_us, now_us), CLIENT_CONNECT_US);
     p->takes_rows = w->takes_rows;
     p->recalls = w->recalls;
+    p->process = w->process;
     p->old_release = !clock_report_is_sent(&w->clock);
     p->follows = w->follows;
     p->failures = 0;

@@ -112,7 +112,8 @@ static void settle(struct client *c, uint64_t now_us, struct client_request *r)
     if (live_tries(r) > 0 || r->retry_us != UINT64_MAX) {
         r->hedge_us = UINT64_MAX;
         wait_on(c, r);
-    } else if (r->sends >= CLIENT_SENDS_MAX || r->unavailable > 0 || r->invalid > 0 || !hopeful(c, r)) {
+    } else if (r->sends >= CLIENT_SENDS_MAX || r->unavailable > 0 || r->invalid > 0 || !hopeful(c, r) ||
+               client_causal_orphaned(r)) {
         client_request_fail(c, now_us, r);
     } else if (r->via_node ? r->via_node->state == NODE_READY : c->ready_count > 0) {
         client_request_retry(c, now_us, r, RETRY_US, ++r->again);
@@ -204,7 +205,7 @@ void client_request_next_round(struct client *c, uint64_t now_us, struct client_
         client_request_finish(c, now_us, r, KV_E_INVALID);
         return;
     }
-    bool strict_write = client_is_write(r) && (r->flags & KV_STRICT);
+    bool strict_write = client_is_put(r) && (r->flags & KV_STRICT);
     r->round = had_ring && strict_write ? ROUND_STAMP : ROUND_FINAL;
     client_request_begin(c, now_us, r);
 }
@@ -251,7 +252,9 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
     bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
-    if (client_is_update(r) && slowest && slowest->state == TRY_SENT && !(silent && p->recalls)) {
+    bool only_there =
+        client_is_causal_write(r) ? r->round == ROUND_FINAL : client_is_update(r) && !(silent && p->recalls);
+    if (only_there && slowest && slowest->state == TRY_SENT) {
         if (silent)
             client_node_silent(c, now_us, p); /* others need not wait for it */
         r->hedge_us = UINT64_MAX;
@@ -331,6 +334,7 @@ static int last_word(const struct client *c, const struct client_request *r)
     case KV_E_OVERLOADED:
     case KV_E_TOO_LARGE:
     case KV_E_INVALID:
+    case KV_E_UNSUPPORTED:
     case KV_E_DUPLICATE_ID:
     case KV_E_NOT_PERMITTED: return status;
     default: return KV_E_UNAVAILABLE;

@@ -107,6 +107,7 @@ int client_result_value(struct client_request *r, const struct row *row)
 {
     if (row_check(row, VALUE_MAX_CEILING_BYTES) != KV_OK || (row->flags & ROW_TOMBSTONE))
         return KV_E_CORRUPT;
+    r->done.result.kind = (uint8_t)client_kind_of(row);
     return value_unpack(row, VALUE_MAX_CEILING_BYTES, &r->value);
 }
 
@@ -132,7 +133,7 @@ void client_result_response(struct client *c, struct client_request *r, const st
                             const struct client_node *p, const struct msg_response *m, uint64_t now_us)
 {
     struct kv_result *out = &r->done.result;
-    bool own = client_is_write(r) && !client_is_update(r);
+    bool own = client_is_put(r);
     out->value = blob_bytes(r->value).data;
     out->value_len = blob_bytes(r->value).len;
     out->stamp = public_stamp(own ? r->row.stamp : m->row.stamp);
@@ -495,7 +496,7 @@ static void end_result(struct client_request *r, int status)
         out->hinted = last->hinted;
         out->reachable = last->reachable;
         out->coordinator_us = last->us;
-        if (client_is_write(r) && !client_is_update(r))
+        if (client_is_put(r))
             out->stamp = public_stamp(r->row.stamp);
     }
     sort_trace(r);
@@ -518,6 +519,7 @@ void client_result_end(struct client *c, struct client_request *r, int status, u
     case CLIENT_GET:
     case CLIENT_PUT:
     case CLIENT_DEL:
+    case CLIENT_CAUSAL:
     case CLIENT_UPDATE:
         end_result(r, status);
         d->result.status = status;

@@ -142,6 +142,7 @@ bool client_needs_hub(const struct client *c, const struct client_request *r)
     case CLIENT_GET:
     case CLIENT_PUT:
     case CLIENT_DEL:
+    case CLIENT_CAUSAL:
     case CLIENT_UPDATE:
     case CLIENT_SCAN:
         return c->topology == TOPOLOGY_CENTRAL || r->round == ROUND_RING || c->ring_value.epoch == 0;
@@ -149,8 +150,22 @@ bool client_needs_hub(const struct client *c, const struct client_request *r)
     }
 }
 
+static bool is_sent(const struct client_request *r)
+{
+    for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
+        if (r->tries[i].state == TRY_SENT)
+            return true;
+    return false;
+}
+
 struct client_node *client_route(struct client *c, uint64_t now_us, const struct client_request *r)
 {
+    if (client_is_causal_write(r) && r->round == ROUND_FINAL && is_sent(r))
+        return NULL;
+    if (client_causal_bound(r)) {
+        struct client_node *p = r->causal.actor;
+        return client_route_tried(r, p) || fitness(p, now_us) == FIT_FAILED ? NULL : p;
+    }
     if (client_needs_hub(c, r))
         return client_route_tried(r, c->hub) ? NULL : c->hub;
     if (r->via_node) {

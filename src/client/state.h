@@ -24,6 +24,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/prng.h"
+#include "client/causal.h"
 #include "client/client.h"
 #include "client/clock.h"
 #include "client/follow.h"
@@ -77,6 +78,7 @@ struct client_node {
     bool ping_out;       /* a question of our own is not answered */
     uint64_t renewed_us; /* last dialled anew because it refused a stamp */
     uint32_t value_max_bytes;
+    uint64_t process;   /* From its WELCOME. 0: it does not accept OP_CAUSAL. */
     uint32_t in_flight; /* frames sent and not answered, abandoned tries included */
     uint32_t mean_us;   /* of answers: RFC 6298 */
     uint32_t deviation_us;
@@ -187,6 +189,7 @@ struct client_request {
     struct kv_fault fault;
     struct msg_change *change; /* in the arena */
     struct update update;
+    struct causal_request causal;
     bool via; /* one node only */
     char via_name[NAME_MAX_BYTES + 1];
     struct client_node *via_node; /* NULL: its name is not known yet */
@@ -314,9 +317,20 @@ static inline bool client_is_update(const struct client_request *r)
     return r->done.op == CLIENT_UPDATE;
 }
 
+static inline bool client_is_causal_write(const struct client_request *r)
+{
+    return r->done.op == CLIENT_CAUSAL;
+}
+
+/* Whether the write stores the row that this library made, rather than one that a node computes. */
+static inline bool client_is_put(const struct client_request *r)
+{
+    return r->done.op == CLIENT_PUT || r->done.op == CLIENT_DEL;
+}
+
 static inline bool client_is_write(const struct client_request *r)
 {
-    return r->done.op == CLIENT_PUT || r->done.op == CLIENT_DEL || client_is_update(r);
+    return client_is_put(r) || client_is_update(r) || client_is_causal_write(r);
 }
 
 /* Whether a node may need Paxos rounds for the request. All such requests for a key go to one coordinator. */

@@ -8,13 +8,18 @@
 
 #define CHANGE_TIMEOUT_US UINT64_C(10000000) /* several rounds of several disks, some of them slow */
 
+static uint64_t value_bytes(const struct client_order *o)
+{
+    return o->causal ? client_causal_bytes(o) : o->value.len;
+}
+
 static uint64_t timeout_us(const struct client *c, const struct client_order *o)
 {
     uint64_t us =
         o->request && o->request->timeout_ms ? o->request->timeout_ms * UINT64_C(1000) : c->timeout_us;
     if (us == 0)
         us = o->op == CLIENT_CHANGE ? CHANGE_TIMEOUT_US
-                                    : TIMEOUT_DEFAULT_US + (o->value.len * TIMEOUT_PER_MIB_US >> 20);
+                                    : TIMEOUT_DEFAULT_US + (value_bytes(o) * TIMEOUT_PER_MIB_US >> 20);
     return us < TIMEOUT_MAX_US ? us : TIMEOUT_MAX_US;
 }
 
@@ -43,14 +48,16 @@ static bool update_ok(const struct kv_update *u, const struct kv_request *q)
 static bool needs_key(enum client_op op)
 {
     return op == CLIENT_GET || op == CLIENT_PUT || op == CLIENT_DEL || op == CLIENT_UPDATE ||
-           op == CLIENT_WHERE;
+           op == CLIENT_CAUSAL || op == CLIENT_WHERE;
 }
 
 static int check(const struct client *c, const struct client_order *o)
 {
     if (c->closed)
         return KV_E_CLOSED;
-    if (o->key.len > KEY_MAX_BYTES || o->value.len > VALUE_MAX_CEILING_BYTES ||
+    if (o->causal && client_causal_invalid(o))
+        return KV_E_INVALID;
+    if (o->key.len > KEY_MAX_BYTES || value_bytes(o) > VALUE_MAX_CEILING_BYTES ||
         o->after.key_len > KEY_MAX_BYTES)
         return KV_E_TOO_LARGE;
     if (needs_key(o->op) && o->key.len == 0)
@@ -67,7 +74,7 @@ static int check(const struct client *c, const struct client_order *o)
     uint32_t replicas = c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX;
     if (q && (q->r > replicas || q->w > replicas))
         return KV_E_INVALID;
-    size_t weight = o->key.len + o->value.len + o->after.key_len;
+    size_t weight = o->key.len + (size_t)value_bytes(o) + o->after.key_len;
     if (c->pending + c->late_count >= KV_REQUESTS_MAX ||
         (c->pending && c->pending_bytes + weight > KV_QUEUE_MAX_BYTES))
         return KV_E_OVERLOADED;
@@ -128,6 +135,8 @@ static void release_content(struct client_request *r)
     blob_unref(r->value);
     row_release(&r->row);
     row_release(&r->coordination.found);
+    if (r->done.is_causal)
+        client_causal_release(&r->causal);
     arena_deinit(&r->arena);
     r->key = r->after_key = r->value = NULL;
 }
@@ -214,6 +223,8 @@ static int copy_content(struct client_request *r, const struct client_order *o)
         rc = value_pack(o->value, &r->row);
     if (rc == KV_OK && o->op == CLIENT_UPDATE)
         rc = copy_update(r, o);
+    if (rc == KV_OK && o->causal)
+        rc = client_causal_fill(r, o);
     if (rc == KV_OK && o->op == CLIENT_CHANGE)
         rc = copy_change(r, o->change);
     if (client_is_write(r))
@@ -307,15 +318,16 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
         client_request_destroy(r);
         return rc;
     }
-    r->weight_bytes = o->key.len + o->value.len + o->after.key_len;
+    r->weight_bytes = o->key.len + (size_t)value_bytes(o) + o->after.key_len;
     take_slot(c, r);
     c->last_submit_us = now_us;
     if (c->ring_stale)
         client_ring_want(c, now_us, NULL);
     if (answer_from_ring(c, now_us, r))
         return KV_OK;
-    /* Updates of a key that meet at its first home do not compete. */
-    if (r->via ? !r->via_node : client_is_update(r) && c->ring_value.epoch == 0)
+    /* Updates of a key that meet at its first home do not compete, and causal writes there share one actor. */
+    bool needs_first_home = client_is_update(r) || client_is_causal_write(r);
+    if (r->via ? !r->via_node : needs_first_home && c->ring_value.epoch == 0)
         r->round = ROUND_RING;
     client_window_wait(c, now_us, r);
     return KV_OK;

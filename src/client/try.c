@@ -99,21 +99,32 @@ static uint32_t time_left_us(const struct client_request *r, uint64_t now_us)
     return (uint32_t)min_u64(left, TIMEOUT_MAX_US);
 }
 
+static enum op request_op(const struct client_request *r)
+{
+    if (r->round == ROUND_STAMP)
+        return OP_STAMP;
+    if (client_is_causal_write(r))
+        return OP_CAUSAL;
+    return client_is_update(r) ? OP_UPDATE : client_is_write(r) ? OP_PUT : OP_GET;
+}
+
 static void fill_request(const struct client *c, const struct client_request *r, uint64_t now_us,
                          struct msg_request *m)
 {
     bool stamp = r->round == ROUND_STAMP;
-    m->op = stamp ? OP_STAMP : client_is_update(r) ? OP_UPDATE : client_is_write(r) ? OP_PUT : OP_GET;
+    bool again = client_causal_bound(r) || (client_is_update(r) && r->fate == FATE_UNKNOWN);
+    m->op = request_op(r);
+    m->wants_state = r->done.is_causal && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
-                         (r->flags & KV_LOCAL ? REQ_LOCAL : 0) |
-                         (client_is_update(r) && r->fate == FATE_UNKNOWN ? REQ_AGAIN : 0));
+                         (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0));
     m->r = stamp ? 0 : r->r; /* the first round of a strict put is always a majority */
     m->w = r->w;
     m->timeout_us = time_left_us(r, now_us);
     m->key = blob_bytes(r->key);
-    if (m->op == OP_PUT || m->op == OP_UPDATE)
+    if (client_is_write(r) && !stamp)
         m->row = r->row;
     m->update = r->update;
+    m->operation = r->causal.operation;
     if (client_is_update(r) && r->row.expires_hlc) /* older nodes know only spans */
         m->update.ttl_ms = client_ttl_left_ms(c, r->row.expires_hlc, now_us);
 }
@@ -141,6 +152,7 @@ static enum message_type message_type(const struct client_request *r)
     case CLIENT_GET:
     case CLIENT_PUT:
     case CLIENT_DEL:
+    case CLIENT_CAUSAL:
     case CLIENT_UPDATE: return MSG_REQUEST;
     case CLIENT_SCAN: return MSG_SCAN;
     case CLIENT_STATUS: return MSG_STATUS_GET;
@@ -184,6 +196,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_fail(c, now_us, r);
         return;
     }
+    if (client_is_causal_write(r) && r->round == ROUND_FINAL && !client_causal_sending(c, now_us, r, p))
+        return;
     client_request_allow_for(c, r, p);
     client_try_mint(c, now_us, r);
     struct message *m = client_send(c, p, message_type(r), client_id(c, r, t->number));

@@ -90,8 +90,11 @@ static void call_back(const struct client_done *d)
     case CLIENT_GET:
     case CLIENT_PUT:
     case CLIENT_DEL:
+    case CLIENT_CAUSAL:
     case CLIENT_UPDATE:
-        if (d->callback.result)
+        if (d->is_causal && d->callback.causal)
+            d->callback.causal(&d->causal, d->arg);
+        else if (!d->is_causal && d->callback.result)
             d->callback.result(&d->result, d->arg);
         break;
     case CLIENT_SCAN:
@@ -416,7 +419,7 @@ int kv_add_nodes(struct kv *kv, const char *nodes)
 
 /* ---- requests ---- */
 
-static int submit(struct kv *kv, const struct client_order *order)
+int kv_submit(struct kv *kv, const struct client_order *order)
 {
     if (!kv)
         return kv_refuse(KV_E_INVALID, "the handle is NULL");
@@ -438,63 +441,63 @@ static int submit(struct kv *kv, const struct client_order *order)
 int kv_get(struct kv *kv, const void *key, size_t key_len, const struct kv_request *request,
            kv_result_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){.op = CLIENT_GET,
-                                             .key = bytes_of(key, key_len),
-                                             .request = request,
-                                             .callback.result = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_GET,
+                                                .key = bytes_of(key, key_len),
+                                                .request = request,
+                                                .callback.result = done,
+                                                .arg = arg});
 }
 
 int kv_put(struct kv *kv, const void *key, size_t key_len, const void *value, size_t value_len,
            const struct kv_request *request, kv_result_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){.op = CLIENT_PUT,
-                                             .key = bytes_of(key, key_len),
-                                             .value = bytes_of(value, value_len),
-                                             .request = request,
-                                             .callback.result = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_PUT,
+                                                .key = bytes_of(key, key_len),
+                                                .value = bytes_of(value, value_len),
+                                                .request = request,
+                                                .callback.result = done,
+                                                .arg = arg});
 }
 
 int kv_del(struct kv *kv, const void *key, size_t key_len, const struct kv_request *request,
            kv_result_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){.op = CLIENT_DEL,
-                                             .key = bytes_of(key, key_len),
-                                             .request = request,
-                                             .callback.result = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_DEL,
+                                                .key = bytes_of(key, key_len),
+                                                .request = request,
+                                                .callback.result = done,
+                                                .arg = arg});
 }
 
 int kv_update(struct kv *kv, const void *key, size_t key_len, const struct kv_update *update,
               const struct kv_request *request, kv_result_fn done, void *arg)
 {
     struct bytes value = update ? bytes_of(update->value, update->value_len) : (struct bytes){NULL, 0};
-    return submit(kv, &(struct client_order){.op = CLIENT_UPDATE,
-                                             .key = bytes_of(key, key_len),
-                                             .value = value,
-                                             .update = update,
-                                             .request = request,
-                                             .callback.result = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_UPDATE,
+                                                .key = bytes_of(key, key_len),
+                                                .value = value,
+                                                .update = update,
+                                                .request = request,
+                                                .callback.result = done,
+                                                .arg = arg});
 }
 
 int kv_scan(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after, uint32_t limit,
             const struct kv_request *request, kv_scan_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){.op = CLIENT_SCAN,
-                                             .key = bytes_of(prefix, prefix_len),
-                                             .after = after,
-                                             .limit = limit,
-                                             .request = request,
-                                             .callback.scan = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_SCAN,
+                                                .key = bytes_of(prefix, prefix_len),
+                                                .after = after,
+                                                .limit = limit,
+                                                .request = request,
+                                                .callback.scan = done,
+                                                .arg = arg});
 }
 
 int kv_status(struct kv *kv, const struct kv_request *request, kv_status_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){
-                          .op = CLIENT_STATUS, .request = request, .callback.status = done, .arg = arg});
+    return kv_submit(kv, &(struct client_order){
+                             .op = CLIENT_STATUS, .request = request, .callback.status = done, .arg = arg});
 }
 
 int kv_register_gateway(struct kv *kv, struct kv_registration registration, const struct kv_request *request,
@@ -502,39 +505,39 @@ int kv_register_gateway(struct kv *kv, struct kv_registration registration, cons
 {
     if (registration.len < GATEWAY_ID_BYTES || registration.len > GATEWAY_REGISTRATION_MAX_BYTES)
         return kv_refuse(KV_E_INVALID, "a gateway's registration must have 20 to 512 bytes");
-    return submit(kv, &(struct client_order){.op = CLIENT_STATUS,
-                                             .key = bytes_of(registration.data, registration.len),
-                                             .request = request,
-                                             .callback.status = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_STATUS,
+                                                .key = bytes_of(registration.data, registration.len),
+                                                .request = request,
+                                                .callback.status = done,
+                                                .arg = arg});
 }
 
 int kv_ring(struct kv *kv, const struct kv_request *request, kv_ring_fn done, void *arg)
 {
-    return submit(
+    return kv_submit(
         kv, &(struct client_order){.op = CLIENT_RING, .request = request, .callback.ring = done, .arg = arg});
 }
 
 int kv_where(struct kv *kv, const void *key, size_t key_len, const struct kv_request *request,
              kv_where_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){.op = CLIENT_WHERE,
-                                             .key = bytes_of(key, key_len),
-                                             .request = request,
-                                             .callback.where = done,
-                                             .arg = arg});
+    return kv_submit(kv, &(struct client_order){.op = CLIENT_WHERE,
+                                                .key = bytes_of(key, key_len),
+                                                .request = request,
+                                                .callback.where = done,
+                                                .arg = arg});
 }
 
 int kv_stats(struct kv *kv, const struct kv_request *request, kv_stats_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){
-                          .op = CLIENT_STATS, .request = request, .callback.stats = done, .arg = arg});
+    return kv_submit(kv, &(struct client_order){
+                             .op = CLIENT_STATS, .request = request, .callback.stats = done, .arg = arg});
 }
 
 int kv_fault(struct kv *kv, const struct kv_fault *fault, const struct kv_request *request, kv_fault_fn done,
              void *arg)
 {
-    return submit(
+    return kv_submit(
         kv, &(struct client_order){
                 .op = CLIENT_FAULT, .fault = *fault, .request = request, .callback.fault = done, .arg = arg});
 }
@@ -542,7 +545,7 @@ int kv_fault(struct kv *kv, const struct kv_fault *fault, const struct kv_reques
 int kv_change(struct kv *kv, const struct kv_change *change, const struct kv_request *request,
               kv_change_fn done, void *arg)
 {
-    return submit(
+    return kv_submit(
         kv,
         &(struct client_order){
             .op = CLIENT_CHANGE, .change = change, .request = request, .callback.change = done, .arg = arg});
@@ -550,8 +553,8 @@ int kv_change(struct kv *kv, const struct kv_change *change, const struct kv_req
 
 int kv_repair(struct kv *kv, const struct kv_request *request, kv_repair_fn done, void *arg)
 {
-    return submit(kv, &(struct client_order){
-                          .op = CLIENT_REPAIR, .request = request, .callback.repair = done, .arg = arg});
+    return kv_submit(kv, &(struct client_order){
+                             .op = CLIENT_REPAIR, .request = request, .callback.repair = done, .arg = arg});
 }
 
 uint64_t kv_origin(const struct kv *kv)

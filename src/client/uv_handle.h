@@ -66,6 +66,7 @@ int kv_refuse(int status, const char *why); /* remembers it for kv_reason, and r
 /* Refuses a scan or watch that the handle's certificate does not permit. Nodes before 0.4.0 would answer it by closing
  * the connection, which the handle's other requests share. */
 int kv_check_prefix(const struct kv *kv, const char *what, struct bytes prefix);
+int kv_submit(struct kv *kv, const struct client_order *order);
 void kv_free(struct kv *kv); /* one that is closed */
 void kv_log_line(struct kv *kv, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

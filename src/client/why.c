@@ -65,6 +65,9 @@ static void too_large(const struct client_order *o, char *out, size_t size)
     size_t key = o->key.len > KEY_MAX_BYTES ? o->key.len : o->after.key_len;
     if (key > KEY_MAX_BYTES)
         SAY("the key has %zu bytes; the limit is %u", key, KEY_MAX_BYTES);
+    else if (o->causal)
+        SAY("the operation has %llu bytes; the limit is %u", (unsigned long long)client_causal_bytes(o),
+            VALUE_MAX_CEILING_BYTES);
     else
         SAY("the value has %zu bytes; the limit is %u", o->value.len, VALUE_MAX_CEILING_BYTES);
 }
@@ -73,13 +76,16 @@ static void invalid(const struct client *c, const struct client_order *o, char *
 {
     const struct kv_request none = {0}, *q = o->request ? o->request : &none;
     uint64_t most = q->flags & KV_UNTIL ? CLIENT_UNTIL_MAX_MS : CLIENT_TTL_MAX_MS;
+    uint32_t replicas = c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX;
     bool needs_key = o->op == CLIENT_GET || o->op == CLIENT_PUT || o->op == CLIENT_DEL ||
-                     o->op == CLIENT_UPDATE || o->op == CLIENT_WHERE;
+                     o->op == CLIENT_UPDATE || o->op == CLIENT_CAUSAL || o->op == CLIENT_WHERE;
     if (needs_key && o->key.len == 0)
         SAY("the key is empty; a key needs at least one byte");
     else if ((o->key.len && !o->key.data) || (o->value.len && !o->value.data) ||
              (o->after.key_len && !o->after.key))
         SAY("a key or value is NULL, but its length is not 0");
+    else if (o->causal && client_causal_invalid(o))
+        SAY("%s", client_causal_invalid(o));
     else if (o->op == CLIENT_CHANGE)
         SAY("the ring change has an invalid name, kind, weight or zone");
     else if (o->op == CLIENT_UPDATE && !o->update)
@@ -92,9 +98,10 @@ static void invalid(const struct client *c, const struct client_order *o, char *
         SAY("KV_STRICT and KV_SLOPPY cannot be combined");
     else if (q->via && !via_ok(q->via))
         SAY("the node '%.128s' is neither HOST:PORT nor a node name", q->via);
-    else if (q->r || q->w)
-        SAY("R or W is above the replication factor, %u",
-            c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX);
+    else if (q->r > replicas || q->w > replicas)
+        SAY("R or W is above the replication factor, %u", replicas);
+    else if (o->causal && o->causal->context)
+        SAY("'%.64s' is not a context; pass the context of a read unchanged", o->causal->context);
 }
 
 void client_order_why(const struct client *c, const struct client_order *o, int status, char *out,
@@ -139,6 +146,9 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
 {
     uint32_t replicas = c->ring_value.replicas, members = c->ring_value.member_count;
     const struct client_node *last = r->refusal.node;
+    const char *causal = r->done.is_causal ? client_causal_why(r, status) : NULL;
+    if (causal)
+        return causal;
     if (c->closed && status == KV_E_TIMEOUT)
         return "the handle was closed before the answer came; the outcome is unknown: the write may still be "
                "applied";

@@ -24,7 +24,7 @@ static int refuse(struct change *c, enum causal_refusal why)
     c->out->refusal = why;
     switch (why) {
     case CAUSAL_WRONG_TYPE: return KV_E_WRONG_TYPE;
-    case CAUSAL_TOO_MANY_SIBLINGS: return KV_E_TOO_LARGE;
+    case CAUSAL_TOO_MANY_SIBLINGS: return KV_E_SIBLINGS;
     case CAUSAL_STATE_TOO_LARGE:
     case CAUSAL_OUT_OF_RANGE: return KV_E_TOO_LARGE;
     default: return KV_E_INVALID;

@@ -22,6 +22,7 @@ struct msg_hello {
     uint8_t topology;   /* enum topology, of a member */
     const char *hub;    /* its name, where there is one; "": none */
     uint8_t sets_aside; /* it understands rings with members that are set aside; 0.2.0 and older do not */
+    uint8_t support;    /* enum support_level */
 };
 
 struct msg_welcome {
@@ -53,6 +54,8 @@ struct msg_welcome {
     uint64_t keeps;          /* rows for the member that is welcomed, which was away, and one; 0: not said */
     uint8_t behind;          /* the sender was away, and has not got yet what it missed */
     struct condition condition;
+    uint8_t support;  /* enum support_level */
+    uint64_t process; /* A random id of the sender's process; 0 before 0.4.0. */
 };
 
 #endif

@@ -23,6 +23,7 @@ enum id_owner {
     ID_UPDATE,
     ID_FOLLOW,
     ID_FORWARD, /* conditional writes that another member coordinates */
+    ID_ACTOR,   /* writes to mergeable keys */
 };
 
 #define ID_SERIAL_BITS 56

@@ -14,6 +14,7 @@
 #include "model/follow.h"
 #include "model/handshake.h"
 #include "model/membership.h"
+#include "model/operation.h"
 #include "model/ring_value.h"
 #include "model/row.h"
 #include "model/topology.h"
@@ -117,13 +118,14 @@ enum op {
     OP_PUT = 2,
     OP_STAMP = 3,  /* the newest stamp only: first round of a strict put */
     OP_UPDATE = 4, /* a write that depends on what is there: coord/update.h */
+    OP_CAUSAL = 5, /* a write to a mergeable key: node/mergeable/actor.h */
 };
 
 enum request_flag {
     REQ_STRICT = 1 << 0,  /* only homes count */
     REQ_EXPLAIN = 1 << 1, /* tell the story */
     REQ_LOCAL = 1 << 2,   /* this node's own copy, no other node is asked (get) */
-    REQ_AGAIN = 1 << 3,   /* update: another node may have made it; only for nodes that recall */
+    REQ_AGAIN = 1 << 3,   /* update, causal: an earlier attempt may have been applied */
     REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN,
 };
 
@@ -138,6 +140,7 @@ struct msg_request {
     struct bytes key;
     struct row row; /* put: with the client's stamp. Update: so too, and that is the request's id */
     struct update update;
+    struct operation operation;
 };
 
 enum trace_kind {
@@ -172,6 +175,8 @@ struct msg_response {
     uint32_t read_home; /* A get: the member id of a replica that answered; 0: none. */
     uint32_t us;        /* spent in the coordinator */
     struct row row;     /* get: the live row; stamp: the newest stamp, no payload */
+    int64_t number;     /* OP_CAUSAL: that of struct causal_outcome, or the size limit that was exceeded. */
+    uint8_t refusal;    /* OP_CAUSAL: enum causal_refusal. */
     uint8_t trace_count;
     const struct trace_line *trace;
 };

@@ -3,6 +3,12 @@
 
 #include "kv_error.h"
 
+/* A later release may define further levels, which include those below them. */
+static uint8_t support_decode(uint32_t level)
+{
+    return (uint8_t)(level < SUPPORT_IN_USE ? level : SUPPORT_IN_USE);
+}
+
 static void hello_encode(struct encoder *e, const struct message *m)
 {
     const struct msg_hello *hello = &m->hello;
@@ -19,6 +25,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.topology = hello->topology;
     body.hub = wire_text(hello->hub);
     body.sets_aside = hello->sets_aside;
+    body.support = hello->support;
     wire_put_body(e, &body);
 }
 
@@ -39,6 +46,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .sequence = b->sequence,
         .topology = wire_take_u8(d, b->topology, TOPOLOGY_DIRECTORY),
         .hub = wire_take_name(d, b->hub, WIRE_NAME_OR_EMPTY),
+        .support = support_decode(b->support),
         .sets_aside = b->sets_aside != 0,
     };
 }
@@ -78,6 +86,8 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.recalls = welcome->recalls;
     body.follows = welcome->follows;
     body.sets_aside = welcome->sets_aside;
+    body.support = welcome->support;
+    body.process = welcome->process;
     body.problems = welcome->condition.problems;
     body.missed_writes = welcome->condition.missed_writes;
     body.n_owed = welcome->condition.owed_count;
@@ -108,6 +118,8 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .done_for = b->done_for,
         .recalls = b->recalls != 0,
         .follows = b->follows != 0,
+        .support = support_decode(b->support),
+        .process = b->process,
         .sets_aside = b->sets_aside != 0,
         .topology = wire_take_u8(d, b->topology, TOPOLOGY_DIRECTORY),
         .hub = b->hub,

@@ -2,6 +2,7 @@
 #include "wire/codec.h"
 
 #include "kv_error.h"
+#include "model/causal.h"
 
 static Gureum__Update update_encode(const struct update *u)
 {
@@ -32,12 +33,37 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
     };
 }
 
+static Gureum__Operation operation_encode(const struct operation *o)
+{
+    Gureum__Operation body = GUREUM__OPERATION__INIT;
+    body.kind = o->kind;
+    body.verb = o->verb;
+    body.context_len = o->context_len;
+    body.amount = o->amount;
+    return body;
+}
+
+static struct operation operation_decode(struct decoder *d, const Gureum__Operation *b, const struct row *row)
+{
+    if (!b) {
+        wire_fail(d, KV_E_MALFORMED);
+        return (struct operation){0};
+    }
+    return (struct operation){
+        .kind = wire_take_u8(d, b->kind, ROW_SET),
+        .verb = wire_take_u8(d, b->verb, OPERATION_MERGE),
+        .context_len = wire_take_u32(d, b->context_len, (uint32_t)blob_bytes(row->payload).len),
+        .amount = b->amount,
+    };
+}
+
 static void request_encode(struct encoder *e, const struct message *m)
 {
     const struct msg_request *request = &m->request;
     Gureum__Row row;
     Gureum__Request body = GUREUM__REQUEST__INIT;
     Gureum__Update update = update_encode(&request->update);
+    Gureum__Operation operation = operation_encode(&request->operation);
     body.op = request->op;
     body.flags = request->flags;
     body.r = request->r;
@@ -47,6 +73,7 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.key = wire_key(e, request->key);
     body.row = wire_row(&request->row, &row);
     body.update = request->op == OP_UPDATE ? &update : NULL;
+    body.operation = request->op == OP_CAUSAL ? &operation : NULL;
     wire_put_body(e, &body);
     wire_put_payload(e, request->row.payload);
 }
@@ -54,10 +81,11 @@ static void request_encode(struct encoder *e, const struct message *m)
 static void request_decode(struct decoder *d, const void *body, struct message *m)
 {
     const Gureum__Request *b = body;
-    uint8_t op = wire_take_u8(d, b->op, OP_UPDATE);
-    bool writes = op == OP_PUT || op == OP_UPDATE;
+    uint8_t op = wire_take_u8(d, b->op, OP_CAUSAL);
+    bool writes = op == OP_PUT || op == OP_UPDATE || op == OP_CAUSAL;
     /* A write brings its row; nothing else may. */
-    if (op < OP_GET || (!writes && b->row) || (op != OP_UPDATE && b->update)) {
+    if (op < OP_GET || (!writes && b->row) || (op != OP_UPDATE && b->update) ||
+        (op != OP_CAUSAL && b->operation)) {
         wire_fail(d, KV_E_MALFORMED);
         return;
     }
@@ -73,6 +101,8 @@ static void request_decode(struct decoder *d, const void *body, struct message *
     };
     if (op == OP_UPDATE)
         m->request.update = update_decode(d, b->update);
+    if (op == OP_CAUSAL)
+        m->request.operation = operation_decode(d, b->operation, &m->request.row);
 }
 
 static void trace_encode(struct encoder *e, const struct trace_line *line)
@@ -118,6 +148,8 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.proven = response->proven;
     body.coordinator = response->coordinator;
     body.us = response->us;
+    body.number = response->number;
+    body.refusal = response->refusal;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
     if (wire_put_list(e, response->trace_count, TRACE_MAX))
@@ -144,6 +176,8 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .proven = b->proven != 0,
         .coordinator = b->coordinator,
         .us = b->us,
+        .number = b->number,
+        .refusal = wire_take_u8(d, b->refusal, CAUSAL_OUT_OF_RANGE),
         .row = wire_take_row(d, b->row, WIRE_ROW_ANY),
         .trace_count = count,
         .trace = trace,

@@ -179,7 +179,7 @@ static void tell(struct world *w)
 {
     struct client_done *d;
     while ((d = client_next_done(w->client))) {
-        if (d->op <= CLIENT_UPDATE) {
+        if (d->op <= CLIENT_CAUSAL) {
             w->done_count++;
             w->statuses[-d->result.status]++;
             if (d->result.us > w->slowest_us)
@@ -189,7 +189,13 @@ static void tell(struct world *w)
         case CLIENT_GET:
         case CLIENT_PUT:
         case CLIENT_DEL:
-        case CLIENT_UPDATE: d->callback.result ? d->callback.result(&d->result, d->arg) : (void)0; break;
+        case CLIENT_CAUSAL:
+        case CLIENT_UPDATE:
+            if (d->is_causal)
+                d->callback.causal(&d->causal, d->arg);
+            else if (d->callback.result)
+                d->callback.result(&d->result, d->arg);
+            break;
         case CLIENT_SCAN: d->callback.scan(&d->scan, d->arg); break;
         case CLIENT_STATUS: d->callback.status(&d->status, d->arg); break;
         case CLIENT_STATS: d->callback.stats(&d->stats, d->arg); break;
