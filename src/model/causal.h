@@ -66,6 +66,8 @@ struct causal_reset {
 struct causal_state {
     uint8_t kind; /* enum row_kind */
     struct causal_reset reset;
+    uint64_t
+        sealed_hlc; /* actors born up to this time must not continue; 0 once the floor has replaced them */
     struct causal_vector seen;
     struct causal_vector cancelled; /* of a counter: the part of `seen` that deletes have observed */
     /* Ordered by bytes, then by dot. A member of a set appears once for each concurrent addition. */
@@ -162,8 +164,11 @@ int causal_apply(const struct row *own, const struct row *observed, const struct
 
 /* Pruning. */
 
-/* Whether the vectors of a mergeable row have grown enough to be worth pruning. */
-bool causal_needs_pruning(struct row_view row);
+/* Seals the actors born up to `born_hlc`, or keeps the row's seal if it has one. `*sealed_hlc` is the time of the seal.
+ * KV_E_NOT_FOUND if no actor is that old, KV_E_CORRUPT, KV_E_NO_MEMORY. */
+int causal_seal(struct row_view row, uint64_t born_hlc, struct row *out, uint64_t *sealed_hlc);
+
+bool causal_is_sealed(struct row_view row, uint64_t born_hlc);
 
 /* Replaces the entries of all actors born up to `born_hlc` by a floor. The caller has established that `row` includes
  * every operation of those actors, and that they make no more. KV_E_CORRUPT, KV_E_NO_MEMORY. */

@@ -231,7 +231,7 @@ static int run(struct change *c, const struct row *own, const struct row *before
         return refuse(c, CAUSAL_WRONG_TYPE);
     /* If another row or a context knows more of the actor than the node's own row, the node has forgotten something. */
     const struct causal_entry *known = mine.count ? vector_find(&c->state.seen, &mine.actor) : NULL;
-    if (known && known->count == mine.count)
+    if (known && known->count == mine.count && mine.actor.born_hlc > c->state.sealed_hlc)
         c->actor = mine.actor;
 
     if (c->op->verb == CAUSAL_DELETE)

@@ -1,7 +1,7 @@
 /* The stored form of a mergeable row. Equal states have equal bytes. A `number` is an unsigned LEB128 integer, and a
  * `u64` is big-endian.
  *
- *     state    = reset actors vector(seen) [vector(cancelled), of a counter] [values, of the other kinds]
+ *     state    = reset number(seal) actors vector(seen) [vector(cancelled), of a counter] [values, of the other kinds]
  *     reset    = 0 | 1 u64(hlc) u64(origin) | 2 u64(hlc) u64(origin) string(sibling)
  *     actors   = number {u64(born) number(member id) u64(nonce)}
  *     vector   = floor number {number(index of the actor) number(count) number(last - born) [total]}
@@ -150,6 +150,7 @@ int state_encode(const struct causal_state *s, struct buf *out)
         actors_add(&t, &s->values[i].actor);
 
     put_reset(out, &s->reset);
+    put_number(out, s->sealed_hlc);
     put_number(out, t.len);
     for (size_t i = 0; i < t.len; i++) {
         put_u64(out, t.at[i].born_hlc);
@@ -173,17 +174,26 @@ bool state_is_live(const struct causal_state *s)
     return s->value_count > 0 || s->reset.is_sibling;
 }
 
-/* The number of operations comes before the hash so that a merge of two concurrent rows, whose time is that of the
+/* A key that each of three replicas has written once is not worth a round of messages to every member. */
+static bool is_prunable(const struct causal_state *s)
+{
+    return s->seen.len > 1 && s->seen.len + s->cancelled.len > 3;
+}
+
+/* The number of changes comes before the hash so that a merge of two concurrent rows, whose time is that of the
  * later one, has a larger stamp than both. Watchers rely on that to notice the merge. */
 struct row state_header(const struct causal_state *s, struct bytes encoded)
 {
     struct causal_floor sum = vector_sum(&s->seen, UINT64_MAX);
+    uint64_t changes = sum.count + 2 * sum.prunings + (s->sealed_hlc != 0);
     uint64_t hash = hash64_seeded(encoded, s->kind) >> (64 - STAMP_HASH_BITS);
     return (struct row){
         .kind = s->kind,
-        .flags = state_is_live(s) ? 0 : ROW_TOMBSTONE,
+        .flags = !state_is_live(s) ? ROW_TOMBSTONE
+                 : is_prunable(s)  ? ROW_PRUNABLE
+                                   : 0,
         .raw_size = (uint32_t)encoded.len,
-        .stamp = {.hlc = sum.last_hlc, .origin = (sum.count + sum.prunings) << STAMP_HASH_BITS | hash},
+        .stamp = {.hlc = sum.last_hlc, .origin = changes << STAMP_HASH_BITS | hash},
     };
 }
 
@@ -345,13 +355,14 @@ int state_decode(uint8_t kind, struct bytes in, struct causal_state *out)
     struct reader r = {.in = in, .kind = kind};
     *out = (struct causal_state){.kind = kind};
     take_reset(&r, &out->reset);
+    out->sealed_hlc = take_number(&r);
     take_actors(&r);
     take_vector(&r, out->reset.stamp.hlc, &out->seen);
     if (kind == ROW_COUNTER)
         take_vector(&r, out->reset.stamp.hlc, &out->cancelled);
     else
         take_values(&r, out);
-    require(&r, r.in.len == 0);
+    require(&r, out->sealed_hlc <= vector_sum(&out->seen, UINT64_MAX).last_hlc && r.in.len == 0);
     free(r.actors.at);
     if (r.status != KV_OK)
         causal_state_deinit(out);

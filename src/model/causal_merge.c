@@ -59,6 +59,10 @@ int state_merge(struct causal_state *s, const struct causal_state *other)
         status = vector_merge(&s->cancelled, &other->cancelled);
     vector_forget(&s->seen, s->reset.stamp.hlc);
     vector_forget(&s->cancelled, s->reset.stamp.hlc);
+    if (other->sealed_hlc > s->sealed_hlc)
+        s->sealed_hlc = other->sealed_hlc;
+    if (s->sealed_hlc <= s->seen.floor.born_hlc || s->sealed_hlc <= s->reset.stamp.hlc)
+        s->sealed_hlc = 0;
 
     /* The reset can take a floor away, and every value must remain covered by the vector. */
     size_t kept = 0;

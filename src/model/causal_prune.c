@@ -3,17 +3,29 @@
 
 #include "kv_error.h"
 
-/* A key that each of three replicas has written once is not worth a round of messages to every member. */
-#define ENTRIES_UNPRUNED_MAX 3u
-
-bool causal_needs_pruning(struct row_view row)
+/* The seal is the birth of an actor, so that the floor which replaces it has the same time. */
+int causal_seal(struct row_view row, uint64_t born_hlc, struct row *out, uint64_t *sealed_hlc)
 {
     struct causal_state s;
-    if (!row_is_mergeable(&row.head) || (row.head.flags & ROW_TOMBSTONE) || causal_decode(row, &s) != KV_OK)
-        return false;
-    bool needs = s.seen.len > 1 && s.seen.len + s.cancelled.len > ENTRIES_UNPRUNED_MAX;
+    *out = row_absent();
+    int status = causal_decode(row, &s);
+    if (status != KV_OK)
+        return status;
+    if (s.sealed_hlc == 0)
+        s.sealed_hlc = vector_sum(&s.seen, born_hlc).born_hlc;
+    *sealed_hlc = s.sealed_hlc;
+    bool is_new = s.sealed_hlc > s.seen.floor.born_hlc && s.sealed_hlc > s.reset.stamp.hlc;
+    status = is_new ? state_to_row(&s, out) : KV_E_NOT_FOUND;
     causal_state_deinit(&s);
-    return needs;
+    return status;
+}
+
+bool causal_is_sealed(struct row_view row, uint64_t born_hlc)
+{
+    struct causal_state s;
+    bool is_sealed = causal_decode(row, &s) == KV_OK && s.sealed_hlc >= born_hlc;
+    causal_state_deinit(&s);
+    return is_sealed;
 }
 
 /* A floor stands for all operations of its actors. The cancelled vector can therefore be pruned only up to an actor
@@ -39,6 +51,8 @@ int causal_prune(struct row_view row, uint64_t born_hlc, struct row *out)
         return status;
     prune_cancelled(&s, born_hlc);
     vector_prune(&s.seen, born_hlc);
+    if (s.sealed_hlc <= born_hlc)
+        s.sealed_hlc = 0;
     status = state_to_row(&s, out);
     causal_state_deinit(&s);
     return status;

@@ -23,7 +23,8 @@ enum id_owner {
     ID_UPDATE,
     ID_FOLLOW,
     ID_FORWARD, /* conditional writes that another member coordinates */
-    ID_ACTOR,   /* writes to mergeable keys */
+    ID_PRUNE,
+    ID_ACTOR, /* writes to mergeable keys */
 };
 
 #define ID_SERIAL_BITS 56

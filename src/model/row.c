@@ -12,9 +12,10 @@
 /* The very last hlc is refused because no clock could mint above it. */
 static bool fields_ok(const struct row *r)
 {
-    bool kind_ok = row_is_mergeable(r)
-                       ? r->kind <= ROW_SET && (r->flags & ~ROW_TOMBSTONE) == 0 && r->expires_hlc == 0
-                       : r->kind == ROW_REGISTER && (r->flags & ~ROW_FLAGS) == 0;
+    bool kind_ok =
+        row_is_mergeable(r)
+            ? r->kind <= ROW_SET && (r->flags & ~(ROW_TOMBSTONE | ROW_PRUNABLE)) == 0 && r->expires_hlc == 0
+            : r->kind == ROW_REGISTER && (r->flags & ~ROW_FLAGS) == 0;
     return kind_ok && r->stamp.hlc != 0 && r->stamp.hlc != UINT64_MAX;
 }
 

@@ -46,6 +46,7 @@ enum row_flag {
     ROW_TOMBSTONE = 1 << 0, /* a delete; only a mergeable row then has a payload */
     ROW_LZ4 = 1 << 1,       /* the payload is one lz4 block of raw_size bytes */
     ROW_UPDATED = 1 << 2,   /* written by an update (coord/update.h); clients are not told */
+    ROW_PRUNABLE = 1 << 3,  /* a mergeable row whose version vectors have grown (repair/prune.h) */
 };
 
 struct row {

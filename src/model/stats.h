@@ -233,6 +233,11 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(purge_keys_watched, GAUGE, c.watched, "Keys that garbage collection is monitoring for new writes.") \
     X(purge_partitions_marked, GAUGE, c.marked, "Partitions that are waiting for garbage collection.")
 
+#define PRUNE_STATS(X) \
+    X(vectors_pruned, COUNTER, pruning.pruned, "Mergeable keys whose version vector this node has pruned.") \
+    X(vectors_abandoned, COUNTER, pruning.abandoned, "Attempts to prune a version vector that will be repeated.") \
+    X(vectors_pruning, GAUGE, pruning.in_progress, "Mergeable keys whose version vector this node is pruning.")
+
 /* Network and storage. The last row must stay last, because it is left out without TLS. */
 #define SHELL_STATS(X) \
     X(connections, GAUGE, c->connections, "TCP connections that are open.") \
@@ -304,7 +309,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
 
 #define ALL_STATS(X) \
     NODE_STATS(X) COORDINATOR_STATS(X) SWIM_STATS(X) HUB_STATS(X) PAXOS_STATS(X) REPLICATION_STATS(X) \
-    MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) SHELL_STATS(X)
+    MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) PRUNE_STATS(X) SHELL_STATS(X)
 
 /* clang-format on */
 

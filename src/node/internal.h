@@ -66,6 +66,7 @@
 #include "repair/drop.h"
 #include "repair/entropy.h"
 #include "repair/hints.h"
+#include "repair/prune.h"
 #include "repair/purge.h"
 #include "repair/takeover.h"
 #include "paxos/paxos.h"
@@ -547,6 +548,7 @@ struct node {
     struct snapshot snapshot;
     struct health health;
     struct gateways gateways;
+    struct prune *prune;
     struct purge *purge;
     uint64_t purge_interval_us; /* 0: the default */
     uint32_t row_age_max_ms;

@@ -106,11 +106,15 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
             coord_answer(n->coord, step_of(n), m->from, m);
         else if (n->hints && id_owner(m->id) == ID_HINTS)
             hints_acked(n->hints, step_of(n), m->from, m);
+        else if (n->prune && id_owner(m->id) == ID_PRUNE)
+            prune_answer(n->prune, step_of(n), m->from, m);
         break;
     case MSG_READ_REPLY:
         bound_reply(n, m);
         if (n->updates && id_owner(m->id) == ID_UPDATE)
             updates_answer(n->updates, step_of(n), m->from, m);
+        else if (n->prune && id_owner(m->id) == ID_PRUNE)
+            prune_answer(n->prune, step_of(n), m->from, m);
         else if (n->coord)
             coord_answer(n->coord, step_of(n), m->from, m);
         break;

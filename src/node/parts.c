@@ -45,6 +45,7 @@ STANDS_ALONE(coord, step_of(n))
 STANDS_ALONE(updates, step_of(n))
 STANDS_ALONE(scans, step_of(n))
 STANDS_ALONE(hints, step_of(n))
+STANDS_ALONE(prune, step_of(n))
 STANDS_ALONE(drop, n->now, n->out)
 
 #define WHOLE_TIME(name) tick_##name, deadline_##name, check_##name, deinit_##name
@@ -145,6 +146,17 @@ static int ring_drop(struct node *n)
     return drop_ring_set(n->drop, n->now, n->ring);
 }
 
+static int create_prune(struct node *n)
+{
+    return prune_create(n->self, n->row_age_max_ms, &n->prune);
+}
+
+static int ring_prune(struct node *n)
+{
+    prune_ring_set(n->prune, n->ring);
+    return KV_OK;
+}
+
 /* ---- the table */
 
 static const struct part parts[] = {
@@ -158,6 +170,7 @@ static const struct part parts[] = {
     {create_scans, ring_scans, peer_scans, WHOLE_TIME(scans)},
     {create_hints, ring_hints, peer_hints, WHOLE_TIME(hints)},
     {create_drop, ring_drop, NULL, WHOLE_TIME(drop)},
+    {create_prune, ring_prune, NULL, WHOLE_TIME(prune)},
     /* Purging releases what it holds before anti-entropy forgets it. */
     {purging_create, purging_ring_set, purging_peer_set, purging_tick, purging_deadline_us, purging_check,
      purging_deinit},

@@ -331,6 +331,8 @@ static void add_purge(const struct node *n, struct table *t)
     for (uint32_t i = PURGE_EMPTY + 1; i < PURGE_ENDS; i++)
         stopped += c.ends[i];
     PURGE_STATS(ADD)
+    struct prune_counters pruning = n->prune ? prune_counters(n->prune) : (struct prune_counters){0};
+    PRUNE_STATS(ADD)
 }
 
 void stats_send(struct node *n, struct endpoint to, uint64_t id)

@@ -165,7 +165,9 @@ uint64_t purge_deadline_us(const struct purge *p)
 
 void purge_wrote(struct purge *p, const struct step *t, struct bytes key, const struct row *row)
 {
-    uint64_t due = mark_due_hlc(row);
+    /* Only the listing shows whether the merge with the stored row has become prunable (repair/prune.h). */
+    uint64_t due =
+        row_is_mergeable(row) && !(row->flags & ROW_TOMBSTONE) ? row->stamp.hlc : mark_due_hlc(row);
     if (!p->marks || (due == 0 && p->watched == 0))
         return;
     uint64_t token = key_token(key);

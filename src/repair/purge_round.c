@@ -166,6 +166,8 @@ static bool take_page(struct purge *p, const struct step *t, struct round *r, co
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *e = &in->page.entries[i];
         uint64_t due = mark_due_hlc(&e->row), token = key_token(e->key);
+        if (e->row.flags & ROW_PRUNABLE)
+            mark_set(p, t, r->partition, e->row.stamp.hlc);
         if (due == 0)
             continue;
         if (!step_past(t, due)) {

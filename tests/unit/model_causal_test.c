@@ -87,6 +87,15 @@ static void read_context(const struct replica *r, struct buf *out)
     assert_int_equal(causal_context(KEY, row_view_of(&r->row), out), KV_OK);
 }
 
+static void seal(struct replica *r)
+{
+    struct row sealed;
+    uint64_t sealed_hlc;
+    if (causal_seal(row_view_of(&r->row), now, &sealed, &sealed_hlc) == KV_OK)
+        receive(r, &sealed);
+    row_release(&sealed);
+}
+
 static void prune(struct replica *r)
 {
     struct row pruned;
@@ -198,10 +207,10 @@ static void the_sibling_limit_stops_neither_merges_nor_resolving_writes(void **s
         if (i == 0)
             read_context(&a, &context);
     }
-    assert_int_equal(try_value(&a, ROW_CAUSAL, CAUSAL_PUT, KEY, NULL), KV_E_TOO_LARGE);
+    assert_int_equal(try_value(&a, ROW_CAUSAL, CAUSAL_PUT, KEY, NULL), KV_E_SIBLINGS);
     exchange(&a, &b);
     apply(&a, ROW_CAUSAL, CAUSAL_PUT, "replaces one of 200", &context);
-    assert_int_equal(try_value(&a, ROW_CAUSAL, CAUSAL_PUT, KEY, &context), KV_E_TOO_LARGE);
+    assert_int_equal(try_value(&a, ROW_CAUSAL, CAUSAL_PUT, KEY, &context), KV_E_SIBLINGS);
     read_context(&a, &context);
     apply(&b, ROW_CAUSAL, CAUSAL_PUT, "all", &context);
     expect(&b, "all ");
@@ -336,10 +345,10 @@ static void pruning_bounds_the_metadata_and_keeps_old_contexts(void **state)
             apply(&b, ROW_COUNTER, CAUSAL_DELETE, "", NULL);
     }
     read_context(&a, &context);
-    assert_true(causal_needs_pruning(row_view_of(&a.row)));
+    assert_true(a.row.flags & ROW_PRUNABLE);
     prune(&a);
     prune(&b);
-    assert_false(causal_needs_pruning(row_view_of(&a.row)));
+    assert_false(a.row.flags & ROW_PRUNABLE);
     assert_in_range(ROW_HEADER_BYTES + a.row.raw_size, 0, 100);
     assert_in_range(ROW_HEADER_BYTES + b.row.raw_size, 0, 100);
     expect(&b, "20");
@@ -396,8 +405,10 @@ static void random_step(struct history *h, struct replica *r, uint8_t kind, unsi
         kind = (uint8_t)(ROW_REGISTER + prng_below(&h->random, 4));
     if (dice < 5 && step > 0)
         receive(r, &h->rows[prng_below(&h->random, step)]);
-    else if (dice == 5)
+    else if (dice == 5 && step % 2)
         r->nonce++;
+    else if (dice == 5)
+        seal(r);
     else if (dice == 6)
         retire_and_prune(h, r);
     else if (kind == ROW_REGISTER)
@@ -415,6 +426,11 @@ static void random_step(struct history *h, struct replica *r, uint8_t kind, unsi
                         dice < 18 ? &h->context : NULL);
 }
 
+static bool is_unsealed(const struct row *row)
+{
+    return !causal_is_sealed(row_view_of(row), 1);
+}
+
 static void check_laws(struct history *h, bool is_mixed)
 {
     const struct row *x = &h->rows[prng_below(&h->random, STEPS)],
@@ -425,7 +441,7 @@ static void check_laws(struct history *h, bool is_mixed)
     expect_equal_and_release(merged(&xy, z), merged(x, &yz));
     expect_equal_and_release(merged(&xy, x), row_ref(&xy));
     expect_equal_and_release(merged(x, x), row_ref(x));
-    assert_true(is_mixed || stamp_cmp(xy.stamp, x->stamp) >= 0);
+    assert_true(is_mixed || !is_unsealed(&xy) || stamp_cmp(xy.stamp, x->stamp) >= 0);
 
     bool includes = false;
     buf_clear(&h->context);

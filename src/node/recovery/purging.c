@@ -60,6 +60,9 @@ void purging_answer(struct node *n, const struct message *m)
 
 void purging_stored(struct node *n, const struct event *in)
 {
+    for (uint32_t i = 0; in->type == EV_STORE_PAGE && in->page.status == KV_OK && i < in->page.count; i++)
+        if (in->page.entries[i].row.flags & ROW_PRUNABLE)
+            prune_offer(n->prune, step_of(n), in->page.entries[i].key);
     purge_stored(n->purge, step_of(n), in);
     pass_on_holds(n);
 }
