@@ -295,6 +295,7 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
                                 .news = !first,
                                 .silent = first && f->flags & KV_FROM_NOW,
                                 .relisted = m->step == FOLLOW_LIST,
+                                .merged = m->merged,
                                 .listed = f->rounds[partition - f->first]};
         int rc = known_take(&f->known, &row, client_follow_hlc(c));
         if (rc != KV_OK && f->flags & KV_EVERY_COPY)

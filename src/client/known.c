@@ -152,6 +152,8 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
     if (!e)
         return KV_E_NO_MEMORY;
     int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
+    if (r->merged && newer < 0 && r->row.stamp.hlc == e->stamp.hlc)
+        newer = 1;
     MUTANT(follower_takes_older, newer = 1);
     if (newer < 0 && !e->live && !k->forgets && live) {
         if (dispute(e, r))

@@ -70,9 +70,10 @@ struct known_row {
     struct blob *holder;
     bool news; /* it comes as a change, not as what was there at the beginning */
     bool silent;
-    bool got;        /* it is the answer to a get */
-    bool relisted;   /* It comes from a listing, so the watch may have missed earlier versions. */
-    bool rewinds;    /* It replaces a newer version, which the cluster has lost. */
+    bool got;      /* it is the answer to a get */
+    bool relisted; /* It comes from a listing, so the watch may have missed earlier versions. */
+    bool rewinds;  /* It replaces a newer version, which the cluster has lost. */
+    bool merged; /* It is the result of a merge, and replaces any other version with the same clock value. */
     uint64_t listed; /* known.round when the watched node began to list this partition; 0 for a get. */
 };
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc);

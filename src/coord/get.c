@@ -15,11 +15,15 @@
  * A sloppy get takes the row as if the member had been away: after a power cut all homes but one may be in
  * doubt (store/doubt.c), and that one the home which has missed the put.
  *
+ * If an answer is a mergeable row, the newest row is the merge of all answers, and may be one that no member holds yet.
+ *
  * While the ring changes, a slot that moves is read at one of its two homes, but holds the newest row only
  * when both do: the other is written to even when all that were asked agree, for it may be the one that is
  * read next, and may have missed a put that was never finished. */
 #include "base/mutant.h"
 #include "coord/internal.h"
+#include "model/causal.h"
+#include "model/flatten.h"
 #include "model/quorum.h"
 
 #define MOVING_DISTANCE 64u /* beyond every distance that is measured */
@@ -202,12 +206,15 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
     } else {
         repair_stale(c, t, r);
         if (row_is_dead(&r->row, t->hlc)) {
+            row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
             proven = quorum_proves_deletion(r->shape.homes, sure_count(r), homes_answered(r));
         } else {
             row = row_ref(&r->row);
         }
     }
+    if (!r->wants_state && row_flatten(&row) != KV_OK)
+        status = KV_E_UNAVAILABLE;
     finish(c, t, r, status, proven, row);
 }
 
@@ -270,6 +277,7 @@ static void hand_over(struct coord *c, const struct step *t, struct request *r)
     struct message m = {.type = MSG_REQUEST, .id = r->client_id};
     m.request.op = OP_UPDATE;
     m.request.update.what = UPDATE_READ;
+    m.request.wants_state = r->wants_state;
     m.request.key = buf_bytes(&r->key);
     m.request.timeout_us = r->deadline_us > now_us ? (uint32_t)(r->deadline_us - now_us) : 1;
     learn_from_silence(t, r);
@@ -463,20 +471,40 @@ void get_run(struct coord *c, const struct step *t, struct request *r)
     request_wake(c, r, look < next ? look : next);
 }
 
-static void row_came(struct coord *c, struct request *r, struct target *g, const struct row *row)
+/* Stamps do not order mergeable rows. All that matters is whether the member is known to hold the merge of all answers. */
+static void note_held(const struct request *r, struct target *g, struct stamp stamp)
 {
-    MUTANT(resurrect_tombstone, if (row->flags & ROW_TOMBSTONE) return);
-    MUTANT(expiry_before_winner, if (row_is_dead(row, c->hlc)) return);
+    if (row_is_mergeable(&r->row) ? !holds_newest(r, g) : stamp_cmp(stamp, g->held) > 0)
+        g->held = stamp;
+}
+
+static int merge_answer(struct coord *c, struct request *r, struct target *g, const struct row *row)
+{
+    struct row merged = row_ref(&r->row);
+    int status = row_merge(&merged, row, NULL);
+    request_hold(c, r, merged);
+    if (status == KV_OK)
+        note_held(r, g, row->stamp);
+    return status;
+}
+
+static int row_came(struct coord *c, struct request *r, struct target *g, const struct row *row)
+{
+    MUTANT(resurrect_tombstone, if (row->flags & ROW_TOMBSTONE) return KV_OK);
+    MUTANT(expiry_before_winner, if (row_is_dead(row, c->hlc)) return KV_OK);
+    if (r->op == OP_GET && (row_is_mergeable(row) || row_is_mergeable(&r->row)))
+        return merge_answer(c, r, g, row);
     if (stamp_cmp(row->stamp, g->held) > 0)
         g->held = row->stamp;
     if (!row_wins(row, &r->row))
-        return;
+        return KV_OK;
     struct row owned = row_ref(row);
     if (r->op == OP_STAMP) { /* what was not asked for is not kept */
         blob_unref(owned.payload);
         owned.payload = NULL;
     }
     request_hold(c, r, owned);
+    return KV_OK;
 }
 
 static void read_answered(struct coord *c, const struct step *t, struct request *r, struct target *g,
@@ -489,6 +517,8 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
         return;
     if (status == KV_OK && !row_is_absent(&a->row) && r->op == OP_GET)
         status = row_check(&a->row, c->config.value_max_bytes);
+    if (status == KV_OK)
+        status = row_came(c, r, g, &a->row);
     trace(r, t, TRACE_ANSWER, g->peer->member, 0, status, a->row.stamp);
     latest = latest && !g->writing;
     if (latest && g->state == TARGET_SENT)
@@ -496,7 +526,6 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
     if (status == KV_OK) {
         g->ok = true;
         g->was_away = a->behind || damaged;
-        row_came(c, r, g, &a->row);
         target_done(g, latest);
     } else if (latest && status == KV_E_WRONG_RING) {
         target_wrong_ring(c, t, r, g, m->ring_epoch);
@@ -520,8 +549,7 @@ void get_answered(struct coord *c, const struct step *t, struct request *r, uint
             target_refused(r, g, m->write_ack.status);
         if (m->write_ack.status != KV_OK)
             return;
-        if (stamp_cmp(g->written, g->held) > 0)
-            g->held = g->written;
+        note_held(r, g, g->written);
         target_done(g, true);
     }
 }

@@ -111,6 +111,7 @@ struct request {
     uint8_t retries;      /* of those that were behind with the ring */
     bool probing;         /* get: everything was absent so far; the rest of the N is asked */
     bool exploring;       /* get: one more is to be asked, only to measure it */
+    bool wants_state;     /* get: the answer is the row as it is stored */
     uint16_t attempts;
     struct endpoint client;
     uint64_t client_id;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "kv_error.h"
+#include "model/flatten.h"
 #include "model/limits.h"
 #include "model/value.h"
 
@@ -148,12 +149,30 @@ static void drop_payload(struct row *row)
     row->payload = NULL;
 }
 
+/* A value that is derived from the flattened row would silently replace all siblings, or the additions of other replicas. */
+static bool is_wrong_type(const struct modify_base *base, const struct update *u)
+{
+    if (!base->there || !row_is_mergeable(&base->row) || u->what == UPDATE_READ || u->what == UPDATE_REMOVE)
+        return false;
+    return u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP;
+}
+
+static void flatten_answer(struct modify *c)
+{
+    bool keeps_state = c->wants_state && c->update.what == UPDATE_READ;
+    if (!keeps_state && row_flatten(&c->answer) != KV_OK)
+        c->status = KV_E_TIMEOUT; /* The change may have been made. */
+}
+
 void modify_apply(struct modify *c, struct modify_base *base)
 {
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
     row_release(&c->answer); /* of an attempt that did nothing */
-    c->status = holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
+    if (is_wrong_type(base, &c->update))
+        c->status = KV_E_WRONG_TYPE;
+    else
+        c->status = holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
     if (c->status == KV_OK && c->update.what != UPDATE_READ) {
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
@@ -165,6 +184,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
     if (c->update.before) {
         c->answer = before;
         c->version = version;
+        flatten_answer(c);
         return;
     }
     row_release(&before);
@@ -172,10 +192,13 @@ void modify_apply(struct modify *c, struct modify_base *base)
     if (c->status == KV_OK && c->update.what == UPDATE_SET)
         drop_payload(&c->answer);
     c->version = base->version;
+    flatten_answer(c);
 }
 
 void modify_leave_trace(struct modify *c, struct modify_base *base)
 {
+    if (row_is_mergeable(&base->row))
+        return; /* A state cannot be written under another stamp. */
     base->version++;
     c->version += !c->update.before;
 }
@@ -203,6 +226,7 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
         c->answer = row_ref(newest);
         if (c->status == KV_OK && c->update.what == UPDATE_SET)
             drop_payload(&c->answer);
+        flatten_answer(c);
         return true;
     }
     c->version = UINT32_MAX;

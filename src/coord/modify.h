@@ -15,7 +15,8 @@ struct modify_base {
 
 struct modify {
     struct update update;
-    struct row row; /* of SET and APPEND */
+    struct row row;   /* of SET and APPEND */
+    bool wants_state; /* The answer to a read is not flattened. */
     int status;
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */

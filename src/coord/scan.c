@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "coord/plan.h"
 #include "kv_error.h"
+#include "model/flatten.h"
 #include "model/id.h"
 
 #include <stdlib.h>
@@ -293,6 +294,22 @@ static void conceal_cursor(const struct scan *s, struct msg_scan_page *page)
     }
 }
 
+/* The header that stands for a key, whose versions begin at `first`; NULL: the key is dead. A mergeable tombstone does not
+ * prove that it has seen an older version, and headers cannot be merged. Such a key is listed until the replicas agree. */
+static const struct row *live_version(const struct scan *s, size_t first, uint64_t hlc)
+{
+    struct bytes key = key_of(s, &s->found[first]);
+    for (size_t i = first; i < s->found_count && (i == first || bytes_eq(key_of(s, &s->found[i]), key));
+         i++) {
+        const struct row *row = &s->found[i].row;
+        if (!row_is_dead(row, hlc))
+            return row;
+        if (!row_is_mergeable(row))
+            break;
+    }
+    return NULL;
+}
+
 /* Live keys up to the frontier, or until the page is full: then it ends at the last key looked at. */
 static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct msg_scan_page *page)
 {
@@ -313,13 +330,16 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
             break;
         bool older = i > 0 && bytes_eq(last, key);
         last = key;
-        if (older || row_is_dead(&f->row, hlc))
+        const struct row *live = older ? NULL : live_version(s, i, hlc);
+        if (!live)
             continue;
         bytes += key.len;
         struct bytes kept = arena_copy(arena, key);
         if (kept.len != key.len)
             return KV_E_OVERLOADED;
-        entries[page->count++] = (struct scan_entry){kept, f->row};
+        struct row header = *live;
+        (void)row_flatten(&header); /* A header cannot fail. */
+        entries[page->count++] = (struct scan_entry){kept, header};
         if (page->count == s->limit || bytes >= SCAN_PAGE_MAX_BYTES) {
             page->done = s->front_end && i + 1 == s->found_count;
             MUTANT(scan_full_ends, page->done = s->front_end);

@@ -8,6 +8,7 @@
 #include "coord/contest.h"
 #include "coord/coord.h"
 #include "kv_error.h"
+#include "model/causal.h"
 #include "model/id.h"
 
 #define BATCH_MAX_BYTES \
@@ -328,6 +329,9 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
     } else if (!c->changes && !c->maybe && !c->restores && promised == c->seat_count &&
                u->ring->value.phase == RING_STABLE) {
         restore(u, at, c);
+    } else if (row_is_mergeable(&c->result)) {
+        succeed(u, at, c,
+                &c->newest); /* Nothing has changed, and a state cannot be written under the ballot. */
     } else if (full > c->seat_count - c->needed && !(c->result.flags & ROW_TOMBSTONE)) {
         update_fail_all(u, at, c, &c->batch, c->maybe ? KV_E_TIMEOUT : KV_E_OVERLOADED);
         over(u, at, c, c->ballot);
@@ -404,6 +408,7 @@ void updates_request(struct updates *u, const struct step *at, struct endpoint f
     u->last_hlc = least > u->last_hlc ? least : u->last_hlc;
     c->repeats |= again;
     modify_init(&a->change, &q->update, &q->row);
+    a->change.wants_state = q->wants_state;
     a->weight_bytes = sizeof *a + q->key.len + blob_bytes(q->row.payload).len;
     u->bytes += a->weight_bytes;
     list_push_back(&c->waiting, &a->link);
@@ -423,14 +428,10 @@ static void promised(struct contest *c, struct seat *s, const struct message *m)
 {
     const struct msg_read_reply *r = &m->read_reply;
     recall_heard(c, r);
-    s->refused = r->status != KV_OK || !r->promised;
+    s->refused = r->status != KV_OK || !r->promised || row_merge(&c->newest, &r->row, NULL) != KV_OK;
     s->home_ok = !s->refused;
     s->held = r->row.stamp;
     s->full = r->full;
-    if (s->home_ok && stamp_cmp(r->row.stamp, c->newest.stamp) > 0) {
-        row_release(&c->newest);
-        c->newest = row_ref(&r->row);
-    }
 }
 
 /* Too many have refused. When all have, and there is but one home a slot, nothing was accepted anywhere. */

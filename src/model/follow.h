@@ -31,6 +31,7 @@ struct msg_followed {
     uint64_t told;      /* bytes, all in all */
     uint8_t misses;     /* others may have newer rows: the sender was away, or reaches only a minority */
     uint8_t done;       /* LIST: nothing behind `next` */
+    bool merged;        /* CHANGES: the row is the flattened result of a merge. See node/follow_merged.h. */
     struct cursor next; /* LIST */
     struct blob *pack;  /* rows (model/pack.h); NULL: none */
 };

@@ -1,9 +1,10 @@
-/* See follow.h. Nothing is looked up when a row is told: what was written is told, and whether the store had a
+/* See follow.h. Nothing is looked up when a plain row is told: what was written is told, and whether the store had a
  * newer row already is for the follower to know. */
 #include "node/internal.h"
 
 #include <stdlib.h>
 
+#include "model/flatten.h"
 #include "model/pack.h"
 
 static bool has_bit(const struct buf *bits, uint32_t at)
@@ -151,6 +152,7 @@ static void list(struct node *n, struct feed *f, struct cursor after)
         return;
     }
     f->op = id_make(ID_FOLLOW, ++n->follow.serial);
+    f->told_at_list = f->told;
     struct effect *e = outbox_add(n->out, EF_STORE_ROWS);
     e->op = f->op;
     e->rows.listing = true;
@@ -194,20 +196,41 @@ void follow_closed(struct node *n, uint64_t conn)
 
 /* ---- a page of what there is ---- */
 
+/* If changes were notified while the page was read, one may have been a plain operand of a key that was not known to be
+ * mergeable yet. Such a key is read again. */
+static int flatten_listed(struct node *n, const struct feed *f, struct page_entry *entry)
+{
+    struct follow_merged *merged = &n->follow.merged;
+    int status = KV_OK;
+    entry->row.flags &= (uint8_t)~ROW_UPDATED;
+    if (!row_is_mergeable(&entry->row))
+        return KV_OK;
+    if (f->told != f->told_at_list && !follow_merged_has(merged, entry->key))
+        status = follow_merged_reread(n, entry->key, entry->row.stamp);
+    if (status == KV_OK)
+        status = follow_merged_note(merged, entry->key);
+    return status == KV_OK ? row_flatten(&entry->row) : status;
+}
+
 static void say_page(struct node *n, struct feed *f, const struct event *in)
 {
     struct page_entry *kept = arena_alloc(&n->out->arena, (in->page.count + 1) * sizeof *kept);
     uint32_t count = 0;
-    for (uint32_t i = 0; kept && i < in->page.count; i++)
-        if (has_bit(&f->lists, ring_partition(n->ring, key_token(in->page.entries[i].key)))) {
-            kept[count] = in->page.entries[i];
-            kept[count++].row.flags &= (uint8_t)~ROW_UPDATED;
-        }
-    uint32_t fit = kept ? pack_fit(kept, count, ROWS_PAGE_MAX_BYTES) : 0;
-    struct blob *pack = kept ? pack_rows(kept, fit) : NULL;
+    int status = kept ? KV_OK : KV_E_NO_MEMORY;
+    for (uint32_t i = 0; status == KV_OK && i < in->page.count; i++) {
+        const struct page_entry *entry = &in->page.entries[i];
+        if (!has_bit(&f->lists, ring_partition(n->ring, key_token(entry->key))))
+            continue;
+        kept[count] = (struct page_entry){.key = entry->key, .row = row_ref(&entry->row)};
+        status = flatten_listed(n, f, &kept[count++]);
+    }
+    uint32_t fit = status == KV_OK ? pack_fit(kept, count, ROWS_PAGE_MAX_BYTES) : 0;
+    struct blob *pack = fit ? pack_rows(kept, fit) : NULL;
+    for (uint32_t i = 0; i < count; i++)
+        row_release(&kept[i].row);
     struct msg_followed *page = say(n, f, FOLLOW_LIST);
-    if (!kept || (fit && !pack)) {
-        page->status = KV_E_NO_MEMORY;
+    if (status != KV_OK || (fit && !pack)) {
+        page->status = status != KV_OK ? status : KV_E_NO_MEMORY;
         return;
     }
     page->pack = pack;
@@ -235,7 +258,7 @@ void follow_stored(struct node *n, const struct event *in)
 
 /* ---- writes ---- */
 
-static bool wanted(const struct node *n, struct bytes key)
+bool follow_wanted(const struct node *n, struct bytes key)
 {
     uint64_t token = key_token(key);
     for (uint32_t i = 0; i < n->follow.count; i++)
@@ -279,7 +302,7 @@ static void remember(struct node *n, uint64_t op, struct blob *pack)
 
 void follow_write(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
-    if (!n->follow.count || !wanted(n, key))
+    if (!n->follow.count || !follow_wanted(n, key))
         return;
     struct page_entry entry = {.key = key, .row = *row};
     entry.row.flags &= (uint8_t)~ROW_UPDATED;
@@ -291,7 +314,7 @@ void follow_pack(struct node *n, uint64_t op, struct blob *pack)
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     while (n->follow.count && rest.len && pack_take(&rest, &p) == KV_OK) {
-        if (!wanted(n, p.key))
+        if (!follow_wanted(n, p.key))
             continue;
         remember(n, op, blob_ref(pack));
         return;
@@ -324,7 +347,7 @@ static struct blob *share_row(const struct node *n, const struct feed *f, struct
     return wants(n, f, token, row->key) ? blob_ref(pack) : NULL;
 }
 
-static void tell(struct node *n, struct blob *pack)
+void follow_notify(struct node *n, struct blob *pack, bool merged)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row first;
@@ -343,7 +366,9 @@ static void tell(struct node *n, struct blob *pack)
         } else if (rows) {
             f->told += bytes;
             n->follow.changes++;
-            say(n, f, FOLLOW_CHANGES)->pack = rows;
+            struct msg_followed *change = say(n, f, FOLLOW_CHANGES);
+            change->pack = rows;
+            change->merged = merged;
         }
     }
 }
@@ -369,7 +394,7 @@ void follow_written(struct node *n, const struct event *in)
     struct blob *pack = all->first < all->end ? recall(all, in->written.op) : NULL;
     all->unsure = all->unsure || in->written.unsure;
     if (pack && in->written.status == KV_OK)
-        tell(n, pack);
+        follow_merged_written(n, pack);
     blob_unref(pack);
     if (all->unsure && in->written.status == KV_OK && !n->replica.full) {
         all->unsure = false;
@@ -392,6 +417,7 @@ void follow_deinit(struct node *n)
         feed_drop(n, &all->feeds[0]);
     for (uint32_t i = all->first; i < all->end; i++)
         blob_unref(all->writes[i].pack);
+    follow_merged_deinit(&all->merged);
     free(all->feeds);
     free(all->writes);
 }

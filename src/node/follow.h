@@ -65,9 +65,9 @@ void follow_pack(struct node *n, uint64_t op, struct blob *pack);
 void follow_written(struct node *n, const struct event *in);
 void follow_stored(struct node *n, const struct event *in);
 
-/* Whether any watcher covers the key; and the notification of a pack of plain rows. */
+/* Whether any watcher covers the key; and the notification of a pack of plain or flattened rows. */
 bool follow_wanted(const struct node *n, struct bytes key);
-void follow_notify(struct node *n, struct blob *pack);
+void follow_notify(struct node *n, struct blob *pack, bool merged);
 
 /* Makes every watcher list again, because the store has changed in a way that no notification describes. */
 void follow_relist(struct node *n);

@@ -294,7 +294,12 @@ void parts_stored(struct node *n, const struct event *in)
 {
     switch (in->type) {
     case EV_STORE_WRITTEN: written(n, in); break;
-    case EV_STORE_READ: (id_owner(in->read.op) == ID_NODE ? health_disk_probed : replica_read)(n, in); break;
+    case EV_STORE_READ:
+        if (id_owner(in->read.op) == ID_FOLLOW)
+            follow_merged_read(n, in);
+        else
+            (id_owner(in->read.op) == ID_NODE ? health_disk_probed : replica_read)(n, in);
+        break;
     case EV_STORE_PAGE: page(n, in); break;
     case EV_STORE_TREE: comparing_stored(n, in); break;
     case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : purging_stored)(n, in); break;

@@ -12,6 +12,8 @@
 
 #include <stdlib.h>
 
+#include "model/flatten.h"
+
 #define OPS_FIRST   256u
 #define OP_SLOT(id) ((uint32_t)id_serial(id) & (REPLICA_OPS_MAX - 1))
 
@@ -226,6 +228,7 @@ static int read_row(struct node *n, struct endpoint from, const struct message *
     if (rc != KV_OK)
         return rc;
     *out = op;
+    op->wants_state = m->type == MSG_READ ? m->read.wants_state : m->request.wants_state;
     struct effect *e = outbox_add(n->out, EF_STORE_READ);
     e->op = op_id(&n->replica, op);
     e->read.key = key;
@@ -290,7 +293,7 @@ static void reply_read(struct node *n, struct endpoint to, uint64_t id, int stat
 }
 
 static void reply_local(struct node *n, struct endpoint to, uint64_t id, int status, const struct row *row,
-                        uint64_t us)
+                        bool wants_state, uint64_t us)
 {
     struct message *m = outbox_send(n->out, to, MSG_RESPONSE, id);
     bool answered = status == KV_OK;
@@ -305,10 +308,13 @@ static void reply_local(struct node *n, struct endpoint to, uint64_t id, int sta
         .coordinator = n->self,
         .us = (uint32_t)us,
     };
-    if (status == KV_OK)
+    if (status == KV_OK || (answered && wants_state))
         m->response.row = row_ref(row);
     else if (answered && !row_is_absent(row)) /* A watcher must tell a deleted key from a lost one. */
-        m->response.row = (struct row){.kind = row->kind, .flags = ROW_TOMBSTONE, .stamp = row->stamp};
+        m->response.row = (struct row){.kind = row->kind,
+                                       .flattened_from = row->flattened_from,
+                                       .flags = ROW_TOMBSTONE,
+                                       .stamp = row->stamp};
     m->response.row.flags &= (uint8_t)~ROW_UPDATED;
 }
 
@@ -317,7 +323,7 @@ void replica_local_get(struct node *n, struct endpoint from, const struct messag
     struct replica_op *op;
     int rc = read_row(n, from, m, m->request.key, false, &op);
     if (rc != KV_OK)
-        reply_local(n, from, m->id, rc, NULL, 0);
+        reply_local(n, from, m->id, rc, NULL, false, 0);
 }
 
 static void count_get(struct node *n, const struct row *row)
@@ -335,12 +341,17 @@ void replica_read(struct node *n, const struct event *in)
     r->reads++;
     if (op->counts && in->read.status == KV_OK)
         count_get(n, &in->read.row);
+    struct row row = row_ref(&in->read.row);
+    int status = in->read.status;
+    if (row_is_mergeable(&row) && !op->wants_state && (op->type != MSG_READ || is_client(n, op->from)) &&
+        row_flatten(&row) != KV_OK)
+        status = KV_E_UNAVAILABLE;
     if (op->type == MSG_READ) {
-        reply_read(n, op->from, op->id, status_now(n, op, in->read.status), &in->read.row, op->promised,
-                   in->read.full);
+        reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
         recall(n, op);
     } else
-        reply_local(n, op->from, op->id, in->read.status, &in->read.row, n->now.mono_us - op->began_us);
+        reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us);
+    row_release(&row);
     end(r, op);
 }
 

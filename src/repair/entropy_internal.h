@@ -136,11 +136,12 @@ enum session_state {
 };
 
 /* A row of ours in a leaf where both have some. */
-enum fate { FATE_NONE, FATE_PUSH, FATE_FETCH };
+enum fate { FATE_NONE, FATE_PUSH, FATE_FETCH, FATE_BOTH = FATE_PUSH | FATE_FETCH };
 
 struct own_row {
     uint64_t token;
     struct stamp stamp;
+    uint8_t kind; /* enum row_kind */
     uint8_t fate; /* enum fate */
 };
 

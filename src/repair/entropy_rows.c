@@ -20,7 +20,7 @@ static uint32_t count_fate(const struct session *s, enum fate fate)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < s->own_count; i++)
-        count += s->own[i].fate == fate;
+        count += (s->own[i].fate & fate) != 0;
     return count;
 }
 
@@ -29,7 +29,7 @@ static struct blob *keys_to_fetch(const struct session *s, uint64_t salt)
     struct blob *keys = blob_create((size_t)count_fate(s, FATE_FETCH) * DIGEST_KEY_BYTES);
     uint8_t *at = keys ? keys->data : NULL;
     for (uint32_t i = 0; keys && i < s->own_count; i++) {
-        if (s->own[i].fate != FATE_FETCH)
+        if (!(s->own[i].fate & FATE_FETCH))
             continue;
         be32_put(at, digest_key(s->own[i].token, salt));
         at += DIGEST_KEY_BYTES;
@@ -160,9 +160,9 @@ void session_compare(struct entropy *e, struct session *s, const struct step *t)
 
 /* A row that the peer misses may go to it, unless it is on its way there as a client's write; or, by our
  * clock, is of the future. */
-static bool may_push(struct entropy *e, const struct session *s, struct stamp stamp)
+static bool may_push(struct entropy *e, const struct session *s, struct row row)
 {
-    bool young = stamp.hlc > s->until_hlc;
+    bool young = row_is_in_flight(&row, s->until_hlc);
     e->counters.rows_young += young;
     return !young;
 }
@@ -173,11 +173,16 @@ static bool was_compared(const struct session *s, const struct own_row *row)
     return !s->partly || row->token < s->next.token;
 }
 
+static struct row header_of(const struct own_row *own)
+{
+    return (struct row){.kind = own->kind, .stamp = own->stamp};
+}
+
 static void take_wants(struct entropy *e, struct session *s, struct bytes wants)
 {
     for (uint32_t i = 0; i < s->own_count && i < wants.len * 8; i++)
         if ((wants.data[i / 8] >> i % 8 & 1) && was_compared(s, &s->own[i]) &&
-            may_push(e, s, s->own[i].stamp))
+            may_push(e, s, header_of(&s->own[i])))
             s->own[i].fate = FATE_PUSH;
 }
 
@@ -187,10 +192,13 @@ static int take_conflicts(struct entropy *e, struct session *s, const struct msg
         if (m->conflicts[i].index >= s->own_count)
             return KV_E_MALFORMED;
         struct own_row *own = &s->own[m->conflicts[i].index];
+        struct row row = header_of(own);
         int c = stamp_cmp(own->stamp, m->conflicts[i].stamp);
-        if (c < 0)
+        if (m->conflicts[i].mergeable || row_is_mergeable(&row))
+            own->fate = FATE_BOTH;
+        else if (c < 0)
             own->fate = FATE_FETCH;
-        else if (c > 0 && may_push(e, s, own->stamp))
+        else if (c > 0 && may_push(e, s, row))
             own->fate = FATE_PUSH;
     }
     return KV_OK;
@@ -271,7 +279,7 @@ static bool is_missed(const struct entropy *e, const struct session *s, const st
     if (s->push[tree] >> token_leaf(token, partitions) & 1)
         return true;
     for (uint32_t i = own_at(s, token); i < s->own_count && s->own[i].token == token; i++)
-        if (s->own[i].fate == FATE_PUSH)
+        if (s->own[i].fate & FATE_PUSH)
             return true;
     return false;
 }
@@ -312,7 +320,7 @@ static int take_wanted(struct entropy *e, struct session *s, const struct event 
     int rc = KV_OK;
     for (; i < count && rc == KV_OK; i++) {
         const struct page_entry *p = &in->page.entries[i];
-        if (!is_missed(e, s, p) || !may_push(e, s, p->row.stamp))
+        if (!is_missed(e, s, p) || !may_push(e, s, p->row))
             continue;
         *full = parcel_full(&s->parcel, p, ENTROPY_PAGE_BYTES);
         if (*full)
@@ -352,7 +360,7 @@ void session_fetch(struct entropy *e, struct session *s, const struct step *t)
 static int take_fetched(struct session *s, const struct msg_compared *m)
 {
     for (uint32_t i = 0; i < s->own_count; i++)
-        if (s->own[i].fate == FATE_FETCH && (m->done || s->own[i].token < m->next.token))
+        if (s->own[i].fate & FATE_FETCH && (m->done || s->own[i].token < m->next.token))
             s->own[i].fate = FATE_NONE;
     return m->done ? KV_OK : place_set(&s->from, m->next);
 }

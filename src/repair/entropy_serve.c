@@ -243,7 +243,7 @@ static void judge(struct serve *v, const struct page_entry *entries, uint32_t co
     }
     for (uint32_t i = 0; i < count; i++)
         verdicts[i] = digest_set_has(&v->set, digest_key(key_token(entries[i].key), v->id)) &&
-                              entries[i].row.stamp.hlc <= v->until_hlc
+                              !row_is_in_flight(&entries[i].row, v->until_hlc)
                           ? DIGEST_MISSING
                           : DIGEST_SAME;
 }

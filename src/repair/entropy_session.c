@@ -328,7 +328,8 @@ static int take_own(struct session *s, const struct event *in)
     struct bytes last = {NULL, 0};
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *p = &in->page.entries[i];
-        s->own[s->own_count++] = (struct own_row){.token = key_token(p->key), .stamp = p->row.stamp};
+        s->own[s->own_count++] =
+            (struct own_row){.token = key_token(p->key), .stamp = p->row.stamp, .kind = p->row.kind};
         last = p->key;
     }
     int rc = span_next(&s->span, in);

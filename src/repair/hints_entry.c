@@ -36,6 +36,7 @@ static void entry_forget(struct keeper *k, uint32_t i, struct outbox *out)
     f->hint_done.key = key;
     f->hint_done.stamp = e->stamp;
     f->hint_done.drop_row = e->drop_row;
+    f->hint_done.fallback = e->fallback;
 }
 
 /* All heirs that could be reached have it. */
@@ -153,8 +154,8 @@ static void entry_send(const struct hints *h, struct keeper *k, uint32_t i, cons
         entry_handed_over(k, i, out);
 }
 
-/* The row is never older than its hint. If it were, the hint would be deleted with what there is, and the row
- * would stay. */
+/* A plain row is never older than its hint. If it were, the hint would be deleted with what there is, and the row
+ * would stay. A mergeable row includes every write that its hint stands for, whatever the stamps are. */
 void hints_entry_begin(const struct hints *h, struct keeper *k, uint32_t i, const struct page_entry *p,
                        uint64_t hlc, struct outbox *out)
 {
@@ -165,14 +166,14 @@ void hints_entry_begin(const struct hints *h, struct keeper *k, uint32_t i, cons
         return;
     }
     uint32_t partition = ring_partition(h->ring, key_token(p->key));
-    bool current = stamp_cmp(p->row.stamp, p->hint) >= 0;
+    bool current = row_is_mergeable(&p->row) || stamp_cmp(p->row.stamp, p->hint) >= 0;
     if (buf_set(&e->key, p->key)) {
         k->failed = true;
         return;
     }
     e->purged = row_is_absent(&p->row);
-    e->drop_row = !e->purged && current && !ring_is_home(h->ring, partition, h->self) &&
-                  !(h->spares && h->spares(h->spares_arg, partition));
+    e->fallback = !ring_is_home(h->ring, partition, h->self);
+    e->drop_row = !e->purged && current && e->fallback && !(h->spares && h->spares(h->spares_arg, partition));
     e->stamp = current ? p->row.stamp : p->hint;
     e->bytes = p->key.len + blob_bytes(p->row.payload).len;
     k->open++;

@@ -29,7 +29,8 @@ enum entry_state {
 struct entry {
     uint8_t state; /* enum entry_state */
     bool purged;   /* there is no row any more: only the hint is to go */
-    bool drop_row; /* this node is no home of the key */
+    bool fallback; /* this node is no home of the key, */
+    bool drop_row; /* and need not keep the row */
     bool missed;   /* an heir could not be reached: the hint stays */
     uint8_t count;
     uint16_t waiting; /* for the words of these, by index */

@@ -56,7 +56,7 @@ void digest_set_judge(struct digest_set *set, const struct page_entry *entries, 
     for (uint32_t i = 0; i < count; i++) {
         struct stamp stamp = entries[i].row.stamp;
         bool known = look_up(set, digest_key(key_token(entries[i].key), salt), digest_stamp(stamp, salt),
-                             stamp.hlc > until_hlc);
+                             row_is_in_flight(&entries[i].row, until_hlc));
         verdicts[i] = known ? DIGEST_SAME : DIGEST_MISSING;
     }
     for (uint32_t i = 0; i < count; i++)

@@ -1,7 +1,7 @@
 /* See held.h. */
 #include "rows/held.h"
 
-static void fill(struct blob *b, const struct row_view *v, struct bytes payload)
+static void fill(struct blob *b, const struct keyed_row *v, struct bytes payload)
 {
     b->len = (uint32_t)payload.len;
     if (payload.len)
@@ -16,11 +16,11 @@ static void fill(struct blob *b, const struct row_view *v, struct bytes payload)
     memcpy(h->key, v->key.data, v->key.len);
 }
 
-struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t *marks)
+struct blob *held_create(const struct keyed_row *v, size_t payload_max, uint32_t *marks)
 {
     struct bytes payload = v->payload;
     struct blob *apart = NULL;
-    bool bare = payload.len > payload_max || row_view_is_bare(v);
+    bool bare = payload.len > payload_max || keyed_row_is_bare(v);
     *marks = bare ? MARK_BARE : payload.len > HELD_COPY_MAX_BYTES ? MARK_APART : 0;
     if (*marks == MARK_APART && !(apart = v->row->payload ? blob_ref(v->row->payload) : blob_copy(payload)))
         return NULL;
@@ -34,10 +34,10 @@ struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t 
     return b;
 }
 
-bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v)
+bool held_overwrite(struct blob *b, uint32_t marks, const struct keyed_row *v)
 {
     bool fits = b->refs == 1 && b->len == v->payload.len &&
-                (marks & (MARK_APART | MARK_BARE)) == (row_view_is_bare(v) ? MARK_BARE : 0);
+                (marks & (MARK_APART | MARK_BARE)) == (keyed_row_is_bare(v) ? MARK_BARE : 0);
     if (fits)
         fill(b, v, v->payload);
     return fits;
@@ -77,7 +77,8 @@ size_t held_bytes(struct blob *b, uint32_t marks)
 
 size_t held_value_bytes(struct blob *b, uint32_t marks)
 {
-    if (!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES)
+    struct row head = held_head(b);
+    if ((!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES) || row_is_mergeable(&head))
         return 0;
     return held_bytes(b, marks) - allocated(sizeof *b + sizeof(struct held) + held_of(b)->key_len);
 }

@@ -44,36 +44,36 @@ static inline struct bytes held_key(struct blob *b)
 }
 
 /* A row that comes: its payload is borrowed, and is `row->payload`'s unless that is NULL. */
-struct row_view {
+struct keyed_row {
     struct bytes key;
     const struct row *row;
     struct bytes payload;
 };
 
-static inline struct row_view row_view_of(struct bytes key, const struct row *row)
+static inline struct keyed_row keyed_row_of(struct bytes key, const struct row *row)
 {
-    return (struct row_view){key, row, blob_bytes(row->payload)};
+    return (struct keyed_row){key, row, blob_bytes(row->payload)};
 }
 
 /* Whether it is only the head of a row that has a payload. */
-static inline bool row_view_is_bare(const struct row_view *v)
+static inline bool keyed_row_is_bare(const struct keyed_row *v)
 {
     return v->payload.len == 0 && v->row->raw_size > 0;
 }
 
-/* Leaves the payload out, if that is worth a read from disk. */
-static inline void row_view_strip(struct row_view *v)
+/* Leaves the payload out, if that is worth a read from disk. The next write of a mergeable row needs its payload. */
+static inline void keyed_row_strip(struct keyed_row *v)
 {
-    if (v->payload.len >= HELD_STRIP_MIN_BYTES)
+    if (v->payload.len >= HELD_STRIP_MIN_BYTES && !row_is_mergeable(v->row))
         v->payload = (struct bytes){NULL, 0};
 }
 
 /* A payload of more than `payload_max` is left out. `*marks` gets what the others have to know. NULL: no
  * memory. */
-struct blob *held_create(const struct row_view *v, size_t payload_max, uint32_t *marks);
+struct blob *held_create(const struct keyed_row *v, size_t payload_max, uint32_t *marks);
 
 /* Another row of the key in the same memory. False: it has another size, or an answer that is being sent refers to it. */
-bool held_overwrite(struct blob *b, uint32_t marks, const struct row_view *v);
+bool held_overwrite(struct blob *b, uint32_t marks, const struct keyed_row *v);
 void held_release(struct blob *b, uint32_t marks);
 
 /* What it takes of the allocator's memory, and how much less it would take if it were stripped. */

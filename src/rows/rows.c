@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "kv_error.h"
+#include "model/causal.h"
 
 int rows_init(struct rows *t)
 {
@@ -53,7 +54,7 @@ static size_t payload_max(const struct rows *t)
 }
 
 /* Puts a row into its place, or into a new one. */
-static void keep(struct rows *t, struct segment *g, uint32_t at, const struct row_view *v,
+static void keep(struct rows *t, struct segment *g, uint32_t at, const struct keyed_row *v,
                  uint32_t more_marks)
 {
     uint32_t marks;
@@ -110,7 +111,7 @@ uint32_t rows_changes(const struct rows *t, struct bytes key)
 }
 
 /* Whether this is the value that a bare row lacks. */
-static bool completes(const struct rows *t, const struct segment *g, uint32_t at, const struct row_view *v)
+static bool completes(const struct rows *t, const struct segment *g, uint32_t at, const struct keyed_row *v)
 {
     return *segment_marks(g, at) & MARK_BARE && v->payload.len > 0 && v->payload.len <= payload_max(t) &&
            stamp_cmp(held_of(g->rows[at])->stamp, v->row->stamp) == 0;
@@ -121,7 +122,7 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
     uint64_t token = key_token(key);
     struct segment *g = &t->segments[rows_segment(token)];
     uint32_t at = segment_find(g, token, key);
-    struct row_view v = row_view_of(key, row);
+    struct keyed_row v = keyed_row_of(key, row);
     bool known = at != SEGMENT_NONE && !(*segment_marks(g, at) & MARK_UNSURE);
     if (known ? completes(t, g, at, &v) : !g->complete && g->changes == changes)
         keep(t, g, at, &v, MARK_USED);
@@ -132,7 +133,53 @@ static bool is_loading(const struct rows *t, uint32_t segment)
     return segment >= t->loading_from && segment < t->loading_to;
 }
 
-void rows_written(struct rows *t, struct row_view v)
+static struct keyed_row row_at(const struct segment *g, uint32_t at, struct row *head)
+{
+    struct blob *held = g->rows[at];
+    *head = held_head(held);
+    head->payload = held_payload(held, *segment_marks(g, at));
+    return keyed_row_of(held_key(held), head);
+}
+
+/* KV_E_AGAIN: a payload is on disk only. KV_E_NO_MEMORY. */
+static int merge(struct keyed_row a, struct keyed_row b, enum merge_result *result, struct row *merged)
+{
+    *result = MERGE_FIRST;
+    if (a.row->kind == b.row->kind && stamp_cmp(a.row->stamp, b.row->stamp) == 0)
+        return KV_OK;
+    if (keyed_row_is_bare(&a) || keyed_row_is_bare(&b))
+        return KV_E_AGAIN;
+    return causal_merge((struct row_view){*a.row, a.payload}, (struct row_view){*b.row, b.payload}, result,
+                        merged);
+}
+
+static void remove_row(struct rows *t, struct segment *g, uint32_t at)
+{
+    count_out(t, g);
+    segment_remove(g, at);
+    count_in(t, g);
+}
+
+static void merge_written(struct rows *t, struct segment *g, uint32_t at, struct keyed_row v)
+{
+    struct row head, merged = row_absent();
+    enum merge_result result;
+    if (merge(row_at(g, at, &head), v, &result, &merged) != KV_OK) {
+        g->spoiled = true;
+        if (g->complete)
+            forget(t, g); /* A key that is missing from a complete segment would read as absent. */
+        else
+            remove_row(t, g, at);
+        return;
+    }
+    if (result == MERGE_NEW)
+        v = keyed_row_of(v.key, &merged);
+    if (result != MERGE_FIRST && !held_overwrite(g->rows[at], *segment_marks(g, at), &v))
+        keep(t, g, at, &v, *segment_marks(g, at) & (MARK_USED | MARK_UNSURE));
+    row_release(&merged);
+}
+
+void rows_written(struct rows *t, struct keyed_row v)
 {
     uint64_t token = key_token(v.key);
     uint32_t number = rows_segment(token), marks = MARK_USED;
@@ -141,8 +188,12 @@ void rows_written(struct rows *t, struct row_view v)
     g->changes++;
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
+        if (row_is_mergeable(&there) || row_is_mergeable(v.row)) {
+            merge_written(t, g, at, v);
+            return;
+        }
         if (g->stripped && *segment_marks(g, at) & MARK_BARE)
-            row_view_strip(&v); /* the key was not read lately, so its new value stays on disk too */
+            keyed_row_strip(&v); /* the key was not read lately, so its new value stays on disk too */
         if (!row_wins(v.row, &there) || held_overwrite(g->rows[at], *segment_marks(g, at), &v))
             return;
         marks = *segment_marks(g, at) & (MARK_USED | MARK_UNSURE);
@@ -161,11 +212,11 @@ void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp)
     uint32_t at = segment_find(g, token, key);
     g->changes++;
     g->spoiled = true;
-    if (at == SEGMENT_NONE || stamp_cmp(held_of(g->rows[at])->stamp, stamp) > 0)
+    if (at == SEGMENT_NONE)
         return;
-    count_out(t, g);
-    segment_remove(g, at);
-    count_in(t, g);
+    struct row there = held_head(g->rows[at]);
+    if (row_is_mergeable(&there) || stamp_cmp(there.stamp, stamp) <= 0)
+        remove_row(t, g, at);
 }
 
 void rows_forget(struct rows *t, struct token_run run)
@@ -265,7 +316,7 @@ static void load_enter(struct rows_load *load, struct segment *g)
     segment_reserve(g, before->count);
 }
 
-int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v)
+int rows_load_add(struct rows_load *load, uint64_t token, struct keyed_row v)
 {
     struct segment *g = &load->segments[rows_segment(token) - load->from];
     if (g != load->last && (load->count >= ROWS_LOAD_ROWS || load->read_bytes >= ROWS_LOAD_BYTES))
@@ -275,14 +326,33 @@ int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v)
         load_enter(load, g);
     load->read_bytes += v.key.len + v.payload.len;
     if (load->strips && load->bytes >= load->room_bytes)
-        row_view_strip(&v);
-    g->stripped |= row_view_is_bare(&v);
+        keyed_row_strip(&v);
+    g->stripped |= keyed_row_is_bare(&v);
     uint32_t marks;
     struct blob *held = held_create(&v, load->payload_max, &marks);
     int status = held ? segment_add(g, token, held, marks) : KV_E_NO_MEMORY;
     load->bytes += g->bytes - had_bytes;
     load->count++;
     return status == KV_OK && !load->strips && load->bytes > load->room_bytes ? KV_E_FULL : status;
+}
+
+/* Merges a row of the table into the row of its key that was read. */
+static int join_mergeable(struct segment *read, uint32_t at, const struct segment *g, uint32_t from)
+{
+    struct row read_head, head, merged = row_absent();
+    struct keyed_row v = row_at(g, from, &head);
+    enum merge_result result;
+    int status = merge(row_at(read, at, &read_head), v, &result, &merged);
+    if (status != KV_OK || result == MERGE_FIRST)
+        return status;
+    if (result == MERGE_NEW)
+        v = keyed_row_of(v.key, &merged);
+    uint32_t marks;
+    struct blob *held = held_create(&v, SIZE_MAX, &marks);
+    if (held)
+        segment_replace(read, at, held, marks | (*segment_marks(read, at) & MARK_USED));
+    row_release(&merged);
+    return held ? KV_OK : KV_E_NO_MEMORY;
 }
 
 /* Moves what is in `g` to what was read, where it is newer, has the value, or is not there at all. */
@@ -300,6 +370,10 @@ static int join(struct segment *read, struct segment *g)
         if (at != SEGMENT_NONE) {
             other = held_head(read->rows[at]);
             *segment_marks(read, at) |= marks & MARK_USED;
+        }
+        if (at != SEGMENT_NONE && (row_is_mergeable(&mine) || row_is_mergeable(&other))) {
+            status = join_mergeable(read, at, g, i);
+            continue;
         }
         bool has_more = at != SEGMENT_NONE && *segment_marks(read, at) & ~marks & MARK_BARE &&
                         stamp_cmp(mine.stamp, other.stamp) == 0;

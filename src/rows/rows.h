@@ -9,9 +9,11 @@
  * keys and stamps fit in three quarters of it. Segments then stay complete, and of a get's two homes only the one that gives
  * the value reads its disk. Beyond that whole rows go, and with the first one its segment is no longer complete.
  *
+ * A mergeable row keeps its payload for as long as it stays. If a merge lacks a payload all the same, the key is forgotten.
+ *
  * One thread owns the table, and tells it of each write when that is complete, before anyone is answered. So
  * no order between reads and writes is needed, since the merge law has none: of two rows of a key the larger
- * stamp stays. What takes rows away is told apart (rows_deleted, rows_forget).
+ * stamp stays, or their merge if one is mergeable. What takes rows away is told apart (rows_deleted, rows_forget).
  *
  * Another thread may read from the store meanwhile, and what it has found is older than what was written in
  * the meantime. That of a single key is filled in only if its segment has not changed. Segments that are read
@@ -70,7 +72,7 @@ void rows_fill(struct rows *t, struct bytes key, const struct row *row, uint32_t
 void rows_expect(const struct rows *t, const uint64_t *tokens, uint32_t count);
 
 /* A write is complete. */
-void rows_written(struct rows *t, struct row_view v);
+void rows_written(struct rows *t, struct keyed_row v);
 
 /* The key's row went, which was no newer than `stamp`. */
 void rows_deleted(struct rows *t, struct bytes key, struct stamp stamp);
@@ -108,7 +110,7 @@ struct token_run rows_load_run(const struct rows_load *load);
 
 /* The next row in the order of tokens. KV_E_AGAIN: it begins a segment, and this load has enough; KV_E_FULL: there is no
  * room for more; KV_E_NO_MEMORY. */
-int rows_load_add(struct rows_load *load, uint64_t token, struct row_view v);
+int rows_load_add(struct rows_load *load, uint64_t token, struct keyed_row v);
 
 /* KV_OK: all of the run was read. Else the segments were that lie below `token`; its own is next after KV_E_AGAIN, and
  * after an error is left out until the next round. */

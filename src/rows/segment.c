@@ -180,7 +180,7 @@ void segment_sweep(struct segment *g)
 static void strip(struct segment *g, uint32_t at)
 {
     struct row head = held_head(g->rows[at]);
-    struct row_view v = {.key = held_key(g->rows[at]), .row = &head};
+    struct keyed_row v = {.key = held_key(g->rows[at]), .row = &head};
     uint32_t marks;
     struct blob *bare = held_create(&v, 0, &marks);
     if (bare)

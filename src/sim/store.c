@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "kv_error.h"
+#include "model/causal.h"
+#include "model/handoff.h"
 #include "model/id.h"
 #include "model/key.h"
 #include "model/pack.h"
@@ -349,12 +351,17 @@ static void merge_row(struct sim_store *st, struct bytes key, const struct row *
         witness_written(st->witness, key, row);
     remember(st, 0, key);
     struct record *r = table_find_or_add(&st->rows, 0, key);
-    bool wins = row_wins(row, &r->row);
-    observe_row(st, wins ? SIM_ROW_STORED : SIM_ROW_IGNORED, key, row, NULL);
-    if (wins) {
-        row_release(&r->row);
-        r->row = row_ref(row);
-    }
+    struct row merged = row_ref(&r->row);
+    enum merge_result result;
+    KV_ASSERT(!row->flattened_from);
+    int status = row_merge(&merged, row, &result);
+    KV_ASSERT(status == KV_OK);
+    observe_row(st, result == MERGE_FIRST ? SIM_ROW_IGNORED : SIM_ROW_STORED, key,
+                result == MERGE_NEW ? &merged : row, NULL);
+    if (st->witness && result == MERGE_NEW)
+        witness_written(st->witness, key, &merged);
+    row_release(&r->row);
+    r->row = merged;
 }
 
 static void merge_pack(struct sim_store *st, const struct blob *pack)
@@ -391,16 +398,19 @@ static int hint_done(struct sim_store *st, const struct effect *e)
 {
     struct bytes key = e->hint_done.key;
     struct record *hint = table_find(&st->hints, e->hint_done.member, key);
-    if (!hint || stamp_cmp(hint->stamp, e->hint_done.stamp) > 0)
+    if (!hint)
         return KV_OK;
-    struct record *r = e->hint_done.drop_row ? table_find(&st->rows, 0, key) : NULL;
-    int newer = r ? stamp_cmp(r->row.stamp, e->hint_done.stamp) : 0;
-    if (newer > 0)
-        return KV_E_AGAIN;
+    struct record *r = table_find(&st->rows, 0, key);
+    struct row row = r ? r->row : row_absent();
+    enum handoff_role role = handoff_role_of(e->hint_done.drop_row, e->hint_done.fallback);
+    enum handoff_verdict verdict = handoff_judge(&row, hint->stamp, e->hint_done.stamp, role);
+    if (verdict != HANDOFF_DONE)
+        return verdict == HANDOFF_CHANGED ? KV_E_AGAIN : KV_OK;
     remember(st, e->hint_done.member, key);
     remember(st, 0, key);
     table_drop(&st->hints, hint);
-    if (r && newer == 0 && !is_hinted(st, key)) {
+    if (r && role == HANDOFF_FALLBACK && stamp_cmp(row.stamp, e->hint_done.stamp) == 0 &&
+        !is_hinted(st, key)) {
         observe_row(st, SIM_ROW_REMOVED, key, &r->row, "hinted handoff is complete");
         table_drop(&st->rows, r);
     }

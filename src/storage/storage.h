@@ -57,6 +57,7 @@ struct storage_job {
     struct event event;   /* the completion */
     struct store_run run; /* of a page */
     uint32_t member;
+    enum handoff_role role;
     struct stamp stamp;
     uint32_t count;               /* of `versions` or `keys`, which live in the arena */
     struct row_version *versions; /* EF_STORE_DELETE */

@@ -191,6 +191,7 @@ static int fill_write(struct storage_job *job, struct effect *e)
         job->member = e->hint_done.member;
         job->stamp = e->hint_done.stamp;
         job->flag = e->hint_done.drop_row;
+        job->role = handoff_role_of(e->hint_done.drop_row, e->hint_done.fallback);
         return job_copy_key(job, e->hint_done.key, &job->put.key);
     }
 }

@@ -20,7 +20,7 @@ static void follow_pack(struct rows *rows, const struct blob *pack)
     struct bytes rest = blob_bytes(pack);
     struct packed_row row;
     while (rest.len && pack_take(&rest, &row) == KV_OK)
-        rows_written(rows, (struct row_view){row.key, &row.row, row.payload});
+        rows_written(rows, (struct keyed_row){row.key, &row.row, row.payload});
 }
 
 static void follow_gaps(struct rows *rows, const struct gaps *gaps)
@@ -72,7 +72,7 @@ void rows_follow(struct rows *rows, const struct storage_job *job)
         return;
     }
     switch (job->type) {
-    case EF_STORE_WRITE: rows_written(rows, row_view_of(job->put.key, &job->put.row)); break;
+    case EF_STORE_WRITE: rows_written(rows, keyed_row_of(job->put.key, &job->put.row)); break;
     case EF_STORE_MERGE: follow_pack(rows, job->pack); break;
     case EF_STORE_DELETE:
         for (uint32_t i = 0; i < job->count; i++)
@@ -93,7 +93,7 @@ static int load_row(void *arg, uint64_t token, const struct packed_row *row)
 {
     struct loader *l = arg;
     l->token = token;
-    return rows_load_add(&l->load, token, (struct row_view){row->key, &row->row, row->payload});
+    return rows_load_add(&l->load, token, (struct keyed_row){row->key, &row->row, row->payload});
 }
 
 static void load_work(uv_work_t *work)

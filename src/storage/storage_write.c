@@ -121,7 +121,7 @@ static void write_other(struct storage *s, struct storage_job *job)
     case EF_STORE_HAS: look_for_keys(s, job); break;
     case EF_STORE_TREE: rc = keep_tree(s, job); break;
     default:
-        rc = store_hint_done(s->store, job->member, job->put.key, job->stamp, job->flag);
+        rc = store_hint_done(s->store, job->member, job->put.key, job->stamp, job->role);
         s->writes.hints_done += rc == KV_OK;
         job->flag = job->flag && is_gone(s, job->put.key);
     }

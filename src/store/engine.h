@@ -73,6 +73,8 @@ struct once {
     uint16_t cells[ONCE_CELLS];
     uint64_t tokens[ONCE_PUTS_MAX];
     bool left_out[ONCE_PUTS_MAX]; /* of the data family: it has lost, or the journal takes it */
+    bool follows
+        [ONCE_PUTS_MAX]; /* An earlier put of the key stays in the batch, and must be merged with this one. */
 };
 
 struct journal {
@@ -299,6 +301,10 @@ void engine_options_destroy(struct store *s);
 
 /* ---- merge.c: the merge law of each family */
 
+/* Merges two encoded rows. `*row` then refers to one of them, or to a new row in `storage`, where it may also have been
+ * before. KV_E_NO_MEMORY. */
+int merge_encoded_rows(struct bytes *row, struct bytes other, struct buf *storage);
+
 rocksdb_mergeoperator_t *row_merge_create(void);
 rocksdb_mergeoperator_t *hint_merge_create(void);
 
@@ -349,7 +355,9 @@ struct walk {
     rocksdb_iterator_t *it; /* NULL: the engine is closed */
     struct walk_waiting waiting;
     bool at_engine, at_waiting; /* which of them has the key at hand */
-    struct engine_key to;       /* the engine borrows it for as long as the walk lasts */
+    struct bytes merged;        /* The row at hand, if both have the key. */
+    struct buf merged_storage;
+    struct engine_key to; /* the engine borrows it for as long as the walk lasts */
 };
 
 /* Stands on the first key of the run. `to` empty: to the end of the family. */

@@ -188,17 +188,20 @@ int hinted(struct store *s, uint32_t except, uint64_t token, struct bytes key, b
     return KV_OK;
 }
 
-/* KV_E_AGAIN: the row is newer than what was handed over. One that cannot be read is not known to be. */
-static int unchanged(struct store *s, struct bytes key, struct stamp stamp)
+/* A row that cannot be read is not known to have changed. A replica reads its row only if the hint seems newer. */
+static int judge(struct store *s, struct bytes key, struct stamp hint, struct stamp delivered,
+                 enum handoff_role role, enum handoff_verdict *out)
 {
-    struct row row;
-    int status = engine_get_row(s, key, s->read_any, true, &row);
-    if (status == KV_OK && !row_is_absent(&row) && stamp_cmp(row.stamp, stamp) > 0)
-        return KV_E_AGAIN;
+    struct row row = row_absent();
+    int status = KV_OK;
+    if (role != HANDOFF_REPLICA || stamp_cmp(hint, delivered) > 0)
+        status = engine_get_row(s, key, s->read_any, true, &row);
+    *out = handoff_judge(&row, hint, delivered, role);
     return status == KV_E_CORRUPT ? KV_OK : status;
 }
 
-int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct stamp stamp, bool drop_row)
+int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct stamp stamp,
+                    enum handoff_role role)
 {
     if (!key_ok(key))
         return KV_E_INVALID;
@@ -210,14 +213,16 @@ int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct s
     bool found;
     hint_key(&k, member, token, key);
     int status = hint_get(s, &k, &found, &hint);
-    if (status != KV_OK || !found || stamp_cmp(hint.stamp, stamp) > 0)
+    if (status != KV_OK || !found)
         return status == KV_E_CORRUPT ? KV_E_AGAIN : status; /* when the store is mended */
 
+    enum handoff_verdict verdict;
+    status = judge(s, key, hint.stamp, stamp, role, &verdict);
+    if (status != KV_OK || verdict != HANDOFF_DONE)
+        return status == KV_OK && verdict == HANDOFF_CHANGED ? KV_E_AGAIN : status;
     bool row_goes = false;
-    if (drop_row)
+    if (role == HANDOFF_FALLBACK)
         status = row_may_go(s, &(struct row_version){key, stamp}, token, true, member, &row_goes);
-    if (status == KV_OK && drop_row && !row_goes)
-        status = unchanged(s, key, stamp);
     if (status != KV_OK)
         return status;
     family_delete(s, FAMILY_HINTS, &k);

@@ -147,6 +147,11 @@ static void choose(struct walk *w)
     int order = !t->key.len ? -1 : !engine ? 1 : bytes_cmp(engine_key(w), t->key);
     w->at_engine = engine && order <= 0 && w->status == KV_OK;
     w->at_waiting = order >= 0 && w->status == KV_OK && (engine || engine_ended_well(w));
+    if (w->at_engine && w->at_waiting) {
+        w->merged = engine_value(w);
+        w->status = merge_encoded_rows(&w->merged, t->row, &w->merged_storage);
+        w->at_engine = w->at_waiting = w->status == KV_OK;
+    }
 }
 
 void walk_begin_as(struct walk *w, struct store *s, enum family family, struct bytes from, struct bytes to,
@@ -170,6 +175,7 @@ void walk_begin_as(struct walk *w, struct store *s, enum family family, struct b
     if (to.len)
         rocksdb_readoptions_set_iterate_upper_bound(w->options, (const char *)w->to.data, w->to.len);
     w->waiting = (struct walk_waiting){0};
+    w->merged_storage = (struct buf){0};
     if (family == FAMILY_DATA && !(how & WALK_TABLES))
         w->waiting.chain_end = to.len ? chain_of(to) + 1 : SORTER_CHAINS;
     iterator_begin(w);
@@ -207,8 +213,7 @@ struct bytes walk_value(const struct walk *w)
 {
     if (!w->at_engine)
         return w->waiting.row;
-    struct bytes value = engine_value(w);
-    return w->at_waiting && row_merge_encoded(value, w->waiting.row) ? w->waiting.row : value;
+    return w->at_waiting ? w->merged : engine_value(w);
 }
 
 int walk_end(struct walk *w)
@@ -216,6 +221,7 @@ int walk_end(struct walk *w)
     iterator_end(w);
     rocksdb_readoptions_destroy(w->options);
     buf_deinit(&w->waiting.copy);
+    buf_deinit(&w->merged_storage);
     if (!(w->how & WALK_NO_GATE))
         pthread_rwlock_unlock(&w->store->gate);
     return w->status;

@@ -49,11 +49,12 @@ static void batch_done(struct store *s, uint64_t hand)
 
 /* ---- writing */
 
-/* The row of a hint is dropped again soon, and on a disk that is nearly full deletes have to reach the tables. */
+/* The row of a hint is dropped again soon, and on a disk that is nearly full deletes have to reach the tables. A chain
+ * of the sorter points to one row of a key, so it has no place for the merge of two mergeable rows. */
 static bool gains(const struct store *s, const struct store_put *put, size_t i)
 {
     const struct once *o = &s->once;
-    return !o->left_out[i] && !put->hint_count && !s->scarce &&
+    return !o->left_out[i] && !put->hint_count && !s->scarce && !row_is_mergeable(&put->row) &&
            pack_row_bytes(put->key, &put->row) <= ROW_MAX_BYTES &&
            (i == 0 || o->tokens[i] - o->tokens[i - 1] > NEAR_TOKENS) &&
            s->sorter.lengths[sorter_chain(o->tokens[i])] < CHAIN_ROWS;

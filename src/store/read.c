@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "model/causal.h"
+
 int engine_get(struct store *s, enum family family, struct bytes key, const rocksdb_readoptions_t *options,
                rocksdb_pinnableslice_t **out)
 {
@@ -41,26 +43,42 @@ static int get_written(struct store *s, uint64_t token, struct bytes key,
     return status;
 }
 
-/* The winner of what the engine has and what waits for it. See sorter.h for the hand. */
+/* What the engine has, and what waits for it. See sorter.h for the hand. */
+static int get_both(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
+                    bool stamp_only, struct row *written, struct row *waiting)
+{
+    uint64_t hand;
+    int status;
+    do {
+        row_release(written);
+        row_release(waiting);
+        hand = s->sorter.hand;
+        status = sorter_get(&s->sorter, token, key, stamp_only, waiting);
+        if (status == KV_OK)
+            status = get_written(s, token, key, options, stamp_only, written);
+    } while (status == KV_OK && !row_is_absent(waiting) && hand != s->sorter.hand);
+    return status;
+}
+
+/* Even the header of a merged row depends on both payloads. */
 static int get_row(struct store *s, uint64_t token, struct bytes key, const rocksdb_readoptions_t *options,
                    bool stamp_only, struct row *out)
 {
     struct row waiting = row_absent();
-    uint64_t hand;
-    int status;
-    do {
-        row_release(out);
-        row_release(&waiting);
-        hand = s->sorter.hand;
-        status = sorter_get(&s->sorter, token, key, stamp_only, &waiting);
-        if (status == KV_OK)
-            status = get_written(s, token, key, options, stamp_only, out);
-    } while (status == KV_OK && !row_is_absent(&waiting) && hand != s->sorter.hand);
-    if (status == KV_OK && row_wins(&waiting, out)) {
-        row_release(out);
-        *out = row_ref(&waiting);
-    }
+    int status = get_both(s, token, key, options, stamp_only, out, &waiting);
+    if (row_is_absent(&waiting))
+        return status;
+    if (status == KV_OK && stamp_only && row_is_mergeable(out))
+        status = get_both(s, token, key, options, false, out, &waiting);
+    if (status == KV_OK)
+        status = row_merge(out, &waiting, NULL);
     row_release(&waiting);
+    if (status != KV_OK)
+        row_release(out);
+    if (stamp_only) {
+        blob_unref(out->payload);
+        out->payload = NULL;
+    }
     return status;
 }
 

@@ -20,6 +20,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "model/handoff.h"
 #include "model/event.h"
 #include "model/gaps.h"
 #include "model/pack.h"
@@ -123,12 +124,12 @@ int store_each(struct store *s, struct token_run run, store_visit *visit, void *
 int store_hints(struct store *s, uint32_t member, struct cursor after, uint32_t limit, struct arena *arena,
                 struct page_entry **entries, uint32_t *count, struct cursor *next, bool *done);
 
-/* Deletes the hint for `member` if its stamp is not newer than `stamp`; with `drop_row` also deletes the data
- * row if it still has exactly this stamp and no other member's hint names the key. Without such a hint
- * nothing happens. KV_E_AGAIN: the row was to be dropped, and is newer by now; the hint stays, for without a
- * hint that row would never be dropped. Not synced: after a power cut the row may be handed over once more.
- */
-int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct stamp stamp, bool drop_row);
+/* Deletes the hint for `member` if the row with `stamp` has delivered all that it stands for (model/handoff.h). A
+ * HANDOFF_FALLBACK also deletes the data row if it still has exactly this stamp and no other member's hint names the key.
+ * Without such a hint nothing happens. KV_E_AGAIN: the row has changed, and the hint stays. Not synced: after a power cut
+ * the row may be handed over once more. */
+int store_hint_done(struct store *s, uint32_t member, struct bytes key, struct stamp stamp,
+                    enum handoff_role role);
 
 /* Deletes, all in one batch, each row that still has exactly the stamp it is named with; with `unless_hinted`
  * only if no hint names its key. At most STORE_KEYS_MAX keys, each once. A row that cannot be read because

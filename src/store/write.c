@@ -85,13 +85,19 @@ static void batch_row(struct store *s, const struct engine_key *key, const struc
 }
 
 /* A key that is written often: the winner replaces all that is there. What cannot be read is left to the
- * merge. */
+ * merge. So is a mergeable row: the folded row replaces the operands, and the put follows it. */
 static void batch_hot_row(struct store *s, const struct engine_key *key, const struct store_put *put)
 {
     struct row there;
     int status = engine_get_row(s, put->key, s->read_any, false, &there);
-    bool wins = status != KV_OK || row_wins(&put->row, &there);
-    batch_row(s, key, wins ? &put->row : &there, status == KV_OK);
+    if (status == KV_OK && !row_is_absent(&there) &&
+        (row_is_mergeable(&there) || row_is_mergeable(&put->row))) {
+        batch_row(s, key, &there, true);
+        batch_row(s, key, &put->row, false);
+    } else {
+        bool wins = status != KV_OK || row_wins(&put->row, &there);
+        batch_row(s, key, wins ? &put->row : &there, status == KV_OK);
+    }
     row_release(&there);
 }
 
@@ -139,16 +145,22 @@ static uint16_t *once_cell(struct once *o, const struct store_put *puts, size_t 
     return cell;
 }
 
-/* Finds puts that lose to another put of the same key. */
+/* Finds puts that lose to another put of the same key. No put loses to a mergeable row, or wins over it. */
 static void once_find(struct once *o, const struct store_put *puts, size_t count)
 {
     memset(o->cells, 0, count > 1 ? sizeof o->cells : 0);
     for (size_t i = 0; i < count && i < ONCE_PUTS_MAX; i++) {
         o->tokens[i] = key_token(puts[i].key);
-        o->left_out[i] = false;
+        o->left_out[i] = o->follows[i] = false;
         if (count == 1)
             return;
         uint16_t *cell = once_cell(o, puts, i);
+        if (*cell && (o->follows[*cell - 1] || row_is_mergeable(&puts[i].row) ||
+                      row_is_mergeable(&puts[*cell - 1].row))) {
+            o->follows[i] = true;
+            *cell = (uint16_t)(i + 1);
+            continue;
+        }
         if (*cell && !row_wins(&puts[i].row, &puts[*cell - 1].row)) {
             o->left_out[i] = true;
             continue;
@@ -167,7 +179,7 @@ static void batch_put(struct store *s, const struct store_put *put, size_t i)
     uint64_t token = known ? s->once.tokens[i] : key_token(put->key);
     struct engine_key key;
     data_key(&key, token, put->key);
-    if (!known)
+    if (!known || (s->once.follows[i] && !s->once.left_out[i]))
         batch_row(s, &key, &put->row, false);
     else if (!s->once.left_out[i] && hot_written(&s->hot, token))
         batch_hot_row(s, &key, put);

@@ -50,6 +50,7 @@ static void followed_encode(struct encoder *e, const struct message *m)
     body.follower = followed->follower;
     body.told = followed->told;
     body.misses = followed->misses;
+    body.merged = followed->merged;
     body.done = followed->done;
     body.next = followed->step == FOLLOW_LIST ? &next : NULL;
     body.payload_size = (uint32_t)blob_bytes(followed->pack).len;
@@ -66,6 +67,7 @@ static void followed_decode(struct decoder *d, const void *body, struct message 
         .follower = b->follower,
         .told = b->told,
         .misses = b->misses != 0,
+        .merged = b->merged != 0,
         .done = b->done != 0,
         .next = wire_take_cursor(d, b->next),
         .pack = wire_take_payload(d, b->payload_size),

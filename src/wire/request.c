@@ -138,7 +138,8 @@ static void response_encode(struct encoder *e, const struct message *m)
     const struct msg_response *response = &m->response;
     Gureum__Row row;
     Gureum__Response body = GUREUM__RESPONSE__INIT;
-    body.status = response->status;
+    body.wrong_type = response->status == KV_E_WRONG_TYPE && !response->refusal;
+    body.status = body.wrong_type ? KV_E_INVALID : response->status;
     body.asked = response->asked;
     body.acked = response->acked;
     body.needed = response->needed;
@@ -166,7 +167,8 @@ static void response_decode(struct decoder *d, const void *body, struct message 
     for (uint32_t i = 0; i < count; i++)
         trace[i] = trace_decode(d, b->trace[i]);
     m->response = (struct msg_response){
-        .status = wire_take_status(d, b->status),
+        .status =
+            b->wrong_type && b->status == KV_E_INVALID ? KV_E_WRONG_TYPE : wire_take_status(d, b->status),
         .asked = wire_take_u8(d, b->asked, UINT8_MAX),
         .acked = wire_take_u8(d, b->acked, UINT8_MAX),
         .needed = wire_take_u8(d, b->needed, UINT8_MAX),

@@ -116,7 +116,7 @@ static void hear(void)
     struct bytes key = bytes_str(w.names[c.key]);
     struct row row = row_of(c.hlc);
     if (c.what == WRITE) {
-        rows_written(&w.rows, row_view_of(key, &row));
+        rows_written(&w.rows, keyed_row_of(key, &row));
         if (c.hlc > w.least[c.key] && !will_be_deleted(c.key))
             w.least[c.key] = c.hlc;
     } else if (c.what == DELETE)
@@ -218,7 +218,7 @@ static void load_some(void)
         struct row row = row_of(w.disk[w.load_at]);
         struct bytes key = bytes_str(w.names[w.load_at]);
         if (row.stamp.hlc)
-            status = rows_load_add(&w.load, key_token(key), row_view_of(key, &row));
+            status = rows_load_add(&w.load, key_token(key), keyed_row_of(key, &row));
         row_release(&row);
     }
     if (w.load_at > w.load.from * PER_SEGMENT)
@@ -366,7 +366,7 @@ static uint32_t live_with(size_t limit_bytes, const struct row *row)
             if (many[i].token < run.first)
                 continue;
             token = many[i].token;
-            status = rows_load_add(&w.load, token, row_view_of(bytes_str(many[i].key), row));
+            status = rows_load_add(&w.load, token, keyed_row_of(bytes_str(many[i].key), row));
             read++;
         }
         rows_load_end(&w.rows, &w.load, status, token);

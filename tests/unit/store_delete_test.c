@@ -66,9 +66,9 @@ static void a_hint_of_anybody_keeps_a_row(void **state)
         store_close(s);
         s = open_ok(*state);
     }
-    assert_int_equal(store_hint_done(s, ALICE, k, (struct stamp){5, 1}, false), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, k, (struct stamp){5, 1}, HANDOFF_REPLICA), KV_OK);
     assert_int_equal(delete_one(s, k, 5, true), 0);
-    assert_int_equal(store_hint_done(s, BOB, k, (struct stamp){5, 1}, false), KV_OK);
+    assert_int_equal(store_hint_done(s, BOB, k, (struct stamp){5, 1}, HANDOFF_REPLICA), KV_OK);
     assert_false(has_one(s, k).hinted);
     assert_int_equal(delete_one(s, k, 5, true), 1);
 

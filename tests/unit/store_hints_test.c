@@ -156,10 +156,10 @@ static void a_hint_keeps_its_newest_stamp(void **state)
     flush_rows(s);
     assert_int_equal(put_hinted(s, key, row_text(6, "six"), ALICE, 0), KV_OK);
     assert_int_equal(stamp_cmp(only_hint(s, ALICE).hint, at_9), 0);
-    assert_int_equal(store_hint_done(s, ALICE, key, at_6, true), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_6, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(hints_of(s, ALICE, 10), 1);
     assert_true(row_there(s, key));
-    assert_int_equal(store_hint_done(s, ALICE, key, at_9, true), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_9, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(hints_of(s, ALICE, 10), 0);
     assert_false(row_there(s, key));
     store_close(s);
@@ -170,12 +170,13 @@ static void a_done_hint_is_forgotten(void **state)
     struct store *s = open_ok(*state);
     struct bytes key = bytes_str("k");
     assert_int_equal(put_hinted(s, key, row_text(5, "v"), ALICE, 0), KV_OK);
-    assert_int_equal(store_hint_done(s, BOB, key, at_9, true), KV_OK); /* no member's */
+    assert_int_equal(store_hint_done(s, BOB, key, at_9, HANDOFF_FALLBACK), KV_OK); /* no member's */
     assert_int_equal(hints_of(s, ALICE, 10), 1);
-    assert_int_equal(store_hint_done(s, ALICE, key, at_5, false), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_5, HANDOFF_REPLICA), KV_OK);
     assert_int_equal(hints_of(s, ALICE, 10), 0);
     assert_true(row_there(s, key));
-    assert_int_equal(store_hint_done(s, ALICE, key, at_5, true), KV_OK); /* twice: no hint, nothing happens */
+    assert_int_equal(store_hint_done(s, ALICE, key, at_5, HANDOFF_FALLBACK),
+                     KV_OK); /* twice: no hint, nothing happens */
     assert_true(row_there(s, key));
     store_close(s);
     s = open_ok(*state);
@@ -191,11 +192,11 @@ static void a_row_that_changed_stays(void **state)
     struct bytes key = bytes_str("k");
     assert_int_equal(put_hinted(s, key, row_text(5, "v"), ALICE, 0), KV_OK);
     assert_int_equal(put_hinted(s, key, row_text(6, "w"), BOB, 0), KV_OK);
-    assert_int_equal(store_hint_done(s, BOB, key, at_6, true), KV_OK);
-    assert_int_equal(store_hint_done(s, ALICE, key, at_5, true), KV_E_AGAIN);
+    assert_int_equal(store_hint_done(s, BOB, key, at_6, HANDOFF_FALLBACK), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_5, HANDOFF_FALLBACK), KV_E_AGAIN);
     assert_int_equal(hints_of(s, ALICE, 10), 1);
     assert_true(row_there(s, key));
-    assert_int_equal(store_hint_done(s, ALICE, key, at_6, true), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_6, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(hints_of(s, ALICE, 10), 0);
     assert_false(row_there(s, key));
     store_close(s);
@@ -215,10 +216,10 @@ static void a_row_that_others_wait_for_stays(void **state)
                 store_close(s);
                 s = open_ok(*state);
             }
-            assert_int_equal(store_hint_done(s, first, key, at_5, true), KV_OK);
+            assert_int_equal(store_hint_done(s, first, key, at_5, HANDOFF_FALLBACK), KV_OK);
             assert_true(row_there(s, key));
             assert_int_equal(hints_of(s, second, 10), 1);
-            assert_int_equal(store_hint_done(s, second, key, at_5, true), KV_OK);
+            assert_int_equal(store_hint_done(s, second, key, at_5, HANDOFF_FALLBACK), KV_OK);
             assert_false(row_there(s, key));
             store_close(s);
         }
@@ -232,7 +233,7 @@ static void a_dropped_row_can_come_again(void **state)
     for (uint64_t hlc = 5; hlc > 2; hlc--) { /* older ones too: it is as if the key had never been */
         assert_int_equal(put_hinted(s, key, row_text(hlc, "v"), ALICE, 0), KV_OK);
         assert_int_equal(stamp_cmp(only_hint(s, ALICE).hint, (struct stamp){hlc, 1}), 0);
-        assert_int_equal(store_hint_done(s, ALICE, key, (struct stamp){hlc, 1}, true), KV_OK);
+        assert_int_equal(store_hint_done(s, ALICE, key, (struct stamp){hlc, 1}, HANDOFF_FALLBACK), KV_OK);
         assert_false(row_there(s, key));
         flush_rows(s);
     }
@@ -250,7 +251,7 @@ static void a_hint_may_outlive_its_row(void **state)
     struct page_entry hint = only_hint(s, ALICE);
     assert_true(row_is_absent(&hint.row));
     assert_int_equal(stamp_cmp(hint.hint, at_6), 0);
-    assert_int_equal(store_hint_done(s, ALICE, key, at_6, true), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, at_6, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(hints_of(s, ALICE, 10), 0);
     assert_int_equal(hints_of(s, BOB, 10), 1);
     store_close(s);
@@ -282,7 +283,7 @@ static void totals_are_counted(void **state)
     assert_int_equal(put_hinted(s, bytes_str("k"), row_text(6, "123456"), BOB, 0), KV_OK);
     assert_int_equal(put_hinted(s, bytes_str("other"), row_text(6, ""), UINT32_MAX, BOB), KV_OK);
     assert_int_equal(put_hinted(s, bytes_str("gone"), row_text(6, "v"), CAROL, 0), KV_OK);
-    assert_int_equal(store_hint_done(s, CAROL, bytes_str("gone"), at_6, true), KV_OK);
+    assert_int_equal(store_hint_done(s, CAROL, bytes_str("gone"), at_6, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(store_hint_totals(s, add_total, &t), KV_OK);
     assert_int_equal(t.count, 3);
     static const uint32_t members[] = {ALICE, BOB, UINT32_MAX};

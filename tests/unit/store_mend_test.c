@@ -380,7 +380,8 @@ static void damaged_hints_keep_no_store_from_opening(void **state)
     char text[KEY_TEXT_BYTES];
     assert_false(store_damaged(s));
     for (uint32_t i = 0; i < 1000; i++)
-        assert_int_equal(store_hint_done(s, 2, key_number(i, text), (struct stamp){i + 1, 1}, false), KV_OK);
+        assert_int_equal(
+            store_hint_done(s, 2, key_number(i, text), (struct stamp){i + 1, 1}, HANDOFF_REPLICA), KV_OK);
     store_close(s);
 }
 
@@ -395,14 +396,15 @@ static void a_damaged_hint_waits(void **state)
         struct row_version v = {key_number(i, text), stamp};
         assert_int_equal(store_delete(s, &v, 1, true, &deleted), KV_OK);
         assert_int_equal(deleted, 0); /* it is hinted, or that is not known */
-        int status = store_hint_done(s, 2, v.key, stamp, false);
+        int status = store_hint_done(s, 2, v.key, stamp, HANDOFF_REPLICA);
         assert_true(status == KV_OK || status == KV_E_AGAIN);
         waiting += status == KV_E_AGAIN;
     }
     assert_in_range(waiting, 1, 500);
     (void)mend(s, NULL);
     for (uint32_t i = 0; i < 1000; i++)
-        assert_int_equal(store_hint_done(s, 2, key_number(i, text), (struct stamp){i + 1, 1}, false), KV_OK);
+        assert_int_equal(
+            store_hint_done(s, 2, key_number(i, text), (struct stamp){i + 1, 1}, HANDOFF_REPLICA), KV_OK);
     store_close(s);
 }
 

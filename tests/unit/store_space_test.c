@@ -142,7 +142,8 @@ static void writes_stop_before_the_disk_is_full(void **state)
     assert_int_equal(count_numbered(s, ROWS, VALUE_BYTES), ROWS);
     /* What shrinks the store, or lets it go on later, may use the reserve. */
     assert_int_equal(store_meta_put(s, "floor", bytes_str("8 bytes!")), KV_OK);
-    assert_int_equal(store_hint_done(s, 2, bytes_str("hinted"), (struct stamp){5, 1}, true), KV_OK);
+    assert_int_equal(store_hint_done(s, 2, bytes_str("hinted"), (struct stamp){5, 1}, HANDOFF_FALLBACK),
+                     KV_OK);
 
     free_bytes = 100 << 20;
     assert_int_equal(put_one(s), KV_OK); /* at once */

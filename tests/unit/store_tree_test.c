@@ -114,7 +114,7 @@ static void deletes_and_dropped_rows_are_writes(void **state)
     key = key_number(KEYS + 1, text);
     assert_int_equal(put_hinted(s, key, row_text(5, "v"), ALICE, 0), KV_OK);
     assert_int_equal(check_trees(s), 1);
-    assert_int_equal(store_hint_done(s, ALICE, key, (struct stamp){5, 1}, true), KV_OK);
+    assert_int_equal(store_hint_done(s, ALICE, key, (struct stamp){5, 1}, HANDOFF_FALLBACK), KV_OK);
     assert_int_equal(check_trees(s), 1);
     store_close(s);
 }
@@ -190,7 +190,7 @@ static void write_any(struct store *s, struct prng *prng, uint64_t *hlc)
     case 1: assert_int_equal(put_hinted(s, key, row_text(++*hlc, "hinted"), ALICE, 0), KV_OK); break;
     case 2:
         assert_int_equal(store_read(s, key, STORE_ANY, true, &row), KV_OK);
-        assert_int_equal(store_hint_done(s, ALICE, key, row.stamp, true), KV_OK);
+        assert_int_equal(store_hint_done(s, ALICE, key, row.stamp, HANDOFF_FALLBACK), KV_OK);
         break;
     case 3:
         assert_int_equal(store_read(s, key, STORE_ANY, true, &row), KV_OK);
