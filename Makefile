@@ -206,7 +206,7 @@ TRAY_TESTS := $(call tests-of,swim hub paxos repair)
 $(TRAY_TESTS): $(LIBWIRE)
 $(TRAY_TESTS): LDLIBS := $(WIRE_LIBS)
 $(STORE_TESTS):  $(LIBSTORE) $(LIBCORE)
-$(STORE_TESTS):  LDLIBS := $(ROCKSDB_LIBS) -lpthread
+$(STORE_TESTS):  LDLIBS := $(ROCKSDB_LIBS) $(LZ4_LIBS) -lpthread
 $(SIM_TESTS):    $(LIBSIM) $(LIBPURE) $(LIBWIRE) $(LIBCORE)
 $(SIM_TESTS):    LDLIBS := $(WIRE_LIBS)
 $(TEST_DIR)/sim_explain_test: $(LIBCMD)

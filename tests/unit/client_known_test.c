@@ -254,9 +254,28 @@ static void deletes_are_forgotten_in_time(void **state)
     known_deinit(&k);
 }
 
+static void a_merged_row_replaces_one_with_the_same_clock_value(void **state)
+{
+    struct known k;
+    known_init(&k);
+    struct known_row first = row_of("a", 3, 0), merged = row_of("a", 3, 0), older = row_of("a", 2, 0);
+    first.row.stamp.origin = 9;
+    take(&k, &first);
+    known_told(&k, known_next(&k));
+    take(&k, &merged);
+    assert_null(known_next(&k));
+    merged.merged = older.merged = true;
+    take(&k, &merged);
+    tells(&k, "a", 3, true);
+    take(&k, &older);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_merged_row_replaces_one_with_the_same_clock_value),
         cmocka_unit_test(the_last_change_counts),
         cmocka_unit_test(what_came_and_went_is_told),
         cmocka_unit_test(a_put_that_arrives_after_its_delete_is_reported),

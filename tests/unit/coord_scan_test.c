@@ -218,9 +218,30 @@ static void scans_are_limited_and_answers_belong_to_theirs(void **state)
     world_destroy(w);
 }
 
+/* One replica has a live counter. The others have a later tombstone, which may be concurrent only if it is mergeable. */
+static void a_mergeable_tombstone_hides_no_live_version(void **state)
+{
+    for (uint8_t kind = ROW_REGISTER; kind <= ROW_COUNTER; kind += ROW_COUNTER - ROW_REGISTER) {
+        struct world *w = world_create();
+        struct row row = {.kind = ROW_COUNTER, .raw_size = 30, .stamp = {10, 1}};
+        fill(w, 1);
+        for (uint32_t id = 1; id <= MEMBERS; id++) {
+            if (row_is_absent(&w->items[0].rows[id]))
+                continue;
+            w->items[0].rows[id] = row;
+            row = (struct row){.kind = kind, .flags = ROW_TOMBSTONE, .stamp = {20, 1}};
+        }
+        ask(w, "", 10);
+        serve_all(w, "");
+        assert_int_equal(w->page.count, kind == ROW_COUNTER);
+        world_destroy(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_mergeable_tombstone_hides_no_live_version),
         cmocka_unit_test(all_keys_come_once_and_in_order),
         cmocka_unit_test(a_prefix_selects),
         cmocka_unit_test(a_prefix_without_keys_is_one_page),

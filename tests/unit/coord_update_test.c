@@ -9,6 +9,7 @@
 
 #include "coord/update.h"
 #include "unit/coord_support.h"
+#include "unit/mergeable.h"
 
 struct table {
     struct world *w;
@@ -344,9 +345,29 @@ static void another_node_has_come_between(void **state)
     end(&t, &row);
 }
 
+/* The third replica stays silent, so a plain row would be written again under the ballot. */
+static void concurrent_states_are_merged_and_keep_their_stamp(void **state)
+{
+    struct table t;
+    struct row first = counter_of(1, 10, 1), second = counter_of(2, 20, 2);
+    begin(&t);
+    reply(&t, 0, &first);
+    reply(&t, 1, &second);
+    assert_int_equal(t.status, KV_OK);
+    assert_string_equal(t.value, "3");
+    assert_int_equal(row_merge(&first, &second, NULL), KV_OK);
+    assert_int_equal(stamp_cmp(t.stamp, first.stamp), 0);
+    assert_int_equal(t.writes, 0);
+    row_release(&first);
+    row_release(&second);
+    updates_destroy(t.updates);
+    world_destroy(t.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(concurrent_states_are_merged_and_keep_their_stamp),
         cmocka_unit_test(a_home_that_lags_changes_no_version),
         cmocka_unit_test(a_home_that_is_silent_is_not_waited_for_long),
         cmocka_unit_test(a_row_in_doubt_keeps_its_version),

@@ -13,6 +13,7 @@
 
 #include "base/prng.h"
 #include "kv_error.h"
+#include "model/causal.h"
 #include "model/id.h"
 #include "model/pack.h"
 #include "repair/digest.h"
@@ -125,10 +126,7 @@ static void lab_merge_row(const struct lab *lab, struct lab_store *st, struct by
         assert_true(key.len < LAB_KEY_MAX);
         memcpy(r->key, key.data, key.len);
     }
-    if (!row_wins(row, &r->row))
-        return;
-    row_release(&r->row);
-    r->row = row_ref(row);
+    assert_int_equal(row_merge(&r->row, row, NULL), KV_OK);
 }
 
 /* Without a mark: the store has not noticed. */
