@@ -72,6 +72,8 @@ struct sim_config {
      * and in every one. */
     uint32_t check_steps;
     sim_store_lost_fn lost; /* called for each row that a disk loses; may be NULL */
+    void (*torn)(struct bytes key,
+                 void *arg); /* called with lost_arg for each row that damage destroys; may be NULL */
     void *lost_arg;
     struct witness *witness; /* called for what stores take; may be NULL */
     void (*ring_changes)(
@@ -218,7 +220,9 @@ struct sim_link {
 struct sim_link *sim_link(struct sim *s, uint32_t from, uint32_t to);
 
 void sim_cut(struct sim *s, uint32_t from, uint32_t to, bool cut);
-void sim_heal(struct sim *s); /* all links as in the beginning */
+void sim_disconnect_clients(struct sim *s,
+                            uint32_t node); /* What is under way on these connections is lost. */
+void sim_heal(struct sim *s);               /* all links as in the beginning */
 
 /* ---- clients: as libkv, they learn the cluster's clock from the nodes and mint their stamps ---- */
 

@@ -132,6 +132,10 @@ void describe_row(const struct row *row, const struct describe_names *names, str
         text_printf(out, "nothing");
         return;
     }
+    if (row_is_mergeable(row) && row->payload) {
+        describe_state(row, out);
+        return;
+    }
     if (row->flags & ROW_TOMBSTONE) {
         text_printf(out, "tombstone ");
     } else if (row->payload && row->flags & ROW_LZ4) {
@@ -193,6 +197,7 @@ static void describe_request(const struct msg_request *request, const struct des
     switch (request->op) {
     case OP_GET: text_printf(out, "get"); break;
     case OP_STAMP: text_printf(out, "newest version?"); break;
+    case OP_CAUSAL: text_printf(out, "operation"); break;
     case OP_UPDATE: text_printf(out, "conditional write"); break;
     default:
         text_printf(out, "put ");

@@ -5,6 +5,8 @@
 #include "base/buf.h"
 #include "model/message.h"
 
+struct kv_causal_op;
+
 enum message_topic {
     TOPIC_DATA,       /* reads and writes of single keys */
     TOPIC_SCAN,       /* scans and watches */
@@ -36,6 +38,10 @@ void describe_row(const struct row *row, const struct describe_names *names, str
 void describe_gossip(const struct gossip *gossip, const struct describe_names *names, struct buf *out);
 void describe_ring(const struct ring_value *ring, struct buf *out);
 void describe_timestamp(struct stamp stamp, struct buf *out);
+
+/* The values of a mergeable row and its version vector, with member ids as actors: `{"a" "b"} [1:2 3:1]`. */
+void describe_state(const struct row *row, struct buf *out);
+void describe_causal_op(const struct kv_causal_op *op, struct buf *out);
 
 /* A value in quotes. Long values are shortened, and unprintable bytes become '?'. */
 void describe_value(struct bytes value, struct buf *out);

@@ -41,9 +41,24 @@ void sim_wipe(struct sim *s, uint32_t node)
     process_new_store(s, p);
 }
 
+struct tear {
+    const struct sim_config *config;
+    struct token_run run;
+};
+
+static void report_torn(struct bytes key, const struct row *row, void *arg)
+{
+    const struct tear *tear = arg;
+    (void)row;
+    if (key_token(key) >= tear->run.first && key_token(key) <= tear->run.last)
+        tear->config->torn(key, tear->config->lost_arg);
+}
+
 void sim_tear(struct sim *s, uint32_t node, struct token_run run)
 {
     struct process *p = &s->processes[node];
+    if (s->config.torn)
+        sim_store_each(p->store, report_torn, &(struct tear){&s->config, run});
     s->tally.counts[TALLY_ROWS_TORN] += sim_store_tear(p->store, run);
     health_judge_torn(s->health);
     sim_schedule(s, &p->torn, s->now_us + sim_between(s, 0, SIM_TORN_US));

@@ -19,10 +19,12 @@ struct sim_kv {
     struct thread *thread; /* its own, or that of all clients */
     struct sim_conn *conns[KV_SLOTS];
     uint64_t dials[KV_SLOTS]; /* of several attempts only the latest counts */
+    struct list diallings;
 };
 
 struct dialling {
     struct sim_timer timer;
+    struct list link;
     struct sim_kv *kv;
     uint32_t slot;
     uint64_t dial;
@@ -33,6 +35,7 @@ static void pump(struct sim_kv *kv);
 
 static void fire_dial(struct sim *s, struct sim_timer *t)
 {
+    list_remove(&((struct dialling *)t)->link);
     struct dialling d = *(struct dialling *)t;
     free(t);
     struct sim_kv *kv = d.kv;
@@ -55,6 +58,7 @@ static void dial(struct sim_kv *kv, uint32_t slot, const struct addr *addr)
     struct dialling *d = sim_must(calloc(1, sizeof *d));
     d->timer.fire = fire_dial;
     d->kv = kv;
+    list_push_back(&kv->diallings, &d->link);
     d->slot = slot;
     d->dial = ++kv->dials[slot];
     d->addr = *addr;
@@ -99,8 +103,10 @@ static void carry_out(struct sim_kv *kv)
 
 static void call_back(const struct client_done *done)
 {
-    if (done->op == CLIENT_GET || done->op == CLIENT_PUT || done->op == CLIENT_DEL ||
-        done->op == CLIENT_UPDATE)
+    if (done->is_causal)
+        done->callback.causal(&done->causal, done->arg);
+    else if (done->op == CLIENT_GET || done->op == CLIENT_PUT || done->op == CLIENT_DEL ||
+             done->op == CLIENT_UPDATE)
         done->callback.result(&done->result, done->arg);
     else if (done->op == CLIENT_SCAN)
         done->callback.scan(&done->scan, done->arg);
@@ -186,6 +192,7 @@ struct sim_kv *sim_kv_create(struct sim *s)
         (void)snprintf(nodes + len, sizeof nodes - len, ",%s:%u", SIM_ANYBODY.host, SIM_ANYBODY.port);
     kv->sim = s;
     kv->party = SIM_PARTY_CLIENT + s->kv_count++;
+    list_init(&kv->diallings);
     list_init(&kv->cores.ready);
     kv->cores.cores = 1;
     thread_init(&kv->own, &kv->cores);
@@ -206,6 +213,13 @@ void sim_kv_destroy(struct sim_kv *kv)
     carry_out(kv);
     while ((done = client_next_done(kv->core)))
         client_done_release(kv->core, done);
+    for (uint32_t slot = 0; slot < KV_SLOTS; slot++)
+        hang_up(kv, slot);
+    list_each_safe (it, &kv->diallings) {
+        struct dialling *d = container_of(it, struct dialling, link);
+        sim_cancel(kv->sim, &d->timer);
+        free(d);
+    }
     client_destroy(kv->core);
     thread_stop(kv->sim, &kv->own);
     free(kv);

@@ -1,7 +1,7 @@
 /* A client of the simulated cluster that is libkv itself: its pure core, with the simulated network as its
  * shell. It retries, hedges, follows the ring and mints stamps as an application's does.
  *
- * Handles live as long as the simulation. What a callback is given is borrowed, and it must not submit: it
+ * A handle must be destroyed before the simulation. What a callback is given is borrowed, and it must not submit: it
  * runs inside a step of the core. */
 #ifndef SIM_KV_H
 #define SIM_KV_H

@@ -288,6 +288,15 @@ static void break_off(struct sim *s, struct sim_conn *c)
     }
 }
 
+void sim_disconnect_clients(struct sim *s, uint32_t node)
+{
+    list_each (it, &s->net.conns) {
+        struct sim_conn *c = container_of(it, struct sim_conn, link);
+        if (!c->ends[0].node && c->ends[0].open && c->ends[1].node == node)
+            break_off(s, c);
+    }
+}
+
 struct look {
     struct sim_timer timer;
     struct sim_conn *conn;

@@ -6,13 +6,21 @@
 
 #include "sim/describe.h"
 #include "sim/internal.h"
+#include "sim/mergeable.h"
 #include "sim/updated.h"
 
 #define STEP_TEXT_MAX 160u
 #define TIME_MAX_MS   INT64_C(2000000000)
 #define NODE_MAX      30 /* `group` has a bit for each node. */
 
-static const char *const actions[] = {"get", "put", "delete", "update", "scans", "watch"};
+static const char *const actions[] = {"get", "put", "delete", "update", "mergeable", "scans", "watch"};
+
+const char *plan_verb_word(enum plan_verb verb)
+{
+    static const char *const words[PLAN_VERBS] = {"read",   "write", "blind", "stale",
+                                                  "remove", "clear", "plain"};
+    return words[verb];
+}
 
 void plan_append(struct plan *plan, struct plan_step step)
 {
@@ -60,6 +68,10 @@ static void format_step(const struct plan_step *step, struct buf *out)
     if (!plan_is_operation(step))
         return;
     text_printf(out, " %s client=%u%s", step->key, step->client, step->strict ? " strict" : "");
+    if (step->action == PLAN_MERGEABLE)
+        text_printf(out, " %s", plan_verb_word(step->verb));
+    format_field("via", step->via, out);
+    format_field("quorum", step->quorum, out);
     format_field("ttl", step->ttl_ms, out);
     format_field("variant", step->variant, out);
 }
@@ -121,6 +133,19 @@ static bool parse_amount(const char *word, struct plan_step *step)
     }
 }
 
+static bool parse_mergeable(const char *word, struct plan_step *step)
+{
+    for (uint32_t verb = 0; verb < PLAN_VERBS; verb++) {
+        if (strcmp(word, plan_verb_word((enum plan_verb)verb)) == 0) {
+            step->verb = (enum plan_verb)verb;
+            return true;
+        }
+    }
+    return parse_u32(word, "via", NODE_MAX, &step->via) ||
+           parse_u32(word, "quorum", REPLICAS_DEFAULT, &step->quorum) ||
+           parse_u32(word, "variant", MERGEABLE_ITEMS_MAX - 1, &step->variant);
+}
+
 static bool parse_argument(const char *word, struct plan_step *step)
 {
     if (step->action == PLAN_FAULT)
@@ -136,6 +161,8 @@ static bool parse_argument(const char *word, struct plan_step *step)
         step->strict = true;
         return true;
     }
+    if (step->action == PLAN_MERGEABLE && parse_mergeable(word, step))
+        return true;
     return parse_u32(word, "client", PLAN_CLIENTS_MAX, &step->client) ||
            parse_u32(word, "ttl", UINT32_MAX, &step->ttl_ms) ||
            parse_u32(word, "variant", UPDATED_VARIANTS - 1, &step->variant);
@@ -164,6 +191,8 @@ static const char *missing_part(const struct plan_step *step)
         return "an operation needs a key and client=1 to 8";
     if (step->action == PLAN_UPDATE && updated_key_number(step->key) < 0)
         return "an update needs one of the keys list-0 to list-2, lock-0 and lock-1";
+    if (step->action == PLAN_MERGEABLE && !mergeable_is_key(step->key))
+        return "the name of a mergeable key begins with cart-, counter-, tags- or mixed-";
     if (step->action != PLAN_FAULT)
         return NULL;
     bool is_link = step->fault <= FAULT_CLOG && step->fault != FAULT_PARTIAL;
@@ -188,7 +217,8 @@ static const char *parse_step(char *text, struct plan *plan)
         return strtok_r(NULL, " \t\n", &rest) ? "heal takes no arguments" : NULL;
     }
     if (!parse_action(action, &step))
-        return "the action must be get, put, delete, update, scans, watch, heal or a fault of 'kvsim list'";
+        return "the action must be get, put, delete, update, mergeable, scans, watch, heal or a fault of "
+               "'kvsim list'";
     for (const char *word; (word = strtok_r(NULL, " \t\n", &rest));)
         if (!parse_argument(word, &step))
             return "an argument is unknown, too long or out of range";

@@ -16,10 +16,23 @@ enum plan_action {
     PLAN_GET, /* The first three equal the values of enum history_kind. */
     PLAN_PUT,
     PLAN_DELETE,
-    PLAN_UPDATE, /* a conditional write or a read of one of the keys of sim/updated.h */
-    PLAN_SCANS,  /* A client begins to scan repeatedly. */
-    PLAN_WATCH,  /* Watchers and a client-side cache begin to work. */
+    PLAN_UPDATE,    /* a conditional write or a read of one of the keys of sim/updated.h */
+    PLAN_MERGEABLE, /* an operation on one of the keys of sim/mergeable.h */
+    PLAN_SCANS,     /* A client begins to scan repeatedly. */
+    PLAN_WATCH,     /* Watchers and a client-side cache begin to work. */
     PLAN_FAULT,
+};
+
+/* What PLAN_MERGEABLE does to a causal key; to a counter; to a set. */
+enum plan_verb {
+    VERB_READ,
+    VERB_WRITE,  /* puts with the context of the client's last read; adds; adds a new member */
+    VERB_BLIND,  /* puts without a context; adds; adds two new members */
+    VERB_STALE,  /* puts with the first context that the client got; adds; adds an earlier member again */
+    VERB_REMOVE, /* deletes with the context of the client's last read; deletes; removes a member */
+    VERB_CLEAR,  /* deletes without a context */
+    VERB_PLAIN,  /* a plain put or delete of a mixed key */
+    PLAN_VERBS
 };
 
 struct plan_step {
@@ -30,7 +43,10 @@ struct plan_step {
     uint32_t client;
     bool strict;
     uint32_t ttl_ms;
-    uint32_t variant; /* PLAN_UPDATE: selects the condition */
+    uint32_t variant; /* selects the condition of PLAN_UPDATE, or the member or type of PLAN_MERGEABLE */
+    enum plan_verb verb;
+    uint32_t via;    /* PLAN_MERGEABLE: the only node to ask; 0: libkv chooses */
+    uint32_t quorum; /* PLAN_MERGEABLE: R or W; 0: the default */
     /* Faults */
     enum fault_class fault;
     uint32_t node, peer; /* for a link, 0 means the clients */
@@ -48,8 +64,10 @@ struct plan {
 
 static inline bool plan_is_operation(const struct plan_step *step)
 {
-    return step->action <= PLAN_UPDATE;
+    return step->action <= PLAN_MERGEABLE;
 }
+
+const char *plan_verb_word(enum plan_verb verb);
 
 /* Appends a step, unless `plan` is NULL or full. */
 void plan_append(struct plan *plan, struct plan_step step);

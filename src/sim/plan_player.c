@@ -19,6 +19,8 @@ static void perform(struct plan_player *player, const struct plan_step *step)
         plan_value(player->puts++, value);
     if (step->action == PLAN_FAULT)
         faults_perform(r->faults, step);
+    else if (step->action == PLAN_MERGEABLE)
+        mergeable_perform(run_mergeable(r), step, NULL);
     else if (step->action != PLAN_WATCH)
         workload_perform(r->workload, step, value);
     else if (!r->followed && r->config->topology != TOPOLOGY_CENTRAL)

@@ -10,10 +10,15 @@
 #define CALM_EVERY    8u /* one run in so many has no faults */
 #define STORY_SPARES  4u /* … in a scenario */
 
-const char *const run_invariants[] = {"formed",  "alive",    "members", "ring",   "converged", "placed",
-                                      "settled", "crossed",  "purged",  "risen",  "stamped",   "bounded",
-                                      "clock",   "durable",  "own",     "linear", "absent",    "scanned",
-                                      "updated", "followed", "served",  "health", "scenario",  NULL};
+#define CAUSAL_CLIENTS 3u
+/* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
+#define CAUSAL_PARTITIONS 16u
+
+const char *const run_invariants[] = {"formed",   "alive",    "members", "ring",     "converged", "placed",
+                                      "settled",  "crossed",  "purged",  "risen",    "stamped",   "bounded",
+                                      "clock",    "durable",  "own",     "linear",   "absent",    "scanned",
+                                      "updated",  "followed", "served",  "health",   "siblings",  "counted",
+                                      "add_wins", "dots",     "pruned",  "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -40,6 +45,12 @@ const char *const run_invariant_texts[] = {
     "a watcher never gets an older version, and ends with what a scan shows",
     "without faults, no request ends as timeout or unavailable, at round trips of up to 400 ms",
     "a health report never claims more replicas of a write than the disks hold five seconds after the write",
+    "an acknowledged causal put stays a sibling until a write that saw it replaces it, and then never "
+    "returns",
+    "a counter is the sum of the acknowledged additions and some of the unknown ones, each counted once",
+    "an acknowledged addition to a set stays until a removal observes it, and then never returns",
+    "no dot names two operations, and no causal put has two dots",
+    "after all faults have ended, long version vectors are pruned, in runs with a short grace period",
     "the expectations of a scenario hold",
     NULL,
 };
@@ -57,6 +68,30 @@ void run_violated(struct run *r, const char *invariant, const char *format, ...)
     r->result->invariant = invariant;
     observe_node(r->sim, SIM_VERDICT, 0, invariant);
     KV_ASSERT(buf_printf(&r->result->story, "%s\n", text) == KV_OK);
+}
+
+struct run_size run_default_size(enum run_workload workload)
+{
+    return workload == WORKLOAD_CAUSAL ? (struct run_size){300, 25} : (struct run_size){1200, 45};
+}
+
+struct mergeable *run_mergeable(struct run *r)
+{
+    if (!r->mergeable)
+        r->mergeable = mergeable_create(r->sim, r->calm);
+    return r->mergeable;
+}
+
+uint32_t run_key_count(const struct run *r)
+{
+    return workload_keys(r->workload) + (r->mergeable ? mergeable_key_count(r->mergeable) : 0);
+}
+
+struct bytes run_key(const struct run *r, uint32_t number)
+{
+    uint32_t plain = workload_keys(r->workload);
+    return number < plain ? workload_key(r->workload, number)
+                          : bytes_str(mergeable_key(r->mergeable, number - plain));
 }
 
 /* ---- forming ---- */
@@ -114,11 +149,14 @@ static void suffer(struct run *r)
         us = plan->heal_us > sim_now_us(r->sim) ? plan->heal_us - sim_now_us(r->sim) : 0;
     if (r->config->record)
         r->config->record->heal_us = sim_now_us(r->sim) + us;
-    if (!plan)
+    bool causal = r->config->workload == WORKLOAD_CAUSAL;
+    if (!plan && causal)
+        mergeable_begin(run_mergeable(r), CAUSAL_CLIENTS, r->config->ops, us);
+    else if (!plan)
         workload_begin(r->workload);
-    if (r->repairs) /* Without anti-entropy, health promises nothing. */
+    if (r->repairs && !causal) /* Without anti-entropy, health promises nothing. */
         r->sim->health = health_judge_create(r->sim);
-    if (!plan && r->config->topology != TOPOLOGY_CENTRAL) {
+    if (!plan && !causal && r->config->topology != TOPOLOGY_CENTRAL) {
         r->followed = followed_create(r->sim, us);
         plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
     }
@@ -144,10 +182,20 @@ static void lost(struct bytes key, bool wiped, void *arg)
     const struct run *r = arg;
     if (r->workload)
         workload_lost(r->workload, key, wiped);
+    if (r->mergeable)
+        mergeable_lost(r->mergeable, key);
     if (r->followed)
         followed_lost(r->followed, key);
     if (r->sim)
         health_judge_lost(r->sim->health, key);
+}
+
+/* Repair refills a damaged store, so only the checker of mergeable keys counts damage as a loss. */
+static void torn(struct bytes key, void *arg)
+{
+    const struct run *r = arg;
+    if (r->mergeable)
+        mergeable_lost(r->mergeable, key);
 }
 
 /* What was told holds until the ring is another, and under that one, too. */
@@ -166,6 +214,7 @@ static const struct {
 static void set_up(struct run *r)
 {
     const struct run_config *config = r->config;
+    bool causal = config->workload == WORKLOAD_CAUSAL && !config->scenario;
     struct prng prng; /* for the choice of a world; the world has its own */
     prng_init(&prng, config->seed ^ UINT64_C(0x9e3779b97f4a7c15));
     uint32_t any_nodes = 3 + (uint32_t)prng_below(&prng, 7);
@@ -196,6 +245,8 @@ static void set_up(struct run *r)
     /* In real time a row may be a minute old, and a purge waits for longer: no run would see the end of one.
      * Any age does for the proof, so long as it is the same everywhere (repair/purge.h). */
     r->purges = !config->scenario && prng_below(&prng, 2) && !r->calm;
+    if (causal && !r->calm) /* Collection and pruning are the riskiest parts, so most runs have them. */
+        r->purges = r->purges || prng_below(&prng, 2);
     uint32_t row_age_ms = 2000 + (uint32_t)prng_below(&prng, 3000);
     uint64_t purge_us = 100000 + prng_below(&prng, 1000000);
     /* In half the runs members that are away for long are set aside, for some too long. The others are as they would be
@@ -212,7 +263,7 @@ static void set_up(struct run *r)
         .seed = config->seed,
         .nodes = r->nodes,
         .founders = r->founders,
-        .partitions = 64,
+        .partitions = causal ? CAUSAL_PARTITIONS : 64,
         .delay_min_us = paces[net].min_us,
         .delay_max_us = paces[net].max_us,
         .disk_min_us = 0,
@@ -229,6 +280,7 @@ static void set_up(struct run *r)
         .record = config->record,
         .timing = config->plan ? config->plan->timing : 0,
         .lost = lost,
+        .torn = torn,
         .lost_arg = r,
         .witness = &r->witness,
         .ring_changes = ring_changes,
@@ -239,7 +291,7 @@ static void set_up(struct run *r)
     if (r->calm)
         served_spread_out(r->sim, config->seed);
     uint32_t clients = 2 + (uint32_t)prng_below(&prng, 4);
-    uint64_t gap_us = 500000 + prng_below(&prng, 5000000);
+    uint64_t gap_us = (500000 + prng_below(&prng, 5000000)) / (causal ? 2 : 1);
     for (uint32_t i = 0; config->plan && i < config->plan->count; i++)
         if (config->plan->steps[i].client > clients)
             clients = config->plan->steps[i].client;
@@ -261,12 +313,18 @@ static void tear_down(struct run *r)
     out->virtual_us = sim_now_us(r->sim);
     out->ops = workload_done(r->workload);
     out->ops_ok = workload_ok(r->workload);
+    if (r->mergeable) {
+        out->ops += mergeable_counts(r->mergeable).done;
+        out->ops_ok += mergeable_counts(r->mergeable).ok;
+    }
     out->tally = *sim_tally(r->sim);
     for (uint32_t i = 1; i <= r->nodes; i++)
         if (sim_node(r->sim, i))
             sim_look_counters(sim_node(r->sim, i), &out->tally);
     workload_destroy(r->workload);
     r->workload = NULL;
+    mergeable_destroy(r->mergeable);
+    r->mergeable = NULL;
     followed_destroy(r->followed);
     r->followed = NULL;
     health_judge_destroy(r->sim->health);

@@ -15,6 +15,7 @@
  *     updated    updates happen once, one after another      scenario   what a script expects
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
+ *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *
  * What disks have lost is taken into account: a key of which a disk lost a row promises nothing but
  * *durable*, and nothing at all when as many disks lost one as acknowledge a put. */
@@ -25,6 +26,17 @@
 
 struct scenario;
 
+enum run_workload {
+    WORKLOAD_PLAIN,  /* sim/workload.h */
+    WORKLOAD_CAUSAL, /* sim/mergeable.h */
+};
+
+/* The size of a run unless the user chooses another. */
+struct run_size {
+    uint32_t ops, seconds;
+};
+struct run_size run_default_size(enum run_workload workload);
+
 struct run_config {
     uint64_t seed;
     uint32_t nodes;   /* 0: 3 to 9, by the seed */
@@ -32,6 +44,7 @@ struct run_config {
     uint32_t ops;     /* of the workload */
     uint32_t seconds; /* of virtual time in which faults happen */
     enum topology topology;
+    enum run_workload workload;
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);
     struct sim_observer observer;

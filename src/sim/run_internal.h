@@ -4,6 +4,7 @@
 
 #include "sim/followed.h"
 #include "sim/internal.h"
+#include "sim/mergeable.h"
 #include "sim/operator.h"
 #include "sim/plan.h"
 #include "sim/rings.h"
@@ -41,7 +42,8 @@ struct run {
     bool repairs;   /* homes compare what they have all the time, and not only in the end, when asked */
     struct witness witness;
     struct workload *workload;
-    struct followed *followed; /* NULL: a scenario, or a topology without followers */
+    struct mergeable *mergeable; /* NULL until run_mergeable is called */
+    struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
@@ -60,6 +62,13 @@ static inline bool run_failed(const struct run *r)
 /* Whether every live member sees every member as it is. */
 bool run_settled(struct sim *s, void *run);
 
+/* The clients of mergeable keys. They are created on first use, so that other runs draw no random numbers for them. */
+struct mergeable *run_mergeable(struct run *r);
+
+/* The keys of both workloads. */
+uint32_t run_key_count(const struct run *r);
+struct bytes run_key(const struct run *r, uint32_t number);
+
 /* Liveness, and the checkers. */
 void run_verify(struct run *r);
 
@@ -67,5 +76,14 @@ void run_verify(struct run *r);
 void run_verify_history(struct run *r);
 void run_verify_scans(struct run *r);
 void run_verify_safety(struct run *r);
+
+/* The steps of run_verify for mergeable keys, in their order. They do nothing in a run without such keys. */
+void run_read_mergeable(struct run *r);
+void run_verify_pruned(struct run *r);
+void run_verify_collected(struct run *r);
+void run_verify_mergeable(struct run *r);
+
+/* Waits until no ring change is under way. */
+void run_verify_ring(struct run *r);
 
 #endif

@@ -77,7 +77,21 @@
     X(rival_coordinators)            \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
-    X(slow_home_is_updated)
+    X(slow_home_is_updated)          \
+    MERGEABLE_SCENARIO_TABLE(X)
+
+#define MERGEABLE_SCENARIO_TABLE(X) \
+    X(both_sides_write)             \
+    X(actor_loses_its_row)          \
+    X(actor_gets_an_old_copy)       \
+    X(fallback_acts_twice)          \
+    X(recreated_after_collection)   \
+    X(removal_overtakes_addition)   \
+    X(delete_races_addition)        \
+    X(addition_is_resent)           \
+    X(siblings_exceed_the_limit)    \
+    X(backup_is_merged_twice)       \
+    X(metadata_stays_bounded)
 
 /* Those of a topology with a hub. */
 #define HUB_SCENARIO_TABLE(X)                    \

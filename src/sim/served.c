@@ -40,6 +40,7 @@ void served_judge(struct sim *s, const struct client_done *done)
                                         [CLIENT_PUT] = "put",
                                         [CLIENT_DEL] = "delete",
                                         [CLIENT_UPDATE] = "conditional write",
+                                        [CLIENT_CAUSAL] = "write of a mergeable key",
                                         [CLIENT_SCAN] = "scan"};
     if (!s->served.watching || s->served.failure[0] || done->op > CLIENT_SCAN)
         return;

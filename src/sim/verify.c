@@ -84,7 +84,7 @@ static bool is_at_rest(struct sim *s, void *run)
            straggler(r) == 0;
 }
 
-static void verify_ring(struct run *r)
+void run_verify_ring(struct run *r)
 {
     if (sim_run_until(r->sim, is_at_rest, r, RING_LIMIT_US))
         return;
@@ -234,17 +234,22 @@ static void verify_placed(struct run *r)
 
 /* ---- every request ends ---- */
 
+static uint32_t pending(const struct run *r)
+{
+    return workload_pending(r->workload) + (r->mergeable ? mergeable_counts(r->mergeable).pending : 0);
+}
+
 static bool is_drained(struct sim *s, void *run)
 {
     (void)s;
-    return workload_pending(((const struct run *)run)->workload) == 0;
+    return pending(run) == 0;
 }
 
 static void verify_drained(struct run *r)
 {
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
-        run_violated(r, "bounded", "%u requests have not ended %llu ms after the last fault",
-                     workload_pending(r->workload), (unsigned long long)(DRAIN_LIMIT_US / 1000));
+        run_violated(r, "bounded", "%u requests have not ended %llu ms after the last fault", pending(r),
+                     (unsigned long long)(DRAIN_LIMIT_US / 1000));
 }
 
 static const char *leftover(const struct run *r, uint32_t *node, uint64_t *amount)
@@ -281,6 +286,8 @@ static void verify_leftovers(struct run *r)
 /* A healthy member may be suspected for a moment, for what was lost before; called dead it may not be. */
 static void verify_stays(struct run *r)
 {
+    if (r->config->workload == WORKLOAD_CAUSAL) /* The plain workload covers the failure detector. */
+        return;
     for (uint64_t looked = 0; looked < STAY_US / STAY_LOOK_US && !run_failed(r); looked++) {
         sim_run(r->sim, STAY_LOOK_US);
         uint32_t viewer, member;
@@ -297,16 +304,24 @@ static void verify_stays(struct run *r)
 
 /* ---- all homes equal ---- */
 
+static bool are_equal(const struct row *a, const struct row *b)
+{
+    if (stamp_cmp(a->stamp, b->stamp) != 0)
+        return false;
+    return (!row_is_mergeable(a) && !row_is_mergeable(b)) ||
+           (a->kind == b->kind && bytes_eq(blob_bytes(a->payload), blob_bytes(b->payload)));
+}
+
 /* A key of which two homes hold different rows; HISTORY_NO_NAME: there is none. */
 static uint32_t unequal(const struct run *r, uint32_t *one, uint32_t *other)
 {
-    for (uint32_t k = 0; k < workload_keys(r->workload); k++) {
-        struct bytes key = workload_key(r->workload, k);
+    for (uint32_t k = 0; k < run_key_count(r); k++) {
+        struct bytes key = run_key(r, k);
         uint32_t homes[PREFERENCE_MAX], count = homes_of(r, key, homes);
         const struct row *a = count ? sim_store_row(sim_store(r->sim, homes[0]), key) : NULL;
         for (uint32_t i = 1; i < count; i++) {
             const struct row *b = sim_store_row(sim_store(r->sim, homes[i]), key);
-            if ((!a && !b) || (a && b && stamp_cmp(a->stamp, b->stamp) == 0))
+            if ((!a && !b) || (a && b && are_equal(a, b)))
                 continue;
             *one = homes[0];
             *other = homes[i];
@@ -365,7 +380,7 @@ static void verify_equal(struct run *r)
     }
     if (key == HISTORY_NO_NAME)
         return;
-    struct bytes text = workload_key(r->workload, key);
+    struct bytes text = run_key(r, key);
     observe_violation(r->sim, "converged", text, 0, 0);
     run_violated(r, "converged",
                  "%llu ms after the last fault the replicas n%u and n%u hold different versions of %.*s",
@@ -456,7 +471,7 @@ static void read_finally(struct run *r)
         uint64_t epoch;
         int status;
         do { /* a change that was proposed before the network healed may be decided now */
-            verify_ring(r);
+            run_verify_ring(r);
             epoch = sim_ring(r->sim)->value.epoch;
             homes = homes_of(r, key, nodes);
             status = read_key(r, k, true, homes);
@@ -472,6 +487,8 @@ static void read_finally(struct run *r)
 static void verify_updated(struct run *r)
 {
     uint64_t judged = 0;
+    if (r->config->workload == WORKLOAD_CAUSAL && !r->config->plan)
+        return;
     workload_read_updated(r->workload);
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
         run_violated(r, "bounded", "a linearizable read has not ended");
@@ -512,14 +529,19 @@ void run_verify(struct run *r)
     sim_say(r->sim, 0, "all faults end");
     workload_look(r->workload);
     workload_end(r->workload);
+    if (r->mergeable)
+        mergeable_end(r->mergeable);
     faults_heal(r->faults);
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        verify_ring,   verify_drained, verify_members,   verify_ring,  verify_members,     verify_hints,
-        verify_mended, verify_placed,  read_as_clients,  verify_equal, verify_purged,      verify_followed,
-        read_finally,  verify_updated, verify_leftovers, verify_stays, run_verify_history, run_verify_scans};
+        run_verify_ring,    verify_drained,    verify_members,       run_verify_ring, verify_members,
+        verify_hints,       verify_mended,     verify_placed,        read_as_clients, verify_equal,
+        run_read_mergeable, run_verify_pruned, run_verify_collected, verify_purged,   verify_followed,
+        read_finally,       verify_updated,    verify_leftovers,     verify_stays,    run_verify_history,
+        run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
+    run_verify_mergeable(r);
     run_verify_safety(r);
 }

@@ -6,6 +6,7 @@ void witness_deinit(struct witness *w)
     table_deinit(&w->risen);
     table_deinit(&w->stamped);
     table_deinit(&w->twins);
+    dots_deinit(&w->dots);
 }
 
 static void look_for_twin(struct witness *w, struct bytes key, const struct row *row)
@@ -22,6 +23,10 @@ static void look_for_twin(struct witness *w, struct bytes key, const struct row 
 
 void witness_written(struct witness *w, struct bytes key, const struct row *row)
 {
+    if (row_is_mergeable(row)) {
+        dots_inspect(&w->dots, key, row);
+        return;
+    }
     const struct record *grave = table_find(&w->purged, 0, key);
     if (grave && stamp_cmp(row->stamp, grave->stamp) < 0 && !table_find(&w->risen, 0, key))
         table_find_or_add(&w->risen, 0, key)->stamp = row->stamp;

@@ -10,6 +10,7 @@
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H
 
+#include "sim/dots.h"
 #include "sim/table.h"
 
 struct witness {
@@ -18,6 +19,7 @@ struct witness {
     struct table risen;   /* by key: the first row that came later and is older */
     struct table stamped; /* by value: its first row's stamp */
     struct table twins;   /* by key: the second stamp of a value */
+    struct dots dots;
 };
 
 void witness_deinit(struct witness *w);

@@ -17,17 +17,18 @@
 #define SEEDS_MAX          500u
 #define SCENARIO_SEEDS_MAX 10u
 
+/* The runs in which a bug can show. */
+enum habitat { PLAIN_RUNS, HUB_RUNS, CAUSAL_RUNS };
+
+#define PLAIN_ROW(name, text)  {#name, text, PLAIN_RUNS},
+#define HUB_ROW(name, text)    {#name, text, HUB_RUNS},
+#define CAUSAL_ROW(name, text) {#name, text, CAUSAL_RUNS},
+
 static const struct {
     const char *name, *text;
-    bool hub; /* a bug of topologies with a hub */
-} mutants[] = {{"none", "control without a bug: no invariant may fail", false},
-#define MUTANT_ROW(name, text) {#name, text, false},
-               MUTANT_TABLE(MUTANT_ROW)
-#undef MUTANT_ROW
-#define MUTANT_ROW(name, text) {#name, text, true},
-                   MUTANT_HUB_TABLE(MUTANT_ROW)
-#undef MUTANT_ROW
-};
+    enum habitat habitat;
+} mutants[] = {{"none", "control without a bug: no invariant may fail", PLAIN_RUNS},
+               MUTANT_TABLE(PLAIN_ROW) MUTANT_HUB_TABLE(HUB_ROW) MUTANT_CAUSAL_TABLE(CAUSAL_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
 struct finding {
@@ -44,16 +45,18 @@ static enum topology topology_of(uint64_t seed, bool hub)
     return seed % 2 ? TOPOLOGY_DIRECTORY : TOPOLOGY_CENTRAL;
 }
 
-static bool hunt(struct finding *f, uint64_t seeds, bool hub, const struct scenario *scenario)
+static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const struct scenario *scenario)
 {
+    enum run_workload workload = habitat == CAUSAL_RUNS ? WORKLOAD_CAUSAL : WORKLOAD_PLAIN;
     snprintf(f->scenario, sizeof f->scenario, "%s", scenario ? scenario->name : "");
     for (f->seed = 1; f->seed <= seeds; f->seed++) {
         struct run_config config = {.seed = f->seed,
                                     .nodes = scenario ? 0 : 5,
-                                    .topology = topology_of(f->seed, hub && !scenario),
+                                    .topology = topology_of(f->seed, habitat == HUB_RUNS && !scenario),
                                     .classes = FAULT_ALL,
-                                    .ops = 1200,
-                                    .seconds = 45,
+                                    .workload = workload,
+                                    .ops = run_default_size(workload).ops,
+                                    .seconds = run_default_size(workload).seconds,
                                     .scenario = scenario};
         struct run_result r;
         run_seed(&config, &r);
@@ -66,11 +69,11 @@ static bool hunt(struct finding *f, uint64_t seeds, bool hub, const struct scena
 }
 
 /* What random faults do not find may be in one of the stories. */
-static void hunt_all(struct finding *f, uint64_t seeds, bool hub)
+static void hunt_all(struct finding *f, uint64_t seeds, enum habitat habitat)
 {
-    bool found = hunt(f, seeds, hub, NULL);
+    bool found = hunt(f, seeds, habitat, NULL);
     for (uint32_t i = 0; scenarios[i] && !found; i++)
-        found = hunt(f, SCENARIO_SEEDS_MAX, hub, scenarios[i]);
+        found = hunt(f, SCENARIO_SEEDS_MAX, habitat, scenarios[i]);
 }
 
 /* A process of its own: a bug may end in an assertion. */
@@ -83,7 +86,8 @@ static void try_mutant(uint32_t number, struct finding *f, uint64_t seeds)
         mutant_awake = (enum mutant)number;
         if (!freopen("/dev/null", "w", stderr))
             _exit(1);
-        hunt_all(f, seeds, mutants[number].hub);
+        if (number != 0 || !hunt(f, seeds, CAUSAL_RUNS, NULL)) /* The control covers both workloads. */
+            hunt_all(f, seeds, mutants[number].habitat);
         _exit(0);
     }
     int status = 0;

@@ -28,12 +28,14 @@ static const char doc[] =
     "  kvsim --seed 42 --explain why.html      shrink a failing run and draw it\n"
     "  kvsim --scenario split_brain_heals      run a named scenario\n"
     "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
+    "  kvsim --seeds 100 --workload causal     use causal keys, counters and sets\n"
     "  kvsim members --nodes 1000              simulate only failure detection\n"
     "  kvsim growth                            throughput by cluster size\n"
     "  kvsim list                              list scenarios, faults, invariants\n\n"
     "Exit status: 0 all invariants held, 1 one was violated, 2 usage error.";
 
 #define LONG(letter) (0x100 | (letter)) /* no short option */
+#define UNSET        UINT32_MAX
 
 static const struct argp_option option_table[] = {
     {"seed", LONG('s'), "S", 0, "First seed (default: 1)", 0},
@@ -44,8 +46,11 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"ops", LONG('o'), "N", 0, "Client requests per run (default: 1200)", 0},
-    {"seconds", LONG('v'), "V", 0, "Virtual seconds during which faults are injected (default: 45)", 0},
+    {"workload", LONG('W'), "plain|causal", 0,
+     "What the clients use: plain keys, or causal keys, counters and sets (default: plain)", 0},
+    {"ops", LONG('o'), "N", 0, "Client requests per run (default: 1200; 300 with --workload causal)", 0},
+    {"seconds", LONG('v'), "V", 0,
+     "Virtual seconds during which faults are injected (default: 45; 25 with --workload causal)", 0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
     {"bug", LONG('b'), "NAME", 0, "Enable a planted bug; needs a build with make MODE=mutants", 0},
@@ -68,6 +73,7 @@ struct options {
     uint32_t nodes, ops, seconds, classes;
     const struct scenario *scenario;
     enum topology topology;
+    enum run_workload workload;
     bool all_scenarios, forever, twice, quiet, json;
     const char *trace_path, *faults, *bug;
     struct plan plan; /* without `steps` unless --plan is given */
@@ -159,6 +165,9 @@ static bool take_option(int letter, const char *value, void *to)
         o->all_scenarios = strcmp(value, "all") == 0;
         o->scenario = scenario_find(value);
         return o->scenario || o->all_scenarios;
+    case 'W':
+        o->workload = strcmp(value, "causal") == 0 ? WORKLOAD_CAUSAL : WORKLOAD_PLAIN;
+        return o->workload == WORKLOAD_CAUSAL || strcmp(value, "plain") == 0;
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
     case 'x': o->explain.path = value; return true;
@@ -213,6 +222,8 @@ static void note_replay(const struct options *o, const struct run_config *c)
                 program_invocation_name, quote, (unsigned long long)c->seed, o->nodes, o->ops, o->seconds,
                 topology, c->scenario ? "--scenario" : "--faults",
                 c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
+    if (c->workload == WORKLOAD_CAUSAL)
+        text_printf(&replay, " --workload causal");
     if (c->plan && !o->explain.path)
         kvsim_plan_arguments(c->plan, &replay);
 }
@@ -250,6 +261,7 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
         .ops = o->ops,
         .seconds = o->seconds,
         .topology = o->topology,
+        .workload = o->workload,
         .scenario = scenario,
         .log = trace_file ? on_line : NULL,
         .plan = o->plan.steps ? &o->plan : NULL,
@@ -340,13 +352,17 @@ int kvsim_run(int argc, char **argv)
     struct options o = {.seed = 1,
                         .seeds = 1,
                         .nodes = 5,
-                        .ops = 1200,
-                        .seconds = 45,
+                        .ops = UNSET,
+                        .seconds = UNSET,
                         .classes = FAULT_ALL,
                         .faults = "all",
                         .explain.seconds = 10};
     struct sum sum = {0};
     kvsim_options("kvsim", option_table, doc, take_option, argc, argv, &o);
+    if (o.ops == UNSET)
+        o.ops = run_default_size(o.workload).ops;
+    if (o.seconds == UNSET)
+        o.seconds = run_default_size(o.workload).seconds;
     if (o.explain.path && (o.json || o.twice || o.trace_path)) {
         fprintf(stderr, "kvsim: --explain cannot be combined with --json, --trace or --twice\n");
         free(o.plan.steps);

@@ -53,7 +53,7 @@ void focus_finder_destroy(struct focus_finder *finder)
 struct bytes focus_operation_key(const struct client_order *order)
 {
     bool has_key = order->op == CLIENT_GET || order->op == CLIENT_PUT || order->op == CLIENT_DEL ||
-                   order->op == CLIENT_UPDATE;
+                   order->op == CLIENT_UPDATE || order->op == CLIENT_CAUSAL;
     return has_key ? order->key : NO_KEY;
 }
 

@@ -28,6 +28,20 @@ static const struct guarantee guarantees[] = {
     {"followed", "A watcher got a wrong picture",
      "A watcher must never be notified of an older version after a newer one, and must end up with the "
      "version that the replicas have."},
+    {"siblings", "A causal key has the wrong siblings",
+     "An acknowledged value must stay a sibling until a write replaces it with a context that covers it, and "
+     "a "
+     "replaced value must never return."},
+    {"counted", "A counter has the wrong value",
+     "A counter must contain each acknowledged addition exactly once, and each addition with an unknown "
+     "outcome at "
+     "most once, unless a delete has observed the addition."},
+    {"add_wins", "A set has the wrong members",
+     "An acknowledged addition must stay until a removal observes it, and must never return afterwards."},
+    {"dots", "A dot was used twice",
+     "A dot must name one operation. Otherwise a merge takes a new write for one that it has already seen."},
+    {"pruned", "A version vector was not pruned",
+     "After all faults have ended, the entries of retired actors must be removed from the version vectors."},
     {"converged", "Eventual consistency is violated",
      "After all faults have ended, hinted handoff and anti-entropy must make all replicas of a key equal."},
     {"placed", "A write did not reach its replicas",
@@ -165,6 +179,7 @@ void describe_step(const struct plan *plan, const struct plan_step *step, const 
     case PLAN_PUT: text_printf(out, "put %s = \"%s\"", step->key, value); break;
     case PLAN_DELETE: text_printf(out, "delete %s", step->key); break;
     case PLAN_UPDATE: text_printf(out, "conditional write or read of %s", step->key); break;
+    case PLAN_MERGEABLE: text_printf(out, "%s %s", plan_verb_word(step->verb), step->key); break;
     case PLAN_SCANS: text_printf(out, "a client begins to scan repeatedly"); break;
     case PLAN_WATCH: text_printf(out, "clients begin to watch keys"); break;
     case PLAN_FAULT: describe_fault(plan, step, journal, out); break;

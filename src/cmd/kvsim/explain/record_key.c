@@ -16,7 +16,7 @@
 #define SKEW_SHOWN_MS 20         /* The diagram explains a timestamp that is this far from the true time. */
 #define NO_OPERATION  UINT32_MAX /* in `requests`: a request for the key that no client operation caused */
 
-struct operation {
+struct client_operation {
     uint32_t group; /* 0: The slot is free. */
     uint32_t party;
     uint64_t handle; /* the callback argument, or a plain client's request id */
@@ -34,7 +34,7 @@ struct clock_source {
 };
 
 struct key_recorder {
-    struct operation pending[PENDING_MAX];
+    struct client_operation pending[PENDING_MAX];
     struct clock_source clock_sources[SOURCES_MAX];
     uint32_t last_group;
     struct map requests; /* by sender and request id */
@@ -91,9 +91,9 @@ static void set_version(struct entry *entry, const struct row *row)
     entry->flags |= row->flags & ROW_TOMBSTONE || row->expires_hlc ? ENTRY_TOMBSTONE : 0;
 }
 
-static struct operation *find_operation(struct key_recorder *key, uint32_t party, uint64_t handle)
+static struct client_operation *find_operation(struct key_recorder *key, uint32_t party, uint64_t handle)
 {
-    for (struct operation *op = key->pending; op < key->pending + PENDING_MAX; op++)
+    for (struct client_operation *op = key->pending; op < key->pending + PENDING_MAX; op++)
         if (op->group && op->party == party && op->handle == handle)
             return op;
     return NULL;
@@ -113,6 +113,11 @@ static void describe_update(const struct kv_update *update, struct buf *text)
 
 static void describe_order(const struct client_order *order, struct buf *text)
 {
+    if (order->causal) {
+        text_printf(text, "%s", order->request->flags & KV_STRICT ? "strict " : "");
+        describe_causal_op(order->causal, text);
+        return;
+    }
     if (order->update) {
         describe_update(order->update, text);
         return;
@@ -139,8 +144,9 @@ static void begin_operation(struct recorder *recorder, const struct sim_event *e
     if (!order.request)
         order.request = &defaults;
     uint32_t asked = order.op == CLIENT_GET ? order.request->r : order.request->w;
-    struct operation *op = &key->pending[++key->last_group % PENDING_MAX];
-    *op = (struct operation){.group = key->last_group, .party = e->party, .handle = handle, .kind = order.op};
+    struct client_operation *op = &key->pending[++key->last_group % PENDING_MAX];
+    *op = (struct client_operation){
+        .group = key->last_group, .party = e->party, .handle = handle, .kind = order.op};
     op->quorum = asked ? asked : majority_of((uint32_t)__builtin_popcount(replicas_of(recorder)));
     op->flags =
         (order.request->flags & KV_STRICT ? ENTRY_STRICT : 0) | (order.op == CLIENT_GET      ? ENTRY_READS
@@ -155,10 +161,17 @@ static void begin_operation(struct recorder *recorder, const struct sim_event *e
     entry->quorum = op->quorum;
 }
 
-static void describe_result(const struct operation *op, const struct kv_result *result, struct buf *text)
+static void describe_result(const struct client_operation *op, const struct kv_result *result,
+                            const struct kv_causal_result *causal, struct buf *text)
 {
     if (result->status == KV_OK && op->flags & ENTRY_WRITES) {
         text_printf(text, "succeeds");
+    } else if (result->status == KV_OK && causal && causal->value_count) {
+        text_printf(text, "returns");
+        for (size_t i = 0; i < causal->value_count; i++) {
+            text_printf(text, " ");
+            describe_value(bytes_of(causal->values[i].data, causal->values[i].len), text);
+        }
     } else if (result->status == KV_OK) {
         text_printf(text, "returns ");
         describe_value(bytes_of(result->value, result->value_len), text);
@@ -173,12 +186,12 @@ static void describe_result(const struct operation *op, const struct kv_result *
 }
 
 static void end_operation(struct recorder *recorder, uint32_t party, uint64_t handle,
-                          const struct kv_result *result)
+                          const struct kv_result *result, const struct kv_causal_result *causal)
 {
-    struct operation *op = find_operation(recorder->key, party, handle);
+    struct client_operation *op = find_operation(recorder->key, party, handle);
     if (!op)
         return;
-    describe_result(op, result, &recorder->text);
+    describe_result(op, result, causal, &recorder->text);
     struct sim_event ended = {
         .type = SIM_OPERATION_ENDED, .party = party, .at_us = sim_now_us(recorder->sim)};
     struct entry *entry = recorder_add(recorder, &ended, op->group);
@@ -216,14 +229,16 @@ static void end_plain_operation(struct recorder *recorder, const struct sim_even
                                .value = value.data,
                                .value_len = value.len,
                                .stamp = {response->row.stamp.hlc, response->row.stamp.origin}};
-    end_operation(recorder, e->peer, e->message->id, &result);
+    end_operation(recorder, e->peer, e->message->id, &result, NULL);
 }
 
-static bool could_send(const struct operation *op, const struct message *m)
+static bool could_send(const struct client_operation *op, const struct message *m)
 {
     const struct row *row = message_row(m);
     if (m->type == MSG_REQUEST && m->request.op == OP_UPDATE)
         return op->kind == CLIENT_UPDATE;
+    if (m->type == MSG_REQUEST && m->request.op == OP_CAUSAL)
+        return op->kind == CLIENT_CAUSAL;
     if (row)
         return op->flags & ENTRY_WRITES && bytes_eq(blob_bytes(row->payload), bytes_str(op->value));
     bool asks_version = m->type == MSG_REQUEST ? m->request.op == OP_STAMP : m->read.stamp_only;
@@ -235,8 +250,8 @@ static bool could_send(const struct operation *op, const struct message *m)
 /* The operation for which a client sends a request with a new id: preferably the oldest that has sent nothing. */
 static uint32_t group_at_client(struct key_recorder *key, const struct sim_event *e)
 {
-    struct operation *best = NULL;
-    for (struct operation *op = key->pending; op < key->pending + PENDING_MAX; op++) {
+    struct client_operation *best = NULL;
+    for (struct client_operation *op = key->pending; op < key->pending + PENDING_MAX; op++) {
         if (!op->group || op->party != e->party || !could_send(op, e->message))
             continue;
         if (!best || (op->has_sent != best->has_sent ? !op->has_sent : op->group < best->group))
@@ -332,7 +347,7 @@ static void record_client_clock(struct recorder *recorder, const struct sim_even
 {
     const struct clock_source *source = clock_source_of(recorder->key, e->party);
     const struct row *row = message_row(e->message);
-    struct operation *op = &recorder->key->pending[group % PENDING_MAX];
+    struct client_operation *op = &recorder->key->pending[group % PENDING_MAX];
     if (!source || !row || op->group != group || !(op->flags & ENTRY_WRITES) || stamp_is_zero(row->stamp) ||
         stamp_cmp(op->version, row->stamp) == 0)
         return;
@@ -474,7 +489,8 @@ void record_key(struct recorder *recorder, const struct sim_event *e)
             begin_operation(recorder, e, *e->order, (uintptr_t)e->order->arg);
         break;
     case SIM_OPERATION_ENDED:
-        end_operation(recorder, e->party, (uintptr_t)e->done->arg, &e->done->result);
+        end_operation(recorder, e->party, (uintptr_t)e->done->arg, &e->done->result,
+                      e->done->is_causal ? &e->done->causal : NULL);
         break;
     case SIM_MESSAGE_SENT: record_message(recorder, e); break;
     case SIM_MESSAGE_DELIVERED: record_delivery(recorder, e); break;

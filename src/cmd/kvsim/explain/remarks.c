@@ -3,6 +3,7 @@
 #include "cmd/kvsim/explain/selection.h"
 #include "sim/cluster.h"
 #include "sim/describe.h"
+#include "sim/mergeable.h"
 
 /* A rule writes a remark if the entry breaks it. */
 typedef void rule(const struct journal *j, const struct entry *e, struct buf *out);
@@ -358,6 +359,9 @@ void remarks_find(const struct journal *journal, struct remarks *out)
 {
     bool used[RULES] = {0}; /* One remark for each rule is enough. */
     *out = (struct remarks){0};
+    /* The rules for keys assume that the larger timestamp wins. */
+    if (journal->focus.kind == FOCUS_KEY && mergeable_is_key(journal->focus.key))
+        return;
     for (const struct entry *e = journal->entries; e < journal_end(journal); e++) {
         for (size_t i = 0; i < RULES && entry_is_shown(e) && out->count < REMARKS_MAX; i++) {
             if (used[i] || rules[i].kind != journal->focus.kind)

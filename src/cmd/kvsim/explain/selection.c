@@ -182,12 +182,12 @@ static void show_operation(struct selector *s, const struct entry *began, uint32
             e->flags |= ENTRY_SHOWN | flags | (expands ? 0 : ENTRY_COLLAPSED);
 }
 
-struct operation {
+struct drawn_operation {
     const struct entry *began, *ended; /* `ended` is NULL if the operation does not end. */
 };
 
 /* Returns the number of offenders, which are in the order of the checker. */
-static uint32_t find_offenders(const struct selector *s, struct operation out[OPERATIONS_MAX])
+static uint32_t find_offenders(const struct selector *s, struct drawn_operation out[OPERATIONS_MAX])
 {
     const struct focus *focus = &s->journal->focus;
     uint32_t count = 0;
@@ -195,24 +195,26 @@ static uint32_t find_offenders(const struct selector *s, struct operation out[OP
         for (const struct entry *e = s->begin; e < journal_end(s->journal) && count < OPERATIONS_MAX; e++)
             if (e->type == SIM_OPERATION_BEGAN && e->party == focus->offenders[i].party &&
                 e->at_us == focus->offenders[i].began_us)
-                out[count++] = (struct operation){e, journal_find(s->journal, SIM_OPERATION_ENDED, e->group)};
+                out[count++] =
+                    (struct drawn_operation){e, journal_find(s->journal, SIM_OPERATION_ENDED, e->group)};
     return count;
 }
 
-static bool succeeded(struct operation op, uint32_t kind)
+static bool succeeded(struct drawn_operation op, uint32_t kind)
 {
     return op.ended && op.ended->flags & kind && !(op.ended->flags & ENTRY_FAILED);
 }
 
 /* If `get` returned a value that another offender had overwritten before the get began, returns the put of that value. */
-static const struct entry *overwritten_put(const struct operation *ops, uint32_t count, struct operation get)
+static const struct entry *overwritten_put(const struct drawn_operation *ops, uint32_t count,
+                                           struct drawn_operation get)
 {
     if (!succeeded(get, ENTRY_READS) || get.ended->flags & ENTRY_TOMBSTONE)
         return NULL;
-    for (const struct operation *put = ops; put < ops + count; put++) {
+    for (const struct drawn_operation *put = ops; put < ops + count; put++) {
         if (!succeeded(*put, ENTRY_WRITES) || stamp_cmp(put->ended->version, get.ended->version) != 0)
             continue;
-        for (const struct operation *later = ops; later < ops + count; later++)
+        for (const struct drawn_operation *later = ops; later < ops + count; later++)
             if (succeeded(*later, ENTRY_WRITES) && put->ended < later->began && later->ended < get.began)
                 return put->began;
     }
@@ -222,7 +224,7 @@ static const struct entry *overwritten_put(const struct operation *ops, uint32_t
 /* A checker's proof can include a correct get that comes after the stale one. The failure is then the stale get. */
 static void show_offenders(struct selector *s)
 {
-    struct operation ops[OPERATIONS_MAX];
+    struct drawn_operation ops[OPERATIONS_MAX];
     uint32_t count = find_offenders(s, ops);
     const struct entry *last = NULL, *overwritten = NULL;
     bool any_ended = false;
@@ -306,7 +308,7 @@ static void show_other_operations(struct selector *s, bool scripted)
 /* A successful write that every replica stored before the failure needs no arrows to be understood. */
 static bool is_routine_write(const struct selector *s, const struct entry *began)
 {
-    struct operation op = {began, journal_find(s->journal, SIM_OPERATION_ENDED, began->group)};
+    struct drawn_operation op = {began, journal_find(s->journal, SIM_OPERATION_ENDED, began->group)};
     if (!succeeded(op, ENTRY_WRITES))
         return false;
     uint32_t missing = op.ended->replicas;

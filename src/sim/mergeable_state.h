@@ -1,0 +1,45 @@
+/* The private state of sim/mergeable.h. */
+#ifndef SIM_MERGEABLE_STATE_H
+#define SIM_MERGEABLE_STATE_H
+
+#include "sim/internal.h"
+#include "sim/mergeable.h"
+
+#define MERGEABLE_CLIENTS (PLAN_CLIENTS_MAX + 1)
+
+/* A context that a client holds, and the items of the answer that it came with. */
+struct held_context {
+    char *text; /* NULL: none */
+    uint64_t items;
+};
+
+struct mergeable_key {
+    char name[PLAN_KEY_BYTES];
+    bool is_mixed;
+    struct mergeable_history history;
+    uint32_t item_count;
+    struct held_context first[MERGEABLE_CLIENTS], latest[MERGEABLE_CLIENTS];
+};
+
+/* The random workload of mergeable_load.c. */
+struct mergeable_load {
+    struct sim_timer timer;
+    uint32_t clients, ops, begun;
+    uint64_t began_us, gap_us;
+};
+
+struct mergeable {
+    struct sim *sim;
+    enum mergeable_reach reach; /* of operations that are not strict */
+    struct sim_kv *clients[MERGEABLE_CLIENTS];
+    struct mergeable_key **keys;
+    uint32_t key_count;
+    struct list requests; /* those under way */
+    struct mergeable_counts counts;
+    struct mergeable_load load;
+};
+
+/* Appends one line about the operation, for traces and verdicts. */
+void mergeable_describe(const struct mergeable_key *key, const struct mergeable_op *op, struct buf *out);
+
+#endif

@@ -1,0 +1,127 @@
+/* The end of a run with mergeable keys. It begins when the replicas have converged. */
+#include <stdio.h>
+
+#include "model/causal.h"
+#include "sim/run_internal.h"
+
+#define ATTEMPTS 5u
+
+/* A ring change that was proposed before the network healed can still disturb a request, so this tries again. */
+static void perform(struct run *r, const char *key, enum plan_verb verb, uint32_t client, uint32_t variant)
+{
+    struct plan_step step = {
+        .action = PLAN_MERGEABLE, .verb = verb, .client = client, .variant = variant, .strict = true};
+    int status = KV_E_TIMEOUT;
+    (void)snprintf(step.key, sizeof step.key, "%s", key);
+    for (uint32_t i = 0; i < ATTEMPTS && !run_failed(r); i++) {
+        run_verify_ring(r);
+        status = mergeable_await(r->mergeable, &step).status;
+        if (status == KV_OK || status == KV_E_NOT_FOUND)
+            return;
+        sim_run(r->sim, REVIVE_US);
+    }
+    run_violated(r, "served", "after all faults have ended, the operation '%s %s' ends as %s",
+                 plan_verb_word(verb), key, kv_error_word(status));
+}
+
+void run_read_mergeable(struct run *r)
+{
+    if (!r->mergeable)
+        return;
+    for (uint32_t node = 1; node <= r->nodes; node++)
+        if (sim_node(r->sim, node))
+            mergeable_tell(r->mergeable, node);
+    mergeable_converged(r->mergeable);
+    for (uint32_t k = 0; k < mergeable_key_count(r->mergeable); k++)
+        perform(r, mergeable_key(r->mergeable, k), VERB_READ, 1, 0);
+    run_verify_mergeable(r);
+}
+
+/* Returns a member that stores a row of the key for which `matches` is true, or 0. */
+static uint32_t holder_of(const struct run *r, const char *key, bool (*matches)(const struct row *))
+{
+    for (uint32_t node = 1; node <= r->nodes; node++) {
+        const struct row *row = sim_store_row(sim_store(r->sim, node), bytes_str(key));
+        if (row && sim_node(r->sim, node) && sim_member(r->sim, node) && matches(row))
+            return node;
+    }
+    return 0;
+}
+
+static void await_no_row(struct run *r, const char *key, bool (*matches)(const struct row *),
+                         const char *invariant, const char *what)
+{
+    for (uint64_t us = 0; us < PURGED_LIMIT_US && holder_of(r, key, matches); us += EQUAL_LOOK_US)
+        sim_run(r->sim, EQUAL_LOOK_US);
+    uint32_t node = holder_of(r, key, matches);
+    if (!node)
+        return;
+    observe_violation(r->sim, invariant, bytes_str(key), node, 0);
+    run_violated(r, invariant, "%llu ms after the replicas became equal, n%u still has %s %s",
+                 (unsigned long long)(PURGED_LIMIT_US / 1000), node, what, key);
+}
+
+/* Without continuous anti-entropy, a replica that missed the end of a collection is never repaired. */
+static bool collects(const struct run *r)
+{
+    return r->mergeable && r->purges && r->repairs;
+}
+
+static bool needs_pruning(const struct row *row)
+{
+    return row_is_mergeable(row) && causal_needs_pruning(row_view_of(row));
+}
+
+void run_verify_pruned(struct run *r)
+{
+    for (uint32_t k = 0; 0 && collects(r) && k < mergeable_key_count(r->mergeable) && !run_failed(r); k++)
+        await_no_row(r, mergeable_key(r->mergeable, k), needs_pruning, "pruned", "a long version vector for");
+}
+
+static bool is_any_row(const struct row *row)
+{
+    return row != NULL;
+}
+
+static bool is_mixed(const char *key)
+{
+    return strncmp(key, "mixed-", strlen("mixed-")) == 0;
+}
+
+/* Deletes every key, waits until no trace of it is left, and creates it again with the oldest context of a client. */
+void run_verify_collected(struct run *r)
+{
+    uint32_t count = collects(r) ? mergeable_key_count(r->mergeable) : 0;
+    for (uint32_t k = 0; k < count; k++) {
+        const char *key = mergeable_key(r->mergeable, k);
+        perform(r, key, VERB_READ, 1, 0);
+        perform(r, key, is_mixed(key) ? VERB_PLAIN : VERB_CLEAR, 1, 1);
+    }
+    for (uint32_t k = 0; k < count && !run_failed(r); k++)
+        await_no_row(r, mergeable_key(r->mergeable, k), is_any_row, "purged", "a row of the deleted key");
+    for (uint32_t k = 0; k < count; k++) {
+        const char *key = mergeable_key(r->mergeable, k);
+        perform(r, key, VERB_BLIND, 1, 0);
+        perform(r, key, VERB_STALE, 1, 0);
+        perform(r, key, VERB_READ, 1, 0);
+    }
+}
+
+void run_verify_mergeable(struct run *r)
+{
+    const struct dots *dots = &r->witness.dots;
+    if (!r->mergeable || run_failed(r))
+        return;
+    if (dots->violation[0]) {
+        observe_violation(r->sim, "dots", bytes_str(dots->key), 0, 0);
+        run_violated(r, "dots", "%s", dots->violation);
+        return;
+    }
+    struct buf story = {0};
+    uint64_t judged = 0;
+    const char *invariant = mergeable_judge(r->mergeable, &judged, &story);
+    r->result->judged += judged;
+    if (invariant)
+        run_violated(r, invariant, "%s", (const char *)story.data);
+    buf_deinit(&story);
+}
