@@ -8,7 +8,7 @@ int row_flatten(struct row *row)
 {
     if (!row_is_mergeable(row))
         return KV_OK;
-    struct row flat = {.kind = ROW_REGISTER, .flags = row->flags, .stamp = row->stamp};
+    struct row flat = {.kind = ROW_REGISTER, .flags = row->flags & ROW_TOMBSTONE, .stamp = row->stamp};
     int status = KV_OK;
     if (!(row->flags & ROW_TOMBSTONE)) {
         flat.raw_size = row->raw_size;

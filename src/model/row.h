@@ -1,7 +1,7 @@
-/* A row: one version of one key. And the merge law, which is the heart of the store: of two rows of one key,
- * the one with the larger stamp is the row. The law is commutative, associative and idempotent, and it is the
- * only one: replication, write-back, hints, anti-entropy and the engine's merge operator are all
- * row_wins().
+/* A row: one version of one key. And the merge law, which is the heart of the store: of two plain rows of one key,
+ * the one with the larger stamp is the row (row_wins). If either row is mergeable, only equal stamps prove anything, and
+ * model/causal.h merges the payloads. Both laws are commutative, associative and idempotent. Replication, write-back,
+ * hints, anti-entropy and the engine's merge operator all apply them.
  *
  * Encoded (disk and hash; big-endian), ROW_HEADER_BYTES then the payload:
  *
@@ -114,7 +114,7 @@ int row_peek(struct bytes in, struct row *out);
  */
 int row_decode(struct bytes in, struct row *out);
 
-/* The winner of two encoded rows, as the engine's merge operator needs it: 0 or 1. Bytes that are no row
+/* The winner of two encoded plain rows: 0 or 1. Bytes that are no row
  * lose. */
 int row_merge_encoded(struct bytes a, struct bytes b);
 

@@ -40,7 +40,11 @@ static void reads_are_flattened_for_clients_that_do_not_ask_for_the_state(void *
     assert_int_equal(
         total_of(read_as(&b, user, (struct msg_read){.wants_state = true}, counter_of(1, 10, 5))), 5);
     assert_flat_counter(read_as(&b, user, whole, counter_of(1, 10, 5)), "5");
-    assert_int_equal(read_as(&b, user, version, counter_of(1, 10, 5))->kind, ROW_REGISTER);
+    struct row prunable = counter_of(1, 10, 5);
+    prunable.flags |= ROW_PRUNABLE;
+    const struct row *header = read_as(&b, user, version, prunable);
+    assert_int_equal(header->kind, ROW_REGISTER);
+    assert_int_equal(header->flags, 0);
     for (int i = 0; i < 2; i++) {
         const struct row *dead = read_as(&b, user, i ? version : whole, deleted_counter_of(1, 10));
         assert_flat_counter(dead, "");

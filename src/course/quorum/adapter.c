@@ -2,7 +2,7 @@
  *
  * The table that the student sees is derived from the request's targets at every call. The production code can therefore
  * take a request over at any time, which it does for the cases that the assignment leaves out: sloppy quorums, partitions
- * that are moving, hinted handoff after the answer, and the repair of conditional writes. */
+ * that are moving, mergeable keys, hinted handoff after the answer, and the repair of conditional writes. */
 #include "course/quorum/adapter.h"
 
 #include <stdlib.h>
@@ -95,6 +95,8 @@ void __wrap_get_answered(struct coord *c, const struct step *t, struct request *
 
 static bool is_for_student(const struct request *r)
 {
+    if (r->wants_state || row_is_mergeable(&r->row))
+        return false;
     return request_strict(r) && !plan_moves(&r->shape) && (r->phase == PHASE_PUT || r->phase == PHASE_READ);
 }
 
