@@ -118,6 +118,7 @@ struct store {
     char *dir;
     int owner;                       /* the file whose lock protects the directory from other processes */
     uint8_t names[FAMILY_COUNT];     /* which of its names each family has (families.c) */
+    atomic_bool fenced;              /* The store may hold mergeable rows (fence.c). */
     atomic_uint damaged;             /* bit f: a table of family f could not be read */
     struct gaps gaps;                /* of the data; written under the gate */
     uint32_t mendings;               /* that left gaps, since the start; likewise */
@@ -305,11 +306,18 @@ void engine_options_destroy(struct store *s);
  * before. KV_E_NO_MEMORY. */
 int merge_encoded_rows(struct bytes *row, struct bytes other, struct buf *storage);
 
-rocksdb_mergeoperator_t *row_merge_create(void);
+rocksdb_mergeoperator_t *row_merge_create(struct store *s);
 rocksdb_mergeoperator_t *hint_merge_create(void);
 
 /* The name of a family's law; NULL: it has none. */
 const char *family_law(enum family family);
+
+/* ---- fence.c: keeps older releases away from mergeable rows */
+
+#define FENCED_ROW_LAW "gureum.row.needs-release-0.4.0"
+
+bool dir_is_fenced(const char *dir);                                             /* in dir.c */
+int fence_for_rows(struct store *s, const struct store_put *puts, size_t count); /* KV_E_FULL, KV_E_IO */
 
 /* ---- read.c */
 

@@ -141,8 +141,8 @@ const char *family_law(enum family family)
 
 static const char *row_name(void *state)
 {
-    (void)state;
-    return row_law;
+    const struct store *s = state;
+    return atomic_load(&s->fenced) ? FENCED_ROW_LAW : row_law;
 }
 
 static const char *hint_name(void *state)
@@ -151,9 +151,9 @@ static const char *hint_name(void *state)
     return hint_law;
 }
 
-rocksdb_mergeoperator_t *row_merge_create(void)
+rocksdb_mergeoperator_t *row_merge_create(struct store *s)
 {
-    return rocksdb_mergeoperator_create(NULL, keep_state, row_full_merge, row_partial_merge, release_result,
+    return rocksdb_mergeoperator_create(s, keep_state, row_full_merge, row_partial_merge, release_result,
                                         row_name);
 }
 

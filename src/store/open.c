@@ -161,6 +161,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     sorter_init(&s->sorter);
     gate_init(&s->gate);
     pthread_mutex_init(&s->tree.lock, NULL);
+    atomic_init(&s->fenced, dir_is_fenced(dir));
     engine_options_create(s, options);
     status = store_start(s, error);
     if (status == KV_OK)

@@ -219,6 +219,8 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
     *sequence = 0;
     if (status == KV_OK)
         status = space_check(s, bytes, deletes);
+    if (status == KV_OK)
+        status = fence_for_rows(s, puts, count);
     if (status != KV_OK)
         return status;
 
