@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/kvbench/contexts.h"
 #include "cmd/shared/exit.h"
 #include "cmd/shared/flag.h"
 #include "cmd/shared/keys.h"
@@ -49,9 +50,10 @@ enum {
 
 static const struct argp_option OPTIONS[] = {
     {0, 0, 0, 0, "Workload:", 1},
-    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|add", 0,
+    {"workload", KEY_WORKLOAD, "a|b|c|d|f|put|get|add|causal|counter", 0,
      "YCSB workload a (50 % updates), b (5 % updates), c (reads only), d (read latest, 5 % inserts) or f (50 "
-     "% read-modify-write); or only put, get or add (increment a counter)",
+     "% read-modify-write); or only put, get, add (increment by a conditional write), causal (put with the "
+     "context of the key's last result) or counter (add to a CRDT counter)",
      0},
     {"load", KEY_LOAD, 0, 0, "Write every record once before the workload", 0},
     {"in-order", KEY_IN_ORDER, 0, 0,
@@ -266,15 +268,17 @@ static int run(const struct bench_options *o)
     if (!o->workload && !o->load)
         return usage("--workload or --load is needed");
     if (o->workload && workload_init(&probe, o->workload, DIST_UNIFORM, 2, false, 1) != KV_OK)
-        return usage("--workload must be a, b, c, d, f, put, get or add");
-    if (o->history && o->workload && strcmp(o->workload, "add") == 0)
-        return usage("--history records only puts and gets, and cannot be used with --workload add");
+        return usage("--workload must be a, b, c, d, f, put, get, add, causal or counter");
+    if (o->history && o->workload && probe.letter == '+')
+        return usage("--history records only puts and gets, and cannot be used with --workload add, causal "
+                     "or counter");
     if (o->redis && o->workload && strcmp(o->workload, "put") != 0 && strcmp(o->workload, "get") != 0)
         return usage("--redis supports only the workloads put and get");
     stop_hold();
     int rc = o->load ? run_phase(o, true) : 0;
     if (rc == 0 && !stop_signal() && o->workload)
         rc = run_phase(o, false);
+    contexts_clear();
     fflush(stdout);
     stop_release();
     return rc;

@@ -10,9 +10,11 @@
 
 #include "base/hash.h"
 #include "cmd/shared/keys.h"
+#include "cmd/kvbench/contexts.h"
 #include "cmd/kvbench/kvbench.h"
 #include "cmd/kvbench/history.h"
 #include "cmd/shared/stop.h"
+#include "kv_causal.h"
 #include "kv_update.h"
 #include "model/key.h"
 
@@ -63,6 +65,7 @@ struct task {
     struct client *client;
     enum bench_op op;
     bool second_half; /* of a read-modify-write */
+    uint64_t number;  /* of the key */
     uint64_t due_ns, start_ns;
     char key[KEY_TEXT_BYTES];
     char tag[HISTORY_TAG_MAX];
@@ -171,13 +174,15 @@ static struct kv_request request_of(const struct bench_options *o)
 
 static bool adds(const struct run *r)
 {
-    return r->workload.letter == '+' && !r->load_phase;
+    return r->workload.letter == '+' && !r->workload.mergeable && !r->load_phase;
 }
 
 static struct bytes key_of(const struct run *r, uint64_t number, char key[KEY_TEXT_BYTES])
 {
-    snprintf(key, KEY_TEXT_BYTES, "%s%s%llu", adds(r) ? "sum-" : "", r->o->key_prefix,
-             (unsigned long long)number);
+    static const char *const PREFIXES[] = {
+        [MERGEABLE_NONE] = "", [MERGEABLE_CAUSAL] = "causal-", [MERGEABLE_COUNTER] = "counter-"};
+    snprintf(key, KEY_TEXT_BYTES, "%s%s%llu", adds(r) ? "sum-" : PREFIXES[r->workload.mergeable],
+             r->o->key_prefix, (unsigned long long)number);
     return bytes_str(key);
 }
 
@@ -198,10 +203,32 @@ static int order_load(struct run *r)
     return KV_OK;
 }
 
+static void on_mergeable(const struct kv_causal_result *res, void *arg)
+{
+    const struct task *t = arg;
+    const struct workload *w = &t->client->run->workload;
+    if (res->result.status == KV_OK && w->mergeable == MERGEABLE_CAUSAL && !w->unique)
+        contexts_set(t->number, res->context);
+    on_done(&res->result, arg);
+}
+
+static int send_mergeable(struct task *t, const struct kv_request *request)
+{
+    struct run *r = t->client->run;
+    struct kv_causal_op op = {.action = KV_COUNTER_ADD, .amount = 1};
+    if (r->workload.mergeable == MERGEABLE_CAUSAL)
+        op = (struct kv_causal_op){.action = KV_CAUSAL_PUT,
+                                   .value = {r->value, make_value(r, t)},
+                                   .context = contexts_get(t->number)};
+    return kv_causal(t->client->kv, t->key, strlen(t->key), &op, request, on_mergeable, t);
+}
+
 static int send_put(struct task *t)
 {
     struct run *r = t->client->run;
     struct kv_request request = request_of(r->o);
+    if (r->workload.mergeable)
+        return send_mergeable(t, &request);
     if (adds(r))
         return kv_update(t->client->kv, t->key, strlen(t->key),
                          &(struct kv_update){.what = KV_ADD, .number = 1}, &request, on_done, t);
@@ -219,6 +246,7 @@ static void client_start(struct client *c, uint64_t due_ns)
     *t = (struct task){.client = c, .op = BENCH_INSERT, .due_ns = due_ns, .start_ns = uv_hrtime()};
     if (!r->load_phase)
         t->op = workload_next(&r->workload, &number);
+    t->number = number;
     struct bytes key = key_of(r, number, t->key);
     r->started++;
     c->in_flight++;

@@ -43,8 +43,11 @@ static uint64_t zipf_rank(const struct zipf *z, struct prng *prng)
 int workload_init(struct workload *w, const char *name, enum distribution d, uint64_t records, bool unique,
                   uint64_t seed)
 {
-    static const char *const NAMES[] = {"a", "b", "c", "d", "f", "put", "get", "+add"};
+    static const char *const NAMES[] = {"a", "b", "c", "d", "f", "put", "get", "+add", "+causal", "+counter"};
     *w = (struct workload){.distribution = d, .records = records, .unique = unique};
+    w->mergeable = strcmp(name, "causal") == 0    ? MERGEABLE_CAUSAL
+                   : strcmp(name, "counter") == 0 ? MERGEABLE_COUNTER
+                                                  : MERGEABLE_NONE;
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
         if (strcmp(name, NAMES[i] + (*NAMES[i] == '+')) == 0)
             w->letter = NAMES[i][0];
