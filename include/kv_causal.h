@@ -37,6 +37,9 @@ extern "C" {
 #define KV_SIBLINGS_MAX 100u
 #define KV_COUNTER_MAX  ((INT64_C(1) << 53) - 1) /* The lower limit is the negative of this. */
 
+/* A further kind of struct kv_trace: `node` applied the write as its actor, and the new state has the version `stamp`. */
+#define KV_TRACE_APPLY 10
+
 enum kv_kind {
     KV_KIND_NONE = 0, /* No replica that answered has a version of the key. */
     KV_KIND_PLAIN = 1,

@@ -103,6 +103,7 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
             client_node_renew(c, now_us, p);
         break;
     case KV_E_TOO_LARGE:
+    case KV_E_WRONG_TYPE:
     case KV_E_DUPLICATE_ID:
     case KV_E_NOT_PERMITTED: elsewhere(c, now_us, r, true); break;
     case KV_E_STALE: stale(c, now_us, r); break;

@@ -335,6 +335,7 @@ static int last_word(const struct client *c, const struct client_request *r)
     case KV_E_TOO_LARGE:
     case KV_E_INVALID:
     case KV_E_UNSUPPORTED:
+    case KV_E_WRONG_TYPE:
     case KV_E_DUPLICATE_ID:
     case KV_E_NOT_PERMITTED: return status;
     default: return KV_E_UNAVAILABLE;

@@ -81,7 +81,7 @@ void client_trace_coordinator(struct client *c, struct client_request *r, const 
         if (!line)
             return;
         line->at_us = (uint32_t)(t->sent_us - r->began_us) + from->at_us;
-        line->kind = from->kind;
+        line->kind = from->kind == TRACE_APPLY ? KV_TRACE_APPLY : from->kind;
         line->status = from->status;
         line->node = client_member_name(c, from->member, &r->arena);
         line->other = client_member_name(c, from->other, &r->arena);

@@ -267,8 +267,11 @@ static uint64_t timeout_of(const struct msg_request *q)
 
 /* A put began when its stamp was minted: every resend of it, through any coordinator, is as old, and is
  * refused like the first when it is too old: purging relies on that (repair/purge.h). */
-static uint64_t began_hlc(const struct step *t, const struct msg_request *q)
+static uint64_t began_hlc(const struct step *t, const struct message *m)
 {
+    const struct msg_request *q = &m->request;
+    if (q->op == OP_PUT && row_is_mergeable(&q->row))
+        return m->hlc; /* The actor has set it to the time at which the state was read. */
     return q->op == OP_PUT && q->row.stamp.hlc < t->hlc ? q->row.stamp.hlc : t->hlc;
 }
 
@@ -306,7 +309,7 @@ static void request_begin(struct coord *c, const struct step *t, struct request 
         .arrived_us = t->now.mono_us,
         .deadline_us = t->now.mono_us + timeout_of(q),
         .retry_us = UINT64_MAX,
-        .began_hlc = began_hlc(t, q),
+        .began_hlc = began_hlc(t, m),
         .token = key_token(q->key),
     };
     c->in_flight++;

@@ -74,7 +74,9 @@ struct coord_config {
     void (*settle)(void *arg, const struct step *at, struct endpoint client, const struct message *m);
     /* Asks a member for a sign of life; coord_peer_answered reports the answer. May be NULL. */
     void (*ping)(void *arg, uint32_t member);
-    void *settle_arg; /* for both */
+    /* This node's own store has acknowledged the put of a mergeable row. May be NULL. */
+    void (*stored)(void *arg, uint64_t token, struct stamp stamp);
+    void *settle_arg; /* for all three */
 };
 
 int coord_create(const struct coord_config *config, struct coord **out);

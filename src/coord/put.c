@@ -167,6 +167,8 @@ void put_answered(struct coord *c, const struct step *t, struct request *r, uint
     /* Also an acknowledgement of a former attempt says that the row is there; only the latest can say it of
      * the hints. */
     g->ok = true;
+    if (g->peer->member == c->config.self && row_is_mergeable(&r->row) && c->config.stored)
+        c->config.stored(c->config.settle_arg, r->token, r->row.stamp);
     if (latest) {
         c->counters.hinted += position_count(g->hints_sent & ~g->hints_kept);
         g->hints_kept |= g->hints_sent;

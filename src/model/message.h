@@ -151,6 +151,7 @@ enum trace_kind {
     TRACE_WRITE_BACK, /* the newest row is sent to the replicas that had an older one */
     TRACE_SKIP,       /* not asked: cannot be reached */
     TRACE_DECIDE,     /* the answer was there */
+    TRACE_APPLY,      /* The member applied a write to a mergeable key, which gave this stamp. */
 };
 
 struct trace_line {

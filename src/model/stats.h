@@ -80,6 +80,21 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(update_rounds, COUNTER, u.rounds, "Two-phase CASPaxos rounds that this node began.") \
     X(update_single_rounds, COUNTER, u.single, "CASPaxos rounds that skipped the prepare phase.") \
     X(update_rounds_again, COUNTER, u.again, "CASPaxos rounds that had to be retried.") \
+    X(causal_writes_ok, COUNTER, n->actors.counters.ok, \
+      "Writes to causal keys, counters and sets that succeeded.") \
+    X(causal_writes_refused, COUNTER, n->actors.counters.refused, \
+      "Such writes that were refused for a wrong type, a bad context or a limit.") \
+    X(causal_writes_unavailable, COUNTER, n->actors.counters.unavailable, \
+      "Such writes that were not applied, for lack of a quorum, time or space.") \
+    X(causal_writes_unknown, COUNTER, n->actors.counters.unknown, \
+      "Such writes that ended with an unknown outcome.") \
+    X(causal_batches, COUNTER, n->actors.counters.batches, "Puts that replicated one or more such writes.") \
+    X(causal_resends, COUNTER, n->actors.counters.resends, \
+      "Such writes that arrived again, and were not applied again.") \
+    X(causal_sibling_warnings, COUNTER, n->actors.counters.sibling_warnings, \
+      "Causal puts that left a key with 25 siblings or more.") \
+    X(causal_support, GAUGE, n->support.level, \
+      "1 until all members are known to support mergeable keys, then 2, and 3 once such keys exist.") \
     X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
       "Gets and puts being coordinated, including answered puts that are still replicating.") \
     X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \

@@ -153,6 +153,8 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                                              "this is cluster %s of %u partitions; %s of %s has %s",
                                              n->cluster, n->partitions, h->name, h->cluster, what)};
     }
+    if (support_excludes(n, h->support))
+        return (struct verdict){KV_E_VERSION, SUPPORT_REFUSAL_TEXT};
     if (!name_ok(h->name) || h->addr.port == 0)
         return (struct verdict){KV_E_INVALID, "a member's HELLO needs a name and an address"};
     if (strcmp(h->name, n->name) == 0 && h->store_id == n->store_id) {
@@ -180,6 +182,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
     struct peer *p = peers_find(n, member);
     if (!p)
         return;
+    support_heard(n, p, h->support);
     p->advertised = h->addr;
     p->advertised_generation = h->generation;
     membership_heard(n, member, h->generation, &h->addr);
@@ -232,6 +235,8 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .takes_rows = n->topology != TOPOLOGY_CENTRAL,
         .gives_rows = true,
         .recalls = 1,
+        .support = (uint8_t)n->support.level,
+        .process = n->actors.process,
         .sets_aside = true,
         .follows = n->topology != TOPOLOGY_CENTRAL,
         .addr = &n->addr,

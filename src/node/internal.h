@@ -22,6 +22,8 @@
  *     held.c       messages that wait for the disk
  *     forward.c    requests for contended keys, passed on to one coordinator
  *
+ *   mergeable/ the write path of causal keys, counters and sets; the internal.h there lists its files
+ *
  *   recovery/
  *     catchup.c    catching up after an absence       standin.c    temporary replicas
  *     comparing.c  anti-entropy                       audit.c      a full comparison after a failure
@@ -51,6 +53,8 @@
 #include "node/follow.h"
 #include "node/gateways.h"
 #include "node/health.h"
+#include "node/mergeable/actor.h"
+#include "node/mergeable/support.h"
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"
@@ -99,6 +103,7 @@ enum node_op {
     OP_PROMISES,
     OP_GAINS,
     OP_SNAPSHOT,
+    OP_SUPPORT,
     OP_RETURNS
 };
 #define OP_BITS 8u /* above them: which partitions are whole (damaged.c), which note (gains.c) */
@@ -141,6 +146,7 @@ struct peer {
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
     struct msg_progress progress; /* the last it sent */
     struct peer_health health;
+    enum peer_support support;
     struct peer_timing timing;
     struct log_limit refused; /* it refused this node, or is another than expected */
 };
@@ -519,6 +525,8 @@ struct node {
     struct held held;
     struct forwarding forwarding;
     struct deeds deeds;
+    struct actors actors;
+    struct support support;
     struct hints *hints;
     struct paxos *paxos;
 

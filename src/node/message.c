@@ -118,7 +118,12 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
         else if (n->coord)
             coord_answer(n->coord, step_of(n), m->from, m);
         break;
-    case MSG_RESPONSE: forward_answer(n, m); break;
+    case MSG_RESPONSE:
+        if (m->from == n->self && id_owner(m->id) == ID_ACTOR)
+            actors_answer(n, m);
+        else
+            forward_answer(n, m);
+        break;
     case MSG_RANGE_PAGE:
         if (n->scans)
             scans_answer(n->scans, step_of(n), m->from, m);

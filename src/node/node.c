@@ -55,6 +55,8 @@ static void take_config(struct node *n, const struct node_config *c)
     n->adopt.unchecked = c->explicit_settings;
     n->swim_config = c->swim;
     prng_init(&n->prng, c->seed);
+    actors_init(&n->actors, c->seed);
+    support_restore(n, c->support);
     clock_init(&n->clock, c->hlc_floor);
     MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);
@@ -233,6 +235,7 @@ void node_written(struct node *n, const struct event *in)
     case OP_PROMISES: promises_noted(n, in->written.status); break;
     case OP_WHOLE: damaged_whole_written(n, in); break;
     case OP_GAINS: gains_noted(n, in); break;
+    case OP_SUPPORT: support_written(n, in->written.status); break;
     }
 }
 
@@ -252,7 +255,8 @@ static void exit_when_done(struct node *n)
         return;
     bool idle = n->replica.active == 0 && (!n->coord || coord_in_flight(n->coord) == 0) &&
                 (!n->scans || scans_active(n->scans) == 0) &&
-                (!n->updates || updates_active(n->updates) == 0) && n->forwarding.count == 0;
+                (!n->updates || updates_active(n->updates) == 0) && n->forwarding.count == 0 &&
+                n->actors.pending == 0;
     if (idle || n->now.mono_us >= n->stop_us)
         node_exit(n, 0, "stopped");
 }
@@ -315,8 +319,10 @@ static void finish(struct node *n)
         struct effect *e = &n->out->effects[i];
         if (e->type == EF_DATAGRAM)
             fill_header(n, &e->datagram.message);
-        if (e->type != EF_SEND)
+        if (e->type != EF_SEND) {
+            actors_see_effect(n, e);
             continue;
+        }
         fill_header(n, &e->send.message);
         enum message_type type = e->send.message.type;
         bool answer = type == MSG_RESPONSE || type == MSG_WRITE_ACK || type == MSG_READ_REPLY;

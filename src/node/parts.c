@@ -71,6 +71,7 @@ static int create_coord(struct node *n)
                                   .value_max_bytes = n->value_max_bytes,
                                   .settle = settle,
                                   .ping = timing_ping,
+                                  .stored = actors_stored,
                                   .settle_arg = n};
     return coord_create(&config, &n->coord);
 }
@@ -167,6 +168,7 @@ static const struct part parts[] = {
     {create_coord, ring_coord, peer_coord, WHOLE_TIME(coord)},
     {create_updates, ring_updates, NULL, WHOLE_TIME(updates)},
     {NULL, NULL, forward_peer_set, forward_tick, forward_deadline_us, NULL, forward_deinit},
+    {NULL, support_ring_set, NULL, actors_tick, actors_deadline_us, actors_check, actors_deinit},
     {create_scans, ring_scans, peer_scans, WHOLE_TIME(scans)},
     {create_hints, ring_hints, peer_hints, WHOLE_TIME(hints)},
     {create_drop, ring_drop, NULL, WHOLE_TIME(drop)},
@@ -260,6 +262,9 @@ void parts_deinit(struct node *n)
 static void written(struct node *n, const struct event *in)
 {
     promise_pack_written(n, in->written.op);
+    if (in->written.status ==
+        KV_E_FULL) /* The store is opened again, and may lose writes that were not synced. */
+        actors_retire_all(n);
     switch (id_owner(in->written.op)) {
     case ID_NODE: node_written(n, in); break;
     case ID_PAXOS: paxos_written(n->paxos, in, n->out); break;
@@ -274,6 +279,16 @@ static void written(struct node *n, const struct event *in)
     if (n->follow.count)
         follow_written(n, in);
     held_go_on(n);
+}
+
+static void row_read(struct node *n, const struct event *in)
+{
+    switch (id_owner(in->read.op)) {
+    case ID_NODE: health_disk_probed(n, in); break;
+    case ID_ACTOR: actors_read(n, in); break;
+    case ID_FOLLOW: follow_merged_read(n, in); break;
+    default: replica_read(n, in); break;
+    }
 }
 
 static void page(struct node *n, const struct event *in)
@@ -294,16 +309,14 @@ void parts_stored(struct node *n, const struct event *in)
 {
     switch (in->type) {
     case EV_STORE_WRITTEN: written(n, in); break;
-    case EV_STORE_READ:
-        if (id_owner(in->read.op) == ID_FOLLOW)
-            follow_merged_read(n, in);
-        else
-            (id_owner(in->read.op) == ID_NODE ? health_disk_probed : replica_read)(n, in);
-        break;
+    case EV_STORE_READ: row_read(n, in); break;
     case EV_STORE_PAGE: page(n, in); break;
     case EV_STORE_TREE: comparing_stored(n, in); break;
     case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : purging_stored)(n, in); break;
     case EV_STORE_TOTALS: hints_counted(n->hints, n->now, in); break;
-    default: KV_ASSERT(in->type == EV_STORE_GAPS); damaged_gaps(n, in);
+    default:
+        KV_ASSERT(in->type == EV_STORE_GAPS);
+        actors_retire_all(n);
+        damaged_gaps(n, in);
     }
 }

@@ -278,6 +278,7 @@ void peers_say_hello(struct node *n, struct peer *p)
         .topology = (uint8_t)n->topology,
         .hub = n->hub,
         .sets_aside = true,
+        .support = (uint8_t)n->support.level,
     };
 }
 
@@ -350,6 +351,7 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
+    support_heard(n, p, w->support);
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)
@@ -374,6 +376,10 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
                 (unsigned long long)w->store_id);
         }
         peers_not_there(n, p, REFUSED_RETRY_US);
+        return;
+    }
+    if (support_excludes(n, w->support)) {
+        support_disconnect(n, p);
         return;
     }
     if (!stores_began(n, w->store_id, w->generation, w->sequence)) {
@@ -457,6 +463,10 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME)
             return;
+        if (support_excludes(n, m->welcome.support)) {
+            support_disconnect(n, p);
+            return;
+        }
         timing_measured(n, p, id_serial(m->id));
         hlc_compare(n, p, m); /* as it was asked to by ask_time */
         stores_acknowledged(n, p, m->welcome.durable);

@@ -8,7 +8,7 @@
 
 uint64_t requests_bytes(const struct node *n)
 {
-    return n->replica.bytes + (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
+    return n->replica.bytes + n->actors.pending_bytes + (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
            (n->updates ? updates_bytes_in_flight(n->updates) : 0);
 }
 
@@ -37,7 +37,8 @@ static uint32_t bounded_timeout_us(uint32_t timeout_us)
 
 static int check_row(struct node *n, const struct row *row)
 {
-    int rc = row->flags & ROW_UPDATED ? KV_E_INVALID : row_check(row, n->value_max_bytes);
+    int rc =
+        row->flags & ROW_UPDATED || row_is_mergeable(row) ? KV_E_INVALID : row_check(row, n->value_max_bytes);
     if (rc != KV_OK)
         return rc;
     if (!clock_accepts(&n->clock, n->now.wall_ms, row->stamp.hlc)) {
@@ -60,13 +61,13 @@ static int check_request(struct node *n, const struct msg_request *q)
 {
     if (q->key.len > KEY_MAX_BYTES)
         return KV_E_TOO_LARGE;
-    if (!key_ok(q->key) || q->op < OP_GET || q->op > OP_UPDATE || (q->flags & ~REQ_FLAGS))
+    if (!key_ok(q->key) || q->op < OP_GET || q->op > OP_CAUSAL || (q->flags & ~REQ_FLAGS))
         return KV_E_INVALID;
     if (q->r > n->ring->value.replicas || q->w > n->ring->value.replicas)
         return KV_E_INVALID;
-    if (((q->flags & REQ_LOCAL) && q->op != OP_GET) || ((q->flags & REQ_AGAIN) && q->op != OP_UPDATE))
+    if (((q->flags & REQ_LOCAL) && q->op != OP_GET) || ((q->flags & REQ_AGAIN) && q->op < OP_UPDATE))
         return KV_E_INVALID;
-    if (q->op != OP_PUT && q->op != OP_UPDATE)
+    if (q->op == OP_GET || q->op == OP_STAMP)
         return KV_OK;
     int rc = check_row(n, &q->row);
     return rc == KV_OK ? check_compressed(n, &q->row) : rc;
@@ -97,7 +98,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         return;
     }
     q->timeout_us = bounded_timeout_us(q->timeout_us);
-    if (q->op == OP_PUT)
+    if (q->op == OP_PUT || q->op == OP_CAUSAL)
         clock_receive(&n->clock, q->row.stamp.hlc);
     if (q->flags & REQ_LOCAL) {
         n->asked.local_gets++;
@@ -105,6 +106,10 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     } else if (q->op == OP_UPDATE) {
         if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */
             updates_request(n->updates, step_of(n), from, m);
+    } else if (q->op == OP_CAUSAL) {
+        rc = actors_request(n, from, m);
+        if (rc != KV_OK)
+            refuse_request(n, from, m, rc);
     } else {
         coord_request(n->coord, step_of(n), from, m);
     }

@@ -9,6 +9,8 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
+    if (row_is_mergeable(row))
+        support_use(n);
     purge_wrote(n->purge, step_of(n), key, row);
     if (n->promises.table)
         promise_writing(n, key_token(key), row);
@@ -28,6 +30,8 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     uint64_t newest = 0;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
+        if (row_is_mergeable(&p.row))
+            support_use(n);
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))
             newest = hlc;

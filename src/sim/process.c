@@ -476,7 +476,12 @@ int sim_start(struct sim *s, uint32_t node)
         .promises = sim_store_meta(p->store, META_PROMISES),
         .returns = sim_store_meta(p->store, META_RETURNS),
         .snapshot = sim_store_meta(p->store, META_SNAPSHOT),
+        .support = sim_store_meta(p->store, META_SUPPORT),
     };
+    /* All simulated nodes run one release, so a run without mergeable keys has nothing to negotiate. */
+    static const uint8_t all_support = SUPPORT_ALL;
+    if (config.support.len == 0)
+        config.support = bytes_of(&all_support, 1);
     char error[256];
     int rc = node_create(&config, &p->node, error);
     if (rc != KV_OK)

@@ -120,7 +120,7 @@ static void trace_encode(struct encoder *e, const struct trace_line *line)
 
 static struct trace_line trace_decode(struct decoder *d, const Gureum__TraceLine *item)
 {
-    uint8_t kind = wire_take_u8(d, item->kind, TRACE_DECIDE);
+    uint8_t kind = wire_take_u8(d, item->kind, TRACE_APPLY);
     if (kind < TRACE_ASK)
         wire_fail(d, KV_E_MALFORMED);
     return (struct trace_line){

@@ -13,7 +13,7 @@
 
 enum { RUNS = 400, STEPS = 600, OPS_MAX = 300 };
 
-struct operation {
+struct test_operation {
     bool put, strict, answered;
     uint8_t quorum; /* 0: a majority */
     uint64_t hlc;   /* put: of its row. get, answered: of the row it found; 0: none */
@@ -29,7 +29,7 @@ struct run {
     uint32_t members, replicas;
     bool strict_only; /* majority R and W too */
     bool rings;       /* the ring changes */
-    struct operation ops[OPS_MAX];
+    struct test_operation ops[OPS_MAX];
     uint32_t op_count;
     uint32_t seen;     /* answers looked at */
     uint64_t next_hlc; /* of the next put */
@@ -58,7 +58,7 @@ static uint32_t takers(const struct run *r, uint64_t hlc, bool strict)
     return count;
 }
 
-static void check_put(const struct run *r, const struct operation *op, const struct msg_response *a)
+static void check_put(const struct run *r, const struct test_operation *op, const struct msg_response *a)
 {
     if (a->status == KV_OK) {
         assert_true(a->acked >= a->needed);
@@ -72,7 +72,7 @@ static void check_put(const struct run *r, const struct operation *op, const str
     }
 }
 
-static void check_get(const struct run *r, const struct operation *op, const struct msg_response *a)
+static void check_get(const struct run *r, const struct test_operation *op, const struct msg_response *a)
 {
     uint32_t n = homes_of(r);
     if (a->status == KV_OK || a->status == KV_E_NOT_FOUND)
@@ -85,7 +85,7 @@ static void check_get(const struct run *r, const struct operation *op, const str
 
 /* Strict operations with majorities: nothing older than what was acknowledged or read before it began. Every
  * put has its own stamp, so this and the order of stamps are the register's whole law. */
-static void check_register(struct run *r, const struct operation *op, const struct msg_response *a)
+static void check_register(struct run *r, const struct test_operation *op, const struct msg_response *a)
 {
     if (!r->strict_only || (a->status != KV_OK && a->status != KV_E_NOT_FOUND))
         return;
@@ -101,7 +101,7 @@ static void look_at_answers(struct run *r)
         const struct answer *answer = &r->w->answers[r->seen];
         const struct msg_response *a = &answer->response;
         assert_true(answer->id >= r->first_id && answer->id < r->first_id + r->op_count);
-        struct operation *op = &r->ops[answer->id - r->first_id];
+        struct test_operation *op = &r->ops[answer->id - r->first_id];
         assert_false(op->answered);
         op->answered = true;
         op->status = a->status;
@@ -123,8 +123,8 @@ static void begin_op(struct run *r)
 {
     if (r->op_count == OPS_MAX)
         return;
-    struct operation *op = &r->ops[r->op_count++];
-    *op = (struct operation){
+    struct test_operation *op = &r->ops[r->op_count++];
+    *op = (struct test_operation){
         .put = chance(r, 50),
         .strict = r->strict_only || chance(r, 40),
         .quorum = r->strict_only ? 0 : (uint8_t)prng_below(&r->prng, r->replicas + 2),

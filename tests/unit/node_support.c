@@ -4,6 +4,7 @@
 
 static struct node_founder founders[16];
 static struct node_config config;
+static const uint8_t all_support = SUPPORT_ALL;
 static char names[16][8];
 
 struct addr addr_of(uint32_t i)
@@ -35,6 +36,7 @@ struct node_config *bench_config(uint32_t count)
         .store_id = SELF_STORE(1),
         .generation = 1,
         .aside_after_us = UINT64_MAX,
+        .support = {&all_support, 1},
     };
     return &config;
 }
@@ -211,6 +213,7 @@ struct message member_hello(struct bench *b, uint32_t i)
                                  .store_id = SELF_STORE(i),
                                  .generation = 1,
                                  .addr = addr_of(i),
+                                 .support = SUPPORT_OWN,
                                  .topology = (uint8_t)b->node->topology,
                                  .hub = b->node->hub};
     return m;
@@ -254,6 +257,7 @@ void peer_up_keeping(struct bench *b, uint32_t i, uint64_t rows)
                                      .store_id = SELF_STORE(i),
                                      .generation = 1,
                                      .gives_rows = true,
+                                     .support = SUPPORT_OWN,
                                      .keeps = rows + 1,
                                      .wall_ms = b->now.wall_ms};
     say(b, to_peer(i), &m);

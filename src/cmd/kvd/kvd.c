@@ -141,6 +141,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .promises = buf_bytes(&boot->promises),
         .returns = buf_bytes(&boot->returns),
         .snapshot = buf_bytes(&boot->snapshot),
+        .support = buf_bytes(&boot->support),
     };
     return node_create(&config, out, error);
 }

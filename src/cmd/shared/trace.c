@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "cmd/shared/json.h"
+#include "kv_causal.h"
 
 /* "n3" when it is known, else what there is. */
 static const char *who(const char *name)
@@ -76,14 +77,17 @@ void trace_text(const struct kv_trace *t, char *out, size_t size)
     case KV_TRACE_REPLY:
         snprintf(out, size, "%s answers the client: %s", who(t->node), kv_error_word(t->status));
         break;
+    case KV_TRACE_APPLY:
+        snprintf(out, size, "applies the write to its own state, which gives %s", stamp);
+        break;
     default: snprintf(out, size, "event %u", t->kind);
     }
 }
 
 json_t *json_trace(const struct kv_result *r)
 {
-    static const char *const KINDS[] = {"send",       "ask",  "answer", "hedge", "hint",
-                                        "write_back", "skip", "decide", "lost",  "reply"};
+    static const char *const KINDS[] = {"send", "ask",    "answer", "hedge", "hint", "write_back",
+                                        "skip", "decide", "lost",   "reply", "apply"};
     json_t *list = json_array();
     for (uint32_t i = 0; i < r->trace_count; i++) {
         const struct kv_trace *t = &r->trace[i];
@@ -91,7 +95,7 @@ json_t *json_trace(const struct kv_result *r)
         trace_text(t, text, sizeof text);
         json_t *o = json_pack("{s:i, s:s, s:s, s:s}", "at_us", (int)t->at_us, "by", trace_author(r, i),
                               "node", t->node, "text", text);
-        json_object_set_new(o, "kind", json_string(t->kind <= KV_TRACE_REPLY ? KINDS[t->kind] : "?"));
+        json_object_set_new(o, "kind", json_string(t->kind <= KV_TRACE_APPLY ? KINDS[t->kind] : "?"));
         if (t->version_round)
             json_object_set_new(o, "version_round", json_true());
         if (*t->other)
