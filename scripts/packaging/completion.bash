@@ -41,7 +41,7 @@ _kvcli() {
     case $before/$word in
     --via/* | --from/* | --to/* | stats/* | leave/* | remove/* | replace/* | weight/* | zone/*) _gureum_offer "$(_kvcli_nodes)" ;;
     */-*) _gureum_offer "$(_kvcli_options "$command")" ;;
-    node/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
+    counter/* | set/* | node/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
     --format/*) _gureum_offer "dump tsv csv json consul etcd" ;;
     explain/*) _gureum_offer "get put" ;;
     */@*) mapfile -t COMPREPLY < <(compgen -f -P @ -- "${word#@}") ;;

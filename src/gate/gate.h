@@ -13,7 +13,8 @@
 #include "kv.h"
 #include "tls/tls.h"
 
-#define GATE_HOSTS_MAX 16u
+#define GATE_HOSTS_MAX         16u
+#define GATE_CRDT_PREFIXES_MAX 64u
 
 /* Overrides for the address that other gateways and redirected clients use. NULL or 0 means the listener's. */
 struct gate_announce {
@@ -29,6 +30,8 @@ struct gate_options {
     struct gate_announce announce;
     const char *hosts[GATE_HOSTS_MAX]; /* names that browsers may call it by, besides localhost */
     uint32_t host_count;
+    struct bytes crdt_prefixes[GATE_CRDT_PREFIXES_MAX]; /* See redis/crdt.h. */
+    uint32_t crdt_prefix_count;
     uint8_t r, w;
     bool strict;
     uint32_t timeout_ms; /* 0: libkv's */

@@ -16,6 +16,8 @@ enum size_class { SIZE_UNKNOWN, SIZE_SMALL, SIZE_LARGE };
 struct read {
     struct gate *gate;
     kv_result_fn done;
+    kv_causal_fn state_done; /* If it is set, it replaces `done`, and `action` applies. */
+    enum kv_causal_action action;
     void *arg;
     size_t *largest;
     uint64_t hash;
@@ -139,10 +141,13 @@ static void raise_to(size_t *largest, size_t bytes)
 }
 
 static void on_result(const struct kv_result *result, void *arg);
+static void on_state(const struct kv_causal_result *state, void *arg);
 
 static int submit(struct read *r, struct bytes key, const struct kv_request *request)
 {
-    int rc = kv_get(r->gate->kv, key.data, key.len, request, on_result, r);
+    const struct kv_causal_op op = {.action = r->action};
+    int rc = r->state_done ? kv_causal(r->gate->kv, key.data, key.len, &op, request, on_state, r)
+                           : kv_get(r->gate->kv, key.data, key.len, request, on_result, r);
     if (rc == KV_OK) {
         r->gate->reads.in_flight_bytes += r->expected_bytes;
         r->gate->reads.unknown_in_flight += r->size_class == SIZE_UNKNOWN;
@@ -160,7 +165,10 @@ static void submit_queued(struct read *r)
         return;
     const struct kv_result failure = {
         .status = rc, .message = late ? "too many reads are waiting; retry later" : kv_reason()};
-    r->done(&failure, r->arg);
+    if (r->state_done)
+        r->state_done(&(struct kv_causal_result){.result = failure, .context = ""}, r->arg);
+    else
+        r->done(&failure, r->arg);
     free(r);
 }
 
@@ -181,17 +189,18 @@ static void drain(struct reads *reads)
         submit_queued(pop(&reads->large));
 }
 
-static void on_result(const struct kv_result *result, void *arg)
+/* `state` is NULL for a plain read. */
+static void complete(struct read *r, const struct kv_result *result, const struct kv_causal_result *state)
 {
-    struct read *r = arg;
+    size_t bytes = state && state->state.len ? state->state.len : result->value_len;
     struct reads *reads = &r->gate->reads;
     reads->in_flight_bytes -= r->expected_bytes;
     if (r->size_class == SIZE_UNKNOWN) {
-        adapt_window(r->gate, result->value_len);
+        adapt_window(r->gate, bytes);
         reads->unknown_in_flight--;
     }
     if (result->status == KV_OK || result->status == KV_E_NOT_FOUND)
-        note(reads, r->hash, result->value_len);
+        note(reads, r->hash, bytes);
     if (*probe_slot(r) == r)
         *probe_slot(r) = NULL;
     while (r->followers.first) {
@@ -199,26 +208,38 @@ static void on_result(const struct kv_result *result, void *arg)
         follower->has_followed = true;
         push(&reads->unknown, follower);
     }
-    raise_to(r->largest, result->value_len);
-    r->done(result, r->arg);
+    raise_to(r->largest, bytes);
+    if (state)
+        r->state_done(state, r->arg);
+    else
+        r->done(result, r->arg);
     free(r);
     drain(reads);
 }
 
-int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
-             kv_result_fn done, void *arg)
+static void on_result(const struct kv_result *result, void *arg)
 {
-    struct read first = {.gate = g, .done = done, .arg = arg, .largest = largest, .hash = hash64(key)};
+    complete(arg, result, NULL);
+}
+
+static void on_state(const struct kv_causal_result *state, void *arg)
+{
+    complete(arg, &state->result, state);
+}
+
+static int begin(struct read first, struct bytes key, const struct kv_request *request)
+{
+    first.hash = hash64(key);
     classify(&first);
     struct read_queue *queue = key.len <= KV_KEY_MAX_BYTES ? queue_for(&first) : NULL;
     struct read *r = malloc(sizeof *r + (queue ? key.len : 0));
     if (!r)
         return KV_E_NO_MEMORY;
     *r = first;
-    raise_to(largest, r->expected_bytes);
+    raise_to(r->largest, r->expected_bytes);
     if (queue) {
         r->request = request ? *request : (struct kv_request){0};
-        r->queued_ms = uv_now(g->loop);
+        r->queued_ms = uv_now(r->gate->loop);
         r->key_len = key.len;
         if (key.len)
             memcpy(r->key, key.data, key.len);
@@ -229,4 +250,18 @@ int gate_get(struct gate *g, struct bytes key, const struct kv_request *request,
     if (rc != KV_OK)
         free(r);
     return rc;
+}
+
+int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
+             kv_result_fn done, void *arg)
+{
+    return begin((struct read){.gate = g, .done = done, .arg = arg, .largest = largest}, key, request);
+}
+
+int gate_get_state(struct gate *g, struct bytes key, enum kv_causal_action action,
+                   const struct kv_request *request, size_t *largest, kv_causal_fn done, void *arg)
+{
+    return begin(
+        (struct read){.gate = g, .state_done = done, .action = action, .arg = arg, .largest = largest}, key,
+        request);
 }

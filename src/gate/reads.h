@@ -8,7 +8,7 @@
 #define GATE_READS_H
 
 #include "base/bytes.h"
-#include "kv.h"
+#include "kv_causal.h"
 
 #define READS_LARGE_BYTES (4u << 20)
 #define READS_SIZE_SLOTS  16384u
@@ -43,5 +43,9 @@ size_t reads_expected_size(const struct gate *g, struct bytes key);
  * expected size at once, and to the actual size before the callback. */
 int gate_get(struct gate *g, struct bytes key, const struct kv_request *request, size_t *largest,
              kv_result_fn done, void *arg);
+
+/* The same for a read of kv_causal.h. */
+int gate_get_state(struct gate *g, struct bytes key, enum kv_causal_action action,
+                   const struct kv_request *request, size_t *largest, kv_causal_fn done, void *arg);
 
 #endif

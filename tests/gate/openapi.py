@@ -84,7 +84,7 @@ def conforms(method, target, status, body=None, headers=None):
     elif media_type == "application/json":
         response.json = json.load(response)
         problems += violations(content[media_type]["schema"], response.json)
-    problems += [f"the header {name} is not described" for name in ("ETag", "Gureum-TTL-Ms")
+    problems += [f"the header {name} is not described" for name in ("ETag", "Gureum-Context", "Gureum-TTL-Ms")
                  if response.getheader(name) and name not in described.get("headers", {})]
     equals(f"{method} {target[:50]} returns {status} as described", (status, []), (response.status, problems))
     return response
@@ -110,6 +110,25 @@ def keys():
     conforms("PUT", "/renew?ttl=1000", 404, '["none"]')
     conforms("PUT", "/renew?ttl=1000&prefix=app/", 200)
     conforms("PUT", "/renew?ttl=1000&prefix=none/", 404)
+
+
+def mergeable_keys():
+    conforms("PUT", "/kv/cart?causal=1", 204, "milk")
+    conforms("GET", "/kv/cart", 200)
+    conforms("PUT", "/kv/cart?causal=1&explain=1", 200, "eggs")
+    context = conforms("GET", "/kv/cart", 300).json["context"]
+    conforms("PATCH", "/counter/visits", 200, '{"add": 2}')
+    conforms("PATCH", "/set/tags", 200, '{"add": ["a", "b"]}')
+    conforms("PATCH", "/set/tags", 200, '{"remove": ["a"]}')
+    conforms("GET", "/counter/tags", 409)
+    for key in "cart", "visits", "tags":
+        conforms("GET", f"/kv/{key}?explain=1", 200)
+        conforms("GET", f"/copies/{key}", 200)
+    conforms("DELETE", "/kv/cart", 204, headers={"Gureum-Context": context})
+    for target in "/counter/visits", "/set/tags":
+        conforms("GET", target, 200)
+        conforms("DELETE", target, 204)
+        conforms("GET", target, 404)
 
 
 def watch():
@@ -149,7 +168,7 @@ def outage():
 
 equals("the document has exactly the routes and query parameters of the gateway", set(),
        set(described_routes()) ^ set(implemented_routes()))
-for cases in keys, watch, cluster_and_page, outage:
+for cases in keys, mergeable_keys, watch, cluster_and_page, outage:
     cases()
 equals("every operation was sent", set(),
        {(method.upper(), path) for path, operations in DOCUMENT["paths"].items() for method in operations} - exercised)

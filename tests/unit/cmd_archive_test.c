@@ -17,8 +17,8 @@ static char path[] = "/tmp/gureum-archive.XXXXXX";
 static int dir;
 
 static const struct archive_row ROWS[] = {
-    {{(const uint8_t *)"a\0b", 3}, {(const uint8_t *)"", 0}, 0},
-    {{(const uint8_t *)"key", 3}, {(const uint8_t *)"\xff\n\0", 3}, UINT64_C(1766034000123)},
+    {{(const uint8_t *)"a\0b", 3}, {(const uint8_t *)"", 0}, 0, ARCHIVE_PLAIN},
+    {{(const uint8_t *)"key", 3}, {(const uint8_t *)"\xff\n\0", 3}, UINT64_C(1766034000123), ARCHIVE_PLAIN},
 };
 #define COUNT (sizeof ROWS / sizeof *ROWS)
 
@@ -75,6 +75,28 @@ static void test_comes_back(void **state)
     archive_part_deinit(&two);
 }
 
+/* Releases up to 0.3.0 accept only the first line "gureum backup 1". */
+static void test_only_parts_with_states_have_the_new_format(void **state)
+{
+    const struct archive_row rows[] = {{bytes_str("set"), bytes_str("state"), 0, ARCHIVE_STATE}, ROWS[1]};
+    const char *const first_lines[] = {"gureum backup 2\n", "gureum backup 1\n"};
+    const char *const names[] = {"part-000007", "part-000008"};
+    struct archive_part written = {.number = 7}, read = {0};
+    for (uint32_t i = 0; i < 2; i++) {
+        struct archive_row row;
+        assert_int_equal(archive_add(&written, &rows[i]), KV_OK);
+        assert_int_equal(archive_write(dir, &written), KV_OK);
+        assert_int_equal(archive_read(dir, 7 + i, &read), KV_OK);
+        assert_int_equal(unlinkat(dir, names[i], 0), 0);
+        assert_true(bytes_starts_with(buf_bytes(&read.file), bytes_str(first_lines[i])));
+        assert_true(archive_next(&read, &row));
+        assert_int_equal(row.kind, rows[i].kind);
+        assert_true(bytes_eq(row.key, rows[i].key) && bytes_eq(row.value, rows[i].value));
+    }
+    archive_part_deinit(&written);
+    archive_part_deinit(&read);
+}
+
 /* Every byte in turn, and every length. */
 static void test_damage(void **state)
 {
@@ -105,6 +127,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_comes_back),
+        cmocka_unit_test(test_only_parts_with_states_have_the_new_format),
         cmocka_unit_test(test_damage),
     };
     return cmocka_run_group_tests(tests, setup, teardown);

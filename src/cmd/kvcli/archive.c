@@ -11,7 +11,10 @@
 #include "base/hash.h"
 #include "kv_error.h"
 
-#define MAGIC         "gureum backup 1\n"
+#define MAGIC_STEM    "gureum backup "
+#define MAGIC_PLAIN   MAGIC_STEM "1\n"
+#define MAGIC_STATES  MAGIC_STEM "2\n"
+#define KIND_SHIFT    24
 #define NAME_BYTES    32
 #define FILE_MAX      (1u << 30) /* a page of values above a part that is nearly full, and one large value */
 #define CHECKSUM_SIZE 8u
@@ -30,13 +33,14 @@ int archive_add(struct archive_part *p, const struct archive_row *row)
     int rc = buf_reserve(&p->rows, 16 + row->key.len + row->value.len);
     if (rc != KV_OK)
         return rc;
-    buf_append_be32(&p->rows, (uint32_t)row->key.len);
+    buf_append_be32(&p->rows, (uint32_t)row->kind << KIND_SHIFT | (uint32_t)row->key.len);
     buf_append_be32(&p->rows, (uint32_t)row->value.len);
     buf_append_be64(&p->rows, row->expires_ms);
     buf_append(&p->rows, row->key);
     buf_append(&p->rows, row->value);
     p->count++;
     p->keys++;
+    p->has_states |= row->kind == ARCHIVE_STATE;
     return KV_OK;
 }
 
@@ -55,7 +59,7 @@ static int put_part(struct buf *out, const struct archive_part *p)
     int rc = buf_reserve(out, 128 + p->from.key.len + p->to.key.len + p->rows.len);
     if (rc != KV_OK)
         return rc;
-    buf_append(out, bytes_str(MAGIC));
+    buf_append(out, bytes_str(p->has_states ? MAGIC_STATES : MAGIC_PLAIN));
     buf_append_be32(out, p->number);
     buf_append_be32(out, p->last && p->coverage != COVERAGE_GAPS);
     buf_append_be64(out, p->begun_ms);
@@ -115,6 +119,7 @@ int archive_write(int dir, struct archive_part *p)
         return KV_E_IO;
     p->number++;
     p->count = 0;
+    p->has_states = false;
     p->rows.len = 0;
     p->from.token = p->to.token;
     return buf_set(&p->from.key, buf_bytes(&p->to.key));
@@ -150,9 +155,11 @@ static int take_part(struct bytes in, struct archive_part *p)
 {
     struct bytes magic;
     uint32_t last = 0;
-    int rc = bytes_take(&in, strlen(MAGIC), &magic);
-    if (rc != KV_OK || !bytes_eq(magic, bytes_str(MAGIC)))
+    int rc = bytes_take(&in, strlen(MAGIC_PLAIN), &magic);
+    if (rc != KV_OK || !bytes_starts_with(magic, bytes_str(MAGIC_STEM)))
         return KV_E_CORRUPT;
+    if (!bytes_eq(magic, bytes_str(MAGIC_PLAIN)) && !bytes_eq(magic, bytes_str(MAGIC_STATES)))
+        return KV_E_VERSION;
     rc = bytes_take_be32(&in, &p->number);
     rc = rc ? rc : bytes_take_be32(&in, &last);
     rc = rc ? rc : bytes_take_be64(&in, &p->begun_ms);
@@ -206,8 +213,12 @@ int archive_read(int dir, uint32_t number, struct archive_part *p)
 
 bool archive_next(struct archive_part *p, struct archive_row *row)
 {
-    uint32_t key_len, value_len;
-    return bytes_take_be32(&p->left, &key_len) == KV_OK && bytes_take_be32(&p->left, &value_len) == KV_OK &&
+    uint32_t kind_and_key_len, value_len;
+    if (bytes_take_be32(&p->left, &kind_and_key_len) != KV_OK)
+        return false;
+    uint32_t key_len = kind_and_key_len & ((1u << KIND_SHIFT) - 1);
+    row->kind = kind_and_key_len >> KIND_SHIFT ? ARCHIVE_STATE : ARCHIVE_PLAIN;
+    return bytes_take_be32(&p->left, &value_len) == KV_OK &&
            bytes_take_be64(&p->left, &row->expires_ms) == KV_OK &&
            bytes_take(&p->left, key_len, &row->key) == KV_OK &&
            bytes_take(&p->left, value_len, &row->value) == KV_OK;

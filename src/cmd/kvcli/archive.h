@@ -3,10 +3,11 @@
  * on behind its last part. A part is there whole or not at all.
  *
  *   part-000001, part-000002, ...
- *     "gureum backup 1\n"
+ *     "gureum backup 1\n", or "gureum backup 2\n" if the part has mergeable keys. Releases up to 0.3.0 reject the
+ *       latter, so they cannot take a key's state for its value.
  *     number u32 | last u32 | begun u64, of the backup, in ms since 1970 | keys u64, up to and with this part
  *     from: token u64, length u32, key | to: the same
- *     rows u32, each: length of key u32 | length of value u32 | expires u64 | key | value
+ *     rows u32, each: kind u8 (enum archive_kind) | length of key u24 | length of value u32 | expires u64 | key | value
  *       expires: in ms since 1970; 0: never
  *     only if the backup so far may lack keys: coverage u8 (enum coverage) | last u8
  *       Release 0.3.0 ignores these two bytes. With COVERAGE_GAPS, `last` in the first line is always 0, so that
@@ -35,9 +36,16 @@ enum coverage {
     COVERAGE_GAPS = 2,       /* any key may be missing or out of date */
 };
 
+/* The numbers are stored. */
+enum archive_kind {
+    ARCHIVE_PLAIN = 0,
+    ARCHIVE_STATE = 1, /* The value is the whole state of a causal key, a counter or a set. */
+};
+
 struct archive_row {
     struct bytes key, value;
     uint64_t expires_ms;
+    enum archive_kind kind;
 };
 
 struct archive_part {
@@ -47,6 +55,7 @@ struct archive_part {
     uint64_t begun_ms, keys;
     struct archive_place from, to;
     uint32_t count;
+    bool has_states; /* Of a part that is being written. */
     struct buf rows;
     /* Of a part that was read. */
     struct buf file;
@@ -61,8 +70,8 @@ int archive_add(struct archive_part *p, const struct archive_row *row);
  * (errno). */
 int archive_write(int dir, struct archive_part *p);
 
-/* Reads a part. KV_E_NOT_FOUND; KV_E_CORRUPT: its checksum, its length or its number is wrong; KV_E_IO
- * (errno). */
+/* Reads a part. KV_E_NOT_FOUND; KV_E_CORRUPT: its checksum, its length or its number is wrong; KV_E_VERSION:
+ * a later release wrote it; KV_E_IO (errno). */
 int archive_read(int dir, uint32_t number, struct archive_part *p);
 
 /* The next row of a part that was read; false: there is none. */

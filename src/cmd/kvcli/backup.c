@@ -105,7 +105,9 @@ static int add_page(struct backup *b, const struct sweep *s)
             b->unreadable++;
             continue;
         }
-        int rc = archive_add(&b->part, &(struct archive_row){row->key, row->value, row->expires_ms});
+        int rc =
+            archive_add(&b->part, &(struct archive_row){row->key, row->value, row->expires_ms,
+                                                        row->is_mergeable ? ARCHIVE_STATE : ARCHIVE_PLAIN});
         if (rc != KV_OK)
             return rc;
         b->bytes += row->key.len + row->value.len;
@@ -225,6 +227,7 @@ int cmd_backup(struct cli *cli)
                            .patience_ms = PATIENCE_MS,
                            .waits = !(cli->given & OPT_NO_WAIT),
                            .needs_all_sides = true,
+                           .wants_states = true,
                            .token = b.part.from.token,
                            .coverage = b.part.coverage};
         b.progress.shown = isatty(STDERR_FILENO) && !cli->json;

@@ -15,8 +15,8 @@ static int add_base(struct cli *cli, struct bytes key, struct archive_part *part
         return rc == KV_E_NOT_FOUND ? KV_OK : rc;
     rc = dns_final_base_key(dns_key_parse(key).zone, &final_key);
     if (rc == KV_OK)
-        rc = archive_add(
-            part, &(struct archive_row){buf_bytes(&final_key), bytes_of(result.value, result.value_len), 0});
+        rc = archive_add(part, &(struct archive_row){.key = buf_bytes(&final_key),
+                                                     .value = bytes_of(result.value, result.value_len)});
     buf_deinit(&final_key);
     return rc;
 }

@@ -5,11 +5,13 @@
 #include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
 #include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/replica_versions.h"
 
 /* A callback's answer on its way to the command: printed there and then, since it is borrowed. */
 struct view {
     struct cli *cli;
     int exit;
+    json_t *replicas; /* For where: see replica_versions.h. */
 };
 
 /* What is asked for, and how far the first of it is. */
@@ -147,12 +149,16 @@ static void on_where(const struct kv_where *w, void *arg)
     if (w->status != KV_OK) {
         v->exit = cli_fail_status(v->cli, w->status, w->message);
     } else if (v->cli->json) {
-        json_print(json_where(bytes_str(key), w));
+        json_t *o = json_where(bytes_str(key), w);
+        if (v->replicas)
+            json_object_set(o, "copies", v->replicas);
+        json_print(o);
     } else {
         printf("%-10s %016" PRIx64 "\n%-10s %u\n", "token", w->token, "partition", w->partition);
         print_names("homes", w->homes, w->home_count);
         print_names("fallbacks", w->fallbacks, w->fallback_count);
         print_moves(w);
+        replica_versions_print(v->replicas);
     }
 }
 
@@ -185,7 +191,7 @@ static int finish(struct view *v, struct kv *kv, int rc)
 
 int cmd_status(struct cli *cli)
 {
-    struct view v = {cli, EXIT_OK};
+    struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
     return kv ? finish(&v, kv, kv_status(kv, &request, on_status, &v)) : EXIT_USAGE;
@@ -193,7 +199,7 @@ int cmd_status(struct cli *cli)
 
 int cmd_ring(struct cli *cli)
 {
-    struct view v = {cli, EXIT_OK};
+    struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
     return kv ? finish(&v, kv, kv_ring(kv, &request, on_ring, &v)) : EXIT_USAGE;
@@ -201,18 +207,22 @@ int cmd_ring(struct cli *cli)
 
 int cmd_where(struct cli *cli)
 {
-    struct view v = {cli, EXIT_OK};
+    struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
-    return kv ? finish(&v, kv, kv_where(kv, cli->key.data, cli->key.len, &request, on_where, &v))
-              : EXIT_USAGE;
+    if (!kv)
+        return EXIT_USAGE;
+    v.replicas = replica_versions_fetch(cli);
+    int exit = finish(&v, kv, kv_where(kv, cli->key.data, cli->key.len, &request, on_where, &v));
+    json_decref(v.replicas);
+    return exit;
 }
 
 int cmd_stats(struct cli *cli)
 {
     if (cli->argc > 1 && !*cli->argv[1])
         return cli_usage(cli, "the node name is empty; name a node, or leave it out");
-    struct view v = {cli, EXIT_OK};
+    struct view v = {.cli = cli};
     struct kv *kv = cli_kv(cli);
     struct kv_request request = cli_request(cli);
     if (cli->argc > 1)

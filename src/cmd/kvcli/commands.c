@@ -2,7 +2,7 @@
  * that begins with a space is printed as it is. */
 #include <string.h>
 
-#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/mergeable.h"
 
 #define MANY (CLI_ARGS_MAX - 2)
 
@@ -12,17 +12,24 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "KEY VALUE|-|@FILE",
      .summary = "Store a value.",
      .help = "The value - reads standard input, and @FILE reads a file. With --if-absent or --if-stamp, the "
-             "write is a linearizable compare-and-set, and exits with 5 if the condition does not hold.",
+             "write is a linearizable compare-and-set, and exits with 5 if the condition does not hold.\n"
+             "With --causal, the value becomes a sibling of the key's other values, and replaces only those "
+             "that --context covers:\n"
+             "  kvcli put --causal cart milk\n"
+             "  kvcli put --causal cart eggs\n"
+             "  kvcli get cart                 # both siblings, and their context\n"
+             "  kvcli put --causal --context CONTEXT cart milk,eggs",
      .least = 2,
      .most = 2,
-     .options = OPT_TTL | OPT_LITERAL | OPT_IF_ABSENT | OPT_IF_STAMP | OPT_QUORUM,
+     .options = OPT_TTL | OPT_LITERAL | OPT_IF_ABSENT | OPT_IF_STAMP | OPT_CAUSAL | OPT_CONTEXT | OPT_QUORUM,
      .run = cmd_put},
     {.name = "get",
      .arguments = "KEY...",
      .summary = "Print the value of a key.",
      .help =
          "A value is printed byte for byte; Redis hashes, lists and sets are printed as JSON. With several "
-         "keys, each line is KEY<TAB>VALUE.",
+         "keys, each line is KEY<TAB>VALUE. If a causal key has several siblings, get prints one per line, "
+         "and their context on standard error.",
      .least = 1,
      .most = MANY,
      .options = OPT_LOCAL | OPT_QUORUM,
@@ -30,17 +37,44 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "del",
      .arguments = "KEY",
      .summary = "Delete a key.",
+     .help = "With --causal, del removes the siblings that --context covers, or else those that a read "
+             "quorum holds. Concurrent writes survive.",
      .least = 1,
      .most = 1,
-     .options = OPT_IF_STAMP | OPT_QUORUM,
+     .options = OPT_IF_STAMP | OPT_CAUSAL | OPT_CONTEXT | OPT_QUORUM,
      .run = cmd_del},
     {.name = "add",
      .arguments = "KEY N",
      .summary = "Add N to a counter and print the sum.",
-     .help = "The addition is linearizable. A missing key counts as 0, and N may be negative.",
+     .help = "The addition is linearizable. A missing key counts as 0, and N may be negative. For a counter "
+             "that also works during a network partition, see kvcli help counter.",
      .least = 2,
      .most = 2,
      .run = cmd_add},
+    {.name = "counter",
+     .arguments = "add KEY N | get KEY | del KEY",
+     .summary = "Use a counter that merges (a CRDT).",
+     .help = "Both sides of a network partition accept additions, and the totals add up afterwards. N may be "
+             "negative. add prints the total, which lacks concurrent additions. If add exits with 4, the "
+             "addition may have counted. del cancels the additions that a read quorum holds.\n"
+             "  kvcli counter add visits 5\n"
+             "  kvcli counter get visits",
+     .least = 2,
+     .most = 3,
+     .options = OPT_QUORUM,
+     .run = cmd_counter},
+    {.name = "set",
+     .arguments = "add KEY MEMBER... | remove KEY MEMBER... | members KEY | del KEY",
+     .summary = "Use a set that merges (a CRDT).",
+     .help = "Both sides of a network partition accept changes. An addition wins against a concurrent "
+             "removal. add and remove print the number of members that the set gained or lost.\n"
+             "  kvcli set add cart milk eggs\n"
+             "  kvcli set remove cart milk\n"
+             "  kvcli set members cart",
+     .least = 2,
+     .most = MANY,
+     .options = OPT_QUORUM,
+     .run = cmd_set},
     {.name = "expire",
      .arguments = "KEY SECONDS",
      .summary = "Set the time to live (TTL) of a key.",
@@ -108,7 +142,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "dump",
      .arguments = "[PREFIX]",
      .summary = "Print keys, values and TTLs for load.",
-     .help = "With --json, each key is one line of JSON.",
+     .help = "With --json, each key is one line of JSON. Causal keys, counters and sets are printed as plain "
+             "values, with a warning; kvcli backup keeps their state.",
      .most = 1,
      .options = OPT_QUORUM,
      .run = cmd_dump},
@@ -136,7 +171,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "DIR",
      .summary = "Store the keys of a backup.",
      .help = "The cluster may have any size. Existing keys keep their values unless --replace is given. A "
-             "DNS zone is restored name by name, and --prefix dns/ZONE/ selects one zone.",
+             "DNS zone is restored name by name, and --prefix dns/ZONE/ selects one zone. Causal keys, "
+             "counters and sets are merged with the existing ones.",
      .least = 1,
      .most = 1,
      .options = OPT_PREFIX | OPT_REPLACE | OPT_PARTIAL | OPT_NO_WAIT | OPT_QUORUM,
@@ -174,7 +210,8 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Show which nodes store a key.",
      .help =
          "The output has the key's token, its partition, its replicas (homes) and the fallback nodes that "
-         "take its writes while a replica is down.",
+         "take its writes while a replica is down. For a causal key, counter or set, it also has each node's "
+         "version vector and dots.",
      .least = 1,
      .most = 1,
      .run = cmd_where},
@@ -189,7 +226,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Run a request and print its trace.",
      .least = 2,
      .most = 3,
-     .options = OPT_TTL | OPT_LITERAL | OPT_QUORUM,
+     .options = OPT_TTL | OPT_LITERAL | OPT_CAUSAL | OPT_CONTEXT | OPT_QUORUM,
      .run = cmd_explain},
 
     {.section = "Administration",

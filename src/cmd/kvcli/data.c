@@ -5,7 +5,7 @@
 
 #include "collection/collection.h"
 #include "cmd/shared/file.h"
-#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/mergeable.h"
 #include "kv_update.h"
 
 #define READ_MAX (65u << 20) /* above the largest value any node takes: the node says the exact limit */
@@ -58,7 +58,7 @@ int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len)
     return rc;
 }
 
-static void print_attempts(const struct cli *cli, const struct kv_result *r)
+void cli_print_attempts(const struct cli *cli, const struct kv_result *r)
 {
     char stamp[40];
     if (cli->verbose)
@@ -71,7 +71,7 @@ static void print_attempts(const struct cli *cli, const struct kv_result *r)
 
 int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)
 {
-    print_attempts(cli, r);
+    cli_print_attempts(cli, r);
     if (r->status != KV_OK)
         return cli_fail(cli, r);
     if (cli->json)
@@ -83,8 +83,15 @@ int cmd_put(struct cli *cli)
 {
     void *value = NULL;
     size_t len = 0;
-    if (cli_read_value(cli, cli->argv[2], &value, &len) != KV_OK)
+    if (cli_check_causal_options(cli) != EXIT_OK || cli_read_value(cli, cli->argv[2], &value, &len) != KV_OK)
         return EXIT_USAGE;
+    if (cli->given & OPT_CAUSAL) {
+        int exit = cli_run_causal(
+            cli,
+            &(struct kv_causal_op){.action = KV_CAUSAL_PUT, .value = {value, len}, .context = cli->context});
+        free(value);
+        return exit;
+    }
     if (cli_has_condition(cli)) {
         int exit = cli_change_if(cli, &(struct kv_update){.value = value, .value_len = len});
         free(value);
@@ -101,6 +108,10 @@ int cmd_put(struct cli *cli)
 
 int cmd_del(struct cli *cli)
 {
+    if (cli_check_causal_options(cli) != EXIT_OK)
+        return EXIT_USAGE;
+    if (cli->given & OPT_CAUSAL)
+        return cli_run_causal(cli, &(struct kv_causal_op){.action = KV_CAUSAL_DEL, .context = cli->context});
     if (cli_has_condition(cli))
         return cli_change_if(cli, &(struct kv_update){.what = KV_REMOVE});
     struct kv *kv = cli_kv(cli);
@@ -112,25 +123,19 @@ int cmd_del(struct cli *cli)
     return cli_finish(cli, &r, false);
 }
 
+void cli_print_single_value(const struct cli *cli, struct bytes value)
+{
+    if (collection_kind_of(value) != COLLECTION_NONE) {
+        json_print(json_value(value));
+        return;
+    }
+    fwrite(value.data, 1, value.len, stdout);
+    if (isatty(STDOUT_FILENO) || cli->interactive)
+        putchar('\n');
+}
+
 int cmd_get(struct cli *cli)
 {
-    struct kv *kv = cli->argc == 2 ? cli_kv(cli) : NULL;
-    if (!kv)
-        return cli->argc == 2 ? EXIT_USAGE : cli_get_many(cli);
-    struct kv_request request = cli_request(cli);
-    struct kv_result r;
-    kv_get_wait(kv, cli->key.data, cli->key.len, &request, &r);
-    print_attempts(cli, &r);
-    if (r.status != KV_OK)
-        return cli_fail(cli, &r);
-    if (cli->json) {
-        json_print(json_result(buf_bytes(&cli->key), &r, true));
-    } else if (collection_kind_of(bytes_of(r.value, r.value_len)) != COLLECTION_NONE) {
-        json_print(json_value(bytes_of(r.value, r.value_len)));
-    } else {
-        fwrite(r.value, 1, r.value_len, stdout);
-        if (isatty(STDOUT_FILENO) || cli->interactive)
-            putchar('\n');
-    }
-    return EXIT_OK;
+    return cli->argc == 2 ? cli_run_causal(cli, &(struct kv_causal_op){.action = KV_CAUSAL_GET})
+                          : cli_get_many(cli);
 }

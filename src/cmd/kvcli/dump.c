@@ -43,7 +43,7 @@ int cmd_dump(struct cli *cli)
     if (!kv || cli_prefix(cli) != KV_OK)
         return EXIT_USAGE;
     bool marked = false;
-    uint64_t failed = 0;
+    uint64_t failed = 0, flattened = 0;
     struct buf text = {0};
     int status = KV_OK;
     stop_hold();
@@ -57,8 +57,16 @@ int cmd_dump(struct cli *cli)
         }
         uint64_t without = print_page(&s, &marked, &text);
         failed += without;
+        for (uint32_t i = 0; i < s.count; i++)
+            flattened += s.rows[i].status == KV_OK && s.rows[i].is_mergeable;
         status = without ? s.status : status;
     }
+    if (flattened)
+        fprintf(stderr,
+                "kvcli: warning: causal keys, counters and sets (%llu of the keys) are printed as plain "
+                "values: only the newest sibling, the total, or the members as lines. kvcli backup keeps "
+                "their type and state\n",
+                (unsigned long long)flattened);
     if (failed)
         fprintf(stderr, "kvcli: %llu %s could not be read: %s\n", (unsigned long long)failed,
                 human_word(failed, "key", "keys"), s.message);

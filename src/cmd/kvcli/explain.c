@@ -6,6 +6,8 @@
 #include "cmd/shared/trace.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/bars.h"
+#include "cmd/kvcli/mergeable.h"
+#include "cmd/kvcli/replica_versions.h"
 #include "cmd/kvcli/screen.h"
 
 /* Whether no node coordinated, but libkv. */
@@ -70,16 +72,21 @@ static void print_story(const char *what, const char *key, const struct kv_resul
         printf("  %s\n", r->message);
 }
 
-static int report(struct cli *cli, const char *what, const char *key, const struct kv_result *r)
+static int report(struct cli *cli, const char *what, const char *key, const struct kv_causal_result *r)
 {
+    json_t *replicas = kind_is_mergeable(r->kind) ? replica_versions_fetch(cli) : NULL;
     if (cli->json) {
-        json_t *o = json_result(buf_bytes(&cli->key), r, false);
-        json_object_set_new(o, "trace", json_trace(r));
+        json_t *o = json_result(buf_bytes(&cli->key), &r->result, false);
+        json_object_set_new(o, "trace", json_trace(&r->result));
+        if (replicas)
+            json_object_set(o, "copies", replicas);
         json_print(o);
     } else {
-        print_story(what, key, r);
+        print_story(what, key, &r->result);
+        replica_versions_print(replicas);
     }
-    return cli_exit_of(r->status);
+    json_decref(replicas);
+    return cli_exit_of(r->result.status);
 }
 
 int cmd_explain(struct cli *cli)
@@ -90,24 +97,29 @@ int cmd_explain(struct cli *cli)
         return cli_usage(cli, "explain takes get or put, not '%s'", what);
     if (cli->argc != (put ? 4 : 3))
         return cli_usage(cli, put ? "explain put needs a key and a value" : "explain get takes only a key");
-    int exit;
-    if (!cli_key(cli, key, &exit))
+    int exit = cli_check_causal_options(cli);
+    if (exit != EXIT_OK || !cli_key(cli, key, &exit))
         return exit;
     struct kv *kv = cli_kv(cli);
     if (!kv)
         return EXIT_USAGE;
     struct kv_request request = cli_request(cli);
-    struct kv_result r;
+    struct kv_causal_result r = {0};
     request.flags |= KV_EXPLAIN;
     if (!put) {
-        kv_get_wait(kv, cli->key.data, cli->key.len, &request, &r);
+        kv_causal_wait(kv, cli->key.data, cli->key.len, &(struct kv_causal_op){.action = KV_CAUSAL_GET},
+                       &request, &r);
         return report(cli, what, key, &r);
     }
     void *value = NULL;
     size_t len = 0;
     if (cli_read_value(cli, cli->argv[3], &value, &len) != KV_OK)
         return EXIT_USAGE;
-    kv_put_wait(kv, cli->key.data, cli->key.len, value, len, &request, &r);
+    const struct kv_causal_op op = {.action = KV_CAUSAL_PUT, .value = {value, len}, .context = cli->context};
+    if (cli->given & OPT_CAUSAL)
+        kv_causal_wait(kv, cli->key.data, cli->key.len, &op, &request, &r);
+    else
+        kv_put_wait(kv, cli->key.data, cli->key.len, value, len, &request, &r.result);
     free(value);
     return report(cli, what, key, &r);
 }

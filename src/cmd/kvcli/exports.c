@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "cmd/kvcli/records.h"
+#include "cmd/shared/json.h"
 #include "kv_error.h"
 
 static int problem(struct records *r, int status, const char *text)

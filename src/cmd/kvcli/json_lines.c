@@ -3,32 +3,13 @@
 #include <jansson.h>
 
 #include "cmd/kvcli/records.h"
+#include "cmd/shared/json.h"
 #include "kv_error.h"
 
-int json_base64(const char *text, struct buf *out)
-{
-    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint32_t bits = 0, count = 0;
-    int rc = text ? KV_OK : KV_E_MALFORMED;
-    for (; rc == KV_OK && *text && *text != '='; text++) {
-        const char *digit = strchr(DIGITS, *text);
-        if (!digit)
-            return KV_E_MALFORMED;
-        bits = bits << 6 | (uint32_t)(digit - DIGITS);
-        count += 6;
-        if (count >= 8)
-            rc = buf_append_byte(out, (uint8_t)(bits >> (count -= 8)));
-    }
-    return rc;
-}
-
-/* A string, or {"base64": "..."}. KV_E_MALFORMED: neither. */
 static int json_to_bytes(const json_t *from, struct buf *out)
 {
     buf_clear(out);
-    if (json_is_string(from))
-        return buf_append(out, bytes_of(json_string_value(from), json_string_length(from)));
-    return json_base64(json_string_value(json_object_get(from, "base64")), out);
+    return json_append_bytes(from, out);
 }
 
 static int malformed(struct records *r, const char *what)

@@ -74,6 +74,7 @@ struct cli {
     const char *cursor;
     const char *failed;
     const char *if_stamp;
+    const char *context;
     const char *prefix;
     const char *exec;
     uint32_t interval_ms;
@@ -192,11 +193,14 @@ int cli_incomplete(const struct cli *cli, const char *why);
 int cli_read_value(struct cli *cli, const char *word, void **data, size_t *len);
 int cli_finish(struct cli *cli, const struct kv_result *r,
                bool with_value); /* tells how a change ended; its exit status */
+void cli_print_attempts(const struct cli *cli, const struct kv_result *r); /* for --verbose */
+void cli_print_single_value(const struct cli *cli, struct bytes value);
 
 /* update.c: of put and del, whether they depend on what is there; then this does it. */
 struct kv_update;
 bool cli_has_condition(const struct cli *cli);
 int cli_change_if(struct cli *cli, struct kv_update *update);
+bool cli_parse_integer(const char *text, int64_t least, int64_t most, int64_t *out);
 
 /* scan.c: the PREFIX of a line into cli->key; empty: there is none. */
 int cli_prefix(struct cli *cli);
@@ -204,7 +208,8 @@ int cli_prefix(struct cli *cli);
 /* many.c: get with several keys; and a line (KEY, a tab, VALUE, both as key.h prints keys) or a JSON object. */
 struct kv_key;
 int cli_get_many(struct cli *cli);
-void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_result *r, struct buf *text);
+void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_result *r, struct buf *text,
+                     int *exit);
 
 /* prompt.c */
 int cli_prompt(struct cli *cli);

@@ -3,7 +3,7 @@
 
 #include "base/failure.h"
 #include "cmd/kvcli/key.h"
-#include "cmd/kvcli/kvcli.h"
+#include "cmd/kvcli/mergeable.h"
 #include "collection/collection.h"
 #include "kv_many.h"
 
@@ -32,11 +32,14 @@ static int append_value(struct bytes value, struct buf *out)
     return rc;
 }
 
-void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_result *r, struct buf *text)
+void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_result *r, struct buf *text,
+                     int *exit)
 {
     struct bytes bytes = bytes_of(key->data, key->len);
     buf_clear(text);
-    if (cli->json)
+    if (kind_is_mergeable(r->kind))
+        cli_list_mergeable(cli, bytes, exit);
+    else if (cli->json)
         json_print(json_result(bytes, r, true));
     else if (key_print(bytes, false, text) == KV_OK && buf_append_byte(text, '\t') == KV_OK &&
              append_value(bytes_of(r->value, r->value_len), text) == KV_OK &&
@@ -73,7 +76,7 @@ static void on_keys(const struct kv_many *many, void *arg)
         if (many->results[i]->status != KV_OK)
             report_key(m, bytes_of(key->data, key->len), many->results[i]);
         else if (m->values)
-            cli_print_value(m->cli, key, many->results[i], &m->text);
+            cli_print_value(m->cli, key, many->results[i], &m->text, &m->exit);
     }
 }
 

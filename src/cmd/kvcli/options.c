@@ -7,6 +7,7 @@
 #include "cmd/shared/keys.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/line.h"
+#include "cmd/kvcli/mergeable.h"
 
 enum {
     KEY_STRICT = 0x100,
@@ -38,6 +39,11 @@ const struct argp_option CLI_OPTIONS[] = {
     {"if-absent", KEY(OPT_IF_ABSENT), 0, 0, "Write only if the key does not exist.", 0},
     {"if-stamp", KEY(OPT_IF_STAMP), "STAMP", 0,
      "Write only if the key still has this version, which is the field \"stamp\" of get --json.", 0},
+    {"causal", KEY(OPT_CAUSAL), 0, 0, "Write a causal key, which keeps concurrent values as siblings.", 0},
+    {"context", KEY(OPT_CONTEXT), "CONTEXT", 0,
+     "With --causal: replace the siblings that a read returned with this context, which is the field "
+     "\"context\" of get --json.",
+     0},
     {"local", KEY(OPT_LOCAL), 0, 0, "Read only the replica on the contacted node (see --via).", 0},
     {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys.", 0},
     {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
@@ -145,6 +151,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_CURSOR): c->cursor = arg; break;
     case KEY(OPT_FAILED): c->failed = arg; break;
     case KEY(OPT_IF_STAMP): c->if_stamp = arg; break;
+    case KEY(OPT_CONTEXT): c->context = nonempty(state, "--context", arg); break;
     case KEY(OPT_FORMAT): c->format = arg; break;
     case KEY(OPT_ENCODING): c->encoding = arg; break;
     case KEY(OPT_FROM): c->from = arg; break;
@@ -164,6 +171,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_WEIGHT): c->weight = (uint32_t)number(state, "--weight", arg, 1, 16); break;
     case KEY(OPT_ZONE): c->zone = arg; break;
     case KEY(OPT_IF_ABSENT):
+    case KEY(OPT_CAUSAL):
     case KEY(OPT_LITERAL):
     case KEY(OPT_LOCAL):
     case KEY(OPT_FROM_NOW):
@@ -212,7 +220,8 @@ static struct line_need need_of(const char *command, const char *next)
     if (!c)
         return (struct line_need){0, CLI_ARGS_MAX};
     bool value = c->run == cmd_explain && next && strcmp(next, "put") == 0;
-    return (struct line_need){value ? c->most : c->least, c->most};
+    bool member = c->run == cmd_set && next && (strcmp(next, "add") == 0 || strcmp(next, "remove") == 0);
+    return (struct line_need){value ? c->most : c->least + member, c->most};
 }
 
 int cli_parse(struct cli *cli, int argc, char **argv)

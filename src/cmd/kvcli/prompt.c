@@ -111,6 +111,7 @@ static int run_words(const struct cli *base, struct kv **kv, char **words, int c
     line.kv = *kv;
     line.argc = 0;
     line.given = 0;
+    line.context = NULL;
     line.key = (struct buf){0};
     line.interactive = true;
     char *argv[CLI_ARGS_MAX + 2] = {(char *)"kvcli"};

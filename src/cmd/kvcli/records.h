@@ -146,9 +146,6 @@ int exports_etcd(struct records *r, const json_t *o);
 int exports_waiting(struct records *r);
 void exports_deinit(struct exports *e);
 
-/* Appends the decoded bytes of `text`. KV_E_MALFORMED. */
-int json_base64(const char *text, struct buf *out);
-
 /* As before the first line. */
 void csv_deinit(struct csv *c);
 void json_deinit(struct json_spread *j);

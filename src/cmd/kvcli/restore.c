@@ -12,6 +12,7 @@
 #include "cmd/kvcli/outage.h"
 #include "cmd/kvcli/progress.h"
 #include "cmd/kvcli/restore_dns.h"
+#include "cmd/kvcli/restore_state.h"
 #include "cmd/shared/human.h"
 
 #define BATCH_ROWS    1000u       /* at once */
@@ -75,6 +76,31 @@ static void on_put(const struct kv_result *result, void *arg)
         failed(it, result->status, result->message);
 }
 
+static void on_unproven(struct item *it);
+
+static void on_state_restored(enum restore_state_outcome outcome, int status, const char *message, void *arg)
+{
+    struct item *it = arg;
+    switch (outcome) {
+    case RESTORE_STATE_RESTORED: it->fate = FATE_RESTORED; break;
+    case RESTORE_STATE_KEPT: it->fate = FATE_KEPT; break;
+    case RESTORE_STATE_UNPROVEN: on_unproven(it); break;
+    case RESTORE_STATE_FAILED: failed(it, status, message); break;
+    }
+}
+
+static void restore_state(struct item *it, bool trusts_absence)
+{
+    const struct restore *r = it->restore;
+    restore_state_begin(&(struct restore_state_job){.kv = r->kv,
+                                                    .request = cli_request(r->cli),
+                                                    .row = &it->row,
+                                                    .replace = r->cli->given & OPT_REPLACE,
+                                                    .trusts_absence = trusts_absence,
+                                                    .done = on_state_restored,
+                                                    .arg = it});
+}
+
 static void put(struct item *it)
 {
     const struct archive_row *row = &it->row;
@@ -102,7 +128,10 @@ static void on_unproven(struct item *it)
         return;
     }
     r->blamed = r->outage;
-    put(it);
+    if (it->row.kind == ARCHIVE_STATE)
+        restore_state(it, true);
+    else
+        put(it);
 }
 
 static void on_get(const struct kv_result *result, void *arg)
@@ -121,6 +150,10 @@ static void on_get(const struct kv_result *result, void *arg)
 static void begin(struct item *it)
 {
     struct restore *r = it->restore;
+    if (it->row.kind == ARCHIVE_STATE) {
+        restore_state(it, false);
+        return;
+    }
     if (r->cli->given & OPT_REPLACE) {
         put(it);
         return;
@@ -135,6 +168,8 @@ static void begin(struct item *it)
 static bool is_plain_row(struct restore *r, struct item *it)
 {
     bool wanted = bytes_starts_with(it->row.key, buf_bytes(&r->prefix));
+    if (it->row.kind == ARCHIVE_STATE)
+        return wanted;
     enum restore_dns_claim claim = restore_dns_take(&r->zones, &it->row, buf_bytes(&r->prefix));
     if (claim == RESTORE_DNS_NO_MEMORY) {
         r->zones.lacks_rows = true;
@@ -225,6 +260,7 @@ static bool open_part(struct restore *r, uint32_t number, uint32_t before, struc
             rc == KV_E_NOT_FOUND ? "is missing"
             : rc == KV_E_CORRUPT ? "is damaged: its checksum is wrong"
             : rc == KV_E_INVALID ? "belongs to another backup"
+            : rc == KV_E_VERSION ? "was written by a later release of kvcli"
             : rc == KV_E_IO      ? strerror(errno)
                                  : kv_error_text(rc));
     return false;

@@ -18,6 +18,7 @@ struct scan {
     uint32_t left; /* still wanted; UINT32_MAX: all */
     bool done, incomplete;
     int status;
+    int exit; /* The worst exit status of printing a value. */
 };
 
 static void print_key(struct scan *s, const struct kv_scan_entry *e)
@@ -40,7 +41,7 @@ static void on_values(const struct kv_many *page, void *arg)
     struct scan *s = arg;
     for (uint32_t i = 0; i < page->count; i++)
         if (page->results[i]->status == KV_OK)
-            cli_print_value(s->cli, &page->keys[i], page->results[i], &s->text);
+            cli_print_value(s->cli, &page->keys[i], page->results[i], &s->text, &s->exit);
     on_page(&(struct kv_scan_page){.status = page->status,
                                    .message = page->message,
                                    .done = page->done,
@@ -119,5 +120,5 @@ int cmd_scan(struct cli *cli)
         report_end(&s);
     buf_deinit(&s.key);
     buf_deinit(&s.text);
-    return cli_exit_of(s.status);
+    return s.status == KV_OK ? s.exit : cli_exit_of(s.status);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/shared/json_causal.h"
 #include "cmd/shared/stop.h"
 #include "model/key.h"
 
@@ -53,13 +54,20 @@ static void on_page(const struct kv_scan_page *page, void *arg)
     }
 }
 
-static void on_row(const struct kv_result *r, void *arg)
+static void on_row(const struct kv_causal_result *read, void *arg)
 {
+    const struct kv_result *r = &read->result;
     struct sweep_row *row = arg;
     struct sweep *s = row->sweep;
     row->status = r->status;
     if (r->status != KV_OK) {
         fail(s, r->status, r->message);
+        return;
+    }
+    row->is_mergeable = kind_is_mergeable(read->kind);
+    if (row->is_mergeable && s->asks_one_replica) {
+        row->status =
+            KV_E_UNAVAILABLE; /* Even the newest replica may lack concurrent writes, so a quorum is asked next. */
         return;
     }
     bool newest = r->stamp.hlc > row->seen.hlc ||
@@ -68,22 +76,25 @@ static void on_row(const struct kv_result *r, void *arg)
         row->status = fail(s, KV_E_UNAVAILABLE, "the replicas with the newest version do not answer");
         return;
     }
+    struct bytes value = row->is_mergeable && s->wants_states ? bytes_of(read->state.data, read->state.len)
+                                                              : bytes_of(r->value, r->value_len);
     row->value_at = s->bytes.len;
-    row->value_len = r->value_len;
+    row->value_len = value.len;
     row->expires_ms = r->ttl_ms; /* KV_UNTIL */
-    row->status = buf_append(&s->bytes, bytes_of(r->value, r->value_len));
+    row->status = buf_append(&s->bytes, value);
 }
 
 /* Asks for all that have no value yet. Returns how many are left without. */
 static uint32_t get_rows(struct sweep *s, struct kv *kv, const struct kv_request *request)
 {
+    static const struct kv_causal_op GET = {.action = KV_CAUSAL_GET};
     uint32_t left = 0;
     for (uint32_t i = 0; i < s->count; i++) {
         struct sweep_row *row = &s->rows[i];
         if (row->status == KV_OK)
             continue;
         /* The call copies the key, so the buffer may grow under later ones. */
-        int rc = kv_get(kv, s->bytes.data + row->key_at, row->key_len, request, on_row, row);
+        int rc = kv_causal(kv, s->bytes.data + row->key_at, row->key_len, &GET, request, on_row, row);
         if (rc != KV_OK)
             row->status = fail(s, rc, kv_reason());
     }
@@ -127,7 +138,9 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
         return KV_OK; /* sweep_next reads the page again */
     if (!get.r && !s->cli->strict) {
         get.r = 1;
+        s->asks_one_replica = true;
         *left = get_rows(s, kv, &get);
+        s->asks_one_replica = false;
         get.r = 0;
     }
     if (*left > 0 || get.r || s->cli->strict)

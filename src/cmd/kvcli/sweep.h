@@ -13,6 +13,7 @@
 struct sweep_row {
     struct bytes key, value;
     uint64_t expires_ms; /* since 1970, by the cluster's clock; 0: never */
+    bool is_mergeable;   /* The value is the key's plain view, or with `wants_states` its whole state. */
     int status;          /* KV_OK, or why there is no value */
     /* Private. */
     struct sweep *sweep;
@@ -26,6 +27,7 @@ struct sweep {
     uint32_t patience_ms; /* for one page, while `waits` */
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
     bool needs_all_sides; /* During a network partition, even a complete scan counts as having gaps. */
+    bool wants_states;
     /* Behind the rows: where the next page begins. Set it to go on with an earlier sweep. */
     uint64_t token;
     struct buf after;
@@ -42,6 +44,7 @@ struct sweep {
     enum coverage page_coverage;
     struct outage page_outage;
     char coordinator[80];
+    bool asks_one_replica;
     bool announced; /* that it waits */
     uint64_t next_token;
     struct buf next, bytes;

@@ -8,7 +8,7 @@
 
 #define SECONDS_MAX 3153600000L /* a hundred years */
 
-static bool number_read(const char *text, int64_t least, int64_t most, int64_t *out)
+bool cli_parse_integer(const char *text, int64_t least, int64_t most, int64_t *out)
 {
     char *end;
     errno = 0;
@@ -49,7 +49,7 @@ int cmd_add(struct cli *cli)
 {
     struct kv_update update = {.what = KV_ADD};
     struct kv_result r;
-    if (!number_read(cli->argv[2], INT64_MIN, INT64_MAX, &update.number))
+    if (!cli_parse_integer(cli->argv[2], INT64_MIN, INT64_MAX, &update.number))
         return cli_usage(cli, "'%s' is not a 64-bit integer", cli->argv[2]);
     int exit = ask(cli, &update, &r);
     if (exit == EXIT_OK && !cli->json)
@@ -61,7 +61,7 @@ int cmd_expire(struct cli *cli)
 {
     int64_t seconds;
     struct kv_result r;
-    if (!number_read(cli->argv[2], 0, SECONDS_MAX, &seconds))
+    if (!cli_parse_integer(cli->argv[2], 0, SECONDS_MAX, &seconds))
         return cli_usage(cli, "'%s': expected a TTL in seconds, from 0 (permanent) to %ld", cli->argv[2],
                          SECONDS_MAX);
     return ask(cli, &(struct kv_update){.what = KV_EXPIRE, .ttl_ms = (uint64_t)seconds * 1000}, &r);

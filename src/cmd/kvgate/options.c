@@ -34,6 +34,7 @@ enum {
     KEY_ANNOUNCE,
     KEY_ANNOUNCE_PORT,
     KEY_ANNOUNCE_CLUSTER_PORT,
+    KEY_CRDT_PREFIX,
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -49,6 +50,11 @@ static const struct argp_option OPTIONS[] = {
      "Port to announce instead of the port of --redis, behind a port mapping", 0},
     {"announce-cluster-port", KEY_ANNOUNCE_CLUSTER_PORT, "PORT", 0,
      "Port to announce instead of the port of --redis-cluster, behind a port mapping", 0},
+    {"crdt-prefix", KEY_CRDT_PREFIX, "PREFIX,...", 0,
+     "Store Redis keys that begin with a PREFIX as counters and sets that merge (CRDTs), so that INCRBY, "
+     "SADD "
+     "and SREM work on both sides of a network partition. The option may be repeated",
+     0},
     {"http", KEY_HTTP, "[HOST:]PORT", 0, "Listen for HTTP clients at this address (default HOST: loopback)",
      0},
     {"nodes", 'n', "HOST:PORT,...", 0,
@@ -128,6 +134,19 @@ static void add_hosts(struct argp_state *state, const char *arg, struct gate_opt
     }
 }
 
+static void add_crdt_prefixes(struct argp_state *state, const char *arg, struct gate_options *o)
+{
+    char *rest = flag_keep(arg);
+    for (char *prefix; (prefix = strsep(&rest, ",")) != NULL;) {
+        if (!*prefix)
+            argp_error(state, "--crdt-prefix '%s': a prefix must not be empty", arg);
+        else if (o->crdt_prefix_count == GATE_CRDT_PREFIXES_MAX)
+            argp_error(state, "--crdt-prefix accepts at most %u prefixes", GATE_CRDT_PREFIXES_MAX);
+        else
+            o->crdt_prefixes[o->crdt_prefix_count++] = bytes_str(prefix);
+    }
+}
+
 static _Noreturn void print_user(struct argp_state *state, const char *arg)
 {
     char *name = flag_keep(arg), *role = strchr(name, ':'), *prefix = role ? strchr(role + 1, ':') : NULL;
@@ -159,6 +178,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'w': o->w = (uint8_t)flag_number(state, "--write-quorum", arg, 0, 7); break;
     case KEY_STRICT: o->strict = true; break;
     case KEY_HOST: add_hosts(state, arg, o); break;
+    case KEY_CRDT_PREFIX: add_crdt_prefixes(state, arg, o); break;
     case KEY_TRUST: o->trust_network = true; break;
     case KEY_CONNECTIONS:
         o->connections_max = (uint32_t)flag_number(state, "--connections", arg, 1, 1000000);

@@ -67,6 +67,30 @@ json_t *json_bytes(const void *data, size_t len)
     return string;
 }
 
+int json_base64(const char *text, struct buf *out)
+{
+    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    uint32_t bits = 0, count = 0;
+    int rc = text ? KV_OK : KV_E_MALFORMED;
+    for (; rc == KV_OK && *text && *text != '='; text++) {
+        const char *digit = strchr(DIGITS, *text);
+        if (!digit)
+            return KV_E_MALFORMED;
+        bits = bits << 6 | (uint32_t)(digit - DIGITS);
+        count += 6;
+        if (count >= 8)
+            rc = buf_append_byte(out, (uint8_t)(bits >> (count -= 8)));
+    }
+    return rc;
+}
+
+int json_append_bytes(const json_t *from, struct buf *out)
+{
+    if (json_is_string(from))
+        return buf_append(out, bytes_of(json_string_value(from), json_string_length(from)));
+    return json_base64(json_string_value(json_object_get(from, "base64")), out);
+}
+
 json_t *json_value(struct bytes value)
 {
     struct json_text writer;

@@ -5,11 +5,15 @@
 
 #include <jansson.h>
 
-#include "base/bytes.h"
+#include "base/buf.h"
 #include "kv.h"
 #include "kv_follow.h"
 
 json_t *json_bytes(const void *data, size_t len); /* a string, or {"base64": ...} when it is not UTF-8 */
+
+/* Append the bytes that a result of json_bytes, or base64 text, stands for. KV_E_MALFORMED, KV_E_NO_MEMORY. */
+int json_append_bytes(const json_t *from, struct buf *out);
+int json_base64(const char *text, struct buf *out);
 
 /* A value as people want to see it: a string as above, a collection as {"name": "value"}, ["element"] or [["member",
  * score]]. A hash with names that are no text: [[name, value]]. */

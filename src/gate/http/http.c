@@ -157,6 +157,8 @@ static unsigned status_of(const struct http_request *q, int status)
     switch (status) {
     case KV_E_NOT_FOUND: return MHD_HTTP_NOT_FOUND;
     case KV_E_CONDITION: return MHD_HTTP_PRECONDITION_FAILED;
+    case KV_E_WRONG_TYPE:
+    case KV_E_SIBLINGS: return MHD_HTTP_CONFLICT;
     case KV_E_TOO_LARGE: return MHD_HTTP_CONTENT_TOO_LARGE;
     case KV_E_INVALID: return MHD_HTTP_BAD_REQUEST;
     case KV_E_NOT_PERMITTED: return MHD_HTTP_FORBIDDEN;

@@ -7,6 +7,7 @@
  *     http_route.c     the table of routes
  *     http_ask.c       what a request says, and which pages may make a browser ask
  *     http_kv.c        /kv: values by their keys
+ *     http_mergeable.c /counter and /set
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
  *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
  *     http_many.c      /renew

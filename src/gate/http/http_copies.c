@@ -1,7 +1,7 @@
 /* /copies/KEY: where a key lives, and what each of its homes and fallbacks has of it. */
 #include <stdlib.h>
 
-#include "cmd/shared/json.h"
+#include "cmd/shared/json_causal.h"
 #include "gate/http/http.h"
 
 #define PATIENCE_MS 500u
@@ -27,8 +27,9 @@ static void end(struct copies *c)
     free(c);
 }
 
-static void on_copy(const struct kv_result *r, void *arg)
+static void on_copy(const struct kv_causal_result *read, void *arg)
 {
+    const struct kv_result *r = &read->result;
     struct question *question = arg;
     struct copies *c = question->copies;
     char stamp[40];
@@ -38,6 +39,7 @@ static void on_copy(const struct kv_result *r, void *arg)
     if (r->status == KV_OK)
         json_object_set_new(question->node, "value",
                             json_bytes(r->value, r->value_len < 200 ? r->value_len : 200));
+    json_add_versions(question->node, read);
     free(question);
     c->outstanding--;
     end(c);
@@ -53,7 +55,8 @@ static void ask(struct copies *c, const char *name, bool home)
     if (!question)
         return;
     *question = (struct question){c, node};
-    if (kv_get(c->q->gate->kv, key.data, key.len, &request, on_copy, question) == KV_OK)
+    if (kv_causal(c->q->gate->kv, key.data, key.len, &(struct kv_causal_op){.action = KV_CAUSAL_GET},
+                  &request, on_copy, question) == KV_OK)
         c->outstanding++;
     else
         free(question);

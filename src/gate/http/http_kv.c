@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "cmd/shared/cursor.h"
-#include "cmd/shared/json.h"
+#include "cmd/shared/json_causal.h"
 #include "cmd/shared/trace.h"
 #include "cmd/shared/utf8.h"
-#include "gate/http/http.h"
+#include "gate/http/http_mergeable.h"
 #include "gate/http/http_tag.h"
 
 #define TTL_MAX_S    (UINT64_C(3600) * 24 * 365 * 100)
@@ -21,7 +21,7 @@ static const struct kv_stamp NO_VALUES = {.hlc = 1}; /* no value has this stamp 
 
 /* ?r=, ?w=, ?strict=1, over what the gate was told; ?via=n2 asks that node only; ?explain=1: the answer is the request's
  * story. False after an answer. */
-static bool take_request(struct http_request *q, struct kv_request *out)
+bool http_take_request(struct http_request *q, struct kv_request *out)
 {
     const struct gate_options *o = q->gate->o;
     uint64_t r, w, strict, explain;
@@ -38,9 +38,8 @@ static bool take_request(struct http_request *q, struct kv_request *out)
 }
 
 /* As kvcli --json explain prints it. */
-static void tell(struct http_request *q, const struct kv_result *r)
+static void tell(struct http_request *q, const struct kv_result *r, json_t *o)
 {
-    json_t *o = json_result(buf_bytes(&q->rest), r, r->status == KV_OK && q->route->run == http_get);
     json_object_set_new(o, "message",
                         json_string(r->status == KV_E_NOT_FOUND && !r->proven ? HTTP_UNPROVEN : r->message));
     json_object_set_new(o, "trace", json_trace(r));
@@ -74,22 +73,26 @@ static bool holds(const struct http_request *q, struct kv_stamp there)
 
 /* ---- GET ---- */
 
-static void on_value(const struct kv_result *r, void *arg)
+static void on_value(const struct kv_causal_result *read, void *arg)
 {
+    const struct kv_result *r = &read->result;
     struct http_request *q = arg;
     struct bytes value = bytes_of(r->value, r->value_len);
     char ttl[32];
-    if (!http_reserve_response(q, value.len))
+    if (!http_reserve_response(q, read->state.len ? read->state.len : value.len))
         return;
     if (q->explain) {
-        tell(q, r);
+        tell(q, r, json_causal_result(buf_bytes(&q->rest), read));
         return;
     }
     if (r->status != KV_OK) {
         http_fail(q, r->status, r->message, r);
         return;
     }
-    if (!tag_match(buf_bytes(&q->match), r->stamp))
+    if (read->kind == KV_KIND_CAUSAL &&
+        read->value_count > 1) /* Conditions apply only to a 2xx (RFC 9110, 13.2.1). */
+        http_answer_siblings(q, read);
+    else if (!tag_match(buf_bytes(&q->match), r->stamp))
         http_fail(q, KV_E_CONDITION, "the key's current version does not satisfy the condition", r);
     else if (!tag_none_match(buf_bytes(&q->none_match), r->stamp))
         http_answer_unchanged(q, value.len);
@@ -97,6 +100,8 @@ static void on_value(const struct kv_result *r, void *arg)
         http_answer(q, MHD_HTTP_OK, utf8_ok(value) ? "text/plain; charset=utf-8" : "application/octet-stream",
                     value);
     add_etag(q, r->stamp);
+    if (read->kind == KV_KIND_CAUSAL)
+        http_header(q, HTTP_HEADER_CONTEXT, read->context);
     if (r->ttl_ms) {
         (void)snprintf(ttl, sizeof ttl, "%llu", (unsigned long long)r->ttl_ms);
         http_header(q, "Gureum-TTL-Ms", ttl);
@@ -106,8 +111,9 @@ static void on_value(const struct kv_result *r, void *arg)
 void http_get(struct http_request *q)
 {
     struct kv_request request;
-    if (take_request(q, &request) && take_condition(q))
-        http_sent(q, gate_get(q->gate, buf_bytes(&q->rest), &request, NULL, on_value, q));
+    if (http_take_request(q, &request) && take_condition(q))
+        http_sent(q,
+                  gate_get_state(q->gate, buf_bytes(&q->rest), KV_CAUSAL_GET, &request, NULL, on_value, q));
 }
 
 /* ---- PUT and DELETE ---- */
@@ -117,7 +123,7 @@ static void on_written(const struct kv_result *r, void *arg)
     struct http_request *q = arg;
     bool deletes = q->route->run == http_delete;
     if (q->explain) {
-        tell(q, r);
+        tell(q, r, json_result(buf_bytes(&q->rest), r, false));
         return;
     }
     if (r->status != KV_OK && !(deletes && r->status == KV_E_NOT_FOUND)) {
@@ -164,15 +170,42 @@ static void update_if(struct http_request *q)
         update(q, KV_IF_STAMP, NO_VALUES); /* which tells what is there */
 }
 
+static void on_causal_write(const struct kv_causal_result *r, void *arg)
+{
+    on_written(&r->result, arg);
+}
+
+static void write_causal_key(struct http_request *q, const struct kv_update *u,
+                             const struct kv_request *request, const char *context)
+{
+    const struct kv_causal_op op = {.action = u->what == KV_SET ? KV_CAUSAL_PUT : KV_CAUSAL_DEL,
+                                    .value = {u->value, u->value_len},
+                                    .context = context};
+    if (u->ttl_ms || q->match.len || q->none_match.len)
+        http_fail(q, KV_E_INVALID, "a causal write cannot have ttl, If-Match or If-None-Match", NULL);
+    else if (context && !*context)
+        http_fail(q, KV_E_INVALID, HTTP_HEADER_CONTEXT " is empty; to write without a context, use ?causal=1",
+                  NULL);
+    else
+        http_sent(q, kv_causal(q->gate->kv, q->rest.data, q->rest.len, &op, request, on_causal_write, q));
+}
+
 static void write_key(struct http_request *q, struct kv_update u)
 {
     struct kv_request request;
     struct kv *kv = q->gate->kv;
     struct bytes key = buf_bytes(&q->rest);
-    if (!take_request(q, &request) || !take_condition(q))
+    const char *context = http_request_header(q, HTTP_HEADER_CONTEXT);
+    uint64_t causal;
+    if (!http_take_request(q, &request) || !take_condition(q) ||
+        !http_number(q, "causal", 1, context != NULL, &causal))
         return;
     reads_note_size(q->gate, key, u.value_len);
-    if (q->match.len || q->none_match.len) {
+    if (causal) {
+        write_causal_key(q, &u, &request, context);
+    } else if (context) {
+        http_fail(q, KV_E_INVALID, "causal=0 contradicts the header " HTTP_HEADER_CONTEXT, NULL);
+    } else if (q->match.len || q->none_match.len) {
         q->update = u;
         q->request = request;
         update_if(q);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "gate/http/http_access.h"
+#include "gate/http/http_mergeable.h"
 #include "gate/http/http_slots.h"
 #include "gate/word.h"
 
@@ -62,7 +63,8 @@ static bool may(struct http_request *q, bool has_body)
         buf_deinit(&prefix);
         return inside && who->role >= (writes ? IDENTITY_WRITER : IDENTITY_READER);
     }
-    if (r->run == http_get || r->run == http_put || r->run == http_delete || r->run == http_copies)
+    if (r->run == http_get || r->run == http_put || r->run == http_delete || r->run == http_copies ||
+        r->run == http_counter || r->run == http_set)
         return identity_may(who, writes, buf_bytes(&q->rest));
     return who->role >= IDENTITY_READER;
 }

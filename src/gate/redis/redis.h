@@ -10,6 +10,7 @@
  *     redis_key.c      keys: are they there, how long do they live
  *     redis_parts.c    commands on several keys
  *     redis_types.c    hashes, lists, sets and sorted sets: types/
+ *     crdt.c           counters and sets under --crdt-prefix
  *     redis_wait.c     BLPOP and its kin, which wait for an element
  *     redis_modify.c   read, work out, and write if nothing changed meanwhile
  *     redis_share.c    the line of changes that wait for a key (step.h)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/failure.h"
+#include "gate/redis/crdt.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/step.h"
@@ -249,6 +250,8 @@ static int start_get(struct command *c, struct part *p, uint32_t i)
 static int start_del(struct command *c, struct part *p, uint32_t i)
 {
     static const struct kv_update remove = {.what = KV_REMOVE};
+    if (crdt_covers(c->gate, c->argv[1 + i]))
+        return crdt_delete(c, c->argv[1 + i], on_part, p);
     return command_update(c, c->argv[1 + i], &remove, on_part, p);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "gate/redis/cell.h"
+#include "gate/redis/crdt.h"
 #include "gate/redis/redis.h"
 
 #define PUTS_PER_REPLY \
@@ -82,6 +83,8 @@ int command_get(struct command *c, struct bytes key, kv_result_fn done, void *ar
         done = on_kept;
         arg = k;
     }
+    if (!c->cell && crdt_covers(c->gate, key))
+        return crdt_get(c, key, done, arg);
     return c->cell ? command_update(c, key, &read, done, arg)
                    : gate_get(c->gate, key, &request, &c->value_weight, done, arg);
 }

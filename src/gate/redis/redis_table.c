@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "gate/redis/cluster/cluster.h"
+#include "gate/redis/crdt.h"
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
@@ -340,8 +341,8 @@ void run_command(struct command *c)
     else if (looks_like_collection(c))
         command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
                          "lists and sets");
-    else if (!notify_refuses(c) && !multi_waits(c) && command_place_keys(c) && command_allowed(c) &&
-             may_join(c) && track_reads(c) && !line_follows(c))
+    else if (!notify_refuses(c) && !crdt_refuses(c) && !multi_waits(c) && command_place_keys(c) &&
+             command_allowed(c) && may_join(c) && track_reads(c) && !crdt_runs(c) && !line_follows(c))
         info->run(c);
     if (info)
         track_passed(c);

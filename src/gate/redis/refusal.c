@@ -62,6 +62,7 @@ const char *refusal_word(int status)
     case KV_E_NO_MEMORY:
     case KV_E_FULL: return "OVERLOADED";
     case KV_E_TOO_LARGE:
+    case KV_E_UNSUPPORTED:
     case KV_E_INVALID: return "UNSUPPORTED";
     case KV_E_NOT_PERMITTED: return "NOPERM";
     case KV_E_CLOSED: return "CLOSING";

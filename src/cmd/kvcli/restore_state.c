@@ -1,0 +1,209 @@
+#include "cmd/kvcli/restore_state.h"
+
+#include <stdlib.h>
+
+#include "cmd/shared/json_causal.h"
+#include "model/causal.h"
+
+struct run {
+    struct restore_state_job job;
+    /* The backup's key. */
+    struct causal_state saved;
+    enum kv_kind kind;
+    struct kv_bytes *values; /* Siblings or distinct members, which point into the backup. */
+    size_t value_count;
+    /* The progress. */
+    struct kv_stamp before; /* The key's version before the merge. */
+    size_t siblings_written;
+};
+
+static void finish(struct run *run, enum restore_state_outcome outcome, int status, const char *message)
+{
+    run->job.done(outcome, status, message, run->job.arg);
+    causal_state_deinit(&run->saved);
+    free(run->values);
+    free(run);
+}
+
+static void fail(struct run *run, const struct kv_result *r)
+{
+    finish(run, RESTORE_STATE_FAILED, r->status, r->message);
+}
+
+static void submit(struct run *run, struct kv_causal_op op, kv_causal_fn then)
+{
+    struct bytes key = run->job.row->key;
+    int rc = kv_causal(run->job.kv, key.data, key.len, &op, &run->job.request, then, run);
+    if (rc != KV_OK)
+        finish(run, RESTORE_STATE_FAILED, rc, kv_reason());
+}
+
+/* ---- the backup's values ---- */
+
+static int decode(struct run *run)
+{
+    struct bytes state = run->job.row->value;
+    struct row head;
+    if (row_peek(state, &head) != KV_OK || !row_is_mergeable(&head))
+        return KV_E_CORRUPT;
+    struct bytes payload = bytes_of(state.data + ROW_HEADER_BYTES, state.len - ROW_HEADER_BYTES);
+    int rc = causal_decode((struct row_view){head, payload}, &run->saved);
+    if (rc != KV_OK)
+        return rc;
+    const struct causal_state *s = &run->saved;
+    run->kind = s->kind == ROW_COUNTER ? KV_KIND_COUNTER : s->kind == ROW_SET ? KV_KIND_SET : KV_KIND_CAUSAL;
+    run->values = calloc(s->value_count + 1, sizeof *run->values);
+    if (!run->values)
+        return KV_E_NO_MEMORY;
+    if (run->kind == KV_KIND_CAUSAL && s->reset.is_sibling)
+        run->values[run->value_count++] = (struct kv_bytes){s->reset.value.data, s->reset.value.len};
+    for (size_t i = 0; i < s->value_count; i++)
+        if (run->kind != KV_KIND_SET || i == 0 || !bytes_eq(s->values[i].bytes, s->values[i - 1].bytes))
+            run->values[run->value_count++] =
+                (struct kv_bytes){s->values[i].bytes.data, s->values[i].bytes.len};
+    return KV_OK;
+}
+
+static bool is_same_value(struct kv_bytes saved, const struct kv_causal_value *live)
+{
+    return bytes_eq(bytes_of(saved.data, saved.len), bytes_of(live->data, live->len));
+}
+
+/* Siblings come in another order than in the backup, and may repeat. They are few, so counting them is cheap. */
+static bool has_sibling_as_often(const struct run *run, const struct kv_causal_result *r,
+                                 const struct kv_causal_value *sibling)
+{
+    size_t saved = 0, live = 0;
+    for (size_t i = 0; i < r->value_count; i++) {
+        saved += is_same_value(run->values[i], sibling);
+        live += is_same_value((struct kv_bytes){r->values[i].data, r->values[i].len}, sibling);
+    }
+    return saved == live;
+}
+
+static bool equals_backup(const struct run *run, const struct kv_causal_result *r)
+{
+    if (r->kind != run->kind)
+        return false;
+    if (r->kind == KV_KIND_COUNTER)
+        return r->total == causal_counter_value(&run->saved);
+    bool equal = r->value_count == run->value_count;
+    for (size_t i = 0; equal && i < r->value_count; i++)
+        equal = r->kind == KV_KIND_SET ? is_same_value(run->values[i], &r->values[i])
+                                       : has_sibling_as_often(run, r, &r->values[i]);
+    return equal;
+}
+
+/* ---- writing the values again ---- */
+
+static void write_values(struct run *run);
+
+static void on_written(const struct kv_causal_result *r, void *arg)
+{
+    struct run *run = arg;
+    /* A retry could count a total twice, or would take a key with only some of its siblings for a restored one. */
+    if (r->result.status != KV_OK && (r->result.unknown || run->siblings_written > 0))
+        finish(run, RESTORE_STATE_FAILED, KV_E_AGAIN,
+               "the key may be only partly restored; restore it again with --replace and --prefix");
+    else if (r->result.status != KV_OK)
+        fail(run, &r->result);
+    else if (run->kind == KV_KIND_CAUSAL && ++run->siblings_written < run->value_count)
+        write_values(run);
+    else
+        finish(run, RESTORE_STATE_RESTORED, KV_OK, "");
+}
+
+static void write_values(struct run *run)
+{
+    struct kv_causal_op op = {.action = KV_SET_ADD, .members = run->values, .member_count = run->value_count};
+    if (run->kind == KV_KIND_COUNTER)
+        op = (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = causal_counter_value(&run->saved)};
+    else if (run->kind == KV_KIND_CAUSAL)
+        op = (struct kv_causal_op){.action = KV_CAUSAL_PUT, .value = run->values[run->siblings_written]};
+    submit(run, op, on_written);
+}
+
+static void on_plain_delete(const struct kv_result *r, void *arg)
+{
+    if (r->status == KV_OK)
+        write_values(arg);
+    else
+        fail(arg, r);
+}
+
+static void on_delete(const struct kv_causal_result *r, void *arg)
+{
+    on_plain_delete(&r->result, arg);
+}
+
+static void replace_key(struct run *run, enum kv_kind kind)
+{
+    struct bytes key = run->job.row->key;
+    if (kind != KV_KIND_PLAIN) {
+        submit(run, (struct kv_causal_op){.action = kind_delete_action(kind)}, on_delete);
+        return;
+    }
+    int rc = kv_del(run->job.kv, key.data, key.len, &run->job.request, on_plain_delete, run);
+    if (rc != KV_OK)
+        finish(run, RESTORE_STATE_FAILED, rc, kv_reason());
+}
+
+/* ---- read, merge, and read again ---- */
+
+static void on_read_after_merge(const struct kv_causal_result *r, void *arg)
+{
+    struct run *run = arg;
+    const struct kv_result *result = &r->result;
+    bool unchanged = result->stamp.hlc == run->before.hlc && result->stamp.origin == run->before.origin;
+    if (result->status == KV_E_NOT_FOUND)
+        write_values(run);
+    else if (result->status != KV_OK)
+        fail(run, result);
+    else if (run->job.replace && !equals_backup(run, r))
+        replace_key(run, r->kind);
+    else
+        finish(run, unchanged && !run->job.replace ? RESTORE_STATE_KEPT : RESTORE_STATE_RESTORED, KV_OK, "");
+}
+
+static void on_merged(const struct kv_causal_result *r, void *arg)
+{
+    if (r->result.status == KV_OK)
+        submit(arg, (struct kv_causal_op){.action = KV_CAUSAL_GET}, on_read_after_merge);
+    else
+        fail(arg, &r->result);
+}
+
+static void on_first_read(const struct kv_causal_result *r, void *arg)
+{
+    struct run *run = arg;
+    const struct kv_result *result = &r->result;
+    struct bytes state = run->job.row->value;
+    bool has_other_type = result->status == KV_OK && r->kind != run->kind;
+    run->before = result->stamp;
+    if (result->status != KV_OK && result->status != KV_E_NOT_FOUND)
+        fail(run, result);
+    else if (result->status == KV_E_NOT_FOUND && !result->proven && !run->job.trusts_absence)
+        finish(run, RESTORE_STATE_UNPROVEN, KV_OK, "");
+    else if (has_other_type && run->job.replace)
+        replace_key(run, r->kind);
+    else if (has_other_type)
+        finish(run, RESTORE_STATE_KEPT, KV_OK, "");
+    else
+        submit(run, (struct kv_causal_op){.action = KV_STATE_MERGE, .value = {state.data, state.len}},
+               on_merged);
+}
+
+void restore_state_begin(const struct restore_state_job *job)
+{
+    struct run *run = calloc(1, sizeof *run);
+    if (!run) {
+        job->done(RESTORE_STATE_FAILED, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY), job->arg);
+        return;
+    }
+    run->job = *job;
+    int rc = decode(run);
+    if (rc == KV_OK)
+        submit(run, (struct kv_causal_op){.action = KV_CAUSAL_GET}, on_first_read);
+    else
+        finish(run, RESTORE_STATE_FAILED, rc, kv_error_text(rc));
+}

@@ -1,0 +1,169 @@
+#include "gate/http/http_mergeable.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/shared/json_causal.h"
+
+/* The body is parsed into a tree, which takes many times its size. No set can hold more than this anyway. */
+#define CHANGE_MAX_BYTES (1u << 20)
+
+#define COUNTER_USAGE "the body must be {\"add\": N}, where N is an integer"
+#define SET_USAGE                                                                                          \
+    "the body must be {\"add\": [\"member\", ...]} or {\"remove\": [\"member\", ...]}, with at least one " \
+    "member"
+
+/* ---- responses ---- */
+
+/* Takes the reference to `value`. */
+static void answer_field(struct http_request *q, const char *name, json_t *value)
+{
+    http_answer_json(q, MHD_HTTP_OK,
+                     json_pack("{s:o, s:o}", "key", json_bytes(q->rest.data, q->rest.len), name, value));
+}
+
+void http_answer_siblings(struct http_request *q, const struct kv_causal_result *r)
+{
+    http_answer_json(q, MHD_HTTP_MULTIPLE_CHOICES,
+                     json_pack("{s:o, s:o, s:s}", "key", json_bytes(q->rest.data, q->rest.len), "siblings",
+                               json_siblings(r), "context", r->context));
+}
+
+/* Returns false after an answer. */
+static bool succeeded(struct http_request *q, const struct kv_causal_result *r)
+{
+    if (r->result.status != KV_OK)
+        http_fail(q, r->result.status, r->result.message, &r->result);
+    return r->result.status == KV_OK;
+}
+
+static void on_total(const struct kv_causal_result *r, void *arg)
+{
+    if (succeeded(arg, r))
+        answer_field(arg, "value", json_integer(r->total));
+}
+
+static void on_members(const struct kv_causal_result *r, void *arg)
+{
+    if (succeeded(arg, r) && http_reserve_response(arg, r->state.len))
+        answer_field(arg, "members", json_members(r));
+}
+
+static void on_added(const struct kv_causal_result *r, void *arg)
+{
+    if (succeeded(arg, r))
+        answer_field(arg, "added", json_integer((json_int_t)r->changed));
+}
+
+static void on_removed(const struct kv_causal_result *r, void *arg)
+{
+    if (succeeded(arg, r))
+        answer_field(arg, "removed", json_integer((json_int_t)r->changed));
+}
+
+static void on_deleted(const struct kv_causal_result *r, void *arg)
+{
+    if (succeeded(arg, r))
+        http_answer(arg, MHD_HTTP_NO_CONTENT, NULL, (struct bytes){0});
+}
+
+/* ---- requests ---- */
+
+static void submit(struct http_request *q, struct kv_causal_op op, kv_causal_fn done)
+{
+    struct kv_request request;
+    if (!http_take_request(q, &request))
+        return;
+    if (strcmp(q->route->method, "GET") == 0)
+        http_sent(q, gate_get_state(q->gate, buf_bytes(&q->rest), op.action, &request, NULL, done, q));
+    else
+        http_sent(q, kv_causal(q->gate->kv, q->rest.data, q->rest.len, &op, &request, done, q));
+}
+
+/* Returns the body as an object with one field, or NULL after an answer. */
+static json_t *parse_change(struct http_request *q, const char *usage)
+{
+    if (q->body.len > CHANGE_MAX_BYTES) {
+        http_fail(q, KV_E_TOO_LARGE, "the body of a change to a counter or set is limited to 1 MiB", NULL);
+        return NULL;
+    }
+    json_t *change =
+        json_loadb((const char *)q->body.data, q->body.len, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, NULL);
+    if (json_object_size(change) == 1)
+        return change;
+    json_decref(change);
+    http_fail(q, KV_E_INVALID, usage, NULL);
+    return NULL;
+}
+
+static void change_counter(struct http_request *q)
+{
+    json_t *change = parse_change(q, COUNTER_USAGE);
+    const json_t *amount = json_object_get(change, "add");
+    if (json_is_integer(amount))
+        submit(q, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = json_integer_value(amount)},
+               on_total);
+    else if (change)
+        http_fail(q, KV_E_INVALID, COUNTER_USAGE, NULL);
+    json_decref(change);
+}
+
+/* Decodes the members into `storage`, which has room for the whole body and therefore never moves. */
+static int decode_members(const json_t *list, struct buf *storage, struct kv_bytes *members)
+{
+    int rc = KV_OK;
+    for (size_t i = 0; rc == KV_OK && i < json_array_size(list); i++) {
+        size_t start = storage->len;
+        rc = json_append_bytes(json_array_get(list, i), storage);
+        members[i] = (struct kv_bytes){storage->data + start, storage->len - start};
+    }
+    return rc;
+}
+
+static void change_members(struct http_request *q, const json_t *list, enum kv_causal_action action)
+{
+    struct buf storage = {0};
+    size_t count = json_array_size(list);
+    struct kv_bytes *members = count ? calloc(count, sizeof *members) : NULL;
+    int rc = count == 0 ? KV_E_MALFORMED : members ? buf_reserve(&storage, q->body.len) : KV_E_NO_MEMORY;
+    rc = rc ? rc : decode_members(list, &storage, members);
+    if (rc == KV_OK)
+        submit(q, (struct kv_causal_op){.action = action, .members = members, .member_count = count},
+               action == KV_SET_ADD ? on_added : on_removed);
+    else if (rc == KV_E_MALFORMED)
+        http_fail(q, KV_E_INVALID, SET_USAGE, NULL);
+    else
+        http_fail(q, rc, HTTP_NO_MEMORY, NULL);
+    buf_deinit(&storage);
+    free(members);
+}
+
+static void change_set(struct http_request *q)
+{
+    json_t *change = parse_change(q, SET_USAGE);
+    if (json_object_get(change, "add"))
+        change_members(q, json_object_get(change, "add"), KV_SET_ADD);
+    else if (change)
+        change_members(q, json_object_get(change, "remove"), KV_SET_REMOVE);
+    json_decref(change);
+}
+
+void http_counter(struct http_request *q)
+{
+    if (strcmp(q->route->method, "GET") == 0)
+        submit(q, (struct kv_causal_op){.action = KV_COUNTER_GET}, on_total);
+    else if (strcmp(q->route->method, "DELETE") == 0)
+        submit(q, (struct kv_causal_op){.action = KV_COUNTER_DEL}, on_deleted);
+    else
+        change_counter(q);
+}
+
+void http_set(struct http_request *q)
+{
+    if (strcmp(q->route->method, "GET") == 0)
+        submit(q, (struct kv_causal_op){.action = KV_SET_MEMBERS}, on_members);
+    else if (strcmp(q->route->method, "DELETE") == 0)
+        submit(q, (struct kv_causal_op){.action = KV_SET_DEL}, on_deleted);
+    else
+        change_set(q);
+}
