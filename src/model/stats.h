@@ -83,14 +83,14 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(causal_writes_ok, COUNTER, n->actors.counters.ok, \
       "Writes to causal keys, counters and sets that succeeded.") \
     X(causal_writes_refused, COUNTER, n->actors.counters.refused, \
-      "Such writes that were refused for a wrong type, a bad context or a limit.") \
+      "Writes to mergeable keys that were refused for a wrong type, a bad context or a limit.") \
     X(causal_writes_unavailable, COUNTER, n->actors.counters.unavailable, \
-      "Such writes that were not applied, for lack of a quorum, time or space.") \
+      "Writes to mergeable keys that were not applied, for lack of a quorum, time or space.") \
     X(causal_writes_unknown, COUNTER, n->actors.counters.unknown, \
-      "Such writes that ended with an unknown outcome.") \
-    X(causal_batches, COUNTER, n->actors.counters.batches, "Puts that replicated one or more such writes.") \
+      "Writes to mergeable keys that ended with an unknown outcome.") \
+    X(causal_batches, COUNTER, n->actors.counters.batches, "Puts that replicated one or more writes to mergeable keys.") \
     X(causal_resends, COUNTER, n->actors.counters.resends, \
-      "Such writes that arrived again, and were not applied again.") \
+      "Writes to mergeable keys that arrived again, and were not applied again.") \
     X(causal_sibling_warnings, COUNTER, n->actors.counters.sibling_warnings, \
       "Causal puts that left a key with 25 siblings or more.") \
     X(causal_support, GAUGE, n->support.level, \

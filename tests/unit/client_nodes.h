@@ -226,6 +226,7 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .value_max_bytes = n->value_max_bytes,
                                           .takes_rows = w->takes_rows,
                                           .recalls = w->recalls,
+                                          .process = n->process,
                                           .topology = (uint8_t)w->topology,
                                           .hub = w->hub,
                                           .hub_name = w->hub ? name_of(w->hub) : "",

@@ -57,6 +57,7 @@ struct fake_node {
     bool say_applied;      /* ... and a put takes effect all the same */
     bool no_ring;
     uint64_t store_id; /* In its WELCOME; 0 leaves it out. */
+    uint64_t process;  /* Likewise. */
     bool overtaken;    /* its answers are those to questions under the ring before */
     int say_row;       /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
     bool forgetful;    /* has lost all rows */

@@ -10,6 +10,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "model/causal.h"
+#include "store/engine.h"
+
 static void join(char path[PATH_BYTES], const char *dir, const char *name)
 {
     assert_true(snprintf(path, PATH_BYTES, "%s/%s", dir, name) < PATH_BYTES);
@@ -172,6 +175,23 @@ static void open_with_law(const char *dir, char *name)
         NULL);
 }
 
+static void the_first_mergeable_row_changes_the_name_of_the_law(void **state)
+{
+    struct row none = row_absent();
+    struct causal_outcome counter;
+    struct store *s = open_ok(*state);
+    assert_int_equal(put(s, bytes_str("key"), row_text(1, "v"), true), KV_OK);
+    assert_false(dir_is_fenced(*state));
+    assert_int_equal(causal_apply(&none, NULL, &(struct causal_op){.kind = ROW_COUNTER, .verb = CAUSAL_ADD},
+                                  &(struct causal_author){1, 1, 1, CAUSAL_STATE_MAX_BYTES}, &counter),
+                     KV_OK);
+    assert_int_equal(put(s, bytes_str("counter"), counter.row, true), KV_OK);
+    assert_true(dir_is_fenced(*state));
+    store_close(s);
+    store_close(open_ok(*state));
+    assert_true(dir_is_fenced(*state));
+}
+
 /* The engine writes the law's name down, and never looks at it again. */
 static void another_merge_law_is_refused(void **state)
 {
@@ -244,6 +264,7 @@ int main(int argc, char **argv)
         CASE(a_store_in_use_is_refused),
         CASE(another_versions_store_is_refused),
         CASE(another_merge_law_is_refused),
+        CASE(the_first_mergeable_row_changes_the_name_of_the_law),
         CASE(a_newer_engines_tables_are_refused_by_its_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "model/causal.h"
 #include "unit/wire_text.h"
 
 const enum message_type all_types[] = {
@@ -351,7 +352,7 @@ static void random_request(struct maker *k, struct message *m)
 {
     struct prng *p = k->p;
     if (m->type == MSG_REQUEST) {
-        uint8_t op = (uint8_t)(OP_GET + prng_below(p, OP_UPDATE));
+        uint8_t op = (uint8_t)(OP_GET + prng_below(p, OP_CAUSAL));
         m->request = (struct msg_request){
             .op = op,
             .flags = any_u8(p, 7),
@@ -359,8 +360,12 @@ static void random_request(struct maker *k, struct message *m)
             .w = any_u8(p, UINT8_MAX),
             .timeout_us = any_u32(p),
             .key = any_bytes(p, k->arena, 1, k->key_max),
-            .row = op == OP_PUT || op == OP_UPDATE ? random_row(p, k->value_max) : row_absent(),
+            .row = op == OP_PUT || op >= OP_UPDATE ? random_row(p, k->value_max) : row_absent(),
         };
+        if (op == OP_CAUSAL)
+            m->request.operation = (struct operation){
+                any_u8(p, ROW_SET), any_u8(p, OPERATION_MERGE),
+                up_to(p, (uint32_t)blob_bytes(m->request.row.payload).len), (int64_t)any_u64(p)};
         if (op == OP_UPDATE)
             m->request.update =
                 (struct update){any_u8(p, UPDATE_IF_STAMP), any_u8(p, UPDATE_EXPIRE), any_u8(p, 1),
@@ -377,6 +382,8 @@ static void random_request(struct maker *k, struct message *m)
         .proven = any_u8(p, 1),
         .coordinator = any_u32(p),
         .read_home = any_u32(p),
+        .number = (int64_t)any_u64(p),
+        .refusal = any_u8(p, CAUSAL_OUT_OF_RANGE),
         .us = any_u32(p),
         .row = answer_row(p, k->value_max),
     };

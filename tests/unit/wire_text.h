@@ -170,12 +170,18 @@ static void say_request(struct buf *out, const struct message *m)
             {"before", m->request.update.before}, {"of", m->request.update.stamp.hlc},
             {"by", m->request.update.stamp.origin}, {"number", (uint64_t)m->request.update.number},
             {"ttl_ms", m->request.update.ttl_ms});
+        if (m->request.op == OP_CAUSAL)
+            SAY(out, {"kind", m->request.operation.kind}, {"verb", m->request.operation.verb},
+                {"context_len", m->request.operation.context_len},
+                {"amount", (uint64_t)m->request.operation.amount});
         return;
     }
     const struct msg_response *r = &m->response;
     say_status(out, r->status);
     SAY(out, {"asked", r->asked}, {"acked", r->acked}, {"needed", r->needed}, {"hinted", r->hinted},
         {"reachable", r->reachable}, {"proven", r->proven}, {"coordinator", r->coordinator}, {"us", r->us});
+    if (r->number || r->refusal)
+        SAY(out, {"number", (uint64_t)r->number}, {"refusal", r->refusal});
     if (r->read_home)
         say_u64(out, "read_home", r->read_home);
     say_row(out, &r->row);
