@@ -172,7 +172,7 @@ static const struct refusal refusals[] = {
     {"reachable 256", MSG_RESPONSE, "308002", 0, KV_E_MALFORMED},
     {"a trace line", MSG_RESPONSE, "7a02 1007", 0, KV_OK},
     {"a trace line of kind 0", MSG_RESPONSE, "7a00", 0, KV_E_MALFORMED},
-    {"a trace line of kind 8", MSG_RESPONSE, "7a02 1008", 0, KV_E_MALFORMED},
+    {"a trace line of kind 9", MSG_RESPONSE, "7a02 1009", 0, KV_E_MALFORMED},
     {"a trace line's status", MSG_RESPONSE, "7a05 1007 28ff01", 0, KV_E_MALFORMED},
 
     {"a client", MSG_HELLO, "", 0, KV_OK},
