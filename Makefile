@@ -111,7 +111,7 @@ $(OBJ)/tests/%.o: WARNINGS += -Wno-unused-parameter
 
 # ---- sources and libraries ------------------------------------------------------------------------------------
 
-PURE_DIRS := base model ring swim hub paxos coord repair node rows dns collection
+PURE_DIRS := base model ring swim hub paxos coord repair node rows scheduler dns collection
 src-of = $(foreach d,$(1),$(sort $(wildcard src/$(d)/*.c src/$(d)/*/*.c src/$(d)/*/*/*.c)))
 obj-of = $(addprefix $(OBJ)/,$(1:.c=.o))
 

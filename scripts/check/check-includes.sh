@@ -16,7 +16,7 @@ TEXT
 cd "${1:-$(dirname "$0")/../..}"
 
 MAX_LINES=600
-PURE="base model ring swim hub paxos coord repair node rows dns collection"
+PURE="base model ring swim hub paxos coord repair node rows scheduler dns collection"
 
 # Folder -> the folders whose headers it may include, besides its own. include/ is open to all.
 declare -A MAY=(
@@ -30,15 +30,16 @@ declare -A MAY=(
     [repair]="base model ring"
     [node]="base model ring swim hub paxos coord repair"
     [wire]="base model"
-    [store]="base model"
+    [scheduler]="base model"
+    [store]="base model scheduler"
     [tls]="base"
     [stream]="base tls"
     [rows]="base model"
     [dns]="base"
     [collection]="base"
-    [storage]="base model rows store"
-    [uv]="base model node rows wire store storage tls stream"
-    [sim]="base model ring swim hub paxos coord repair node wire client"
+    [storage]="base model rows scheduler store"
+    [uv]="base model node rows scheduler wire store storage tls stream"
+    [sim]="base model ring swim hub paxos coord repair node scheduler wire client"
     [playground]="base model sim"
     [client]="base model ring wire tls stream"
     [cmd]="$PURE wire store storage uv sim client tls"

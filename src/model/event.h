@@ -85,6 +85,7 @@ struct event {
             int status;        /* KV_OK, KV_E_FULL; anything else ended the process before this event */
             uint64_t sequence; /* the store's newest that is on disk; this write's, if it was to be synced */
             uint32_t deleted;  /* EF_STORE_DELETE: how many rows went */
+            uint32_t pause_us; /* EF_STORE_MERGE: the scheduler wants this much time before the next one */
             bool unsure;       /* KV_E_FULL: it may be there all the same, when there is room again */
         } written;
         struct {

@@ -1,7 +1,7 @@
 /* The definition of every statistic of a node: X(name, kind, value, help).
  *
  * `kvcli stats` shows the name, and the gateway derives the Prometheus series from it. The value is an expression in the
- * function that expands the group: in node/status.c, or in uv/effects.c for SHELL_STATS. A name ends with its unit, and
+ * function that expands the group: in node/status.c, or in uv/effects.c for the last two. A name ends with its unit, and
  * never changes once it is released. Add each new row to docs/reference/metrics.md; a test compares the two. */
 #ifndef MODEL_STATS_H
 #define MODEL_STATS_H
@@ -253,6 +253,39 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(vectors_abandoned, COUNTER, pruning.abandoned, "Attempts to prune a version vector that will be repeated.") \
     X(vectors_pruning, GAUGE, pruning.in_progress, "Mergeable keys whose version vector this node is pruning.")
 
+/* The background scheduler. */
+#define SCHEDULER_STATS(X) \
+    X(background_share_percent, GAUGE, scheduler_share(&scheduler, shell_now_us()), \
+      "Share of time that background work may use; 100 means no limit.") \
+    X(background_backoffs, COUNTER, scheduler.backoffs, \
+      "Times that background work backed off because request latency had risen.") \
+    X(background_backlog_percent, GAUGE, scheduler.backlog, \
+      "How close the storage engine was to stalling writes at the latest write.") \
+    X(foreground_latency_us, GAUGE, scheduler.latency_us, \
+      "Recent mean time of a replica read or write on this node.") \
+    X(foreground_baseline_us, GAUGE, scheduler.baseline_us, \
+      "Mean time of a replica read or write while background work is paused.") \
+    X(background_urgent_us, COUNTER, scheduler.accounts[WORK_URGENT].busy_us, \
+      "Time spent on repairing partitions that have one replica left.") \
+    X(background_streaming_us, COUNTER, scheduler.accounts[WORK_STREAMING].busy_us, \
+      "Time spent on streaming and re-replication.") \
+    X(background_hints_us, COUNTER, scheduler.accounts[WORK_HINTS].busy_us, \
+      "Time spent on hinted handoff.") \
+    X(background_anti_entropy_us, COUNTER, scheduler.accounts[WORK_ANTI_ENTROPY].busy_us, \
+      "Time spent on anti-entropy.") \
+    X(background_scrubbing_us, COUNTER, scheduler.accounts[WORK_SCRUBBING].busy_us, \
+      "Time spent on scrubbing.") \
+    X(background_cleanup_us, COUNTER, scheduler.accounts[WORK_CLEANUP].busy_us, \
+      "Time spent on removing tombstones and partitions that have moved.") \
+    X(background_loading_us, COUNTER, scheduler.accounts[WORK_LOADING].busy_us, \
+      "Time spent on loading rows into memory.") \
+    X(background_counting_us, COUNTER, scheduler.accounts[WORK_COUNTING].busy_us, \
+      "Time spent on counting rows on disk.") \
+    X(background_flush_us, COUNTER, scheduler.accounts[WORK_FLUSH].busy_us, \
+      "Time spent on flushing write buffers.") \
+    X(background_compaction_us, COUNTER, scheduler.accounts[WORK_COMPACTION].busy_us, \
+      "Time spent on compaction.")
+
 /* Network and storage. The last row must stay last, because it is left out without TLS. */
 #define SHELL_STATS(X) \
     X(connections, GAUGE, c->connections, "TCP connections that are open.") \
@@ -324,7 +357,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
 
 #define ALL_STATS(X) \
     NODE_STATS(X) COORDINATOR_STATS(X) SWIM_STATS(X) HUB_STATS(X) PAXOS_STATS(X) REPLICATION_STATS(X) \
-    MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) PRUNE_STATS(X) SHELL_STATS(X)
+    MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) PRUNE_STATS(X) \
+    SCHEDULER_STATS(X) SHELL_STATS(X)
 
 /* clang-format on */
 

@@ -561,6 +561,7 @@ struct node {
     uint64_t purge_interval_us; /* 0: the default */
     uint32_t row_age_max_ms;
     uint64_t transfer_rate_bytes; /* 0: the default */
+    bool scheduled;
     uint64_t hints_max_bytes;
     bool started;
     bool stopping;

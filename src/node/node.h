@@ -67,6 +67,7 @@ struct node_config {
      * that it may come back with what it has; 0: the default. */
     uint64_t aside_after_us, return_within_us;
     uint64_t hints_max_bytes; /* of rows kept for others; 0: HINTS_MAX_BYTES */
+    bool scheduled;           /* The shell paces background work by latency (scheduler/scheduler.h). */
     uint64_t seed;
     unsigned
         explicit_settings; /* node_setting bits; a warning is logged for those that differ from the ring */

@@ -382,6 +382,8 @@ void entropy_tick(struct entropy *e, const struct step *at)
     for (uint32_t i = 0; i < SESSIONS_ALL; i++)
         if (e->sessions[i].state != SESSION_NONE && e->sessions[i].at_us <= at->now.mono_us)
             session_due(e, &e->sessions[i], at);
+    for (uint32_t i = 0; i < ENTROPY_SERVES; i++)
+        serve_due(e, &e->serves[i], at);
     takeover_tick(e, at);
     if (e->ring)
         round_tick(e, at);
@@ -394,6 +396,9 @@ uint64_t entropy_deadline_us(const struct entropy *e)
     for (uint32_t i = 0; i < SESSIONS_ALL; i++)
         if (e->sessions[i].state != SESSION_NONE && e->sessions[i].at_us < at)
             at = e->sessions[i].at_us;
+    for (uint32_t i = 0; i < ENTROPY_SERVES; i++)
+        if (e->serves[i].state == SERVE_PAUSED && e->serves[i].reply_us < at)
+            at = e->serves[i].reply_us;
     return at;
 }
 

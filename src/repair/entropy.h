@@ -71,6 +71,7 @@ struct entropy_config {
     uint64_t seed;
     uint32_t row_age_max_ms;  /* rows read longer ago than this are refused */
     uint64_t take_rate_bytes; /* a second, taken over, and given; 0: TAKEOVER_RATE_BYTES */
+    bool scheduled; /* The background scheduler replaces the fixed throttles that apply under load. */
     /* Writes rows that came; EV_STORE_WRITTEN of `op` tells when they are there. */
     void (*write)(void *arg, uint64_t op, struct blob *pack);
     void *write_arg;

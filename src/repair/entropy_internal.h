@@ -170,7 +170,8 @@ struct session {
 
 /* ---- an answer (entropy_serve.c) ---- */
 
-enum serve_state { SERVE_NONE, SERVE_ROOTS, SERVE_COMPARE, SERVE_MERGE };
+/* SERVE_PAUSED: the rows of a MERGE are written, and the reply waits so that the sender slows down. */
+enum serve_state { SERVE_NONE, SERVE_ROOTS, SERVE_COMPARE, SERVE_MERGE, SERVE_PAUSED };
 
 struct serve {
     uint8_t state; /* enum serve_state */
@@ -180,6 +181,7 @@ struct serve {
     uint64_t op;
     struct span span;     /* COMPARE: what is left to be read */
     uint32_t first, last; /* MERGE: partitions of its rows */
+    uint64_t reply_us;    /* SERVE_PAUSED: when MERGED is sent. */
     /* ROOTS */
     bool lacks; /* see entropy_question */
     uint32_t count, at;
@@ -330,6 +332,7 @@ void session_check(const struct entropy *e, const struct session *s);
 void serve_question(struct entropy *e, struct endpoint from, const struct message *m, bool lacks,
                     const struct step *t);
 void serve_stored(struct entropy *e, struct serve *v, const struct event *in, const struct step *t);
+void serve_due(struct entropy *e, struct serve *v, const struct step *t);
 void serve_drop(struct serve *v);
 void serve_deinit(struct serve *v);
 bool serve_busy(const struct serve *v, uint32_t partition);

@@ -318,7 +318,7 @@ static void round_advance(struct entropy *e, uint64_t now_us)
 static void pass_advance(struct entropy *e, uint64_t now_us)
 {
     struct pass *p = &e->pass;
-    p->due_us = e->foreground ? now_us + (now_us - e->slice.began_us) : now_us;
+    p->due_us = e->foreground && !e->config.scheduled ? now_us + (now_us - e->slice.began_us) : now_us;
     if (++p->next < round_slices(e))
         return;
     p->active = p->repair = p->catch_up = false;

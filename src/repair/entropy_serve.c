@@ -354,14 +354,23 @@ static int begin_merge(struct entropy *e, struct serve *v, const struct message 
     return KV_OK;
 }
 
-static void on_written(struct entropy *e, struct serve *v, int status, const struct step *t)
+void serve_due(struct entropy *e, struct serve *v, const struct step *t)
 {
-    if (status != KV_OK) {
-        give_up(e, v, status, t);
+    if (v->state != SERVE_PAUSED || v->reply_us > t->now.mono_us)
         return;
-    }
     reply(e, v->to, MSG_MERGE, v->id, KV_OK, t);
     serve_drop(v);
+}
+
+static void on_written(struct entropy *e, struct serve *v, const struct event *in, const struct step *t)
+{
+    if (in->written.status != KV_OK) {
+        give_up(e, v, in->written.status, t);
+        return;
+    }
+    v->state = SERVE_PAUSED;
+    v->reply_us = t->now.mono_us + in->written.pause_us;
+    serve_due(e, v, t);
 }
 
 /* ---- dispatch */
@@ -404,6 +413,6 @@ void serve_stored(struct entropy *e, struct serve *v, const struct event *in, co
     switch ((enum serve_state)v->state) {
     case SERVE_ROOTS: on_tree(e, v, in, t); break;
     case SERVE_COMPARE: on_page(e, v, in, t); break;
-    default: on_written(e, v, in->written.status, t);
+    default: on_written(e, v, in, t);
     }
 }

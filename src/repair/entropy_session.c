@@ -433,7 +433,10 @@ void session_stored(struct entropy *e, struct session *s, const struct event *in
     case SESSION_TREES: on_tree(s, in); break;
     case SESSION_DIGESTS: on_own_page(e, s, in, t); break;
     case SESSION_PUSH: session_push_page(e, s, in, t); break;
-    default: on_written(e, s, in->written.status, t);
+    default:
+        on_written(e, s, in->written.status, t);
+        if (in->written.pause_us && s->state != SESSION_NONE && !s->waits)
+            s->at_us = t->now.mono_us + in->written.pause_us;
     }
     run(e, s, t);
 }

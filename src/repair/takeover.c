@@ -341,7 +341,8 @@ bool takeover_may_give(struct entropy *e, uint64_t now_us)
     uint32_t giving = 0;
     for (uint32_t i = 0; i < ENTROPY_SERVES; i++)
         giving += e->serves[i].state == SERVE_COMPARE && e->serves[i].gives;
-    bool may = giving < (e->foreground ? 1 : TAKEOVER_GIVES) && rate_allows(&e->takeovers.given, now_us);
+    uint32_t giving_max = e->foreground && !e->config.scheduled ? 1 : TAKEOVER_GIVES;
+    bool may = giving < giving_max && rate_allows(&e->takeovers.given, now_us);
     e->takeovers.counters.denied += !may;
     return may;
 }

@@ -20,7 +20,7 @@
  *
  * The most urgent partitions come first. Per source TAKEOVER_PER_SOURCE sessions; one, and smaller pages, while
  * this node has foreground requests, whose writes are in the same batches. A source gives TAKEOVER_GIVES pages
- * at once, one while it has such requests, and as many bytes a second as it would itself take. */
+ * at once, one if it has such requests and no background scheduler, and as many bytes a second as it would itself take. */
 #ifndef REPAIR_TAKEOVER_H
 #define REPAIR_TAKEOVER_H
 

@@ -48,7 +48,7 @@ static int find(const struct segment *g, const struct rows_page *page, struct bu
         if (!held || !bytes_starts_with(held_key(held), page->prefix))
             continue;
         struct match m = {key_token(held_key(held)), held, *segment_marks(g, i)};
-        if (is_behind(&m, &page->after))
+        if (is_behind(&m, &page->after) && m.token <= page->until_token - 1)
             status = buf_append(out, bytes_of(&m, sizeof m));
     }
     if (out->len)
@@ -64,7 +64,8 @@ struct filling {
 static bool has_room(const struct filling *f)
 {
     return f->page->count < f->page->limit && f->key_bytes < SCAN_PAGE_MAX_BYTES &&
-           f->key_bytes + f->value_bytes < ROWS_PAGE_MAX_BYTES;
+           f->key_bytes + f->value_bytes < ROWS_PAGE_MAX_BYTES &&
+           (!f->page->limit_bytes || f->key_bytes + f->value_bytes < f->page->limit_bytes);
 }
 
 /* The payload is borrowed until the page is whole. */
@@ -103,11 +104,12 @@ int rows_page(const struct rows *t, struct rows_page *page)
     struct filling filling = {.page = page};
     struct prefixes wanted = prefixes_of(page->prefix);
     uint32_t looked_at = 0, at = rows_segment(page->after.token);
-    if (rows_lacking(t, (struct token_run){page->after.token, UINT64_MAX}) != SEGMENT_NONE)
+    uint32_t end = rows_segment(page->until_token - 1) + 1;
+    if (rows_lacking(t, (struct token_run){page->after.token, page->until_token - 1}) != SEGMENT_NONE)
         return KV_E_AGAIN;
     page->entries = arena_alloc(page->arena, page->limit * sizeof *page->entries);
     int status = page->entries ? KV_OK : KV_E_NO_MEMORY;
-    while (status == KV_OK && has_room(&filling) && looked_at < ROWS_WALK_MAX && at < ROWS_SEGMENTS &&
+    while (status == KV_OK && has_room(&filling) && looked_at < ROWS_WALK_MAX && at < end &&
            t->segments[at].complete) {
         const struct segment *g = &t->segments[at++];
         if (!prefixes_include(&g->prefixes, &wanted))
@@ -121,7 +123,7 @@ int rows_page(const struct rows *t, struct rows_page *page)
     buf_deinit(&found);
     for (uint32_t i = 0; status == KV_OK && i < page->count; i++)
         blob_ref(page->entries[i].row.payload);
-    page->done = has_room(&filling) && at == ROWS_SEGMENTS;
+    page->done = has_room(&filling) && at >= end;
     if (has_room(&filling) && !page->done)
         page->next = (struct cursor){.token = partition_first_token(at, ROWS_SEGMENTS)};
     return status;

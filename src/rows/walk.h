@@ -16,8 +16,10 @@ uint32_t rows_lacking(const struct rows *t, struct token_run run);
 struct rows_page {
     struct cursor after;
     struct bytes prefix;
-    uint32_t limit; /* entries at most */
-    bool values;    /* each entry has a reference to its payload */
+    uint64_t until_token; /* The page ends before this token. 0: no end. */
+    uint32_t limit;       /* entries at most */
+    uint32_t limit_bytes; /* The row that reaches this size is the last. 0: ROWS_PAGE_MAX_BYTES. */
+    bool values;          /* each entry has a reference to its payload */
     struct arena *arena;
     struct page_entry *entries;
     uint32_t count;

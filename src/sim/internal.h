@@ -19,6 +19,7 @@
 #include "sim/look.h"
 #include "sim/observe.h"
 #include "sim/served.h"
+#include "sim/overload.h"
 #include "sim/service.h"
 #include "wire/wire.h"
 
@@ -101,6 +102,7 @@ struct process {
     uint64_t serial;   /* of the process */
     struct thread loop;
     struct disk disk;
+    struct overload overload;
     struct core_pool cores; /* of its own machine */
     uint64_t steps;         /* restarts included */
     struct sim_timer tick;

@@ -12,6 +12,7 @@ struct job_done {
     uint32_t node;
     uint64_t serial;
     struct sim_job *job;
+    uint32_t pause_us; /* For the completion of a merge. */
 };
 
 static bool lives(const struct sim *s, uint32_t node, uint64_t serial)
@@ -207,6 +208,8 @@ static void fire_job(struct sim *s, struct sim_timer *t)
         p->synced_us = s->now_us;
     }
     sim_store_finish(p->store, j.job, &s->arena, &e);
+    if (j.pause_us)
+        e.written.pause_us = j.pause_us;
     if (e.type == EV_STORE_WRITTEN && e.written.status == KV_E_FULL)
         s->tally.counts[TALLY_DISK_FULL]++;
     process_step(s, p, &e);
@@ -220,12 +223,15 @@ static void submit(struct sim *s, struct process *p, struct effect *e)
     j->node = p->index;
     j->serial = p->serial;
     bool is_read = e->type == EF_STORE_READ;
+    uint64_t pause_us = overload_pause_us(s, p->index, e);
+    j->pause_us = e->type == EF_STORE_MERGE ? (uint32_t)pause_us : 0;
     j->job = sim_store_submit(p->store, e);
     if (p->loop.pool && sim_job_is_write(j->job)) {
         disk_takes(s, &p->disk, &j->timer);
         return;
     }
     uint64_t at = s->now_us + sim_between(s, s->config.disk_min_us, s->config.disk_max_us);
+    at += sim_job_is_write(j->job) ? 0 : pause_us;
     if (is_read)
         at += thread_owes(s, &p->loop, s->config.service.read_ns);
     if (p->setup.disk_extra_us) {

@@ -25,6 +25,7 @@
     X(clock_runs_ahead)              \
     X(clock_jumps_back)              \
     X(clocks_set_right)              \
+    X(repair_under_overload)         \
     X(slow_disk)                     \
     X(full_disk)                     \
     X(disk_wiped)                    \

@@ -125,8 +125,9 @@ void storage_loop_wanted(struct storage *s)
 int storage_submit(struct storage *s, struct effect *effect)
 {
     struct storage_job *job;
+    enum work_class work = background_classify(s, effect);
     int rc = job_create(s, effect, &job);
-    if (rc != KV_OK)
+    if (rc != KV_OK || background_submit(s, job, work))
         return rc;
     if (job_is_write(job)) {
         gather(s, job);
@@ -259,23 +260,26 @@ uint32_t storage_flush(struct storage *s, uint32_t max)
 {
     uint32_t count = 0;
     bool more = true;
+    background_report(s);
+    background_admit(s);
     read_continue(s);
     walk_continue(s);
     wake_to_mend(s);
     start_writing(s);
     rows_sweep(&s->rows);
     while (more && count < max && !list_empty(&s->finished)) {
-        more = s->done(container_of(list_pop_front(&s->finished), struct storage_job, link), s->arg);
+        more = background_deliver(s, container_of(list_pop_front(&s->finished), struct storage_job, link));
         count++;
         read_continue(s);
     }
+    background_report(s);
     return count;
 }
 
 bool storage_pending(const struct storage *s)
 {
     return s->gathered_count > 0 || !list_empty(&s->finished) || !list_empty(&s->postponed) ||
-           walk_pending(s) || s->rows.bytes > s->rows.limit_bytes;
+           s->scheduling.changed || walk_pending(s) || s->rows.bytes > s->rows.limit_bytes;
 }
 
 static void on_wake(uv_async_t *wake)
@@ -318,6 +322,7 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
         free(s);
         return KV_E_NO_MEMORY;
     }
+    background_init(s);
     s->rows.limit_bytes = MEMORY_LEAST_BYTES;
     struct gaps gaps;
     (void)store_gaps(store, &gaps);
@@ -364,6 +369,7 @@ bool storage_reads(const struct storage *s)
 
 void storage_stop(struct storage *s)
 {
+    background_stop(s);
     start_writing(s);
     pthread_mutex_lock(&s->lock);
     s->stopping = true;

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/list.h"
 #include "model/outbox.h"
+#include "storage/background.h"
 #include "store/store.h"
 
 enum sync_mode { SYNC_ALWAYS, SYNC_INTERVAL, SYNC_NONE };
@@ -46,6 +47,7 @@ struct storage_job {
     uint64_t op;
     struct blob *pack; /* of a merge */
     enum effect_type type;
+    struct job_schedule schedule;
     uint32_t read_bytes; /* booked in storage's */
     uint32_t changes;    /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;          /* and whether its row may stay in memory */
@@ -103,6 +105,12 @@ uint32_t storage_flush(struct storage *s, uint32_t max);
 
 /* Something has come that would wait for a sync on the loop's thread, and so may more of its kind: a request to coordinate. */
 void storage_loop_wanted(struct storage *s);
+
+/* Sets the test for partitions whose repair is urgent. */
+void storage_on_risk(struct storage *s, work_at_risk *at_risk, const void *arg);
+
+/* Returns a copy of the background scheduler, for statistics. */
+struct scheduler storage_scheduler(struct storage *s);
 
 /* Whether another storage_flush would find something to do. */
 bool storage_pending(const struct storage *s);

@@ -91,7 +91,10 @@ static void read_in_pool(struct storage_job *job)
 
 static void pool_work(uv_work_t *work)
 {
-    read_in_pool(container_of(work, struct storage_job, work));
+    struct storage_job *job = container_of(work, struct storage_job, work);
+    uint64_t begun_us = mono_us();
+    read_in_pool(job);
+    job->schedule.cost_us += mono_us() - begun_us;
 }
 
 static void start_cold(struct storage *s);
@@ -127,8 +130,6 @@ static void keep_row(struct storage *s, const struct storage_job *job, int statu
 static void measure_read(struct storage *s, uint64_t took_us)
 {
     s->disk_us = took_us > s->disk_us ? took_us : s->disk_us - (s->disk_us - took_us + 7) / 8;
-    if (took_us >= STORAGE_WARM_US)
-        store_disk_wanted(s->store);
 }
 
 static void pool_done(uv_work_t *work, int status)

@@ -93,6 +93,7 @@ static int load_row(void *arg, uint64_t token, const struct packed_row *row)
 {
     struct loader *l = arg;
     l->token = token;
+    pacer_checkpoint(&l->task);
     return rows_load_add(&l->load, token, (struct keyed_row){row->key, &row->row, row->payload});
 }
 
@@ -101,6 +102,8 @@ static void load_work(uv_work_t *work)
     struct loader *l = container_of(work, struct loader, work);
     struct token_run run = rows_load_run(&l->load);
     l->token = run.first;
+    l->task =
+        (struct paced_task){.pacer = store_pacer(l->store), .work = WORK_LOADING, .began_us = mono_us()};
     l->status = store_each(l->store, run, load_row, l);
 }
 

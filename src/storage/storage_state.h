@@ -12,6 +12,7 @@
 struct loader {
     uv_work_t work;
     struct store *store;
+    struct paced_task task;
     struct rows_load load;
     uint64_t token; /* got so far */
     int status;
@@ -65,6 +66,7 @@ struct storage {
     struct storage_counters reads;
     struct rows rows;
     struct loader loader;
+    struct background scheduling;
     pthread_t thread;
     bool joined;
 };

@@ -4,6 +4,7 @@
  * After a start every follower and every other home asks for all of it at once, while the memory is still being filled.
  * Each would read the whole store for itself; so they wait here, and the loader reads first what they wait for. */
 #include "kv_error.h"
+#include "model/id.h"
 #include "storage/storage_state.h"
 
 #define WALK_US 500u     /* then clients come first again */
@@ -21,13 +22,21 @@ static uint32_t lacking(const struct storage *s, const struct storage_job *job)
     const struct store_tree *tree = job->tree;
     if (job->type == EF_STORE_TREE)
         return rows_lacking(&s->rows, partitions_run(tree->partition, tree->partition, tree->partitions));
-    return rows_lacking(&s->rows, (struct token_run){job->run.after.token, UINT64_MAX});
+    return rows_lacking(&s->rows, (struct token_run){job->run.after.token, job->run.until_token - 1});
+}
+
+/* Anti-entropy must see what the disk holds, but streaming only needs the rows. */
+static bool is_streaming(const struct storage_job *job)
+{
+    return id_owner(job->op) == ID_TAKEOVER || (id_owner(job->op) == ID_ENTROPY && !job->run.gaps);
 }
 
 /* A tree that is to be hashed anew is what finds out whether the disk still has the rows. */
 bool walk_takes(struct storage *s, struct storage_job *job)
 {
     bool takes = job->type == EF_STORE_ROWS && job->flag;
+    if (job->type == EF_STORE_ROWS && is_streaming(job))
+        takes = lacking(s, job) == SEGMENT_NONE;
     if (job->type == EF_STORE_TREE && !job->flag) {
         uint32_t dirty = store_tree_dirty(s->store, job->tree);
         takes = dirty >= MANY_LEAVES || (dirty && lacking(s, job) == SEGMENT_NONE);
@@ -60,7 +69,9 @@ bool walk_page(struct storage *s, struct storage_job *job)
     struct rows_page page = {.after = job->run.after,
                              .prefix = buf_bytes(&job->prefix),
                              .limit = job->run.limit ? job->run.limit : SCAN_PAGE_MAX,
-                             .values = job->type == EF_STORE_ROWS,
+                             .until_token = job->run.until_token,
+                             .limit_bytes = job->run.limit_bytes,
+                             .values = job->type == EF_STORE_ROWS && !job->run.headers,
                              .arena = &job->arena};
     if (rows_page(&s->rows, &page) != KV_OK)
         return false;
@@ -90,7 +101,9 @@ void walk_continue(struct storage *s)
     for (uint64_t now_us = mono_us(), until_us = now_us + WALK_US; now_us < until_us && walk_pending(s);
          now_us = mono_us()) {
         struct storage_job *job = job_at(list_pop_front(&s->walks));
-        if (!(job->type == EF_STORE_TREE ? walk_tree : walk_page)(s, job))
+        bool answered = (job->type == EF_STORE_TREE ? walk_tree : walk_page)(s, job);
+        job->schedule.cost_us += mono_us() - now_us;
+        if (!answered)
             read_cold(s, job);
     }
 }

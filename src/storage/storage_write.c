@@ -197,8 +197,17 @@ static void release_unpacked(const struct batch *b, struct store_put *puts)
     }
 }
 
+/* The packs of a batch share its duration by their sizes. */
+static void charge_packs(const struct batch *b, uint64_t took_us)
+{
+    for (size_t i = 0; i < b->count; i++)
+        if (b->jobs[i]->type == EF_STORE_MERGE)
+            b->jobs[i]->schedule.cost_us += took_us * blob_bytes(b->jobs[i]->pack).len / b->pack_bytes;
+}
+
 static int write_with_packs(struct storage *s, const struct batch *b)
 {
+    uint64_t begun_us = mono_us();
     struct store_put *puts = calloc(b->rows, sizeof *puts), *at = puts;
     for (size_t i = 0; at && i < b->count; i++) {
         if (b->jobs[i]->type == EF_STORE_MERGE)
@@ -211,6 +220,7 @@ static int write_with_packs(struct storage *s, const struct batch *b)
     int rc = write_puts(s, puts, b->rows);
     release_unpacked(b, puts);
     free(puts);
+    charge_packs(b, mono_us() - begun_us);
     return rc;
 }
 
@@ -264,8 +274,11 @@ void write_all(struct storage *s, struct list *jobs)
             batch_add(&batch, job);
         if (!joins || batch_is_full(&batch))
             batch_write(s, &batch);
-        if (!joins)
+        if (!joins) {
+            uint64_t begun_us = mono_us();
             write_other(s, job);
+            job->schedule.cost_us += mono_us() - begun_us;
+        }
     }
     batch_write(s, &batch);
 }

@@ -16,6 +16,7 @@
 #include "store/hot.h"
 #include "store/layout.h"
 #include "store/log.h"
+#include "store/pacer.h"
 #include "store/sorter.h"
 #include "store/store.h"
 
@@ -116,13 +117,13 @@ struct store {
     rocksdb_writeoptions_t *write_synced;
     rocksdb_writeoptions_t *write_unsynced;
     char *dir;
-    int owner;                       /* the file whose lock protects the directory from other processes */
-    uint8_t names[FAMILY_COUNT];     /* which of its names each family has (families.c) */
-    atomic_bool fenced;              /* The store may hold mergeable rows (fence.c). */
-    atomic_uint damaged;             /* bit f: a table of family f could not be read */
-    struct gaps gaps;                /* of the data; written under the gate */
-    uint32_t mendings;               /* that left gaps, since the start; likewise */
-    atomic_uint_least64_t wanted_us; /* a client's read has last waited for the disk (rest.c) */
+    int owner;                   /* the file whose lock protects the directory from other processes */
+    uint8_t names[FAMILY_COUNT]; /* which of its names each family has (families.c) */
+    atomic_bool fenced;          /* The store may hold mergeable rows (fence.c). */
+    atomic_uint damaged;         /* bit f: a table of family f could not be read */
+    struct gaps gaps;            /* of the data; written under the gate */
+    uint32_t mendings;           /* that left gaps, since the start; likewise */
+    struct pacer pacer;
     struct sorter sorter;
 
     /* The writer's thread only. */
@@ -395,14 +396,10 @@ int walk_end(struct walk *w);
 typedef bool pass_visit(const struct walk *w, void *arg);
 int family_pass(struct store *s, enum family family, const atomic_bool *stop, pass_visit *visit, void *arg);
 
-/* ---- rest.c: a stretch of reading in the background, outside the gate. In the end it rests, if it has to: `rests` times
- * as long as it has taken. */
-struct stretch {
-    uint64_t begun_us;
-    long blocks;
-};
-void stretch_begin(struct stretch *t);
-void stretch_end(struct store *s, const struct stretch *t, uint32_t rests);
+/* ---- compaction.c */
+
+/* Lets the background scheduler pace the flushes and compactions of a family with these options. */
+void compaction_pace(struct store *s, rocksdb_options_t *options);
 
 /* Whether compaction can wait any longer: when the engine was opened; before so much of rows is written. */
 void compaction_look(struct store *s);

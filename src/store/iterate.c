@@ -168,6 +168,7 @@ void walk_begin_as(struct walk *w, struct store *s, enum family family, struct b
     w->options = rocksdb_readoptions_create();
     /* Background work must not push out of the cache what clients read. */
     rocksdb_readoptions_set_fill_cache(w->options, 0);
+    rocksdb_readoptions_set_total_order_seek(w->options, 1); /* See the prefix extractor in compaction.c. */
     rocksdb_readoptions_set_ignore_range_deletions(w->options, 1);
     rocksdb_readoptions_set_readahead_size(w->options, how & WALK_LONG ? LONG_AHEAD_BYTES : 0);
     w->to.len = 0;

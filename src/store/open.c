@@ -119,6 +119,7 @@ static void store_free(struct store *s)
     engine_stop(s);
     sorter_deinit(&s->sorter);
     engine_options_destroy(s);
+    pacer_deinit(&s->pacer);
     pthread_rwlock_destroy(&s->gate);
     tree_deinit(s);
     free(s->members.ids);
@@ -157,6 +158,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     s->dir = dir_copy;
     s->owner = owner;
     s->unwatched_bytes = SPACE_LOOK_BYTES; /* the first write looks */
+    pacer_init(&s->pacer);
     hot_init(&s->hot);
     sorter_init(&s->sorter);
     gate_init(&s->gate);

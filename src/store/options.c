@@ -99,6 +99,8 @@ void engine_options_create(struct store *s, const struct store_options *options)
     s->family_options[FAMILY_META] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_TREE] = family_options(s->cache, TREE_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_JOURNAL] = family_options(s->cache, JOURNAL_BUFFER_BYTES, options->table_bytes);
+    for (int i = 0; i < FAMILY_COUNT; i++)
+        compaction_pace(s, s->family_options[i]);
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_DATA], row_merge_create(s));
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);

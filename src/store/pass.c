@@ -4,17 +4,7 @@
  * the time once. */
 #include "store/engine.h"
 
-#include <time.h>
-
-#define SLICE_MS    20u
-#define SLICE_RESTS 20u /* no client waits for a count */
-
-static uint64_t mono_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC_COARSE, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
+#define SLICE_US UINT64_C(4000)
 
 int family_pass(struct store *s, enum family family, const atomic_bool *stop, pass_visit *visit, void *arg)
 {
@@ -23,21 +13,21 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
     int status = KV_OK;
     while (!done && intact && status == KV_OK) {
         struct walk w;
-        struct stretch stretch;
         if (stop && atomic_load(stop))
             return KV_E_AGAIN;
-        stretch_begin(&stretch);
+        uint64_t began_us = pacer_now_us();
         walk_begin_as(&w, s, family, engine_key_bytes(&at), (struct bytes){NULL, 0}, WALK_LONG);
         /* From here on, so that each slice gets on however long it took to begin. */
-        for (uint64_t until_ms = mono_ms() + SLICE_MS; walk_valid(&w) && intact && mono_ms() < until_ms;
-             walk_next(&w))
+        for (uint64_t until_us = pacer_now_us() + SLICE_US;
+             walk_valid(&w) && intact && pacer_now_us() < until_us; walk_next(&w))
             intact = visit(&w, arg);
         done = !walk_valid(&w);
         at.len = 0;
         if (!done)
             engine_key_append(&at, walk_key(&w));
         status = walk_end(&w);
-        stretch_end(s, &stretch, SLICE_RESTS);
+        if (!done && family == FAMILY_DATA) /* Hints are counted by a job that the scheduler has admitted. */
+            pacer_yield(&s->pacer, WORK_COUNTING, pacer_now_us() - began_us);
     }
     return intact ? status : KV_E_CORRUPT;
 }

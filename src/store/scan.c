@@ -136,11 +136,7 @@ int store_rows(struct store *s, const struct store_run *run, struct arena *arena
                uint32_t *count, struct cursor *next, bool *done)
 {
     struct page page = {.run = *run, .arena = arena};
-    struct stretch stretch;
-    stretch_begin(&stretch);
-    int status = read_page(&page, s, entries, count, next, done);
-    stretch_end(s, &stretch, 1);
-    return status;
+    return read_page(&page, s, entries, count, next, done);
 }
 
 static int visit_row(const struct walk *w, store_visit *visit, void *arg)
@@ -158,18 +154,15 @@ static int visit_row(const struct walk *w, store_visit *visit, void *arg)
 int store_each(struct store *s, struct token_run run, store_visit *visit, void *arg)
 {
     struct engine_key from = {.len = 0}, to = {.len = 0};
-    struct stretch stretch;
     struct walk w;
     int status = KV_OK;
     engine_key_append_token(&from, run.first);
     if (run.last < UINT64_MAX)
         engine_key_append_token(&to, run.last + 1);
-    stretch_begin(&stretch);
     walk_begin_as(&w, s, FAMILY_DATA, engine_key_bytes(&from), engine_key_bytes(&to), WALK_LONG);
     const struct token_run *gap = gaps_in(&s->gaps, run);
     for (; walk_valid(&w) && status == KV_OK && !at_gap(&w, gap); walk_next(&w))
         status = visit_row(&w, visit, arg);
     int walked = walk_end(&w);
-    stretch_end(s, &stretch, 1);
     return status != KV_OK ? status : gap ? KV_E_CORRUPT : walked;
 }

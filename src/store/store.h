@@ -211,10 +211,6 @@ bool store_has_gap(struct store *s, struct token_run run);
 /* The rows of this run are there again. Synced. KV_E_AGAIN: rows were lost since the gaps were asked for. */
 int store_gap_close(struct store *s, uint32_t mending, struct token_run run);
 
-/* A client's read has waited for the disk. For half a second from now on what reads much and in no hurry (pages of
- * whole rows, trees, totals, counts) leaves the disk alone most of the time, so that these calls take longer. */
-void store_disk_wanted(struct store *s);
-
 /* Named values; put is always synced. Absent: KV_E_NOT_FOUND. */
 int store_meta_put(struct store *s, const char *name, struct bytes value);
 int store_meta_get(struct store *s, const char *name, struct buf *out);

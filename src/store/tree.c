@@ -386,13 +386,10 @@ int store_tree_hash(struct store *s, uint32_t partition, uint32_t partitions, bo
         out->damaged = out->more = true;
         return KV_OK;
     }
-    struct stretch stretch;
-    stretch_begin(&stretch);
     if (status == KV_OK)
         status = leaves_read(s, out);
     if (status != KV_OK)
         give_back(&s->tree, out, out->leaves);
-    stretch_end(s, &stretch, 1);
     return status;
 }
 

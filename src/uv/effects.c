@@ -16,7 +16,8 @@ static void add_shell_stats(struct shell *s, struct message *m)
     const struct shell_counters *c = &s->counters;
     const struct traffic *control = &c->traffic[CLASS_CONTROL], *ring = &c->traffic[CLASS_RING],
                          *repair = &c->traffic[CLASS_REPAIR];
-    const struct stat_value mine[] = {SHELL_STATS(STAT_VALUE)};
+    struct scheduler scheduler = storage_scheduler(s->storage);
+    const struct stat_value mine[] = {SCHEDULER_STATS(STAT_VALUE) SHELL_STATS(STAT_VALUE)};
     uint32_t own = (uint32_t)(sizeof mine / sizeof *mine) - !s->options.keys; /* without keys not the last */
     uint32_t count = m->stats.count + own;
     struct stat_value *all = arena_alloc(&s->out.arena, count * sizeof *all);

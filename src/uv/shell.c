@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "kv_error.h"
+#include "node/risk.h"
 
 uint64_t shell_now_us(void)
 {
@@ -381,6 +382,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
         snprintf(error, 256, "cannot start the storage thread");
         return rc;
     }
+    storage_on_risk(s->storage, node_token_at_risk, node);
     storage_use_memory(s->storage, options->memory_bytes);
     if (store_journal_was_damaged(store))
         shell_log(s, LOG_WARN,

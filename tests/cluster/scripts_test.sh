@@ -25,6 +25,7 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
+KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
 begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
@@ -50,6 +51,7 @@ declare -A SAYS=(
     [entropy]='put 50, default +[1-9]'
     [keys]='put 50: with keys over without +[0-9]'
     [copies]='again +[1-9].*p99 of each read'
+    [healing]='after the kill, [0-9]+ s +[0-9].*after the return.*re-replication, under load: [0-9]'
     [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
@@ -67,6 +69,7 @@ for i in "${!NAMES[@]}"; do
     fi
 done
 matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
+matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"
 equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
 
 # ---- those that take no cluster ----

@@ -58,7 +58,8 @@ struct lab {
     struct outbox out;
     struct prng prng;
     uint32_t lose_percent;
-    uint64_t merged; /* rows that were written by anti-entropy */
+    uint32_t pause_us; /* The background scheduler asks for this pause after each merge. */
+    uint64_t merged;   /* rows that were written by anti-entropy */
     uint64_t round_us, scrub_us;
     bool watch_busy;
     /* a node that writes rows must say that their partition is busy */ /* Called before and after a node is
@@ -235,7 +236,8 @@ static void lab_do_merge(struct lab *lab, struct lab_job *job)
             assert_true(entropy_busy(lab->nodes[job->node], ring_partition(lab->ring, key_token(p.key))));
     }
     blob_unref(job->effect.merge.pack);
-    struct event e = {.type = EV_STORE_WRITTEN, .written = {.op = job->effect.op, .status = st->fail}};
+    struct event e = {.type = EV_STORE_WRITTEN,
+                      .written = {.op = job->effect.op, .status = st->fail, .pause_us = lab->pause_us}};
     lab_stored(lab, job->node, &e);
 }
 

@@ -82,6 +82,27 @@ static void what_is_missing_comes_back_within_a_round(uint32_t partitions, uint3
     lab_destroy(lab);
 }
 
+static void pushed_rows_are_acknowledged_after_the_pause(void **state)
+{
+    struct lab *lab = full_lab(16, 400, 100);
+    struct msg_repair_reply reply;
+    uint64_t missing;
+    settle(lab);
+    lose_a_quarter(lab, 2, 400, true, &missing);
+    lab->pause_us = 1000000;
+    entropy_repair(lab->nodes[1], lab->now, &reply);
+    lab_run(lab, lab->pause_us / 2);
+    uint64_t merged = lab->merged;
+    assert_true(merged > 0);
+    lab_run(lab, lab->pause_us / 4);
+    assert_int_equal(lab->merged, merged);
+    lab_run(lab, 2 * ENTROPY_ROUND_US);
+    assert_true(lab->merged > merged);
+    assert_int_equal(lab_differing(lab), 0);
+    assert_int_equal(lab_counters(lab).sessions_failed, 0);
+    lab_destroy(lab);
+}
+
 static void a_quarter_of_few_rows(void **state)
 {
     what_is_missing_comes_back_within_a_round(256, 4000, 100); /* 16 a partition */
@@ -387,6 +408,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_round_compares_every_pair_and_costs_little),
+        cmocka_unit_test(pushed_rows_are_acknowledged_after_the_pause),
         cmocka_unit_test(a_quarter_of_few_rows),
         cmocka_unit_test(a_quarter_of_many_rows),
         cmocka_unit_test(a_quarter_of_large_rows),

@@ -306,6 +306,22 @@ static void foreground_comes_first(void **state)
     lab_destroy(lab);
 }
 
+static void a_receiver_pauses_after_each_page(void **state)
+{
+    struct lab *lab = lab_joining(4, 8000, 1000, 8);
+    lab_connect(lab);
+    lab->pause_us = SECOND;
+    uint32_t total = want_all(lab);
+    lab_run(lab, SECOND / 2);
+    uint64_t pages = taken(lab).pages;
+    assert_in_range(pages, 1, total);
+    lab_run(lab, SECOND);
+    assert_in_range(taken(lab).pages, pages + 1, 2 * pages);
+    lab_run(lab, 60 * SECOND);
+    assert_int_equal(take_whole(lab), total);
+    lab_destroy(lab);
+}
+
 static void take_slowly(struct lab *lab)
 {
     entropy_destroy(lab->nodes[JOINER]);
@@ -410,6 +426,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_is_cancelled_is_not_taken),
         cmocka_unit_test(a_new_ring_begins_anew),
         cmocka_unit_test(foreground_comes_first),
+        cmocka_unit_test(a_receiver_pauses_after_each_page),
         cmocka_unit_test(the_rate_is_kept),
         cmocka_unit_test(partitions_become_whole_as_their_rows_come),
         cmocka_unit_test_teardown(whatever_happens_it_ends_whole, tell_seed),

@@ -7,7 +7,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -27,7 +26,7 @@ static ssize_t read_at(int fd, void *to, size_t len, off_t at)
         slow_reads++;
         usleep(READ_US);
         if (busy)
-            store_disk_wanted(busy);
+            pacer_report(store_pacer(busy), (struct foreground_report){.completed = 1});
     }
     return syscall(SYS_pread64, fd, to, len, at);
 }
@@ -44,14 +43,7 @@ INTERPOSE ssize_t pread64(int fd, void *to, size_t len, off_t at)
     return read_at(fd, to, len, at);
 }
 
-INTERPOSE int getrusage(__rusage_who_t who, struct rusage *usage)
-{
-    (void)who;
-    *usage = (struct rusage){.ru_inblock = slow_reads};
-    return 0;
-}
-
-static uint64_t rested_us;
+static _Atomic uint64_t rested_us;
 
 INTERPOSE int nanosleep(const struct timespec *t, struct timespec *left)
 {
@@ -146,6 +138,36 @@ static void a_count_leaves_the_disk_to_clients(void **state)
     store_close(s);
 }
 
+/* The checkpoint depends on RocksDB's thread names, and on its use of the prefix extractor. */
+static void flushes_and_compactions_are_paced(void **state)
+{
+    struct store *s = open_ok(*state);
+    for (int tables = 0; tables < 2; tables++) {
+        put_numbered(s, ROWS, VALUE_BYTES, false);
+        flush_rows(s);
+    }
+    rocksdb_compact_range_cf(s->db, s->families[FAMILY_DATA], NULL, 0, NULL, 0);
+    struct scheduler scheduler = pacer_snapshot(store_pacer(s));
+    assert_true(scheduler.accounts[WORK_FLUSH].busy_us > 0);
+    assert_true(scheduler.accounts[WORK_COMPACTION].busy_us > 0);
+    assert_int_equal(count_numbered(s, ROWS, VALUE_BYTES), ROWS);
+    store_close(s);
+}
+
+static void new_tables_are_reported_as_backlog(void **state)
+{
+    struct store *s = open_ok(*state);
+    assert_int_equal(family_set_compacting(s, FAMILY_DATA, false), KV_OK);
+    for (int tables = 0; tables <= 11; tables++) {
+        pacer_release(store_pacer(s));
+        store_pacer(s)->backlog_due_us = 0;
+        put_numbered(s, 1, VALUE_BYTES, false);
+        assert_int_equal(pacer_snapshot(store_pacer(s)).backlog, tables <= 8 ? 0 : 10 * (tables - 8));
+        flush_rows(s);
+    }
+    store_close(s);
+}
+
 /* ---- compaction after a start */
 
 static unsigned long new_tables(struct store *s)
@@ -210,6 +232,8 @@ int main(void)
         CASE(a_count_holds_up_nobody),
         CASE(a_count_ends_when_it_is_told),
         CASE(a_count_leaves_the_disk_to_clients),
+        CASE(flushes_and_compactions_are_paced),
+        CASE(new_tables_are_reported_as_backlog),
         CASE(compaction_waits_until_it_is_of_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

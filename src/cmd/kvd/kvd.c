@@ -24,7 +24,7 @@ extern const char *malloc_conf;
 __attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:always";
 
 /* Of libuv's pool, which has four otherwise: clients' reads from the disk find one though some read in the background and
- * rest (store/rest.c), and a disk gives more to several at a time. */
+ * pause (store/pacer.h), and a disk gives more to several at a time. */
 #define READING_THREADS "16"
 
 #define LAB_STANDIN_AFTER_US UINT64_C(5000000) /* soon enough to be watched */
@@ -117,6 +117,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .join = o->join,
         .join_count = o->join_count,
         .transfer_rate_bytes = o->transfer_rate_bytes,
+        .scheduled = true,
         .repair_round_us = o->repair_round_us,
         .scrub_us = o->scrub_us,
         .standin_after_us = o->standin_after_us ? o->standin_after_us

@@ -8,6 +8,7 @@ void comparing_config(struct node *n, const struct node_config *config)
     n->entropy_round_us = config->repair_round_us ? config->repair_round_us : ENTROPY_ROUND_US;
     if (config->repair_round_us == UINT64_MAX)
         n->entropy_round_us = 0;
+    n->scheduled = config->scheduled;
     n->entropy_scrub_us = config->scrub_us ? config->scrub_us : ENTROPY_SCRUB_US;
 }
 
@@ -19,6 +20,7 @@ int comparing_create(struct node *n)
                                     .seed = prng_u64(&n->prng),
                                     .row_age_max_ms = n->row_age_max_ms,
                                     .take_rate_bytes = n->transfer_rate_bytes,
+                                    .scheduled = n->scheduled,
                                     .write = write_pack,
                                     .write_arg = n};
     return entropy_create(&config, &n->entropy);
