@@ -82,10 +82,21 @@
     X(any_coordinates, "a node that is not the hub takes requests, too")
 
 /* Bugs of causal keys, counters and sets. */
-#define MUTANT_CAUSAL_TABLE(X)                                                                    \
-    X(causal_drops_sibling, "a merge keeps only the values of the row with the latest operation") \
-    X(causal_keeps_replaced, "a merge keeps values that the other row has replaced or removed")   \
-    X(counter_sums_replicas, "a merge adds up two totals of the same actor")                      \
+#define MUTANT_CAUSAL_TABLE(X)                                                                       \
+    X(actor_survives_restart, "an actor continues from the row on disk after a restart")             \
+    X(actor_survives_damage, "an actor continues although its store may have lost rows")             \
+    X(actor_forgets_unsaved, "an actor continues although its own store missed its last write")      \
+    X(resend_applies_again, "a node applies an operation again when libkv resends it")               \
+    X(resend_elsewhere, "libkv resends an operation of unknown outcome to another node")             \
+    X(unknown_is_refused, "a write that missed its quorum is reported as not applied")               \
+    X(removal_reads_no_quorum, "a removal observes only the row of the node that applies it")        \
+    X(read_takes_newest, "a read returns the state with the larger timestamp, not the merge")        \
+    X(handoff_trusts_timestamp, "a hint is dropped although its row has changed since the delivery") \
+    X(repair_skips_conflicts, "anti-entropy leaves two different states of a key as they are")       \
+    X(prune_never_offered, "version vectors are never pruned")                                       \
+    X(causal_drops_sibling, "a merge keeps only the values of the row with the latest operation")    \
+    X(causal_keeps_replaced, "a merge keeps values that the other row has replaced or removed")      \
+    X(counter_sums_replicas, "a merge adds up two totals of the same actor")                         \
     X(prune_skips_fallbacks, "a version vector is pruned without asking the fallback nodes")
 
 #ifdef MUTANTS

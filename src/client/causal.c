@@ -153,6 +153,7 @@ void client_causal_release(struct causal_request *causal)
 
 bool client_causal_bound(const struct client_request *r)
 {
+    MUTANT(resend_elsewhere, return false);
     return client_is_causal_write(r) && r->fate != FATE_UNDONE;
 }
 

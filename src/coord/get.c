@@ -481,6 +481,7 @@ static void note_held(const struct request *r, struct target *g, struct stamp st
 static int merge_answer(struct coord *c, struct request *r, struct target *g, const struct row *row)
 {
     struct row merged = row_ref(&r->row);
+    MUTANT(read_takes_newest, row = row_wins(row, &merged) ? row : &r->row; row_release(&merged));
     int status = row_merge(&merged, row, NULL);
     request_hold(c, r, merged);
     if (status == KV_OK)

@@ -34,6 +34,7 @@ static inline enum handoff_verdict handoff_judge(const struct row *row, struct s
     if (stamp_cmp(hint, delivered) > 0)
         return HANDOFF_NEWER;
     bool changed = row_is_mergeable(row) ? role != HANDOFF_REPLICA : role == HANDOFF_FALLBACK && order > 0;
+    MUTANT(handoff_trusts_timestamp, changed = changed && !row_is_mergeable(row));
     return changed ? HANDOFF_CHANGED : HANDOFF_DONE;
 }
 

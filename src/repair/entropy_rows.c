@@ -194,6 +194,7 @@ static int take_conflicts(struct entropy *e, struct session *s, const struct msg
         struct own_row *own = &s->own[m->conflicts[i].index];
         struct row row = header_of(own);
         int c = stamp_cmp(own->stamp, m->conflicts[i].stamp);
+        MUTANT(repair_skips_conflicts, if (m->conflicts[i].mergeable) continue);
         if (m->conflicts[i].mergeable || row_is_mergeable(&row))
             own->fate = FATE_BOTH;
         else if (c < 0)

@@ -121,6 +121,7 @@ void prune_ring_set(struct prune *p, const struct ring *ring)
 
 void prune_offer(struct prune *p, const struct step *t, struct bytes key)
 {
+    MUTANT(prune_never_offered, return);
     size_t bytes = sizeof(struct job) + key.len;
     if (!p->ring || p->ring->value.phase != RING_STABLE || p->bytes + bytes > PRUNE_KEYS_MAX_BYTES ||
         map_get(&p->jobs, key_token(key)))

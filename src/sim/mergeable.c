@@ -8,7 +8,7 @@
 #include "sim/describe.h"
 #include "sim/mergeable_state.h"
 
-#define ITEM_TEXT_BYTES 8u
+#define ITEM_TEXT_BYTES 12u
 #define MIXED           3
 
 struct request {
@@ -143,8 +143,10 @@ static void on_result(const struct kv_causal_result *r, void *arg)
     if (r->result.status == KV_OK || r->result.status == KV_E_NOT_FOUND) {
         op->found = r->changed > 0;
         record_view(op, request->type, r);
-        hold_context(&key->latest[op->client], r->context, op->view);
-        if (!key->first[op->client].items)
+        bool is_usable = !key->is_mixed || r->kind <= KV_KIND_CAUSAL; /* A put refuses a set's context. */
+        if (is_usable)
+            hold_context(&key->latest[op->client], r->context, op->view);
+        if (is_usable && !key->first[op->client].items)
             hold_context(&key->first[op->client], r->context, op->view);
     }
     finish(request, &r->result);

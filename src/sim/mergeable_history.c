@@ -58,6 +58,9 @@ static bool claims(const struct mergeable_history *h, const struct mergeable_op 
     const struct reported_vector *added = &addition->vector;
     if (!op->has_view || !added->len || added->floor_hlc > op->vector.floor_hlc || !may_precede(addition, op))
         return false;
+    /* An addition returns the total just after itself, but the vector of its whole batch. */
+    if (h->type == MERGEABLE_COUNTER && op->effect == MERGEABLE_ADDS)
+        return false;
     for (uint32_t i = 0; i < added->len; i++)
         if (!includes(&op->vector, &added->entries[i]))
             return false;
@@ -138,13 +141,11 @@ static bool surely_removes(const struct mergeable_history *h, const struct merge
     return is_only_candidate || must_observe(h, op, addition);
 }
 
-/* An answer that lists the value of a causal put includes that put, whatever the put's outcome and the faults. */
-static bool reflects(const struct mergeable_history *h, const struct mergeable_op *view,
-                     const struct mergeable_op *write)
+/* An answer that lists the value of a causal put reflects that put's context, whatever the outcome and the faults. */
+static bool lists_replacement(const struct mergeable_op *view, const struct mergeable_op *put, uint32_t item,
+                              const uint64_t *past)
 {
-    bool is_listed =
-        h->type == MERGEABLE_CAUSAL && write->effect == MERGEABLE_ADDS && write->items & view->view;
-    return is_listed || must_observe(h, view, write);
+    return put->context && put->items & view->view && has(covered_by(put->context, past), item);
 }
 
 /* Returns a write that removed the item, unless some addition of the item may still be visible to `view`. */
@@ -158,7 +159,8 @@ static const struct mergeable_op *final_removal(const struct mergeable_history *
             continue;
         removal = NULL;
         for (const struct mergeable_op *op = h->ops; op < end_of(h); op++)
-            if (!removal && surely_removes(h, op, addition, item, past) && reflects(h, view, op))
+            if (!removal && (lists_replacement(view, op, item, past) ||
+                             (must_observe(h, view, op) && surely_removes(h, op, addition, item, past))))
                 removal = op;
         if (!removal)
             return NULL;

@@ -242,6 +242,31 @@ const struct scenario scenario_delete_races_addition = {
     "delete_races_addition", "a delete cancels only what it observed, and a concurrent addition survives", 5,
     delete_races_addition};
 
+static void pruning_waits_for_fallback(struct run *r)
+{
+    const char *key = any_key(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, key, at);
+    uint64_t items = expect_write(r, key, VERB_BLIND, at[0]);
+    split_nodes(r, 1u << at[3] | 1u << at[4]);
+    rest(r, DETECTED_MS);
+    items |= expect_write(r, key, VERB_BLIND, at[3]);
+    say(r, "the replicas gain younger actors, and a floor above them would swallow the fallback's write");
+    for (uint32_t i = 0; i < 6; i++) {
+        crash(r, at[i % 3]);
+        start(r, at[i % 3]);
+        rest(r, 3000);
+        items |= expect_write(r, key, VERB_BLIND, at[i % 3]);
+    }
+    rest(r, COLLECTED_MS);
+    heal_and_repair(r);
+    expect_items(r, key, items);
+}
+const struct scenario scenario_pruning_waits_for_fallback = {
+    "pruning_waits_for_fallback",
+    "a version vector is due for pruning while unreachable fallbacks hold a write", 5,
+    pruning_waits_for_fallback};
+
 static void addition_is_resent(struct run *r)
 {
     struct plan_step step = {.action = PLAN_MERGEABLE, .verb = VERB_WRITE, .key = "counter-0"};
@@ -253,10 +278,9 @@ static void addition_is_resent(struct run *r)
     cut_one_way(r, at[0], 0);
     mergeable_perform(run_mergeable(r), &step, &answer);
     rest(r, 50);
+    sim_disconnect_clients(r->sim, at[0]);
     if (seed_of(r) % 2)
         crash(r, at[0]);
-    else
-        sim_disconnect_clients(r->sim, at[0]);
     heal(r);
     if (seed_of(r) % 2)
         start(r, at[0]);

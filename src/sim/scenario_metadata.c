@@ -173,18 +173,20 @@ static void visit(struct run *r, uint32_t number, uint32_t *added, uint32_t *unk
     sim_kv_destroy(kv);
 }
 
-/* The run's number of operations is the number of clients, and one node restarts for every 100 of them. */
+/* The run's number of operations is the number of clients, A node restarts for every 100 of them, and a short run
+ * has 20 restarts. */
 static void metadata_stays_bounded(struct run *r)
 {
     uint32_t added = 0, unknown = 0, restarts = 0, down = 0;
+    uint32_t period = r->config->ops >= 2000 ? 100 : r->config->ops < 80 ? 4 : r->config->ops / 20;
     size_t peak = 0;
     for (uint32_t client = 0; client < r->config->ops || down; client++) {
-        if (client % 100 == 25) {
+        if (client % period == period / 4) {
             uint32_t at[PREFERENCE_MAX];
             places_of(r, measured_keys[restarts++ % 3], at);
             down = at[0];
             crash(r, down);
-        } else if (client % 100 == 75) {
+        } else if (client % period == period * 3 / 4) {
             start(r, down);
             expect_alive(r, down, 30000);
             down = 0;
@@ -206,6 +208,5 @@ static void metadata_stays_bounded(struct run *r)
     sim_kv_destroy(kv);
 }
 const struct scenario scenario_metadata_stays_bounded = {
-    "metadata_stays_bounded",
-    "--ops different clients write three mergeable keys, with a restart per 100 clients", 5,
+    "metadata_stays_bounded", "--ops different clients write three mergeable keys, while nodes restart", 5,
     metadata_stays_bounded};

@@ -89,6 +89,7 @@
     X(recreated_after_collection)   \
     X(removal_overtakes_addition)   \
     X(delete_races_addition)        \
+    X(pruning_waits_for_fallback)   \
     X(addition_is_resent)           \
     X(siblings_exceed_the_limit)    \
     X(backup_is_merged_twice)       \

@@ -4,7 +4,8 @@
 #include "model/causal.h"
 #include "sim/run_internal.h"
 
-#define ATTEMPTS 5u
+#define ATTEMPTS    5u
+#define ENTRIES_MAX 3u /* of a version vector at rest: one for each replica */
 
 /* A ring change that was proposed before the network healed can still disturb a request, so this tries again. */
 static void perform(struct run *r, const char *key, enum plan_verb verb, uint32_t client, uint32_t variant)
@@ -69,12 +70,18 @@ static bool collects(const struct run *r)
 
 static bool needs_pruning(const struct row *row)
 {
-    return row_is_mergeable(row) && causal_needs_pruning(row_view_of(row));
+    struct causal_state state;
+    if (!row_is_mergeable(row))
+        return false;
+    KV_ASSERT(causal_decode(row_view_of(row), &state) == KV_OK);
+    bool is_long = state.seen.len > ENTRIES_MAX || row->flags & ROW_PRUNABLE;
+    causal_state_deinit(&state);
+    return is_long;
 }
 
 void run_verify_pruned(struct run *r)
 {
-    for (uint32_t k = 0; 0 && collects(r) && k < mergeable_key_count(r->mergeable) && !run_failed(r); k++)
+    for (uint32_t k = 0; collects(r) && k < mergeable_key_count(r->mergeable) && !run_failed(r); k++)
         await_no_row(r, mergeable_key(r->mergeable, k), needs_pruning, "pruned", "a long version vector for");
 }
 

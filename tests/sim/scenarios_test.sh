@@ -12,7 +12,12 @@ for name in "${names[@]}"; do
     number=$((number + 1))
     seeds=10
     [ "$name:${KV_LONG:-}" = killed_at_message:1 ] && seeds=400 # every message
-    if "$KVSIM" --scenario "$name" --seeds "$seeds" ${KV_LONG:+--twice} --quiet >"$LOG" 2>&1; then
+    size=()
+    if [ "$name" = metadata_stays_bounded ]; then
+        seeds=1
+        [ -n "${KV_LONG:-}" ] && size=(--ops 10000) || size=(--ops 600)
+    fi
+    if "$KVSIM" --scenario "$name" --seeds "$seeds" "${size[@]}" ${KV_LONG:+--twice} --quiet >"$LOG" 2>&1; then
         echo "ok $number - $name"
     else
         echo "not ok $number - $name"

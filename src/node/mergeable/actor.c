@@ -192,6 +192,7 @@ static void after_observation(struct node *n, struct actor_key *k)
     /* Pruning seals the rows of the replicas, and cannot see a state that another node has only in memory. */
     if (!row_is_absent(&k->unsaved) && !is_home(n, k) && !(found && k->answer.read_home))
         actor_retire_token(n, k->token);
+    MUTANT(removal_reads_no_quorum, row_release(&k->answer.row));
     apply_and_put(n, k, found ? &k->answer.row : NULL);
 }
 
@@ -199,6 +200,7 @@ static void after_put(struct node *n, struct actor_key *k)
 {
     batch_finish(n, k);
     if (k->answer.asked > 0) { /* Otherwise the new state never left this node, and is simply dropped. */
+        MUTANT(actor_forgets_unsaved, k->own_is_stored = true);
         row_release(&k->unsaved);
         k->unsaved = k->own_is_stored ? row_absent() : row_ref(&k->own);
         k->unsaved_hlc = k->read_hlc;

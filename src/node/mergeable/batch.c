@@ -251,6 +251,7 @@ static void apply_once(struct node *n, struct actor_key *k, struct actor_op *op,
 {
     bool forgotten;
     const struct write_outcome *known = outcomes_find(n->actors.outcomes, op->request.stamp, &forgotten);
+    MUTANT(resend_applies_again, known = NULL);
     if (known) {
         replay(n, k, op, known);
     } else if (forgotten) {
@@ -310,6 +311,7 @@ void batch_finish(struct node *n, struct actor_key *k)
             outcomes_remove(n->actors.outcomes, op->request.stamp);
         else if (response.status != KV_OK && response.status != KV_E_OVERLOADED)
             response.status = KV_E_TIMEOUT;
+        MUTANT(unknown_is_refused, if (response.status) response = (struct msg_response){.status = KV_E_UNAVAILABLE});
         answer_traced(n, k, op, response);
     }
 }

@@ -14,6 +14,7 @@ static uint64_t retired_hlc(const struct actors *a, uint64_t token)
 
 uint64_t actor_nonce(const struct actors *a, uint64_t token)
 {
+    MUTANT(actor_survives_restart, return hash64_mix(retired_hlc(a, token) + 1));
     return hash64_mix(a->process ^ retired_hlc(a, token));
 }
 
@@ -32,6 +33,7 @@ void actor_retire_token(struct node *n, uint64_t token)
 
 void actors_retire_all(struct node *n)
 {
+    MUTANT(actor_survives_damage, return);
     if (n->actors.retired_hlc)
         n->actors.all_retired_hlc = next_hlc(n);
 }
