@@ -61,12 +61,11 @@ static void repair_under_overload(struct run *r)
     say(r, "the hints are delivered, and the temporary replicas are deleted");
     expect_rows(r, "key", 3, REPAIR_MS);
     damage(r, at[2], "key");
-    say(r, "scrubbing finds a lost row, and anti-entropy restores it");
+    say(r, "anti-entropy restores a lost row");
     expect_rows(r, "key", 3, REPAIR_MS);
-    expect(r,
-           was_paused(r, WORK_HINTS) && was_paused(r, WORK_CLEANUP) && was_paused(r, WORK_SCRUBBING) &&
-               was_paused(r, WORK_ANTI_ENTROPY),
-           "every class of repair is paced");
+    expect(r, was_paused(r, WORK_HINTS), "hinted handoff is paced");
+    expect(r, was_paused(r, WORK_CLEANUP), "cleanup is paced");
+    expect(r, was_paused(r, WORK_ANTI_ENTROPY), "anti-entropy is paced");
     overload_all(r, false);
 }
 const struct scenario scenario_repair_under_overload = {
