@@ -1,6 +1,7 @@
 /* A stopped node's rows: `rows list DIR` prints every one (key, stamp). `rows lose DIR N` deletes every N-th
  * behind the store's back, as a bad disk or a careless hand would: nothing is marked; it prints how many
- * went, and their bytes (keys and payloads). `rows forget DIR` drops the hashes that the store remembers. */
+ * went, and their bytes (keys and payloads). `rows forget DIR` drops the hashes that the store remembers.
+ * `rows unhint DIR` deletes all hints and keeps their rows. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -77,6 +78,22 @@ static void forget(struct store *s)
         die("forget", error);
 }
 
+static void unhint(struct store *s)
+{
+    struct walk w;
+    struct bytes all = {NULL, 0};
+    for (walk_begin(&w, s, FAMILY_HINTS, all, all); walk_valid(&w); walk_next(&w)) {
+        struct engine_key key = {.len = 0};
+        engine_key_append(&key, walk_key(&w));
+        family_delete(s, FAMILY_HINTS, &key);
+    }
+    int status = walk_end(&w);
+    if (status == KV_OK)
+        status = engine_commit(s, true);
+    if (status != KV_OK)
+        die("unhint", kv_error_text(status));
+}
+
 int main(int argc, char **argv)
 {
     struct order order = {0};
@@ -85,12 +102,14 @@ int main(int argc, char **argv)
     struct store *s;
     if (argc == 4 && strcmp(argv[1], "lose") == 0)
         order.every = (uint32_t)strtoul(argv[3], NULL, 10);
-    else if (argc != 3 || (strcmp(argv[1], "list") != 0 && strcmp(argv[1], "forget") != 0))
-        die("usage", "rows list DIR | rows lose DIR N | rows forget DIR");
+    else if (argc != 3 || (strcmp(argv[1], "list") != 0 && strcmp(argv[1], "forget") != 0 && strcmp(argv[1], "unhint") != 0))
+        die("usage", "rows list DIR | rows lose DIR N | rows forget DIR | rows unhint DIR");
     if (store_open(argv[2], &options, &s, error) != KV_OK)
         die(argv[2], error);
     if (strcmp(argv[1], "forget") == 0)
         forget(s);
+    else if (strcmp(argv[1], "unhint") == 0)
+        unhint(s);
     else
         walk(s, &order);
     if (order.every)
