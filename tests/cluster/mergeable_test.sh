@@ -126,7 +126,7 @@ KVGATE_ARGS+=' --crdt-prefix crdt: --crdt-prefix views:,cart:' up mergeable
 causal_keys
 counters_and_sets
 tap /usr/bin/python3 "$TOP/tests/gate/mergeable.py" "$(redis_port 1)" "$(http_port 2)"
-exits "an empty --crdt-prefix is refused" 2 'must not be empty' kvgate --redis 1 --crdt-prefix ''
+exits "an empty --crdt-prefix is refused" 2 'must not be empty' kvgate --crdt-prefix ''
 partition
 backups
 done_testing

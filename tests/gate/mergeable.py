@@ -36,6 +36,8 @@ def http_causal_keys():
     status, body, context = send("GET", "/kv/h/cart")
     equals("a plain value becomes a sibling", (300, {"milk", "plain"}, context),
            (status, {sibling["value"] for sibling in body["siblings"]}, body["context"]))
+    equals("POST /kv marks its view of one sibling", "causal",
+           send("POST", "/kv", '["h/cart"]')[1]["keys"][0].get("type"))
     equals("the header alone makes a write causal", 204, send("PUT", "/kv/h/cart", "both", context)[0])
     status, body, context = send("GET", "/kv/h/cart")
     equals("one sibling is a value with a context", (200, "both", True), (status, body, bool(context)))
@@ -71,8 +73,8 @@ def http_counters_and_sets():
 
 def redis_commands():
     equals("Redis counts", [1, 11, 10, 6, "6", "string", -1],
-           replies("INCR views:a", "INCRBY views:a 10", "DECR views:a", "DECRBY views:a 4", "GET views:a", "TYPE views:a",
-                   "TTL views:a"))
+           replies("INCR views:a", "INCRBY views:a 10", "DECR views:a", "DECRBY views:a 4", "GET views:a",
+                   "TYPE views:a", "TTL views:a"))
     equals("in a counter that HTTP sees", 6, send("GET", "/counter/views:a")[1]["value"])
     equals("Redis changes a set", [3, 0, 1, ["a", "c"], 1, 0, 2, "set"],
            replies("SADD cart:a c b a a", "SADD cart:a a", "SREM cart:a b x", "SMEMBERS cart:a", "SISMEMBER cart:a a",
@@ -80,7 +82,8 @@ def redis_commands():
     equals("which HTTP sees", ["a", "c"], send("GET", "/set/cart:a")[1]["members"])
     replies("SET other 1", "SADD others a z")
     equals("reads may mix all kinds of key", [["6", None, "1", None], 3, ["a"]],
-           replies("MGET views:a cart:a other views:none", "EXISTS views:a cart:a other views:none", "SINTER cart:a others"))
+           replies("MGET views:a cart:a other views:none", "EXISTS views:a cart:a other views:none",
+                   "SINTER cart:a others"))
     equals("types do not mix", ["WRONGTYPE"] * 4,
            error_words("GET cart:a", "INCR cart:a", "SADD views:a x", "SMEMBERS views:a"))
     equals("the prefix applies in every database", ["OK", 1, "OK", 1],
@@ -90,19 +93,22 @@ def redis_commands():
 
 
 def redis_refusals():
-    refused = ("SET views:a 0", "MSET other 2 views:a 0", "EXPIRE views:a 5", "APPEND views:a 0", "INCRBYFLOAT views:a 1",
-               "GETDEL views:a", "SPOP cart:a", "HSET crdt:h a b", "BLPOP other crdt:l 0", "LMPOP 1 crdt:l LEFT",
-               "BITOP NOT crdt:b other", "WATCH views:a", "EVAL return(1) 1 views:a")
+    refused = ("SET views:a 0", "MSET other 2 views:a 0", "EXPIRE views:a 5", "APPEND views:a 0",
+               "INCRBYFLOAT views:a 1", "GETDEL views:a", "SPOP cart:a", "HSET crdt:h a b", "BLPOP other crdt:l 0",
+               "LMPOP 1 crdt:l LEFT", "BITOP NOT crdt:b other", "WATCH views:a", "EVAL return(1) 1 views:a")
     equals("other writes are refused", ["UNSUPPORTED"] * len(refused), error_words(*refused))
-    equals("a refused WATCH aborts its transaction", True, "EXECABORT" in str(replies("MULTI", "SET other 3", "EXEC")[2]))
+    equals("a refused WATCH aborts its transaction", True,
+           "EXECABORT" in str(replies("MULTI", "SET other 3", "EXEC")[2]))
     equals("a transaction is refused", ["OK", "UNSUPPORTED", "EXECABORT"], error_words("MULTI", "INCR views:a", "EXEC"))
     equals("an amount out of range is refused", ["ERR", "UNSUPPORTED"],
            error_words("INCRBY views:a x", f"INCRBY views:a {2**62}"))
     equals("and nothing has changed", [["6", "1"], 2], replies("MGET views:a other", "SCARD cart:a"))
     send("PUT", "/kv/crdt:old", "7")
-    equals("an earlier string is read, but not counted on", ["7", "WRONGTYPE"], error_words("GET crdt:old", "INCR crdt:old"))
+    equals("an earlier string is read, but not counted on", ["7", "WRONGTYPE"],
+           error_words("GET crdt:old", "INCR crdt:old"))
     equals("DEL removes keys of every kind", [4, 0, 1],
-           replies("DEL views:a cart:a crdt:old other views:none", "EXISTS views:a cart:a crdt:old other", "INCR views:a"))
+           replies("DEL views:a cart:a crdt:old other views:none", "EXISTS views:a cart:a crdt:old other",
+                   "INCR views:a"))
 
 
 for cases in http_causal_keys, http_counters_and_sets, redis_commands, redis_refusals:

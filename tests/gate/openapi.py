@@ -121,6 +121,7 @@ def mergeable_keys():
     conforms("PATCH", "/set/tags", 200, '{"add": ["a", "b"]}')
     conforms("PATCH", "/set/tags", 200, '{"remove": ["a"]}')
     conforms("GET", "/counter/tags", 409)
+    conforms("POST", "/kv", 200, '["cart", "visits", "tags"]')
     for key in "cart", "visits", "tags":
         conforms("GET", f"/kv/{key}?explain=1", 200)
         conforms("GET", f"/copies/{key}", 200)

@@ -131,14 +131,7 @@ void cli_help_overview(void)
     print_options(0, 2);
     print_wrapped(printf("  -?, --help"), OPTION_COLUMN, "Print this help, or the help of a command.");
     print_wrapped(printf("  -V, --version"), OPTION_COLUMN, "Print the version.");
-    const char *separator = "\nOptions of ";
-    for (const struct cli_command *c = CLI_COMMANDS; c->name; c++) {
-        if (c->options & OPT_QUORUM) {
-            printf("%s%s", separator, c->name);
-            separator = ", ";
-        }
-    }
-    puts(":");
+    puts("\nOptions of put, get, del and other commands that use a quorum:");
     print_options(OPT_QUORUM, 2);
     fputs(CLOSING, stdout);
 }

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "cmd/shared/cursor.h"
-#include "cmd/shared/json.h"
+#include "cmd/shared/json_causal.h"
 #include "cmd/shared/json_text.h"
 #include "gate/http/key_list.h"
 #include "gate/reads.h"
@@ -27,6 +27,7 @@ struct slot {
     size_t expected_bytes;
     struct kv_stamp stamp;
     uint64_t ttl_ms;
+    enum kv_kind kind;
 };
 
 /* What only GET /kv?values=1 has. */
@@ -126,6 +127,7 @@ static void keep_value(struct values *v, struct slot *slot, const struct kv_resu
         check_memory(v, KV_E_NO_MEMORY);
     slot->stamp = r->stamp;
     slot->ttl_ms = r->ttl_ms;
+    slot->kind = r->kind;
 }
 
 static void on_value(const struct kv_result *r, void *arg)
@@ -195,6 +197,8 @@ static void end_entry(struct values *v, const struct slot *slot)
 {
     char stamp[40];
     check_memory(v, buf_printf(&v->out, ",\"stamp\":\"%s\"", stamp_text(slot->stamp, stamp)));
+    if (kind_is_mergeable(slot->kind))
+        check_memory(v, buf_printf(&v->out, ",\"type\":\"%s\"", kind_word(slot->kind)));
     if (slot->ttl_ms)
         check_memory(v, buf_printf(&v->out, ",\"ttl_ms\":%llu", (unsigned long long)slot->ttl_ms));
     check_memory(v, buf_append_byte(&v->out, '}'));
