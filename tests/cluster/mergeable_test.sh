@@ -112,7 +112,7 @@ backups() {
     equals "and leaves their values" "$saved" "$(saved_keys)"
 
     must cluster down
-    up empty --nodes 1
+    KVGATE_ARGS='--crdt-prefix crdt: --timeout 1000' up empty --nodes 1
     must kvcli counter add b/n 5
     check "a backup is restored into another cluster" kvcli restore "$TMP/backup"
     equals "where it merges with the keys that exist" "${saved/n=10/n=15}" "$(saved_keys)"
@@ -122,6 +122,17 @@ backups() {
     equals "restoring twice changes no version" "$versions" "$(saved_versions)"
 }
 
+# The gateway of the last cluster has a short timeout.
+unknown_outcome() {
+    local redis=(redis-cli -p "$(redis_port 1)") reply
+    soon_exits "the gateway reaches its node" 0 '^0$' "${redis[@]}" incrby crdt:n 0
+    must kill -STOP "$(pid_of 1)"
+    reply=$("${redis[@]}" incr crdt:n)
+    must kill -CONT "$(pid_of 1)"
+    matches "an addition with an unknown outcome gets a word on which clients do not retry" '^TIMEOUT ' "$reply"
+    matches "and counts at most once" '^[01]$' "$(kvcli counter get crdt:n)"
+}
+
 KVGATE_ARGS+=' --crdt-prefix crdt: --crdt-prefix views:,cart:' up mergeable
 causal_keys
 counters_and_sets
@@ -129,4 +140,5 @@ tap /usr/bin/python3 "$TOP/tests/gate/mergeable.py" "$(redis_port 1)" "$(http_po
 exits "an empty --crdt-prefix is refused" 2 'must not be empty' kvgate --crdt-prefix ''
 partition
 backups
+unknown_outcome
 done_testing

@@ -121,7 +121,11 @@ void replica_versions_print(const json_t *replicas)
         printf("%-10s ", text_of(node, "node"));
         if (json_object_get(node, "vector"))
             print_state(node);
+        else if (strcmp(status, kv_error_word(KV_OK)) == 0)
+            puts("plain value");
+        else if (strcmp(status, kv_error_word(KV_E_NOT_FOUND)) == 0)
+            puts("does not have the key");
         else
-            puts(strcmp(status, kv_error_word(KV_OK)) == 0 ? "plain value" : status);
+            printf("could not be read (%s)\n", status);
     }
 }
