@@ -39,7 +39,7 @@ _kvcli() {
     local command word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     _gureum_command
     case $before/$word in
-    --via/* | --from/* | --to/* | stats/* | leave/* | remove/* | replace/* | weight/* | zone/*) _gureum_offer "$(_kvcli_nodes)" ;;
+    --via/* | --from/* | --to/* | stats/* | slowlog/* | leave/* | remove/* | replace/* | weight/* | zone/*) _gureum_offer "$(_kvcli_nodes)" ;;
     */-*) _gureum_offer "$(_kvcli_options "$command")" ;;
     counter/* | set/* | node/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
     --format/*) _gureum_offer "dump tsv csv json consul etcd" ;;

@@ -218,6 +218,7 @@ static enum message_type expected(const struct client_request *r)
     switch (r->done.op) {
     case CLIENT_SCAN: return MSG_SCAN_PAGE;
     case CLIENT_STATUS: return MSG_STATUS;
+    case CLIENT_ACTIVITY:
     case CLIENT_STATS: return MSG_STATS;
     case CLIENT_FAULT: return MSG_FAULT_REPLY;
     case CLIENT_CHANGE: return MSG_CHANGE_REPLY;

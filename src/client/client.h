@@ -21,6 +21,7 @@
 
 #include "kv.h"
 #include "kv_causal.h"
+#include "kv_activity.h"
 #include "kv_follow.h"
 #include "kv_update.h"
 #include "model/message.h"
@@ -89,6 +90,7 @@ enum client_op {
     CLIENT_FAULT,
     CLIENT_CHANGE,
     CLIENT_REPAIR,
+    CLIENT_ACTIVITY,
 };
 
 /* The caller's callback, kept for the shell. */
@@ -98,6 +100,7 @@ union client_callback {
     kv_scan_fn scan;
     kv_status_fn status;
     kv_stats_fn stats;
+    kv_activity_fn activity;
     kv_ring_fn ring;
     kv_where_fn where;
     kv_fault_fn fault;
@@ -145,6 +148,7 @@ struct client_done {
         struct kv_scan_page scan;
         struct kv_status status;
         struct kv_stats stats;
+        struct kv_activity_report activity;
         struct kv_ring ring;
         struct kv_where where;
         struct kv_faults faults;

@@ -2,6 +2,7 @@
  * is in the request's arena, or valid as long as the handle. */
 #include <stdlib.h>
 
+#include "client/activity.h"
 #include "client/state.h"
 #include "kv_gateway.h"
 #include "model/value.h"
@@ -318,6 +319,10 @@ int client_result_status(struct client_request *r, const struct client_node *p, 
 
 int client_result_stats(struct client_request *r, const struct client_node *p, const struct msg_stats *m)
 {
+    if (r->done.op == CLIENT_ACTIVITY) {
+        r->done.activity.node = client_node_name(p);
+        return client_copy_activity(&r->arena, m->activity, &r->done.activity);
+    }
     struct kv_stats *out = &r->done.stats;
     struct kv_stat *stats = array(r, m->count, sizeof *stats);
     if (!stats)
@@ -546,6 +551,11 @@ void client_result_end(struct client *c, struct client_request *r, int status, u
         d->stats.message = message;
         d->stats.node = or_empty(d->stats.node);
         d->stats.us = us;
+        break;
+    case CLIENT_ACTIVITY:
+        d->activity.status = status;
+        d->activity.message = message;
+        d->activity.node = or_empty(d->activity.node);
         break;
     case CLIENT_RING:
         d->ring.status = status;

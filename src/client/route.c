@@ -136,6 +136,7 @@ bool client_needs_hub(const struct client *c, const struct client_request *r)
     if (!c->hub || r->via_node)
         return false;
     switch (r->done.op) {
+    case CLIENT_ACTIVITY:
     case CLIENT_STATS:
     case CLIENT_FAULT:
     case CLIENT_REPAIR: return r->round == ROUND_RING;

@@ -156,6 +156,7 @@ static enum message_type message_type(const struct client_request *r)
     case CLIENT_UPDATE: return MSG_REQUEST;
     case CLIENT_SCAN: return MSG_SCAN;
     case CLIENT_STATUS: return MSG_STATUS_GET;
+    case CLIENT_ACTIVITY:
     case CLIENT_STATS: return MSG_STATS_GET;
     case CLIENT_FAULT: return MSG_FAULT;
     case CLIENT_CHANGE: return MSG_CHANGE;
@@ -213,6 +214,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         };
     else if (m->type == MSG_STATUS_GET)
         m->status_get.gateway = blob_bytes(r->key);
+    else if (m->type == MSG_STATS_GET)
+        m->stats_get.activity = r->done.op == CLIENT_ACTIVITY;
     else if (m->type == MSG_FAULT)
         fill_fault(&r->fault, &m->fault);
     else if (m->type == MSG_CHANGE)

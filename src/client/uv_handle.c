@@ -109,6 +109,10 @@ static void call_back(const struct client_done *d)
         if (d->callback.stats)
             d->callback.stats(&d->stats, d->arg);
         break;
+    case CLIENT_ACTIVITY:
+        if (d->callback.activity)
+            d->callback.activity(&d->activity, d->arg);
+        break;
     case CLIENT_RING:
         if (d->callback.ring)
             d->callback.ring(&d->ring, d->arg);
@@ -532,6 +536,13 @@ int kv_stats(struct kv *kv, const struct kv_request *request, kv_stats_fn done, 
 {
     return kv_submit(kv, &(struct client_order){
                              .op = CLIENT_STATS, .request = request, .callback.stats = done, .arg = arg});
+}
+
+int kv_activity(struct kv *kv, const struct kv_request *request, kv_activity_fn done, void *arg)
+{
+    return kv_submit(kv,
+                     &(struct client_order){
+                         .op = CLIENT_ACTIVITY, .request = request, .callback.activity = done, .arg = arg});
 }
 
 int kv_fault(struct kv *kv, const struct kv_fault *fault, const struct kv_request *request, kv_fault_fn done,

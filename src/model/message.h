@@ -7,6 +7,7 @@
 #ifndef MODEL_MESSAGE_H
 #define MODEL_MESSAGE_H
 
+#include "model/activity.h"
 #include "model/addr.h"
 #include "model/clock.h"
 #include "model/condition.h"
@@ -271,9 +272,14 @@ struct stat_value {
     uint64_t value;
 };
 
+struct msg_stats_get {
+    bool activity; /* Asks for the activity report instead of the metrics. */
+};
+
 struct msg_stats {
     uint32_t count;
     const struct stat_value *stats;
+    const struct activity_report *activity; /* NULL in a reply with metrics. */
 };
 
 /* One order to the fault hook of a node (uv/fault.h). */
@@ -314,6 +320,7 @@ enum write_flag {
 struct msg_write_ack {
     int32_t status;
     uint64_t sequence; /* the store's durable sequence: tells a restored backup (node/recovery/stores.c) */
+    struct replica_time time;
 };
 
 struct msg_read {
@@ -333,6 +340,7 @@ struct msg_read_reply {
     uint8_t full;   /* with a promise: a write would be refused for lack of space, unless it is a delete */
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
+    struct replica_time time;
 };
 
 struct msg_range {
@@ -348,6 +356,7 @@ struct msg_range_page {
     uint8_t behind;     /* as in msg_read_reply */
     uint32_t count;
     const struct scan_entry *entries;
+    struct replica_time time;
 };
 
 /* Rounds grow, and the member's id makes no two alike. {0, 0} is below every ballot. */
@@ -512,6 +521,7 @@ struct message {
         struct msg_followed followed;
         struct msg_status_get status_get;
         struct msg_status status;
+        struct msg_stats_get stats_get;
         struct msg_stats stats;
         struct msg_fault fault;
         struct msg_fault_reply fault_reply;

@@ -349,6 +349,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(store_slow_writes, COUNTER, st.slow_writes, "Write batches that took one second or more.") \
     X(store_rows_mended, COUNTER, st.mended, "Rows salvaged from damaged table files.") \
     X(store_full, GAUGE, storage_full(s->storage), "1 if the storage engine has run out of disk space.") \
+    X(slow_requests, COUNTER, activity_slow_requests(s->activity), \
+      "Requests and replica operations that took longer than --log-slow.") \
     X(faults_dropped, COUNTER, s->faults.dropped, "Messages dropped by fault injection.") \
     X(faults_delayed, COUNTER, s->faults.delayed, "Messages delayed by fault injection.") \
     X(faults_duplicated, COUNTER, s->faults.duplicated, "Messages duplicated by fault injection.") \

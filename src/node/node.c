@@ -197,6 +197,11 @@ bool node_too_late(const struct node *n)
     return n->too_late;
 }
 
+const struct ring_value *node_ring_value(const struct node *n)
+{
+    return n->ring ? &n->ring->value : NULL;
+}
+
 bool node_serving(const struct node *n)
 {
     return n->ring && n->self && !snapshot_waiting(n);

@@ -118,8 +118,9 @@ uint64_t node_deadline_us(const struct node *n);
 /* For the shell: what goes into every header, and limits that depend on the ring. */
 uint32_t node_self(const struct node *n); /* member id; 0 while it is none */
 uint64_t node_cluster_hash(const struct node *n);
-const struct ring *node_ring(const struct node *n); /* NULL: none yet */
-bool node_serving(const struct node *n);            /* a member of a formed ring that may take requests */
+const struct ring *node_ring(const struct node *n);             /* NULL: none yet */
+const struct ring_value *node_ring_value(const struct node *n); /* likewise */
+bool node_serving(const struct node *n); /* a member of a formed ring that may take requests */
 
 /* It has ended since it was away for too long: it may begin anew, with an empty store that knows no other. */
 bool node_too_late(const struct node *n);

@@ -96,6 +96,7 @@ static void *run_thread(void *arg)
         write_all(s, &mine);
         sync_if_due(s, false);
         try_recover(s); /* also when there is never nothing to write */
+        jobs_set_took(&mine, begun_us);
         count_slow(s, begun_us);
         struct storage_job *told = mend_step(s);
         pthread_mutex_lock(&s->lock);
@@ -223,6 +224,7 @@ static void start_writing(struct storage *s)
         return;
     uint64_t begun_us = mono_us();
     write_all(s, &s->gathered);
+    jobs_set_took(&s->gathered, begun_us);
     count_slow(s, begun_us);
     finish_writes(s, &s->gathered);
     s->writes.inline_writes++;

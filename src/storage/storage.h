@@ -48,6 +48,8 @@ struct storage_job {
     struct blob *pack; /* of a merge */
     enum effect_type type;
     struct job_schedule schedule;
+    uint64_t arrived_us; /* See storage_set_arrival. */
+    uint64_t took_us;    /* Spent in the store: for a write, with all others of its group commit. */
     uint32_t read_bytes; /* booked in storage's */
     uint32_t changes;    /* EF_STORE_READ: rows_changes when it began, */
     bool keeps;          /* and whether its row may stay in memory */
@@ -72,7 +74,6 @@ struct storage_job {
     const char *meta_name;
     struct buf prefix;
     struct arena arena; /* entries of a page, and what comes in numbers */
-    uint64_t took_us;   /* a read in the pool */
     uv_work_t work;
 };
 
@@ -98,6 +99,9 @@ int storage_create(uv_loop_t *loop, struct store *store, enum sync_mode mode, st
 /* Takes over a store effect: its row's reference moves into the job (the effect becomes EF_NONE). It begins
  * with the next storage_flush. KV_E_NO_MEMORY. */
 int storage_submit(struct storage *s, struct effect *effect);
+
+/* The jobs that are submitted from now on serve a request that reached the node at this time. */
+void storage_set_arrival(struct storage *s, uint64_t arrived_us);
 
 /* Hands what was gathered to the thread, or writes it here and now; calls `done` for what is finished, at
  * most `max` times. Returns how often. */

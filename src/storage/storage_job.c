@@ -216,6 +216,8 @@ int job_create(struct storage *s, struct effect *effect, struct storage_job **ou
         return KV_E_NO_MEMORY;
     job->type = effect->type;
     job->op = effect->op;
+    job->arrived_us = s->arrived_us;
+    job->took_us = 0;
     int rc = job_is_write(job) ? fill_write(job, effect) : fill_read(job, effect);
     if (rc != KV_OK) {
         storage_job_release(job);
@@ -224,6 +226,18 @@ int job_create(struct storage *s, struct effect *effect, struct storage_job **ou
     effect->type = EF_NONE;
     *out = job;
     return KV_OK;
+}
+
+void storage_set_arrival(struct storage *s, uint64_t arrived_us)
+{
+    s->arrived_us = arrived_us;
+}
+
+void jobs_set_took(struct list *jobs, uint64_t begun_us)
+{
+    uint64_t took_us = mono_us() - begun_us;
+    list_each (it, jobs)
+        container_of(it, struct storage_job, link)->took_us = took_us;
 }
 
 void job_set_tree(struct storage_job *job, int status, bool gaps)

@@ -73,9 +73,7 @@ static void read_in_pool(struct storage_job *job)
     struct store *store = job->storage->store;
     if (job->type == EF_STORE_READ) {
         struct row row = row_absent();
-        uint64_t begun_us = mono_us();
         int rc = store_read(store, job->put.key, STORE_ANY, job->flag, &row);
-        job->took_us = mono_us() - begun_us;
         set_read(job, rc, &row);
         return;
     }
@@ -94,7 +92,8 @@ static void pool_work(uv_work_t *work)
     struct storage_job *job = container_of(work, struct storage_job, work);
     uint64_t begun_us = mono_us();
     read_in_pool(job);
-    job->schedule.cost_us += mono_us() - begun_us;
+    job->took_us = mono_us() - begun_us;
+    job->schedule.cost_us += job->took_us;
 }
 
 static void start_cold(struct storage *s);
@@ -179,13 +178,14 @@ void read_cold(struct storage *s, struct storage_job *job)
 }
 
 /* While the disk is slow, only what the engine knows without it: its filters tell of most keys that have no row. */
-static int read_from_store(struct storage *s, const struct storage_job *job, struct row *row)
+static int read_from_store(struct storage *s, struct storage_job *job, struct row *row)
 {
     int rc = KV_E_AGAIN;
     if (s->disk_us < STORAGE_WARM_US) {
         uint64_t begun_us = mono_us();
         rc = store_read(s->store, job->put.key, STORE_SOON, job->flag, row);
-        measure_read(s, mono_us() - begun_us);
+        job->took_us = mono_us() - begun_us;
+        measure_read(s, job->took_us);
         s->reads.cold_reads++;
         return rc;
     }

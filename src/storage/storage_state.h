@@ -34,6 +34,7 @@ struct storage {
     struct list walks;      /* loop's thread: jobs that go over the rows in memory, or wait for them */
     struct list spare;
     uint32_t spare_count;
+    uint64_t arrived_us; /* See storage_set_arrival. */
     uint32_t gathered_count;
     uint32_t quiet_turns;   /* in which something was written, since storage_loop_wanted */
     uint32_t crowded_turns; /* with one write each that are yet to come before those are a lone client's */
@@ -112,6 +113,7 @@ struct storage_job *job_of_gaps(struct storage *s); /* NULL: no memory */
  */
 int job_create(struct storage *s, struct effect *effect, struct storage_job **out);
 void job_free(struct storage_job *job);
+void jobs_set_took(struct list *jobs, uint64_t begun_us);
 void job_set_tree(struct storage_job *job, int status, bool gaps);
 void job_set_page(struct storage_job *job, int status, const struct page_entry *entries, uint32_t count,
                   struct cursor next, bool done);

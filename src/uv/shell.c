@@ -94,7 +94,9 @@ void shell_step(struct shell *s, const struct event *e)
         return;
     KV_ASSERT(!s->stepping);
     s->stepping = true;
-    node_step(s->node, shell_now(s), e, &s->out);
+    struct now now = shell_now(s);
+    node_step(s->node, now, e, &s->out);
+    activity_step(s, now, e);
     effects_run(s);
     s->stepping = false;
 }
@@ -102,6 +104,7 @@ void shell_step(struct shell *s, const struct event *e)
 static bool on_storage_done(struct storage_job *job, void *arg)
 {
     struct shell *s = arg;
+    activity_job(s->activity, job);
     shell_step(s, &job->event);
     storage_job_release(job);
     return !s->ended && s->turn_output_bytes < TURN_OUTPUT_MAX_BYTES;
@@ -121,14 +124,20 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
         lab_order(s, c, m);
         return;
     }
+    if (m->type == MSG_STATS_GET && m->stats_get.activity && c->accepted) {
+        activity_reply(s, c, m);
+        return;
+    }
     if (m->type == MSG_REQUEST)
         storage_loop_wanted(s->storage);
     struct event e = {.type = EV_MESSAGE, .message = {.from = c->self, .message = m}};
     for (int i = 0; i < 1 + v.twice && c->state == CONN_OPEN; i++) {
-        if (v.delay_ms)
+        if (v.delay_ms) {
             delay_message(s, c, body, v.delay_ms);
-        else
+        } else {
+            activity_message(s->activity, c);
             shell_step(s, &e);
+        }
     }
 }
 
@@ -212,6 +221,7 @@ static void on_prepare(uv_prepare_t *prepare)
     struct shell *s = container_of(prepare, struct shell, prepare);
     if (s->ended)
         return;
+    activity_turn(s->activity);
     end_turn(s);
     if (!s->ended)
         alarm_set(&s->tick, node_deadline_us(s->node));
@@ -370,7 +380,8 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     names_init(&s->names, loop);
     arena_init(&s->receive_arena, WIRE_ARENA_MAX_BYTES);
     faults_init(&s->faults, shell_now_us());
-    int rc = outbox_init(&s->out);
+    s->activity = activity_create(options->slow_request_ms);
+    int rc = s->activity ? outbox_init(&s->out) : KV_E_NO_MEMORY;
     if (rc == KV_OK)
         rc = tcp_listen(s, error);
     if (rc == KV_OK)
@@ -409,6 +420,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
 void shell_deinit(struct shell *s)
 {
     storage_destroy(s->storage);
+    free(s->activity);
     tcp_deinit(s);
     names_deinit(&s->names);
     outbox_deinit(&s->out);

@@ -12,6 +12,7 @@
 
 #include "base/map.h"
 #include "node/node.h"
+#include "uv/activity.h"
 #include "uv/alarm.h"
 #include "uv/conn.h"
 #include "uv/sealers.h"
@@ -42,6 +43,7 @@ struct shell_options {
     uint32_t clients_max;
     uint32_t connections_max; /* accepted and dialled together (files.h); 0: no limit */
     uint64_t stall_us;        /* 0: FRAME_STALL_MAX_US */
+    uint32_t slow_request_ms; /* The threshold of the slow-request log; 0 disables it. */
     enum sync_mode sync;
     size_t memory_bytes;   /* for rows from the disk; 0: what the machine has to spare (memory.h) */
     bool lab;              /* take fault orders */
@@ -110,6 +112,7 @@ struct shell {
     struct outbox out;
     struct storage *storage;
     struct faults faults;
+    struct activity *activity;
     struct rowcount rows;
     struct shell_counters counters;
     /* Sockets. */

@@ -1,6 +1,8 @@
 /* Which codec a message type has. */
 #include "wire/codec.h"
 
+#include "wire/activity.h"
+
 static const struct codec *const codecs[] = {
     [MSG_HELLO] = &codec_hello,
     [MSG_WELCOME] = &codec_welcome,
@@ -14,7 +16,7 @@ static const struct codec *const codecs[] = {
     [MSG_SCAN_PAGE] = &codec_scan_page,
     [MSG_STATUS_GET] = &codec_status_get,
     [MSG_STATUS] = &codec_status,
-    [MSG_STATS_GET] = &codec_nothing,
+    [MSG_STATS_GET] = &codec_stats_get,
     [MSG_STATS] = &codec_stats,
     [MSG_FAULT] = &codec_fault,
     [MSG_FAULT_REPLY] = &codec_fault_reply,

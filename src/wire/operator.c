@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "wire/activity.h"
 
 static struct bytes registration_decode(struct decoder *d, ProtobufCBinaryData data)
 {
@@ -157,6 +158,10 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
 
 static void stats_encode(struct encoder *e, const struct message *m)
 {
+    if (m->stats.activity) {
+        wire_put_activity(e, m->stats.activity);
+        return;
+    }
     Gureum__Stats body = GUREUM__STATS__INIT;
     wire_put_body(e, &body);
     if (!wire_put_list(e, m->stats.count, WIRE_STATS_MAX))
@@ -179,6 +184,7 @@ static void stats_decode(struct decoder *d, const void *body, struct message *m)
             .value = b->stats[i]->value,
         };
     m->stats = (struct msg_stats){.count = stats ? (uint32_t)b->n_stats : 0, .stats = stats};
+    m->stats.activity = wire_take_activity(d, b->activity);
 }
 
 static Gureum__Fault rule_encode(const struct msg_fault *rule)

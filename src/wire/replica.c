@@ -90,6 +90,8 @@ static void write_ack_encode(struct encoder *e, const struct message *m)
     Gureum__WriteAck body = GUREUM__WRITE_ACK__INIT;
     body.status = m->write_ack.status;
     body.sequence = m->write_ack.sequence;
+    body.queue_us = m->write_ack.time.queue_us;
+    body.disk_us = m->write_ack.time.disk_us;
     wire_put_body(e, &body);
 }
 
@@ -100,6 +102,7 @@ static void write_ack_decode(struct decoder *d, const void *body, struct message
         .status = wire_take_status(d, b->status),
         .sequence = b->sequence,
     };
+    m->write_ack.time = (struct replica_time){b->queue_us, b->disk_us};
 }
 
 static void read_encode(struct encoder *e, const struct message *m)
@@ -136,6 +139,8 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.promised = m->read_reply.promised;
     body.behind = m->read_reply.behind;
     body.full = m->read_reply.full;
+    body.queue_us = m->read_reply.time.queue_us;
+    body.disk_us = m->read_reply.time.disk_us;
     wire_put_body(e, &body);
     put_deeds(e, m->read_reply.deeds, m->read_reply.deed_count);
     wire_put_payload(e, m->read_reply.row.payload);
@@ -153,6 +158,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),
     };
+    m->read_reply.time = (struct replica_time){b->queue_us, b->disk_us};
 }
 
 const struct codec codec_write = {&gureum__write__descriptor, write_encode, write_decode};

@@ -111,6 +111,8 @@ static void range_page_encode(struct encoder *e, const struct message *m)
     body.done = page->done;
     body.behind = page->behind;
     body.next = &next;
+    body.queue_us = m->range_page.time.queue_us;
+    body.disk_us = m->range_page.time.disk_us;
     wire_put_body(e, &body);
     entries_encode(e, page->entries, page->count);
 }
@@ -127,6 +129,7 @@ static void range_page_decode(struct decoder *d, const void *body, struct messag
         .count = entries ? (uint32_t)b->n_entries : 0,
         .entries = entries,
     };
+    m->range_page.time = (struct replica_time){b->queue_us, b->disk_us};
 }
 
 const struct codec codec_scan = {&gureum__scan__descriptor, scan_encode, scan_decode};

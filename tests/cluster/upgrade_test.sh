@@ -56,6 +56,7 @@ for i in 1 2 3 4 5 6; do
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
+    [ "$i" != 1 ] || exits "slowlog names the nodes that are too old for it" 6 'n2 runs a release before 0.4.0' new slowlog n2
     if [ "$RELEASE" = 28698f5 ]; then
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
         [ "$i" != 4 ] || for via in n1 n5; do

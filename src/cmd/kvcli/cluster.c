@@ -4,6 +4,7 @@
 
 #include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
+#include "cmd/kvcli/activity.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/replica_versions.h"
 
@@ -220,6 +221,10 @@ int cmd_where(struct cli *cli)
 
 int cmd_stats(struct cli *cli)
 {
+    if (cli->given & OPT_HOT)
+        return cmd_hot_keys(cli);
+    if (cli->given & OPT_LIMIT)
+        return cli_usage(cli, "stats takes --limit only with --hot");
     if (cli->argc > 1 && !*cli->argv[1])
         return cli_usage(cli, "the node name is empty; name a node, or leave it out");
     struct view v = {.cli = cli};

@@ -2,6 +2,7 @@
  * that begins with a space is printed as it is. */
 #include <string.h>
 
+#include "cmd/kvcli/activity.h"
 #include "cmd/kvcli/mergeable.h"
 
 #define MANY (CLI_ARGS_MAX - 2)
@@ -217,10 +218,24 @@ const struct cli_command CLI_COMMANDS[] = {
      .run = cmd_where},
     {.name = "stats",
      .arguments = "[NODE]",
-     .summary = "Print the metrics of a node.",
+     .summary = "Print a node's metrics, or the busiest keys.",
+     .help = "With --hot and no NODE, the requests of all nodes are added up. The rates are estimates for "
+             "the last 30 "
+             "to 60 seconds. The default limit is 20 keys.",
      .most = 1,
-     .options = OPT_TSV,
+     .options = OPT_TSV | OPT_HOT | OPT_LIMIT,
      .run = cmd_stats},
+    {.name = "slowlog",
+     .arguments = "[NODE]",
+     .summary = "Print the latest slow requests.",
+     .help = "Each line splits a request's time into queue, network, disk and other, in milliseconds. A node "
+             "keeps "
+             "the last 128 requests that reached its --log-slow threshold. Without NODE, all nodes are "
+             "asked. The "
+             "default limit is 20 requests.",
+     .most = 1,
+     .options = OPT_LIMIT,
+     .run = cmd_slowlog},
     {.name = "explain",
      .arguments = "get KEY | put KEY VALUE",
      .summary = "Run a request and print its trace.",

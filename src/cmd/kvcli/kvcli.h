@@ -49,6 +49,7 @@
 #define OPT_EXPIRES    OPT_BIT(28)
 #define OPT_CHECK      OPT_BIT(29)
 #define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
+#define OPT_HOT        OPT_BIT(40)
 #define OPT_CAUSAL     OPT_BIT(31)
 #define OPT_CONTEXT    OPT_BIT(32)
 

@@ -45,7 +45,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "\"context\" of get --json.",
      0},
     {"local", KEY(OPT_LOCAL), 0, 0, "Read only the replica on the contacted node (see --via).", 0},
-    {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys.", 0},
+    {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys or requests.", 0},
     {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
     {"values", KEY(OPT_VALUES), 0, 0, "Print each value too, as KEY<TAB>VALUE or in the JSON.", 0},
     {"prefix", KEY(OPT_PREFIX), "PREFIX", 0,
@@ -82,6 +82,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "With add or set: remove the record after this time unless it is added again.", 0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
      "With add or set: omit the address from answers while PORT accepts no connections.", 0},
+    {"hot", KEY(OPT_HOT), 0, 0, "Print the busiest keys instead of the metrics.", 0},
     {"once", KEY(OPT_ONCE), 0, 0, "Print the dashboard once and exit.", 0},
     {"percent", KEY(OPT_PERCENT), "P", 0, "Affect P percent of the messages. The default is 100.", 0},
 
@@ -177,6 +178,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_FROM_NOW):
     case KEY(OPT_VALUES):
     case KEY(OPT_TSV):
+    case KEY(OPT_HOT):
     case KEY(OPT_ONCE):
     case KEY(OPT_OK_TO_STOP):
     case KEY(OPT_PLAN):
@@ -208,7 +210,8 @@ static error_t parse_help(int key, char *arg, struct argp_state *state)
     return 0;
 }
 
-static const struct argp_option HELP_OPTIONS[] = {{"help", '?', 0, OPTION_HIDDEN, 0, 0}, {0}};
+static const struct argp_option HELP_OPTIONS[] = {
+    {"help", '?', 0, OPTION_HIDDEN, 0, 0}, {"h", '?', 0, OPTION_HIDDEN, 0, 0}, {0}};
 static const struct argp HELP_PARSER = {HELP_OPTIONS, parse_help, 0, 0, 0, 0, 0};
 static const struct argp_child CHILDREN[] = {{&HELP_PARSER, 0, 0, 0}, {0}};
 static const struct argp PARSER = {CLI_OPTIONS, parse, "[COMMAND [ARGUMENT...]]", 0, CHILDREN, 0, 0};

@@ -210,6 +210,7 @@ static int serve(const struct kvd_options *o, const struct addr *addr, const str
         .clients_max = files->clients,
         .connections_max = files->connections,
         .sync = o->sync,
+        .slow_request_ms = o->slow_request_ms,
         .lab = o->lab,
         .open = o->accept_open,
         .memory_bytes = (size_t)o->memory_mib << 20,

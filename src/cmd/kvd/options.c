@@ -21,6 +21,7 @@ enum {
     KEY_TABLE,
     KEY_LOG,
     KEY_LOG_FORMAT,
+    KEY_LOG_SLOW,
     KEY_CLUSTER,
     KEY_REPLICAS,
     KEY_RATE,
@@ -55,6 +56,10 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"log", KEY_LOG, "debug|info|warn|error", 0, "Lowest level logged to standard error (default: info)", 0},
     {"log-format", KEY_LOG_FORMAT, "text|json", 0, FLAG_LOG_FORMAT_HELP, 0},
+    {"log-slow", KEY_LOG_SLOW, "MS", 0,
+     "Record requests that take MS milliseconds or longer, for the log and 'kvcli slowlog'; 0 disables it "
+     "(default: 100)",
+     0},
 
     {NULL, 0, NULL, 0, "Creating or joining a cluster:", 2},
     {"initial", 'i', "LIST", 0,
@@ -311,6 +316,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         break;
     case KEY_LOG: o->log_level = flag_log_level(state, arg); break;
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
+    case KEY_LOG_SLOW: o->slow_request_ms = (uint32_t)flag_number(state, "--log-slow", arg, 0, 600000); break;
     case CONFIG_KEY: break; /* read before */
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s': kvd takes only options", arg); break;
     default: return ARGP_ERR_UNKNOWN;
@@ -383,6 +389,7 @@ void kvd_options_parse(int argc, char **argv, struct kvd_options *out)
     out->batch_scheduling = true;
     out->slow_motion = 1;
     out->log_level = LOG_INFO;
+    out->slow_request_ms = 100;
     argp_program_version = GUREUM_VERSION_TEXT("kvd");
     argp_err_exit_status = 2;
     config_parse("kvd", argc, argv, &PARSER, out);

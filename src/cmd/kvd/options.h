@@ -42,6 +42,7 @@ struct kvd_options {
     uint32_t slow_motion; /* membership's times are so many times as long; 1 */
     int64_t clock_skew_ms;
     enum log_level log_level;
+    uint32_t slow_request_ms; /* 0 disables the slow-request log. */
 };
 
 /* Parses, checks, and leaves with exit 2 and a sentence when something is wrong. */
