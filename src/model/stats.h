@@ -330,6 +330,10 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(rows, GAUGE, rowcount_rows(&s->rows, &st), "Rows on this node's disk, tombstones included.") \
     X(rows_uncounted, GAUGE, rowcount_behind(&s->rows, &st), \
       "Writes since the rows were last counted; 0 if that count is exact.") \
+    X(dead_rows, GAUGE, s->dead_rows.published.dead, \
+      "Tombstones and expired rows on this node that await garbage collection.") \
+    X(dead_rows_oldest_ms, GAUGE, dead_rows_oldest_ms(&s->dead_rows, shell_now(s).wall_ms), \
+      "Time since the oldest of the dead rows was deleted or expired.") \
     X(store_batches, COUNTER, st.batches, "Write batches given to the storage engine.") \
     X(store_rows_written, COUNTER, st.rows, "Rows written by the storage engine, repair included.") \
     X(store_rows_deleted, COUNTER, st.rows_deleted, "Rows deleted by the storage engine.") \

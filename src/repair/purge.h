@@ -40,7 +40,7 @@
  *
  * Where dead rows are is not searched for: each that is written marks its partition with the time from which
  * on it is dead. A start, or a ring under which this node drives other partitions than before, marks those to
- * be looked at once, spread over PURGE_SPREAD intervals. Bounded: rounds, the bytes of their keys, rounds
+ * be looked at once, spread over PURGE_SPREAD intervals or a minute. Bounded: rounds, the bytes of their keys, rounds
  * that talk at once, pages read a second; keys watched, holds of a partition. */
 #ifndef REPAIR_PURGE_H
 #define REPAIR_PURGE_H
@@ -48,9 +48,11 @@
 #include "model/outbox.h"
 #include "ring/ring.h"
 
-#define PURGE_INTERVAL_US    UINT64_C(60000000)  /* default: from a delete to the look for it */
-#define PURGE_SPREAD         10u                 /* intervals: the first looks of a start take this long */
-#define PURGE_PACE_US        UINT64_C(10000)     /* between two pages of headers, or looks */
+#define PURGE_INTERVAL_US UINT64_C(60000000) /* default: from a delete to the look for it */
+#define PURGE_SPREAD      10u                /* intervals: the first looks of a start take this long */
+#define PURGE_SPREAD_MAX_US \
+    UINT64_C(60000000)                       /* or a node that restarts often never gets to all partitions */
+#define PURGE_PACE_US        UINT64_C(10000) /* between two pages of headers, or looks */
 #define PURGE_ANSWER_US      UINT64_C(5000000)   /* after this a member is silent */
 #define PURGE_LAG_US         UINT64_C(500000)    /* a member whose clock is not there yet is asked again */
 #define PURGE_LAG_MAX_US     UINT64_C(30000000)  /* ... not longer than this */

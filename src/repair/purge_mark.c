@@ -76,7 +76,9 @@ static void mark_ring_set(struct purge *p, const struct step *t, uint32_t partit
         return;
     bool driven = drives(p, partition);
     if (driven && !m->driven) {
-        uint64_t share_us = PURGE_SPREAD * p->config.interval_us / p->partitions * partition;
+        uint64_t spread_us = PURGE_SPREAD * p->config.interval_us;
+        spread_us = spread_us < PURGE_SPREAD_MAX_US ? spread_us : PURGE_SPREAD_MAX_US;
+        uint64_t share_us = spread_us / p->partitions * partition;
         *m = (struct mark){.due_hlc = DUE_NOW, .look_us = t->now.mono_us + p->config.interval_us + share_us};
     }
     m->driven = driven;

@@ -24,7 +24,7 @@ static void count(uv_work_t *work)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
     uint64_t begun_us = thread_us();
-    r->status = store_count_rows(r->store, &r->stop, &r->next);
+    r->status = store_census(r->store, &r->stop, &r->next);
     r->cost_us = thread_us() - begun_us;
 }
 
@@ -35,7 +35,9 @@ static void counted(uv_work_t *work, int status)
     r->ended_us = uv_hrtime() / 1000;
     if (status != 0 || r->status != KV_OK)
         return;
-    r->rows = r->next;
+    r->census = r->next;
+    r->rows = r->next.rows;
+    r->outdated = false;
     r->known_at = r->rows_written;
     r->counted = true;
 }
@@ -64,11 +66,12 @@ void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_cou
         return;
     }
     if (c->rows_loading || r->running || atomic_load(&r->stop) ||
-        (r->counted && rows_written == r->rows_written))
+        (r->counted && !r->outdated && rows_written == r->rows_written))
         return;
     if (r->counted && now - r->ended_us < ROWCOUNT_DUTY * r->cost_us)
         return;
     r->running = true;
+    r->next = (struct census){.at_hlc = r->now_hlc};
     r->rows_written = rows_written;
     if (uv_queue_work(loop, &r->work, count, counted) != 0)
         r->running = false;

@@ -17,9 +17,12 @@ struct rowcount {
     atomic_bool stop;
     bool counted;
     int status;
-    uint64_t next;    /* result of the count that runs */
-    uint64_t rows;    /* of the last one that is finished; until then the engine's estimate */
-    uint64_t cost_us; /* processor time of the last one: waiting for a thread or a core is none */
+    struct census next;   /* result of the count that runs */
+    struct census census; /* The last result, if `counted`. */
+    uint64_t now_hlc;     /* The time for the next count; dead_rows_poll sets it. */
+    bool outdated;        /* Rows have expired since the last count. */
+    uint64_t rows;        /* of the last one that is finished; until then the engine's estimate */
+    uint64_t cost_us;     /* processor time of the last one: waiting for a thread or a core is none */
     uint64_t ended_us;
     uint64_t rows_written; /* of the store, when the last count began */
     uint64_t known_at;     /* the same of the last one that is finished */

@@ -76,6 +76,7 @@ static void *run_thread(void *arg)
             if (compacts)
                 store_begin_compacting(s->store);
             try_recover(s);
+            store_collect_garbage(s->store, mono_us() / 1000);
             sync_if_due(s, false);
             struct storage_job *told = mend_step(s);
             pthread_mutex_lock(&s->lock);
@@ -97,6 +98,7 @@ static void *run_thread(void *arg)
         sync_if_due(s, false);
         try_recover(s); /* also when there is never nothing to write */
         jobs_set_took(&mine, begun_us);
+        store_collect_garbage(s->store, mono_us() / 1000);
         count_slow(s, begun_us);
         struct storage_job *told = mend_step(s);
         pthread_mutex_lock(&s->lock);
@@ -243,6 +245,15 @@ void storage_want_compaction(struct storage *s)
     s->compaction_wanted = true;
     if (!s->compacts)
         pthread_cond_signal(&s->work);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void storage_look_for_garbage(struct storage *s)
+{
+    if (!store_has_garbage(s->store))
+        return;
+    pthread_mutex_lock(&s->lock);
+    pthread_cond_signal(&s->work);
     pthread_mutex_unlock(&s->lock);
 }
 

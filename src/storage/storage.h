@@ -129,6 +129,9 @@ struct storage_counters storage_counters(struct storage *s);
 /* So much is for rows from the disk; 0: what the machine has to spare now. To be called about once a second,
  * and from the first time on rows are read ahead. */
 void storage_use_memory(struct storage *s, size_t bytes);
+
+/* Wakes the storage thread if deleted rows may hold disk space. Call it once per second. */
+void storage_look_for_garbage(struct storage *s);
 bool storage_full(const struct storage *s);
 
 /* Whether the pool still reads for it. */

@@ -13,6 +13,7 @@
 
 #include "kv_error.h"
 #include "model/gaps.h"
+#include "store/garbage.h"
 #include "store/hot.h"
 #include "store/layout.h"
 #include "store/log.h"
@@ -138,6 +139,7 @@ struct store {
     struct tree tree; /* in parts; see there */
     struct mend mend;
     struct reclaim reclaim;
+    struct garbage garbage;
     uint64_t ahead_bytes;       /* that the log has room for, about, before it grows (ahead.c) */
     uint64_t unwatched_bytes;   /* written since the file system was last asked for its free space */
     uint64_t uncompacted_bytes; /* that may yet be written before the engine compacts rows; 0: it does */
@@ -218,6 +220,9 @@ void families_open(struct store *s, bool reading, char **text);
 int family_create(struct store *s, enum family family, const char *name,
                   rocksdb_column_family_handle_t **out);
 int family_drop(struct store *s, rocksdb_column_family_handle_t **handle);
+
+/* Changes an option of a family until the engine is reopened. */
+int family_set_option(struct store *s, enum family family, const char *key, const char *value);
 
 /* Enables or disables the compaction of a family while the engine is open. */
 int family_set_compacting(struct store *s, enum family family, bool enabled);
@@ -507,6 +512,10 @@ int space_check(struct store *s, uint64_t bytes, bool deletes);
 
 /* A row of this token was deleted. */
 void reclaim_add(struct store *s, uint64_t token);
+
+/* These start a flush of all families, or a compaction of a run of tokens, and do not wait for it. */
+void reclaim_flush(struct store *s);
+void reclaim_compact(struct store *s, uint64_t first, uint64_t last);
 
 /* Asks the engine for the room of what was deleted; a few times a second while the disk is full. True: it was
  * asked often enough, and may have to be opened anew. */

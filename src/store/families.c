@@ -156,12 +156,16 @@ void families_batch_next(struct store *s, enum family family)
                               (const char *)value, sizeof value);
 }
 
-int family_set_compacting(struct store *s, enum family family, bool enabled)
+int family_set_option(struct store *s, enum family family, const char *key, const char *value)
 {
-    const char *key = "disable_auto_compactions", *value = enabled ? "false" : "true";
     char *error = NULL;
     rocksdb_set_options_cf(s->db, s->families[family], 1, &key, &value, &error);
     return changed(s, error);
+}
+
+int family_set_compacting(struct store *s, enum family family, bool enabled)
+{
+    return family_set_option(s, family, "disable_auto_compactions", enabled ? "false" : "true");
 }
 
 int family_create(struct store *s, enum family family, const char *name, rocksdb_column_family_handle_t **out)

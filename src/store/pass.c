@@ -34,16 +34,23 @@ int family_pass(struct store *s, enum family family, const atomic_bool *stop, pa
 
 static bool count_one(const struct walk *w, void *arg)
 {
-    (void)w;
-    ++*(uint64_t *)arg;
+    struct row head;
+    if (row_peek(walk_value(w), &head) != KV_OK)
+        head = row_absent(); /* It still counts as a row. */
+    census_add(arg, &head);
     return true;
+}
+
+int store_census(struct store *s, const atomic_bool *stop, struct census *census)
+{
+    return family_pass(s, FAMILY_DATA, stop, count_one, census);
 }
 
 int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows)
 {
-    uint64_t count = 0;
-    int status = family_pass(s, FAMILY_DATA, stop, count_one, &count);
-    *rows = status == KV_OK ? count : 0;
+    struct census census = {0};
+    int status = store_census(s, stop, &census);
+    *rows = status == KV_OK ? census.rows : 0;
     return status;
 }
 

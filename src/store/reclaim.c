@@ -20,7 +20,7 @@ void reclaim_add(struct store *s, uint64_t token)
     r->round = r->rest = r->resting = 0;
 }
 
-static void flush_all(struct store *s)
+void reclaim_flush(struct store *s)
 {
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, 0);
@@ -34,7 +34,7 @@ static void flush_all(struct store *s)
 }
 
 /* The tables with keys of this run of tokens, but for those of the last level. */
-static void compact(struct store *s, uint64_t first, uint64_t last)
+void reclaim_compact(struct store *s, uint64_t first, uint64_t last)
 {
     uint8_t from[TOKEN_BYTES], to[TOKEN_BYTES];
     char *error = NULL;
@@ -55,13 +55,13 @@ bool reclaim_step(struct store *s)
         return false;
     }
     if (r->round++ == 0) {
-        flush_all(s);
+        reclaim_flush(s);
         return false;
     }
     if (r->count > RECLAIM_MAX)
-        compact(s, 0, UINT64_MAX);
+        reclaim_compact(s, 0, UINT64_MAX);
     for (uint32_t i = 0; r->count <= RECLAIM_MAX && i < r->count; i++)
-        compact(s, r->tokens[i], r->tokens[i] + (r->tokens[i] < UINT64_MAX));
+        reclaim_compact(s, r->tokens[i], r->tokens[i] + (r->tokens[i] < UINT64_MAX));
     if (r->round <= RECLAIM_ROUNDS)
         return false;
     r->round = 0;

@@ -26,6 +26,7 @@ void batch_delete(struct store *s, uint64_t token, struct bytes key)
     data_key(&k, token, key);
     family_delete(s, FAMILY_DATA, &k);
     hot_deleted(&s->hot, token);
+    garbage_add(s, key);
     tree_mark(s, token);
 }
 

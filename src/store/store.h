@@ -20,6 +20,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "model/census.h"
 #include "model/handoff.h"
 #include "model/event.h"
 #include "model/gaps.h"
@@ -72,6 +73,11 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
 /* Of a store that was opened with `compacts_later`: the engine may rewrite tables of rows from now on. It begins unasked once
  * a few tables' worth was written, a row is taken away, or many tables wait. */
 void store_begin_compacting(struct store *s);
+
+/* Takes at most one step per second towards returning the space of deleted rows (garbage.h), and never waits for a
+ * compaction. Call it regularly while store_has_garbage, which any thread may ask, returns true. */
+void store_collect_garbage(struct store *s, uint64_t now_ms);
+bool store_has_garbage(const struct store *s);
 
 /* Makes everything written so far durable. */
 int store_sync(struct store *s);
@@ -218,6 +224,9 @@ int store_meta_get(struct store *s, const char *name, struct buf *out);
 /* Rows, counted (not estimated: estimates are far off with merges) until `*stop` is set: KV_E_AGAIN; NULL: to the
  * end. A count holds up no other thread, however long it takes. */
 int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows);
+
+/* Like store_count_rows, but also counts the dead rows. The caller zeroes `census` and sets its `at_hlc`. */
+int store_census(struct store *s, const atomic_bool *stop, struct census *census);
 
 /* Without reading any. */
 uint64_t store_rows_estimate(struct store *s);

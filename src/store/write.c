@@ -227,6 +227,9 @@ int store_write(struct store *s, const struct store_put *puts, size_t count, boo
     compaction_count(s, bytes);
     if (s->refused)
         return KV_E_FULL;
+    for (size_t i = 0; i < count; i++)
+        if (puts[i].row.flags & ROW_TOMBSTONE)
+            garbage_add(s, puts[i].key);
     do
         status = write_batch(s, puts, count, sync);
     while (status == KV_E_AGAIN);

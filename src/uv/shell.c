@@ -292,6 +292,8 @@ static void on_second(uv_timer_t *timer)
     check_descriptors(s);
     storage_use_memory(s->storage, s->options.memory_bytes);
     rowcount_poll(&s->rows, s->loop, &c);
+    dead_rows_poll(&s->dead_rows, s->storage, &s->rows, shell_now(s).wall_ms);
+    storage_look_for_garbage(s->storage);
     if (s->stopping && shell_now_us() - s->stop_us > STOP_GRACE_US) {
         shell_log(s, LOG_WARN, "event=stop_grace_over");
         shell_end(s, 0);

@@ -18,6 +18,7 @@
 #include "uv/sealers.h"
 #include "uv/fault.h"
 #include "uv/names.h"
+#include "storage/dead_rows.h"
 #include "storage/rowcount.h"
 #include "storage/storage.h"
 
@@ -114,6 +115,7 @@ struct shell {
     struct faults faults;
     struct activity *activity;
     struct rowcount rows;
+    struct dead_rows dead_rows;
     struct shell_counters counters;
     /* Sockets. */
     struct sockaddr_storage bound; /* where both listen */

@@ -204,6 +204,20 @@ static void a_home_that_misses_the_delete(void **state)
     }
 }
 
+/* Each start examines the partitions in the same order, so the last ones must be reached soon. */
+static void frequent_restarts_starve_no_partition(void **state)
+{
+    struct world *w = world_create(200, true);
+    struct row row = now_dead(w);
+    for (uint32_t i = 0; i < 200; i++)
+        write_homes(w, i, &row);
+    for (uint32_t id = 1; id <= MEMBERS; id++)
+        world_restart(w, id);
+    assert_true(world_run(w, 190 * SECOND));
+    assert_int_equal(rows_left(w), 0);
+    world_destroy(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -217,6 +231,7 @@ int main(void)
         cmocka_unit_test(a_fallback_with_a_row_or_a_hint_keeps_the_key),
         cmocka_unit_test(silence_at_any_step_stops_the_round),
         cmocka_unit_test(a_home_that_misses_the_delete),
+        cmocka_unit_test(frequent_restarts_starve_no_partition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,29 @@
+/* A count of rows, and of the dead rows among them that await garbage collection. */
+#ifndef MODEL_CENSUS_H
+#define MODEL_CENSUS_H
+
+#include "model/row.h"
+
+struct census {
+    uint64_t at_hlc; /* Rows that have expired by this time count as dead. */
+    uint64_t rows;
+    uint64_t dead;
+    uint64_t oldest_death_hlc; /* 0 if no row is dead. */
+    uint64_t next_expiry_hlc;  /* 0 if no live row expires. */
+};
+
+static inline void census_add(struct census *c, const struct row *row)
+{
+    bool deleted = row->flags & ROW_TOMBSTONE;
+    c->rows++;
+    if (!deleted && !row->expires_hlc)
+        return;
+    uint64_t death_hlc = deleted || row->expires_hlc < row->stamp.hlc ? row->stamp.hlc : row->expires_hlc;
+    bool dead = deleted || row->expires_hlc <= c->at_hlc;
+    uint64_t *earliest = dead ? &c->oldest_death_hlc : &c->next_expiry_hlc;
+    c->dead += dead;
+    if (!*earliest || death_hlc < *earliest)
+        *earliest = death_hlc;
+}
+
+#endif
