@@ -49,15 +49,24 @@ static void batch_done(struct store *s, uint64_t hand)
 
 /* ---- writing */
 
-/* The row of a hint is dropped again soon, and on a disk that is nearly full deletes have to reach the tables. A chain
- * of the sorter points to one row of a key, so it has no place for the merge of two mergeable rows. */
+/* A chain of the sorter points to one row of a key, so it has no place for the result of a merge. */
+static bool needs_merge(const struct store *s, const struct store_put *put, size_t i)
+{
+    if (!atomic_load(&s->fenced))
+        return false;
+    struct row waiting = sorter_peek(&s->sorter, s->once.tokens[i], put->key);
+    return s->once.follows[i] || row_is_mergeable(&waiting) ||
+           (row_is_mergeable(&put->row) && !row_is_absent(&waiting));
+}
+
+/* The row of a hint is dropped again soon, and on a disk that is nearly full deletes have to reach the tables. */
 static bool gains(const struct store *s, const struct store_put *put, size_t i)
 {
     const struct once *o = &s->once;
-    return !o->left_out[i] && !put->hint_count && !s->scarce && !row_is_mergeable(&put->row) &&
+    return !o->left_out[i] && !put->hint_count && !s->scarce &&
            pack_row_bytes(put->key, &put->row) <= ROW_MAX_BYTES &&
            (i == 0 || o->tokens[i] - o->tokens[i - 1] > NEAR_TOKENS) &&
-           s->sorter.lengths[sorter_chain(o->tokens[i])] < CHAIN_ROWS;
+           s->sorter.lengths[sorter_chain(o->tokens[i])] < CHAIN_ROWS && !needs_merge(s, put, i);
 }
 
 /* While the engine's skip list is short it needs no help. A family that cannot be made is tried again as much later. */

@@ -68,7 +68,7 @@ static int get_row(struct store *s, uint64_t token, struct bytes key, const rock
     int status = get_both(s, token, key, options, stamp_only, out, &waiting);
     if (row_is_absent(&waiting))
         return status;
-    if (status == KV_OK && stamp_only && row_is_mergeable(out))
+    if (status == KV_OK && stamp_only && (row_is_mergeable(out) || row_is_mergeable(&waiting)))
         status = get_both(s, token, key, options, false, out, &waiting);
     if (status == KV_OK)
         status = row_merge(out, &waiting, NULL);

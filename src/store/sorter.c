@@ -158,6 +158,21 @@ void sorter_clear(struct sorter *t)
 
 /* ---- readers */
 
+static const struct sorter_link *find(const struct sorter *t, uint64_t token, struct bytes key)
+{
+    const struct sorter_link *l = t->chains[sorter_chain(token)];
+    while (l && link_cmp(l, token, key) != 0)
+        l = l->next;
+    return l;
+}
+
+struct row sorter_peek(const struct sorter *t, uint64_t token, struct bytes key)
+{
+    const struct sorter_link *l = find(t, token, key);
+    struct row header;
+    return l && row_decode_header(row_of(l), &header) == KV_OK ? header : row_absent();
+}
+
 int sorter_get(struct sorter *t, uint64_t token, struct bytes key, bool stamp_only, struct row *out)
 {
     int status = KV_OK;
@@ -165,9 +180,7 @@ int sorter_get(struct sorter *t, uint64_t token, struct bytes key, bool stamp_on
     if (t->rows == 0)
         return KV_OK;
     pthread_mutex_lock(&t->lock);
-    const struct sorter_link *l = t->chains[sorter_chain(token)];
-    while (l && link_cmp(l, token, key) != 0)
-        l = l->next;
+    const struct sorter_link *l = find(t, token, key);
     if (l)
         status = stamp_only ? row_decode_header(row_of(l), out) : row_decode(row_of(l), out);
     pthread_mutex_unlock(&t->lock);

@@ -67,6 +67,9 @@ static inline uint32_t sorter_chain(uint64_t token)
 /* With room for `count` rows, which the caller packs; it is free()d unless it is added. NULL: no memory. */
 struct sorter_entry *sorter_entry_create(uint32_t count, size_t pack_bytes);
 
+/* Returns the header of the row that waits of a key, or an absent row. */
+struct row sorter_peek(const struct sorter *t, uint64_t token, struct bytes key);
+
 /* Shows the rows that the hand passes on its way to `hand`, in order. */
 typedef void sorter_visit(void *arg, uint64_t token, struct bytes key, struct bytes row);
 void sorter_passing(const struct sorter *t, uint64_t hand, sorter_visit *visit, void *arg);
