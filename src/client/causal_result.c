@@ -5,8 +5,9 @@
 #include "model/causal.h"
 #include "model/value.h"
 
-_Static_assert(KV_SIBLINGS_MAX == CAUSAL_SIBLINGS_MAX && KV_COUNTER_MAX == CAUSAL_COUNTER_MAX,
-               "kv_causal.h states the limits of the model");
+_Static_assert(KV_SIBLINGS_MAX == CAUSAL_SIBLINGS_MAX, "kv_causal.h states the limits of the model");
+// NOLINTNEXTLINE(misc-redundant-expression): the two headers spell the limit alike
+_Static_assert(KV_COUNTER_MAX == CAUSAL_COUNTER_MAX, "kv_causal.h states the limits of the model");
 
 enum kv_kind client_kind_of(const struct row *row)
 {
@@ -111,7 +112,8 @@ static int encode_state(struct client_request *r, const struct row *row)
     if (!encoded)
         return KV_E_NO_MEMORY;
     row_encode_header(row, encoded->data);
-    memcpy(encoded->data + ROW_HEADER_BYTES, payload.data, payload.len);
+    if (payload.len)
+        memcpy(encoded->data + ROW_HEADER_BYTES, payload.data, payload.len);
     r->causal.encoded = encoded;
     r->done.causal.state = (struct kv_bytes){encoded->data, encoded->len};
     return KV_OK;

@@ -17,7 +17,8 @@ C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_k
                Topology="topology", Op="op", RequestFlag="request_flag", UpdateCondition="update_condition",
                UpdateAction="update_what", TraceKind="trace_kind", FollowStep="follow_step", MemberState="member_state",
                RingState="ring_state", RingPhase="ring_phase", Problem="problem", ChangeKind="ring_change_kind",
-               FaultKind="fault_kind")
+               FaultKind="fault_kind", SupportLevel="support_level", OperationVerb="operation_verb",
+               CausalRefusal="causal_refusal")
 # proto3 demands a zero in every enum, and C has a mask of all request flags.
 ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
 ONLY_IN_C = {"RequestFlag": "case REQ_FLAGS:"}
@@ -40,7 +41,7 @@ def failure_of(call, *arguments, **options):
 
 def enums():
     """The compiler reports a wrong number through the assertions, and a missing value through -Wswitch."""
-    lines = [f'#include "{name}"' for name in ("kv_error.h", "model/message.h", "uv/fault.h")]
+    lines = [f'#include "{name}"' for name in ("kv_error.h", "model/causal.h", "model/message.h", "uv/fault.h")]
     for name, enum in pb.DESCRIPTOR.enum_types_by_name.items():
         values = {v.name.replace("STATUS_", "KV_E_").replace("KV_E_OK", "KV_OK") if name == "StatusCode" else v.name:
                   v.number for v in enum.values if v.name not in ONLY_IN_PROTO}
@@ -105,6 +106,18 @@ def conditional_writes(client):
            [first, again, client.get(b"c/once")])
 
 
+def mergeable_keys(client):
+    add = dict(kind=pb.ROW_COUNTER, verb=pb.OPERATION_ADD, amount=5, row=client.new_row(b""))
+    equals("an addition that is repeated to the same node counts once", [5, 5, b"5"],
+           [client.operate(b"m/n", **add), client.operate(b"m/n", flags=pb.REQ_AGAIN, **add), client.get(b"m/n")])
+    members = b"".join(len(member).to_bytes(4, "big") + member for member in (b"milk", b"eggs"))
+    add = dict(kind=pb.ROW_SET, verb=pb.OPERATION_ADD)
+    equals("a set gains its members", [2, b"eggs\nmilk"],
+           [client.operate(b"m/set", members, **add), client.get(b"m/set")])
+    equals("a list that is cut short is refused", "STATUS_INVALID",
+           failure_of(client.operate, b"m/set", members[:-1], **add))
+
+
 def watches(client):
     kvcli("put", "--write-quorum", "3", "w/old", LARGE.decode())
     rows = watch(Connection(ADDRESSES[0], client.clock), b"w/")
@@ -130,6 +143,8 @@ def tls(client):
     equals("the client writes and reads over TLS", b"secret", client.get(b"app/1"))
     equals("a key outside the certificate's prefix is refused", "STATUS_NOT_PERMITTED",
            failure_of(client.put, b"other", b"x"))
+    equals("a counter outside that prefix is refused too", "STATUS_NOT_PERMITTED",
+           failure_of(client.operate, b"other", kind=pb.ROW_COUNTER, verb=pb.OPERATION_ADD, amount=1))
     node = Connection(ADDRESSES[0], client.clock, TLS_DIR)
     equals("a plain status request reveals no gateway", [],
            list(node.call(pb.MSG_STATUS_GET, pb.StatusGet())[0].gateways))
@@ -142,5 +157,5 @@ if TLS_DIR:
 else:
     enums()
     shared = Client(ADDRESSES[:1])
-    for case in reads_and_writes, refusals, conditional_writes, watches, failover:
+    for case in reads_and_writes, refusals, conditional_writes, mergeable_keys, watches, failover:
         case(shared)

@@ -148,6 +148,16 @@ class Client:
     def update(self, key, value=b"", **update):
         return self.request(value, op=pb.OP_UPDATE, key=key, row=self.new_row(value), update=pb.Update(**update))
 
+    def operate(self, key, argument=b"", row=None, flags=0, **operation):
+        """Sends a write of a counter or set once, to the current node, and returns the reply's number."""
+        request = pb.Request(op=pb.OP_CAUSAL, key=key, flags=flags, row=row or self.new_row(argument),
+                             operation=pb.Operation(**operation), timeout_us=TIMEOUT_S * 900_000)
+        reply, _ = self.connection.call(pb.MSG_REQUEST, request, argument)
+        self.clock.observe(reply.row.hlc)
+        if reply.status != pb.STATUS_OK:
+            raise Failure(pb.StatusCode.Name(reply.status))
+        return reply.number
+
     def keys(self, prefix, limit=0):
         page = pb.ScanPage()
         while not page.done:

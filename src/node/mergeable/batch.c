@@ -80,13 +80,13 @@ void batch_take(struct node *n, struct actor_key *k)
     k->trace_count = 0;
     k->trace_us = n->now.mono_us;
     for (uint32_t taken = 0; taken < ACTOR_BATCH_MAX && !list_empty(&k->queue); taken++) {
-        struct actor_op *op = actor_op_of(k->queue.next);
+        struct actor_op *op = actor_op_of(list_pop_front(&k->queue));
         if (n->now.mono_us >= op->deadline_us) {
             answer(n, op, (struct msg_response){.status = KV_E_OVERLOADED});
         } else if (list_empty(&k->batch) || shares_put(actor_op_of(k->batch.next), op)) {
-            list_remove(&op->link);
             list_push_back(&k->batch, &op->link);
         } else {
+            list_push_front(&k->queue, &op->link);
             return;
         }
     }
@@ -201,7 +201,7 @@ static struct row kind_only(const struct row *own, const struct row *observed)
                         .stamp = newest->stamp};
 }
 
-static void apply_new(struct node *n, struct actor_key *k, struct actor_op *op, const struct row *observed)
+static bool apply_new(struct node *n, struct actor_key *k, struct actor_op *op, const struct row *observed)
 {
     struct causal_outcome out = {0};
     int status = apply(n, k, op, observed, &out);
@@ -209,7 +209,7 @@ static void apply_new(struct node *n, struct actor_key *k, struct actor_op *op, 
         answer(
             n, op,
             (struct msg_response){.status = status == KV_E_NO_MEMORY ? KV_E_OVERLOADED : KV_E_UNAVAILABLE});
-        return;
+        return false;
     }
     outcomes_add(n->actors.outcomes,
                  &(struct write_outcome){op->request.stamp, actor_nonce(&n->actors, k->token), out.number,
@@ -220,18 +220,19 @@ static void apply_new(struct node *n, struct actor_key *k, struct actor_op *op, 
                                      .refusal = (uint8_t)out.refusal,
                                      .number = out.number,
                                      .row = kind_only(&k->own, observed)});
-        return;
+        return false;
     }
     row_release(&k->own);
     k->own = out.row;
     op->number = out.number;
     if (op->operation.verb == OPERATION_PUT && out.number >= CAUSAL_SIBLINGS_WARN)
         warn_of_siblings(n, k, out.number);
+    return true;
 }
 
 /* A write that was applied before joins the put, which replicates it again. The node's state is known to include the
  * write only while its actor has not retired. */
-static void replay(struct node *n, const struct actor_key *k, struct actor_op *op,
+static bool replay(struct node *n, const struct actor_key *k, struct actor_op *op,
                    const struct write_outcome *known)
 {
     n->actors.counters.resends++;
@@ -244,17 +245,20 @@ static void replay(struct node *n, const struct actor_key *k, struct actor_op *o
     } else {
         op->replayed = true;
         op->number = known->number;
+        return true;
     }
+    return false;
 }
 
-static void apply_once(struct node *n, struct actor_key *k, struct actor_op *op, const struct row *observed)
+/* Returns whether the operation waits for the put. Otherwise it has been answered and freed. */
+static bool apply_once(struct node *n, struct actor_key *k, struct actor_op *op, const struct row *observed)
 {
     bool forgotten;
     const struct write_outcome *known = outcomes_find(n->actors.outcomes, op->request.stamp, &forgotten);
     MUTANT(resend_applies_again, known = NULL);
-    if (known) {
-        replay(n, k, op, known);
-    } else if (forgotten) {
+    if (known)
+        return replay(n, k, op, known);
+    if (forgotten) {
         answer(n, op, (struct msg_response){.status = op->again ? KV_E_TIMEOUT : KV_E_STALE});
     } else if (!observed && operation_needs_quorum(&op->operation)) {
         struct msg_response failure = k->answer;
@@ -265,35 +269,26 @@ static void apply_once(struct node *n, struct actor_key *k, struct actor_op *op,
         reply_name_full(&n->out->arena, answer(n, op, (struct msg_response){.status = KV_E_OVERLOADED}),
                         n->self);
     } else {
-        apply_new(n, k, op, observed);
+        return apply_new(n, k, op, observed);
     }
-}
-
-static void requeue_from(struct actor_key *k, const struct list *first)
-{
-    for (struct list *last = NULL; last != first;) {
-        last = k->batch.prev;
-        list_remove(last);
-        list_push_front(&k->queue, last);
-    }
+    return false;
 }
 
 void batch_apply(struct node *n, struct actor_key *k, const struct row *observed)
 {
-    uint64_t work_bytes = 0;
-    list_each_safe (it, &k->batch) {
-        if (work_bytes > BATCH_WORK_MAX_BYTES) {
-            requeue_from(k, it);
-            break;
-        }
-        apply_once(n, k, actor_op_of(it), observed);
+    struct list rest, *link;
+    list_init(&rest);
+    list_splice(&rest, &k->batch);
+    for (uint64_t work_bytes = 0; work_bytes <= BATCH_WORK_MAX_BYTES && (link = list_pop_front(&rest));) {
+        if (apply_once(n, k, actor_op_of(link), observed))
+            list_push_back(&k->batch, link);
         work_bytes += k->own.raw_size;
     }
-    if (row_is_mergeable(&k->own))
-        return;
-    /* The operations found nothing to change, or a later plain write has replaced them. */
-    list_each_safe (it, &k->batch) {
-        struct actor_op *op = actor_op_of(it);
+    list_splice(&rest, &k->queue);
+    list_splice(&k->queue, &rest);
+    /* Without a mergeable row, the operations found nothing to change, or a later plain write has replaced them. */
+    while (!row_is_mergeable(&k->own) && (link = list_pop_front(&k->batch))) {
+        struct actor_op *op = actor_op_of(link);
         answer(n, op,
                (struct msg_response){.status = op->replayed ? KV_E_TIMEOUT : KV_OK, .number = op->number});
     }
