@@ -294,6 +294,9 @@ matches "which also says what there is to say" '^load: 0 operations in [0-9.]+ s
 must cluster resume 3
 must cluster wait alive 3
 
+exits "--warm-up counts its operations, but not their latency" 0 '"ops":5,.*"not_found":0}$' kvbench --workload put --ops 5 --warm-up 1000 --json
+exits "a warm-up of the whole run is refused" 2 'warm-up must be shorter than --duration' kvbench --workload put --duration 1 --warm-up 1
+
 # kvbench's other side. Nothing of ours listens so far behind the first port.
 if command -v redis-check-rdb >/dev/null; then
     start_job redis_server --port $((base + 399)) --requirepass x >"$TMP/redis.log"
@@ -301,6 +304,8 @@ if command -v redis-check-rdb >/dev/null; then
     within 5 bash -c ": </dev/tcp/127.0.0.1/$((base + 399))" || die "redis-server starts" "$(cat "$TMP/redis.log")"
     exits "kvbench: why Redis refused a SET" 6 'kvbench: redis: SET was refused: NOAUTH [A-Z]' kvbench --redis "$redis" --workload put --ops 5
     exits "and why every GET" 6 'none of 5 operations succeeded; 5 ended in refused: NOAUTH ' kvbench --redis "$redis" --workload get --ops 5
+    exits "--rate also paces Redis: the fifth operation is due after 0.4 s" 6 'run: 5 operations in (0\.[4-9]|[1-9]).* read +p50 ' \
+        kvbench --redis "$redis" --workload get --ops 5 --rate 10
     kill -TERM "$job"
     wait "$job" || true
 else

@@ -22,6 +22,7 @@ enum {
     KEY_DURATION,
     KEY_OPS,
     KEY_RATE,
+    KEY_WARM_UP,
     KEY_DIST,
     KEY_STRICT,
     KEY_LOAD,
@@ -73,6 +74,10 @@ static const struct argp_option OPTIONS[] = {
      "Total operations per second. Latency is then measured from each operation's scheduled start. A --load "
      "before a workload is not limited",
      0},
+    {"warm-up", KEY_WARM_UP, "S", 0,
+     "Leave the first S seconds of --duration, in which the clients connect, out of the latency figures "
+     "(default: 0)",
+     0},
     {"duration", KEY_DURATION, "S", 0,
      "Seconds to run; Ctrl-C ends the run early and prints the results (default: 10)", 0},
     {"ops", KEY_OPS, "N", 0, "Stop after N operations instead of after --duration", 0},
@@ -94,7 +99,7 @@ static const struct argp_option OPTIONS[] = {
     {"history", KEY_HISTORY, "FILE", 0, "Record every operation in FILE, for check and timeline", 0},
     {"side", KEY_SIDE, "HOST:PORT,...", 0,
      "Simulate a network partition: between SIGUSR1 and SIGUSR2, the clients reach only these nodes", 0},
-    {0, 0, 0, 0, "Benchmarking Redis for comparison (workloads put and get):", 4},
+    {0, 0, 0, 0, "Benchmarking Redis for comparison (workloads put, get and a):", 4},
     {"redis", KEY_REDIS, "HOST:PORT,...", 0,
      "Address of a Redis primary, or of the primaries of a Redis Cluster in slot order. A put is SET "
      "followed by WAIT 1",
@@ -150,6 +155,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_DURATION: o->duration_s = number(state, "--duration", arg, 0.001, 1e9); break;
     case KEY_OPS: o->ops = (uint64_t)number(state, "--ops", arg, 1, 1e15); break;
     case KEY_RATE: o->rate = number(state, "--rate", arg, 0.001, 1e9); break;
+    case KEY_WARM_UP: o->warm_up_s = number(state, "--warm-up", arg, 0, 1e9); break;
     case KEY_DIST:
         if (strcmp(arg, "zipfian") != 0 && strcmp(arg, "uniform") != 0)
             argp_error(state, "--distribution '%s': expected zipfian or uniform", arg);
@@ -259,6 +265,11 @@ static int run_phase(const struct bench_options *o, bool load)
     return bench_verdict(load ? "load" : "run", &result.tally);
 }
 
+static bool suits_redis(const char *workload)
+{
+    return strcmp(workload, "put") == 0 || strcmp(workload, "get") == 0 || strcmp(workload, "a") == 0;
+}
+
 static int run(const struct bench_options *o)
 {
     struct workload probe;
@@ -272,8 +283,10 @@ static int run(const struct bench_options *o)
     if (o->history && o->workload && probe.letter == '+')
         return usage("--history records only puts and gets, and cannot be used with --workload add, causal "
                      "or counter");
-    if (o->redis && o->workload && strcmp(o->workload, "put") != 0 && strcmp(o->workload, "get") != 0)
-        return usage("--redis supports only the workloads put and get");
+    if (o->redis && o->workload && !suits_redis(o->workload))
+        return usage("--redis supports only the workloads put, get and a");
+    if (!o->ops && o->warm_up_s >= o->duration_s)
+        return usage("--warm-up must be shorter than --duration");
     stop_hold();
     int rc = o->load ? run_phase(o, true) : 0;
     if (rc == 0 && !stop_signal() && o->workload)

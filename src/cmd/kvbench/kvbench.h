@@ -22,7 +22,7 @@ struct bench_options {
     const char *events; /* timeline: when each phase began */
     const char *side;   /* the nodes that can be reached while the network is cut */
     uint32_t value_size, clients, pipeline, timeout_ms, skew_ms, bucket_ms;
-    double duration_s, rate;
+    double duration_s, warm_up_s, rate;
     uint8_t r, w;
     enum distribution distribution;
     bool strict, load, in_order, json, unique, quiet, no_final, redis_batch, redis_no_wait, phases, any_node,
@@ -38,6 +38,12 @@ struct bench_result {
     double cpu_s; /* of the load generator itself */
     struct histogram latency[BENCH_OPS];
 };
+
+/* Whether the latency of an operation that was due so long after the start of the run is reported. */
+static inline bool bench_is_timed(const struct bench_options *o, bool load_phase, uint64_t due_after_ns)
+{
+    return load_phase || (double)due_after_ns >= o->warm_up_s * 1e9;
+}
 
 /* Runs `phase` ("load" writes every record once; "run" is the workload). 0 or an exit status after a message.
  */

@@ -57,6 +57,7 @@ struct redis {
     struct bench_result *result;
     uv_loop_t loop;
     uv_prepare_t prepare;
+    uv_timer_t clock;
     struct stop stop;
     struct workload workload;
     bool load_phase, batch, over;
@@ -65,6 +66,8 @@ struct redis {
     struct client *clients;
     struct list dirty;
     uint64_t begun_ns, end_ns, started, finished, limit;
+    double rate; /* 0: as fast as it goes */
+    uint32_t next_client;
     char *value;
     uint8_t read_buffer[READ_BYTES];
 };
@@ -130,7 +133,7 @@ static void seal(struct link *l)
     l->unsealed = 0;
 }
 
-static void start_one(struct client *c)
+static void start_one(struct client *c, uint64_t due_ns)
 {
     struct redis *r = c->run;
     uint64_t number = r->started++;
@@ -138,7 +141,7 @@ static void start_one(struct client *c)
     char key[96];
     size_t len = (size_t)snprintf(key, sizeof key, "%s%llu", r->o->key_prefix, (unsigned long long)number);
     struct link *l = link_of(c, key, len);
-    l->starts[(l->start_first + l->start_count++) % r->o->pipeline] = uv_hrtime();
+    l->starts[(l->start_first + l->start_count++) % r->o->pipeline] = due_ns;
     c->in_flight++;
     touch(l);
     if (op == BENCH_READ) {
@@ -163,17 +166,38 @@ static bool may_start(const struct redis *r)
     return r->started < r->limit && (r->end_ns == 0 || uv_hrtime() < r->end_ns);
 }
 
+/* With a rate, operation i is due at i / rate, as in run.c. Without a rate, it is due at once. */
+static uint64_t next_due_ns(const struct redis *r, uint64_t now_ns)
+{
+    return r->rate == 0 ? now_ns : r->begun_ns + (uint64_t)((double)r->started / r->rate * 1e9);
+}
+
+static bool next_is_due(const struct redis *r)
+{
+    uint64_t now_ns = uv_hrtime();
+    return may_start(r) && next_due_ns(r, now_ns) <= now_ns;
+}
+
 /* With one WAIT for all, the next batch begins when the last one has ended. */
 static void fill(struct client *c)
 {
     struct redis *r = c->run;
     if (r->batch && c->in_flight)
         return;
-    while (c->in_flight < r->o->pipeline && may_start(r))
-        start_one(c);
+    while (c->in_flight < r->o->pipeline && (r->rate == 0 ? may_start(r) : next_is_due(r)))
+        start_one(c, next_due_ns(r, uv_hrtime()));
     for (uint32_t i = 0; i < r->node_count; i++)
         if (c->links[i].unsealed)
             seal(&c->links[i]);
+}
+
+/* Offers the operations that are due to the clients in turn. */
+static void fill_due(struct redis *r)
+{
+    for (uint32_t tried = 0; tried < r->o->clients && next_is_due(r); tried++) {
+        fill(&r->clients[r->next_client]);
+        r->next_client = (r->next_client + 1) % r->o->clients;
+    }
 }
 
 static void close_all(struct redis *r)
@@ -182,6 +206,7 @@ static void close_all(struct redis *r)
         return;
     r->over = true;
     uv_close((uv_handle_t *)&r->prepare, NULL);
+    uv_close((uv_handle_t *)&r->clock, NULL);
     stop_unwatch(&r->stop);
     for (uint32_t i = 0; i < r->o->clients; i++)
         for (uint32_t n = 0; n < r->node_count; n++)
@@ -202,7 +227,8 @@ static void end_ops(struct link *l, uint32_t count, enum bench_op op, enum bench
         l->start_count--;
         c->in_flight--;
         r->finished++;
-        histogram_record(&r->result->latency[op], (now - start) / 1000);
+        if (bench_is_timed(r->o, r->load_phase, start - r->begun_ns))
+            histogram_record(&r->result->latency[op], (now - start) / 1000);
     }
 }
 
@@ -274,7 +300,10 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     else if (in.len)
         (void)buf_append(&l->in, in);
     l->in.len = in.len;
-    fill(l->client);
+    if (r->rate == 0)
+        fill(l->client);
+    else
+        fill_due(r);
     if (r->finished == r->started && !may_start(r))
         close_all(r);
 }
@@ -339,6 +368,14 @@ static void on_connect(uv_connect_t *request, int status)
         touch(l);
 }
 
+static void on_clock(uv_timer_t *timer)
+{
+    struct redis *r = timer->data;
+    fill_due(r);
+    if (r->finished == r->started && !may_start(r))
+        close_all(r);
+}
+
 static void on_stop(int times, void *arg)
 {
     struct redis *r = arg;
@@ -400,6 +437,7 @@ int bench_redis(const struct bench_options *o, bool load_phase, struct bench_res
     static struct redis r;
     r = (struct redis){.o = o, .result = out, .load_phase = load_phase, .batch = o->redis_batch};
     r.limit = load_phase ? o->records : o->ops ? o->ops : UINT64_MAX;
+    r.rate = load_phase && o->workload ? 0 : o->rate;
     r.clients = calloc(o->clients, sizeof *r.clients);
     r.value = malloc(o->value_size + 1u);
     list_init(&r.dirty);
@@ -420,6 +458,10 @@ int bench_redis(const struct bench_options *o, bool load_phase, struct bench_res
     uv_prepare_init(&r.loop, &r.prepare);
     r.prepare.data = &r;
     uv_prepare_start(&r.prepare, on_prepare);
+    uv_timer_init(&r.loop, &r.clock);
+    r.clock.data = &r;
+    if (r.rate != 0)
+        uv_timer_start(&r.clock, on_clock, 0, 1);
     r.begun_ns = uv_hrtime();
     if (!load_phase && !o->ops)
         r.end_ns = r.begun_ns + (uint64_t)(o->duration_s * 1e9);
