@@ -8,6 +8,7 @@ usage() {
 usage: scripts/bench-peers.sh BIN_DIR [OPTIONS]
 
 Compares Gureum with Redis, Redis Cluster and etcd on this machine. Stores that are not installed are skipped.
+Valkey takes the place of Redis if valkey-server is in PATH.
 
   --rounds N      number of rounds (default: 5)
   --seconds S     length of each measurement (default: 5)
@@ -29,6 +30,8 @@ Terms in the names of the comparisons:
   one handle         one program with many requests in flight; "50 handles" models 50 programs
   by the gate        the same program and connections as for Redis, through one kvgate
   each, batch        one WAIT per SET, or one per pipeline of 16
+  latency            a fixed rate. Latency counts from the time when a request was due, except in the first half second,
+                     in which the clients connect. For YCSB A, each percentile is the worse of reads and updates
   hset, queue, lock  changes to a hash, list or lock, through the gateway and with WAIT 1 (scripts/bench/steps-load.py)
   follow 100         100 watchers of all keys, with 1,000 puts per second. Each notification counts as an operation,
                      and latency is measured from the put's acknowledgement
@@ -36,10 +39,13 @@ Terms in the names of the comparisons:
   told 9900
 
 Each ratio is Gureum's result divided by the other store's, as the median over the rounds. Above 1 is better for ops/s
-and worse for CPU time.
+and worse for CPU time and latency.
 
 To measure a store that has been in use, rather than a freshly loaded one:
   scripts/bench-peers.sh build/release --records 1000000 --puts 2000000 --only 'get 50 R=.*one handle'
+
+To compare the slowest requests at a fixed rate:
+  scripts/bench-peers.sh build/release --records 1000000 --puts 2000000 --restart --seconds 20 --only ^latency
 TEXT
 }
 
@@ -84,13 +90,14 @@ until_ok() {
 
 # ---- Redis, and Redis Cluster ----
 
-CLUSTER_AT=''
+CLUSTER_AT='' REDIS=redis
+! command -v valkey-server >/dev/null || REDIS=valkey
 
 redis_spawn() { # PORT OPTION...
-    spawn "$DIR/redis-$1" redis-server --port "$1" --bind 127.0.0.1 --appendonly yes --appendfsync always --save "" "${@:2}"
+    spawn "$DIR/redis-$1" "$REDIS-server" --port "$1" --bind 127.0.0.1 --appendonly yes --appendfsync always --save "" "${@:2}"
 }
 
-redis_replicas_are() { redis-cli -p $((BASE + 1)) info replication | grep -c 'state=online' | grep -qx 2; }
+redis_replicas_are() { "$REDIS-cli" -p $((BASE + 1)) info replication | grep -c 'state=online' | grep -qx 2; }
 
 redis_up() {
     local i
@@ -101,8 +108,8 @@ redis_up() {
     until_ok redis redis_replicas_are
 }
 
-cluster_is() { redis-cli -p $((BASE + 11)) cluster info | grep -q cluster_state:ok; }
-cluster_answers() { redis-cli -p "$1" ping; }
+cluster_is() { "$REDIS-cli" -p $((BASE + 11)) cluster info | grep -q cluster_state:ok; }
+cluster_answers() { "$REDIS-cli" -p "$1" ping; }
 
 cluster_up() {
     local i ports=()
@@ -113,7 +120,7 @@ cluster_up() {
     done
     PIDS[cluster]=$SPAWNED
     for i in 11 12 13 14 15 16; do until_ok "redis cluster" cluster_answers $((BASE + i)); done
-    redis-cli --cluster create "${ports[@]}" --cluster-replicas 1 --cluster-yes >"$DIR/cluster.log" || die "no Redis Cluster: $(tail -n 1 "$DIR/cluster.log")"
+    "$REDIS-cli" --cluster create "${ports[@]}" --cluster-replicas 1 --cluster-yes >"$DIR/cluster.log" || die "no Redis Cluster: $(tail -n 1 "$DIR/cluster.log")"
     until_ok "redis cluster" cluster_is
     CLUSTER_AT=${ports[0]},${ports[1]},${ports[2]}
 }
@@ -158,6 +165,17 @@ gate() { kvbench --redis 127.0.0.1:$((NODE_BASE + 101)) --redis-wait none "$@"; 
 redis() { kvbench --redis 127.0.0.1:$((BASE + 1)) "$@"; }
 cluster() { kvbench --redis "$CLUSTER_AT" "$@"; }
 
+# timed NAME COMMAND...: runs the command, and keeps its p50, p99 and p99.9 as one round of the result "tail of NAME".
+timed() {
+    local out field
+    out=$("${@:2}") || return
+    for field in p50_us p99_us p999_us; do
+        printf '%s ' "$(grep -oE "\"$field\":[0-9]+" <<<"$out" | cut -d: -f2 | sort -n | tail -n 1)"
+    done >>"$RESULTS/tail of $1"
+    echo 0 0 0 >>"$RESULTS/tail of $1" # ratio expects six columns
+    echo "$out"
+}
+
 # fill KVBENCH-OPTION...: every record once.
 fill() { kvbench --load --workload put --ops 1 "$@" >/dev/null; }
 # steps redis|gate WHAT KEYS: by scripts/bench/steps-load.py
@@ -178,6 +196,8 @@ put 50, one handle vs redis|redis --workload put|redis|--workload put --clients 
 put 800, one handle vs redis each|redis --workload put --pipeline 16|redis|--workload put --clients 1 --pipeline 800
 put 800, one handle vs redis batch|redis --workload put --pipeline 16 --redis-wait batch|redis|--workload put --clients 1 --pipeline 800
 put 50 handles vs redis|redis --workload put|redis|--workload put
+latency, 5000 puts vs redis|redis --workload put --rate 5000 --warm-up 0.5|redis|--workload put --rate 5000 --warm-up 0.5
+latency, 2000 YCSB A vs redis|redis --workload a --rate 2000 --clients 20 --warm-up 0.5|redis|--workload a --rate 2000 --clients 20 --warm-up 0.5
 set 50 by the gate vs redis|redis --workload put|redis|gate --workload put
 set 50x16 by the gate vs redis|redis --workload put --pipeline 16|redis|gate --workload put --pipeline 16
 hset 10000 keys vs redis|steps redis hset 10000|redis|steps gate hset 10000
@@ -219,7 +239,7 @@ fill --clients 1 --pipeline 800
 for peer in redis cluster; do
     if ! compared_with $peer; then
         continue
-    elif ! command -v redis-server >/dev/null; then
+    elif ! command -v "$REDIS-server" >/dev/null; then
         without $peer "redis-server is not installed"
         continue
     fi
@@ -243,20 +263,47 @@ for ((round = 1; round <= ROUNDS; round++)); do
     for c in "${COMPARISONS[@]}"; do
         IFS='|' read -r name command pids mine <<<"$c"
         [[ $mine =~ ^(gate|steps)\  ]] || mine="ours $mine"
+        my_timer=() peer_timer=()
+        [[ $name != latency* ]] || my_timer=(timed "ours: $name") peer_timer=(timed "$name")
         for side in $((round % 2)) $(((round + 1) % 2)); do # the store that begins takes turns, too
             # shellcheck disable=SC2086
-            if [ "$side" = 1 ]; then measure "ours: $name" "$NODE_PIDS $GATE_PID" $mine; else measure "$name" "${PIDS[$pids]}" $command; fi
+            if [ "$side" = 1 ]; then
+                measure "ours: $name" "$NODE_PIDS $GATE_PID" "${my_timer[@]}" $mine
+            else
+                measure "$name" "${PIDS[$pids]}" "${peer_timer[@]}" $command
+            fi
         done
     done
 done
 
+# latency_rows NAME: one line for each percentile, with the median and the range of the rounds.
+latency_rows() {
+    local column=0 percentile
+    for percentile in p50 p99 p99.9; do
+        column=$((column + 1))
+        {
+            spread $column "$RESULTS/tail of ours: $1"
+            spread $column "$RESULTS/tail of $1"
+            ratio $column "tail of ours: $1" "tail of $1"
+        } | paste -sd' ' | awk -v name="  $percentile" '{
+            printf "%-34s ours %.1f ms (%.1f-%.1f), theirs %.1f ms (%.1f-%.1f), x %.2f\n", name,
+                $1 / 1000, $2 / 1000, $3 / 1000, $4 / 1000, $5 / 1000, $6 / 1000, $7 }'
+    done
+    echo
+}
+
 machine_line
+[ -z "${PIDS[redis]:-}${PIDS[cluster]:-}" ] || echo "redis is $REDIS $("$REDIS-server" --version | grep -oP 'v=\K\S+')"
 table_head
 for c in "${COMPARISONS[@]}"; do
     name=${c%%|*}
     [ -e "$RESULTS/$name" ] || continue
     table_row "ours: $name"
     table_row "$name"
+    if [[ $name = latency* ]]; then
+        latency_rows "$name"
+        continue
+    fi
     read -r median low high < <(ratio 1 "ours: $name" "$name")
     read -r cpu cpu_low cpu_high < <(ratio 2 "ours: $name" "$name")
     printf '%-34s ops/s x %.2f (%.2f-%.2f), server CPU x %.2f (%.2f-%.2f)\n\n' "  ratio" "$median" "$low" "$high" "$cpu" "$cpu_low" "$cpu_high"

@@ -30,6 +30,7 @@ begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited cert
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
+begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
@@ -55,13 +56,14 @@ declare -A SAYS=(
     [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
+    [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 for i in "${!NAMES[@]}"; do
     name=${NAMES[i]} status=0
     wait "${PIDS[i]}" || status=$?
-    if [ "$name" = peers ] && grep -q 'redis-server is not installed' "$TMP/peers.err"; then
-        skip "peers" "no Redis here"
+    if grep -q 'redis-server is not installed' "$TMP/$name.err"; then
+        skip "$name" "no Redis here"
     elif [ "$status" = 0 ] && [[ $(<"$TMP/$name.out") =~ ${SAYS[$name]} ]]; then
         ok "$name"
     else
