@@ -199,13 +199,30 @@ static bool inline_is_better(const struct storage *s)
         return false;
     bool alone = s->crowded_turns == 0;
     bool quiet = s->quiet_turns >= STORAGE_INLINE_QUIET && s->gathered_count <= STORAGE_INLINE_MAX;
-    return s->published.last_sync_us < STORAGE_INLINE_MAX_US && (alone || quiet) && is_small(s);
+    return s->published.mean_sync_us < STORAGE_INLINE_MAX_US && (alone || quiet) && is_small(s);
+}
+
+bool storage_linger(struct storage *s)
+{
+    bool lone = s->gathered_count == 1 && s->crowded_turns == 0;
+    if (s->gathered_count == 0 || lone || s->mode != SYNC_ALWAYS || s->quiet_turns < STORAGE_INLINE_QUIET ||
+        !list_empty(&s->finished))
+        return false;
+    pthread_mutex_lock(&s->lock);
+    bool here = inline_is_better(s);
+    pthread_mutex_unlock(&s->lock);
+    uint64_t began_us = mono_us();
+    if (!here || !linger_should_yield(&s->linger, began_us))
+        return false;
+    sched_yield();
+    return linger_yielded(&s->linger, began_us, mono_us());
 }
 
 static void start_writing(struct storage *s)
 {
     if (s->gathered_count == 0)
         return;
+    linger_batch_written(&s->linger);
     s->quiet_turns++;
     s->crowded_turns =
         s->gathered_count > 1 ? STORAGE_INLINE_LONE : s->crowded_turns - (s->crowded_turns > 0);

@@ -85,6 +85,7 @@ struct storage_counters {
     uint64_t rows_whole;            /* percent of all tokens whose rows are all there */
     bool rows_loading;              /* more are being read */
     uint64_t last_sync_us;
+    uint64_t mean_sync_us;              /* a moving average */
     uint64_t mended;                    /* rows that were copied out of damaged tables */
     uint64_t slow_writes, last_slow_us; /* batches that took STORAGE_SLOW_US or more; how long the last one */
 };
@@ -115,6 +116,10 @@ void storage_on_risk(struct storage *s, work_at_risk *at_risk, const void *arg);
 
 /* Returns a copy of the background scheduler, for statistics. */
 struct scheduler storage_scheduler(struct storage *s);
+
+/* Call this before storage_flush, if nothing else waits for the end of the turn. It may yield the processor (linger.h).
+ * Returns true if the caller should first poll its sockets, without blocking. */
+bool storage_linger(struct storage *s);
 
 /* Whether another storage_flush would find something to do. */
 bool storage_pending(const struct storage *s);

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 #include "rows/walk.h"
+#include "storage/linger.h"
 #include "storage/storage.h"
 
 /* Reads segments of the rows in memory whole, in the pool: storage_rows.c. */
@@ -68,6 +69,7 @@ struct storage {
     struct rows rows;
     struct loader loader;
     struct background scheduling;
+    struct lingering linger;
     pthread_t thread;
     bool joined;
 };

@@ -10,6 +10,10 @@
 #include "model/pack.h"
 #include "storage/storage_state.h"
 
+/* The mean covers about this many syncs. One sync that merely waited for a processor must not make the disk look slow: moving
+ * the writes to the storage thread would add thread switches just when processors are scarce. */
+#define MEAN_SYNCS 8u
+
 static void write_plain(enum log_level level, const char *text, void *arg)
 {
     (void)arg;
@@ -56,6 +60,8 @@ static int write_puts(struct storage *s, struct store_put *puts, size_t count)
     if (sync) {
         s->writes.syncs++;
         s->writes.last_sync_us = mono_us() - begin;
+        s->writes.mean_sync_us =
+            (s->writes.mean_sync_us * (MEAN_SYNCS - 1) + s->writes.last_sync_us) / MEAN_SYNCS;
         s->durable = rc == KV_OK ? sequence : s->durable;
     } else if (s->mode == SYNC_INTERVAL && s->unsynced_since_us == 0) {
         s->unsynced_since_us = begin;

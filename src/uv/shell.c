@@ -222,7 +222,10 @@ static void on_prepare(uv_prepare_t *prepare)
     if (s->ended)
         return;
     activity_turn(s->activity);
-    end_turn(s);
+    if (list_empty(&s->dirty) && storage_linger(s->storage))
+        uv_idle_start(&s->again, on_again);
+    else
+        end_turn(s);
     if (!s->ended)
         alarm_set(&s->tick, node_deadline_us(s->node));
 }

@@ -41,7 +41,7 @@ static bool written_inline(uint32_t count)
 {
     uint64_t before = storage_counters(t.storage).inline_writes;
     pthread_mutex_lock(&t.storage->lock);
-    t.storage->published.last_sync_us = 0;
+    t.storage->published.mean_sync_us = 0;
     pthread_mutex_unlock(&t.storage->lock);
     for (uint32_t i = 1; i <= count; i++)
         write_row(t.count + i, 10);
@@ -60,6 +60,32 @@ static void test_no_sync_holds_up_the_requests_of_many_clients(void **state)
         storage_loop_wanted(t.storage);
         assert_int_equal(written_inline(1), i == STORAGE_INLINE_LONE);
     }
+}
+
+/* Calls storage_linger as the shell does, and returns the number of yields. */
+static uint32_t yields_before_writing(uint32_t count)
+{
+    pthread_mutex_lock(&t.storage->lock);
+    t.storage->published.mean_sync_us = 0;
+    pthread_mutex_unlock(&t.storage->lock);
+    t.storage->linger.suspended_until_us = 0;
+    for (uint32_t i = 1; i <= count; i++)
+        write_row(t.count + i, 10);
+    while (storage_linger(t.storage))
+        ;
+    uint32_t yields = t.storage->linger.yields;
+    wait_for(t.count + count);
+    return yields;
+}
+
+static void test_only_concurrent_writes_without_reads_linger(void **state)
+{
+    for (uint32_t i = 0; i <= STORAGE_INLINE_QUIET; i++)
+        assert_int_equal(yields_before_writing(1), 0);
+    assert_in_range(yields_before_writing(2), 1, LINGER_YIELDS_MAX);
+    assert_int_equal(t.storage->linger.yields, 0);
+    storage_loop_wanted(t.storage);
+    assert_int_equal(yields_before_writing(2), 0);
 }
 
 static void test_a_batch_has_its_bounds(void **state)
@@ -353,6 +379,7 @@ int main(void)
         test(test_a_lone_write_is_synced_at_once),
         test(test_many_writes_of_a_turn_are_one_batch),
         test(test_no_sync_holds_up_the_requests_of_many_clients),
+        test(test_only_concurrent_writes_without_reads_linger),
         test(test_a_batch_has_its_bounds),
         test(test_while_one_batch_syncs_the_next_gathers),
         test(test_a_batch_that_takes_a_second_is_counted),
