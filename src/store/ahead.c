@@ -11,35 +11,54 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define AHEAD_BYTES (1u << 20)
+/* The write that extends the log waits for the zeros: about 2.3 ms for 1 MiB, and 0.8 ms for 128 KiB. A step therefore covers
+ * a fixed number of batches, so that it is short at a moderate load and rare at a high one. */
+#define AHEAD_BATCHES       256u
+#define AHEAD_MIN_BYTES     (128u << 10)
+#define AHEAD_MAX_BYTES     (1u << 20)
+#define PAGE_BYTES          4096u
+#define RECORD_HEADER_BYTES 7u /* that RocksDB adds to each batch */
 #define AHEAD_BATCH_BYTES \
     (32u << 10) /* with larger batches the size matters little, and the disk is busy enough */
 
-static void extend(int fd)
+/* Linux sizes the page cache's folios by the write that creates them, and every later sync walks the whole folio. So the
+ * zeros for small batches are written a page at a time. */
+static void extend(int fd, size_t step_bytes)
 {
     static const uint8_t zeros[64u << 10];
+    size_t piece = step_bytes < AHEAD_MAX_BYTES ? PAGE_BYTES : sizeof zeros;
     struct stat st;
     if (fstat(fd, &st) != 0)
         return;
-    for (off_t at = st.st_size; at < st.st_size + AHEAD_BYTES; at += (off_t)sizeof zeros)
-        if (pwrite(fd, zeros, sizeof zeros, at) != (ssize_t)sizeof zeros)
+    for (off_t at = st.st_size; at < st.st_size + (off_t)step_bytes; at += (off_t)piece)
+        if (pwrite(fd, zeros, piece, at) != (ssize_t)piece)
             return; /* no room: the engine will see */
 }
 
-void log_make_room(struct store *s, size_t bytes)
+static size_t step_for(size_t batch_bytes)
 {
+    size_t bytes = batch_bytes * AHEAD_BATCHES / PAGE_BYTES * PAGE_BYTES;
+    if (bytes < AHEAD_MIN_BYTES)
+        return AHEAD_MIN_BYTES;
+    return bytes < AHEAD_MAX_BYTES ? bytes : AHEAD_MAX_BYTES;
+}
+
+void log_make_room(struct store *s, size_t batch_bytes)
+{
+    size_t bytes = batch_bytes + RECORD_HEADER_BYTES;
     if (s->ahead_bytes > bytes) {
         s->ahead_bytes -= bytes;
         return;
     }
     s->ahead_bytes = 0;
-    if (bytes > AHEAD_BATCH_BYTES)
+    if (batch_bytes > AHEAD_BATCH_BYTES)
         return;
-    s->ahead_bytes = AHEAD_BYTES;
+    size_t step_bytes = step_for(bytes);
+    s->ahead_bytes = step_bytes - bytes;
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int fd = dir < 0 ? -1 : log_open(dir, log_newest(dir), O_WRONLY);
     if (fd >= 0) {
-        extend(fd);
+        extend(fd, step_bytes);
         close(fd);
     }
     if (dir >= 0)

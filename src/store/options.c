@@ -13,6 +13,7 @@
 #define SYNC_EVERY_BYTES     (1u << 20) /* of flushes and compactions, lest the log's sync wait for all */
 #define MANIFEST_MAX_BYTES   (16u << 20)
 #define MANIFEST_AHEAD_BYTES (64u << 10) /* the default reserves 4 MiB of what may be a small disk */
+#define LEVEL0_TRIGGER       8
 #define DELETIONS_WINDOW     10000u
 #define DELETIONS_TRIGGER    5000u
 #define WAL_TOLERATE_NOTHING 1
@@ -61,6 +62,9 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
         buffer_bytes = buffer_bytes < 16 * table_bytes ? buffer_bytes : 16 * table_bytes;
     }
     rocksdb_options_set_write_buffer_size(o, buffer_bytes);
+    if (buffer_bytes >
+        JOURNAL_BUFFER_BYTES) /* A buffer fills in whole blocks, and blocks of 1 MiB would undo the stagger. */
+        rocksdb_options_set_arena_block_size(o, buffer_bytes / 16);
     rocksdb_options_set_max_write_buffer_number(o, WRITE_BUFFERS_MAX);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 1);
 
@@ -81,26 +85,47 @@ static rocksdb_options_t *family_options(rocksdb_cache_t *cache, size_t buffer_b
     return o;
 }
 
+/* In a cluster of three nodes, every node receives every write. With equal thresholds all replicas would switch their logs and
+ * flush at the same moment, and no quorum could hide the stall. So each store lowers its thresholds by up to an eighth. */
+static size_t staggered(const struct store_options *options, size_t bytes)
+{
+    return bytes - bytes / 8 / (UINT8_MAX + 1) * options->stagger;
+}
+
+/* A compaction of level 0 rewrites the whole level below it, because tokens are random. Waiting for twice the default number of
+ * tables halves that work. The limits at which RocksDB slows and stops writes keep their distance from the trigger. */
+static void compact_less_often(rocksdb_options_t *o)
+{
+    rocksdb_options_set_level0_file_num_compaction_trigger(o, LEVEL0_TRIGGER);
+    rocksdb_options_set_level0_slowdown_writes_trigger(o, LEVEL0_TRIGGER + 16);
+    rocksdb_options_set_level0_stop_writes_trigger(o, LEVEL0_TRIGGER + 32);
+}
+
 void engine_options_create(struct store *s, const struct store_options *options)
 {
     s->cache = rocksdb_cache_create_lru(CACHE_BYTES);
     unsigned part = space_is_small(s->dir) ? 4 : 1;
     /* Small buffers would make hundreds of tables meanwhile. */
     bool later = options->compacts_later && part == 1 && !options->table_bytes;
-    s->uncompacted_bytes = later ? 2 * DATA_BUFFER_BYTES : 0;
+    s->uncompacted_bytes = later ? staggered(options, 2 * DATA_BUFFER_BYTES) : 0;
     s->log_max_bytes = LOG_MAX_BYTES / part;
     size_t round_bytes = part == 1 ? JOURNAL_ROUND_BYTES : 0;
     s->journal.round_bytes = options->journal_bytes ? options->journal_bytes : round_bytes;
-    s->options = database_options(options, s->log_max_bytes);
+    s->journal.unswept_bytes = s->journal.round_bytes / 4 - staggered(options, s->journal.round_bytes / 4);
+    s->options = database_options(options, staggered(options, s->log_max_bytes));
 
     s->family_options[FAMILY_DEFAULT] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
-    s->family_options[FAMILY_DATA] = family_options(s->cache, DATA_BUFFER_BYTES / part, options->table_bytes);
+    s->family_options[FAMILY_DATA] =
+        family_options(s->cache, staggered(options, DATA_BUFFER_BYTES / part), options->table_bytes);
     s->family_options[FAMILY_HINTS] = family_options(s->cache, HINTS_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_META] = family_options(s->cache, META_BUFFER_BYTES, options->table_bytes);
     s->family_options[FAMILY_TREE] = family_options(s->cache, TREE_BUFFER_BYTES, options->table_bytes);
-    s->family_options[FAMILY_JOURNAL] = family_options(s->cache, JOURNAL_BUFFER_BYTES, options->table_bytes);
+    s->family_options[FAMILY_JOURNAL] =
+        family_options(s->cache, staggered(options, JOURNAL_BUFFER_BYTES), options->table_bytes);
     for (int i = 0; i < FAMILY_COUNT; i++)
         compaction_pace(s, s->family_options[i]);
+    if (part == 1 && !options->table_bytes)
+        compact_less_often(s->family_options[FAMILY_DATA]);
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_DATA], row_merge_create(s));
     rocksdb_options_set_merge_operator(s->family_options[FAMILY_HINTS], hint_merge_create());
     rocksdb_options_set_max_successive_merges(s->family_options[FAMILY_HINTS], HINTS_IN_MEMORY_MAX);

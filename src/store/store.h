@@ -42,8 +42,10 @@ struct store_options {
     size_t
         journal_bytes; /* of rows that are sorted together (sorter.h), 256 at least; 0: as suits the disk */
     uint32_t open_tables; /* file descriptors for table files; 0: STORE_OPEN_TABLES_MAX */
-    bool create;          /* make the directory and an empty store when there is none */
-    bool compacts_later;  /* see store_begin_compacting */
+    uint8_t
+        stagger; /* a random number, so that replicas flush at different times; 0: the full buffer sizes */
+    bool create; /* make the directory and an empty store when there is none */
+    bool compacts_later; /* see store_begin_compacting */
 };
 
 /* Opens or creates. KV_E_BUSY: another process has it; KV_E_CORRUPT: it cannot vouch for what it

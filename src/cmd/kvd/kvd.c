@@ -328,6 +328,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     if (rc != KV_OK)
         goto fail;
     so.open_tables = files.tables;
+    if (getrandom(&so.stagger, sizeof so.stagger, 0) != sizeof so.stagger)
+        so.stagger = 0;
     rc = store_open(o->data, &so, &store, error);
     if (rc == KV_OK)
         rc = accept_snapshot(o, log, store);
