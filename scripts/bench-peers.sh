@@ -55,7 +55,7 @@ declare -A VALUES=([--rounds]=ROUNDS [--seconds]=SECONDS_EACH [--records]=RECORD
 . scripts/cluster/ports.sh
 take_options "$@"
 [ ! -e "$DIR" ] || die "$DIR exists already"
-make_ready kvd kvcli kvbench
+make_ready kvd kvcli kvbench kvgate
 
 # Of the peers' servers (Redis Cluster's nodes talk to each other 10,000 ports above); our nodes look for their own.
 free_range 55000 all_free {1..3} {11..16} {10011..10016} {21..23} {31..33} || die "no free range of ports found"
