@@ -39,10 +39,11 @@ struct bench_result {
     struct histogram latency[BENCH_OPS];
 };
 
-/* Whether the latency of an operation that was due so long after the start of the run is reported. */
-static inline bool bench_is_timed(const struct bench_options *o, bool load_phase, uint64_t due_after_ns)
+/* Whether the latency of an operation that ended so long after the start of the run is reported. Going by the end
+ * keeps the backlog of an overloaded store in the figures. */
+static inline bool bench_is_timed(const struct bench_options *o, bool load_phase, uint64_t elapsed_ns)
 {
-    return load_phase || (double)due_after_ns >= o->warm_up_s * 1e9;
+    return load_phase || (double)elapsed_ns >= o->warm_up_s * 1e9;
 }
 
 /* Runs `phase` ("load" writes every record once; "run" is the workload). 0 or an exit status after a message.

@@ -227,7 +227,7 @@ static void end_ops(struct link *l, uint32_t count, enum bench_op op, enum bench
         l->start_count--;
         c->in_flight--;
         r->finished++;
-        if (bench_is_timed(r->o, r->load_phase, start - r->begun_ns))
+        if (bench_is_timed(r->o, r->load_phase, now - r->begun_ns))
             histogram_record(&r->result->latency[op], (now - start) / 1000);
     }
 }

@@ -135,10 +135,10 @@ static void on_done(const struct kv_result *res, void *arg)
         free(t);
         return;
     }
-    uint64_t us = (uv_hrtime() - t->due_ns) / 1000;
+    uint64_t now_ns = uv_hrtime(), us = (now_ns - t->due_ns) / 1000;
     r->finished++;
     bench_tally_add(&r->result->tally, bench_status_of(res->status), 1, bytes_str(res->message));
-    if (bench_is_timed(r->o, r->load_phase, t->due_ns - r->begun_ns))
+    if (bench_is_timed(r->o, r->load_phase, now_ns - r->begun_ns))
         histogram_record(&r->result->latency[t->op], us);
     if (r->lines)
         histogram_record(&r->interval, us);
