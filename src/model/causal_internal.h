@@ -48,7 +48,7 @@ int state_to_row(const struct causal_state *s, struct row *out);
 
 bool state_is_live(const struct causal_state *s);
 
-/* causal_merge.c */
+/* causal_state.c */
 
 /* Merges `other`, a state of the same kind, into `s`, which then also borrows from `other`. KV_E_NO_MEMORY. */
 int state_merge(struct causal_state *s, const struct causal_state *other);

@@ -51,6 +51,11 @@ for manifest in "$TOP"/src/course/*/assignment.ini; do
         run student_kvcli node weight n1 3
         soon "paxos: the empty file is called instead" 30 grep -q 'proposer_begin() returned' "$DIR"/n?/log
         ;;
+    vectors)
+        soon_exits "vectors: a causal put succeeds" 0 '' student_kvcli put --causal cart milk
+        check "vectors: so does a concurrent one" student_kvcli put --causal cart eggs
+        matches "vectors: both are siblings" 'milk.*eggs' "$(student_kvcli --json get cart)"
+        ;;
     quorum)
         sed '1i #include <stdio.h>
              /^struct quorum_step coordinate_read/{n;s/$/ puts("my own line");/}' "$TOP/src/course/quorum/start.c" >"$TMP/prints.c"
