@@ -29,6 +29,7 @@ const RESULTS = [
     /Jeju through n1 failed.*Daegu through n4 succeeded.*read Seoul and Busan.*All replicas have Busan/,
     /about 1\/6.*has left, and [1-9][\d,]* of/,
     /receives [1-9]\d* bytes per second/,
+    /keeps bread,eggs\. The causal key keeps 2 siblings\. The set merges to bread, eggs and milk/,
 ];
 
 // Whether the instruction, its button and the drawing are all in the window, with the drawing above the tour's card.
@@ -69,8 +70,8 @@ async function takeSteps(viewport, numbers) {
 }
 
 // Steps 1 and 2 leave nodes off. The last step leaves the cluster healthy.
-const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 4, 3] : [1, 2, 4, 3]);
-const phoneTour = () => takeSteps(PHONE, [1, 2, 3, 4, 5, 6]);
+const tour = () => takeSteps(DESKTOP, process.env.KV_LONG ? [6, 5, 1, 2, 7, 4, 7, 3] : [1, 2, 7, 3]);
+const phoneTour = () => takeSteps(PHONE, [1, 2, 3, 4, 5, 6, 7]);
 
 // The walks of many keys, each with the replicas that the cluster itself computes.
 const walksOf = (page, count) => page.evaluate(async (keys) => {

@@ -18,6 +18,7 @@ BUILT_IN(page_keys, "keys.js");
 BUILT_IN(page_lab, "lab.js");
 BUILT_IN(page_tour, "tour.js");
 BUILT_IN(page_steps, "steps.js");
+BUILT_IN(page_carts, "carts.js");
 BUILT_IN(page_placement, "placement.js");
 BUILT_IN(page_beside, "beside.js");
 BUILT_IN(page_network, "network.js");
@@ -36,6 +37,7 @@ static const struct {
     {"lab.js", "text/javascript; charset=utf-8", page_lab, page_lab_end},
     {"tour.js", "text/javascript; charset=utf-8", page_tour, page_tour_end},
     {"steps.js", "text/javascript; charset=utf-8", page_steps, page_steps_end},
+    {"carts.js", "text/javascript; charset=utf-8", page_carts, page_carts_end},
     {"placement.js", "text/javascript; charset=utf-8", page_placement, page_placement_end},
     {"beside.js", "text/javascript; charset=utf-8", page_beside, page_beside_end},
     {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},

@@ -1,5 +1,6 @@
 // One key: where it lives, what each home has of it, and the story of a request.
 import { addressOf, byId, get, html, send, setText, valueText } from './api.js';
+import { storedValues } from './carts.js';
 import { clearStory, drawStory } from './ring.js';
 
 // `place` is the last answer of GET /copies, or null while there is no key.
@@ -13,7 +14,7 @@ function drawCopies(place) {
     const rows = place.copies.filter((copy) => copy.home || copy.status === 'ok').map((copy) => html('tr', {},
         html('th', { scope: 'row' }, copy.node),
         html('td', {}, html('span', { class: copy.home ? 'key-home' : 'key-fallback' }, copy.home ? 'replica' : 'fallback')),
-        html('td', {}, copy.status === 'ok' ? valueText(copy.value) : copy.status === 'not_found' ? 'not found' : 'no answer'),
+        html('td', {}, ...(copy.status === 'ok' ? storedValues(copy) : [copy.status === 'not_found' ? 'not found' : 'no answer'])),
         html('td', { class: 'quiet' }, copy.stamp ? timeOf(copy.stamp) : '')));
     byId('copies').replaceChildren(...rows);
 }
@@ -36,9 +37,14 @@ function lineOf(step) {
     return /^(client|n\d+ answers)/.test(step.text) ? step.text : `${step.by} ${step.text}`;
 }
 
+function shownValue({ siblings, members, value }) {
+    if (siblings?.length > 1) return `${siblings.length} siblings`;
+    return members?.map(valueText).join(', ') ?? (typeof value === 'number' ? `${value}` : valueText(value));
+}
+
 function say(order, answer) {
     const ms = (answer.us / 1000).toFixed(1);
-    const value = order === 'get' && answer.status === 'ok' ? `: ${valueText(answer.value)}` : '';
+    const value = order === 'get' && answer.status === 'ok' ? `: ${shownValue(answer)}` : '';
     setText(byId('answer'), answer.status === 'ok' ? `${order}: ok${value} (${ms} ms)` : `${order}: ${answer.message ?? answer.status}`);
     const trace = answer.trace ?? [];
     const roundOf = (step) => (trace.some((it) => it.version_round) ? `round ${step.version_round ? 1 : 2}: ` : '');

@@ -1,5 +1,6 @@
-// The steps of the guided tour: the first six exercises of docs/course/labs.md. Each step starts on a healthy cluster, and
+// The steps of the guided tour: exercises 1 to 6 and 12 of docs/course/labs.md. Each step starts on a healthy cluster, and
 // chooses its nodes from that cluster, so the steps work in any order. tour.js documents the `tour` argument.
+import * as carts from './carts.js';
 import * as keys from './keys.js';
 import * as load from './load.js';
 import { percent } from './network.js';
@@ -14,6 +15,8 @@ const seenAs = (name, state) => (view) => {
     const reports = Object.values(nodeIn(view, name).seen_by);
     return reports.length > 0 && reports.every((report) => report === state);
 };
+const isSplit = (small, large) => (view) =>
+    small.every((a) => large.every((b) => nodeIn(view, a).seen_by[b] === 'dead' && nodeIn(view, b).seen_by[a] === 'dead'));
 
 // The result of the requests since the gateway's clock showed `start`.
 async function outcomeSince(tour, start) {
@@ -102,7 +105,7 @@ async function partitionNetwork(tour) {
     await succeed({ order: 'put', key, value: 'none' });
     await tour.ask(`The key ${key} has the replicas ${listOf(homes)}. Separate two of them from all other nodes.`, `Isolate ${listOf(small)}`);
     await tour.command('partition', [small, large]);
-    await tour.until((view) => small.every((a) => large.every((b) => nodeIn(view, a).seen_by[b] === 'dead' && nodeIn(view, b).seen_by[a] === 'dead')));
+    await tour.until(isSplit(small, large));
     tour.report('Each side considers the other side dead.');
     await tour.ask('A strict quorum needs two of the key’s three replicas. Which side can write?', 'Strict put on both sides');
     tour.report(`Strict: ${await put(large[0], 'Jeju', true)}; ${await put(small[0], 'Daegu', true)}. The replicas decide, not the size of a side.`);
@@ -141,7 +144,36 @@ async function measureGossip(tour) {
     tour.report(`Each idle node sends and receives ${Math.round(mean)} bytes per second. The manual’s page “Benchmarks” compares this with a centralised cluster.`);
 }
 
-// `panel` is the part of the page that the step shows: networks, views, key or load.
+async function shareCart(tour) {
+    const [small, large] = [tour.names().slice(0, 2), tour.names().slice(2)];
+    const sides = [{ title: `Alice’s side: ${listOf(small)}`, nodes: small }, { title: `Bob’s side: ${listOf(large)}`, nodes: large }];
+    async function drawUntilReplicasAgree() {
+        for (let tries = 0; tries < 240; tries++) {
+            const values = await carts.draw([{ title: 'On every replica', nodes: tour.names() }]);
+            if (values) return values;
+            await tour.until(() => true);
+        }
+        throw new Error('the replicas still differ');
+    }
+    carts.clear();
+    await carts.fill(small[0], ['bread', 'jam']);
+    await drawUntilReplicasAgree();
+    await tour.ask('Alice and Bob share a cart with bread and jam. Separate them by a network partition.', `Isolate ${listOf(small)}`);
+    await tour.command('partition', [small, large]);
+    await tour.until(isSplit(small, large));
+    await carts.draw(sides);
+    await tour.ask('Alice adds milk. Then Bob adds eggs, and removes the jam.', 'Change the cart on both sides');
+    await carts.change(small[0], { add: 'milk' });
+    await carts.change(large[0], { add: 'eggs', remove: 'jam' });
+    await carts.draw(sides);
+    tour.report('Both sides have acknowledged every change.');
+    await tour.ask('Predict what each of the three carts contains after the replicas have merged.', 'Heal the network');
+    await tour.command('heal');
+    const [plain, siblings, members] = await drawUntilReplicasAgree();
+    tour.report(`Last write wins keeps ${plain[0]}. The causal key keeps ${siblings.length} siblings. The set merges to ${listOf(members)}.`);
+}
+
+// `panel` is the part of the page that the step shows: networks, views, key, load or carts.
 export const stepsFor = (hasCentre) => [
     { title: 'Single point of failure', panel: hasCentre ? 'networks' : 'load', run: hasCentre ? killInBothClusters : killUnderLoad, question: 'Is there a node whose failure stops the decentralised cluster?' },
     { title: 'Failure detection by gossip', panel: 'views', run: detectFailures, question: 'Why is a node suspected before it is declared dead?' },
@@ -149,4 +181,5 @@ export const stepsFor = (hasCentre) => [
     { title: 'Quorums and the CAP theorem', panel: 'key', run: partitionNetwork, question: 'For which data would you choose a sloppy quorum, and for which a strict one?' },
     { title: 'Rebalancing', panel: 'load', run: grow, question: 'How many keys would move if each key were stored on node hash(key) mod n?' },
     { title: 'The price of decentralisation', panel: 'views', run: measureGossip, question: 'At what size, and for what purpose, would you choose a centralised design?' },
+    { title: 'Concurrent writes', panel: 'carts', run: shareCart, question: 'An application merges the two siblings by taking their union. What happens to the jam?' },
 ];
