@@ -43,7 +43,8 @@ static unsigned name_actor(struct names *n, struct causal_entry e)
 
 static struct sibling name_sibling(struct names *n, const struct causal_value *v)
 {
-    unsigned actor = name_actor(n, (struct causal_entry){.actor = v->actor, .count = v->count, .last_hlc = v->hlc});
+    unsigned actor =
+        name_actor(n, (struct causal_entry){.actor = v->actor, .count = v->count, .last_hlc = v->hlc});
     unsigned i = 0;
     while (i < n->value_count && value_cmp(&n->values[i], v) != 0)
         i++;
@@ -72,19 +73,19 @@ static void expand_floor(const struct names *n, const struct causal_state *s, st
 static void check_result(const char *function, const struct names *n, const struct causal_key *key)
 {
     if (key->sibling_count > n->value_count)
-        student_error("Keep each write once, also if both replicas have it.", "%s left %zu siblings of %u writes",
-                      function, key->sibling_count, n->value_count);
+        student_error("Keep each write once, also if both replicas have it.",
+                      "%s left %zu siblings of %u writes", function, key->sibling_count, n->value_count);
     for (size_t i = 0; i < key->sibling_count; i++) {
         const struct sibling *s = &key->siblings[i];
         if (s->value >= n->value_count || s->dot.actor >= n->actor_count || s->dot.count == 0 ||
             actor_cmp(&n->actors[s->dot.actor].actor, &n->values[s->value].actor) != 0)
             student_error("A value keeps the dot that it was written with.",
-                          "%s left the value %u with the dot (%u, %" PRIu64 ")", function, s->value, s->dot.actor,
-                          s->dot.count);
+                          "%s left the value %u with the dot (%u, %" PRIu64 ")", function, s->value,
+                          s->dot.actor, s->dot.count);
         if (s->dot.count > key->seen.count[s->dot.actor])
             student_error("The vector seen must cover the dot of every sibling.",
-                          "%s left a sibling with the dot (%u, %" PRIu64 "), which seen does not cover", function,
-                          s->dot.actor, s->dot.count);
+                          "%s left a sibling with the dot (%u, %" PRIu64 "), which seen does not cover",
+                          function, s->dot.actor, s->dot.count);
         for (size_t j = 0; j < i; j++)
             if (key->siblings[j].dot.actor == s->dot.actor && key->siblings[j].dot.count == s->dot.count)
                 student_error("No two siblings may have the same dot.",

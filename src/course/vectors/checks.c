@@ -30,7 +30,8 @@ static struct causal_key parse(const char *text)
         in_vector |= *text == '{';
         if (*text < 'A' || *text > 'Z')
             continue;
-        struct dot dot = {*text == 'Z' ? MAX_ACTORS - 1 : (unsigned)(*text - 'A'), strtoull(text + 1, &end, 10)};
+        struct dot dot = {*text == 'Z' ? MAX_ACTORS - 1 : (unsigned)(*text - 'A'),
+                          strtoull(text + 1, &end, 10)};
         if (in_vector)
             key.seen.count[dot.actor] = dot.count;
         else
@@ -50,18 +51,21 @@ static void append(struct text *t, const char *before, struct dot dot, const cha
 static int compare_siblings(const void *a, const void *b)
 {
     struct dot x = ((const struct sibling *)a)->dot, y = ((const struct sibling *)b)->dot;
-    return x.actor != y.actor ? (x.actor > y.actor) - (x.actor < y.actor) : (x.count > y.count) - (x.count < y.count);
+    return x.actor != y.actor ? (x.actor > y.actor) - (x.actor < y.actor)
+                              : (x.count > y.count) - (x.count < y.count);
 }
 
 static struct text describe(const struct causal_key *original)
 {
     struct causal_key key = *original;
     struct text siblings = {""}, vector = {""}, both;
-    CHECK(key.sibling_count <= MAX_SIBLINGS, "sibling_count is %zu, which is above MAX_SIBLINGS", key.sibling_count);
+    CHECK(key.sibling_count <= MAX_SIBLINGS, "sibling_count is %zu, which is above MAX_SIBLINGS",
+          key.sibling_count);
     qsort(key.siblings, key.sibling_count, sizeof *key.siblings, compare_siblings);
     for (size_t i = 0; i < key.sibling_count; i++)
         append(&siblings, "", key.siblings[i].dot,
-               key.siblings[i].value == value_of(key.siblings[i].dot) ? " " : "(with the value of another write) ");
+               key.siblings[i].value == value_of(key.siblings[i].dot) ? " "
+                                                                      : "(with the value of another write) ");
     for (unsigned a = 0; a < MAX_ACTORS; a++)
         if (key.seen.count[a])
             append(&vector, vector.chars[0] ? " " : "", (struct dot){a, key.seen.count[a]}, "");
@@ -109,8 +113,8 @@ static void expect_vectors_merge(const char *vector, const char *other, const ch
 {
     struct causal_key a = parse(vector), b = parse(other);
     vv_merge(&a.seen, &b.seen);
-    CHECK(strcmp(describe(&a).chars, expected) == 0, "vv_merge(%s, %s): expected %s, got %s", vector, other, expected,
-          describe(&a).chars);
+    CHECK(strcmp(describe(&a).chars, expected) == 0, "vv_merge(%s, %s): expected %s, got %s", vector, other,
+          expected, describe(&a).chars);
 }
 
 static void merge_vectors(void)
@@ -121,7 +125,7 @@ static void merge_vectors(void)
 
 /* ---- puts ---- */
 
-static void put(struct causal_key *key, const struct version_vector *context, unsigned actor)
+static void put_next(struct causal_key *key, const struct version_vector *context, unsigned actor)
 {
     key_put(key, context, actor, value_of((struct dot){actor, key->seen.count[actor] + 1}));
 }
@@ -129,10 +133,10 @@ static void put(struct causal_key *key, const struct version_vector *context, un
 static void expect_put_of(const char *stored, const char *context, char actor, const char *expected)
 {
     struct causal_key key = parse(stored), read = parse(context);
-    put(&key, &read.seen, (unsigned)(actor - 'A'));
+    put_next(&key, &read.seen, (unsigned)(actor - 'A'));
     CHECK(strcmp(describe(&key).chars, expected) == 0,
-          "key_put by the actor %c on the state %s, with the context %s: expected %s, got %s", actor, stored, context,
-          expected, describe(&key).chars);
+          "key_put by the actor %c on the state %s, with the context %s: expected %s, got %s", actor, stored,
+          context, expected, describe(&key).chars);
 }
 
 static void first_put(void)
@@ -166,8 +170,8 @@ static void expect_merge_into(const char *stored, const char *other, const char 
 {
     struct causal_key key = parse(stored), theirs = parse(other);
     key_merge(&key, &theirs);
-    CHECK(strcmp(describe(&key).chars, expected) == 0, "key_merge(%s, %s): expected %s, got %s", stored, other,
-          expected, describe(&key).chars);
+    CHECK(strcmp(describe(&key).chars, expected) == 0, "key_merge(%s, %s): expected %s, got %s", stored,
+          other, expected, describe(&key).chars);
 }
 
 static void expect_merge(const char *a, const char *b, const char *expected)
@@ -211,10 +215,11 @@ static void random_histories(void)
         if (prng_below(&random, 2)) {
             key_merge(&replicas[r], &other);
         } else {
-            put(&replicas[r], context, r);
+            put_next(&replicas[r], context, r);
             expected.seen.count[r]++;
             for (unsigned a = 0; a < REPLICAS; a++)
-                replaced.count[a] = context->count[a] > replaced.count[a] ? context->count[a] : replaced.count[a];
+                replaced.count[a] =
+                    context->count[a] > replaced.count[a] ? context->count[a] : replaced.count[a];
         }
         contexts[step] = replicas[r].seen;
     }
@@ -238,23 +243,27 @@ static void sibling_explosion(void)
     struct causal_key key = {0};
     struct version_vector contexts[2] = {0};
     for (unsigned turn = 0; turn < 100 && key.sibling_count < MAX_SIBLINGS; turn++) {
-        put(&key, &contexts[turn % 2], 0);
+        put_next(&key, &contexts[turn % 2], 0);
         contexts[turn % 2] = key.seen;
     }
-    CHECK(key.sibling_count >= 2, "two clients wrote without seeing each other's last write: expected 2 siblings, got %zu",
+    CHECK(key.sibling_count >= 2,
+          "two clients wrote without seeing each other's last write: expected 2 siblings, got %zu",
           key.sibling_count);
     check_budget("siblings after two clients have written in turn 50 times each", key.sibling_count, 2);
 }
 
-#define CONTEXT_HINT "The context decides which siblings a put replaces, not the replica's own vector. Test each dot."
-#define LAWS_HINT    "A write remains a sibling until a context covers it, whatever the order of the merges."
+#define CONTEXT_HINT \
+    "The context decides which siblings a put replaces, not the replica's own vector. Test each dot."
+#define LAWS_HINT "A write remains a sibling until a context covers it, whatever the order of the merges."
 
 const struct check assignment_checks[] = {
-    {STAGE_UNIT, "covers", "An entry n covers the actor's first n writes, including the last one.", .run = covers},
-    {STAGE_UNIT, "compare", "Look at every actor. If each vector is ahead for some actor, they are concurrent.",
-     .run = compare},
+    {STAGE_UNIT, "covers", "An entry n covers the actor's first n writes, including the last one.",
+     .run = covers},
+    {STAGE_UNIT, "compare",
+     "Look at every actor. If each vector is ahead for some actor, they are concurrent.", .run = compare},
     {STAGE_UNIT, "merge_vectors", "Take the larger count for each actor.", .run = merge_vectors},
-    {STAGE_UNIT, "first_put", "The new dot is one higher than the actor's entry in seen, and seen must then cover it.",
+    {STAGE_UNIT, "first_put",
+     "The new dot is one higher than the actor's entry in seen, and seen must then cover it.",
      .run = first_put},
     {STAGE_UNIT, "put_replaces", "Remove every sibling whose dot the context covers.", .run = put_replaces},
     {STAGE_UNIT, "put_keeps", CONTEXT_HINT, .run = put_keeps},
@@ -266,7 +275,8 @@ const struct check assignment_checks[] = {
      .run = merge_concurrent},
     {STAGE_UNIT, "merge_common", "A sibling that both replicas have remains, once.", .run = merge_common},
     {STAGE_UNIT, "merge_replaced",
-     "A replica that has seen a write, and does not have it as a sibling, has replaced it.", .run = merge_replaced},
+     "A replica that has seen a write, and does not have it as a sibling, has replaced it.",
+     .run = merge_replaced},
     {STAGE_UNIT, "random_histories", LAWS_HINT, .run = random_histories, .seeds = 10},
     {STAGE_SCENARIOS, "partitioned_cart", LAWS_HINT, .scenario = &scenario_partitioned_cart},
     {STAGE_SCENARIOS, "stale_replica", "A replaced value must not return from a replica that was down.",

@@ -10,7 +10,8 @@
 /* Returns the values that the operation wrote or read, as a set of bits. */
 static uint64_t perform(struct run *r, uint32_t client, enum plan_verb verb, uint32_t via)
 {
-    struct plan_step step = {.action = PLAN_MERGEABLE, .key = "cart-0", .client = client, .verb = verb, .via = via};
+    struct plan_step step = {
+        .action = PLAN_MERGEABLE, .key = "cart-0", .client = client, .verb = verb, .via = via};
     struct mergeable_answer answer = mergeable_await(run_mergeable(r), &step);
     expect(r, answer.status == KV_OK, "every read and write of the cart succeeds");
     return answer.items;
@@ -28,12 +29,15 @@ static void partitioned_cart(struct run *r)
     both |= perform(r, BOB, VERB_WRITE, 3);
     heal(r);
     rest(r, 30000);
-    expect(r, perform(r, ALICE, VERB_READ, 0) == both, "the healed cart has the values of Alice and Bob, and no others");
+    expect(r, perform(r, ALICE, VERB_READ, 0) == both,
+           "the healed cart has the values of Alice and Bob, and no others");
     uint64_t resolved = perform(r, ALICE, VERB_WRITE, 0);
-    expect(r, perform(r, BOB, VERB_READ, 0) == resolved, "a write with the context of that read replaces both siblings");
+    expect(r, perform(r, BOB, VERB_READ, 0) == resolved,
+           "a write with the context of that read replaces both siblings");
 }
 const struct scenario scenario_partitioned_cart = {
-    "partitioned_cart", "Alice and Bob change the same cart on two sides of a network partition", 5, partitioned_cart};
+    "partitioned_cart", "Alice and Bob change the same cart on two sides of a network partition", 5,
+    partitioned_cart};
 
 static void stale_replica(struct run *r)
 {
@@ -45,7 +49,8 @@ static void stale_replica(struct run *r)
     uint64_t replacement = perform(r, ALICE, VERB_WRITE, 1);
     start(r, 3);
     rest(r, 30000);
-    expect(r, perform(r, BOB, VERB_READ, 3) == replacement, "the value that n3 kept while it was down does not return");
+    expect(r, perform(r, BOB, VERB_READ, 3) == replacement,
+           "the value that n3 kept while it was down does not return");
 }
 const struct scenario scenario_stale_replica = {
     "stale_replica", "a value is replaced while one of its replicas is down", 3, stale_replica};
@@ -53,8 +58,9 @@ const struct scenario scenario_stale_replica = {
 void simulate_faults(void)
 {
     struct run_size size = run_default_size(WORKLOAD_CAUSAL);
-    check_simulate((struct run_config){.workload = WORKLOAD_CAUSAL,
-                                       .ops = size.ops,
-                                       .seconds = size.seconds,
-                                       .classes = FAULT_BIT(CRASH) | FAULT_BIT(PARTITION) | FAULT_BIT(DELAY)});
+    check_simulate(
+        (struct run_config){.workload = WORKLOAD_CAUSAL,
+                            .ops = size.ops,
+                            .seconds = size.seconds,
+                            .classes = FAULT_BIT(CRASH) | FAULT_BIT(PARTITION) | FAULT_BIT(DELAY)});
 }

@@ -56,7 +56,8 @@ export async function change(via, what) {
     for (const kind of KINDS) await kind.change(kind.key, via, what);
 }
 
-const dotText = ({ actor, count }) => `${actor}:${count}`;
+const dotText = ({ actor, count }) => `(${actor},${count})`;
+const entryText = ({ actor, count }) => `${actor}:${count}`;
 
 // What one node stores of a key, from an entry of GET /copies: each value with its dot, and the version vector.
 export function storedValues(copy) {
@@ -64,7 +65,7 @@ export function storedValues(copy) {
     const values = copy.type === 'counter' ? [{ value: copy.value }] : copy.dots;
     return [
         ...values.map(({ value, dot }) => html('div', { class: 'dotted' }, html('b', {}, valueText(value)), ' ', html('span', { class: 'quiet' }, dot ? dotText(dot) : ''))),
-        html('div', { class: 'quiet vector' }, `vector {${copy.vector.map(dotText).join(', ')}}`),
+        html('div', { class: 'quiet vector' }, `vector {${copy.vector.map(entryText).join(', ')}}`),
     ];
 }
 
