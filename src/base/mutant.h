@@ -99,11 +99,24 @@
     X(counter_sums_replicas, "a merge adds up two totals of the same actor")                         \
     X(prune_skips_fallbacks, "a version vector is pruned without asking the fallback nodes")
 
+/* Bugs that only the workload of sessions can show. */
+#define MUTANT_SESSION_TABLE(X)                                                                           \
+    X(session_forgets_reads, "a session does not remember the versions that it has read")                 \
+    X(session_forgets_deletes, "a session does not remember a tombstone that it has read")                \
+    X(session_trusts_stamps, "a session takes a mergeable row with a larger timestamp for a newer one")   \
+    X(session_believes_absence, "a session takes any missing row for a collected tombstone")              \
+    X(session_skips_silent, "a session concludes that a version is gone although a member is silent")     \
+    X(session_no_summary, "a key that falls out of a session token leaves no trace")                      \
+    X(session_settles_blindly, "a version falls out of a session token before a majority has it")         \
+    X(session_counts_fallbacks, "a session counts fallback nodes toward the majority that has its write") \
+    X(session_ignores_clock, "a session's write may get an older timestamp than a version that it has seen")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
+        MUTANT_SESSION_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

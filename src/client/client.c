@@ -115,6 +115,7 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     list_init(&c->late_spare);
     c->free_slot = SLOT_NONE;
     client_follow_init(c);
+    client_sessions_init(&c->sessions);
     int rc = set_options(c, options);
     if (rc) {
         client_destroy(c);
@@ -141,6 +142,7 @@ void client_destroy(struct client *c)
             list_remove(&c->slots[i].request->link);
             client_request_destroy(c->slots[i].request);
         }
+    client_sessions_deinit(c);
     client_late_destroy(&c->late);
     client_late_destroy(&c->late_spare);
     destroy_requests(&c->done);
@@ -175,6 +177,7 @@ bool client_shutdown(struct client *c, uint64_t now_us)
     for (uint32_t i = 0; i < c->slot_count; i++)
         if (c->slots[i].request && !c->slots[i].request->own)
             client_request_fail(c, now_us, c->slots[i].request);
+    client_sessions_shutdown(c, now_us);
     if (client_unsettled(c))
         return false;
     for (uint32_t i = 0; i < c->node_count; i++) {
@@ -294,6 +297,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
 
 void client_tick(struct client *c, uint64_t now_us)
 {
+    client_sessions_tick(c, now_us);
     client_late_tick(c, now_us);
     while (heap_deadline(&c->node_timers) <= now_us)
         client_node_tick(c, now_us, container_of(heap_first(&c->node_timers), struct client_node, timer));
@@ -318,7 +322,7 @@ uint64_t client_deadline_us(const struct client *c)
 {
     uint64_t nodes = heap_deadline(&c->node_timers), requests = heap_deadline(&c->request_timers);
     uint64_t late = client_late_deadline_us(c), first = nodes < requests ? nodes : requests;
-    first = late < first ? late : first;
+    first = min_u64(min_u64(first, late), client_sessions_deadline_us(&c->sessions));
     return c->follow.due_us < first ? c->follow.due_us : first;
 }
 
@@ -340,7 +344,7 @@ struct client_done *client_next_done(struct client *c)
 
 uint32_t client_pending(const struct client *c)
 {
-    return c->pending;
+    return c->pending + c->sessions.count;
 }
 
 uint64_t client_time_ms(const struct client *c, uint64_t now_us)

@@ -23,6 +23,7 @@
 #include "kv_causal.h"
 #include "kv_activity.h"
 #include "kv_follow.h"
+#include "kv_session.h"
 #include "kv_update.h"
 #include "model/message.h"
 
@@ -120,6 +121,7 @@ struct client_order {
     const struct kv_update *update;
     const struct kv_causal_op *causal;
     const struct kv_request *request; /* NULL: as the handle's options say */
+    struct kv_session *session;       /* NULL: none */
     union client_callback callback;
     void *arg;
 };

@@ -29,6 +29,7 @@
 #include "client/clock.h"
 #include "client/follow.h"
 #include "client/lineage.h"
+#include "client/session.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
 
@@ -176,6 +177,7 @@ struct client_request {
     uint32_t slot;
     enum request_state state;
     bool own; /* the library's, not the program's: brings a put to homes that have missed it */
+    struct session_waiter *waiter; /* receives the finished request instead of the program; NULL: none */
     /* What is asked. */
     enum request_round round;
     uint32_t flags; /* enum kv_flag */
@@ -295,6 +297,7 @@ struct client {
     struct list late_spare;
     uint32_t late_spare_count;
     struct client_follow follow;
+    struct client_sessions sessions;
     bool closed;
     uint64_t origin;
     struct prng prng;
@@ -455,6 +458,10 @@ void client_request_stood_still(struct client *c, uint64_t now_us, struct client
 void client_requests_wake(struct client *c, uint64_t now_us); /* the stranded: a node is welcome */
 
 /* submit.c */
+/* The two halves of client_submit. A request that is not launched stays the caller's. */
+int client_request_create(struct client *c, uint64_t now_us, const struct client_order *o,
+                          struct client_request **out);
+int client_request_launch(struct client *c, uint64_t now_us, struct client_request *r);
 /* The put once more, through a node; no callback follows. False: no memory, or no slot. */
 bool client_submit_again(struct client *c, uint64_t now_us, const struct late_put *late);
 void client_slot_free(struct client *c, uint32_t slot);

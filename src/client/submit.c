@@ -55,7 +55,7 @@ static int check(const struct client *c, const struct client_order *o)
 {
     if (c->closed)
         return KV_E_CLOSED;
-    if (o->causal && client_causal_invalid(o))
+    if (client_session_refusal(c, o) || (o->causal && client_causal_invalid(o)))
         return KV_E_INVALID;
     if (o->key.len > KEY_MAX_BYTES || value_bytes(o) > VALUE_MAX_CEILING_BYTES ||
         o->after.key_len > KEY_MAX_BYTES)
@@ -303,11 +303,10 @@ static bool answer_from_ring(struct client *c, uint64_t now_us, struct client_re
     return true;
 }
 
-int client_submit(struct client *c, uint64_t now_us, const struct client_order *o)
+int client_request_create(struct client *c, uint64_t now_us, const struct client_order *o,
+                          struct client_request **out)
 {
     int rc = check(c, o);
-    if (rc == KV_OK && c->free_slot == SLOT_NONE)
-        rc = add_slot(c);
     if (rc)
         return rc;
     struct client_request *r = take_request(c);
@@ -319,6 +318,15 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
         return rc;
     }
     r->weight_bytes = o->key.len + (size_t)value_bytes(o) + o->after.key_len;
+    *out = r;
+    return KV_OK;
+}
+
+int client_request_launch(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    int rc = c->free_slot == SLOT_NONE ? add_slot(c) : KV_OK;
+    if (rc)
+        return rc;
     take_slot(c, r);
     c->last_submit_us = now_us;
     if (c->ring_stale)
@@ -331,6 +339,19 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
         r->round = ROUND_RING;
     client_window_wait(c, now_us, r);
     return KV_OK;
+}
+
+int client_submit(struct client *c, uint64_t now_us, const struct client_order *o)
+{
+    struct client_request *r;
+    int rc = client_request_create(c, now_us, o, &r);
+    if (rc)
+        return rc;
+    rc = o->session && client_has_home(r) ? client_session_hold(c, now_us, o->session, r)
+                                          : client_request_launch(c, now_us, r);
+    if (rc)
+        client_request_destroy(r);
+    return rc;
 }
 
 bool client_submit_again(struct client *c, uint64_t now_us, const struct late_put *late)

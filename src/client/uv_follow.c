@@ -11,6 +11,9 @@ int kv_follow(struct kv *kv, const void *prefix, size_t prefix_len, uint32_t fla
         return kv_refuse(KV_E_INVALID, "kv_follow: `kv` and `out` must not be NULL");
     if (kv_inherited(kv))
         return kv_refuse_inherited();
+    if (kv->session)
+        return kv_refuse(KV_E_INVALID,
+                         "a session does not cover watches; begin the watch outside the session");
     struct client_following following = {bytes_of(prefix, prefix_len), flags, told, arg};
     if (kv_check_prefix(kv, "watch", following.prefix) != KV_OK)
         return KV_E_NOT_PERMITTED;

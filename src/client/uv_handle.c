@@ -2,6 +2,7 @@
 #include "client/uv_handle.h"
 #include "client/value_limit.h"
 #include "kv_gateway.h"
+#include "kv_session.h"
 #include "kv_update.h"
 
 #include <sched.h>
@@ -261,6 +262,7 @@ static void on_prepare(uv_prepare_t *prepare)
 void kv_free(struct kv *kv)
 {
     client_destroy(kv->core);
+    kv_session_close(kv->session);
     if (kv->keys)
         kv->streams.tls->keys_free(kv->keys);
     streams_deinit(&kv->streams);
@@ -431,9 +433,11 @@ int kv_submit(struct kv *kv, const struct client_order *order)
         return kv_refuse_inherited();
     if (order->op == CLIENT_SCAN && kv_check_prefix(kv, "scan", order->key) != KV_OK)
         return KV_E_NOT_PERMITTED;
-    int rc = client_submit(kv->core, kv_now_us(), order);
+    struct client_order in_session = *order;
+    in_session.session = kv->session;
+    int rc = client_submit(kv->core, kv_now_us(), &in_session);
     if (rc) {
-        client_order_why(kv->core, order, rc, reason, sizeof reason);
+        client_order_why(kv->core, &in_session, rc, reason, sizeof reason);
         return rc;
     }
     kv->outstanding++;

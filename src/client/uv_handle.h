@@ -27,8 +27,9 @@ struct kv {
     struct streams streams;
     uv_loop_t *loop;
     struct client *core;
-    uv_prepare_t prepare; /* keeps the loop alive while requests are pending */
-    uv_idle_t idle;       /* keeps it from sleeping while finished requests are to be told */
+    struct kv_session *session; /* of the next request; NULL: none */
+    uv_prepare_t prepare;       /* keeps the loop alive while requests are pending */
+    uv_idle_t idle;             /* keeps it from sleeping while finished requests are to be told */
     uv_timer_t timer;
     uv_check_t check;       /* looks when the loop last listened to its sockets */
     uint64_t listened_us;   /* then */

@@ -79,7 +79,9 @@ static void invalid(const struct client *c, const struct client_order *o, char *
     uint32_t replicas = c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX;
     bool needs_key = o->op == CLIENT_GET || o->op == CLIENT_PUT || o->op == CLIENT_DEL ||
                      o->op == CLIENT_UPDATE || o->op == CLIENT_CAUSAL || o->op == CLIENT_WHERE;
-    if (needs_key && o->key.len == 0)
+    if (client_session_refusal(c, o))
+        SAY("%s", client_session_refusal(c, o));
+    else if (needs_key && o->key.len == 0)
         SAY("the key is empty; a key needs at least one byte");
     else if ((o->key.len && !o->key.data) || (o->value.len && !o->value.data) ||
              (o->after.key_len && !o->after.key))
@@ -114,11 +116,11 @@ void client_order_why(const struct client *c, const struct client_order *o, int 
         invalid(c, o, out, size);
     else if (status == KV_E_CLOSED)
         SAY("the handle is closed");
-    else if (status == KV_E_OVERLOADED && c->pending >= KV_REQUESTS_MAX)
-        SAY("the handle has %u pending requests, which is its limit; wait for answers", c->pending);
+    else if (status == KV_E_OVERLOADED && client_pending(c) >= KV_REQUESTS_MAX)
+        SAY("the handle has %u pending requests, which is its limit; wait for answers", KV_REQUESTS_MAX);
     else if (status == KV_E_OVERLOADED)
         SAY("pending requests hold %zu MiB, which is the limit of a handle; wait for answers",
-            c->pending_bytes >> 20);
+            (c->pending_bytes > c->sessions.bytes ? c->pending_bytes : c->sessions.bytes) >> 20);
 }
 
 /* ---- how a request ended ---- */

@@ -28,6 +28,7 @@ struct read {
     /* The remaining fields are used only while the read is queued. */
     struct read *next;
     struct kv_request request;
+    struct kv_session *session;
     uint64_t queued_ms;
     size_t key_len;
     uint8_t key[];
@@ -157,10 +158,18 @@ static int submit(struct read *r, struct bytes key, const struct kv_request *req
     return rc;
 }
 
+void gate_use_session(struct gate *g, struct kv_session *session)
+{
+    g->reads.session = session;
+    kv_use_session(g->kv, session);
+}
+
 static void submit_queued(struct read *r)
 {
+    gate_use_session(r->gate, r->session);
     bool late = uv_now(r->gate->loop) - r->queued_ms > QUEUED_MAX_MS;
     int rc = late ? KV_E_OVERLOADED : submit(r, bytes_of(r->key, r->key_len), &r->request);
+    gate_use_session(r->gate, NULL);
     if (rc == KV_OK)
         return;
     const struct kv_result failure = {
@@ -240,6 +249,7 @@ static int begin(struct read first, struct bytes key, const struct kv_request *r
     if (queue) {
         r->request = request ? *request : (struct kv_request){0};
         r->queued_ms = uv_now(r->gate->loop);
+        r->session = r->gate->reads.session;
         r->key_len = key.len;
         if (key.len)
             memcpy(r->key, key.data, key.len);

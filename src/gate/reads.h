@@ -9,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "kv_causal.h"
+#include "kv_session.h"
 
 #define READS_LARGE_BYTES (4u << 20)
 #define READS_SIZE_SLOTS  16384u
@@ -23,6 +24,7 @@ struct read_queue {
 /* {0} is the initial state. */
 struct reads {
     struct read_queue large, unknown;
+    struct kv_session *session; /* See gate_use_session. */
     size_t in_flight_bytes;
     uint32_t unknown_in_flight, window;
     struct read *probes[READS_PROBE_SLOTS]; /* Reads of unknown size that are in flight, by the key's hash. */
@@ -32,6 +34,9 @@ struct reads {
     } sizes
         [READS_SIZE_SLOTS]; /* Indexed by the key's hash; a collision only makes the gateway forget a size. */
 };
+
+/* Works like kv_use_session, and also for reads that are queued. `session` must stay open until their callbacks. */
+void gate_use_session(struct gate *g, struct kv_session *session);
 
 /* Records the size of a value that was written or listed. gate_get does so for its own results. */
 void reads_note_size(struct gate *g, struct bytes key, size_t bytes);

@@ -14,11 +14,11 @@
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
-const char *const run_invariants[] = {"formed",   "alive",    "members", "ring",     "converged", "placed",
-                                      "settled",  "crossed",  "purged",  "risen",    "stamped",   "bounded",
-                                      "clock",    "durable",  "own",     "linear",   "absent",    "scanned",
-                                      "updated",  "followed", "served",  "health",   "siblings",  "counted",
-                                      "add_wins", "dots",     "pruned",  "scenario", NULL};
+const char *const run_invariants[] = {"formed",   "alive",    "members", "ring",    "converged", "placed",
+                                      "settled",  "crossed",  "purged",  "risen",   "stamped",   "bounded",
+                                      "clock",    "durable",  "own",     "linear",  "absent",    "scanned",
+                                      "updated",  "followed", "served",  "health",  "siblings",  "counted",
+                                      "add_wins", "dots",     "pruned",  "session", "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -51,6 +51,7 @@ const char *const run_invariant_texts[] = {
     "an acknowledged addition to a set stays until a removal observes it, and then never returns",
     "no dot names two operations, and no causal put has two dots",
     "after all faults have ended, long version vectors are pruned, in runs with a short grace period",
+    "a session never gets an older version than it has read or written, and can read again after all faults",
     "the expectations of a scenario hold",
     NULL,
 };
@@ -72,6 +73,8 @@ void run_violated(struct run *r, const char *invariant, const char *format, ...)
 
 struct run_size run_default_size(enum run_workload workload)
 {
+    if (workload == WORKLOAD_SESSION)
+        return (struct run_size){600, 25};
     return workload == WORKLOAD_CAUSAL ? (struct run_size){300, 25} : (struct run_size){1200, 45};
 }
 
@@ -149,14 +152,16 @@ static void suffer(struct run *r)
         us = plan->heal_us > sim_now_us(r->sim) ? plan->heal_us - sim_now_us(r->sim) : 0;
     if (r->config->record)
         r->config->record->heal_us = sim_now_us(r->sim) + us;
-    bool causal = r->config->workload == WORKLOAD_CAUSAL;
-    if (!plan && causal)
+    bool plain = r->config->workload == WORKLOAD_PLAIN;
+    if (!plan && r->config->workload == WORKLOAD_SESSION)
+        r->sessions = sessions_create(r->sim, r->config->ops, us);
+    else if (!plan && !plain)
         mergeable_begin(run_mergeable(r), CAUSAL_CLIENTS, r->config->ops, us);
     else if (!plan)
         workload_begin(r->workload);
-    if (r->repairs && !causal) /* Without anti-entropy, health promises nothing. */
+    if (r->repairs && plain) /* Without anti-entropy, health promises nothing. */
         r->sim->health = health_judge_create(r->sim);
-    if (!plan && !causal && r->config->topology != TOPOLOGY_CENTRAL) {
+    if (!plan && plain && r->config->topology != TOPOLOGY_CENTRAL) {
         r->followed = followed_create(r->sim, us);
         plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
     }
@@ -184,18 +189,22 @@ static void lost(struct bytes key, bool wiped, void *arg)
         workload_lost(r->workload, key, wiped);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
+    if (r->sessions)
+        sessions_lost(r->sessions, key);
     if (r->followed)
         followed_lost(r->followed, key);
     if (r->sim)
         health_judge_lost(r->sim->health, key);
 }
 
-/* Repair refills a damaged store, so only the checker of mergeable keys counts damage as a loss. */
+/* Repair refills a damaged store, so only the checkers of mergeable keys and sessions count damage as a loss. */
 static void torn(struct bytes key, void *arg)
 {
     const struct run *r = arg;
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
+    if (r->sessions)
+        sessions_lost(r->sessions, key);
 }
 
 /* What was told holds until the ring is another, and under that one, too. */
@@ -214,7 +223,7 @@ static const struct {
 static void set_up(struct run *r)
 {
     const struct run_config *config = r->config;
-    bool causal = config->workload == WORKLOAD_CAUSAL && !config->scenario;
+    bool causal = config->workload != WORKLOAD_PLAIN && !config->scenario;
     struct prng prng; /* for the choice of a world; the world has its own */
     prng_init(&prng, config->seed ^ UINT64_C(0x9e3779b97f4a7c15));
     uint32_t any_nodes = 3 + (uint32_t)prng_below(&prng, 7);
@@ -323,6 +332,12 @@ static void tear_down(struct run *r)
             sim_look_counters(sim_node(r->sim, i), &out->tally);
     workload_destroy(r->workload);
     r->workload = NULL;
+    if (r->sessions) {
+        out->ops += sessions_counts(r->sessions).done;
+        out->ops_ok += sessions_counts(r->sessions).ok;
+    }
+    sessions_destroy(r->sessions);
+    r->sessions = NULL;
     mergeable_destroy(r->mergeable);
     r->mergeable = NULL;
     followed_destroy(r->followed);

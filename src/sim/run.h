@@ -16,6 +16,7 @@
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
+ *     session    read-your-writes and monotonic reads, in session_check.h
  *
  * What disks have lost is taken into account: a key of which a disk lost a row promises nothing but
  * *durable*, and nothing at all when as many disks lost one as acknowledge a put. */
@@ -27,8 +28,9 @@
 struct scenario;
 
 enum run_workload {
-    WORKLOAD_PLAIN,  /* sim/workload.h */
-    WORKLOAD_CAUSAL, /* sim/mergeable.h */
+    WORKLOAD_PLAIN,   /* sim/workload.h */
+    WORKLOAD_CAUSAL,  /* sim/mergeable.h */
+    WORKLOAD_SESSION, /* sim/sessions.h */
 };
 
 /* The size of a run unless the user chooses another. */

@@ -10,6 +10,7 @@
 #include "sim/rings.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
+#include "sim/sessions.h"
 
 #define SETTLE_LIMIT_US UINT64_C(60000000)  /* after healing: until all nodes see all others */
 #define RING_LIMIT_US   UINT64_C(600000000) /* … until all changes of the ring are made, or undone */
@@ -44,6 +45,7 @@ struct run {
     struct workload *workload;
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
+    struct sessions *sessions;   /* NULL: another workload */
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */

@@ -236,7 +236,8 @@ static void verify_placed(struct run *r)
 
 static uint32_t pending(const struct run *r)
 {
-    return workload_pending(r->workload) + (r->mergeable ? mergeable_counts(r->mergeable).pending : 0);
+    return workload_pending(r->workload) + (r->mergeable ? mergeable_counts(r->mergeable).pending : 0) +
+           (r->sessions ? sessions_counts(r->sessions).pending : 0);
 }
 
 static bool is_drained(struct sim *s, void *run)
@@ -286,7 +287,7 @@ static void verify_leftovers(struct run *r)
 /* A healthy member may be suspected for a moment, for what was lost before; called dead it may not be. */
 static void verify_stays(struct run *r)
 {
-    if (r->config->workload == WORKLOAD_CAUSAL) /* The plain workload covers the failure detector. */
+    if (r->config->workload != WORKLOAD_PLAIN) /* The plain workload covers the failure detector. */
         return;
     for (uint64_t looked = 0; looked < STAY_US / STAY_LOOK_US && !run_failed(r); looked++) {
         sim_run(r->sim, STAY_LOOK_US);
@@ -487,7 +488,7 @@ static void read_finally(struct run *r)
 static void verify_updated(struct run *r)
 {
     uint64_t judged = 0;
-    if (r->config->workload == WORKLOAD_CAUSAL && !r->config->plan)
+    if (r->config->workload != WORKLOAD_PLAIN && !r->config->plan)
         return;
     workload_read_updated(r->workload);
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
@@ -531,15 +532,17 @@ void run_verify(struct run *r)
     workload_end(r->workload);
     if (r->mergeable)
         mergeable_end(r->mergeable);
+    if (r->sessions)
+        sessions_end(r->sessions);
     faults_heal(r->faults);
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        run_verify_ring,    verify_drained,    verify_members,       run_verify_ring, verify_members,
-        verify_hints,       verify_mended,     verify_placed,        read_as_clients, verify_equal,
-        run_read_mergeable, run_verify_pruned, run_verify_collected, verify_purged,   verify_followed,
-        read_finally,       verify_updated,    verify_leftovers,     verify_stays,    run_verify_history,
-        run_verify_scans};
+        run_verify_ring,    verify_drained,    verify_members,       run_verify_ring,     verify_members,
+        verify_hints,       verify_mended,     verify_placed,        read_as_clients,     verify_equal,
+        run_read_mergeable, run_verify_pruned, run_verify_collected, run_verify_sessions, verify_purged,
+        verify_followed,    read_finally,      verify_updated,       verify_leftovers,    verify_stays,
+        run_verify_history, run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
     run_verify_mergeable(r);

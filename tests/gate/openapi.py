@@ -11,6 +11,7 @@ import sys
 import jsonschema
 
 TOP, PORT, CLUSTER_DIR = sys.argv[1], int(sys.argv[2]), sys.argv[3]
+OWN_HEADERS = "ETag", "Gureum-Context", "Gureum-Session", "Gureum-TTL-Ms"
 exercised = set()
 
 
@@ -84,7 +85,7 @@ def conforms(method, target, status, body=None, headers=None):
     elif media_type == "application/json":
         response.json = json.load(response)
         problems += violations(content[media_type]["schema"], response.json)
-    problems += [f"the header {name} is not described" for name in ("ETag", "Gureum-Context", "Gureum-TTL-Ms")
+    problems += [f"the header {name} is not described" for name in OWN_HEADERS
                  if response.getheader(name) and name not in described.get("headers", {})]
     equals(f"{method} {target[:50]} returns {status} as described", (status, []), (response.status, problems))
     return response
@@ -102,6 +103,9 @@ def keys():
     conforms("GET", "/kv/app/1", 304, headers={"If-None-Match": etag})
     conforms("GET", "/kv/app/2", 412, headers={"If-Match": etag})
     conforms("GET", "/kv/none", 404)
+    token = conforms("PUT", "/kv/own", 204, "one", {"Gureum-Session": "new"}).getheader("Gureum-Session")
+    for target, status in ("/kv/own?r=1", 200), ("/kv/none", 404), ("/counter/none", 404):
+        conforms("GET", target, status, headers={"Gureum-Session": token})
     conforms("GET", "/kv/none", 421, headers={"Host": "elsewhere.example"})
     cursor = conforms("GET", "/kv?prefix=app/&limit=1", 200).json["cursor"]
     conforms("GET", f"/kv?values=1&cursor={cursor}", 200)

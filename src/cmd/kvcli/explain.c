@@ -100,9 +100,15 @@ int cmd_explain(struct cli *cli)
     int exit = cli_check_causal_options(cli);
     if (exit != EXIT_OK || !cli_key(cli, key, &exit))
         return exit;
-    struct kv *kv = cli_kv(cli);
-    if (!kv)
+    void *value = NULL;
+    size_t len = 0;
+    if (put && cli_read_value(cli, cli->argv[3], &value, &len) != KV_OK)
         return EXIT_USAGE;
+    struct kv *kv = cli_kv(cli);
+    if (!kv) {
+        free(value);
+        return EXIT_USAGE;
+    }
     struct kv_request request = cli_request(cli);
     struct kv_causal_result r = {0};
     request.flags |= KV_EXPLAIN;
@@ -111,10 +117,6 @@ int cmd_explain(struct cli *cli)
                        &request, &r);
         return report(cli, what, key, &r);
     }
-    void *value = NULL;
-    size_t len = 0;
-    if (cli_read_value(cli, cli->argv[3], &value, &len) != KV_OK)
-        return EXIT_USAGE;
     const struct kv_causal_op op = {.action = KV_CAUSAL_PUT, .value = {value, len}, .context = cli->context};
     if (cli->given & OPT_CAUSAL)
         kv_causal_wait(kv, cli->key.data, cli->key.len, &op, &request, &r);

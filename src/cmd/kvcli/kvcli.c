@@ -14,6 +14,7 @@
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
 #include "cmd/kvcli/key.h"
+#include "cmd/kvcli/session.h"
 #include "cmd/shared/version.h"
 #include "model/limits.h"
 
@@ -53,7 +54,7 @@ struct kv *cli_kv(struct cli *cli)
     struct kv_options options = cli_options(cli);
     if (!cli->kv && keys_connect(&options, &cli->kv) != KV_OK)
         cli_usage_nodes(cli);
-    return cli->kv;
+    return cli->kv && cli->session_file && !cli_session_attach(cli) ? NULL : cli->kv;
 }
 
 struct kv_request cli_request(const struct cli *cli)
@@ -176,7 +177,7 @@ static int run_command(struct cli *cli)
     int exit;
     if (strncmp(c->arguments, "KEY", 3) == 0 && !cli_key(cli, cli->argv[1], &exit))
         return exit;
-    return c->run(cli);
+    return cli->session_path ? cli_run_in_session(cli, c) : c->run(cli);
 }
 
 int cli_run_line(struct cli *cli, int argc, char **argv)

@@ -64,6 +64,8 @@ struct cli {
     uint8_t r, w;
     bool strict;
     uint32_t timeout_ms;
+    const char *session_path;
+    struct session_file *session_file; /* while a command runs in a session */
     bool json;
     bool verbose;
     bool interactive;

@@ -15,6 +15,7 @@ enum {
     KEY_TIMEOUT,
     KEY_KEYS,
     KEY_JSON,
+    KEY_SESSION,
     KEY_OF = 0x200, /* and the number of the OPT_ bit: those of single commands */
 };
 #define KEY(option) (KEY_OF + __builtin_ctzll(option))
@@ -93,10 +94,15 @@ const struct argp_option CLI_OPTIONS[] = {
      "linearizable.",
      0},
 
-    /* Released spellings. --o and --ex were unambiguous abbreviations in 0.3.0. */
+    /* After --strict, because line_sort takes the abbreviation --s for the first option that matches. */
+    {"session", KEY_SESSION, "FILE", 0,
+     "Never read an older version of a key than earlier commands with this FILE have read or written.", 0},
+
+    /* Released spellings. --s, --o and --ex were unambiguous abbreviations in 0.3.0. */
     {"keys", KEY_KEYS, "DIR", OPTION_HIDDEN, 0, 0},
     {"read", 'r', "N", OPTION_HIDDEN, 0, 0},
     {"write", 'w', "N", OPTION_HIDDEN, 0, 0},
+    {"s", KEY_STRICT, 0, OPTION_HIDDEN, 0, 0},
     {"o", KEY(OPT_ONCE), 0, OPTION_HIDDEN, 0, 0},
     {"ex", KEY(OPT_EXPIRES), "SECONDS", OPTION_HIDDEN, 0, 0},
     {0},
@@ -143,6 +149,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_TIMEOUT: c->timeout_ms = (uint32_t)number(state, "--timeout", arg, 1, 600000); break;
     case 'r': c->r = (uint8_t)number(state, "-r", arg, 1, 7); break;
     case 'w': c->w = (uint8_t)number(state, "-w", arg, 1, 7); break;
+    case KEY_SESSION: c->session_path = nonempty(state, "--session", arg); break;
     case KEY_STRICT: c->strict = true; break;
     case KEY_JSON: c->json = true; break;
     case 'v': c->verbose = true; break;

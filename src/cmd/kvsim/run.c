@@ -46,11 +46,14 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal", 0,
-     "What the clients use: plain keys, or causal keys, counters and sets (default: plain)", 0},
-    {"ops", LONG('o'), "N", 0, "Client requests per run (default: 1200; 300 with --workload causal)", 0},
+    {"workload", LONG('W'), "plain|causal|session", 0,
+     "What the clients use: plain keys; causal keys, counters and sets; or all of them in sessions (default: "
+     "plain)",
+     0},
+    {"ops", LONG('o'), "N", 0,
+     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session)", 0},
     {"seconds", LONG('v'), "V", 0,
-     "Virtual seconds during which faults are injected (default: 45; 25 with --workload causal)", 0},
+     "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads)", 0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
     {"bug", LONG('b'), "NAME", 0, "Enable a planted bug; needs a build with make MODE=mutants", 0},
@@ -166,8 +169,10 @@ static bool take_option(int letter, const char *value, void *to)
         o->scenario = scenario_find(value);
         return o->scenario || o->all_scenarios;
     case 'W':
-        o->workload = strcmp(value, "causal") == 0 ? WORKLOAD_CAUSAL : WORKLOAD_PLAIN;
-        return o->workload == WORKLOAD_CAUSAL || strcmp(value, "plain") == 0;
+        o->workload = strcmp(value, "causal") == 0    ? WORKLOAD_CAUSAL
+                      : strcmp(value, "session") == 0 ? WORKLOAD_SESSION
+                                                      : WORKLOAD_PLAIN;
+        return o->workload != WORKLOAD_PLAIN || strcmp(value, "plain") == 0;
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
     case 'x': o->explain.path = value; return true;
@@ -222,8 +227,8 @@ static void note_replay(const struct options *o, const struct run_config *c)
                 program_invocation_name, quote, (unsigned long long)c->seed, o->nodes, o->ops, o->seconds,
                 topology, c->scenario ? "--scenario" : "--faults",
                 c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
-    if (c->workload == WORKLOAD_CAUSAL)
-        text_printf(&replay, " --workload causal");
+    if (c->workload != WORKLOAD_PLAIN)
+        text_printf(&replay, " --workload %s", c->workload == WORKLOAD_CAUSAL ? "causal" : "session");
     if (c->plan && !o->explain.path)
         kvsim_plan_arguments(c->plan, &replay);
 }

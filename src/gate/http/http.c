@@ -10,6 +10,7 @@
 #include "cmd/shared/json.h"
 #include "gate/http/http_access.h"
 #include "gate/http/http_slots.h"
+#include "gate/http/session_header.h"
 #include "gate/lab/http_playground.h"
 #include "gate/lab/load.h"
 
@@ -78,6 +79,7 @@ static void answer(struct http_request *q, unsigned status, const char *type, st
     for (size_t i = 0; i < sizeof SAFE_HEADERS / sizeof *SAFE_HEADERS; i++)
         http_header(q, SAFE_HEADERS[i][0], SAFE_HEADERS[i][1]);
     http_header(q, "Content-Security-Policy", content_policy(q->route));
+    http_add_session_header(q);
     http_continue(q);
 }
 
@@ -377,6 +379,7 @@ static void on_over(void *arg, struct MHD_Connection *connection, void **state,
     buf_deinit(&q->body);
     buf_deinit(&q->match);
     buf_deinit(&q->none_match);
+    kv_session_close(q->kv_session);
     list_remove(&q->link);
     free(q);
     *state = NULL;

@@ -82,6 +82,7 @@ struct http_request {
     struct buf match, none_match; /* If-Match and If-None-Match, in http_kv.c */
     struct kv_update update;      /* on that condition */
     struct kv_request request;
+    struct kv_session *kv_session; /* See session_header.h. */
     uint32_t tries;
 };
 

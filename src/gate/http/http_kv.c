@@ -142,7 +142,9 @@ static void update(struct http_request *q, enum kv_condition condition, struct k
 {
     q->update.condition = condition;
     q->update.stamp = stamp;
+    gate_use_session(q->gate, q->kv_session);
     http_sent(q, kv_update(q->gate->kv, q->rest.data, q->rest.len, &q->update, &q->request, on_updated, q));
+    gate_use_session(q->gate, NULL);
 }
 
 /* A step is on one condition, and a list has many. One that failed tells what is there: if the request is meant for that

@@ -4,6 +4,7 @@
 #include "gate/http/http_access.h"
 #include "gate/http/http_mergeable.h"
 #include "gate/http/http_slots.h"
+#include "gate/http/session_header.h"
 #include "gate/word.h"
 
 static int digit_of(uint8_t c)
@@ -171,7 +172,7 @@ void http_run(struct http_request *q)
     /* The web page polls /beside while it is open. */
     if (is_administrative(q->route) && q->route->run != http_beside)
         audit_action(q);
-    q->route->run(q);
+    http_run_in_session(q);
 }
 
 void http_close_invalid_sessions(struct http *h)

@@ -42,6 +42,8 @@ static const struct guarantee guarantees[] = {
      "A dot must name one operation. Otherwise a merge takes a new write for one that it has already seen."},
     {"pruned", "A version vector was not pruned",
      "After all faults have ended, the entries of retired actors must be removed from the version vectors."},
+    {"session", "A session went back in time",
+     "A read must never return an older version than its session has read or written."},
     {"converged", "Eventual consistency is violated",
      "After all faults have ended, hinted handoff and anti-entropy must make all replicas of a key equal."},
     {"placed", "A write did not reach its replicas",

@@ -1,0 +1,64 @@
+/* Read-your-writes and monotonic reads, for any key, at any node, even with R = 1. Since 0.4.0.
+ *
+ *     struct kv_session *session;
+ *     if (kv_session_open(token, &session) != KV_OK)        // NULL begins a new session
+ *         return fail(kv_reason());
+ *     kv_use_session(kv, session);
+ *     kv_put_wait(kv, "name", 4, "Ada", 3, &(struct kv_request){.w = 1}, NULL);
+ *     kv_get_wait(kv, "name", 4, &(struct kv_request){.r = 1}, &r);   // "Ada", a newer value, or an error
+ *     kv_use_session(kv, NULL);
+ *     kv_session_token(session, next_token);                // for the next process, handle or request
+ *     kv_session_close(session);
+ *
+ * A read never returns a version older than one that the session has read, or has written with KV_OK. If no
+ * reachable node has such a version, the read fails with KV_E_UNAVAILABLE. A session covers gets, puts, deletes,
+ * conditional writes, kv_get_many, kv_renew and the calls of kv_causal.h. Its requests for one key run one after the
+ * other. Scans and watches are refused with KV_E_INVALID. docs/reference/sessions.md lists the costs and limits.
+ *
+ * A session is used by one thread at a time. It may move to another handle while it has no pending request. */
+#ifndef KV_SESSION_H
+#define KV_SESSION_H
+
+#include "kv.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+#ifdef __GNUC__
+#pragma GCC visibility push(default)
+#endif
+
+/* A token is a string of letters, digits, '-' and '_'. The limit includes its terminating NUL. */
+#define KV_SESSION_TOKEN_BYTES 3001u
+
+/* The token of a session that has not reached a cluster yet. */
+#define KV_SESSION_NEW "new"
+
+struct kv_session;
+
+/* Continues the session that `token` describes, or begins one if `token` is NULL or KV_SESSION_NEW. KV_E_INVALID: the
+ * token is damaged. KV_E_NO_MEMORY. A token of another cluster fails each request with KV_E_INVALID. */
+int kv_session_open(const char *token, struct kv_session **out);
+
+/* Gives the session up. Pending requests, and a handle that uses the session, keep it alive. NULL is ignored. */
+void kv_session_close(struct kv_session *session);
+
+/* The calls that follow on this handle belong to `session`, or with NULL to no session. A request keeps the session that
+ * it began with, so a server can switch sessions before each call. */
+void kv_use_session(struct kv *kv, struct kv_session *session);
+
+/* Writes the current token. It covers every request whose callback has been called. */
+void kv_session_token(const struct kv_session *session, char out[KV_SESSION_TOKEN_BYTES]);
+
+/* Whether all keys that the token names begin with `prefix`. libkv may read those keys, so a server that acts for users
+ * with limited rights should check the tokens that they send. */
+bool kv_session_within(const struct kv_session *session, const void *prefix, size_t prefix_len);
+
+#ifdef __GNUC__
+#pragma GCC visibility pop
+#endif
+#ifdef __cplusplus
+}
+#endif
+
+#endif
