@@ -37,6 +37,8 @@ Terms in the names of the comparisons:
                      and latency is measured from the put's acknowledgement
   follow 9900,       ten watchers for each of 990 prefixes; Gureum and Redis use keyspace notifications
   told 9900
+  healing            Gureum alone, while a node is killed and returns (scripts/bench/bench-healing.py). The row with
+                     10 KB values uses a tenth of --records
 
 Each ratio is Gureum's result divided by the other store's, as the median over the rounds. Above 1 is better for ops/s
 and worse for CPU time and latency.
@@ -222,6 +224,19 @@ follow 100, 20000 a second vs etcd|etcd_load 100 1 20000 1|etcd|follow --clients
 follow 9900, 1000 a second vs etcd|etcd_load 99 100 1000 990|etcd|steps gate told-1000-990 9900
 follow 9900, 20000 a second vs etcd|etcd_load 99 100 20000 990|etcd|steps gate told-20000-990 9900
 TABLE
+
+# healing NAME OPTION...: these rows need the machine to themselves, so they run before the stores start.
+healing() {
+    [[ -z $ONLY || $1 =~ $ONLY ]] || return 0
+    echo "$1"
+    scripts/bench/bench-healing.py "$BIN" --dir "$DIR/healing" --seconds $((2 * SECONDS_EACH)) "${@:2}"
+    echo
+    HEALED=1
+}
+HEALED=''
+healing 'healing, 100-byte values' --records "$RECORDS"
+healing 'healing, 10 KB values' --records $(((RECORDS + 9) / 10)) --value-size 10000 --rate 1000
+[ ${#COMPARISONS[@]} -gt 0 ] || [ -z "$HEALED" ] || exit 0
 [ ${#COMPARISONS[@]} -gt 0 ] || die "no comparison's name matches '$ONLY'"
 
 compared_with() { printf '%s\n' "${COMPARISONS[@]}" | cut -d'|' -f3 | grep -qx "$1"; }
