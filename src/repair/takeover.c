@@ -7,7 +7,8 @@
 #include "base/assert.h"
 #include "kv_error.h"
 
-#define SAMPLE_US UINT64_C(1000000)
+#define SAMPLE_US       UINT64_C(1000000)
+#define LARGE_ROW_BYTES 2048u
 
 void takeover_init(struct entropy *e)
 {
@@ -347,9 +348,13 @@ bool takeover_may_give(struct entropy *e, uint64_t now_us)
     return may;
 }
 
+/* A page delays foreground writes mainly by the number of its rows, so pages of large rows may be larger. */
 uint32_t takeover_page_bytes(const struct entropy *e)
 {
-    return e->foreground ? TAKEOVER_BUSY_PAGE_BYTES : ENTROPY_PAGE_BYTES;
+    const struct takeover_counters *c = &e->takeovers.counters;
+    bool large_rows = e->config.scheduled && c->bytes > c->rows * LARGE_ROW_BYTES && c->rows > 0;
+    uint32_t busy_bytes = large_rows ? 2 * TAKEOVER_BUSY_PAGE_BYTES : TAKEOVER_BUSY_PAGE_BYTES;
+    return e->foreground ? busy_bytes : ENTROPY_PAGE_BYTES;
 }
 
 struct takeover_counters takeover_counters(const struct entropy *e)

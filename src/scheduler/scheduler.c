@@ -5,8 +5,14 @@
 #define TOLERANCE_US      UINT64_C(100) /* plus this time, because a baseline of cached reads is almost 0. */
 #define INCREASE          5u
 #define DECREASE_PERCENT  75u
-#define CREDIT_US         UINT64_C(1000) /* Timers fire up to 1 ms late, which must not cost a class its share. */
 #define ACTIVE_US         (2 * SCHEDULER_PAUSE_MAX_US)
+
+/* Late timers and waiting for a peer must not cost a class its share, so a class may catch up by a few slices. */
+#define CREDIT_SLICES 4u
+#define CREDIT_MAX_US UINT64_C(10000)
+
+/* Only writes renew the backlog, so a node that just sends rows must not be held back by an old report. */
+#define BACKLOG_VALID_US UINT64_C(1000000)
 
 enum work_role {
     ROLE_PLAIN,
@@ -22,7 +28,7 @@ struct work_policy {
 static const struct work_policy policies[WORK_CLASSES] = {
     [WORK_NONE] = {SHARE_FULL, SHARE_FULL, ROLE_PLAIN},
     [WORK_URGENT] = {80, SHARE_FULL, ROLE_ADDS_ROWS},
-    [WORK_STREAMING] = {40, SHARE_FULL, ROLE_ADDS_ROWS}, /* A second failure meanwhile would be dangerous. */
+    [WORK_STREAMING] = {50, SHARE_FULL, ROLE_ADDS_ROWS}, /* A second failure meanwhile would be dangerous. */
     [WORK_HINTS] = {SHARE_MIN, SHARE_FULL, ROLE_PLAIN},
     [WORK_ANTI_ENTROPY] = {SHARE_MIN, SHARE_FULL, ROLE_ADDS_ROWS},
     [WORK_SCRUBBING] = {5, SHARE_FULL, ROLE_PLAIN},
@@ -136,8 +142,10 @@ void scheduler_report(struct scheduler *s, uint64_t now_us, struct foreground_re
     s->window.latency_sum_us += report.waited_us;
 }
 
-void scheduler_set_backlog(struct scheduler *s, uint32_t percent)
+void scheduler_set_backlog(struct scheduler *s, uint64_t now_us, uint32_t percent)
 {
+    advance(s, now_us);
+    s->backlog_us = s->now_us;
     s->backlog = clamp(percent, 0, SHARE_FULL);
 }
 
@@ -166,7 +174,7 @@ static uint32_t share_of_class(const struct scheduler *s, enum work_class work)
     if (share < SHARE_FULL)
         share /= active;
     share = clamp(share, policy->min_share, policy->max_share);
-    if (policy->role == ROLE_ADDS_ROWS)
+    if (policy->role == ROLE_ADDS_ROWS && s->now_us - s->backlog_us < BACKLOG_VALID_US)
         return clamp(share * (SHARE_FULL - s->backlog) / SHARE_FULL, policy->min_share / 4, SHARE_FULL);
     return policy->role == ROLE_ENGINE ? clamp(share, s->backlog, SHARE_FULL) : share;
 }
@@ -183,7 +191,8 @@ void scheduler_charge(struct scheduler *s, uint64_t now_us, enum work_class work
         account->ready_us = 0;
         return;
     }
-    uint64_t began_us = s->now_us > cost_us + CREDIT_US ? s->now_us - cost_us - CREDIT_US : 0;
+    uint64_t credit_us = CREDIT_SLICES * cost_us < CREDIT_MAX_US ? CREDIT_SLICES * cost_us : CREDIT_MAX_US;
+    uint64_t began_us = s->now_us > cost_us + credit_us ? s->now_us - cost_us - credit_us : 0;
     uint64_t ready_us = (account->ready_us > began_us ? account->ready_us : began_us) + cost_us * 100 / share;
     uint64_t latest_us = s->now_us + SCHEDULER_PAUSE_MAX_US;
     account->ready_us = ready_us < latest_us ? ready_us : latest_us;

@@ -57,6 +57,7 @@ struct scheduler {
     uint32_t in_flight;
     uint32_t reduction; /* SHARE_FULL minus the share. */
     uint32_t backlog;
+    uint64_t backlog_us;  /* When the backlog was reported. */
     uint64_t latency_us;  /* The mean in the latest window that had requests. */
     uint64_t baseline_us; /* 0: not measured yet. */
     uint64_t backoffs;
@@ -67,8 +68,8 @@ struct scheduler {
 void scheduler_report(struct scheduler *s, uint64_t now_us, struct foreground_report report);
 
 /* Reports how close the storage engine is to stalling writes, from 0 to SHARE_FULL. Compaction gets at least this share, and
- * work that adds rows loses the same percentage of its own share. */
-void scheduler_set_backlog(struct scheduler *s, uint32_t percent);
+ * work that adds rows loses the same percentage of its own share for the next second. */
+void scheduler_set_backlog(struct scheduler *s, uint64_t now_us, uint32_t percent);
 
 /* Records that a slice of `cost_us` has just ended. */
 void scheduler_charge(struct scheduler *s, uint64_t now_us, enum work_class work, uint64_t cost_us);

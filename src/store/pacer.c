@@ -36,7 +36,7 @@ void pacer_report(struct pacer *p, struct foreground_report report)
 void pacer_set_backlog(struct pacer *p, uint32_t percent)
 {
     pthread_mutex_lock(&p->lock);
-    scheduler_set_backlog(&p->scheduler, percent);
+    scheduler_set_backlog(&p->scheduler, pacer_now_us(), percent);
     pthread_mutex_unlock(&p->lock);
 }
 

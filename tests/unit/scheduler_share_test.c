@@ -19,6 +19,7 @@ struct model {
     unsigned wanted;          /* A bit for each class that always has work. */
     uint64_t latency_us;      /* Of a request while no background work runs. 0: there are no requests. */
     uint64_t interference_us; /* Added to a request while background work runs. */
+    uint32_t backlog;         /* Reported at each step, unless it is 0. */
     uint64_t ran_us[WORK_CLASSES];
     uint64_t mean_latency_us;
 };
@@ -30,6 +31,8 @@ static void run(struct model *m, uint64_t duration_us)
     memset(m->ran_us, 0, sizeof m->ran_us);
     for (uint64_t end_us = m->now_us + duration_us; m->now_us < end_us;) {
         unsigned running = 0;
+        if (m->backlog)
+            scheduler_set_backlog(&m->scheduler, m->now_us, m->backlog);
         for (enum work_class work = WORK_NONE; work < WORK_CLASSES; work++)
             if (m->wanted & ONLY(work) && scheduler_pause_us(&m->scheduler, m->now_us, work) == 0)
                 running |= ONLY(work);
@@ -67,7 +70,7 @@ static uint64_t settled_percent(struct model *m, enum work_class work)
 static void without_reports_everything_is_allowed(void **state)
 {
     struct model m = {.wanted = ~0u};
-    scheduler_set_backlog(&m.scheduler, 50);
+    m.backlog = 50;
     run(&m, 2 * SECOND);
     for (enum work_class work = WORK_NONE; work < WORK_CLASSES; work++)
         assert_int_equal(m.ran_us[work], 2 * SECOND);
@@ -107,7 +110,7 @@ static void every_class_keeps_a_minimum_share(void **state)
     m.interference_us = SECOND / 10;
     assert_in_range(settled_percent(&m, WORK_ANTI_ENTROPY), SHARE_MIN - 1, SHARE_MIN);
     assert_true(m.ran_us[WORK_STREAMING] > 3 * m.ran_us[WORK_ANTI_ENTROPY]);
-    assert_true(m.ran_us[WORK_URGENT] > m.ran_us[WORK_STREAMING] * 3 / 2);
+    assert_true(m.ran_us[WORK_URGENT] > m.ran_us[WORK_STREAMING] * 5 / 4);
     for (enum work_class work = WORK_URGENT; work < WORK_CLASSES; work++)
         assert_true(m.ran_us[work] >= 4 * SECOND * 4 / 100);
 }
@@ -160,12 +163,15 @@ static void a_backlog_moves_time_from_streaming_to_compaction(void **state)
 {
     struct model m = under_load();
     m.wanted = ONLY(WORK_STREAMING) | ONLY(WORK_COMPACTION);
-    scheduler_set_backlog(&m.scheduler, SHARE_FULL);
-    assert_in_range(settled_percent(&m, WORK_STREAMING), SHARE_MIN - 1, SHARE_MIN);
+    m.backlog = SHARE_FULL;
+    assert_in_range(settled_percent(&m, WORK_STREAMING), 11, 12);
     assert_int_equal(m.ran_us[WORK_COMPACTION], 4 * SECOND);
     m.interference_us = SECOND / 10;
-    scheduler_set_backlog(&m.scheduler, 60);
+    m.backlog = 60;
     assert_in_range(settled_percent(&m, WORK_COMPACTION), 55, 60);
+    m.backlog = 0;
+    m.interference_us = 0;
+    assert_true(settled_percent(&m, WORK_STREAMING) > 90);
 }
 
 static void a_stall_slows_repair_and_frees_the_engine(void **state)

@@ -80,7 +80,7 @@ static void a_background_write_keeps_its_order_and_asks_for_a_pause(void **state
     wait_for(1);
     assert_int_equal(pause_us, 0);
     freeze_under_load();
-    pacer_charge(store_pacer(t.store), WORK_STREAMING, SCHEDULER_PAUSE_MAX_US);
+    pacer_charge(store_pacer(t.store), WORK_STREAMING, 10 * SCHEDULER_PAUSE_MAX_US);
     write_row(1, 100);
     merge_one_row();
     wait_for(3);
