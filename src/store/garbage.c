@@ -1,5 +1,6 @@
 #include "store/engine.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define STEP_MS            900u /* Slightly less than the period of the caller, whose timer may be early. */
@@ -9,9 +10,8 @@
 #define SETTLE_STEPS_MAX   30u /* A series of deletes may continue this long before compaction begins. */
 #define ROUND_STEPS_MAX \
     60u /* A busy store always has a compaction running, so a round cannot wait for none. */
-#define LAST_LEVEL         6u
-#define LEVEL0_TRIGGER     "level0_file_num_compaction_trigger"
-#define LEVEL0_TRIGGER_OFF "4" /* RocksDB's default. */
+#define LAST_LEVEL     6u
+#define LEVEL0_TRIGGER "level0_file_num_compaction_trigger"
 
 /* Only a read can tell how large the old row is. The stride between reads doubles within each step, so a million deletes
  * cost about 250 reads, and a few deletes of large values are all measured. */
@@ -51,8 +51,11 @@ static void enter(struct garbage *g, enum garbage_state state)
 
 static void set_eager(struct store *s, bool eager)
 {
+    char usual[16];
+    (void)snprintf(usual, sizeof usual, "%d",
+                   rocksdb_options_get_level0_file_num_compaction_trigger(s->family_options[FAMILY_DATA]));
     if (s->garbage.eager != eager)
-        (void)family_set_option(s, FAMILY_DATA, LEVEL0_TRIGGER, eager ? "1" : LEVEL0_TRIGGER_OFF);
+        (void)family_set_option(s, FAMILY_DATA, LEVEL0_TRIGGER, eager ? "1" : usual);
     s->garbage.eager = eager;
 }
 
