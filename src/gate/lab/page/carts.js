@@ -23,16 +23,16 @@ const KINDS = [
         title: 'Last write wins',
         key: 'cart/plain',
         fill: (key, via, items) => call('PUT', 'kv', key, { via }, items.join(',')),
-        async change(key, via, change) {
+        async change(key, via, what) {
             const items = (await (await call('GET', 'kv', key, { via })).text()).split(',');
-            await call('PUT', 'kv', key, { via }, changed(items, change));
+            await call('PUT', 'kv', key, { via }, changed(items, what));
         },
     },
     {
         title: 'Siblings',
         key: 'cart/causal',
         fill: (key, via, items) => putCausal(key, via, () => items.join(',')),
-        change: (key, via, change) => putCausal(key, via, (text) => changed(text.split(','), change)),
+        change: (key, via, what) => putCausal(key, via, (text) => changed(text.split(','), what)),
     },
     {
         title: 'Set',
