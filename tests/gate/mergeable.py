@@ -103,6 +103,9 @@ def redis_refusals():
     equals("an amount out of range is refused", ["ERR", "UNSUPPORTED"],
            error_words("INCRBY views:a x", f"INCRBY views:a {2**62}"))
     equals("and nothing has changed", [["6", "1"], 2], replies("MGET views:a other", "SCARD cart:a"))
+    send("PATCH", "/counter/unprefixed", {"add": 3})
+    equals("a counter outside the prefixes is read, but not overwritten by INCR", ["3", "WRONGTYPE"],
+           error_words("GET unprefixed", "INCR unprefixed"))
     send("PUT", "/kv/crdt:old", "7")
     equals("an earlier string is read, but not counted on", ["7", "WRONGTYPE"],
            error_words("GET crdt:old", "INCR crdt:old"))

@@ -64,6 +64,7 @@ const char *refusal_word(int status)
     case KV_E_TOO_LARGE:
     case KV_E_UNSUPPORTED:
     case KV_E_INVALID: return "UNSUPPORTED";
+    case KV_E_WRONG_TYPE: return "WRONGTYPE";
     case KV_E_NOT_PERMITTED: return "NOPERM";
     case KV_E_CLOSED: return "CLOSING";
     default: return "FAILED";
