@@ -77,18 +77,21 @@ static bool shares_put(const struct actor_op *a, const struct actor_op *b)
 
 void batch_take(struct node *n, struct actor_key *k)
 {
+    const struct actor_op *first = NULL;
+    uint32_t taken = 0;
     k->trace_count = 0;
     k->trace_us = n->now.mono_us;
-    for (uint32_t taken = 0; taken < ACTOR_BATCH_MAX && !list_empty(&k->queue); taken++) {
-        struct actor_op *op = actor_op_of(list_pop_front(&k->queue));
+    list_each_safe (it, &k->queue) {
+        struct actor_op *op = actor_op_of(it);
+        if (taken++ == ACTOR_BATCH_MAX || (first && !shares_put(first, op)))
+            return;
         if (n->now.mono_us >= op->deadline_us) {
             answer(n, op, (struct msg_response){.status = KV_E_OVERLOADED});
-        } else if (list_empty(&k->batch) || shares_put(actor_op_of(k->batch.next), op)) {
-            list_push_back(&k->batch, &op->link);
-        } else {
-            list_push_front(&k->queue, &op->link);
-            return;
+            continue;
         }
+        first = first ? first : op;
+        list_remove(it);
+        list_push_back(&k->batch, it);
     }
 }
 
@@ -286,9 +289,11 @@ void batch_apply(struct node *n, struct actor_key *k, const struct row *observed
     }
     list_splice(&rest, &k->queue);
     list_splice(&k->queue, &rest);
-    /* Without a mergeable row, the operations found nothing to change, or a later plain write has replaced them. */
-    while (!row_is_mergeable(&k->own) && (link = list_pop_front(&k->batch))) {
-        struct actor_op *op = actor_op_of(link);
+    if (row_is_mergeable(&k->own))
+        return;
+    /* The operations found nothing to change, or a later plain write has replaced them. */
+    list_each_safe (it, &k->batch) {
+        struct actor_op *op = actor_op_of(it);
         answer(n, op,
                (struct msg_response){.status = op->replayed ? KV_E_TIMEOUT : KV_OK, .number = op->number});
     }
