@@ -27,6 +27,7 @@ void sim_look_counters(const struct node *n, struct tally *t)
     t->counts[TALLY_TIMEOUT] += sum(c.gets, OUTCOME_TIMEOUT) + sum(c.puts, OUTCOME_TIMEOUT);
     t->counts[TALLY_OVERLOADED] += sum(c.gets, OUTCOME_OVERLOADED) + sum(c.puts, OUTCOME_OVERLOADED);
     struct purge_counters p = purge_counters(n->purge);
+    t->counts[TALLY_PRUNED] += prune_counters(n->prune).pruned;
     t->counts[TALLY_PURGED] += p.purged;
     t->counts[TALLY_PURGE_SPARED] += p.differed + p.found;
     if (n->members.hub) {

@@ -275,6 +275,14 @@ static struct request *new_request(struct mergeable *m, const struct plan_step *
     return request;
 }
 
+static bool is_collected(const struct mergeable *m, const char *key)
+{
+    for (uint32_t node = 1; node <= m->sim->config.nodes; node++)
+        if (sim_store_row(sim_store(m->sim, node), bytes_str(key)))
+            return false;
+    return table_find(&m->sim->config.witness->purged, 0, bytes_str(key)) != NULL;
+}
+
 void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct mergeable_answer *answer)
 {
     struct request *request = new_request(m, step);
@@ -283,6 +291,8 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
     char plain_value[24];
     request->answer = answer;
     draft_request(request, step, &draft, op);
+    if (op->effect == MERGEABLE_ADDS && m->reach != REACH_ALL && is_collected(m, step->key))
+        m->sim->tally.counts[TALLY_RECREATED]++;
     struct kv_request options = {.flags = step->strict ? KV_STRICT : 0};
     *(op->effect == MERGEABLE_READS ? &options.r : &options.w) = (uint8_t)step->quorum;
     if (step->via && step->via <= m->sim->config.nodes)

@@ -8,6 +8,7 @@
 #define DETECTED_MS  30000u
 #define REPAIRED_MS  60000u
 #define COLLECTED_MS 360000u
+#define HANGING_MS   1000000000u
 
 static const char *const typed_keys[] = {"cart-0", "counter-0", "tags-0"};
 
@@ -115,6 +116,29 @@ const struct scenario scenario_actor_loses_its_row = {
     "a node writes a mergeable key again after its disk was restored, damaged or wiped", 5,
     actor_loses_its_row};
 
+static void actor_crashes_unsaved(struct run *r)
+{
+    const char *key = any_key(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, key, at);
+    uint64_t items = expect_write(r, key, VERB_BLIND, at[0]);
+    slow_disk(r, at[0], 300);
+    items |= expect_write(r, key, VERB_BLIND, at[0]);
+    say(r, "the other replicas have acknowledged the write, but the actor's own disk may miss it");
+    crash(r, at[0]);
+    slow_disk(r, at[0], 0);
+    split_nodes(r, 1u << at[1] | 1u << at[2]);
+    start(r, at[0]);
+    rest(r, DETECTED_MS);
+    items |= expect_write(r, key, VERB_BLIND, at[0]);
+    heal_and_repair(r);
+    expect_items(r, key, items);
+}
+const struct scenario scenario_actor_crashes_unsaved = {
+    "actor_crashes_unsaved",
+    "a node crashes before it has stored its own acknowledged write, and writes again", 5,
+    actor_crashes_unsaved};
+
 static void actor_gets_an_old_copy(struct run *r)
 {
     const char *key = any_key(r);
@@ -122,22 +146,19 @@ static void actor_gets_an_old_copy(struct run *r)
     places_of(r, key, at);
     uint64_t items = expect_write(r, key, VERB_BLIND, at[0]);
     expect_rows(r, key, 3, 10000);
-    crash(r, at[2]);
+    split_nodes(r, 1u << at[1] | 1u << at[2]);
+    rest(r, DETECTED_MS);
+    items |= expect_write(r, key, VERB_BLIND, at[0]);
     crash(r, at[3]);
     crash(r, at[4]);
-    items |= expect_write(r, key, VERB_BLIND, at[0]);
-    crash(r, at[1]);
     tear(r, at[0], key);
-    start(r, at[2]);
-    say(r, "n%u has lost its second write, and n%u gives it the state after the first", at[0], at[2]);
-    expect_rows(r, key, 3, REPAIRED_MS);
-    (void)perform(r, key, (struct plan_step){.verb = VERB_BLIND, .via = at[0]});
-    start(r, at[1]);
+    say(r, "n%u has lost its second write, and the other replicas give it the state after the first", at[0]);
+    heal_and_repair(r);
+    items |= expect_write(r, key, VERB_BLIND, at[0]);
     start(r, at[3]);
     start(r, at[4]);
     rest(r, REPAIRED_MS);
-    uint64_t found = perform(r, key, (struct plan_step){.verb = VERB_READ, .quorum = 3}).items;
-    expect(r, (found & items) == items, "the lost write is back");
+    expect_items(r, key, items);
 }
 const struct scenario scenario_actor_gets_an_old_copy = {
     "actor_gets_an_old_copy",
@@ -165,6 +186,36 @@ static void fallback_acts_twice(struct run *r)
 const struct scenario scenario_fallback_acts_twice = {
     "fallback_acts_twice", "a fallback writes a mergeable key, hands it off, and writes it again", 5,
     fallback_acts_twice};
+
+static void write_arrives_in_handoff(struct run *r)
+{
+    const char *key = any_key(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, key, at);
+    uint32_t keeper = at[3], late = at[4];
+    expect_write(r, "cart-base", VERB_BLIND, 0);
+    split_nodes(r, 1u << keeper | 1u << late);
+    rest(r, DETECTED_MS);
+    say(r, "the earlier write of n%u is stuck on its way to n%u", late, keeper);
+    link_of(r, late, keeper)->clogged = link_of(r, late, keeper)->patient = true;
+    uint64_t items = perform(r, key, (struct plan_step){.verb = VERB_BLIND, .via = late, .quorum = 1}).items;
+    items |= perform(r, key, (struct plan_step){.verb = VERB_BLIND, .via = keeper, .quorum = 1}).items;
+    for (uint32_t i = 0; i < 3; i++) {
+        *link_of(r, keeper, at[i]) = (struct sim_link){0};
+        *link_of(r, at[i], keeper) = (struct sim_link){.delay_min_us = 400000, .delay_max_us = 400000};
+    }
+    expect_rows(r, key, 5, DETECTED_MS);
+    say(r, "it arrives while n%u waits for the acknowledgements of its handoff", keeper);
+    link_of(r, late, keeper)->clogged = false;
+    rest(r, 1000);
+    crash(r, late);
+    heal_and_repair(r);
+    expect_items(r, key, items);
+}
+const struct scenario scenario_write_arrives_in_handoff = {
+    "write_arrives_in_handoff",
+    "a concurrent write with an older timestamp reaches a fallback during its hinted handoff", 5,
+    write_arrives_in_handoff};
 
 static void recreated_after_collection(struct run *r)
 {
@@ -258,13 +309,21 @@ static void pruning_waits_for_fallback(struct run *r)
         rest(r, 3000);
         items |= expect_write(r, key, VERB_BLIND, at[i % 3]);
     }
+    say(r, "the fallbacks are reachable again, but their disks hang, so the hints stay there");
+    slow_disk(r, at[3], HANGING_MS);
+    slow_disk(r, at[4], HANGING_MS);
+    heal(r);
     rest(r, COLLECTED_MS);
-    heal_and_repair(r);
+    for (uint32_t i = 3; i < 5; i++) {
+        slow_disk(r, at[i], 0);
+        crash(r, at[i]);
+        start(r, at[i]);
+    }
+    rest(r, REPAIRED_MS);
     expect_items(r, key, items);
 }
 const struct scenario scenario_pruning_waits_for_fallback = {
-    "pruning_waits_for_fallback",
-    "a version vector is due for pruning while unreachable fallbacks hold a write", 5,
+    "pruning_waits_for_fallback", "a version vector is due for pruning while fallbacks still hold a write", 5,
     pruning_waits_for_fallback};
 
 static void addition_is_resent(struct run *r)

@@ -84,8 +84,10 @@
 #define MERGEABLE_SCENARIO_TABLE(X) \
     X(both_sides_write)             \
     X(actor_loses_its_row)          \
+    X(actor_crashes_unsaved)        \
     X(actor_gets_an_old_copy)       \
     X(fallback_acts_twice)          \
+    X(write_arrives_in_handoff)     \
     X(recreated_after_collection)   \
     X(removal_overtakes_addition)   \
     X(delete_races_addition)        \
