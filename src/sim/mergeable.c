@@ -55,11 +55,12 @@ static struct mergeable_key *find_or_add_key(struct mergeable *m, const char *na
     struct mergeable_key *key = find_key(m, bytes_str(name));
     if (key)
         return key;
-    KV_ASSERT(mergeable_is_key(name));
+    int type = type_of(name);
+    KV_ASSERT(type >= 0);
     key = sim_must(calloc(1, sizeof *key));
     (void)snprintf(key->name, sizeof key->name, "%s", name);
-    key->is_mixed = type_of(name) == MIXED;
-    key->history.type = key->is_mixed ? MERGEABLE_CAUSAL : (enum mergeable_type)type_of(name);
+    key->is_mixed = type == MIXED;
+    key->history.type = key->is_mixed ? MERGEABLE_CAUSAL : (enum mergeable_type)type;
     m->keys = sim_must(realloc(m->keys, (m->key_count + 1) * sizeof(struct mergeable_key *)));
     m->keys[m->key_count++] = key;
     return key;
@@ -309,9 +310,7 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
                                       .arg = request};
         op->effect = MERGEABLE_CLEARS;
     }
-    if (!m->clients[step->client])
-        m->clients[step->client] = sim_kv_create(m->sim);
-    KV_ASSERT(sim_kv_submit(m->clients[step->client], &order) == KV_OK);
+    KV_ASSERT(sim_kv_submit(workload_client(m->clients, step->client), &order) == KV_OK);
 }
 
 static bool is_done(struct sim *s, void *answer)
@@ -328,10 +327,11 @@ struct mergeable_answer mergeable_await(struct mergeable *m, const struct plan_s
     return answer;
 }
 
-struct mergeable *mergeable_create(struct sim *s, bool calm)
+struct mergeable *mergeable_create(struct sim *s, const struct workload *clients, bool calm)
 {
     struct mergeable *m = sim_must(calloc(1, sizeof *m));
     m->sim = s;
+    m->clients = clients;
     m->reach = calm ? REACH_QUORUM : REACH_SLOPPY;
     list_init(&m->requests);
     return m;
@@ -355,8 +355,6 @@ void mergeable_destroy(struct mergeable *m)
     if (!m)
         return;
     mergeable_end(m);
-    for (uint32_t i = 0; i < MERGEABLE_CLIENTS; i++)
-        sim_kv_destroy(m->clients[i]);
     list_each_safe (it, &m->requests)
         free(container_of(it, struct request, link));
     for (uint32_t i = 0; i < m->key_count; i++)
@@ -391,13 +389,6 @@ void mergeable_lost(struct mergeable *m, struct bytes name)
     h->losses_us = sim_must(realloc(h->losses_us, (h->loss_count + 1) * sizeof *h->losses_us));
     h->losses_us[h->loss_count++] = m->sim->now_us;
     sim_say(m->sim, 0, "a disk loses its row of %s", key->name);
-}
-
-void mergeable_tell(struct mergeable *m, uint32_t node)
-{
-    for (uint32_t i = 0; i < MERGEABLE_CLIENTS; i++)
-        if (m->clients[i])
-            sim_kv_tell(m->clients[i], node);
 }
 
 struct mergeable_counts mergeable_counts(const struct mergeable *m)

@@ -11,18 +11,18 @@
 #ifndef SIM_MERGEABLE_H
 #define SIM_MERGEABLE_H
 
-#include "sim/kv.h"
 #include "sim/mergeable_history.h"
 #include "sim/plan.h"
+#include "sim/workload.h"
 
 struct mergeable;
 
-/* With `calm`, the run has no faults, so every operation reaches a majority of the replicas. */
-struct mergeable *mergeable_create(struct sim *s, bool calm);
+/* Uses the clients of `clients`. With `calm`, the run has no faults, so every operation reaches a majority of the replicas. */
+struct mergeable *mergeable_create(struct sim *s, const struct workload *clients, bool calm);
 void mergeable_destroy(struct mergeable *m);
 
-/* Spreads `ops` random operations of `clients` clients over the next `us`. */
-void mergeable_begin(struct mergeable *m, uint32_t clients, uint32_t ops, uint64_t us);
+/* Spreads `ops` random operations over the next `us`. */
+void mergeable_begin(struct mergeable *m, uint32_t ops, uint64_t us);
 void mergeable_end(struct mergeable *m);
 
 /* From now on, all reads and removals must observe every acknowledged write. */
@@ -46,10 +46,7 @@ uint32_t mergeable_key_count(const struct mergeable *m);
 const char *mergeable_key(const struct mergeable *m, uint32_t number);
 
 /* A disk has lost its row of the key. */
-void mergeable_lost(struct mergeable *m, struct bytes key);
-
-/* Gives all clients the current address of a node. */
-void mergeable_tell(struct mergeable *m, uint32_t node);
+void mergeable_lost(struct mergeable *m, struct bytes name);
 
 struct mergeable_counts {
     uint32_t pending, done, ok;

@@ -60,7 +60,7 @@ static void fire(struct sim *s, struct sim_timer *t)
     draw_key_and_verb(m, &step);
     uint32_t repeats = prng_below(&s->prng, 8) ? 1 : 3; /* Simultaneous writes to a key share a round. */
     for (; repeats > 0 && m->load.begun < m->load.ops; repeats--, m->load.begun++) {
-        step.client = 1 + (uint32_t)prng_below(&s->prng, m->load.clients);
+        step.client = 1 + (uint32_t)prng_below(&s->prng, workload_client_count(m->clients));
         step.variant = (uint32_t)prng_below(&s->prng, MERGEABLE_ITEMS_MAX);
         step.strict = prng_below(&s->prng, 4) == 0;
         step.quorum = !step.strict && prng_below(&s->prng, 12) == 0;
@@ -72,13 +72,12 @@ static void fire(struct sim *s, struct sim_timer *t)
         sim_schedule(s, t, s->now_us + sim_between(s, 0, 2 * m->load.gap_us));
 }
 
-void mergeable_begin(struct mergeable *m, uint32_t clients, uint32_t ops, uint64_t us)
+void mergeable_begin(struct mergeable *m, uint32_t ops, uint64_t us)
 {
     if (!ops)
         return;
     m->load =
         (struct mergeable_load){.timer = {.fire = fire, .embedded = true},
-                                .clients = clients,
                                 .ops = ops,
                                 .began_us = m->sim->now_us,
                                 .gap_us = us * 5 / 4 / ops}; /* A firing begins 5/4 operations on average. */

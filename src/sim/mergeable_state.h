@@ -24,14 +24,14 @@ struct mergeable_key {
 /* The random workload of mergeable_load.c. */
 struct mergeable_load {
     struct sim_timer timer;
-    uint32_t clients, ops, begun;
+    uint32_t ops, begun;
     uint64_t began_us, gap_us;
 };
 
 struct mergeable {
     struct sim *sim;
     enum mergeable_reach reach; /* of operations that are not strict */
-    struct sim_kv *clients[MERGEABLE_CLIENTS];
+    const struct workload *clients;
     struct mergeable_key **keys;
     uint32_t key_count;
     struct list requests; /* those under way */

@@ -10,7 +10,6 @@
 #define CALM_EVERY    8u /* one run in so many has no faults */
 #define STORY_SPARES  4u /* … in a scenario */
 
-#define CAUSAL_CLIENTS 3u
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
@@ -81,7 +80,7 @@ struct run_size run_default_size(enum run_workload workload)
 struct mergeable *run_mergeable(struct run *r)
 {
     if (!r->mergeable)
-        r->mergeable = mergeable_create(r->sim, r->calm);
+        r->mergeable = mergeable_create(r->sim, r->workload, r->calm);
     return r->mergeable;
 }
 
@@ -156,7 +155,7 @@ static void suffer(struct run *r)
     if (!plan && r->config->workload == WORKLOAD_SESSION)
         r->sessions = sessions_create(r->sim, r->config->ops, us);
     else if (!plan && !plain)
-        mergeable_begin(run_mergeable(r), CAUSAL_CLIENTS, r->config->ops, us);
+        mergeable_begin(run_mergeable(r), r->config->ops, us);
     else if (!plan)
         workload_begin(r->workload);
     if (r->repairs && plain) /* Without anti-entropy, health promises nothing. */

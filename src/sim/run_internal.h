@@ -64,7 +64,7 @@ static inline bool run_failed(const struct run *r)
 /* Whether every live member sees every member as it is. */
 bool run_settled(struct sim *s, void *run);
 
-/* The clients of mergeable keys. They are created on first use, so that other runs draw no random numbers for them. */
+/* The workload of mergeable keys. Its first use adds its steps to run_verify. */
 struct mergeable *run_mergeable(struct run *r);
 
 /* The keys of both workloads. */

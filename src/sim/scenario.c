@@ -131,8 +131,6 @@ void tell_clients(struct run *r, uint32_t node)
 {
     say(r, "the clients are told where n%u lives", node);
     workload_tell(r->workload, node);
-    if (r->mergeable)
-        mergeable_tell(r->mergeable, node);
 }
 
 void hold(struct run *r, uint32_t node)

@@ -31,7 +31,7 @@ void run_read_mergeable(struct run *r)
         return;
     for (uint32_t node = 1; node <= r->nodes; node++)
         if (sim_node(r->sim, node))
-            mergeable_tell(r->mergeable, node);
+            workload_tell(r->workload, node);
     mergeable_converged(r->mergeable);
     for (uint32_t k = 0; k < mergeable_key_count(r->mergeable); k++)
         perform(r, mergeable_key(r->mergeable, k), VERB_READ, 1, 0);

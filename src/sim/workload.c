@@ -483,6 +483,17 @@ void workload_end(struct workload *w)
     w->on = false;
 }
 
+struct sim_kv *workload_client(const struct workload *w, uint32_t number)
+{
+    KV_ASSERT(number <= w->user_count);
+    return w->users[number].kv;
+}
+
+uint32_t workload_client_count(const struct workload *w)
+{
+    return w->user_count;
+}
+
 uint32_t workload_pending(const struct workload *w)
 {
     return w->pending + updated_pending(w->updated);

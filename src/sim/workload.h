@@ -27,6 +27,10 @@ void workload_begin(struct workload *w);
 void workload_tell(struct workload *w, uint32_t node); /* tells all clients where it can be reached now */
 void workload_end(struct workload *w);                 /* no more requests; those under way go on */
 
+/* The handle of client 0 to `workload_client_count`, for other workloads. */
+struct sim_kv *workload_client(const struct workload *w, uint32_t number);
+uint32_t workload_client_count(const struct workload *w);
+
 /* Requests that have not ended. */
 uint32_t workload_pending(const struct workload *w);
 
