@@ -10,6 +10,8 @@
 #define TIDY_ABOVE_BYTES (SESSION_ENTRIES_BYTES / 2) /* The other half is a reserve for network partitions. */
 #define TIDY_MAX         3u                          /* entries per request */
 #define TIDY_US          UINT64_C(100000)            /* per entry, on a fast network */
+#define SETTLE_US        UINT64_C(500000)            /* for a write to reach a majority, on a fast network */
+#define SETTLE_PAUSE_US  UINT64_C(20000)
 #define NEW_ENTRY_BYTES  160u /* besides the key; enough for a version vector of a few actors */
 
 int session_open(struct bytes text, struct kv_session **out)
@@ -93,8 +95,8 @@ void session_op_fail(struct client *c, uint64_t now_us, struct session_op *op, i
 
 /* Recording what was seen. */
 
-void session_op_settle(struct client *c, uint64_t now_us, struct session_op *op, uint64_t deadline_us,
-                       lookup_fn *done)
+static void look_for_majority(struct client *c, uint64_t now_us, struct session_op *op, uint64_t deadline_us,
+                              lookup_fn *done)
 {
     struct lookup_order order = {.goal = LOOKUP_SETTLE,
                                  .like = op->request,
@@ -107,6 +109,24 @@ void session_op_settle(struct client *c, uint64_t now_us, struct session_op *op,
     MUTANT(session_settles_blindly, done(c, now_us, &(struct lookup_result){.verdict = LOOKUP_MET}, op); return);
     if (session_lookup(c, now_us, &order) != KV_OK)
         done(c, now_us, &(struct lookup_result){.verdict = LOOKUP_FAILED}, op);
+}
+
+static void on_settle_attempt(struct client *c, uint64_t now_us, struct lookup_result *result, void *arg)
+{
+    struct session_op *op = arg;
+    if (result->verdict == LOOKUP_TOO_OLD && now_us + SETTLE_PAUSE_US < op->settle_until_us) {
+        op->stage = STAGE_SETTLE_AGAIN;
+        session_op_wake_at(c, op, now_us + SETTLE_PAUSE_US);
+    } else {
+        op->settled(c, now_us, result, op);
+    }
+}
+
+void session_op_settle(struct client *c, uint64_t now_us, struct session_op *op, lookup_fn *done)
+{
+    op->settled = done;
+    op->settle_until_us = min_u64(op->deadline_us, now_us + SETTLE_US + op->distance_us);
+    look_for_majority(c, now_us, op, op->deadline_us, on_settle_attempt);
 }
 
 void session_op_take_entry(struct session_op *op, const struct session_entry *e)
@@ -139,7 +159,7 @@ void session_op_tidy(struct client *c, uint64_t now_us, struct session_op *op)
     op->tidied++;
     op->session->tidying++;
     session_op_take_entry(op, session_token_next_unsettled(token));
-    session_op_settle(c, now_us, op, min_u64(op->deadline_us, now_us + TIDY_US + op->distance_us), on_tidied);
+    look_for_majority(c, now_us, op, min_u64(op->deadline_us, now_us + TIDY_US + op->distance_us), on_tidied);
 }
 
 static int add_entry(struct session_op *op)
@@ -179,7 +199,7 @@ void session_op_record(struct client *c, uint64_t now_us, struct session_op *op,
     if (rc == KV_OK)
         session_op_tidy(c, now_us, op);
     else if (rc == KV_E_OVERLOADED)
-        session_op_settle(c, now_us, op, op->deadline_us, on_own_settled);
+        session_op_settle(c, now_us, op, on_own_settled);
     else
         fail_to_record(c, now_us, op, rc);
 }
@@ -294,10 +314,10 @@ int client_session_hold(struct client *c, uint64_t now_us, struct kv_session *se
         free(op);
         return KV_E_NO_MEMORY;
     }
+    session->pending++;
+    session->client = c;
     *op = (struct session_op){
         .waiter = {answered}, .session = session_ref(session), .request = r, .turn_key = turn_key};
-    op->session->pending++;
-    op->session->client = c;
     list_push_back(&s->ops, &op->link);
     s->count++;
     s->bytes += r->weight_bytes;
@@ -354,6 +374,8 @@ static void run_due(struct client *c, uint64_t now_us, uint64_t until_us)
         heap_remove(&s->timers, &op->timer);
         if (op->stage == STAGE_QUEUED)
             begin(c, now_us, op);
+        else if (op->stage == STAGE_SETTLE_AGAIN)
+            look_for_majority(c, now_us, op, op->deadline_us, on_settle_attempt);
         else
             session_write_begin(c, now_us, op);
     }

@@ -128,7 +128,7 @@ static void conclude_if_met(struct client *c, uint64_t now_us, struct lookup *l)
 {
     bool settles = l->order.goal == LOOKUP_SETTLE;
     if (meets_all(l, EVIDENCE_SO_FAR))
-        conclude(c, now_us, l, settles && l->step != STEP_MAJORITY ? LOOKUP_NO_MAJORITY : LOOKUP_MET);
+        conclude(c, now_us, l, settles && l->step != STEP_MAJORITY ? LOOKUP_TOO_OLD : LOOKUP_MET);
     else if (!settles && all_are_dead(l))
         conclude(c, now_us, l, LOOKUP_BOTH_DEAD);
 }
@@ -238,7 +238,7 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
                                   enum lookup_verdict *verdict)
 {
     bool settles = l->order.goal == LOOKUP_SETTLE;
-    *verdict = settles ? LOOKUP_NO_MAJORITY : LOOKUP_TOO_OLD;
+    *verdict = LOOKUP_TOO_OLD;
     switch (l->step) {
     case STEP_USUAL:
         if (l->unanswered)

@@ -25,7 +25,7 @@ enum lookup_goal {
 enum lookup_verdict {
     LOOKUP_MET,         /* `row` stands for all that the session has seen of the key. */
     LOOKUP_BOTH_DEAD,   /* `row` is older, but both it and the session's versions mean "not found". */
-    LOOKUP_TOO_OLD,     /* No reachable node has the versions. */
+    LOOKUP_TOO_OLD,     /* No reachable node has the versions, or with LOOKUP_SETTLE no majority. */
     LOOKUP_NO_MAJORITY, /* A majority read was needed, and failed or was not allowed. */
     LOOKUP_FAILED,      /* The application's own read failed. */
 };

@@ -15,6 +15,7 @@ enum op_stage {
     STAGE_CONTACT,    /* The token looks foreign, but the handle's ring may be that of a replaced cluster. */
     STAGE_RING_AGAIN, /* after STAGE_CONTACT */
     STAGE_CLOCK,
+    STAGE_SETTLE_AGAIN,
     STAGE_WORKING,
 };
 
@@ -31,6 +32,8 @@ struct session_op {
     uint64_t distance_us;       /* the allowance for a slow network */
     struct session_entry entry; /* the version that is being recorded or settled */
     const char *why_majority;   /* NULL unless the session has given a write a strict quorum */
+    lookup_fn *settled;         /* the `done` of session_op_settle */
+    uint64_t settle_until_us;
     uint32_t tidied;
 };
 
@@ -49,9 +52,9 @@ void session_op_record(struct client *c, uint64_t now_us, struct session_op *op,
 /* Settles some old entries if the token is filling up, and then delivers the request. */
 void session_op_tidy(struct client *c, uint64_t now_us, struct session_op *op);
 
-/* Finds out whether a majority has `op->entry`, which session_op_take_entry sets. */
-void session_op_settle(struct client *c, uint64_t now_us, struct session_op *op, uint64_t deadline_us,
-                       lookup_fn *done);
+/* Finds out whether a majority has `op->entry`, which session_op_take_entry sets. It waits a little for a recent write
+ * to reach its other replicas. */
+void session_op_settle(struct client *c, uint64_t now_us, struct session_op *op, lookup_fn *done);
 void session_op_take_entry(struct session_op *op, const struct session_entry *e);
 
 /* session_read.c */

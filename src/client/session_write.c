@@ -107,7 +107,7 @@ void session_write_begin(struct client *c, uint64_t now_us, struct session_op *o
     MUTANT(session_ignores_clock, launch(c, now_us, op); return);
     if (unsettled && reads_first(op->request)) {
         session_op_take_entry(op, unsettled);
-        session_op_settle(c, now_us, op, op->deadline_us, on_settled_for_write);
+        session_op_settle(c, now_us, op, on_settled_for_write);
     } else if (hlc >= token->hlc) {
         client_clock_receive(&c->clock, token->hlc);
         launch(c, now_us, op);

@@ -41,6 +41,7 @@ struct user {
     struct kv_session *session;
     struct sim_kv *kv;
     uint32_t pending;
+    uint32_t last_key;
 };
 
 struct pending_act {
@@ -241,7 +242,9 @@ static void fire_user(struct sim *s, struct sim_timer *t)
     if (u->pending == AT_A_TIME)
         return;
     w->left--;
-    uint32_t key = draw_key(w), dice = draw(w, 16);
+    if (draw(w, 2)) /* Anomalies show when a user returns to a key before its replicas agree. */
+        u->last_key = draw_key(w);
+    uint32_t key = u->last_key, dice = draw(w, 16);
     struct kv_request request = {.r = dice < 13, .w = dice < 10, .flags = dice == 15 ? KV_STRICT : 0};
     if (w->keys[key].family->kind != KEY_UPDATED &&
         draw(w, 2)) /* Rival coordinators may time out even without faults. */
@@ -378,9 +381,10 @@ void run_verify_sessions(struct run *r)
     struct sessions *w = r->sessions;
     if (!w)
         return;
-    for (uint32_t node = 1; node <= r->nodes; node++)
-        for (uint32_t i = 0; i < HANDLES && sim_node(r->sim, node); i++)
-            sim_kv_tell(w->handles[i], node);
+    for (uint32_t i = 0; i < HANDLES; i++) { /* An old handle cannot find a hub that has moved. */
+        sim_kv_destroy(w->handles[i]);
+        w->handles[i] = sim_kv_create(r->sim);
+    }
     for (uint32_t i = 0; i < USERS * KEYS && !run_failed(r); i++)
         if (!w->keys[i % KEYS].lost)
             read_finally(r, &w->users[i / KEYS], i % KEYS);

@@ -99,6 +99,9 @@ for certificate in "$KEYS/reader" "$KEYS/late" "$TMP/other/stranger"; do
 done
 equals "whether it is well may be asked by all" 200 "$(http nothing /healthz)"
 equals "a list inside the prefix" 200 "$(http bert '/kv?prefix=app/')"
+session_after() { http "$1" "$2" -H 'Gureum-Session: new' -w '%header{gureum-session}'; }
+equals "a session token with keys inside the prefix" 200 "$(http bert /kv/app/1 -H "Gureum-Session: $(session_after admin /kv/app/1)")"
+equals "a session token with other keys" 403 "$(http bert /kv/app/1 -H "Gureum-Session: $(session_after admin /kv/other)")"
 equals "nothing was done by those who may not" "mine" "$(redis admin get other)"
 
 equals "RESET forgets the user" "OK RESET NOAUTH" "$(printf 'auth bert über\nreset\nget app/1\n' | redis nothing | cut -d' ' -f1 | xargs)"

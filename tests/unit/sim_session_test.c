@@ -140,6 +140,25 @@ static void a_write_on_a_dead_fallback_is_an_error_until_it_returns(void **state
     assert_string_equal(u->value, "new");
 }
 
+static void a_conditional_write_waits_for_a_put_that_is_still_replicating(void **state)
+{
+    struct user *u = *state;
+    uint32_t at[PREFERENCE_MAX];
+    places(u->sim, "k", at);
+    assert_int_equal(put(u, "k", "1", &(struct kv_request){.w = 3}), KV_OK);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        struct sim_link *link = sim_link(u->sim, at[2], node);
+        link->delay_min_us = link->delay_max_us = 150000;
+    }
+    assert_int_equal(put(u, "k", "10", &(struct kv_request){.w = 1, .via = sim_setup(u->sim, at[2])->name}),
+                     KV_OK);
+    submit(u, (struct client_order){.op = CLIENT_UPDATE,
+                                    .key = bytes_str("k"),
+                                    .update = &(struct kv_update){.what = KV_ADD, .number = 1}});
+    assert_int_equal(await(u), KV_OK);
+    assert_string_equal(u->value, "11");
+}
+
 static void a_long_session_survives_a_dead_node(void **state)
 {
     struct user *u = *state;
@@ -265,6 +284,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         SESSION_TEST(a_write_on_a_dead_fallback_is_an_error_until_it_returns),
+        SESSION_TEST(a_conditional_write_waits_for_a_put_that_is_still_replicating),
         SESSION_TEST(a_long_session_survives_a_dead_node),
         SESSION_TEST(a_batch_may_be_larger_than_the_token),
         SESSION_TEST(a_full_token_refuses_writes_until_majorities_return),
