@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S python3 -B
 """Measures the latency of requests while a cluster of five nodes heals.
 
 YCSB workload A runs at a steady rate. After a quiet phase, one node is killed and the others re-replicate its
@@ -72,10 +72,12 @@ class Cluster:
     def wait_until_settled(self) -> None:
         """Waits for the loading and the compactions that follow a start: the nodes use under 10 % of a processor."""
         self.wait_until_healthy()
-        before = -sys.maxsize
-        while (ticks := self.cpu_ticks()) - before > os.sysconf("SC_CLK_TCK") // 10:
-            before = ticks
+        for _ in range(20 * self.options.seconds):
+            before = self.cpu_ticks()
             time.sleep(1)
+            if self.cpu_ticks() - before <= os.sysconf("SC_CLK_TCK") // 10:
+                return
+        print("bench-healing.py: warning: the nodes are still busy, which distorts the results", file=sys.stderr)
 
     def wait_until_replicated(self) -> float:
         """Returns the seconds that the slowest node took to re-replicate its share, according to its log."""

@@ -48,7 +48,8 @@ void entropy_destroy(struct entropy *e)
 uint64_t entropy_op(struct entropy *e, uint32_t slot)
 {
     bool takes = slot >= SLOT_SESSIONS && slot < SLOT_SERVES && e->sessions[slot - SLOT_SESSIONS].takes;
-    return id_make(takes ? ID_TAKEOVER : ID_ENTROPY, ++e->serial << SLOT_BITS | slot);
+    bool gives = slot >= SLOT_SERVES && e->serves[slot - SLOT_SERVES].gives;
+    return id_make(takes || gives ? ID_TAKEOVER : ID_ENTROPY, ++e->serial << SLOT_BITS | slot);
 }
 
 /* ---- the ring and the peers */

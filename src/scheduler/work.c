@@ -11,9 +11,7 @@ static enum work_class repair_class(const struct effect *e)
 {
     if (e->type == EF_STORE_TREE && e->tree.rehash)
         return WORK_SCRUBBING;
-    /* A source of streaming is the only reader of anti-entropy that must stop at damaged ranges. */
-    bool is_source = e->type == EF_STORE_ROWS && !e->rows.gaps;
-    return id_owner(e->op) == ID_TAKEOVER || is_source ? WORK_STREAMING : WORK_ANTI_ENTROPY;
+    return id_owner(e->op) == ID_TAKEOVER ? WORK_STREAMING : WORK_ANTI_ENTROPY;
 }
 
 static uint64_t first_token(const struct effect *e)

@@ -28,7 +28,7 @@ static uint32_t lacking(const struct storage *s, const struct storage_job *job)
 /* Anti-entropy must see what the disk holds, but streaming only needs the rows. */
 static bool is_streaming(const struct storage_job *job)
 {
-    return id_owner(job->op) == ID_TAKEOVER || (id_owner(job->op) == ID_ENTROPY && !job->run.gaps);
+    return id_owner(job->op) == ID_TAKEOVER;
 }
 
 /* A tree that is to be hashed anew is what finds out whether the disk still has the rows. */

@@ -206,16 +206,15 @@ static enum work_class class_of(enum id_owner owner, struct effect effect)
 
 static void effects_are_classified_by_their_owner(void **state)
 {
-    struct effect page = {.type = EF_STORE_ROWS, .rows.gaps = true}, source = {.type = EF_STORE_ROWS};
+    struct effect page = {.type = EF_STORE_ROWS};
     struct effect tree = {.type = EF_STORE_TREE, .tree = {.partition = 3, .partitions = 4}};
     assert_int_equal(class_of(ID_REPLICA, page), WORK_NONE);
     assert_int_equal(class_of(ID_FOLLOW, page), WORK_NONE);
     assert_int_equal(class_of(ID_DROP, page), WORK_CLEANUP);
     assert_int_equal(class_of(ID_ENTROPY, page), WORK_ANTI_ENTROPY);
     assert_int_equal(class_of(ID_TAKEOVER, page), WORK_STREAMING);
-    assert_int_equal(class_of(ID_ENTROPY, source), WORK_STREAMING);
-    source.rows.after.token = UINT64_MAX;
-    assert_int_equal(class_of(ID_ENTROPY, source), WORK_URGENT);
+    page.rows.after.token = UINT64_MAX;
+    assert_int_equal(class_of(ID_TAKEOVER, page), WORK_URGENT);
     assert_int_equal(class_of(ID_ENTROPY, tree), WORK_URGENT);
     tree.tree.rehash = true;
     assert_int_equal(class_of(ID_ENTROPY, tree), WORK_SCRUBBING);

@@ -143,12 +143,11 @@ static void streaming_reads_the_same_rows_from_memory(void **state)
         assert_int_equal(read_range(ID_TAKEOVER, first, until, i % 4 == 0),
                          read_range(ID_PURGE, first, until, i % 4 == 0));
     }
-    submit(ID_ENTROPY, (struct effect){.type = EF_STORE_ROWS});
+    submit(ID_TAKEOVER, (struct effect){.type = EF_STORE_ROWS});
     storage_flush(t.storage, 0);
     assert_int_equal(t.storage->pool_jobs, 0);
     wait_for(t.count + 1);
-    submit(ID_ENTROPY,
-           (struct effect){.type = EF_STORE_ROWS, .rows.gaps = true}); /* Anti-entropy reads the disk. */
+    submit(ID_ENTROPY, (struct effect){.type = EF_STORE_ROWS}); /* Anti-entropy reads the disk. */
     storage_flush(t.storage, 0);
     assert_int_equal(t.storage->pool_jobs, 1);
     wait_for(t.count + 1);
