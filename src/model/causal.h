@@ -174,6 +174,10 @@ bool causal_is_sealed(struct row_view row, uint64_t born_hlc);
  * every operation of those actors, and that they make no more. KV_E_CORRUPT, KV_E_NO_MEMORY. */
 int causal_prune(struct row_view row, uint64_t born_hlc, struct row *out);
 
+/* Whether the floor of either state stands for actors that the other state has by name, or under another floor. The merge
+ * of such states is right only if both come from one cluster, since a floor knows only the actors of its own cluster. */
+bool causal_floors_overlap(const struct causal_state *a, const struct causal_state *b);
+
 /* Reading. */
 
 /* Decodes a mergeable row. KV_E_CORRUPT, KV_E_NO_MEMORY. */

@@ -57,3 +57,11 @@ int causal_prune(struct row_view row, uint64_t born_hlc, struct row *out)
     causal_state_deinit(&s);
     return status;
 }
+
+bool causal_floors_overlap(const struct causal_state *a, const struct causal_state *b)
+{
+    const struct causal_vector *later = a->seen.floor.born_hlc > b->seen.floor.born_hlc ? &a->seen : &b->seen;
+    const struct causal_vector *earlier = later == &a->seen ? &b->seen : &a->seen;
+    return later->floor.born_hlc != earlier->floor.born_hlc &&
+           vector_sum(earlier, later->floor.born_hlc).count > 0;
+}

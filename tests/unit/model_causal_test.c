@@ -358,6 +358,31 @@ static void pruning_bounds_the_metadata_and_keeps_old_contexts(void **state)
     row_release(&first);
 }
 
+static bool floors_overlap(void)
+{
+    struct causal_state x, y;
+    assert_int_equal(causal_decode(row_view_of(&a.row), &x), KV_OK);
+    assert_int_equal(causal_decode(row_view_of(&b.row), &y), KV_OK);
+    bool overlap = causal_floors_overlap(&x, &y);
+    assert_true(overlap == causal_floors_overlap(&y, &x));
+    causal_state_deinit(&x);
+    causal_state_deinit(&y);
+    return overlap;
+}
+
+static void a_floor_that_would_hide_actors_of_another_cluster_is_noticed(void **state)
+{
+    add(&a, 1);
+    add(&b, 10);
+    assert_false(floors_overlap());
+    prune(&a);
+    assert_false(floors_overlap());
+    prune(&b);
+    assert_true(floors_overlap());
+    exchange(&a, &b);
+    assert_false(floors_overlap());
+}
+
 /* Random histories. Each row that any replica ever held is kept, and the laws are checked among all of them. */
 
 #define REPLICAS 4u
@@ -518,6 +543,7 @@ int main(void)
         EXAMPLE(a_plain_write_replaces_what_is_older),
         EXAMPLE(a_plain_value_that_cannot_be_a_sibling_needs_a_context),
         EXAMPLE(pruning_bounds_the_metadata_and_keeps_old_contexts),
+        EXAMPLE(a_floor_that_would_hide_actors_of_another_cluster_is_noticed),
         EXAMPLE(merging_is_commutative_associative_and_idempotent),
         EXAMPLE(a_damaged_payload_is_refused_or_harmless),
     };

@@ -40,14 +40,18 @@ static void submit(struct run *run, struct kv_causal_op op, kv_causal_fn then)
 
 /* ---- the backup's values ---- */
 
-static int decode(struct run *run)
+static int decode_state(struct bytes state, struct causal_state *out)
 {
-    struct bytes state = run->job.row->value;
     struct row head;
     if (row_peek(state, &head) != KV_OK || !row_is_mergeable(&head))
         return KV_E_CORRUPT;
     struct bytes payload = bytes_of(state.data + ROW_HEADER_BYTES, state.len - ROW_HEADER_BYTES);
-    int rc = causal_decode((struct row_view){head, payload}, &run->saved);
+    return causal_decode((struct row_view){head, payload}, out);
+}
+
+static int decode(struct run *run)
+{
+    int rc = decode_state(run->job.row->value, &run->saved);
     if (rc != KV_OK)
         return rc;
     const struct causal_state *s = &run->saved;
@@ -173,6 +177,16 @@ static void on_merged(const struct kv_causal_result *r, void *arg)
         fail(arg, &r->result);
 }
 
+/* A backup does not name its cluster. If it is another cluster's, a merge of pruned vectors could drop values. */
+static bool may_merge(const struct run *run, const struct kv_causal_result *r)
+{
+    struct causal_state live = {0};
+    bool may = r->kind != run->kind || (decode_state(bytes_of(r->state.data, r->state.len), &live) == KV_OK &&
+                                        !causal_floors_overlap(&run->saved, &live));
+    causal_state_deinit(&live);
+    return may;
+}
+
 static void on_first_read(const struct kv_causal_result *r, void *arg)
 {
     struct run *run = arg;
@@ -188,6 +202,8 @@ static void on_first_read(const struct kv_causal_result *r, void *arg)
         replace_key(run, r->kind);
     else if (has_other_type)
         finish(run, RESTORE_STATE_KEPT, KV_OK, "");
+    else if (!may_merge(run, r))
+        on_read_after_merge(r, run);
     else
         submit(run, (struct kv_causal_op){.action = KV_STATE_MERGE, .value = {state.data, state.len}},
                on_merged);
