@@ -310,7 +310,7 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
                                       .arg = request};
         op->effect = MERGEABLE_CLEARS;
     }
-    KV_ASSERT(sim_kv_submit(workload_client(m->clients, step->client), &order) == KV_OK);
+    KV_ASSERT(sim_kv_submit(workload_client(m->clients, handle_of(op)), &order) == KV_OK);
 }
 
 static bool is_done(struct sim *s, void *answer)

@@ -39,6 +39,12 @@ struct mergeable {
     struct mergeable_load load;
 };
 
+/* The last operations of a run use the fresh handle of client 0, because the others may have lost a hub that moved. */
+static inline uint32_t handle_of(const struct mergeable_op *op)
+{
+    return op->reach == REACH_ALL ? 0 : op->client;
+}
+
 /* Appends one line about the operation, for traces and verdicts. */
 void mergeable_describe(const struct mergeable_key *key, const struct mergeable_op *op, struct buf *out);
 

@@ -59,7 +59,7 @@ static void describe_offender(struct mergeable *m, const struct mergeable_key *k
         return;
     text_printf(out, "\n    ");
     mergeable_describe(key, op, out);
-    observe_offender(m->sim, op->client, op->start_us);
+    observe_offender(m->sim, handle_of(op), op->start_us);
 }
 
 const char *mergeable_judge(struct mergeable *m, uint64_t *judged, struct buf *story)

@@ -82,6 +82,23 @@ const struct scenario scenario_both_sides_write = {
     "both_sides_write", "both sides of a network partition write the same causal keys, counters and sets", 5,
     both_sides_write};
 
+static void read_merges_replicas(struct run *r)
+{
+    const char *key = any_key(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, key, at);
+    uint64_t items = expect_write(r, key, VERB_BLIND, 0);
+    expect_rows(r, key, 3, 10000);
+    cut(r, at[0], at[1]);
+    cut(r, at[0], at[2]);
+    for (uint32_t i = 0; i < 2; i++)
+        items |= perform(r, key, (struct plan_step){.verb = VERB_BLIND, .via = at[i], .quorum = 1}).items;
+    uint64_t found = perform(r, key, (struct plan_step){.verb = VERB_READ, .via = at[3], .quorum = 3}).items;
+    expect(r, found == items, "a read of all replicas returns both writes");
+}
+const struct scenario scenario_read_merges_replicas = {
+    "read_merges_replicas", "a read meets two concurrent states before any repair", 5, read_merges_replicas};
+
 static void actor_loses_its_row(struct run *r)
 {
     const char *key = any_key(r);

@@ -83,6 +83,7 @@
 
 #define MERGEABLE_SCENARIO_TABLE(X) \
     X(both_sides_write)             \
+    X(read_merges_replicas)         \
     X(actor_loses_its_row)          \
     X(actor_crashes_unsaved)        \
     X(actor_gets_an_old_copy)       \
