@@ -22,7 +22,7 @@ void mergeable_describe(const struct mergeable_key *key, const struct mergeable_
         describe_items(op->items, out);
     }
     if (op->context) {
-        text_printf(out, " with the context of ");
+        text_printf(out, " with the context of a read that returned ");
         describe_items(op->context, out);
     }
     text_printf(out, "%s, %.3f to %.3f ms: %s", op->reach == REACH_SLOPPY ? "" : " at a majority",

@@ -16,9 +16,12 @@ struct text {
     char chars[TEXT_BYTES];
 };
 
+/* Each check runs in a process of its own, so one check may change this. */
+static bool values_are_equal;
+
 static unsigned value_of(struct dot dot)
 {
-    return 1000 * (dot.actor + 1) + (unsigned)dot.count;
+    return values_are_equal ? 7 : 1000 * (dot.actor + 1) + (unsigned)dot.count;
 }
 
 /* Z is the last actor, so that a loop which ends early is noticed. */
@@ -127,7 +130,9 @@ static void merge_vectors(void)
 
 static void put_next(struct causal_key *key, const struct version_vector *context, unsigned actor)
 {
-    key_put(key, context, actor, value_of((struct dot){actor, key->seen.count[actor] + 1}));
+    uint64_t last =
+        key->seen.count[actor] > context->count[actor] ? key->seen.count[actor] : context->count[actor];
+    key_put(key, context, actor, value_of((struct dot){actor, last + 1}));
 }
 
 static void expect_put_of(const char *stored, const char *context, char actor, const char *expected)
@@ -164,12 +169,35 @@ static void foreign_context(void)
     expect_put_of("A1 C1 {A1 C1}", "{A3}", 'B', "B1 C1 {A3 B1 C1}");
 }
 
+static void own_writes_in_context(void)
+{
+    expect_put_of("{}", "{A2}", 'A', "A3 {A3}");
+}
+
 /* ---- merges ---- */
 
+#define COMMON_HINT "A sibling that both replicas have remains, once."
+#define UNSEEN_HINT "Keep a sibling that only one replica has seen. Decide that before you merge the vectors."
+
+static bool has_dot(const struct causal_key *key, struct dot dot)
+{
+    for (size_t i = 0; i < key->sibling_count && i < MAX_SIBLINGS; i++)
+        if (key->siblings[i].dot.actor == dot.actor && key->siblings[i].dot.count == dot.count)
+            return true;
+    return false;
+}
+
+/* If a sibling is missing, the hint is about that sibling, whatever the check is about. */
 static void expect_merge_into(const char *stored, const char *other, const char *expected)
 {
     struct causal_key key = parse(stored), theirs = parse(other);
     key_merge(&key, &theirs);
+    struct causal_key wanted = parse(expected), before = parse(stored);
+    for (size_t i = 0; i < wanted.sibling_count; i++)
+        if (!has_dot(&key, wanted.siblings[i].dot))
+            check_hint(has_dot(&before, wanted.siblings[i].dot) && has_dot(&theirs, wanted.siblings[i].dot)
+                           ? COMMON_HINT
+                           : UNSEEN_HINT);
     CHECK(strcmp(describe(&key).chars, expected) == 0, "key_merge(%s, %s): expected %s, got %s", stored,
           other, expected, describe(&key).chars);
 }
@@ -198,6 +226,21 @@ static void merge_replaced(void)
     expect_merge("A1 A2 {A2}", "B1 {A1 B1}", "A2 B1 {A2 B1}");
     expect_merge("A1 {A1}", "{A1 B1}", "{A1 B1}");
     expect_merge("A1 B2 {A1 B2}", "A2 B1 {A2 B1}", "A2 B2 {A2 B2}");
+}
+
+static void merge_equal_vectors(void)
+{
+    expect_merge("A1 {A1}", "{A1}", "{A1}");
+    expect_merge("A1 B1 {A1 B1}", "B1 {A1 B1}", "B1 {A1 B1}");
+    expect_merge("A1 B1 {A1 B1}", "{A1}", "B1 {A1 B1}");
+}
+
+static void equal_values(void)
+{
+    values_are_equal = true;
+    expect_put_of("A1 {A1}", "{}", 'B', "A1 B1 {A1 B1}");
+    expect_merge("A1 {A1}", "A2 {A2}", "A2 {A2}");
+    expect_merge("A1 {A1}", "B1 {B1}", "A1 B1 {A1 B1}");
 }
 
 /* The expected state comes from two sets of dots: those that were written, and those that some context covered. */
@@ -254,7 +297,8 @@ static void sibling_explosion(void)
 
 #define CONTEXT_HINT \
     "The context decides which siblings a put replaces, not the replica's own vector. Test each dot."
-#define LAWS_HINT "A write remains a sibling until a context covers it, whatever the order of the merges."
+#define LAWS_HINT \
+    "A write must be a sibling exactly if no context has covered it, whatever the order of the merges."
 
 const struct check assignment_checks[] = {
     {STAGE_UNIT, "covers", "An entry n covers the actor's first n writes, including the last one.",
@@ -270,13 +314,19 @@ const struct check assignment_checks[] = {
     {STAGE_UNIT, "foreign_context",
      "Merge the context into seen. Otherwise a replaced write looks new when it arrives later.",
      .run = foreign_context},
-    {STAGE_UNIT, "merge_concurrent",
-     "Keep a sibling that the other replica has not seen. Decide that before you merge the vectors.",
-     .run = merge_concurrent},
-    {STAGE_UNIT, "merge_common", "A sibling that both replicas have remains, once.", .run = merge_common},
+    {STAGE_UNIT, "own_writes_in_context",
+     "Merge the context into seen before you choose the new dot. No dot may be used twice.",
+     .run = own_writes_in_context},
+    {STAGE_UNIT, "merge_concurrent", UNSEEN_HINT, .run = merge_concurrent},
+    {STAGE_UNIT, "merge_common", COMMON_HINT, .run = merge_common},
     {STAGE_UNIT, "merge_replaced",
      "A replica that has seen a write, and does not have it as a sibling, has replaced it.",
      .run = merge_replaced},
+    {STAGE_UNIT, "merge_equal_vectors",
+     "Comparing the vectors is no shortcut: a delete removes siblings without a new dot.",
+     .run = merge_equal_vectors},
+    {STAGE_UNIT, "equal_values", "Identify a sibling by its dot. Two writes can have the same value.",
+     .run = equal_values},
     {STAGE_UNIT, "random_histories", LAWS_HINT, .run = random_histories, .seeds = 10},
     {STAGE_SCENARIOS, "partitioned_cart", LAWS_HINT, .scenario = &scenario_partitioned_cart},
     {STAGE_SCENARIOS, "stale_replica", "A replaced value must not return from a replica that was down.",

@@ -60,14 +60,15 @@ void vv_merge(struct version_vector *vector, const struct version_vector *other)
  * before, the context, and the new dot.
  *
  * A client that has not read the key passes a context of zeros. The context may come from another replica, so it can cover
- * writes that this replica has not received. The array of siblings has room for one more. */
+ * writes that this replica lacks, even those of `actor`. The array of siblings has room for one more. */
 void key_put(struct causal_key *key, const struct version_vector *context, unsigned actor, unsigned value);
 
-/* Milestone 3. Merges the state of another replica into `*key`. A sibling of either replica remains, unless the other
- * replica has seen that write and no longer has it as a sibling. Afterwards `key->seen` covers what either replica had
- * seen. States arrive late, twice and in any order, and all replicas must still end with the same siblings.
+/* Milestone 3. Merges `*other` into `*key`. A sibling is dropped if one of the two states covers its dot without having
+ * it as a sibling. All other siblings of both states remain. Afterwards `key->seen` covers what either state had seen.
+ * States arrive late, twice and in any order, and all replicas must still end with the same siblings.
  *
- * The two replicas have at most MAX_SIBLINGS siblings together. */
+ * A delete arrives as a state that has its context as the vector, and no siblings. Two states with equal vectors can
+ * therefore have different siblings. The two states have at most MAX_SIBLINGS siblings together. */
 void key_merge(struct causal_key *key, const struct causal_key *other);
 
 #endif

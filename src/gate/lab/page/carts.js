@@ -29,7 +29,7 @@ const KINDS = [
         },
     },
     {
-        title: 'Siblings',
+        title: 'Causal key',
         key: 'cart/causal',
         fill: (key, via, items) => putCausal(key, via, () => items.join(',')),
         change: (key, via, what) => putCausal(key, via, (text) => changed(text.split(','), what)),

@@ -181,5 +181,5 @@ export const stepsFor = (hasCentre) => [
     { title: 'Quorums and the CAP theorem', panel: 'key', run: partitionNetwork, question: 'For which data would you choose a sloppy quorum, and for which a strict one?' },
     { title: 'Rebalancing', panel: 'load', run: grow, question: 'How many keys would move if each key were stored on node hash(key) mod n?' },
     { title: 'The price of decentralisation', panel: 'views', run: measureGossip, question: 'At what size, and for what purpose, would you choose a centralised design?' },
-    { title: 'Concurrent writes', panel: 'carts', run: shareCart, question: 'An application merges the two siblings by taking their union. What happens to the jam?' },
+    { title: 'Concurrent writes', panel: 'carts', run: shareCart, question: 'An application merges the two siblings by taking their union. What happens to the jam? (Exercise 12 of the course.)' },
 ];
