@@ -162,6 +162,11 @@ struct causal_outcome {
 int causal_apply(const struct row *own, const struct row *observed, const struct causal_op *op,
                  const struct causal_author *author, struct causal_outcome *out);
 
+/* Makes a row that replaces everything in `live`, a row of any kind, by the values of the mergeable row `saved`. Its actor
+ * belongs to no member and is derived from the two rows, so two clients that do the same do not count twice.
+ * KV_E_CORRUPT, KV_E_NO_MEMORY. */
+int causal_supersede(struct row_view live, struct row_view saved, struct row *out);
+
 /* Pruning. */
 
 /* Seals the actors born up to `born_hlc`, or keeps the row's seal if it has one. `*sealed_hlc` is the time of the seal.

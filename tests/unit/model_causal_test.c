@@ -383,6 +383,39 @@ static void a_floor_that_would_hide_actors_of_another_cluster_is_noticed(void **
     assert_false(floors_overlap());
 }
 
+static void supersede(struct replica *r, const struct row *saved)
+{
+    struct row first, second;
+    assert_int_equal(causal_supersede(row_view_of(&r->row), row_view_of(saved), &first), KV_OK);
+    assert_int_equal(causal_supersede(row_view_of(&r->row), row_view_of(saved), &second), KV_OK);
+    assert_int_equal(causal_check(row_view_of(&first)), KV_OK);
+    receive(r, &first);
+    receive(r, &second);
+    now += 1000;
+    row_release(&first);
+    row_release(&second);
+}
+
+static void saved_values_return_whole_and_once(void **state)
+{
+    add(&a, CAUSAL_COUNTER_MAX);
+    add(&b, CAUSAL_COUNTER_MAX);
+    exchange(&a, &b);
+    add(&a, -5);
+    supersede(&a, &b.row);
+    expect(&a, "18014398509481982");
+    row_release(&b.row);
+    receive_plain(&b, bytes_str("plain"), ++now);
+    apply(&b, ROW_CAUSAL, CAUSAL_PUT, "older", NULL);
+    apply(&b, ROW_CAUSAL, CAUSAL_PUT, "newer", NULL);
+    supersede(&a, &b.row);
+    expect(&a, "newer older plain ");
+    expect_flat(&a, "newer");
+    receive_plain(&a, bytes_str("replaced"), ++now);
+    supersede(&a, &b.row);
+    expect(&a, "newer older plain ");
+}
+
 /* Random histories. Each row that any replica ever held is kept, and the laws are checked among all of them. */
 
 #define REPLICAS 4u
@@ -544,6 +577,7 @@ int main(void)
         EXAMPLE(a_plain_value_that_cannot_be_a_sibling_needs_a_context),
         EXAMPLE(pruning_bounds_the_metadata_and_keeps_old_contexts),
         EXAMPLE(a_floor_that_would_hide_actors_of_another_cluster_is_noticed),
+        EXAMPLE(saved_values_return_whole_and_once),
         EXAMPLE(merging_is_commutative_associative_and_idempotent),
         EXAMPLE(a_damaged_payload_is_refused_or_harmless),
     };

@@ -14,13 +14,14 @@ struct run {
     size_t value_count;
     /* The progress. */
     struct kv_stamp before; /* The key's version before the merge. */
-    size_t siblings_written;
+    struct buf replacement;
 };
 
 static void finish(struct run *run, enum restore_state_outcome outcome, int status, const char *message)
 {
     run->job.done(outcome, status, message, run->job.arg);
     causal_state_deinit(&run->saved);
+    buf_deinit(&run->replacement);
     free(run->values);
     free(run);
 }
@@ -40,18 +41,18 @@ static void submit(struct run *run, struct kv_causal_op op, kv_causal_fn then)
 
 /* ---- the backup's values ---- */
 
-static int decode_state(struct bytes state, struct causal_state *out)
+/* Bytes that are no row yield the absent row. */
+static struct row_view view_of_state(struct bytes state)
 {
-    struct row head;
-    if (row_peek(state, &head) != KV_OK || !row_is_mergeable(&head))
-        return KV_E_CORRUPT;
-    struct bytes payload = bytes_of(state.data + ROW_HEADER_BYTES, state.len - ROW_HEADER_BYTES);
-    return causal_decode((struct row_view){head, payload}, out);
+    struct row_view row = {0};
+    if (row_peek(state, &row.head) == KV_OK)
+        row.payload = bytes_of(state.data + ROW_HEADER_BYTES, state.len - ROW_HEADER_BYTES);
+    return row;
 }
 
 static int decode(struct run *run)
 {
-    int rc = decode_state(run->job.row->value, &run->saved);
+    int rc = causal_decode(view_of_state(run->job.row->value), &run->saved);
     if (rc != KV_OK)
         return rc;
     const struct causal_state *s = &run->saved;
@@ -98,58 +99,42 @@ static bool equals_backup(const struct run *run, const struct kv_causal_result *
     return equal;
 }
 
-/* ---- writing the values again ---- */
+/* ---- replacing the key ---- */
 
-static void write_values(struct run *run);
-
-static void on_written(const struct kv_causal_result *r, void *arg)
+static void on_replaced(const struct kv_causal_result *r, void *arg)
 {
-    struct run *run = arg;
-    /* A retry could count a total twice, or would take a key with only some of its siblings for a restored one. */
-    if (r->result.status != KV_OK && (r->result.unknown || run->siblings_written > 0))
-        finish(run, RESTORE_STATE_FAILED, KV_E_AGAIN,
-               "the key may be only partly restored; restore it again with --replace and --prefix");
-    else if (r->result.status != KV_OK)
-        fail(run, &r->result);
-    else if (run->kind == KV_KIND_CAUSAL && ++run->siblings_written < run->value_count)
-        write_values(run);
+    if (r->result.status == KV_OK)
+        finish(arg, RESTORE_STATE_RESTORED, KV_OK, "");
     else
-        finish(run, RESTORE_STATE_RESTORED, KV_OK, "");
+        fail(arg, &r->result);
 }
 
-static void write_values(struct run *run)
+/* Of a plain key, only the version matters. */
+static struct row_view live_row(const struct kv_causal_result *r)
 {
-    struct kv_causal_op op = {.action = KV_SET_ADD, .members = run->values, .member_count = run->value_count};
-    if (run->kind == KV_KIND_COUNTER)
-        op = (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = causal_counter_value(&run->saved)};
-    else if (run->kind == KV_KIND_CAUSAL)
-        op = (struct kv_causal_op){.action = KV_CAUSAL_PUT, .value = run->values[run->siblings_written]};
-    submit(run, op, on_written);
+    struct row_view row = view_of_state(bytes_of(r->state.data, r->state.len));
+    if (row_is_absent(&row.head))
+        row.head = (struct row){
+            .kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {r->result.stamp.hlc, r->result.stamp.origin}};
+    return row;
 }
 
-static void on_plain_delete(const struct kv_result *r, void *arg)
+static void replace_key(struct run *run, const struct kv_causal_result *r)
 {
-    if (r->status == KV_OK)
-        write_values(arg);
+    struct row row;
+    uint8_t header[ROW_HEADER_BYTES];
+    int rc = causal_supersede(live_row(r), view_of_state(run->job.row->value), &row);
+    row_encode_header(&row, header);
+    if (rc == KV_OK)
+        rc = buf_set(&run->replacement, bytes_of(header, sizeof header));
+    if (rc == KV_OK)
+        rc = buf_append(&run->replacement, blob_bytes(row.payload));
+    row_release(&row);
+    struct kv_causal_op op = {.action = KV_STATE_MERGE, .value = {run->replacement.data, run->replacement.len}};
+    if (rc == KV_OK)
+        submit(run, op, on_replaced);
     else
-        fail(arg, r);
-}
-
-static void on_delete(const struct kv_causal_result *r, void *arg)
-{
-    on_plain_delete(&r->result, arg);
-}
-
-static void replace_key(struct run *run, enum kv_kind kind)
-{
-    struct bytes key = run->job.row->key;
-    if (kind != KV_KIND_PLAIN) {
-        submit(run, (struct kv_causal_op){.action = kind_delete_action(kind)}, on_delete);
-        return;
-    }
-    int rc = kv_del(run->job.kv, key.data, key.len, &run->job.request, on_plain_delete, run);
-    if (rc != KV_OK)
-        finish(run, RESTORE_STATE_FAILED, rc, kv_reason());
+        finish(run, RESTORE_STATE_FAILED, rc, kv_error_text(rc));
 }
 
 /* ---- read, merge, and read again ---- */
@@ -160,11 +145,11 @@ static void on_read_after_merge(const struct kv_causal_result *r, void *arg)
     const struct kv_result *result = &r->result;
     bool unchanged = result->stamp.hlc == run->before.hlc && result->stamp.origin == run->before.origin;
     if (result->status == KV_E_NOT_FOUND)
-        write_values(run);
+        replace_key(run, r);
     else if (result->status != KV_OK)
         fail(run, result);
     else if (run->job.replace && !equals_backup(run, r))
-        replace_key(run, r->kind);
+        replace_key(run, r);
     else
         finish(run, unchanged && !run->job.replace ? RESTORE_STATE_KEPT : RESTORE_STATE_RESTORED, KV_OK, "");
 }
@@ -181,7 +166,7 @@ static void on_merged(const struct kv_causal_result *r, void *arg)
 static bool may_merge(const struct run *run, const struct kv_causal_result *r)
 {
     struct causal_state live = {0};
-    bool may = r->kind != run->kind || (decode_state(bytes_of(r->state.data, r->state.len), &live) == KV_OK &&
+    bool may = r->kind != run->kind || (causal_decode(live_row(r), &live) == KV_OK &&
                                         !causal_floors_overlap(&run->saved, &live));
     causal_state_deinit(&live);
     return may;
@@ -199,7 +184,7 @@ static void on_first_read(const struct kv_causal_result *r, void *arg)
     else if (result->status == KV_E_NOT_FOUND && !result->proven && !run->job.trusts_absence)
         finish(run, RESTORE_STATE_UNPROVEN, KV_OK, "");
     else if (has_other_type && run->job.replace)
-        replace_key(run, r->kind);
+        replace_key(run, r);
     else if (has_other_type)
         finish(run, RESTORE_STATE_KEPT, KV_OK, "");
     else if (!may_merge(run, r))

@@ -1,7 +1,7 @@
 /* Restores a causal key, a counter or a set from the state in a backup.
  *
  * The state is merged into the key, which keeps later changes and can be repeated. A merge cannot undo a delete or roll a
- * value back, so in those cases the backup's values are written again as new operations. */
+ * value back, so in those cases a second merge brings a state that has the backup's values under new dots. */
 #ifndef CMD_KVCLI_RESTORE_STATE_H
 #define CMD_KVCLI_RESTORE_STATE_H
 
