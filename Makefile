@@ -108,6 +108,8 @@ LDFLAGS += $(SANITIZE) $(DEPS_LDFLAGS)
 
 # Every test of cmocka is handed a state, and few have one.
 $(OBJ)/tests/%.o: WARNINGS += -Wno-unused-parameter
+# Optimising the unit tests takes longer than it saves. The code that they test keeps the flags of its build.
+$(OBJ)/tests/unit/%.o: BASE_CFLAGS += $(if $(filter debug,$(MODE)),,-Og)
 
 # ---- sources and libraries ------------------------------------------------------------------------------------
 

@@ -77,7 +77,8 @@ const char *mergeable_judge(struct mergeable *m, uint64_t *judged, struct buf *s
         observe_violation(m->sim, invariant, bytes_str(key->name), 0, 0);
         text_printf(story, "for the key \"%s\", ", key->name);
         describe_rule(&v, story);
-        describe_offender(m, key, v.cause, story);
+        if (v.cause != v.view)
+            describe_offender(m, key, v.cause, story);
         describe_offender(m, key, v.view, story);
         return invariant;
     }
