@@ -114,8 +114,9 @@ static struct row_view live_row(const struct kv_causal_result *r)
 {
     struct row_view row = view_of_state(bytes_of(r->state.data, r->state.len));
     if (row_is_absent(&row.head))
-        row.head = (struct row){
-            .kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {r->result.stamp.hlc, r->result.stamp.origin}};
+        row.head = (struct row){.kind = ROW_REGISTER,
+                                .flags = ROW_TOMBSTONE,
+                                .stamp = {r->result.stamp.hlc, r->result.stamp.origin}};
     return row;
 }
 
@@ -130,7 +131,8 @@ static void replace_key(struct run *run, const struct kv_causal_result *r)
     if (rc == KV_OK)
         rc = buf_append(&run->replacement, blob_bytes(row.payload));
     row_release(&row);
-    struct kv_causal_op op = {.action = KV_STATE_MERGE, .value = {run->replacement.data, run->replacement.len}};
+    struct kv_causal_op op = {.action = KV_STATE_MERGE,
+                              .value = {run->replacement.data, run->replacement.len}};
     if (rc == KV_OK)
         submit(run, op, on_replaced);
     else
@@ -166,8 +168,8 @@ static void on_merged(const struct kv_causal_result *r, void *arg)
 static bool may_merge(const struct run *run, const struct kv_causal_result *r)
 {
     struct causal_state live = {0};
-    bool may = r->kind != run->kind || (causal_decode(live_row(r), &live) == KV_OK &&
-                                        !causal_floors_overlap(&run->saved, &live));
+    bool may = r->kind != run->kind ||
+               (causal_decode(live_row(r), &live) == KV_OK && !causal_floors_overlap(&run->saved, &live));
     causal_state_deinit(&live);
     return may;
 }
