@@ -199,9 +199,9 @@ static void drain(struct reads *reads)
 }
 
 /* `state` is NULL for a plain read. */
-static void complete(struct read *r, const struct kv_result *result, const struct kv_causal_result *state)
+static void complete(struct read *r, const struct kv_result *result, const struct kv_causal_result *state,
+                     size_t bytes)
 {
-    size_t bytes = state && state->state.len ? state->state.len : result->value_len;
     struct reads *reads = &r->gate->reads;
     reads->in_flight_bytes -= r->expected_bytes;
     if (r->size_class == SIZE_UNKNOWN) {
@@ -228,12 +228,12 @@ static void complete(struct read *r, const struct kv_result *result, const struc
 
 static void on_result(const struct kv_result *result, void *arg)
 {
-    complete(arg, result, NULL);
+    complete(arg, result, NULL, result->value_len);
 }
 
 static void on_state(const struct kv_causal_result *state, void *arg)
 {
-    complete(arg, &state->result, state);
+    complete(arg, &state->result, state, state->state.len ? state->state.len : state->result.value_len);
 }
 
 static int begin(struct read first, struct bytes key, const struct kv_request *request)

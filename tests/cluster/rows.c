@@ -102,7 +102,8 @@ int main(int argc, char **argv)
     struct store *s;
     if (argc == 4 && strcmp(argv[1], "lose") == 0)
         order.every = (uint32_t)strtoul(argv[3], NULL, 10);
-    else if (argc != 3 || (strcmp(argv[1], "list") != 0 && strcmp(argv[1], "forget") != 0 && strcmp(argv[1], "unhint") != 0))
+    else if (argc != 3 || (strcmp(argv[1], "list") != 0 && strcmp(argv[1], "forget") != 0 &&
+                           strcmp(argv[1], "unhint") != 0))
         die("usage", "rows list DIR | rows lose DIR N | rows forget DIR | rows unhint DIR");
     if (store_open(argv[2], &options, &s, error) != KV_OK)
         die(argv[2], error);

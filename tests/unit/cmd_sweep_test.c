@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "cmd/kvcli/sweep.h"
+#include "kv_causal.h"
 #include "model/key.h"
 
 #define KEYS 2500u
@@ -73,8 +74,8 @@ void kv_wait(struct kv *kv)
     (void)kv;
 }
 
-int kv_get(struct kv *kv, const void *key, size_t len, const struct kv_request *request, kv_result_fn done,
-           void *arg)
+int kv_causal(struct kv *kv, const void *key, size_t len, const struct kv_causal_op *op,
+              const struct kv_request *request, kv_causal_fn done, void *arg)
 {
     static char value[1 << 16];
     struct kv_result r = {.status = KV_E_NOT_FOUND, .message = "no such key", .value = value};
@@ -89,7 +90,7 @@ int kv_get(struct kv *kv, const void *key, size_t len, const struct kv_request *
             .message = "", .value = value, .value_len = k->size, .stamp = {old ? 4 : 5, 1}};
         snprintf(value, sizeof value, "%s", old ? "old" : "new");
     }
-    done(&r, arg);
+    done(&(struct kv_causal_result){.result = r, .kind = KV_KIND_PLAIN}, arg);
     return KV_OK;
 }
 

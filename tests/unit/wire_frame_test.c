@@ -76,7 +76,7 @@ static void test_golden_header_alone(void **state)
 static void test_golden_write_ack(void **state)
 {
     struct message m = head(MSG_WRITE_ACK);
-    m.write_ack = (struct msg_write_ack){KV_E_OVERLOADED, 300};
+    m.write_ack = (struct msg_write_ack){.status = KV_E_OVERLOADED, .sequence = 300};
     golden(&m, "0000002d 01 1f" HEADER_REST "00000005"
                "0807" /* status -4 */
                "10ac02" /* sequence */);
