@@ -6,13 +6,15 @@
 # cut_network GROUPS PERCENT: each node drops so much of what comes from other groups. Faults are in the nodes, so
 # that it needs no root; the orders come from outside and are not cut.
 cut_network() {
-    local a b group=() orders='' part n=0
+    local a b group=() orders='' part n=0 senders
     for part in ${1//\// }; do
         n=$((n + 1))
         for a in ${part//,/ }; do group[a]=$n; done
         cut_dns "$part" "$2"
     done
-    for a in $(running); do
+    # The running nodes also hold rules against nodes that have stopped since the partition began.
+    if [ "$2" = 0 ]; then senders=$(nodes); else senders=$(running); fi
+    for a in $senders; do
         for b in $(running); do
             [ "${group[a]:-0}" = "${group[b]:-0}" ] || orders+="fault drop --percent $2 --from n$a --to n$b"$'\n'
         done

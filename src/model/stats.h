@@ -260,7 +260,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(background_backoffs, COUNTER, scheduler.backoffs, \
       "Times that background work backed off because request latency had risen.") \
     X(background_backlog_percent, GAUGE, scheduler.backlog, \
-      "How close the storage engine was to stalling writes at the latest write.") \
+      "The backlog of flushes and compaction. At 100, writes are about to stall.") \
     X(foreground_latency_us, GAUGE, scheduler.latency_us, \
       "Recent mean time of a replica read or write on this node.") \
     X(foreground_baseline_us, GAUGE, scheduler.baseline_us, \

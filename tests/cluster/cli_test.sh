@@ -193,6 +193,11 @@ exits "cluster.sh: partition of one group" 2 'at least two groups' cluster parti
 exits "cluster.sh: partition with a node twice" 2 'n1 is named twice' cluster partition 1/2,1
 exits "cluster.sh: partition with a node that is none" 2 "'7' is not a node of this cluster" cluster partition 1/7
 exits "cluster.sh: heal of what is whole" 0 'the network is not partitioned' cluster heal
+must cluster partition 3
+must cluster kill 3
+must cluster heal
+equals "cluster.sh: heal also lifts the rules against a stopped node" 0 "$(kvcli fault list 2>/dev/null | grep -c drop)"
+must cluster start 3
 exits "cluster.sh: start of what runs" 0 'n2 is running already' cluster start n2
 exits "env is for eval" 0 '^export PATH=.*export KV_NODES=127' cluster env
 start_job "$TOP/scripts/cluster.sh" logs 2 --dir "$DIR" >"$TMP/logs"
