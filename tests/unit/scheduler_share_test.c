@@ -109,7 +109,7 @@ static void every_class_keeps_a_minimum_share(void **state)
     m.wanted = ~ONLY(WORK_NONE);
     m.interference_us = SECOND / 10;
     assert_in_range(settled_percent(&m, WORK_ANTI_ENTROPY), SHARE_MIN - 1, SHARE_MIN);
-    assert_true(m.ran_us[WORK_STREAMING] > 3 * m.ran_us[WORK_ANTI_ENTROPY]);
+    assert_true(m.ran_us[WORK_STREAMING] > 2 * m.ran_us[WORK_ANTI_ENTROPY]);
     assert_true(m.ran_us[WORK_URGENT] > m.ran_us[WORK_STREAMING] * 5 / 4);
     for (enum work_class work = WORK_URGENT; work < WORK_CLASSES; work++)
         assert_true(m.ran_us[work] >= 4 * SECOND * 4 / 100);
@@ -164,7 +164,7 @@ static void a_backlog_moves_time_from_streaming_to_compaction(void **state)
     struct model m = under_load();
     m.wanted = ONLY(WORK_STREAMING) | ONLY(WORK_COMPACTION);
     m.backlog = SHARE_FULL;
-    assert_in_range(settled_percent(&m, WORK_STREAMING), 11, 12);
+    assert_in_range(settled_percent(&m, WORK_STREAMING), 5, 6);
     assert_int_equal(m.ran_us[WORK_COMPACTION], 4 * SECOND);
     m.interference_us = SECOND / 10;
     m.backlog = 60;

@@ -103,8 +103,7 @@ int cli_fail(const struct cli *cli, const struct kv_result *r)
         struct buf key = {0};
         key_print(buf_bytes(&cli->key), false, &key);
         fprintf(stderr, "kvcli: not found: %.*s%s\n", (int)key.len, (const char *)key.data,
-                r->proven ? ""
-                          : " (not proven: a replica that is down or was not asked may have the key)");
+                r->proven ? "" : " (not proven: a replica that is down or was not asked may have the key)");
         buf_deinit(&key);
     } else {
         fprintf(stderr, "kvcli: %s: %s\n", kv_error_word(r->status), r->message);
