@@ -35,8 +35,11 @@ static void extend(int fd, size_t step_bytes)
             return; /* no room: the engine will see */
 }
 
-static size_t step_for(size_t batch_bytes)
+/* Large batches among small ones would use up short steps at once, and make most small batches wait for the next. */
+static size_t step_for(size_t batch_bytes, size_t largest_bytes)
 {
+    if (largest_bytes > AHEAD_BATCH_BYTES)
+        return AHEAD_MAX_BYTES;
     size_t bytes = batch_bytes * AHEAD_BATCHES / PAGE_BYTES * PAGE_BYTES;
     if (bytes < AHEAD_MIN_BYTES)
         return AHEAD_MIN_BYTES;
@@ -46,6 +49,8 @@ static size_t step_for(size_t batch_bytes)
 void log_make_room(struct store *s, size_t batch_bytes)
 {
     size_t bytes = batch_bytes + RECORD_HEADER_BYTES;
+    if (bytes > s->largest_batch_bytes)
+        s->largest_batch_bytes = bytes;
     if (s->ahead_bytes > bytes) {
         s->ahead_bytes -= bytes;
         return;
@@ -53,7 +58,8 @@ void log_make_room(struct store *s, size_t batch_bytes)
     s->ahead_bytes = 0;
     if (batch_bytes > AHEAD_BATCH_BYTES)
         return;
-    size_t step_bytes = step_for(bytes);
+    size_t step_bytes = step_for(bytes, s->largest_batch_bytes);
+    s->largest_batch_bytes = 0;
     s->ahead_bytes = step_bytes - bytes;
     int dir = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int fd = dir < 0 ? -1 : log_open(dir, log_newest(dir), O_WRONLY);

@@ -141,6 +141,7 @@ struct store {
     struct reclaim reclaim;
     struct garbage garbage;
     uint64_t ahead_bytes;       /* that the log has room for, about, before it grows (ahead.c) */
+    size_t largest_batch_bytes; /* since the log was last extended */
     uint64_t unwatched_bytes;   /* written since the file system was last asked for its free space */
     uint64_t uncompacted_bytes; /* that may yet be written before the engine compacts rows; 0: it does */
     uint64_t tried_ms;          /* monotonic: when a write last tried to recover */

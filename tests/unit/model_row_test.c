@@ -132,7 +132,7 @@ static void check_knows_what_a_row_is(void **state)
     assert_int_equal(check(ok, 0, 100), KV_E_INVALID);
     assert_int_equal(check(row_absent(), 0, 100), KV_E_INVALID);
 
-    r = ok, r.kind = 2;
+    r = ok, r.kind = ROW_SET + 1;
     assert_int_equal(check(r, 100, 100), KV_E_INVALID);
     r = ok, r.flags = 8;
     assert_int_equal(check(r, 100, 100), KV_E_INVALID);
