@@ -113,7 +113,7 @@ static void fill_request(const struct client *c, const struct client_request *r,
 {
     bool stamp = r->round == ROUND_STAMP;
     bool again = client_causal_bound(r) || (client_is_update(r) && r->fate == FATE_UNKNOWN);
-    m->op = request_op(r);
+    m->op = (uint8_t)request_op(r);
     m->wants_state = r->done.is_causal && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
                          (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0));

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # All five nodes are killed at one moment under load, and started again: they serve again, and nothing that
 # was acknowledged is lost. Their clocks do not run backwards, though all come back with their wall clocks an hour ago.
-# make test
 # modes: release
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Who follows is told of changes, and knows in the end what a scan shows, while nodes are killed, stopped and cut off.
-# make test
 #
 #   KV_LONG=1    for ten minutes, with up to 5,000 changes a second, and in the end of each key the same version
 # shellcheck disable=SC2317 # functions are called by name

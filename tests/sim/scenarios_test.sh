@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Every named scenario, with a few seeds each.
-# make test
 set -euo pipefail
 KVSIM=${KV_BIN:?}/kvsim
 LOG=$(mktemp)
