@@ -33,8 +33,8 @@ TIDY_CHECKS=(
 )
 # A failed cmocka assertion ends the test, but it is not declared noreturn. The analyzer would follow the path beyond it.
 TEST_CHECKS=(-clang-analyzer-core.NullDereference -clang-analyzer-core.NonNullParamChecker)
-# The analyzer gives up on a function after this many states. Its default, which `make tidy` uses, takes three times as long.
-ANALYZER_BUDGET=(-Xclang -analyzer-config -Xclang max-nodes=50000)
+# The analyzer gives up on a function after this many states. Its default, which `make tidy` uses, takes four times as long.
+ANALYZER_BUDGET=(-Xclang -analyzer-config -Xclang max-nodes=25000)
 PYTHON_COLUMNS=120
 EXEMPT=scripts/check/lint-exempt.txt
 

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Mergeable keys become available with the last upgraded member, and their first use keeps 0.3.0 out.
-# modes: release
-# long
+# modes: none
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -19,7 +19,7 @@ if ! [ -x "$OLD/build/release/kvcli" ] || ! [ -x "$OLD/build/release/kvd" ]; the
     mkdir -p "$OLD"
     git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
     [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" build/release/kvd build/release/kvcli
+    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" CFLAGS=-Og WERROR=0 CI= build/release/kvd build/release/kvcli
 fi
 OLD=$OLD/build/release
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }

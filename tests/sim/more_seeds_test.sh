@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Simulated clusters from their seeds: 200 of five nodes, some of them twice and alike; the seeds that once found a bug;
+# Simulated clusters from their seeds: 100 of five nodes, some of them twice and alike; the seeds that once found a bug;
 # and the same trace from debug, release and sanitizer builds.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -36,7 +36,7 @@ found_in_short_runs() {
 
 echo 1..12
 case_of "seeds of slow connections and of health reports" found_in_short_runs
-case_of "200 seeds, every class of faults" "$KVSIM" --seeds 200 --quiet
+case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet

@@ -95,7 +95,7 @@ void __wrap_get_answered(struct coord *c, const struct step *t, struct request *
 
 static bool is_for_student(const struct request *r)
 {
-    if (r->wants_state || row_is_mergeable(&r->row))
+    if (row_is_mergeable(&r->row))
         return false;
     return request_strict(r) && !plan_moves(&r->shape) && (r->phase == PHASE_PUT || r->phase == PHASE_READ);
 }
