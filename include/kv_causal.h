@@ -112,7 +112,7 @@ struct kv_version_vector {
 struct kv_causal_result {
     /* After a read, `result.value` is what kv_get returns: the newest sibling, the counter in decimal, or the members
      * with a newline between them. A key without values is KV_E_NOT_FOUND, and has a context unless
-     * it was a counter or a set. */
+     * it was a counter or a set. `result.stamp` is then the version of its tombstone, if it has one. */
     struct kv_result result;
     enum kv_kind kind;
     const struct kv_causal_value

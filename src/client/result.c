@@ -163,7 +163,7 @@ void client_result_coordinated(struct client *c, struct client_request *r, const
     client_trace(r, now_us, KV_TRACE_DECIDE, p, status);
     out->value = blob_bytes(r->value).data;
     out->value_len = blob_bytes(r->value).len;
-    if (live || client_is_write(r))
+    if (live || client_is_write(r) || r->done.is_causal)
         out->stamp = public_stamp(row->stamp);
     out->ttl_ms = live ? told_ttl_ms(c, r, row->expires_hlc, now_us) : r->ttl_ms;
     out->asked = out->reachable = d->asked.count;
