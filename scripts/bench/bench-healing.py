@@ -159,7 +159,7 @@ def measure_under_load(cluster: Cluster) -> float:
         try:
             phases, took_s = run_phases(cluster)
         finally:
-            clients.send_signal(signal.SIGINT)
+            clients.terminate()  # A job that a script starts in the background ignores SIGINT.
     samples = read_history(history, options.rate)
     print(f"{'':<26} {'p50 ms':>8} {'p99 ms':>8} {'p99.9 ms':>9} {'p99 / quiet':>12} {'failed':>7}")
     quiet_ms = 0.0
