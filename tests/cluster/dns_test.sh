@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The DNS server beside each node: names from a file and by hand, asked for while nodes are dead, while the network is cut
 # and changed on both sides, and when no node is left.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

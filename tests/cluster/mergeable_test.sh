@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Causal keys, counters and sets on five real nodes: through kvcli, Redis and HTTP, in backups, and across a network partition.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # PUBLISH and SUBSCRIBE across gateways: order, transactions and scripts, counts, slow subscribers, a network partition, a
 # paused gateway, access rules, and the frameworks Socket.IO and Django Channels.
-# modes: release asan
+# modes: asan
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
