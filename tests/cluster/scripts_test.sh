@@ -25,7 +25,6 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
-KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
 begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
@@ -59,8 +58,8 @@ declare -A SAYS=(
     [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
-for i in "${!NAMES[@]}"; do
-    name=${NAMES[i]} status=0
+judge() {
+    local i=$1 name=${NAMES[$1]} status=0
     wait "${PIDS[i]}" || status=$?
     if grep -q 'redis-server is not installed' "$TMP/$name.err"; then
         skip "$name" "no Redis here"
@@ -69,7 +68,11 @@ for i in "${!NAMES[@]}"; do
     else
         not_ok "$name" "exit $status, wanted: ${SAYS[$name]}" "$(cat "$TMP/$name.err" "$TMP/$name.out")"
     fi
-done
+}
+for i in "${!NAMES[@]}"; do judge "$i"; done
+# The healing benchmark restarts copies of a deleted cluster on the same ports, so no other cluster may start meanwhile.
+KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
+judge $((${#NAMES[@]} - 1))
 matches "a few rows are not taken for a measure of the disk" 'most gets came from memory' "$(<"$TMP/cold.err")"
 matches "the healing benchmark draws its plot" 'node returns.*<polyline.*p99.*</svg>' "$(<"$TMP/healing.svg")"
 equals "no cluster is left" '' "$(find "$TMP" -name cluster.conf)"
