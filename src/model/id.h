@@ -25,6 +25,7 @@ enum id_owner {
     ID_FORWARD, /* conditional writes that another member coordinates */
     ID_PRUNE,
     ID_ACTOR, /* writes to mergeable keys */
+    ID_RELAY, /* Batches of writes for other data centres. */
 };
 
 #define ID_SERIAL_BITS 56

@@ -49,6 +49,7 @@ void message_release(struct message *m)
     case MSG_PREEMPTED: release_blob(&m->paxos.value); break;
     case MSG_COMPARE: release_blob(&m->compare.digests); break;
     case MSG_COMPARED: release_blob(&m->compared.pack); break;
+    case MSG_RELAY:
     case MSG_MERGE: release_blob(&m->merge.pack); break;
     case MSG_FOLLOWED: release_blob(&m->followed.pack); break;
     case MSG_REQUEST: row_release(&m->request.row); break;
@@ -72,6 +73,7 @@ size_t message_weight(const struct message *m)
     case MSG_PREEMPTED: return blob_bytes(m->paxos.value).len;
     case MSG_COMPARE: return blob_bytes(m->compare.digests).len;
     case MSG_COMPARED: return blob_bytes(m->compared.pack).len;
+    case MSG_RELAY:
     case MSG_MERGE: return blob_bytes(m->merge.pack).len;
     case MSG_FOLLOWED: return blob_bytes(m->followed.pack).len;
     case MSG_PURGE: return keys_weight(m->purge.rows, m->purge.count);
@@ -134,6 +136,8 @@ const char *message_name(enum message_type type)
     case MSG_READ_REPLY: return "READ_REPLY";
     case MSG_RANGE: return "RANGE";
     case MSG_RANGE_PAGE: return "RANGE_PAGE";
+    case MSG_RELAY: return "RELAY";
+    case MSG_RELAYED: return "RELAYED";
     case MSG_PING: return "PING";
     case MSG_PING_REQ: return "PING_REQ";
     case MSG_ACK: return "ACK";

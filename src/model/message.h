@@ -53,6 +53,8 @@ enum message_type {
     MSG_READ_REPLY = 33,
     MSG_RANGE = 34, /* one page of this node's own rows */
     MSG_RANGE_PAGE = 35,
+    MSG_RELAY = 36,   /* Local-quorum writes for another data centre (coord/relay.h). The body is `merge`. */
+    MSG_RELAYED = 37, /* Local quorums have stored the writes. The body is `merged`. */
     /* Membership: the first four are datagrams, the push-pull travels over TCP. */
     MSG_PING = 50,
     MSG_PING_REQ = 51,
@@ -123,11 +125,12 @@ enum op {
 };
 
 enum request_flag {
-    REQ_STRICT = 1 << 0,  /* only homes count */
-    REQ_EXPLAIN = 1 << 1, /* tell the story */
-    REQ_LOCAL = 1 << 2,   /* this node's own copy, no other node is asked (get) */
-    REQ_AGAIN = 1 << 3,   /* update, causal: an earlier attempt may have been applied */
-    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN,
+    REQ_STRICT = 1 << 0,       /* only homes count */
+    REQ_EXPLAIN = 1 << 1,      /* tell the story */
+    REQ_LOCAL = 1 << 2,        /* this node's own copy, no other node is asked (get) */
+    REQ_AGAIN = 1 << 3,        /* update, causal: an earlier attempt may have been applied */
+    REQ_LOCAL_QUORUM = 1 << 7, /* Only the coordinator's data centre counts. A separate field on the wire. */
+    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN | REQ_LOCAL_QUORUM,
 };
 
 /* A delete is a put of a tombstone row. r, w: 0 means a majority of N. */
@@ -189,6 +192,7 @@ struct msg_scan {
     uint32_t limit;          /* rows to return at most; 0: SCAN_PAGE_MAX */
     uint8_t strict_complete; /* refuse (unavailable) unless every partition is covered by N-W+1 homes */
     uint32_t timeout_us;
+    bool local_quorum; /* As REQ_LOCAL_QUORUM. */
 };
 
 struct scan_entry {
@@ -315,6 +319,7 @@ struct msg_write {
 enum write_flag {
     WRITE_HANDOFF = 1 << 0, /* a hint coming home; not a client's request */
     WRITE_BACK = 1 << 1,    /* read repair; `base`: the promise of the key that allows it, if any */
+    WRITE_RELAY = 1 << 2,   /* From a client: this replica relays the row to the other data centres. */
 };
 
 struct msg_write_ack {
@@ -330,6 +335,7 @@ struct msg_read {
     struct stamp promise; /* not zero: from now on accept no update of the key below it */
     uint32_t deed_count;
     const struct deed *deeds; /* whether these are in the row: by id */
+    bool local_quorum;        /* The reply's `behind` considers only the replica's data centre. */
 };
 
 struct msg_read_reply {
@@ -346,7 +352,8 @@ struct msg_read_reply {
 struct msg_range {
     struct cursor after;
     struct bytes prefix;
-    uint32_t limit; /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
+    uint32_t limit;    /* rows at most; those without the prefix do not count, but in 0.2.0 and older */
+    bool local_quorum; /* As in msg_read. */
 };
 
 struct msg_range_page {

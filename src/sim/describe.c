@@ -324,6 +324,8 @@ static const char *fixed_text(enum message_type type)
     case MSG_COMPARED: return "anti-entropy: rows that differ";
     case MSG_MERGE: return "anti-entropy: missing rows";
     case MSG_MERGED: return "anti-entropy: ack";
+    case MSG_RELAY: return "writes for another data centre";
+    case MSG_RELAYED: return "relay: ack";
     case MSG_REPAIR: return "start anti-entropy";
     case MSG_REPAIR_REPLY: return "anti-entropy started";
     case MSG_PURGE_REPLY: return "tombstone collection: reply";

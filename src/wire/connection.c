@@ -26,6 +26,8 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.hub = wire_text(hello->hub);
     body.sets_aside = hello->sets_aside;
     body.support = hello->support;
+    body.datacenter = wire_text(hello->datacenter);
+    body.reads_datacenters = hello->reads_datacenters;
     wire_put_body(e, &body);
 }
 
@@ -48,6 +50,8 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .hub = wire_take_name(d, b->hub, WIRE_NAME_OR_EMPTY),
         .support = support_decode(b->support),
         .sets_aside = b->sets_aside != 0,
+        .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
+        .reads_datacenters = b->reads_datacenters != 0,
     };
 }
 
@@ -88,6 +92,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.sets_aside = welcome->sets_aside;
     body.support = welcome->support;
     body.process = welcome->process;
+    body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
     body.missed_writes = welcome->condition.missed_writes;
     body.n_owed = welcome->condition.owed_count;
@@ -120,6 +125,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .follows = b->follows != 0,
         .support = support_decode(b->support),
         .process = b->process,
+        .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .sets_aside = b->sets_aside != 0,
         .topology = wire_take_u8(d, b->topology, TOPOLOGY_DIRECTORY),
         .hub = b->hub,

@@ -4,7 +4,7 @@
 #include "base/assert.h"
 #include "kv_error.h"
 
-#define WRITE_FLAGS (WRITE_HANDOFF | WRITE_BACK)
+#define WRITE_FLAGS (WRITE_HANDOFF | WRITE_BACK | WRITE_RELAY)
 
 static void put_deeds(struct encoder *e, const struct deed *deeds, uint32_t count)
 {
@@ -111,6 +111,7 @@ static void read_encode(struct encoder *e, const struct message *m)
     body.key = wire_key(e, m->read.key);
     body.stamp_only = m->read.stamp_only;
     body.wants_state = m->read.wants_state;
+    body.local_quorum = m->read.local_quorum;
     body.promise_hlc = m->read.promise.hlc;
     body.promise_origin = m->read.promise.origin;
     wire_put_body(e, &body);
@@ -124,6 +125,7 @@ static void read_decode(struct decoder *d, const void *body, struct message *m)
         .key = wire_take_key(d, b->key),
         .stamp_only = b->stamp_only != 0,
         .wants_state = b->wants_state != 0,
+        .local_quorum = b->local_quorum != 0,
         .promise = {b->promise_hlc, b->promise_origin},
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),

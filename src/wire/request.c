@@ -4,6 +4,9 @@
 #include "kv_error.h"
 #include "model/causal.h"
 
+/* A node of 0.3.0 refuses an unknown flag but ignores an unknown field, so REQ_LOCAL_QUORUM travels as a field. */
+#define WIRE_FLAGS (REQ_FLAGS & ~REQ_LOCAL_QUORUM)
+
 static Gureum__Update update_encode(const struct update *u)
 {
     Gureum__Update body = GUREUM__UPDATE__INIT;
@@ -65,7 +68,8 @@ static void request_encode(struct encoder *e, const struct message *m)
     Gureum__Update update = update_encode(&request->update);
     Gureum__Operation operation = operation_encode(&request->operation);
     body.op = request->op;
-    body.flags = request->flags;
+    body.flags = request->flags & WIRE_FLAGS;
+    body.local_quorum = (request->flags & REQ_LOCAL_QUORUM) != 0;
     body.r = request->r;
     body.w = request->w;
     body.wants_state = request->wants_state;
@@ -91,7 +95,7 @@ static void request_decode(struct decoder *d, const void *body, struct message *
     }
     m->request = (struct msg_request){
         .op = op,
-        .flags = wire_take_u8(d, b->flags, REQ_FLAGS),
+        .flags = (uint8_t)(wire_take_u8(d, b->flags, WIRE_FLAGS) | (b->local_quorum ? REQ_LOCAL_QUORUM : 0)),
         .r = wire_take_u8(d, b->r, UINT8_MAX),
         .w = wire_take_u8(d, b->w, UINT8_MAX),
         .wants_state = b->wants_state != 0,

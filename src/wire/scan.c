@@ -37,6 +37,7 @@ static void scan_encode(struct encoder *e, const struct message *m)
     body.limit = scan->limit;
     body.strict_complete = scan->strict_complete;
     body.timeout_us = scan->timeout_us;
+    body.local_quorum = scan->local_quorum;
     wire_put_body(e, &body);
 }
 
@@ -49,6 +50,7 @@ static void scan_decode(struct decoder *d, const void *body, struct message *m)
         .limit = b->limit,
         .strict_complete = b->strict_complete != 0,
         .timeout_us = b->timeout_us,
+        .local_quorum = b->local_quorum != 0,
     };
 }
 
@@ -89,6 +91,7 @@ static void range_encode(struct encoder *e, const struct message *m)
     body.after = &after;
     body.prefix = wire_key(e, range->prefix);
     body.limit = range->limit;
+    body.local_quorum = range->local_quorum;
     wire_put_body(e, &body);
 }
 
@@ -99,6 +102,7 @@ static void range_decode(struct decoder *d, const void *body, struct message *m)
         .after = wire_take_cursor(d, b->after),
         .prefix = wire_take_prefix(d, b->prefix),
         .limit = b->limit,
+        .local_quorum = b->local_quorum != 0,
     };
 }
 

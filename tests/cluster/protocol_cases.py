@@ -21,7 +21,7 @@ C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_k
                CausalRefusal="causal_refusal")
 # proto3 demands a zero in every enum, and C has a mask of all request flags.
 ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
-ONLY_IN_C = {"RequestFlag": "case REQ_FLAGS:"}
+ONLY_IN_C = {"RequestFlag": "case REQ_FLAGS: case REQ_LOCAL_QUORUM:"}
 
 
 def equals(text, expected, found):

@@ -97,6 +97,28 @@ static const struct compare_conflict *random_conflicts(struct maker *k, uint32_t
     return conflicts;
 }
 
+static void random_scan(struct maker *k, struct message *m)
+{
+    struct prng *p = k->p;
+    struct cursor cursor = any_cursor(p, k->arena, k->key_max);
+    struct bytes prefix = any_bytes(p, k->arena, 0, k->key_max);
+    switch (m->type) {
+    case MSG_SCAN:
+        m->scan = (struct msg_scan){cursor, prefix, any_u32(p), any_u8(p, 1), any_u32(p), any_u8(p, 1)};
+        break;
+    case MSG_SCAN_PAGE:
+        m->scan_page = (struct msg_scan_page){
+            .status = any_status(p), .done = any_u8(p, 1), .complete = any_u8(p, 1), .next = cursor};
+        m->scan_page.entries = random_entries(k, &m->scan_page.count);
+        break;
+    case MSG_RANGE: m->range = (struct msg_range){cursor, prefix, any_u32(p), any_u8(p, 1)}; break;
+    default:
+        m->range_page = (struct msg_range_page){
+            .status = any_status(p), .done = any_u8(p, 1), .behind = any_u8(p, 1), .next = cursor};
+        m->range_page.entries = random_entries(k, &m->range_page.count);
+    }
+}
+
 static void random_entropy(struct maker *k, struct message *m)
 {
     struct prng *p = k->p;
@@ -133,7 +155,9 @@ static void random_entropy(struct maker *k, struct message *m)
         };
         m->compared.conflicts = random_conflicts(k, &m->compared.count);
         break;
+    case MSG_RELAY:
     case MSG_MERGE: m->merge = (struct msg_merge){any_u64(p), any_blob(p, up_to(p, k->value_max))}; break;
+    case MSG_RELAYED:
     case MSG_MERGED: m->merged.status = any_status(p); break;
     case MSG_REPAIR_REPLY:
         m->repair_reply = (struct msg_repair_reply){any_status(p), any_u32(p), any_u32(p)};

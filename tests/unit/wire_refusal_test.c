@@ -128,7 +128,7 @@ static const struct refusal refusals[] = {
     {"lz4 of 4 GiB", MSG_WRITE, KEY "121e 0801 1002 18ffffffff0f" STAMP "3802", 2, KV_E_TOO_LARGE},
     {"lz4 of nothing", MSG_WRITE, KEY "1218 0801 1002 1864" STAMP, 0, KV_E_MALFORMED},
     {"a raw value of 101 bytes", MSG_WRITE, KEY "1218 0801 1865" STAMP "3865", 101, KV_E_TOO_LARGE},
-    {"an unknown write flag", MSG_WRITE, KEY ROW2 "2004", 2, KV_E_MALFORMED},
+    {"an unknown write flag", MSG_WRITE, KEY ROW2 "2008", 2, KV_E_MALFORMED},
     {"14 hints", MSG_WRITE, KEY ROW2 "2a0e0102030405060708090a0b0c0d0e", 2, KV_OK},
     {"15 hints", MSG_WRITE, KEY ROW2 "2a0f0102030405060708090a0b0c0d0e0f", 2, KV_E_MALFORMED},
     {"15 hints of a delete", MSG_WRITE, KEY "1216 0801 1001" STAMP "2a0f0102030405060708090a0b0c0d0e0f", 0,

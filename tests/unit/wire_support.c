@@ -15,7 +15,8 @@ const enum message_type all_types[] = {
     MSG_ACCEPT,        MSG_ACCEPTED,   MSG_PREEMPTED,    MSG_CHANGE,      MSG_CHANGE_REPLY, MSG_PROGRESS,
     MSG_PULL,          MSG_ROOTS,      MSG_LEAVES,       MSG_COMPARE,     MSG_COMPARED,     MSG_MERGE,
     MSG_MERGED,        MSG_REPAIR,     MSG_REPAIR_REPLY, MSG_PURGE,       MSG_PURGE_REPLY,  MSG_HEARTBEAT,
-    MSG_HEARTBEAT_ACK, MSG_LIST_GET,   MSG_LIST,         MSG_FOLLOW,      MSG_FOLLOWED,
+    MSG_HEARTBEAT_ACK, MSG_LIST_GET,   MSG_LIST,         MSG_FOLLOW,      MSG_FOLLOWED,     MSG_RELAY,
+    MSG_RELAYED,
 };
 const size_t all_types_count = sizeof all_types / sizeof all_types[0];
 
@@ -390,26 +391,6 @@ static void random_request(struct maker *k, struct message *m)
     m->response.trace = random_trace(k, &m->response.trace_count);
 }
 
-static void random_scan(struct maker *k, struct message *m)
-{
-    struct prng *p = k->p;
-    struct cursor cursor = any_cursor(p, k->arena, k->key_max);
-    struct bytes prefix = any_bytes(p, k->arena, 0, k->key_max);
-    switch (m->type) {
-    case MSG_SCAN: m->scan = (struct msg_scan){cursor, prefix, any_u32(p), any_u8(p, 1), any_u32(p)}; break;
-    case MSG_SCAN_PAGE:
-        m->scan_page = (struct msg_scan_page){
-            .status = any_status(p), .done = any_u8(p, 1), .complete = any_u8(p, 1), .next = cursor};
-        m->scan_page.entries = random_entries(k, &m->scan_page.count);
-        break;
-    case MSG_RANGE: m->range = (struct msg_range){cursor, prefix, any_u32(p)}; break;
-    default:
-        m->range_page = (struct msg_range_page){
-            .status = any_status(p), .done = any_u8(p, 1), .behind = any_u8(p, 1), .next = cursor};
-        m->range_page.entries = random_entries(k, &m->range_page.count);
-    }
-}
-
 static void random_operator(struct maker *k, struct message *m)
 {
     switch (m->type) {
@@ -467,7 +448,7 @@ static void random_replica(struct maker *k, struct message *m)
             .key = any_bytes(p, k->arena, 1, k->key_max),
             .row = random_row(p, k->value_max),
             .began_hlc = any_u64(p),
-            .flags = any_u8(p, 3),
+            .flags = any_u8(p, 7),
             .hint_count = any_u8(p, HOLDERS_MAX),
             .base = {any_u64(p), any_u64(p)},
         };
@@ -550,6 +531,8 @@ struct message random_message(struct prng *p, struct arena *arena, enum message_
         random_follow(&k, &m);
     else if (type <= MSG_READ_REPLY)
         random_replica(&k, &m);
+    else if (type <= MSG_RELAYED)
+        random_entropy(&k, &m);
     else if (type <= MSG_LIST)
         random_membership(&k, &m);
     else if (type <= MSG_PREEMPTED)

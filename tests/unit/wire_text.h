@@ -469,10 +469,12 @@ static void say_entropy(struct buf *out, const struct message *m)
             say_stamp(out, m->compared.conflicts[i].stamp);
         }
         break;
+    case MSG_RELAY:
     case MSG_MERGE:
         say_u64(out, "began", m->merge.began_hlc);
         say_bytes(out, "pack", blob_bytes(m->merge.pack));
         break;
+    case MSG_RELAYED:
     case MSG_MERGED: say_status(out, m->merged.status); break;
     case MSG_REPAIR_REPLY:
         say_status(out, m->repair_reply.status);
