@@ -111,12 +111,18 @@
     X(session_counts_fallbacks, "a session counts fallback nodes toward the majority that has its write") \
     X(session_ignores_clock, "a session's write may get an older timestamp than a version that it has seen")
 
+/* Bugs that need several data centres, or a replication factor that changes. */
+#define MUTANT_DATACENTER_TABLE(X)                                                            \
+    X(new_replica_read_early, "an added replica is read before it has copied its partitions") \
+    X(factor_in_one_step, "the replication factor jumps to its target in one pass")           \
+    X(lower_without_copy, "a replica is removed before the others have read it")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
-        MUTANT_SESSION_TABLE(MUTANT_ENUM)
+        MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

@@ -49,14 +49,30 @@ static bool zone_ok(const char *zone)
     return zone[0] == '\0' || name_ok(zone);
 }
 
+static bool datacenter_change_ok(const struct ring_change *c)
+{
+    if (c->member != 0 || c->store_id != 0 || c->weight != 0 || c->zone[0] != '\0')
+        return false;
+    switch (c->kind) {
+    case RING_REPLICATION:
+        return c->name[0] == '\0' && c->datacenter[0] == '\0' && replication_ok(&c->replication);
+    case RING_RETIRE: return c->name[0] == '\0' && name_ok(c->datacenter) && addr_empty(&c->addr);
+    case RING_RENAME: return name_ok(c->name) && name_ok(c->datacenter) && addr_empty(&c->addr);
+    default: return false;
+    }
+}
+
 bool ring_change_ok(const struct ring_change *c)
 {
+    if (c->kind >= RING_REPLICATION)
+        return datacenter_change_ok(c);
     bool weighs = c->weight >= 1 && c->weight <= WEIGHT_MAX;
     if (c->kind == RING_JOIN)
         return c->member == 0 && c->store_id != 0 && weighs && name_ok(c->name) && zone_ok(c->zone) &&
-               addr_known_or_empty(&c->addr);
+               zone_ok(c->datacenter) && addr_known_or_empty(&c->addr);
     bool zoned = c->zone[0] != '\0';
-    if (c->member == 0 || c->store_id != 0 || c->name[0] != '\0' || !addr_empty(&c->addr))
+    if (c->member == 0 || c->store_id != 0 || c->name[0] != '\0' || c->datacenter[0] != '\0' ||
+        !addr_empty(&c->addr))
         return false;
     switch (c->kind) {
     case RING_LEAVE:
@@ -151,7 +167,7 @@ static bool hub_ok(const struct ring_value *v)
 
 int ring_value_check(const struct ring_value *v)
 {
-    if (!header_ok(v) || !members_ok(v) || !hub_ok(v))
+    if (!header_ok(v) || !members_ok(v) || !hub_ok(v) || !ring_value_datacenters_ok(v))
         return KV_E_INVALID;
     for (uint32_t i = 0; i < v->queue_count; i++)
         if (!ring_change_ok(&v->queue[i]))
@@ -187,10 +203,18 @@ const struct member *ring_value_find_name(const struct ring_value *v, const char
     return found;
 }
 
+/* The nodes of a data centre that stores nothing can start and stop without taking the majority with them. */
+static bool stores_nothing(const struct ring_value *v, const struct member *m)
+{
+    return ring_value_factor(v, m->datacenter, true) == 0;
+}
+
 static bool joiner_votes(const struct ring_value *v)
 {
     uint32_t before = 0, left = 0;
     for (uint32_t i = 0; i < v->member_count; i++) {
+        if (stores_nothing(v, &v->members[i]))
+            continue;
         before += v->members[i].old_weight > 0;
         left += v->members[i].old_weight > 0 && !ring_value_expelled(&v->members[i]);
     }
@@ -201,7 +225,7 @@ bool ring_value_votes(const struct ring_value *v, const struct member *m)
 {
     if (v->hub)
         return m->id == v->hub;
-    if (ring_value_expelled(m) || ring_value_aside(m))
+    if (ring_value_expelled(m) || ring_value_aside(m) || stores_nothing(v, m))
         return false;
     return v->phase == RING_STABLE || m->old_weight > 0 || joiner_votes(v);
 }

@@ -7,6 +7,7 @@
 
 #include "base/buf.h"
 #include "model/addr.h"
+#include "model/datacenter.h"
 #include "model/topology.h"
 
 /* A member, in the placement before the change that is under way and in the one after it. While no change is
@@ -31,6 +32,7 @@ struct member {
                 * before or after it, and what it holds is taken over from the other homes. A member that
                 * stays and has missed what it would need then is left without its store_id (ring/change.c).
                 * Set aside: it is too late for it to come back with what it has */
+    uint8_t datacenter; /* An index into the value's data centres, which can differ in another epoch. */
 };
 
 /* The phases of a change, in order; then the ring is STABLE again (ring/change.h). */
@@ -44,6 +46,9 @@ enum ring_change_kind {
     RING_WEIGHT = 4, /* member, weight */
     RING_ZONE = 5,   /* member, zone */
     RING_ASIDE = 6,  /* member: away for long; proposed by nodes, never by an operator */
+    RING_REPLICATION = 7, /* replication: the target factors; a data centre that is not named keeps its own */
+    RING_RETIRE = 8,      /* datacenter: its factor goes to 0, and then its members leave */
+    RING_RENAME = 9,      /* datacenter, and its new name */
 };
 
 struct ring_change {
@@ -53,13 +58,17 @@ struct ring_change {
     uint32_t weight;
     char name[NAME_MAX_BYTES + 1];
     char zone[NAME_MAX_BYTES + 1];
-    struct addr addr;
+    union {
+        struct addr addr;
+        struct replication replication; /* RING_REPLICATION */
+    };
+    char datacenter[NAME_MAX_BYTES + 1]; /* RING_JOIN (may be empty), RING_RETIRE, RING_RENAME */
 };
 
 struct ring_value {
     uint64_t epoch;      /* 0: none yet */
     uint32_t partitions; /* Q, a power of two */
-    uint32_t replicas;   /* N */
+    uint32_t replicas;   /* N: the sum of the factors of the placement that is read */
     uint8_t topology;    /* enum topology */
     uint32_t hub;        /* the member that is the hub, for ever; 0: a ring, which has none */
     uint32_t next_id;    /* an id below it that is no member is removed for ever */
@@ -75,6 +84,10 @@ struct ring_value {
     uint32_t queue_count;
     struct ring_change
         queue[RING_QUEUE_MAX]; /* asked for, in order; PENDING, SWITCH: the first is under way */
+    /* A count of 0 stands for the single data centre DATACENTER_DEFAULT, whose factor is `replicas`. Read these through the
+     * functions below, which cover that case. */
+    uint32_t datacenter_count;
+    struct datacenter datacenters[DATACENTERS_MAX];
 };
 
 void ring_value_deinit(struct ring_value *v);
@@ -83,7 +96,8 @@ int ring_value_copy(const struct ring_value *from, struct ring_value *to);
 /* The canonical encoding, appended to `out`. KV_E_NO_MEMORY. */
 int ring_value_encode(const struct ring_value *v, struct buf *out);
 
-/* The same without members that are set aside: all that clients need, and what 0.2.0 understands. */
+/* The same without members that are set aside: all that clients need, and what 0.2.0 understands unless the value has
+ * data centres (ring_value_has_datacenters). */
 int ring_value_encode_plain(const struct ring_value *v, struct buf *out);
 
 /* KV_E_MALFORMED for anything that ring_value_check would refuse; `out` is then empty. Bounded by
@@ -132,5 +146,41 @@ static inline bool ring_value_expelled(const struct member *m)
  * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
  * the one that is given up, which never answers them: their majorities and these have a member in common. */
 bool ring_value_votes(const struct ring_value *v, const struct member *m);
+
+/* ---- data centres ----
+ *
+ * They are numbered from 0. `before` selects the side before the change in progress, and has no effect in a stable ring. */
+
+uint32_t ring_value_datacenters(const struct ring_value *v); /* At least 1. */
+const char *ring_value_datacenter_name(const struct ring_value *v, uint32_t datacenter);
+uint32_t ring_value_find_datacenter(const struct ring_value *v, const char *name); /* Or DATACENTER_NONE. */
+
+/* Also accepts the name that a data centre had before its last renaming, which its nodes may still be started with. */
+uint32_t ring_value_find_datacenter_alias(const struct ring_value *v, const char *name);
+
+/* The number of members, without the evicted ones. */
+uint32_t ring_value_datacenter_size(const struct ring_value *v, uint32_t datacenter, bool before);
+uint32_t ring_value_factor(const struct ring_value *v, uint32_t datacenter, bool before);
+
+/* The factor that the data centre will have when the queue has been worked off. */
+uint32_t ring_value_target(const struct ring_value *v, uint32_t datacenter);
+bool ring_value_retires(const struct ring_value *v, uint32_t datacenter);
+
+/* Whether the value or its queue uses data centres or a change of factor, which releases before 0.4.0 cannot decode. */
+bool ring_value_has_datacenters(const struct ring_value *v);
+
+/* Returns the index of a data centre, which is appended with this factor if it is not listed; DATACENTER_NONE if there is
+ * no room. A value that has members already needs ring_value_list_datacenters first, and every value needs
+ * ring_value_normalize afterwards. */
+uint32_t ring_value_add_datacenter(struct ring_value *v, const char *name, uint32_t replicas);
+
+/* Gives the implicit default data centre an entry. */
+void ring_value_list_datacenters(struct ring_value *v);
+
+/* Computes `replicas` from the factors, and makes a lone default data centre of a stable ring implicit again. */
+void ring_value_normalize(struct ring_value *v);
+
+/* The part of ring_value_check that concerns data centres. */
+bool ring_value_datacenters_ok(const struct ring_value *v);
 
 #endif

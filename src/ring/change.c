@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "ring/factor.h"
 #include "ring/step.h"
 
 #define ERROR_BYTES 128
@@ -63,6 +64,36 @@ static int refuse(char error[ERROR_BYTES], const char *sentence)
     return KV_E_INVALID;
 }
 
+static int check_join_datacenter(const struct ring_value *v, const struct ring_change *c,
+                                 char error[ERROR_BYTES])
+{
+    const char *name = ring_factor_datacenter_of(v, c);
+    if (!name)
+        return refuse(error, "the cluster has several data centres; start the node with --datacenter");
+    uint32_t datacenter = ring_value_find_datacenter(v, name);
+    const struct member *replaced = ring_value_find_name(v, c->name);
+    if (replaced && replaced->datacenter != datacenter)
+        snprintf(error, ERROR_BYTES, "%s is in data centre %s; remove it first, or choose another name",
+                 c->name, ring_value_datacenter_name(v, replaced->datacenter));
+    else if (datacenter == DATACENTER_NONE && v->datacenter_count == DATACENTERS_MAX)
+        snprintf(error, ERROR_BYTES, "a cluster has at most %u data centres", DATACENTERS_MAX);
+    else if (datacenter != DATACENTER_NONE && ring_value_retires(v, datacenter))
+        snprintf(error, ERROR_BYTES, "data centre %s is being retired", name);
+    return error[0] ? KV_E_INVALID : KV_OK;
+}
+
+/* Whether a member is all that will be left of a data centre with replicas. */
+static bool is_last_of_datacenter(const struct ring_value *v, const struct member *m)
+{
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        const struct member *other = &v->members[i];
+        if (other != m && other->datacenter == m->datacenter && !outlook_of(v, other).leaves)
+            return false;
+    }
+    return v->datacenter_count > 1 &&
+           (ring_value_factor(v, m->datacenter, false) || ring_value_target(v, m->datacenter));
+}
+
 static int check_join(const struct ring_value *v, const struct ring_change *c, bool *known,
                       char error[ERROR_BYTES])
 {
@@ -77,7 +108,7 @@ static int check_join(const struct ring_value *v, const struct ring_change *c, b
         snprintf(error, ERROR_BYTES, "a ring has at most %u members", MEMBERS_MAX);
         return KV_E_INVALID;
     }
-    return KV_OK;
+    return *known ? KV_OK : check_join_datacenter(v, c, error);
 }
 
 static int check_member(const struct ring_value *v, const struct ring_change *c, bool *known,
@@ -109,6 +140,12 @@ static int check_member(const struct ring_value *v, const struct ring_change *c,
     }
     if (!o.leaves && goes && members_then(v) <= 1)
         return refuse(error, "no member would be left");
+    if (!o.leaves && goes && is_last_of_datacenter(v, m)) {
+        snprintf(error, ERROR_BYTES,
+                 "%s is the last member of its data centre; use 'kvcli datacenter retire %s'", m->name,
+                 ring_value_datacenter_name(v, m->datacenter));
+        return KV_E_INVALID;
+    }
     return KV_OK;
 }
 
@@ -119,9 +156,13 @@ static const char *what_is_wrong(const struct ring_change *c)
         return "the weight must be a number from 1 to 16";
     if (c->kind == RING_JOIN || c->kind == RING_ZONE)
         return "a name or zone must have 1 to 31 letters, digits, dots, dashes or underscores";
+    if (c->kind == RING_RETIRE || c->kind == RING_RENAME)
+        return "the name of a data centre must have 1 to 31 letters, digits, dots, dashes or underscores";
+    if (c->kind == RING_REPLICATION)
+        return "each data centre must be named once, and the factors must add up to at most 7";
     return "unknown kind of ring change";
 }
-_Static_assert(WEIGHT_MAX == 16 && NAME_MAX_BYTES == 31, "as the sentences say");
+_Static_assert(WEIGHT_MAX == 16 && REPLICAS_MAX == 7 && NAME_MAX_BYTES == 31, "as the sentences say");
 
 int ring_change_check(const struct ring_value *v, const struct ring_change *c, bool *known,
                       char error[ERROR_BYTES])
@@ -130,7 +171,9 @@ int ring_change_check(const struct ring_value *v, const struct ring_change *c, b
     error[0] = '\0';
     if (!ring_change_ok(c) || c->kind == RING_ASIDE)
         return refuse(error, what_is_wrong(c));
-    int status = c->kind == RING_JOIN ? check_join(v, c, known, error) : check_member(v, c, known, error);
+    int status = c->kind >= RING_REPLICATION ? ring_factor_check(v, c, known, error)
+                 : c->kind == RING_JOIN      ? check_join(v, c, known, error)
+                                             : check_member(v, c, known, error);
     if (status != KV_OK || *known)
         return status;
     if (v->queue_count < RING_QUEUE_MAX)
@@ -159,24 +202,51 @@ static void compare(const struct ring *before, const struct ring *after, struct 
     }
 }
 
-static int plan(struct ring_value *from, const struct ring_change *c, struct ring_plan *out)
+/* Replaces a STABLE ring by the one after a pass of the first change in its queue, and adds up what has moved. */
+static int plan_pass(struct ring **ring, uint32_t *moved)
 {
+    const struct ring_value *from = &(*ring)->value;
     struct ring_value begun = {0}, to = {0};
-    struct ring *before = NULL, *after = NULL;
-    from->queue[from->queue_count++] = *c; /* as if it were its turn */
-    int status = ring_step_begin(from, c, &begun);
+    struct ring *after = NULL;
+    int status = ring_step_begin(from, &from->queue[0], &begun);
     if (status == KV_OK)
         status = ring_step_settled(&begun, &to);
-    if (status == KV_OK)
-        status = ring_create(from, &before);
-    if (status == KV_OK)
-        status = ring_create_after(&to, before, &after);
-    if (status == KV_OK)
-        compare(before, after, out);
-    ring_destroy(before);
-    ring_destroy(after);
+    if (status == KV_OK) {
+        to.queue_count = 1;
+        to.queue[0] = from->queue[0];
+        status = ring_create_after(&to, *ring, &after);
+    }
+    if (status == KV_OK) {
+        *moved += ring_moved(*ring, after);
+        ring_destroy(*ring);
+        *ring = after;
+    }
     ring_value_deinit(&begun);
     ring_value_deinit(&to);
+    return status;
+}
+
+static int plan(const struct ring_value *from, const struct ring_change *c, struct ring_plan *out)
+{
+    struct ring_value asked = {0};
+    struct ring *before = NULL, *after = NULL;
+    uint32_t moved = 0;
+    int status = ring_step_ask(from, c, &asked); /* as if it were its turn */
+    if (status == KV_OK)
+        status = ring_create(&asked, &before);
+    if (status == KV_OK)
+        status = ring_create_after(&asked, before, &after);
+    for (bool more = true; status == KV_OK && more;) {
+        status = plan_pass(&after, &moved);
+        more = ring_factor_unfinished(&after->value, &asked.queue[0]);
+    }
+    if (status == KV_OK) {
+        compare(before, after, out);
+        out->moved = moved;
+    }
+    ring_destroy(before);
+    ring_destroy(after);
+    ring_value_deinit(&asked);
     return status;
 }
 
@@ -217,7 +287,8 @@ int ring_change_plan(const struct ring_value *v, const struct ring_change *c, st
 
 const char *ring_change_kind_name(uint8_t kind)
 {
-    static const char *const names[] = {"?", "join", "leave", "remove", "weight", "zone", "set_aside"};
+    static const char *const names[] = {"?",    "join",      "leave",       "remove", "weight",
+                                        "zone", "set_aside", "replication", "retire", "rename"};
     return names[kind < sizeof names / sizeof names[0] ? kind : 0];
 }
 

@@ -10,7 +10,7 @@
  *
  * What is asked for waits in the value's queue, so that it is as durable and as agreed upon as the ring is:
  * any node may go on with it. The first of the queue is made when the ring is STABLE; one that makes no sense
- * (any more) is dropped. */
+ * (any more) is dropped. A change of the replication factors takes several passes through the phases (factor.h). */
 #ifndef RING_CHANGE_H
 #define RING_CHANGE_H
 
@@ -96,6 +96,7 @@ enum ring_obstacle_kind {
     RING_NO_QUORUM,     /* a partition of the member has no majority of live replicas */
     RING_NEW_HOME_DOWN, /* a member that would receive partitions is down */
     RING_OLD_HOME_DOWN, /* a member that would hand over partitions is down, and others cannot do that for it */
+    RING_DATACENTER_DOWN, /* most of the member's data centre is unreachable */
 };
 
 struct ring_obstacle {
@@ -108,6 +109,11 @@ struct ring_obstacle {
  * KV_E_NO_MEMORY. */
 int ring_change_obstacle(const struct ring *ring, const struct ring_word *words, uint32_t count,
                          uint32_t member, struct ring_obstacle *out);
+
+/* Checks the next pass of a change of factor that is first in the queue of a STABLE ring. It waits while there is an
+ * obstacle, and other changes overtake it. KV_E_NO_MEMORY. */
+int ring_change_waits_for(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                          struct ring_obstacle *out);
 
 /* What a change would do, for --plan, once what is under way is done: how many replicas would move and how
  * many at least for members as busy as they would then be. */

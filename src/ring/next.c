@@ -11,6 +11,7 @@
 #include "kv_error.h"
 #include "model/majority.h"
 #include "ring/change.h"
+#include "ring/factor.h"
 #include "ring/step.h"
 
 struct view {
@@ -183,7 +184,7 @@ static bool removal_asked(const struct view *w, uint32_t member)
             (c->kind == RING_JOIN && strcmp(c->name, m->name) == 0))
             return true;
     }
-    return false;
+    return ring_value_retires(w->v, m->datacenter);
 }
 
 /* Without `lost`, enough of a partition's homes before are left to take over from and to be past it. */
@@ -258,13 +259,23 @@ static struct ring_obstacle quorum_obstacle(const struct view *w, uint32_t membe
     return (struct ring_obstacle){0};
 }
 
-static bool leaves_enough(const struct ring_value *v)
+static bool leaves_enough(const struct ring_value *v, uint32_t datacenter)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < v->member_count; i++)
         count += v->members[i].weight > 0;
     MUTANT(aside_on_edge, return true);
-    return count > v->replicas && count > RING_LEAST;
+    return ring_value_datacenter_size(v, datacenter, false) > ring_value_factor(v, datacenter, false) &&
+           count > RING_LEAST;
+}
+
+/* When most of a data centre is unreachable, the likely cause is its link, and its nodes may be serving local requests. */
+static bool datacenter_is_down(const struct view *w, uint32_t datacenter)
+{
+    uint32_t alive = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        alive += w->v->members[i].datacenter == datacenter && w->v->members[i].weight && w->words[i]->alive;
+    return w->v->datacenter_count > 1 && 2 * alive < ring_value_datacenter_size(w->v, datacenter, false);
 }
 
 static bool others_are_down(const struct view *w, uint32_t member)
@@ -281,7 +292,7 @@ static struct ring_obstacle mover_obstacle(const struct view *w)
 {
     MUTANT(aside_loops, return (struct ring_obstacle){0});
     for (uint32_t i = 0; i < w->v->member_count; i++) {
-        if (w->words[i]->alive)
+        if (w->words[i]->alive || ring_value_retires(w->v, w->v->members[i].datacenter))
             continue;
         if (moves(w, i, RING_GAINS))
             return (struct ring_obstacle){RING_NEW_HOME_DOWN, w->v->members[i].id};
@@ -291,17 +302,11 @@ static struct ring_obstacle mover_obstacle(const struct view *w)
     return (struct ring_obstacle){0};
 }
 
-/* Looks at the ring that the change would begin with. That ring has the same members, so the words stay valid. */
-static int look_ahead(const struct view *w, const struct member *m, struct ring_obstacle *out)
+/* Looks at the ring that a change would begin with. That ring has the same members, so the words stay valid. */
+static int first_obstacle(const struct view *w, const struct ring_value *begun, struct ring_obstacle *out)
 {
-    struct ring_value value;
     struct ring *next = NULL;
-    int status = ring_value_aside(m) ? ring_step_take_back(w->v, m->id, &value)
-                                     : ring_step_set_aside(w->v, m->id, 1, &value);
-    if (status != KV_OK)
-        return status;
-    status = ring_create_after(&value, w->ring, &next);
-    ring_value_deinit(&value);
+    int status = ring_create_after(begun, w->ring, &next);
     if (status != KV_OK)
         return status;
     struct view then = *w;
@@ -313,12 +318,27 @@ static int look_ahead(const struct view *w, const struct member *m, struct ring_
     return KV_OK;
 }
 
+static int look_ahead(const struct view *w, const struct member *m, struct ring_obstacle *out)
+{
+    struct ring_value value;
+    int status = ring_value_aside(m) ? ring_step_take_back(w->v, m->id, &value)
+                                     : ring_step_set_aside(w->v, m->id, 1, &value);
+    if (status != KV_OK)
+        return status;
+    status = first_obstacle(w, &value, out);
+    ring_value_deinit(&value);
+    return status;
+}
+
 static int find_obstacle(const struct view *w, uint32_t member, struct ring_obstacle *out)
 {
     const struct member *m = &w->v->members[member];
     *out = (struct ring_obstacle){0};
-    if (!ring_value_aside(m))
-        *out = leaves_enough(w->v) ? quorum_obstacle(w, member) : (struct ring_obstacle){RING_TOO_FEW, 0};
+    if (!ring_value_aside(m) && datacenter_is_down(w, m->datacenter))
+        *out = (struct ring_obstacle){RING_DATACENTER_DOWN, 0};
+    else if (!ring_value_aside(m))
+        *out = leaves_enough(w->v, m->datacenter) ? quorum_obstacle(w, member)
+                                                  : (struct ring_obstacle){RING_TOO_FEW, 0};
     MUTANT(aside_loses, return KV_OK);
     if (out->kind != RING_NO_OBSTACLE || !others_are_down(w, member))
         return KV_OK;
@@ -382,17 +402,66 @@ static bool lives(const struct view *w, const struct ring_change *c)
     return false;
 }
 
-static int next_of_stable(const struct view *w, enum ring_step *step, struct ring_value *out)
+/* Begins the first change in the queue of `v`, which differs from the ring's value in the order of its queue at most. */
+static int begin_first(const struct view *w, const struct ring_value *v, enum ring_step *step,
+                       struct ring_value *out)
 {
-    if (w->v->queue_count == 0)
-        return next_unasked(w, step, out);
-    const struct ring_change *c = &w->v->queue[0];
+    const struct ring_change *c = &v->queue[0];
     *step = RING_BEGIN;
-    int status = lives(w, c) ? KV_E_INVALID : ring_step_begin(w->v, c, out);
+    int status = lives(w, c) ? KV_E_INVALID : ring_step_begin(v, c, out);
     if (status != KV_E_INVALID)
         return status;
     *step = RING_DROP;
-    return ring_step_drop(w->v, out);
+    return ring_step_drop(v, out);
+}
+
+/* The pass that dismisses a retired data centre moves no data, and is the only one that changes the list of members. */
+static int factor_obstacle(const struct view *w, struct ring_obstacle *out)
+{
+    struct ring_value begun;
+    *out = (struct ring_obstacle){0};
+    if (!w->v->queue_count || !ring_factor_is_target(&w->v->queue[0]) || !others_are_down(w, UINT32_MAX))
+        return KV_OK;
+    int status = ring_step_begin(w->v, &w->v->queue[0], &begun);
+    if (status != KV_OK)
+        return status == KV_E_INVALID ? KV_OK : status;
+    if (begun.member_count == w->v->member_count)
+        status = first_obstacle(w, &begun, out);
+    ring_value_deinit(&begun);
+    return status;
+}
+
+int ring_change_waits_for(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                          struct ring_obstacle *out)
+{
+    struct view w;
+    view_init(&w, ring, words, count);
+    return factor_obstacle(&w, out);
+}
+
+/* A change of factor that waits for a member must not hold up that member's removal, replacement or eviction. */
+static int next_overtaking(const struct view *w, enum ring_step *step, struct ring_value *out)
+{
+    uint32_t at = 0;
+    while (at < w->v->queue_count && ring_factor_is_target(&w->v->queue[at]))
+        at++;
+    if (at == w->v->queue_count)
+        return next_unasked(w, step, out);
+    struct ring_value reordered = *w->v;
+    reordered.queue[0] = w->v->queue[at];
+    memcpy(reordered.queue + 1, w->v->queue, at * sizeof *reordered.queue);
+    return begin_first(w, &reordered, step, out);
+}
+
+static int next_of_stable(const struct view *w, enum ring_step *step, struct ring_value *out)
+{
+    struct ring_obstacle obstacle;
+    int status = factor_obstacle(w, &obstacle);
+    if (status != KV_OK)
+        return status;
+    if (w->v->queue_count == 0 || obstacle.kind != RING_NO_OBSTACLE)
+        return next_overtaking(w, step, out);
+    return begin_first(w, w->v, step, out);
 }
 
 /* The member that is being set aside: before a SWITCH it has missed no more than after any absence. */

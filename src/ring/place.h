@@ -15,17 +15,18 @@
  * the lists of each, which cost more than all the rest of a ring. */
 struct ring_lists {
     uint32_t users;
-    struct ring_value of; /* owned: Q, N and the members' ids, weights and zones are all that counts */
-    uint32_t homes;       /* per partition: min(N, members) */
-    uint32_t width;       /* min(PREFERENCE_MAX, members) */
-    uint16_t *table;      /* partitions x width indexes into of.members: the homes, then the fallbacks */
-    uint32_t *owned;      /* by index: partitions it is a home of */
+    struct ring_value
+        of;          /* owned: Q, the factors and the members' ids, weights, zones and data centres count */
+    uint32_t homes;  /* per partition: min(N, members) */
+    uint32_t width;  /* min(PREFERENCE_MAX, members) */
+    uint16_t *table; /* partitions x width indexes into of.members: the homes, then the fallbacks */
+    uint32_t *owned; /* by index: partitions it is a home of */
 };
 
 /* Takes `of` over, also when it fails. KV_E_NO_MEMORY. */
 int ring_lists_create(struct ring_value *of, struct ring_lists **out);
 
-/* The placement algorithm: fills `table` and `owned`, which ring_lists_create has allocated and zeroed.
+/* The placement algorithm for one data centre: fills `table` and `owned`, which ring_lists_create has allocated and zeroed.
  * KV_E_NO_MEMORY. */
 int ring_lists_fill(struct ring_lists *l);
 

@@ -59,6 +59,8 @@ int ring_create_after(const struct ring_value *value, const struct ring *earlier
         ring_destroy(r);
         return status;
     }
+    for (uint32_t i = 0; i < r->homes; i++)
+        r->local_homes[r->value.members[r->table[i]].datacenter]++;
     r->hash = ring_value_hash(value);
     *out = r;
     return KV_OK;
@@ -155,6 +157,18 @@ bool ring_is_home(const struct ring *r, uint32_t partition, uint32_t member)
     return false;
 }
 
+uint32_t ring_datacenter_of(const struct ring *r, uint32_t member)
+{
+    const struct member *m = ring_value_find(&r->value, member);
+    return m ? m->datacenter : DATACENTER_NONE;
+}
+
+bool ring_serves_locally(const struct ring *r, uint32_t datacenter)
+{
+    return r->value.datacenter_count > 1 && datacenter < r->value.datacenter_count &&
+           r->local_homes[datacenter] > 0 && r->value.datacenters[datacenter].state == DATACENTER_NORMAL;
+}
+
 uint32_t ring_owned(const struct ring *r, uint32_t member)
 {
     const struct member *m = ring_value_find(&r->value, member);
@@ -163,17 +177,18 @@ uint32_t ring_owned(const struct ring *r, uint32_t member)
 
 double ring_max_over_mean(const struct ring *r)
 {
-    uint64_t weight = 0, homes = 0;
+    uint64_t weight[DATACENTERS_MAX] = {0}, homes[DATACENTERS_MAX] = {0};
     for (uint32_t i = 0; i < r->value.member_count; i++) {
-        weight += r->value.members[i].weight;
-        homes += r->owned[i];
+        weight[r->value.members[i].datacenter] += r->value.members[i].weight;
+        homes[r->value.members[i].datacenter] += r->owned[i];
     }
-    double fair = (double)homes / (double)weight;
     double most = 0;
     for (uint32_t i = 0; i < r->value.member_count; i++) {
-        if (r->value.members[i].weight == 0)
-            continue; /* it leaves, and will be no home of anything */
-        double load = r->owned[i] / (fair * r->value.members[i].weight);
+        const struct member *m = &r->value.members[i];
+        if (r->owned[i] == 0)
+            continue; /* it leaves, or its data centre has no replicas */
+        double fair = (double)homes[m->datacenter] / (double)weight[m->datacenter];
+        double load = r->owned[i] / (fair * m->weight);
         most = load > most ? load : most;
     }
     return most;

@@ -28,6 +28,9 @@
  * quorums are of the size they were, but neither answers nor acknowledges; it is no twin, no extra and no
  * fallback. Nor are fallbacks members that come or go with the change.
  *
+ * Each data centre is placed on its own, with its own factor. A list then has the homes of all data centres, followed by
+ * their fallbacks in turns, and a slot never moves from one data centre to another.
+ *
  * Invariants: the table depends only on the value, never on the order in which members became known; a member
  * is at most once on a list; min(N, members) homes always exist. */
 #ifndef RING_RING_H
@@ -61,6 +64,7 @@ struct ring {
     struct ring_pair *pairs; /* partitions x twin_width: the members each slot moves from and to, given up or
                                 not */
     uint32_t *owned; /* partitions that each member is a home of (STABLE), or will be (else), by index */
+    uint8_t local_homes[DATACENTERS_MAX]; /* The read homes of a partition in each data centre. */
 };
 
 /* Copies the value and computes the table. KV_E_INVALID (ring_value_check), KV_E_NO_MEMORY. */
@@ -102,6 +106,9 @@ struct ring_sources {
     uint32_t count;
     uint32_t needed;
     bool lossy; /* more would have been needed, and are given up: what only they had is lost */
+    /* With several data centres, the first `local_count` members are in that of the reader. At least `local_needed` of
+     * those that are read must be among them, since a local quorum may have acknowledged a row that no other has yet. */
+    uint32_t local_count, local_needed;
 };
 
 /* False: the member takes nothing over (STABLE; no home after; it has all it needs). */
@@ -112,10 +119,17 @@ static inline uint32_t ring_partition(const struct ring *r, uint64_t token)
     return token_partition(token, r->value.partitions);
 }
 
+/* The index of a member's data centre in this ring; DATACENTER_NONE for a stranger. */
+uint32_t ring_datacenter_of(const struct ring *r, uint32_t member);
+
+/* Whether a local quorum in this data centre is a quorum of its own replicas. If not, requests there use global quorums:
+ * it is the only data centre, it has no replicas, or it is being filled or drained. */
+bool ring_serves_locally(const struct ring *r, uint32_t datacenter);
+
 /* Partitions a member is a home of; 0 for a stranger. */
 uint32_t ring_owned(const struct ring *r, uint32_t member);
 
-/* Homes of the busiest member, relative to its fair share (1.0: perfectly even); as it will be, while the
+/* Homes of the busiest member, relative to its fair share of its data centre (1.0: perfectly even); as it will be, while the
  * ring changes. */
 double ring_max_over_mean(const struct ring *r);
 

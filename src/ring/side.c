@@ -21,7 +21,12 @@ void ring_side_index(const struct ring_value *v, bool before, uint16_t index[MEM
 /* As a value of their own. */
 static int members_of(const struct ring_value *v, bool before, struct ring_value *out)
 {
-    *out = (struct ring_value){.partitions = v->partitions, .replicas = v->replicas};
+    *out = (struct ring_value){.partitions = v->partitions,
+                               .datacenter_count = v->datacenter_count > 1 ? v->datacenter_count : 0};
+    for (uint32_t i = 0; i < ring_value_datacenters(v); i++) {
+        out->datacenters[i].replicas = (uint8_t)ring_value_factor(v, i, before);
+        out->replicas += out->datacenters[i].replicas;
+    }
     out->members = calloc(v->member_count, sizeof *out->members);
     if (!out->members)
         return KV_E_NO_MEMORY;
@@ -31,6 +36,7 @@ static int members_of(const struct ring_value *v, bool before, struct ring_value
             continue;
         struct member *to = &out->members[out->member_count++];
         to->id = m->id;
+        to->datacenter = m->datacenter;
         to->weight = weight_of(m, before);
         memcpy(to->zone, before ? m->old_zone : m->zone, sizeof to->zone);
     }

@@ -32,13 +32,31 @@ static bool is_home(const struct side *s, uint32_t partition, uint16_t member)
 
 /* ---- one partition --------------------------------------------------------------------------- */
 
-/* The next home of `s` from *k on that is no home of `other`; RING_NOBODY behind the last. */
-static uint16_t next_mover(const struct side *s, const struct side *other, uint32_t partition, uint32_t *k)
+/* The new homes of a partition that have no slot yet, in list order. */
+struct movers {
+    uint16_t members[REPLICAS_MAX];
+    uint32_t count;
+};
+
+static struct movers find_movers(const struct side *before, const struct side *after, uint32_t partition)
 {
-    while (*k < s->lists->homes) {
-        uint16_t member = listed(s, partition, (*k)++);
-        if (!is_home(other, partition, member))
-            return member;
+    struct movers movers = {0};
+    for (uint32_t k = 0; k < after->lists->homes; k++)
+        if (!is_home(before, partition, listed(after, partition, k)))
+            movers.members[movers.count++] = listed(after, partition, k);
+    return movers;
+}
+
+/* Removes and returns the first of them in the data centre of `from`; RING_NOBODY if there is none. */
+static uint16_t take_mover(const struct ring *r, struct movers *movers, uint16_t from)
+{
+    for (uint32_t i = 0; i < movers->count; i++) {
+        uint16_t to = movers->members[i];
+        if (r->value.members[to].datacenter != r->value.members[from].datacenter)
+            continue;
+        movers->count--;
+        memmove(&movers->members[i], &movers->members[i + 1], (movers->count - i) * sizeof to);
+        return to;
     }
     return RING_NOBODY;
 }
@@ -48,18 +66,19 @@ static void pair(const struct ring *r, uint32_t partition, const struct side *be
 {
     struct ring_pair *pairs = r->pairs + (size_t)partition * r->twin_width;
     struct ring_pair alone[REPLICAS_MAX];
-    uint32_t count = 0, alone_count = 0, mover = 0;
+    struct movers movers = find_movers(before, after, partition);
+    uint32_t count = 0, alone_count = 0;
     for (uint32_t k = 0; k < before->lists->homes; k++) {
         uint16_t from = listed(before, partition, k);
         bool stays = is_home(after, partition, from);
-        struct ring_pair p = {from, stays ? from : next_mover(after, before, partition, &mover)};
+        struct ring_pair p = {from, stays ? from : take_mover(r, &movers, from)};
         if (p.to == RING_NOBODY)
             alone[alone_count++] = p;
         else
             pairs[count++] = p;
     }
-    for (uint16_t to; (to = next_mover(after, before, partition, &mover)) != RING_NOBODY;)
-        alone[alone_count++] = (struct ring_pair){RING_NOBODY, to};
+    for (uint32_t i = 0; i < movers.count; i++)
+        alone[alone_count++] = (struct ring_pair){RING_NOBODY, movers.members[i]};
     KV_ASSERT(count + alone_count == r->twin_width);
     memcpy(pairs + count, alone, alone_count * sizeof *alone);
 }

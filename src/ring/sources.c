@@ -9,7 +9,8 @@
  * When a home goes and no other comes in its place (fewer members than N are left), one of those that have a
  * row may be the one that goes. Of an odd number of homes enough others have it: of 3, 2 have it, and 1 of
  * the 2 that stay is enough. Of an even number not: of 2, 1 may have it. So all that stay read the one that
- * goes. */
+ * goes. They also do that whenever a factor is lowered or the ring has data centres: the home that goes may have the only
+ * copy of a write with W = 1, or of a local quorum's write that has not reached the other data centres. */
 #include "base/mutant.h"
 #include "model/majority.h"
 #include "ring/slots.h"
@@ -21,12 +22,33 @@ bool ring_stay_takes_over(const struct ring *r)
         before += r->pairs[i].from != RING_NOBODY;
         after += r->pairs[i].to != RING_NOBODY;
     }
-    return before > after && before % 2 == 0;
+    MUTANT(lower_without_copy, if (r->value.datacenter_count) return false);
+    return before > after && (before % 2 == 0 || r->value.datacenter_count > 0);
 }
 
 static void add(struct ring_sources *s, uint32_t member)
 {
     s->members[s->count++] = member;
+}
+
+/* Moves the sources in the data centre of `self` to the front, and requires a majority of the homes there. */
+static void prefer_local(const struct ring *r, const struct ring_slot *slots, uint32_t count, uint32_t self,
+                         struct ring_sources *out)
+{
+    uint32_t datacenter = ring_datacenter_of(r, self), homes = 0, own = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        homes += ring_datacenter_of(r, slots[i].from) == datacenter;
+        own += slots[i].from == self;
+    }
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint32_t member = out->members[i];
+        if (ring_datacenter_of(r, member) != datacenter)
+            continue;
+        out->members[i] = out->members[out->local_count];
+        out->members[out->local_count++] = member;
+    }
+    uint32_t needed = homes ? majority_of(homes) - own : 0;
+    out->local_needed = needed < out->local_count ? needed : out->local_count;
 }
 
 /* Of those that are not given up. A home before has its own rows without reading. */
@@ -49,6 +71,8 @@ static void read_majority(const struct ring *r, const struct ring_slot *slots, u
     out->lossy = out->needed > out->count;
     if (out->lossy)
         out->needed = out->count;
+    if (r->value.datacenter_count > 1)
+        prefer_local(r, slots, count, self, out);
 }
 
 /* The homes before that it must read: that of its slot, when it is new there; those without a successor, when
@@ -79,6 +103,7 @@ bool ring_takes_over(const struct ring *r, uint32_t partition, uint32_t member, 
         mine++;
     if (mine == count || (slots[mine].from == member && !everybody))
         return false;
+    MUTANT(new_replica_read_early, if (slots[mine].from == 0 && r->value.datacenter_count) return false);
     if (!read_each(r, slots, count, member, everybody, out))
         read_majority(r, slots, count, member, out);
     return true;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "ring/factor.h"
 #include "ring/slots.h"
 
 /* The same one epoch later, with room for one member more. */
@@ -32,6 +33,13 @@ static void pop_queue(struct ring_value *v)
     v->queue[v->queue_count] = (struct ring_change){0};
 }
 
+/* A target stays in the queue until it is reached, also after a pass that was undone. */
+static void end_pass(struct ring_value *v)
+{
+    if (!ring_factor_unfinished(v, &v->queue[0]))
+        pop_queue(v);
+}
+
 void ring_movers(const struct ring *r, uint8_t out[MEMBERS_MAX])
 {
     memset(out, 0, MEMBERS_MAX);
@@ -53,7 +61,9 @@ int ring_step_ask(const struct ring_value *v, const struct ring_change *c, struc
 {
     KV_ASSERT(v->queue_count < RING_QUEUE_MAX && ring_change_ok(c));
     int status = next_epoch(v, out);
-    if (status == KV_OK)
+    if (status == KV_OK && c->kind == RING_REPLICATION)
+        ring_factor_ask(out, c);
+    else if (status == KV_OK)
         out->queue[out->queue_count++] = *c;
     return status;
 }
@@ -62,8 +72,10 @@ int ring_step_drop(const struct ring_value *v, struct ring_value *out)
 {
     KV_ASSERT(v->phase == RING_STABLE);
     int status = next_epoch(v, out);
-    if (status == KV_OK)
+    if (status == KV_OK) {
         pop_queue(out);
+        ring_factor_review(out);
+    }
     return status;
 }
 
@@ -73,12 +85,26 @@ static void forget(struct ring_value *v, uint32_t index)
     memmove(&v->members[index], &v->members[index + 1], (v->member_count - index) * sizeof v->members[0]);
 }
 
+/* A new data centre has no replicas until an operator sets its factor. */
+static uint32_t datacenter_to_join(struct ring_value *v, const struct ring_change *c)
+{
+    const char *name = ring_factor_datacenter_of(v, c);
+    uint32_t datacenter = name ? ring_value_find_datacenter(v, name) : DATACENTER_NONE;
+    if (!name || datacenter != DATACENTER_NONE)
+        return datacenter;
+    ring_value_list_datacenters(v);
+    return ring_value_add_datacenter(v, name, 0);
+}
+
 /* Nobody has ever been home of anything under this id. Whoever has the name so far is replaced. */
 static bool join(struct ring_value *v, const struct ring_change *c)
 {
+    uint32_t datacenter = datacenter_to_join(v, c);
+    if (datacenter == DATACENTER_NONE)
+        return false;
     for (uint32_t i = v->member_count; i-- > 0;) {
         struct member *m = &v->members[i];
-        if (m->store_id == c->store_id)
+        if (m->store_id == c->store_id || (strcmp(m->name, c->name) == 0 && m->datacenter != datacenter))
             return false;
         if (strcmp(m->name, c->name) == 0 && ring_value_aside(m)) {
             forget(v, i);
@@ -89,6 +115,7 @@ static bool join(struct ring_value *v, const struct ring_change *c)
     }
     struct member *m = &v->members[v->member_count++];
     *m = (struct member){.id = v->next_id++, .store_id = c->store_id, .addr = c->addr, .weight = c->weight};
+    m->datacenter = (uint8_t)datacenter;
     memcpy(m->name, c->name, sizeof m->name);
     memcpy(m->zone, c->zone, sizeof m->zone);
     return true;
@@ -98,6 +125,8 @@ static bool apply(struct ring_value *v, const struct ring_change *c)
 {
     if (c->kind == RING_JOIN)
         return join(v, c);
+    if (ring_factor_is_target(c))
+        return ring_factor_apply(v, c);
     struct member *m = find(v, c->member);
     if (!m)
         return false;
@@ -114,12 +143,30 @@ static bool apply(struct ring_value *v, const struct ring_change *c)
     }
 }
 
+/* Placement does not depend on the name, so nothing moves. */
+static int rename_datacenter(struct ring_value *v, const struct ring_change *c)
+{
+    uint32_t datacenter = ring_value_find_datacenter(v, c->datacenter);
+    if (datacenter == DATACENTER_NONE || ring_value_find_datacenter(v, c->name) != DATACENTER_NONE) {
+        ring_value_deinit(v);
+        return KV_E_INVALID;
+    }
+    ring_value_list_datacenters(v);
+    memcpy(v->datacenters[datacenter].former_name, c->datacenter, sizeof c->datacenter);
+    memcpy(v->datacenters[datacenter].name, c->name, sizeof c->name);
+    pop_queue(v);
+    ring_value_normalize(v);
+    return KV_OK;
+}
+
 int ring_step_begin(const struct ring_value *v, const struct ring_change *c, struct ring_value *out)
 {
     KV_ASSERT(v->phase == RING_STABLE);
     int status = next_epoch(v, out);
     if (status != KV_OK)
         return status;
+    if (c->kind == RING_RENAME)
+        return rename_datacenter(out, c);
     const struct member *gone = c->kind == RING_REMOVE ? find(out, c->member) : NULL;
     if (gone && ring_value_aside(gone)) { /* nothing moves */
         forget(out, (uint32_t)(gone - out->members));
@@ -132,6 +179,8 @@ int ring_step_begin(const struct ring_value *v, const struct ring_change *c, str
         if (m->weight)
             memcpy(m->old_zone, m->zone, sizeof m->old_zone);
     }
+    for (uint32_t i = 0; i < out->datacenter_count; i++)
+        out->datacenters[i].old_replicas = out->datacenters[i].replicas;
     out->phase = RING_PENDING;
     out->since = out->source_epoch = out->epoch;
     /* The check finds what else is wrong: the last member would leave, there are too many. */
@@ -144,9 +193,10 @@ int ring_step_begin(const struct ring_value *v, const struct ring_change *c, str
 /* What nobody has asked for is under way as if it had been. */
 static int begin_unasked(const struct ring_value *v, const struct ring_change *c, struct ring_value *out)
 {
-    KV_ASSERT(v->queue_count == 0);
+    KV_ASSERT(v->queue_count < RING_QUEUE_MAX);
     struct ring_value asked = *v;
-    asked.queue[asked.queue_count++] = *c;
+    memcpy(asked.queue + 1, v->queue, asked.queue_count++ * sizeof *c);
+    asked.queue[0] = *c;
     return ring_step_begin(&asked, c, out);
 }
 
@@ -184,6 +234,7 @@ int ring_step_switch(const struct ring_value *v, struct ring_value *out)
     int status = next_epoch(v, out);
     out->phase = RING_SWITCH;
     out->switched = false;
+    ring_value_normalize(out);
     return status;
 }
 
@@ -191,6 +242,7 @@ static void to_pending(struct ring_value *v)
 {
     v->switched = v->switched || v->phase == RING_SWITCH;
     v->phase = RING_PENDING;
+    ring_value_normalize(v);
 }
 
 int ring_step_give_up(const struct ring_value *v, uint32_t member, struct ring_value *out)
@@ -243,6 +295,7 @@ static void settle(struct ring_value *v, bool before, const uint8_t movers[MEMBE
     v->phase = RING_STABLE;
     v->undo = v->switched = false;
     v->since = v->source_epoch = 0;
+    ring_factor_settle(v, before);
 }
 
 int ring_step_finish(const struct ring *r, struct ring_value *out)
@@ -254,7 +307,7 @@ int ring_step_finish(const struct ring *r, struct ring_value *out)
     if (status != KV_OK)
         return status;
     settle(out, false, movers, RING_GAINS); /* it has never been whole */
-    pop_queue(out);
+    end_pass(out);
     return KV_OK;
 }
 
@@ -267,7 +320,7 @@ int ring_step_undo(const struct ring *r, struct ring_value *out)
     if (status != KV_OK)
         return status;
     settle(out, true, movers, r->value.switched ? RING_LOSES : 0);
-    pop_queue(out);
+    end_pass(out);
     return KV_OK;
 }
 
@@ -280,5 +333,6 @@ int ring_step_settled(const struct ring_value *v, struct ring_value *out)
     if (v->phase != RING_STABLE)
         settle(out, v->undo, nobody, 0);
     out->queue_count = 0;
+    ring_factor_review(out);
     return KV_OK;
 }

@@ -1,0 +1,251 @@
+/* See factor.h. */
+#include "ring/factor.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mutant.h"
+#include "kv_error.h"
+
+#define ERROR_BYTES 128
+
+/* Returns DATACENTER_NONE if several data centres store data or are about to. */
+static uint32_t only_datacenter(const struct ring_value *v)
+{
+    uint32_t found = DATACENTER_NONE, count = 0;
+    for (uint32_t i = 0; i < ring_value_datacenters(v); i++) {
+        if (ring_value_target(v, i)) {
+            found = i;
+            count++;
+        }
+    }
+    return count == 1 ? found : DATACENTER_NONE;
+}
+
+static uint32_t datacenter_named(const struct ring_value *v, const struct replication_factor *f)
+{
+    return f->name[0] ? ring_value_find_datacenter(v, f->name) : only_datacenter(v);
+}
+
+const char *ring_factor_datacenter_of(const struct ring_value *v, const struct ring_change *join)
+{
+    const struct member *replaced = ring_value_find_name(v, join->name);
+    bool named = join->datacenter[0] != '\0';
+    uint32_t datacenter = ring_value_find_datacenter_alias(v, named ? join->datacenter : DATACENTER_DEFAULT);
+    if (!named && replaced)
+        datacenter = replaced->datacenter;
+    else if (!named && ring_value_datacenters(v) == 1)
+        datacenter = 0;
+    if (datacenter != DATACENTER_NONE)
+        return ring_value_datacenter_name(v, datacenter);
+    return named ? join->datacenter : NULL;
+}
+
+/* ---- asking ---- */
+
+__attribute__((format(printf, 2, 3))) static int refuse(char error[ERROR_BYTES], const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(error, ERROR_BYTES, format, args);
+    va_end(args);
+    return KV_E_INVALID;
+}
+
+static uint32_t total_target(const struct ring_value *v)
+{
+    uint32_t total = 0;
+    for (uint32_t i = 0; i < ring_value_datacenters(v); i++)
+        total += ring_value_target(v, i);
+    return total;
+}
+
+static int check_factor(const struct ring_value *v, const struct replication_factor *f,
+                        char error[ERROR_BYTES])
+{
+    uint32_t datacenter = datacenter_named(v, f);
+    if (datacenter == DATACENTER_NONE && !f->name[0])
+        return refuse(error, "the cluster has several data centres; name them, as in %s=%u",
+                      ring_value_datacenter_name(v, 0), f->replicas);
+    if (datacenter == DATACENTER_NONE)
+        return refuse(error, "no member is in data centre %s; start its nodes with --datacenter first",
+                      f->name);
+    if (ring_value_retires(v, datacenter) && f->replicas)
+        return refuse(error, "data centre %s is being retired", f->name);
+    uint32_t size = ring_value_datacenter_size(v, datacenter, v->undo);
+    if (f->replicas > size && f->replicas > ring_value_target(v, datacenter))
+        return refuse(error, "%u replicas need %u members, but %s has %u; add nodes first", f->replicas,
+                      f->replicas, f->name[0] ? f->name : "the cluster", size);
+    return KV_OK;
+}
+
+static int check_replication(const struct ring_value *v, const struct replication *r, bool *known,
+                             char error[ERROR_BYTES])
+{
+    uint32_t total = total_target(v), changed = 0;
+    for (uint32_t i = 0; i < r->count; i++) {
+        int status = check_factor(v, &r->factors[i], error);
+        if (status != KV_OK)
+            return status;
+        uint32_t target = ring_value_target(v, datacenter_named(v, &r->factors[i]));
+        total = total + r->factors[i].replicas - target;
+        changed += r->factors[i].replicas != target;
+    }
+    if (total == 0)
+        return refuse(error, "no replica would be left");
+    if (total > REPLICAS_MAX)
+        return refuse(error, "all data centres together would have %u replicas; the limit is %u", total,
+                      REPLICAS_MAX);
+    *known = changed == 0;
+    return KV_OK;
+}
+
+static int check_retire(const struct ring_value *v, uint32_t datacenter, bool *known, char error[ERROR_BYTES])
+{
+    const char *name = ring_value_datacenter_name(v, datacenter);
+    if (v->hub && ring_value_find(v, v->hub)->datacenter == datacenter)
+        return refuse(error, "data centre %s has the hub, which cannot leave", name);
+    if (total_target(v) == ring_value_target(v, datacenter))
+        return refuse(error, "%s is the only data centre with replicas; add another one first", name);
+    *known = ring_value_retires(v, datacenter);
+    return KV_OK;
+}
+
+/* Entries of the queue refer to data centres by name, so a name changes only while the queue is empty. */
+static int check_rename(const struct ring_value *v, const struct ring_change *c, bool *known,
+                        char error[ERROR_BYTES])
+{
+    const struct ring_change *first = &v->queue[0];
+    *known = strcmp(c->name, c->datacenter) == 0 ||
+             (v->queue_count && first->kind == RING_RENAME && strcmp(first->name, c->name) == 0 &&
+              strcmp(first->datacenter, c->datacenter) == 0);
+    if (*known)
+        return KV_OK;
+    if (ring_value_find_datacenter(v, c->name) != DATACENTER_NONE)
+        return refuse(error, "data centre %s exists already", c->name);
+    return v->queue_count ? refuse(error, "the ring is changing; rename the data centre afterwards") : KV_OK;
+}
+
+int ring_factor_check(const struct ring_value *v, const struct ring_change *c, bool *known,
+                      char error[ERROR_BYTES])
+{
+    if (c->kind == RING_REPLICATION)
+        return check_replication(v, &c->replication, known, error);
+    uint32_t datacenter = ring_value_find_datacenter(v, c->datacenter);
+    if (datacenter == DATACENTER_NONE)
+        return refuse(error, "no data centre is called %s", c->datacenter);
+    return c->kind == RING_RETIRE ? check_retire(v, datacenter, known, error)
+                                  : check_rename(v, c, known, error);
+}
+
+/* The entry holds the targets of all data centres that have one, so it always stays within the limits. */
+void ring_factor_ask(struct ring_value *v, const struct ring_change *c)
+{
+    struct ring_change merged = {.kind = RING_REPLICATION};
+    for (uint32_t i = 0; i < ring_value_datacenters(v); i++) {
+        uint32_t target = ring_value_target(v, i);
+        for (uint32_t k = 0; k < c->replication.count; k++)
+            if (datacenter_named(v, &c->replication.factors[k]) == i)
+                target = c->replication.factors[k].replicas;
+        (void)replication_set(&merged.replication, ring_value_datacenter_name(v, i), target);
+    }
+    uint32_t at = 0;
+    while (at < v->queue_count && v->queue[at].kind != RING_REPLICATION)
+        at++;
+    v->queue[at] = merged;
+    v->queue_count += at == v->queue_count;
+}
+
+/* ---- passes ---- */
+
+/* Replicas are added before others are removed, unless the limit forbids that. A move from one data centre to another thus
+ * does not pass through a state with fewer copies than it began or ends with. */
+static uint32_t next_to_change(const struct ring_value *v)
+{
+    uint32_t total = 0, raise = DATACENTER_NONE, lower = DATACENTER_NONE;
+    for (uint32_t i = ring_value_datacenters(v); i-- > 0;) {
+        uint32_t factor = ring_value_factor(v, i, false), target = ring_value_target(v, i);
+        total += factor;
+        raise = factor < target ? i : raise;
+        lower = factor > target ? i : lower;
+    }
+    return raise != DATACENTER_NONE && total < REPLICAS_MAX ? raise : lower;
+}
+
+bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change *c)
+{
+    if (c->kind == RING_RETIRE)
+        return ring_value_find_datacenter(v, c->datacenter) != DATACENTER_NONE;
+    return c->kind == RING_REPLICATION && next_to_change(v) != DATACENTER_NONE;
+}
+
+static void move_factor(struct ring_value *v, uint32_t datacenter)
+{
+    struct datacenter *d = &v->datacenters[datacenter];
+    uint32_t target = ring_value_target(v, datacenter);
+    if (d->replicas == 0)
+        d->state = DATACENTER_FILLING;
+    else if (target == 0)
+        d->state = DATACENTER_DRAINING;
+    MUTANT(factor_in_one_step, d->replicas = (uint8_t)target; return);
+    d->replicas = (uint8_t)(d->replicas < target ? d->replicas + 1 : d->replicas - 1);
+}
+
+/* Evicted members of the data centre are forgotten, as if they had been removed. */
+static void dismiss_members(struct ring_value *v, uint32_t datacenter)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        struct member m = v->members[i];
+        if (m.datacenter == datacenter && ring_value_aside(&m))
+            continue;
+        m.weight = m.datacenter == datacenter ? 0 : m.weight;
+        v->members[count++] = m;
+    }
+    v->member_count = count;
+}
+
+bool ring_factor_apply(struct ring_value *v, const struct ring_change *c)
+{
+    if (!ring_factor_unfinished(v, c))
+        return false;
+    ring_value_list_datacenters(v);
+    uint32_t datacenter = next_to_change(v);
+    if (datacenter != DATACENTER_NONE)
+        move_factor(v, datacenter);
+    else
+        dismiss_members(v, ring_value_find_datacenter(v, c->datacenter));
+    return true;
+}
+
+void ring_factor_settle(struct ring_value *v, bool before)
+{
+    bool used[DATACENTERS_MAX] = {false};
+    uint8_t index[DATACENTERS_MAX] = {0};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < v->member_count; i++)
+        used[v->members[i].datacenter] = true;
+    for (uint32_t i = 0; i < v->datacenter_count; i++) {
+        struct datacenter d = v->datacenters[i];
+        v->datacenters[i] = (struct datacenter){0};
+        d.replicas = before ? d.old_replicas : d.replicas;
+        d.old_replicas = 0;
+        index[i] = (uint8_t)count;
+        if (used[i])
+            v->datacenters[count++] = d;
+    }
+    v->datacenter_count = count;
+    for (uint32_t i = 0; i < v->member_count; i++)
+        v->members[i].datacenter = index[v->members[i].datacenter];
+    ring_factor_review(v);
+}
+
+void ring_factor_review(struct ring_value *v)
+{
+    for (uint32_t i = 0; i < v->datacenter_count; i++) {
+        struct datacenter *d = &v->datacenters[i];
+        if (d->replicas == 0 || d->replicas == ring_value_target(v, i))
+            d->state = DATACENTER_NORMAL;
+    }
+    ring_value_normalize(v);
+}

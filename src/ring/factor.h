@@ -1,0 +1,38 @@
+/* Changes of the replication factors, and of the list of data centres. Inside ring/ only.
+ *
+ * RING_REPLICATION and RING_RETIRE name a target, and stay in the queue until it is reached. Each pass through PENDING
+ * and SWITCH adds or removes one replica in one data centre. A majority of n replicas intersects every majority of
+ * n + 1, as in Raft's single-server changes, so requests need no joint quorums. */
+#ifndef RING_FACTOR_H
+#define RING_FACTOR_H
+
+#include "model/ring_value.h"
+
+static inline bool ring_factor_is_target(const struct ring_change *c)
+{
+    return c->kind == RING_REPLICATION || c->kind == RING_RETIRE;
+}
+
+/* ring_change_check for RING_REPLICATION, RING_RETIRE and RING_RENAME. */
+int ring_factor_check(const struct ring_value *v, const struct ring_change *c, bool *known, char error[128]);
+
+/* The data centre that a joining node belongs in: the one that it names, or else the obvious one. Returns NULL if it has
+ * to name one. */
+const char *ring_factor_datacenter_of(const struct ring_value *v, const struct ring_change *join);
+
+/* Adds the factors of a RING_REPLICATION to the queue, which has at most one such entry. */
+void ring_factor_ask(struct ring_value *v, const struct ring_change *c);
+
+/* Whether the target `c` needs another pass. */
+bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change *c);
+
+/* Makes the next pass of `c` in a value that has just become PENDING. Returns false if none is needed. */
+bool ring_factor_apply(struct ring_value *v, const struct ring_change *c);
+
+/* Updates the data centres of a value that is becoming STABLE with the factors from `before` or after the change. */
+void ring_factor_settle(struct ring_value *v, bool before);
+
+/* Ends the filling or draining of the data centres that have reached their targets. */
+void ring_factor_review(struct ring_value *v);
+
+#endif
