@@ -23,12 +23,12 @@ struct operation {
     int64_t amount;
 };
 
-/* What a node knows about the support for mergeable keys (node/mergeable/support.h). */
+/* What a node knows about the support for the features of 0.4.0 (node/support.h). */
 enum support_level {
     SUPPORT_NONE,   /* The node runs a release before 0.4.0. */
     SUPPORT_OWN,    /* The node supports them. */
     SUPPORT_ALL,    /* Every member supports them. */
-    SUPPORT_IN_USE, /* Such keys may exist, so older releases are refused. */
+    SUPPORT_IN_USE, /* Such data may exist, so older releases are refused. */
 };
 
 #endif

@@ -54,7 +54,7 @@
 #include "node/gateways.h"
 #include "node/health.h"
 #include "node/mergeable/actor.h"
-#include "node/mergeable/support.h"
+#include "node/support.h"
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"

@@ -8,7 +8,7 @@ void support_restore(struct node *n, struct bytes stored)
     n->support.stored = n->support.level;
 }
 
-/* A write that fails is repeated with the next WELCOME or the next mergeable row. */
+/* A write that fails is repeated with the next WELCOME or the next call of support_use. */
 static void persist(struct node *n)
 {
     struct support *s = &n->support;
@@ -49,12 +49,12 @@ void support_use(struct node *n)
 {
     if (n->support.level != SUPPORT_IN_USE) {
         n->support.level = SUPPORT_IN_USE;
-        outbox_log(n->out, LOG_INFO, "event=mergeable_keys_in_use text=\"" SUPPORT_REFUSAL_TEXT "\"");
+        outbox_log(n->out, LOG_INFO, "event=upgrade_permanent text=\"" SUPPORT_REFUSAL_TEXT "\"");
     }
     persist(n);
 }
 
-/* `vouched`: a peer knows that all members support mergeable keys, which covers those that this node has not met. */
+/* `vouched`: a peer knows that all members run 0.4.0, which covers those that this node has not met. */
 static void review(struct node *n, bool vouched)
 {
     bool all = true, none_old = true;

@@ -1,15 +1,16 @@
-/* The feature gate of mergeable keys. An older release would treat their rows as damage, so no such row may exist until
- * every member supports them. Nodes exchange their level (enum support_level) in HELLO and WELCOME, and persist it.
+/* The feature gate of release 0.4.0. An older release cannot read mergeable rows, the rows of transactions, or a ring
+ * with data centres, so none of them may exist until every member runs 0.4.0. Nodes exchange their level (enum
+ * support_level) in HELLO and WELCOME, and persist it.
  *
  * SUPPORT_ALL is revoked when a member turns out to run an older release, so an upgrade can be rolled back. The first
- * mergeable row raises the level to SUPPORT_IN_USE, which is final. Part of internal.h. */
-#ifndef NODE_MERGEABLE_SUPPORT_H
-#define NODE_MERGEABLE_SUPPORT_H
+ * such row or ring raises the level to SUPPORT_IN_USE, which is final. Part of internal.h. */
+#ifndef NODE_SUPPORT_H
+#define NODE_SUPPORT_H
 
 #include "model/message.h"
 
 #define SUPPORT_REFUSAL_TEXT \
-    "this cluster has causal keys, counters or sets, so every node needs Gureum 0.4.0 or later"
+    "this cluster uses features that older releases cannot read, so every node needs Gureum 0.4.0 or later"
 
 struct node;
 struct peer;
@@ -33,7 +34,7 @@ void support_heard(struct node *n, struct peer *p, uint8_t level);
 /* Logs that an excluded peer has answered, and disconnects from it. */
 void support_disconnect(struct node *n, struct peer *p);
 
-/* Records that this node is about to create or store a mergeable row. */
+/* Records that this node is about to create or store something that an older release cannot read. */
 void support_use(struct node *n);
 
 #endif
