@@ -126,6 +126,7 @@ static int change(struct modify_base *base, const struct modify *c)
         if (base->there)
             base->row.expires_hlc = expiry(base, c);
         return base->there ? KV_OK : KV_E_NOT_FOUND;
+    default: break;
     }
     return KV_E_INVALID;
 }

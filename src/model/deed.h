@@ -13,7 +13,17 @@ enum update_what {
     UPDATE_ADD,    /* to a decimal number; 0 when there is nothing */
     UPDATE_APPEND,
     UPDATE_EXPIRE, /* the value stays, with another time to live; not_found when there is nothing */
+    /* The steps of a transaction, which model/lock.h specifies. */
+    UPDATE_LOCK,
+    UPDATE_COMMIT,
+    UPDATE_ABORT,
+    UPDATE_RELEASE,
 };
+
+static inline bool update_is_lock_verb(uint8_t what)
+{
+    return what >= UPDATE_LOCK;
+}
 
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */
 

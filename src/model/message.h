@@ -14,6 +14,7 @@
 #include "model/deed.h"
 #include "model/follow.h"
 #include "model/handshake.h"
+#include "model/lock.h"
 #include "model/membership.h"
 #include "model/operation.h"
 #include "model/ring_value.h"
@@ -145,6 +146,8 @@ struct msg_request {
     struct row row; /* put: with the client's stamp. Update: so too, and that is the request's id */
     struct update update;
     struct operation operation;
+    struct lock_request lock;
+    bool omits_value; /* OP_UPDATE: the response has the row's header, but not its payload. */
 };
 
 enum trace_kind {
@@ -184,6 +187,8 @@ struct msg_response {
     uint8_t refusal;    /* OP_CAUSAL: enum causal_refusal. */
     uint8_t trace_count;
     const struct trace_line *trace;
+    struct lock_reply lock;
+    struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
 };
 
 struct msg_scan {
@@ -347,6 +352,7 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
+    bool locked; /* To a client: `row` is the visible part of a locked row. */
 };
 
 struct msg_range {

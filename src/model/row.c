@@ -9,20 +9,32 @@
 /* One byte of an lz4 block never yields more; what claims to is a bomb or damaged. */
 #define LZ4_EXPANSION_MAX 255u
 
+/* A locked row must never be collected, so it is neither a tombstone nor does it expire. */
+static bool register_flags_ok(const struct row *r)
+{
+    if (!(r->flags & ROW_WRAPPED))
+        return (r->flags & ~ROW_FLAGS) == 0;
+    if (r->flags & ROW_LOCKED)
+        return (r->flags & ~(ROW_WRAPPED | ROW_LOCKED | ROW_UPDATED)) == 0 && r->expires_hlc == 0;
+    return (r->flags & ~(ROW_WRAPPED | ROW_TOMBSTONE | ROW_UPDATED)) == 0;
+}
+
 /* The very last hlc is refused because no clock could mint above it. */
 static bool fields_ok(const struct row *r)
 {
     bool kind_ok =
         row_is_mergeable(r)
             ? r->kind <= ROW_SET && (r->flags & ~(ROW_TOMBSTONE | ROW_PRUNABLE)) == 0 && r->expires_hlc == 0
-            : r->kind == ROW_REGISTER && (r->flags & ~ROW_FLAGS) == 0;
+            : r->kind == ROW_REGISTER && register_flags_ok(r);
     return kind_ok && r->stamp.hlc != 0 && r->stamp.hlc != UINT64_MAX;
 }
 
-static bool sizes_agree(const struct row *r, size_t payload_bytes)
+bool row_sizes_agree(const struct row *r, size_t payload_bytes)
 {
     if (row_is_mergeable(r))
         return payload_bytes == r->raw_size;
+    if (r->flags & ROW_WRAPPED)
+        return payload_bytes == r->raw_size && payload_bytes >= ROW_HEADER_BYTES;
     if (r->flags & ROW_TOMBSTONE)
         return !(r->flags & ROW_LZ4) && payload_bytes == 0 && r->raw_size == 0;
     if (r->flags & ROW_LZ4)
@@ -36,7 +48,7 @@ int row_check(const struct row *r, uint32_t value_max_bytes)
         return KV_E_INVALID;
     if (r->raw_size > value_max_bytes)
         return KV_E_TOO_LARGE;
-    return sizes_agree(r, blob_bytes(r->payload).len) ? KV_OK : KV_E_INVALID;
+    return row_sizes_agree(r, blob_bytes(r->payload).len) ? KV_OK : KV_E_INVALID;
 }
 
 void row_encode_header(const struct row *r, uint8_t out[ROW_HEADER_BYTES])
@@ -75,7 +87,7 @@ int row_peek(struct bytes in, struct row *out)
     int status = row_decode_header(in, out);
     if (status != KV_OK)
         return status;
-    if (out->raw_size <= VALUE_MAX_CEILING_BYTES && sizes_agree(out, in.len - ROW_HEADER_BYTES))
+    if (out->raw_size <= VALUE_MAX_CEILING_BYTES && row_sizes_agree(out, in.len - ROW_HEADER_BYTES))
         return KV_OK;
     *out = row_absent();
     return KV_E_CORRUPT;

@@ -47,6 +47,8 @@ enum row_flag {
     ROW_LZ4 = 1 << 1,       /* the payload is one lz4 block of raw_size bytes */
     ROW_UPDATED = 1 << 2,   /* written by an update (coord/update.h); clients are not told */
     ROW_PRUNABLE = 1 << 3,  /* a mergeable row whose version vectors have grown (repair/prune.h) */
+    ROW_WRAPPED = 1 << 4,   /* The payload contains the row that clients see (model/lock.h). */
+    ROW_LOCKED = 1 << 5,    /* A wrapped row that also contains the lock of a transaction. */
 };
 
 struct row {
@@ -99,6 +101,9 @@ bool row_is_dead(const struct row *r, uint64_t hlc);
  * stamp. All rows are checked with this before they reach the engine, so that its merge can never fail.
  * KV_E_INVALID, KV_E_TOO_LARGE. */
 int row_check(const struct row *r, uint32_t value_max_bytes);
+
+/* Whether a payload of this length fits the header. */
+bool row_sizes_agree(const struct row *r, size_t payload_bytes);
 
 /* The 32 bytes in front of the payload. */
 void row_encode_header(const struct row *r, uint8_t out[ROW_HEADER_BYTES]);

@@ -37,8 +37,9 @@ static uint32_t bounded_timeout_us(uint32_t timeout_us)
 
 static int check_row(struct node *n, const struct row *row)
 {
-    int rc =
-        row->flags & ROW_UPDATED || row_is_mergeable(row) ? KV_E_INVALID : row_check(row, n->value_max_bytes);
+    int rc = row->flags & (ROW_UPDATED | ROW_WRAPPED) || row_is_mergeable(row)
+                 ? KV_E_INVALID
+                 : row_check(row, n->value_max_bytes);
     if (rc != KV_OK)
         return rc;
     if (!clock_accepts(&n->clock, n->now.wall_ms, row->stamp.hlc)) {

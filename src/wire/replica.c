@@ -141,6 +141,7 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.promised = m->read_reply.promised;
     body.behind = m->read_reply.behind;
     body.full = m->read_reply.full;
+    body.locked = m->read_reply.locked;
     body.queue_us = m->read_reply.time.queue_us;
     body.disk_us = m->read_reply.time.disk_us;
     wire_put_body(e, &body);
@@ -157,6 +158,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .promised = b->promised != 0,
         .behind = b->behind != 0,
         .full = b->full != 0,
+        .locked = b->locked != 0,
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),
     };

@@ -28,11 +28,41 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
     }
     return (struct update){
         .condition = wire_take_u8(d, b->condition, UPDATE_IF_STAMP),
-        .what = wire_take_u8(d, b->what, UPDATE_EXPIRE),
+        .what = wire_take_u8(d, b->what, UPDATE_RELEASE),
         .before = b->before != 0,
         .stamp = {b->hlc, b->origin},
         .number = b->number,
         .ttl_ms = b->ttl_ms,
+    };
+}
+
+static Gureum__LockRequest lock_request_encode(struct encoder *e, const struct lock_request *lock)
+{
+    Gureum__LockRequest body = GUREUM__LOCK_REQUEST__INIT;
+    body.txn_hlc = lock->txn.hlc;
+    body.txn_origin = lock->txn.origin;
+    body.id_hlc = lock->id.hlc;
+    body.id_origin = lock->id.origin;
+    body.primary = wire_key(e, lock->primary);
+    body.intent = lock->intent;
+    body.waits = lock->waits;
+    body.applies = lock->applies;
+    return body;
+}
+
+static struct lock_request lock_request_decode(struct decoder *d, const Gureum__LockRequest *b)
+{
+    if (!b) {
+        wire_fail(d, KV_E_MALFORMED);
+        return (struct lock_request){0};
+    }
+    return (struct lock_request){
+        .txn = {b->txn_hlc, b->txn_origin},
+        .id = {b->id_hlc, b->id_origin},
+        .primary = wire_take_prefix(d, b->primary),
+        .intent = wire_take_u8(d, b->intent, LOCK_INTENT_DELETE),
+        .waits = b->waits != 0,
+        .applies = b->applies != 0,
     };
 }
 
@@ -78,6 +108,12 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.row = wire_row(&request->row, &row);
     body.update = request->op == OP_UPDATE ? &update : NULL;
     body.operation = request->op == OP_CAUSAL ? &operation : NULL;
+    body.omits_value = request->omits_value;
+    Gureum__LockRequest lock;
+    if (request->op == OP_UPDATE && update_is_lock_verb(request->update.what)) {
+        lock = lock_request_encode(e, &request->lock);
+        body.lock = &lock;
+    }
     wire_put_body(e, &body);
     wire_put_payload(e, request->row.payload);
 }
@@ -99,12 +135,15 @@ static void request_decode(struct decoder *d, const void *body, struct message *
         .r = wire_take_u8(d, b->r, UINT8_MAX),
         .w = wire_take_u8(d, b->w, UINT8_MAX),
         .wants_state = b->wants_state != 0,
+        .omits_value = b->omits_value != 0,
         .timeout_us = b->timeout_us,
         .key = wire_take_key(d, b->key),
         .row = wire_take_row(d, b->row, writes ? WIRE_ROW_WHOLE : WIRE_ROW_ANY),
     };
     if (op == OP_UPDATE)
         m->request.update = update_decode(d, b->update);
+    if (update_is_lock_verb(m->request.update.what))
+        m->request.lock = lock_request_decode(d, b->lock);
     if (op == OP_CAUSAL)
         m->request.operation = operation_decode(d, b->operation, &m->request.row);
 }
@@ -155,6 +194,11 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.us = response->us;
     body.number = response->number;
     body.refusal = response->refusal;
+    body.lock_state = response->lock.state;
+    body.lock_hlc = response->lock.id.hlc;
+    body.lock_origin = response->lock.id.origin;
+    body.dead_hlc = response->dead_stamp.hlc;
+    body.dead_origin = response->dead_stamp.origin;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
     if (wire_put_list(e, response->trace_count, TRACE_MAX))
@@ -187,6 +231,8 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .row = wire_take_row(d, b->row, WIRE_ROW_ANY),
         .trace_count = count,
         .trace = trace,
+        .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED), {b->lock_hlc, b->lock_origin}},
+        .dead_stamp = {b->dead_hlc, b->dead_origin},
     };
 }
 

@@ -1,0 +1,209 @@
+/* The encoding of wrapped rows. A lock is stored as follows, with big-endian numbers:
+ *
+ *     0       1        2            3   4    20    36           52         60        68         72
+ *     | state | intent | compressed | 0 | id | txn | primary id | acquired | expires | raw size |
+ *
+ *     72             76                 80           84
+ *     | primary size | secondaries size | value size | primary | secondaries | value | */
+#include "model/lock.h"
+
+#include "kv_error.h"
+
+static void stamp_put(uint8_t *at, struct stamp stamp)
+{
+    be64_put(at, stamp.hlc);
+    be64_put(at + 8, stamp.origin);
+}
+
+static struct stamp stamp_get(const uint8_t *at)
+{
+    return (struct stamp){be64_get(at), be64_get(at + 8)};
+}
+
+static uint8_t *bytes_put(uint8_t *at, struct bytes bytes)
+{
+    if (bytes.len)
+        memcpy(at, bytes.data, bytes.len);
+    return at + bytes.len;
+}
+
+int lock_secondary_append(struct buf *list, struct lock_secondary secondary)
+{
+    uint8_t header[LOCK_SECONDARY_HEADER_BYTES];
+    stamp_put(header, secondary.id);
+    be32_put(header + 16, (uint32_t)secondary.key.len);
+    int status = buf_reserve(list, sizeof header + secondary.key.len);
+    if (status == KV_OK)
+        status = buf_append(list, bytes_of(header, sizeof header));
+    return status == KV_OK ? buf_append(list, secondary.key) : status;
+}
+
+bool lock_secondary_take(struct bytes *list, struct lock_secondary *out)
+{
+    struct bytes rest = *list, header;
+    if (bytes_take(&rest, LOCK_SECONDARY_HEADER_BYTES, &header) != KV_OK)
+        return false;
+    uint32_t key_len = be32_get(header.data + 16);
+    out->id = stamp_get(header.data);
+    if (key_len == 0 || key_len > KEY_MAX_BYTES || stamp_is_zero(out->id) ||
+        bytes_take(&rest, key_len, &out->key) != KV_OK)
+        return false;
+    *list = rest;
+    return true;
+}
+
+bool lock_secondaries_valid(struct bytes list)
+{
+    struct lock_secondary secondary;
+    uint32_t count = 0;
+    while (count < LOCK_KEYS_MAX - 1 && lock_secondary_take(&list, &secondary))
+        count++;
+    return list.len == 0;
+}
+
+static size_t lock_size(const struct lock *lock)
+{
+    return LOCK_HEADER_BYTES + lock->primary.len + lock->secondaries.len + lock->value.len;
+}
+
+static uint8_t *lock_encode(const struct lock *lock, uint8_t *at)
+{
+    at[0] = lock->state;
+    at[1] = lock->intent;
+    at[2] = lock->compressed;
+    at[3] = 0;
+    stamp_put(at + 4, lock->id);
+    stamp_put(at + 20, lock->txn);
+    stamp_put(at + 36, lock->primary_id);
+    be64_put(at + 52, lock->acquired_hlc);
+    be64_put(at + 60, lock->expires_hlc);
+    be32_put(at + 68, lock->raw_size);
+    be32_put(at + 72, (uint32_t)lock->primary.len);
+    be32_put(at + 76, (uint32_t)lock->secondaries.len);
+    be32_put(at + 80, (uint32_t)lock->value.len);
+    at = bytes_put(at + LOCK_HEADER_BYTES, lock->primary);
+    at = bytes_put(at, lock->secondaries);
+    return bytes_put(at, lock->value);
+}
+
+/* A release turns the intent into a row, which every replica must accept. */
+static bool intent_valid(const struct lock *lock)
+{
+    if (lock->intent != LOCK_INTENT_PUT)
+        return lock->intent <= LOCK_INTENT_DELETE && lock->value.len == 0;
+    struct row row = {
+        .kind = ROW_REGISTER, .flags = lock->compressed ? ROW_LZ4 : 0, .raw_size = lock->raw_size};
+    return lock->raw_size <= VALUE_MAX_CEILING_BYTES && row_sizes_agree(&row, lock->value.len);
+}
+
+static bool lock_valid(const struct lock *lock)
+{
+    if (stamp_is_zero(lock->id) || lock->primary.len > KEY_MAX_BYTES || !intent_valid(lock))
+        return false;
+    if (lock->state == LOCK_COMMITTED)
+        return lock_is_primary(lock) && lock_secondaries_valid(lock->secondaries);
+    return lock->state == LOCK_HELD && lock->secondaries.len == 0;
+}
+
+static bool lock_take(struct bytes *in, struct lock *out)
+{
+    struct bytes header;
+    if (bytes_take(in, LOCK_HEADER_BYTES, &header) != KV_OK)
+        return false;
+    const uint8_t *at = header.data;
+    *out = (struct lock){
+        .state = at[0],
+        .intent = at[1],
+        .compressed = at[2] != 0,
+        .id = stamp_get(at + 4),
+        .txn = stamp_get(at + 20),
+        .primary_id = stamp_get(at + 36),
+        .acquired_hlc = be64_get(at + 52),
+        .expires_hlc = be64_get(at + 60),
+        .raw_size = be32_get(at + 68),
+    };
+    return bytes_take(in, be32_get(at + 72), &out->primary) == KV_OK &&
+           bytes_take(in, be32_get(at + 76), &out->secondaries) == KV_OK &&
+           bytes_take(in, be32_get(at + 80), &out->value) == KV_OK && lock_valid(out);
+}
+
+int wrapped_visible_header(struct bytes payload, struct row *out)
+{
+    static const uint8_t absent[ROW_HEADER_BYTES];
+    *out = row_absent();
+    if (bytes_starts_with(payload, bytes_of(absent, sizeof absent)))
+        return KV_OK;
+    if (row_decode_header(payload, out) == KV_OK && !row_is_mergeable(out) && !row_is_wrapped(out))
+        return KV_OK;
+    *out = row_absent();
+    return KV_E_CORRUPT;
+}
+
+int wrapped_decode(const struct row *outer, struct bytes payload, struct wrapped *out)
+{
+    *out = (struct wrapped){0};
+    if (!row_is_wrapped(outer) || wrapped_visible_header(payload, &out->visible) != KV_OK)
+        return KV_E_CORRUPT;
+    struct bytes rest = bytes_of(payload.data + ROW_HEADER_BYTES, payload.len - ROW_HEADER_BYTES);
+    if ((row_is_locked(outer) && !lock_take(&rest, &out->lock)) ||
+        out->visible.raw_size > VALUE_MAX_CEILING_BYTES || !row_sizes_agree(&out->visible, rest.len)) {
+        *out = (struct wrapped){0};
+        return KV_E_CORRUPT;
+    }
+    out->visible_payload = rest;
+    return KV_OK;
+}
+
+int row_wrap(const struct row *visible, const struct lock *lock, struct row *out)
+{
+    struct bytes value = blob_bytes(visible->payload);
+    struct blob *payload = blob_create(ROW_HEADER_BYTES + (lock ? lock_size(lock) : 0) + value.len);
+    *out = row_absent();
+    if (!payload)
+        return KV_E_NO_MEMORY;
+    row_encode_header(visible, payload->data);
+    uint8_t *at = payload->data + ROW_HEADER_BYTES;
+    bytes_put(lock ? lock_encode(lock, at) : at, value);
+
+    *out = (struct row){
+        .kind = ROW_REGISTER, .flags = ROW_WRAPPED, .raw_size = payload->len, .payload = payload};
+    if (lock)
+        out->flags |= ROW_LOCKED;
+    else if (row_is_absent(visible) || (visible->flags & ROW_TOMBSTONE))
+        out->flags |= ROW_TOMBSTONE;
+    else
+        out->expires_hlc = visible->expires_hlc;
+    return KV_OK;
+}
+
+int row_unwrap(struct row *row)
+{
+    if (!row_is_wrapped(row))
+        return KV_OK;
+    struct wrapped wrapped;
+    int status = wrapped_decode(row, blob_bytes(row->payload), &wrapped);
+    wrapped.visible.payload = blob_copy(wrapped.visible_payload);
+    if (wrapped.visible_payload.len && !wrapped.visible.payload)
+        status = KV_E_NO_MEMORY;
+    row_release(row);
+    if (status == KV_OK)
+        *row = wrapped.visible;
+    return status;
+}
+
+bool row_lock(const struct row *row, struct lock *out)
+{
+    struct wrapped wrapped;
+    if (!row_is_locked(row) || wrapped_decode(row, blob_bytes(row->payload), &wrapped) != KV_OK)
+        return false;
+    *out = wrapped.lock;
+    return true;
+}
+
+struct stamp row_visible_stamp(const struct row *row)
+{
+    struct row visible;
+    if (row_is_wrapped(row) && wrapped_visible_header(blob_bytes(row->payload), &visible) == KV_OK)
+        return visible.stamp;
+    return row->stamp;
+}

@@ -1,0 +1,158 @@
+/* The locks of multi-key transactions, and the wrapped rows that store them. The protocol is described in
+ * docs/internals/multi-key-transactions.md.
+ *
+ * A wrapped row (ROW_WRAPPED) contains the visible row, which is all that a reader may see. The outer header has the
+ * ballot as its stamp, so replication and repair treat a wrapped row like any other. The payload is:
+ *
+ *     | header of the visible row, all zeros if it is absent | the lock, if ROW_LOCKED | payload of the visible row |
+ *
+ * The outer header of a locked row has neither a tombstone nor an expiry, so the row is never collected. Without a lock,
+ * the outer header has the expiry of the visible row, and ROW_TOMBSTONE if the visible row is a tombstone or absent. */
+#ifndef MODEL_LOCK_H
+#define MODEL_LOCK_H
+
+#include "base/buf.h"
+#include "model/limits.h"
+#include "model/row.h"
+
+#define LOCK_KEYS_MAX     100u /* The keys of one transaction, including the primary. */
+#define LOCK_HEADER_BYTES 84u
+
+#define LOCK_SECONDARY_HEADER_BYTES 20u
+#define LOCK_SECONDARIES_MAX_BYTES  ((LOCK_KEYS_MAX - 1) * (LOCK_SECONDARY_HEADER_BYTES + KEY_MAX_BYTES))
+
+/* The most that a wrapped row's payload holds besides the visible and the intended value. */
+#define WRAPPED_EXTRA_MAX_BYTES (ROW_HEADER_BYTES + LOCK_HEADER_BYTES + LOCK_SECONDARIES_MAX_BYTES)
+
+/* What a transaction does to a key if it commits. */
+enum lock_intent { LOCK_INTENT_READ, LOCK_INTENT_PUT, LOCK_INTENT_DELETE };
+
+enum lock_state {
+    LOCK_NONE,      /* The key does not have the lock that the request names. */
+    LOCK_HELD,      /* The lock exists, and is a secondary lock or an uncommitted primary lock. */
+    LOCK_COMMITTED, /* The transaction has committed. */
+    LOCK_ABORTED,   /* The transaction has not committed, and never will. */
+};
+
+/* A lock. Its byte strings are borrowed from the payload of a row or from a request. */
+struct lock {
+    struct stamp id;  /* No two acquisitions share an id, not even on different keys of one transaction. */
+    struct stamp txn; /* The client chooses this id for each attempt of a transaction. */
+    uint8_t state;    /* LOCK_HELD or LOCK_COMMITTED */
+    uint64_t acquired_hlc;
+
+    struct bytes primary;     /* The primary key of a secondary lock. It is empty in a primary lock. */
+    struct stamp primary_id;  /* The id of the lock on `primary`. */
+    struct bytes secondaries; /* The commit record of a committed primary lock; see lock_secondary_take. */
+
+    uint8_t intent; /* enum lock_intent. The remaining fields describe the value of LOCK_INTENT_PUT. */
+    bool compressed;
+    uint32_t raw_size;
+    uint64_t expires_hlc;
+    struct bytes value;
+};
+
+static inline bool lock_is_primary(const struct lock *lock)
+{
+    return lock->primary.len == 0;
+}
+
+/* ---- Wrapped rows ---- */
+
+static inline bool row_is_wrapped(const struct row *row)
+{
+    return row->flags & ROW_WRAPPED;
+}
+
+static inline bool row_is_locked(const struct row *row)
+{
+    return row->flags & ROW_LOCKED;
+}
+
+static inline uint32_t wrapped_max_bytes(uint32_t value_max_bytes)
+{
+    return 2 * value_max_bytes + WRAPPED_EXTRA_MAX_BYTES;
+}
+
+/* A decoded wrapped row, which borrows from the payload. */
+struct wrapped {
+    struct row visible; /* The header only. */
+    struct bytes visible_payload;
+    struct lock lock; /* Its state is LOCK_NONE if the row has no lock. */
+};
+
+/* Decodes and validates the payload of a wrapped row with the header `outer`. Returns KV_E_CORRUPT if it is invalid. */
+int wrapped_decode(const struct row *outer, struct bytes payload, struct wrapped *out);
+
+/* Decodes the header of the visible row from the first ROW_HEADER_BYTES of a wrapped payload. Returns KV_E_CORRUPT. */
+int wrapped_visible_header(struct bytes payload, struct row *out);
+
+/* Builds a wrapped row without a stamp, which the caller owns. `lock` may be NULL. Returns KV_E_NO_MEMORY. */
+int row_wrap(const struct row *visible, const struct lock *lock, struct row *out);
+
+/* Replaces a wrapped row, which must have its payload, by its visible row. Other rows stay as they are. The result may be
+ * absent, and must never be stored. KV_E_CORRUPT and KV_E_NO_MEMORY leave the row absent. */
+int row_unwrap(struct row *row);
+
+/* Returns false if the row has no lock. The lock borrows from the row's payload. */
+bool row_lock(const struct row *row, struct lock *out);
+
+/* The version that clients see. The row must have its payload. */
+struct stamp row_visible_stamp(const struct row *row);
+
+/* ---- The commit record: a list of the transaction's other keys and their lock ids ---- */
+
+struct lock_secondary {
+    struct bytes key;
+    struct stamp id;
+};
+
+int lock_secondary_append(struct buf *list, struct lock_secondary secondary);
+
+/* Takes the first entry off `list`. Returns false at the end, or if the entry is malformed. */
+bool lock_secondary_take(struct bytes *list, struct lock_secondary *out);
+
+bool lock_secondaries_valid(struct bytes list);
+
+/* ---- The verbs ----
+ *
+ * Each is an OP_UPDATE whose row has a fresh stamp, as for any conditional write. Any of them may be repeated with
+ * REQ_AGAIN. `state` and `id` below are those of the response's struct lock_reply.
+ *
+ * UPDATE_LOCK takes `txn`, `intent` and `waits`, and for a secondary lock `primary` and the primary's `id`. The value,
+ * the TTL and the condition are given as for UPDATE_SET.
+ *     KV_OK            LOCK_HELD with the new `id`, and the visible row. A repetition returns the existing lock.
+ *     KV_E_CONDITION   No lock was taken. The response has the visible row.
+ *     KV_E_BUSY        Another transaction holds the key. With `waits`, it did so until shortly before the deadline.
+ *     KV_E_WRONG_TYPE  The key has a live mergeable value.
+ *
+ * UPDATE_COMMIT takes the primary's `id`. The payload of its row is the uncompressed commit record.
+ *     KV_OK            LOCK_COMMITTED
+ *     KV_E_CONDITION   LOCK_ABORTED. Or LOCK_NONE: the lock is gone and this attempt did not commit, but the replicas do
+ *                      not remember whether another attempt did.
+ *
+ * UPDATE_ABORT takes the primary's `id`, and removes the lock unless it is committed.
+ *     KV_OK            LOCK_ABORTED; LOCK_COMMITTED, with the commit record as the row's payload; or LOCK_NONE.
+ *
+ * UPDATE_RELEASE takes `id` and `applies`. If `id` is zero, it discards any lock of `txn`. Such a request may arrive
+ * late, so the client must never commit under that `txn` afterwards.
+ *     KV_OK            The state in which the lock was found, and the header of the visible row after the release.
+ *     KV_E_CONDITION   The request would apply an uncommitted primary lock, or discard a committed one.
+ *
+ * A client that discards a lock must receive the answer before it locks the same key under the same `txn` again.
+ * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. */
+struct lock_request {
+    struct stamp txn;
+    struct stamp id;
+    struct bytes primary; /* Borrowed, like the key of the request. */
+    uint8_t intent;       /* enum lock_intent */
+    bool waits;
+    bool applies;
+};
+
+struct lock_reply {
+    uint8_t state; /* enum lock_state */
+    struct stamp id;
+};
+
+#endif
