@@ -42,9 +42,19 @@ Failures:
                 wait until every running node sees these nodes in that state;
                 in a network partition, only the other sides must see them dead
 
+Data centres (after up --datacenters, or add --datacenter):
+  partition eu/us
+                cut the links between data centres, also for the clients and
+                gateways that name theirs; heal restores the links
+  latency MS    change the one-way delay between data centres
+  kill us       crash a whole data centre; stop, start, pause, resume, wait
+                and remove also accept the name of a data centre
+  env us        print the shell variables of a client in that data centre
+
 Scaling:
-  add [--no-wait]
-                add a node; --no-wait returns before rebalancing has finished
+  add [--datacenter NAME] [--nodes N] [--no-wait]
+                add a node, or N nodes; --no-wait returns before rebalancing
+                has finished. A new NAME creates an empty data centre
   remove I [--dead] [--force]
                 remove a node from the ring and stop it. Use --dead if the node
                 is down, and --force to go below the replication factor
@@ -64,7 +74,11 @@ Comparison with a centralised design:
 
 Options of up:
   --nodes N            number of nodes, 1 to 99 (default: 5)
-  --replicas N         replication factor, 1 to 7 (default: 3)
+  --replicas N         replication factor, 1 to 7 (default: 3); with data
+                       centres, the factor of each, or a list: eu=2,us=2,ap=1
+  --datacenters LIST   data centres and their numbers of nodes: eu:3,us:3
+  --latency MS         one-way delay between data centres, 0 to $LATENCY_MAX (default: 0)
+  --local-quorum       the gateways use local quorums
   --topology T         ring (default), or central or directory with n1 as hub
   --sync MODE          when to fsync writes: always (default), interval or none
   --secure             require TLS and client certificates
@@ -84,6 +98,7 @@ Examples:
   $ME up --nodes 7 --replicas 5
   $ME kill 2 n3 && $ME wait dead 2 3
   $ME up --dir /tmp/second --base-port 8600   # a second cluster
+  $ME up --datacenters eu:3,us:3 --latency 60 && $ME partition eu/us
   $ME add && $ME remove 2     # replace n2 with n6
 
 Exit status: 0 success, 1 failure, 2 usage error.
@@ -116,6 +131,9 @@ SECURE=
 SLOW=
 SLOW_MOTION=4 # what --slow means: a killed node is dead to the others after about five seconds
 DEAD=
+LOCAL_QUORUM=
+LATENCY=0
+LATENCY_MAX=1000
 FORCE=
 NO_WAIT=
 OPEN=
@@ -129,7 +147,7 @@ parse() {
         case $1 in
         -h | --help | help) usage; exit 0 ;;
         --version) say "$NAME (Gureum) $(version)"; exit 0 ;;
-        --nodes | --replicas | --topology | --sync | --base-port | --bin | --dir | --timeout)
+        --nodes | --replicas | --datacenters | --datacenter | --latency | --topology | --sync | --base-port | --bin | --dir | --timeout)
             [ $# -ge 2 ] || wrong "$1 needs a value"
             set_option "$1" "$2"
             shift
@@ -140,6 +158,7 @@ parse() {
         --secure) SECURE=yes ;;
         --no-wait) NO_WAIT=yes ;;
         --open) OPEN=yes ;;
+        --local-quorum) LOCAL_QUORUM=yes GIVEN[local-quorum]=yes ;;
         --*=*) set_option "${1%%=*}" "${1#*=}" ;;
         -*) wrong "unknown option $1" ;;
         *) if [ -z "$COMMAND" ]; then COMMAND=$1; else ARGS+=("$1"); fi ;;
@@ -152,7 +171,9 @@ set_option() {
     GIVEN[${1#--}]=$2
     case $1 in
     --nodes) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 99 ]; } || wrong "--nodes '$2': expected a number from 1 to 99"; NODES=$((10#$2)) ;;
-    --replicas) { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': expected a number from 1 to 7"; REPLICAS=$((10#$2)) ;;
+    --datacenters | --datacenter) ;; # The commands check these values.
+    --latency) set_latency --latency "$2" ;;
+    --replicas) [[ $2 != *=* ]] || return 0; { is_number "$2" && [ "$2" -ge 1 ] && [ "$2" -le 7 ]; } || wrong "--replicas '$2': expected a number from 1 to 7"; REPLICAS=$((10#$2)) ;;
     --topology) case $2 in ring | central | directory) TOPOLOGY=$2 ;; *) wrong "--topology '$2': expected ring, central or directory" ;; esac ;;
     --sync) case $2 in always | interval | none) SYNC=$2 ;; *) wrong "--sync '$2': expected always, interval or none" ;; esac ;;
     --base-port) { [ "$2" = auto ] || { is_number "$2" && [ "$2" -ge 1024 ] && [ "$2" -le 65100 ]; }; } || wrong "--base-port '$2': expected a port from 1024 to 65100, or auto"; BASE=$2 ;;
@@ -184,6 +205,8 @@ HUB=1 # unless the topology is a ring
 FOUNDERS=
 GONE=
 CUT= # "1,2/3,4,5": how the network is partitioned
+SITES= # The data centre of each node, in the order of the node numbers; empty in a cluster without data centres.
+CUT_SITES= # "eu/us", if CUT separates whole data centres.
 GATES=yes # no: it is beside another one, whose page shows it
 CLUSTER=gureum # its name, which clients and nodes check
 
@@ -191,6 +214,8 @@ conf_save() {
     mkdir -p "$DIR"
     printf 'NODES=%s\nFOUNDERS=%s\nGONE=%q\nREPLICAS=%s\nTOPOLOGY=%s\nSYNC=%s\nSLOW=%s\nSECURE=%s\nBASE=%s\nBIN=%q\nCUT=%q\nGATES=%s\nCLUSTER=%s\n' \
         "$NODES" "${FOUNDERS:=$NODES}" "$GONE" "$REPLICAS" "$TOPOLOGY" "$SYNC" "$SLOW" "$SECURE" "$BASE" "$BIN" "$CUT" "$GATES" "$CLUSTER" >"$DIR/cluster.conf"
+    [ -z "$SITES" ] || printf 'LATENCY=%s\nCUT_SITES=%q\nLOCAL_QUORUM=%s\nSITES=%q\n' \
+        "$LATENCY" "$CUT_SITES" "$LOCAL_QUORUM" "$SITES" >>"$DIR/cluster.conf"
 }
 
 conf_load() {
@@ -290,6 +315,8 @@ observers() {
 . "$TOP/scripts/cluster/cluster-centre.sh"
 # shellcheck source-path=SCRIPTDIR source=cluster/cluster-ring.sh
 . "$TOP/scripts/cluster/cluster-ring.sh"
+# shellcheck source-path=SCRIPTDIR source=cluster/cluster-sites.sh
+. "$TOP/scripts/cluster/cluster-sites.sh"
 
 # ---- the rest ----
 
@@ -309,7 +336,7 @@ cmd_status() {
         change=$(ask "$i" status | grep -E '^(the ring changes|waits: |n[0-9]+ has taken over)' || true)
         break
     done
-    printf '%-6s %-8s %-18s %-10s %10s %10s\n' node pid address state partitions keys
+    printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' node pid address state partitions keys "${SITES:+  data centre}"
     for i in $(nodes); do
         row=$(awk -F'\t' -v n="n$i" '$1==n' <<<"$table" | tail -n 1)
         state=$(cut -f5 <<<"$row")
@@ -325,15 +352,16 @@ cmd_status() {
         fi
         [[ $keys != "~"* ]] || about=yes
         [ -n "$state" ] || [ -n "$(observers)" ] || state=unknown
-        printf '%-6s %-8s %-18s %-10s %10s %10s\n' "n$i" "$pid" "$(addr "$i")" "${state:-starting}" \
-            "$(cut -f7 <<<"$row")" "${keys:--}"
+        printf '%-6s %-8s %-18s %-10s %10s %10s%s\n' "n$i" "$pid" "$(addr "$i")" "${state:-starting}" \
+            "$(cut -f7 <<<"$row")" "${keys:--}" "${SITES:+  $(site_of "$i")}"
     done
     [ -z "$health" ] || say "$health"
     [ -z "$about" ] || say "~ marks a key count that is a few seconds old"
     [ -z "$change" ] || say "$change"
     [ "$SECURE" != open ] || say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
     [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$([ -n "$(observers)" ] || echo ", which is down, so failures are not detected")"
-    [ -z "$CUT" ] || say "the network is partitioned: ${CUT//\// | }${by:+; states are shown as n$by sees them}"
+    [ -z "$SITES" ] || say "the delay between data centres is $LATENCY ms each way"
+    [ -z "$CUT" ] || say "the network is partitioned: $(cut_text)${by:+; states are shown as n$by sees them}"
     [ -n "$(running)" ] || say "no node is running; start them with: $(line up)"
 }
 
@@ -399,28 +427,26 @@ cmd_start() {
 }
 
 cmd_wait() {
-    local state=${ARGS[0]:-} i
+    local state=${ARGS[0]:-} i list
     case $state in
     alive) pattern=alive ;;
     dead) pattern='dead|left' ;;
     *) wrong "wait needs a state and nodes, for example: wait dead 2 3" ;;
     esac
     [ ${#ARGS[@]} -ge 2 ] || wrong "wait $state needs at least one node, such as 2 or n2"
-    for i in "${ARGS[@]:1}"; do
-        i=$(index "$i")
+    list=$(named_nodes "${ARGS[@]:1}") || exit 2
+    for i in $list; do
         wait_until "all nodes to see n$i as $state" seen_as "$i" "$pattern"
     done
 }
 
 # Runs a function on the numbers of the nodes named on the line.
 with_nodes() {
-    local f=$1 i list=()
+    local f=$1 list
     [ ${#ARGS[@]} -gt 0 ] || wrong "$COMMAND needs at least one node, such as 2 or n2"
-    for i in "${ARGS[@]}"; do
-        i=$(index "$i") || exit 2
-        list+=("$i")
-    done
-    "$f" "${list[@]}"
+    list=$(named_nodes "${ARGS[@]}") || exit 2
+    # shellcheck disable=SC2086 # The list holds only numbers.
+    "$f" $list
 }
 
 cmd_pause() {
@@ -466,7 +492,7 @@ cmd_down() {
     [ ${#list[@]} -gt 0 ] || { say "no node is running"; return; }
     cmd_stop "${list[@]}" >/dev/null
     end_gates TERM
-    CUT= # the orders are gone with the processes
+    CUT='' CUT_SITES='' # the orders are gone with the processes
     conf_save
     say "stopped ${#list[@]} node$([ ${#list[@]} -eq 1 ] || echo s); data is kept in ${DIR#"$PWD"/}"
 }
@@ -501,6 +527,9 @@ if [[ ${1:-} = certs || ${1:-} = keys ]]; then
 fi
 # The terminal may hold the credentials of another cluster. Each process is given its own.
 unset KV_TLS_DIR KV_KEYS
+# This script stands outside all data centres, so that it reaches both sides of a cut link.
+OUTER_DATACENTER=${KV_DATACENTER:-}
+unset KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE
 TYPED="$*"
 [ -z "${KV_BASE_PORT:-}" ] || { set_option --base-port "$KV_BASE_PORT" && unset 'GIVEN[base-port]'; }
 [ -z "${KV_TIMEOUT:-}" ] || set_option --timeout "$KV_TIMEOUT"
@@ -512,14 +541,17 @@ trap interrupted INT
 [ -z "$SECURE" ] || [ "$COMMAND" = up ] || wrong "--secure applies only to up"
 [ -z "$OPEN" ] || [ "$COMMAND" = secure ] || wrong "--open applies only to secure"
 [ -z "$NO_WAIT" ] || [ "$COMMAND" = add ] || wrong "--no-wait applies only to add"
+[ "$COMMAND" = up ] || for i in datacenters local-quorum; do [ -z "${GIVEN[$i]+given}" ] || wrong "--$i applies only to up"; done
+[ "$COMMAND" = up ] || [ -z "${GIVEN[latency]:-}" ] || wrong "--latency applies only to up; change it later with: $(line latency "$LATENCY")"
+[ "$COMMAND" = add ] || [ -z "${GIVEN[datacenter]+given}" ] || wrong "--datacenter applies only to add; up takes --datacenters eu:3,us:3"
 case $COMMAND in
-up | down | clean | status | env | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no arguments, but got '${ARGS[0]}'" ;;
+up | down | clean | status | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wrong "$COMMAND takes no arguments, but got '${ARGS[0]}'" ;;
 esac
 case $COMMAND in
 up) cmd_up ;;
 down | clean | status | env | secure | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
 kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); with_nodes "cmd_$COMMAND" ;;
-wait | partition | heal | add | remove) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
+wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
 logs)
     conf_load
     [ ${#ARGS[@]} -eq 1 ] || wrong "logs needs one node, such as 2 or n2"

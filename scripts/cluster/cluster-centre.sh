@@ -45,7 +45,7 @@ cmd_centre() {
         [ -n "$FORCE" ] || [ "$free" -ge "$CENTRE_NEEDS_MIB" ] ||
             die "little memory is free on this machine ($free MiB), and a second cluster needs about 150 MiB; use --force to start it anyway"
         # shellcheck disable=SC2034 # conf_save writes them
-        NODES=$CENTRE_NODES FOUNDERS='' GONE='' REPLICAS=3 TOPOLOGY=central CUT='' GATES=no
+        NODES=$CENTRE_NODES FOUNDERS='' GONE='' REPLICAS=3 TOPOLOGY=central CUT='' SITES='' CUT_SITES='' GATES=no
         problem=$(check_ports) || die "$problem"
         conf_save
     fi

@@ -55,7 +55,8 @@ gate_gone() { ! find_gate "$1"; }
 launch_page() {
     has_gates && [ -z "$SECURE" ] && ! find_gate 0 || return 0
     local centre=()
-    [ "$TOPOLOGY" != ring ] || centre=(--lab-centre="$(centre_addrs)")
+    # With data centres the page opens on their view, not on the comparison with a hub.
+    [ "$TOPOLOGY" != ring ] || [ -n "$SITES" ] || centre=(--lab-centre="$(centre_addrs)")
     mkdir -p "$DIR/n0"
     # shellcheck disable=SC2086
     setsid nohup "$BIN/kvgate" --http="$(http_port 0)" --nodes "$(all_addrs)" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" \
@@ -85,13 +86,14 @@ launch_dns() {
 
 launch_gate() {
     launch_dns "$1"
-    local i=$1 dir=$DIR/n$1 others secrets=() cluster_mode=()
+    local i=$1 dir=$DIR/n$1 others secrets=() cluster_mode=() site=()
     has_gates && ! find_gate "$i" || return 0
     ! has_cluster_mode || cluster_mode=(--redis-cluster="$(redis_cluster_port "$i")")
     [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i" --users="$DIR/keys/users")
+    [ -z "$SITES" ] || ! grep -qF local-quorum "$BIN/kvgate" || site=(--datacenter="$(site_of "$i")" ${LOCAL_QUORUM:+--local-quorum})
     others=$(other_addrs "$i")
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
-    setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${cluster_mode[@]}" \
+    setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${cluster_mode[@]}" "${site[@]}" \
         --nodes "$(addr "$i")${others:+,$others}" --lab="$TOP/scripts/cluster.sh" --lab-dir="$DIR" "${secrets[@]}" ${KVGATE_ARGS:-} >>"$dir/gate.log" 2>&1 </dev/null 9>&- &
     echo $! >"$dir/gate.pid"
 }

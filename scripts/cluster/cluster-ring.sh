@@ -12,6 +12,8 @@ cut_network() {
         for a in ${part//,/ }; do group[a]=$n; done
         cut_dns "$part" "$2"
     done
+    # The nodes read cuts between data centres from their link files.
+    [ -z "$CUT_SITES" ] || return 0
     # The running nodes also hold rules against nodes that have stopped since the partition began.
     if [ "$2" = 0 ]; then senders=$(nodes); else senders=$(running); fi
     for a in $senders; do
@@ -23,12 +25,13 @@ cut_network() {
 }
 
 cmd_partition() {
-    local part a i seen=' ' groups=() group
+    local part i seen=' ' groups=() group list sites
     [ ${#ARGS[@]} -eq 1 ] || wrong "partition needs groups of nodes, such as 1,2/3,4,5"
     for part in ${ARGS[0]//\// }; do
         group=
-        for a in ${part//,/ }; do
-            i=$(index "$a") || exit 2
+        # shellcheck disable=SC2086 # The commas become separators.
+        list=$(named_nodes ${part//,/ }) || exit 2
+        for i in $list; do
             [[ $seen != *" $i "* ]] || wrong "partition: n$i is named twice"
             seen+="$i "
             group+="${group:+,}$i"
@@ -40,16 +43,19 @@ cmd_partition() {
     [ -z "$group" ] || groups+=("$group")
     [ ${#groups[@]} -ge 2 ] || wrong "partition '${ARGS[0]}': expected at least two groups, such as 1,2/3,4,5"
     [ -z "$CUT" ] || cut_network "$CUT" 0
-    CUT=$(IFS=/; echo "${groups[*]}")
+    sites=$(site_groups "${ARGS[0]}")
+    CUT=$(IFS=/; echo "${groups[*]}") CUT_SITES=$sites
+    apply_links
     cut_network "$CUT" 100
     conf_save
-    say "the network is partitioned: ${CUT//\// | }"
+    say "the network is partitioned: $(cut_text)"
 }
 
 cmd_heal() {
     [ -n "$CUT" ] || { say "the network is not partitioned"; return; }
     cut_network "$CUT" 0
-    CUT=
+    CUT='' CUT_SITES=''
+    apply_links
     conf_save
     say "the network partition is healed"
 }
@@ -87,30 +93,41 @@ joined() {
 }
 
 cmd_add() {
-    local i problem
+    local i site='' count=$((10#${GIVEN[nodes]:-1})) first=$((NODES + 1)) is_new=''
     [ ${#ARGS[@]} -eq 0 ] || wrong "add takes no arguments, but got '${ARGS[0]}'; the new node gets the next free number"
     [ -n "$(running)" ] || die "no node is running; start them with: $(line up)"
     [ -n "$(observers)" ] || [ "$TOPOLOGY" = ring ] || die "the hub, n$HUB, is down; no node can join without it"
-    i=$((NODES + 1))
-    [ "$i" -le 99 ] || die "all 99 node numbers of this cluster have been used"
+    [ "$NODES" -lt 99 ] || die "all 99 node numbers of this cluster have been used"
+    [ $((NODES + count)) -le 99 ] || die "cannot add $count nodes: only $((99 - NODES)) of the 99 node numbers are left"
+    site=$(site_to_join) || exit
+    [ -z "$site" ] || is_site "$site" || is_new=yes
+    for ((i = 0; i < count; i++)); do add_node "$site"; done
+    [ -z "$NO_WAIT" ] || return 0
+    for ((i = first; i <= NODES; i++)); do follow_until "the join of n$i" joined "$i"; done
+    cmd_status
+    [ -z "$is_new" ] || say "$site holds no replicas yet; fill it with: kvcli replication set $site=$((count < 3 ? count : 3))"
+}
+
+# add_node DATACENTER: starts the next node. DATACENTER is empty in a cluster without data centres.
+add_node() {
+    local i=$((NODES + 1)) problem
     if [ "$i" -eq $((CLUSTER_MODE_NODES_MAX + 1)) ] && has_cluster_mode; then
         say "restarting the gateways; from now on $NO_CLUSTER_MODE"
         close_cluster_ports
     fi
     problem=$(check_ports "$i") || die "$problem"
     keys_for "$i" || die "no node was added, because its certificate could not be created"
+    [ -z "$1" ] || assign_site "$i" "$1"
     NODES=$i
     mkdir -p "$(node_dir "$i")"
     conf_save
+    apply_links
     launch "$i"
-    say "n$i joins at $(addr "$i")"
+    say "n$i joins${1:+ $1} at $(addr "$i")"
     sleep 0.05
-    [ -z "$CUT" ] || say "note: the network is partitioned (${CUT//\// | }), but n$i can reach every node"
+    [ -z "$CUT" ] || [ -n "$CUT_SITES" ] || say "note: the network is partitioned (${CUT//\// | }), but n$i can reach every node"
     wait_until "n$i to start" node_listens "$i"
     wait_until "n$i to start" gates_listen "$i"
-    [ -z "$NO_WAIT" ] || return 0
-    follow_until "the join of n$i" joined "$i"
-    cmd_status
 }
 
 # few_nodes COUNT: whether so many hold fewer copies of each key than were asked for; what that means is in $FEW.

@@ -137,6 +137,10 @@ launch() {
     [ -z "$SECURE" ] || how+=(--keys "$DIR/keys/n$i")
     [ "$SECURE" != open ] || how+=(--accept-open)
     [ -z "$SLOW" ] || how+=(--slow-motion "$SLOW_MOTION")
+    [ "$(site_of "$i")" = default ] || how+=(--datacenter "$(site_of "$i")")
+    # Every node gets the option, since any cluster may gain a data centre. Releases before 0.4.0 do not have it.
+    ! grep -qF lab-links "$BIN/kvd" || how+=(--lab-links "$dir/links")
+    write_links "$i"
     extra=KVD_ARGS_n$i # for experiments: KVD_ARGS goes to all nodes, KVD_ARGS_n2 to one
     # shellcheck disable=SC2086
     setsid nohup "$BIN/kvd" --name "n$i" --data "$dir/data" --listen "$(addr "$i")" "${how[@]}" \
@@ -238,7 +242,10 @@ hub_sees_all() {
 must_fit() {
     local asked=${GIVEN[topology]:-$TOPOLOGY} nodes=${GIVEN[nodes]:-} copies=${GIVEN[replicas]:-}
     [ "$asked" = "$TOPOLOGY" ] || die "$DIR holds a cluster of topology $TOPOLOGY, not $asked; '$(line clean)' deletes it"
-    [ "$((10#${nodes:-$(node_count)}))/$((10#${copies:-$REPLICAS}))" = "$(node_count)/$REPLICAS" ] ||
+    sites_must_fit
+    [[ $copies == *=* ]] || copies=${copies:+$((10#$copies))}
+    [ -z "$SITES" ] || [ -z "$copies" ] || copies=$(founding_factors "$copies") || exit 2
+    [ "$((10#${nodes:-$(node_count)}))/${copies:-$REPLICAS}" = "$(node_count)/$REPLICAS" ] ||
         die "$DIR holds a cluster of $(node_count) nodes, $REPLICAS replicas; '$(line clean)' deletes it"
 }
 
@@ -266,6 +273,9 @@ up_running() {
         die "the cluster is running with base port $BASE; run '$(line down)' before you change the port"
     [ "$kept_sync" = "$SYNC" ] && { [ -z "$ASKED_SLOW" ] || [ -n "$kept_slow" ]; } ||
         die "the cluster is running with other options; run '$(line down)' before you change --sync or --slow"
+    [ "${GIVEN[local-quorum]:-$LOCAL_QUORUM}" = "$LOCAL_QUORUM" ] ||
+        die "the gateways are running without local quorums; run '$(line down)' before you add --local-quorum"
+    [ -z "${GIVEN[latency]:-}" ] || [ $((10#${GIVEN[latency]})) = "$LATENCY" ] || change_latency "${GIVEN[latency]}"
     for i in $(nodes); do if find_pid "$i"; then present+=("$i"); else missing+=("$i"); fi; done
     if [ ${#missing[@]} -gt 0 ]; then
         say "a cluster is running in ${DIR#"$PWD"/} already ($1 of $of nodes); starting the others"
@@ -300,12 +310,15 @@ cmd_up() {
             return
         fi
         BIN=$kept_bin SYNC=$kept_sync SLOW=$ASKED_SLOW SECURE=${asked_secure:-$SECURE}
+        LATENCY=$((10#${GIVEN[latency]:-$LATENCY})) LOCAL_QUORUM=${GIVEN[local-quorum]:-$LOCAL_QUORUM}
         # Servers that outlived their nodes hold our ports, and may have been started without TLS.
         if [ -n "$SECURE" ]; then end_gates KILL; else end_gates KILL 1; fi
         choose_other_base
         [ ! -e "$DIR/founded" ] || enough_data
-    elif [ -n "${KV_BASE_PORT:-}" ]; then # people who share a machine: their ports may pass from one to another
-        CLUSTER=gureum-$(id -un | tr -c 'A-Za-z0-9\n' _)
+    else
+        plan_sites
+        # people who share a machine: their ports may pass from one to another
+        [ -z "${KV_BASE_PORT:-}" ] || CLUSTER=gureum-$(id -un | tr -c 'A-Za-z0-9\n' _)
     fi
     local why
     why=$(mkdir -p "$DIR" 2>&1) || die "${why#mkdir: }"
@@ -314,7 +327,8 @@ cmd_up() {
     choose_base
     # shellcheck disable=SC2046 # numbers
     keys_for $(nodes) || { rmdir "$DIR" 2>/dev/null || true; die "no node was started, because the certificates could not be created"; }
-    CUT=
+    # shellcheck disable=SC2034 # conf_save writes them.
+    CUT='' CUT_SITES=''
     conf_save
     check_disk
     local i
@@ -325,7 +339,7 @@ cmd_up() {
     wait_until "the web page" gates_listen 0
     cmd_status
     for i in kvgate kvdns; do [ -x "$BIN/$i" ] || say "note: $i was not started, because it is not in $BIN"; done
-    ! few_nodes "$(node_count)" || say "note: $FEW"
+    [ -n "$SITES" ] || ! few_nodes "$(node_count)" || say "note: $FEW"
     ! has_gates || [ "$NODES" -le "$CLUSTER_MODE_NODES_MAX" ] || say "note: $NO_CLUSTER_MODE"
     cat <<EOT
 
@@ -337,7 +351,11 @@ EOT
     [ ! -x "$BIN/kvgate" ] || say "  redis-cli -p $(redis_port 1)$(redis_secrets) get greeting"
     local victim=1
     [ "$TOPOLOGY" != central ] || victim=2 # n1 is the hub, without which nothing is answered
-    [ "$(node_count)" -lt 3 ] || [ "$REPLICAS" -lt 2 ] || say "  $(line kill $victim) && kvcli get greeting"
+    if [ -n "$SITES" ]; then
+        suggest_partition
+    elif [ "$(node_count)" -ge 3 ] && [ "$REPLICAS" -ge 2 ]; then
+        say "  $(line kill $victim) && kvcli get greeting"
+    fi
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" = yes ] || say "In a browser: http://localhost:$(http_port 0)/"
     [ ! -x "$BIN/kvgate" ] || [ "$SECURE" != yes ] ||
         say "In a browser: https://localhost:$(http_port 1)/ (user admin; the password is in $DIR/keys/password)"
@@ -348,10 +366,14 @@ redis_secrets() {
 }
 
 cmd_env() {
+    local site=${ARGS[0]:-}
+    [ ${#ARGS[@]} -le 1 ] || wrong "env takes at most one data centre, but got '${ARGS[1]}' too"
+    [ ${#ARGS[@]} -eq 0 ] || need_site "$site"
     # Installed programs that are found keep their place on the PATH: /usr/bin in front of it would hide others.
     # shellcheck disable=SC2016
     { [ -n "$INSTALLED" ] && [ "$(type -P kvcli)" -ef "$BIN/kvcli" ]; } || printf 'export PATH=%q:"$PATH"\n' "$BIN"
     printf 'export KV_NODES=%q\nexport KV_CLUSTER=%q\nexport KV_DNS=%q\n' "$(all_addrs)" "$CLUSTER" "$(dns_port 0)"
+    if [ -n "$site" ]; then echo "export KV_DATACENTER=$site"; elif [ -n "$SITES${OUTER_DATACENTER}" ]; then echo 'unset KV_DATACENTER'; fi
     [ -n "$SECURE" ] || echo 'unset KV_TLS_DIR KV_KEYS'
     # KV_TLS_DIR takes precedence. If it were exported, `KV_KEYS=reader kvcli ...` would run as admin.
     [ "$SECURE" != yes ] || printf 'unset KV_TLS_DIR; KV_TLS_DIR=%q\nexport KV_KEYS=%q\n' "$DIR/keys/admin" "$DIR/keys/admin"

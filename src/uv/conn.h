@@ -24,6 +24,7 @@
 #include "base/list.h"
 #include "model/event.h"
 #include "stream/stream.h"
+#include "uv/wan.h"
 #include "wire/input.h"
 
 #define FRAME_SMALL_BYTES       4096u       /* times CLIENTS_MAX: 40 MiB at the very most */
@@ -65,6 +66,7 @@ struct conn {
     uint64_t since_us;    /* opened, or told to close when flushed */
     struct list stranger; /* in shell->strangers */
     struct list dirty;    /* in shell->dirty: has output */
+    struct wan_conn wan;
     /* Reading: one frame at a time. */
     bool paused;         /* for it does not read its answers */
     struct list waiting; /* in a pool's line, or in shell->resumed */
@@ -137,6 +139,9 @@ void conn_read_reset(struct conn *c);
 /* Queues a message; it is written at the end of the turn. Takes no ownership: payloads are referenced. A
  * connection that cannot take it is closed. */
 void conn_send(struct conn *c, const struct message *m);
+
+/* Queues a frame that an emulated link has held back. */
+void conn_send_delayed(struct conn *c, struct bytes frame);
 
 /* Takes the value out of an answer for which there is no room, which is then a refusal. */
 void conn_bound_answer(struct conn *c, struct message *m);

@@ -83,10 +83,50 @@ static void close_slow_reader(struct conn *c)
 
 /* ---- queueing ---- */
 
+static void frame_queued(struct conn *c)
+{
+    conn_write_count(c);
+    if (!list_linked(&c->dirty))
+        list_push_back(&c->shell->dirty, &c->dirty);
+    if (conn_queued(c) > queue_max(c)) {
+        close_slow_reader(c);
+        return;
+    }
+    struct conn *most = c->shell->output_bytes > OUTPUT_MAX_BYTES ? tcp_slowest_client(c->shell) : NULL;
+    if (most)
+        close_slow_reader(most);
+}
+
+void conn_send_delayed(struct conn *c, struct bytes frame)
+{
+    if (c->state != CONN_OPEN || c->close_when_flushed)
+        return;
+    if (buf_append(&c->stream.out.bytes, frame) != KV_OK) {
+        conn_close(c);
+        return;
+    }
+    c->shell->turn_output_bytes += frame.len;
+    frame_queued(c);
+}
+
+static void send_over_link(struct conn *c, const struct message *m, struct verdict v)
+{
+    size_t bytes = v.drop ? 0 : delay_send(c->shell, c, m, v.delay_ms);
+    c->shell->counters.frames_out++;
+    traffic_out(&c->shell->counters, m->type, bytes);
+    count_answer(c, m, bytes);
+}
+
 void conn_send(struct conn *c, const struct message *m)
 {
     if (c->state != CONN_OPEN || c->close_when_flushed)
         return;
+    struct verdict v = {0};
+    wan_judge_sent(c->shell, c, m, &v);
+    if (v.drop || v.delay_ms) {
+        send_over_link(c, m, v);
+        return;
+    }
     struct output *out = &c->stream.out;
     struct wire_frame frame;
     size_t before = output_size(out), head = out->bytes.len;
@@ -104,16 +144,7 @@ void conn_send(struct conn *c, const struct message *m)
     traffic_out(&c->shell->counters, m->type, bytes);
     c->shell->turn_output_bytes += bytes;
     count_answer(c, m, bytes);
-    conn_write_count(c);
-    if (!list_linked(&c->dirty))
-        list_push_back(&c->shell->dirty, &c->dirty);
-    if (conn_queued(c) > queue_max(c)) {
-        close_slow_reader(c);
-        return;
-    }
-    struct conn *most = c->shell->output_bytes > OUTPUT_MAX_BYTES ? tcp_slowest_client(c->shell) : NULL;
-    if (most)
-        close_slow_reader(most);
+    frame_queued(c);
 }
 
 /* ---- writing ---- */

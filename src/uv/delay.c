@@ -6,11 +6,13 @@
 #include "kv_error.h"
 #include "uv/shell.h"
 
+enum delayed_kind { DELAYED_FRAME_IN, DELAYED_FRAME_OUT, DELAYED_DATAGRAM };
+
 struct delayed {
     struct list link;
     struct shell *shell;
     uv_timer_t timer;
-    bool is_datagram;
+    enum delayed_kind kind;
     struct endpoint conn;
     uint64_t serial;
     struct addr from;
@@ -32,6 +34,10 @@ static void deliver_frame(struct shell *s, struct delayed *d)
     struct conn *c = tcp_find(s, d->conn);
     if (!c || c->serial != d->serial)
         return;
+    if (d->kind == DELAYED_FRAME_OUT) {
+        conn_send_delayed(c, buf_bytes(&d->bytes));
+        return;
+    }
     struct message m;
     arena_reset(&s->receive_arena);
     if (wire_decode(&d->header, buf_bytes(&d->bytes), d->payload, s->options.value_max_bytes,
@@ -39,6 +45,7 @@ static void deliver_frame(struct shell *s, struct delayed *d)
         return;
     m.from = c->member;
     struct event e = {.type = EV_MESSAGE, .message = {.from = c->self, .message = &m}};
+    activity_message(s->activity, c);
     shell_step(s, &e);
     message_release(&m);
 }
@@ -49,7 +56,7 @@ static void on_due(uv_timer_t *timer)
     struct shell *s = d->shell;
     list_remove(&d->link);
     s->delayed_count--;
-    if (d->is_datagram)
+    if (d->kind == DELAYED_DATAGRAM)
         udp_deliver(s, &d->from, buf_bytes(&d->bytes));
     else
         deliver_frame(s, d);
@@ -89,12 +96,38 @@ void delay_message(struct shell *s, struct conn *c, struct bytes body, uint32_t 
     delayed_start(d, ms);
 }
 
+static int encode_whole(const struct message *m, struct buf *out)
+{
+    struct wire_frame frame;
+    int rc = wire_encode(m, out, &frame);
+    for (uint32_t i = 0; rc == KV_OK && i < frame.payload_count; i++)
+        rc = buf_append(out, blob_bytes(frame.payloads[i]));
+    return rc;
+}
+
+size_t delay_send(struct shell *s, struct conn *c, const struct message *m, uint32_t ms)
+{
+    struct delayed *d = delayed_create(s, bytes_str(""));
+    if (!d || encode_whole(m, &d->bytes) != KV_OK) {
+        if (d)
+            buf_deinit(&d->bytes);
+        free(d);
+        conn_close(c);
+        return 0;
+    }
+    d->kind = DELAYED_FRAME_OUT;
+    d->conn = c->self;
+    d->serial = c->serial;
+    delayed_start(d, ms);
+    return d->bytes.len;
+}
+
 void delay_datagram(struct shell *s, const struct addr *from, struct bytes datagram, uint32_t ms)
 {
     struct delayed *d = delayed_create(s, datagram);
     if (!d)
         return;
-    d->is_datagram = true;
+    d->kind = DELAYED_DATAGRAM;
     d->from = *from;
     delayed_start(d, ms);
 }

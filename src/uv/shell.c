@@ -117,6 +117,7 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
     struct verdict v = {0};
     if (s->faults.count)
         v = faults_judge(&s->faults, m->type == MSG_HELLO ? m->hello.member_id : c->member);
+    wan_judge_received(s, c, m, &v);
     if (v.drop || !access_allows(s, c, m))
         return;
     audit_message(s, c, m);
@@ -287,6 +288,7 @@ static void on_second(uv_timer_t *timer)
 {
     struct shell *s = container_of(timer, struct shell, second);
     tcp_check(s);
+    wan_tick(s);
     check_clock(s);
     check_loop(s);
     keys_look(s, s->second_us);
@@ -385,6 +387,7 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     names_init(&s->names, loop);
     arena_init(&s->receive_arena, WIRE_ARENA_MAX_BYTES);
     faults_init(&s->faults, shell_now_us());
+    wan_init(s);
     s->activity = activity_create(options->slow_request_ms);
     int rc = s->activity ? outbox_init(&s->out) : KV_E_NO_MEMORY;
     if (rc == KV_OK)

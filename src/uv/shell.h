@@ -31,10 +31,10 @@
 #define STOP_GRACE_US         UINT64_C(8000000) /* after SIGTERM: then it leaves whatever is in flight */
 #define LEAVE_GRACE_US        UINT64_C(1000000) /* then for reads that are still under way */
 #define LEAVE_POLL_MS         20u
-#define ACCEPT_EXTRA          64u   /* connections beside the clients': members, and before HELLO */
-#define FEED_MAX              64u   /* connections that a turn lets read on */
-#define DELAYED_MAX           4096u /* messages held back by a fault; more are lost */
-#define CLOCK_JUMP_WARN_MS    500   /* wall against monotonic, between two looks */
+#define ACCEPT_EXTRA          64u    /* connections beside the clients': members, and before HELLO */
+#define FEED_MAX              64u    /* connections that a turn lets read on */
+#define DELAYED_MAX           65536u /* messages held back by a fault; more are lost */
+#define CLOCK_JUMP_WARN_MS    500    /* wall against monotonic, between two looks */
 #define LOOP_STALL_WARN_US    UINT64_C(1000000)       /* this late with the one-second timer */
 #define RECEIVE_CLIENTS       (RECEIVE_MAX_BYTES / 2) /* members have the other half */
 
@@ -52,6 +52,7 @@ struct shell_options {
     bool open;             /* with keys: those without any are still let in */
     int64_t clock_skew_ms; /* lab: the wall clock is off from the start */
     struct log log;
+    const char *lab_links; /* The file of uv/wan.h, or NULL. */
 };
 
 struct shell_counters {
@@ -113,6 +114,7 @@ struct shell {
     struct outbox out;
     struct storage *storage;
     struct faults faults;
+    struct wan wan;
     struct activity *activity;
     struct rowcount rows;
     struct dead_rows dead_rows;
@@ -239,6 +241,8 @@ void keys_look(struct shell *s, uint64_t now_us); /* once a second */
 /* delay.c: messages held back by a fault; each is delivered later as if it had just come. */
 void delay_message(struct shell *s, struct conn *c, struct bytes body, uint32_t ms);
 void delay_datagram(struct shell *s, const struct addr *from, struct bytes datagram, uint32_t ms);
+/* Holds back a message for a client. Returns the size of its frame; on failure it closes the connection. */
+size_t delay_send(struct shell *s, struct conn *c, const struct message *m, uint32_t ms);
 void delay_deinit(struct shell *s);
 void udp_deliver(struct shell *s, const struct addr *from, struct bytes datagram);
 

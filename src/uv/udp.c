@@ -52,8 +52,12 @@ static uint32_t sender_of(struct shell *s, struct bytes datagram)
 static void receive(struct shell *s, const struct addr *from, struct bytes datagram)
 {
     struct verdict v = {0};
-    if (s->faults.count)
-        v = faults_judge(&s->faults, sender_of(s, datagram));
+    if (s->faults.count || s->wan.count) {
+        uint32_t sender = sender_of(s, datagram);
+        v = faults_judge(&s->faults, sender);
+        if (s->wan.count)
+            wan_judge_datagram(s, sender, &v);
+    }
     if (v.drop)
         return;
     for (int i = 0; i < 1 + v.twice; i++) {

@@ -212,6 +212,7 @@ static int serve(const struct kvd_options *o, const struct addr *addr, const str
         .sync = o->sync,
         .slow_request_ms = o->slow_request_ms,
         .lab = o->lab,
+        .lab_links = o->lab_links[0] ? o->lab_links : NULL,
         .open = o->accept_open,
         .memory_bytes = (size_t)o->memory_mib << 20,
         .clock_skew_ms = o->clock_skew_ms,

@@ -15,6 +15,7 @@ enum {
     KEY_KEYS,
     KEY_OPEN,
     KEY_LAB,
+    KEY_LAB_LINKS,
     KEY_SKEW,
     KEY_VALUE_MAX,
     KEY_CACHE,
@@ -152,6 +153,8 @@ static const struct argp_option OPTIONS[] = {
 
     {NULL, 0, NULL, 0, "Teaching and testing:", 6},
     {"lab", KEY_LAB, NULL, 0, "Allow fault injection with 'kvcli fault'", 0},
+    {"lab-links", KEY_LAB_LINKS, "FILE", 0,
+     "Emulate the links to other data centres; each line of FILE is 'NAME MS' or 'NAME cut'; needs --lab", 0},
     {"slow-motion", KEY_SLOW_MOTION, "TIMES", 0,
      "Slow down failure detection by this factor, the same on all nodes; needs --lab (default: 1)", 0},
     {"clock-skew", KEY_SKEW, "MS", 0, "Shift this node's wall clock by MS milliseconds; needs --lab", 0},
@@ -308,6 +311,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_KEYS: snprintf(o->keys, sizeof o->keys, "%s", flag_tls_dir(state, arg)); break;
     case KEY_OPEN: o->accept_open = true; break;
     case KEY_LAB: o->lab = true; break;
+    case KEY_LAB_LINKS: snprintf(o->lab_links, sizeof o->lab_links, "%s", arg); break;
     case KEY_SLOW_MOTION:
         o->slow_motion = (uint32_t)flag_number(state, "--slow-motion", arg, 1, SLOW_MOTION_MAX);
         break;
@@ -375,6 +379,8 @@ static void check(const struct kvd_options *o)
         usage("--accept-open needs --tls-dir");
     if (o->clock_skew_ms && !o->lab)
         usage("--clock-skew needs --lab");
+    if (o->lab_links[0] && !o->lab)
+        usage("--lab-links needs --lab");
     if (o->slow_motion > 1 && !o->lab)
         usage("--slow-motion needs --lab");
 }

@@ -39,6 +39,7 @@ struct kvd_options {
     char keys[4096]; /* their folder; "": none */
     bool accept_open;
     bool lab;
+    char lab_links[4096]; /* The path of the file; empty if there is none. */
     uint32_t slow_motion; /* membership's times are so many times as long; 1 */
     int64_t clock_skew_ms;
     enum log_level log_level;
