@@ -96,8 +96,8 @@ struct kv_txn_result {
     int status;
     const char *message; /* Never NULL. */
     enum kv_txn_outcome outcome;
-    /* If committed: an entry for each read and the new version for each write, in the order of the request. The version of
-     * a delete may be zero if the key was absent. */
+    /* If committed: an entry for each read and the new version for each write, in the order of the request. A version is
+     * zero if it is not known, as happens when a node applies the write before libkv does, or if a delete found no key. */
     const struct kv_txn_entry *reads;
     uint32_t read_count;
     const struct kv_stamp *versions;
@@ -107,6 +107,7 @@ struct kv_txn_result {
     struct kv_txn_entry actual;
     uint32_t us;       /* The time from the call to the result. */
     uint32_t attempts; /* More than 1 if libkv had to start the transaction again. */
+    uint8_t acked;     /* If committed: each write is on at least this many replicas. */
 };
 
 typedef void (*kv_txn_fn)(const struct kv_txn_result *result, void *arg);

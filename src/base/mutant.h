@@ -117,12 +117,22 @@
     X(factor_in_one_step, "the replication factor jumps to its target in one pass")           \
     X(lower_without_copy, "a replica is removed before the others have read it")
 
+/* Bugs of multi-key transactions. */
+#define MUTANT_TXN_TABLE(X)                                                                          \
+    X(txn_commit_ignores_id, "a commit succeeds although its primary lock is gone")                  \
+    X(txn_primary_released_early, "the primary lock is released together with the other locks")      \
+    X(txn_reads_unlocked, "a key that a transaction only reads is not locked")                       \
+    X(txn_single_read, "a read of several keys does not read them a second time")                    \
+    X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")          \
+    X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list") \
+    X(txn_read_unvalidated, "a read that takes locks does not check that it kept them")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
-        MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM)
+        MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

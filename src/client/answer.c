@@ -169,6 +169,8 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         refused(c, now_us, r, p, KV_E_CORRUPT, (struct numbers){0});
         return;
     }
+    if (r->step)
+        client_step_answered(r->step, m);
     client_result_response(c, r, t, p, m, now_us);
     client_request_finish(c, now_us, r, status);
 }
@@ -229,6 +231,7 @@ static enum message_type expected(const struct client_request *r)
     case CLIENT_PUT:
     case CLIENT_DEL:
     case CLIENT_CAUSAL:
+    case CLIENT_TXN:
     case CLIENT_UPDATE: break;
     }
     return MSG_RESPONSE;

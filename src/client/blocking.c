@@ -9,8 +9,8 @@
 
 struct kv_blocking {
     uv_loop_t loop;
-    struct client_done *result, *page; /* what the last ones point to */
-    char message[400];                 /* of the last call that did not come so far */
+    struct client_done *result, *page, *txn; /* what the last ones point to */
+    char message[400];                       /* of the last call that did not come so far */
 };
 
 int kv_connect(const struct kv_options *options, struct kv **out)
@@ -79,6 +79,7 @@ void kv_disconnect(struct kv *kv)
     run(kv, NULL);
     release(kv, &b->result);
     release(kv, &b->page);
+    release(kv, &b->txn);
     kv_free(kv);
     (void)uv_loop_close(&b->loop);
     free(b);
@@ -198,6 +199,33 @@ int kv_causal_wait(struct kv *kv, const void *key, size_t key_len, const struct 
     if (result)
         *result = call.done ? call.done->causal : (struct kv_causal_result){.result = common, .context = ""};
     return rc;
+}
+
+static void on_txn(const struct kv_txn_result *result, void *arg)
+{
+    keep(arg, container_of(result, struct client_done, txn));
+}
+
+int kv_txn_wait(struct kv *kv, const struct kv_txn *txn, const struct kv_request *request,
+                struct kv_txn_result *result)
+{
+    struct call call = {.kv = kv};
+    struct kv_txn_result none;
+    result = result ? result : &none;
+    int rc = may_wait(kv);
+    rc = rc ? rc : kv_txn(kv, txn, request, on_txn, &call);
+    if (rc) {
+        *result = (struct kv_txn_result){.status = rc,
+                                         .message = own_message(kv, kv_reason()),
+                                         .outcome = KV_TXN_NOT_APPLIED,
+                                         .actual.value = ""};
+        return rc;
+    }
+    run(kv, &call.over);
+    *result = call.done->txn;
+    release(kv, &kv->blocking->txn);
+    kv->blocking->txn = call.done;
+    return result->status;
 }
 
 /* A page that did not come leaves the last one where it is: `after` is a cursor in it, and the way to go on.

@@ -116,6 +116,7 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     c->free_slot = SLOT_NONE;
     client_follow_init(c);
     client_sessions_init(&c->sessions);
+    client_txns_init(&c->txns);
     int rc = set_options(c, options);
     if (rc) {
         client_destroy(c);
@@ -143,6 +144,7 @@ void client_destroy(struct client *c)
             client_request_destroy(c->slots[i].request);
         }
     client_sessions_deinit(c);
+    client_txns_deinit(c);
     client_late_destroy(&c->late);
     client_late_destroy(&c->late_spare);
     destroy_requests(&c->done);
@@ -178,6 +180,7 @@ bool client_shutdown(struct client *c, uint64_t now_us)
         if (c->slots[i].request && !c->slots[i].request->own)
             client_request_fail(c, now_us, c->slots[i].request);
     client_sessions_shutdown(c, now_us);
+    client_txns_continue(c, now_us);
     if (client_unsettled(c))
         return false;
     for (uint32_t i = 0; i < c->node_count; i++) {
@@ -293,11 +296,13 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
     }
     client_ring_heard(c, now_us, p, m->ring_epoch);
     client_address_look(c, now_us);
+    client_txns_continue(c, now_us);
 }
 
 void client_tick(struct client *c, uint64_t now_us)
 {
     client_sessions_tick(c, now_us);
+    client_txns_continue(c, now_us);
     client_late_tick(c, now_us);
     while (heap_deadline(&c->node_timers) <= now_us)
         client_node_tick(c, now_us, container_of(heap_first(&c->node_timers), struct client_node, timer));
@@ -315,11 +320,14 @@ void client_stood_still(struct client *c, uint64_t now_us, uint64_t for_us)
         if (c->slots[i].request)
             client_request_stood_still(c, now_us, c->slots[i].request, for_us);
     client_late_stood_still(c, for_us);
+    client_txns_stood_still(c, for_us);
     client_follow_stood_still(c, now_us);
 }
 
 uint64_t client_deadline_us(const struct client *c)
 {
+    if (!list_empty(&c->txns.answered))
+        return 0;
     uint64_t nodes = heap_deadline(&c->node_timers), requests = heap_deadline(&c->request_timers);
     uint64_t late = client_late_deadline_us(c), first = nodes < requests ? nodes : requests;
     first = min_u64(min_u64(first, late), client_sessions_deadline_us(&c->sessions));
@@ -344,7 +352,7 @@ struct client_done *client_next_done(struct client *c)
 
 uint32_t client_pending(const struct client *c)
 {
-    return c->pending + c->sessions.count;
+    return c->pending + c->sessions.count + c->txns.count;
 }
 
 uint64_t client_time_ms(const struct client *c, uint64_t now_us)
@@ -407,7 +415,7 @@ void client_check(const struct client *c)
         KV_ASSERT(r->slot == i && !slot->late);
         check_request(c, r);
         pending++;
-        begun += r->state != REQUEST_WAITING;
+        begun += r->state != REQUEST_WAITING && !r->step;
         bytes += r->weight_bytes;
     }
     for (uint32_t i = c->free_slot; i != SLOT_NONE; i = c->slots[i].next_free)

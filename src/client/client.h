@@ -24,6 +24,7 @@
 #include "kv_activity.h"
 #include "kv_follow.h"
 #include "kv_session.h"
+#include "kv_txn.h"
 #include "kv_update.h"
 #include "model/message.h"
 
@@ -92,12 +93,14 @@ enum client_op {
     CLIENT_CHANGE,
     CLIENT_REPAIR,
     CLIENT_ACTIVITY,
+    CLIENT_TXN, /* Never sent itself; its steps are CLIENT_UPDATE. */
 };
 
 /* The caller's callback, kept for the shell. */
 union client_callback {
     kv_result_fn result;
     kv_causal_fn causal;
+    kv_txn_fn txn;
     kv_scan_fn scan;
     kv_status_fn status;
     kv_stats_fn stats;
@@ -124,6 +127,8 @@ struct client_order {
     struct kv_session *session;       /* NULL: none */
     union client_callback callback;
     void *arg;
+    const struct kv_txn *txn;
+    bool is_step; /* Of a transaction. A full handle accepts it, so that locks can be released. */
 };
 
 /* The order for a read or a write of kv_causal.h. It borrows its arguments. */
@@ -147,6 +152,7 @@ struct client_done {
     union {
         struct kv_result result;
         struct kv_causal_result causal; /* It begins with `result`. */
+        struct kv_txn_result txn;
         struct kv_scan_page scan;
         struct kv_status status;
         struct kv_stats stats;
@@ -169,6 +175,8 @@ int client_add_nodes(struct client *c, uint64_t now_us, const char *list);
 
 /* Not finished yet. */
 uint32_t client_pending(const struct client *c);
+
+void client_txn_stop_after(struct client *c, enum kv_txn_step step); /* See kv_txn_stop_after. */
 
 /* The program waits in each call: nothing happens between them. */
 void client_set_waits(struct client *c);

@@ -314,9 +314,17 @@ void client_node_asked(struct client_node *p, uint64_t now_us)
         p->asked_us = now_us;
 }
 
+/* Requests that wait for a lock may fill the connection, so a few places are reserved for the lock's holder. */
+static bool has_room_for_next(const struct client_node *p)
+{
+    const struct try *next = container_of(p->queued.next, struct try, link);
+    return client_node_room(p) ||
+           (client_step_is_urgent(next->request->step) && p->in_flight < CONN_REQUESTS_MAX - 8);
+}
+
 void client_node_flush(struct client *c, uint64_t now_us, struct client_node *p)
 {
-    while (p->state == NODE_READY && client_node_room(p) && !list_empty(&p->queued))
+    while (p->state == NODE_READY && !list_empty(&p->queued) && has_room_for_next(p))
         client_try_send(c, now_us, container_of(p->queued.next, struct try, link));
 }
 

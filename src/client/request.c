@@ -396,7 +396,7 @@ void client_request_finish(struct client *c, uint64_t now_us, struct client_requ
         client_request_recycle(c, r);
     } else {
         client_result_end(c, r, status, now_us);
-        list_push_back(r->waiter ? &c->sessions.answered : &c->done, &r->link);
+        list_push_back(r->waiter ? &c->sessions.answered : r->step ? &c->txns.answered : &c->done, &r->link);
     }
     client_window_fill(c, now_us);
 }

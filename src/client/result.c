@@ -576,6 +576,7 @@ void client_result_end(struct client *c, struct client_request *r, int status, u
         d->changed.node = or_empty(d->changed.node);
         d->changed.us = us;
         break;
+    case CLIENT_TXN: break;
     case CLIENT_REPAIR:
         d->repair.status = status;
         d->repair.message = message;

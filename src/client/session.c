@@ -74,7 +74,7 @@ void session_op_deliver(struct client *c, uint64_t now_us, struct session_op *op
 {
     struct client_request *r = op->request;
     r->done.result.us = (uint32_t)(now_us - r->began_us);
-    list_push_back(&c->done, &r->link);
+    list_push_back(r->step ? &c->txns.answered : &c->done, &r->link);
     c->sessions.count--;
     c->sessions.bytes -= r->weight_bytes;
     if (op->successor)
@@ -228,7 +228,7 @@ static void ask_cluster(struct client *c, uint64_t now_us, struct session_op *op
         session_op_fail(c, now_us, op, rc, NULL);
 }
 
-static uint64_t distance_us(const struct client *c)
+uint64_t client_distance_us(const struct client *c)
 {
     uint64_t us = 0;
     for (uint32_t i = 0; i < c->node_count; i++) {
@@ -250,7 +250,7 @@ static void begin_with_ring(struct client *c, uint64_t now_us, struct session_op
     struct session_token *token = &op->session->token;
     const struct client_request *r = op->request;
     bool belongs = session_token_bind(token, c->cluster_hash, &c->ring_value);
-    op->distance_us = distance_us(c);
+    op->distance_us = client_distance_us(c);
     if (r->distance_us != UINT64_MAX)
         op->deadline_us = now_us + r->timeout_us + op->distance_us;
     if (!belongs && op->stage != STAGE_RING_AGAIN)

@@ -50,6 +50,9 @@ const char *client_session_refusal(const struct client *c, const struct client_o
 int client_session_hold(struct client *c, uint64_t now_us, struct kv_session *session,
                         struct client_request *r);
 
+/* What a default timeout grows by for the farthest connected node. */
+uint64_t client_distance_us(const struct client *c);
+
 void client_sessions_init(struct client_sessions *s);
 void client_sessions_deinit(struct client *c);
 uint64_t client_sessions_deadline_us(const struct client_sessions *s);

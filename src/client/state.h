@@ -30,6 +30,7 @@
 #include "client/follow.h"
 #include "client/lineage.h"
 #include "client/session.h"
+#include "client/txn_runner.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
 
@@ -178,6 +179,8 @@ struct client_request {
     enum request_state state;
     bool own; /* the library's, not the program's: brings a put to homes that have missed it */
     struct session_waiter *waiter; /* receives the finished request instead of the program; NULL: none */
+    struct txn_run *txn;           /* The transaction whose result this request carries, or NULL. */
+    struct txn_step *step;         /* The step of a transaction that this request performs, or NULL. */
     /* What is asked. */
     enum request_round round;
     uint32_t flags; /* enum kv_flag */
@@ -298,6 +301,7 @@ struct client {
     uint32_t late_spare_count;
     struct client_follow follow;
     struct client_sessions sessions;
+    struct client_txns txns;
     bool closed;
     uint64_t origin;
     struct prng prng;

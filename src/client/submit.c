@@ -57,6 +57,9 @@ static int check(const struct client *c, const struct client_order *o)
         return KV_E_CLOSED;
     if (client_session_refusal(c, o) || (o->causal && client_causal_invalid(o)))
         return KV_E_INVALID;
+    int rc = client_txn_check(o, NULL, 0);
+    if (rc != KV_OK || o->is_step)
+        return rc;
     if (o->key.len > KEY_MAX_BYTES || value_bytes(o) > VALUE_MAX_CEILING_BYTES ||
         o->after.key_len > KEY_MAX_BYTES)
         return KV_E_TOO_LARGE;
@@ -137,6 +140,8 @@ static void release_content(struct client_request *r)
     row_release(&r->coordination.found);
     if (r->done.is_causal)
         client_causal_release(&r->causal);
+    client_txn_free(r->txn);
+    r->txn = NULL;
     arena_deinit(&r->arena);
     r->key = r->after_key = r->value = NULL;
 }
@@ -337,7 +342,10 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     bool needs_first_home = client_is_update(r) || client_is_causal_write(r);
     if (r->via ? !r->via_node : needs_first_home && c->ring_value.epoch == 0)
         r->round = ROUND_RING;
-    client_window_wait(c, now_us, r);
+    if (r->step)
+        client_step_begin(c, now_us, r);
+    else
+        client_window_wait(c, now_us, r);
     return KV_OK;
 }
 
@@ -347,8 +355,9 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
     int rc = client_request_create(c, now_us, o, &r);
     if (rc)
         return rc;
-    rc = o->session && client_has_home(r) ? client_session_hold(c, now_us, o->session, r)
-                                          : client_request_launch(c, now_us, r);
+    rc = o->op == CLIENT_TXN                ? client_txn_submit(c, now_us, o, r)
+         : o->session && client_has_home(r) ? client_session_hold(c, now_us, o->session, r)
+                                            : client_request_launch(c, now_us, r);
     if (rc)
         client_request_destroy(r);
     return rc;

@@ -61,7 +61,10 @@ void client_try_begin(uint64_t now_us, struct client_request *r, struct client_n
     *t = (struct try){.request = r, .node = p, .state = TRY_QUEUED, .begun_us = now_us};
     t->number = (uint8_t)++r->sends;
     r->tried[r->tried_count++] = p->slot;
-    list_push_back(&p->queued, &t->link);
+    if (client_step_is_urgent(r->step))
+        list_push_front(&p->queued, &t->link);
+    else
+        list_push_back(&p->queued, &t->link);
     r->hedge_us = now_us + client_try_patience_us(r, p);
 }
 
@@ -125,6 +128,8 @@ static void fill_request(const struct client *c, const struct client_request *r,
         m->row = r->row;
     m->update = r->update;
     m->operation = r->causal.operation;
+    if (r->step)
+        client_step_fill(r->step, m);
     if (client_is_update(r) && r->row.expires_hlc) /* older nodes know only spans */
         m->update.ttl_ms = client_ttl_left_ms(c, r->row.expires_hlc, now_us);
 }
@@ -161,6 +166,7 @@ static enum message_type message_type(const struct client_request *r)
     case CLIENT_FAULT: return MSG_FAULT;
     case CLIENT_CHANGE: return MSG_CHANGE;
     case CLIENT_REPAIR: return MSG_REPAIR;
+    case CLIENT_TXN:
     case CLIENT_RING:
     case CLIENT_WHERE: break;
     }
@@ -188,7 +194,12 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     struct client_request *r = t->request;
     struct client_node *p = t->node;
     KV_ASSERT(t->state == TRY_QUEUED && p->state == NODE_READY);
-    if (r->row.raw_size > p->value_max_bytes) {
+    if (r->step && p->old_release && r->round == ROUND_FINAL) { /* That node would close the connection. */
+        r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
+        client_request_fail(c, now_us, r);
+        return;
+    }
+    if (r->row.raw_size > p->value_max_bytes && r->update.what != UPDATE_COMMIT) {
         r->refusal = (struct refusal){.status = KV_E_TOO_LARGE, .node = p};
         client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
         return;

@@ -98,6 +98,10 @@ static void call_back(const struct client_done *d)
         else if (!d->is_causal && d->callback.result)
             d->callback.result(&d->result, d->arg);
         break;
+    case CLIENT_TXN:
+        if (d->callback.txn)
+            d->callback.txn(&d->txn, d->arg);
+        break;
     case CLIENT_SCAN:
         if (d->callback.scan)
             d->callback.scan(&d->scan, d->arg);

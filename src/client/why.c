@@ -110,7 +110,12 @@ void client_order_why(const struct client *c, const struct client_order *o, int 
                       size_t size)
 {
     SAY("%s", kv_error_text(status));
-    if (status == KV_E_TOO_LARGE)
+    if (status != KV_E_CLOSED && client_txn_check(o, out, size) != KV_OK)
+        return;
+    if (status == KV_E_OVERLOADED && o->op == CLIENT_TXN && client_pending(c) < KV_REQUESTS_MAX)
+        SAY("pending requests would hold more than %u MiB, which is the limit of a handle; wait for answers",
+            KV_QUEUE_MAX_BYTES >> 20);
+    else if (status == KV_E_TOO_LARGE)
         too_large(o, out, size);
     else if (status == KV_E_INVALID)
         invalid(c, o, out, size);

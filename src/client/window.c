@@ -68,8 +68,10 @@ void client_window_over(struct client *c, uint64_t now_us, const struct client_r
 {
     if (r->state == REQUEST_WAITING || r->state == REQUEST_NEW)
         return;
-    c->begun--;
-    if (status == KV_OK || status == KV_E_NOT_FOUND)
+    if (status == KV_OK || status == KV_E_NOT_FOUND || (r->step && status == KV_E_CONDITION))
         c->progress_us = now_us;
+    if (r->step)
+        return;
+    c->begun--;
     adapt(c, now_us, r, status);
 }

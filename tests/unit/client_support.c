@@ -199,6 +199,7 @@ static void tell(struct world *w)
         case CLIENT_SCAN: d->callback.scan(&d->scan, d->arg); break;
         case CLIENT_STATUS: d->callback.status(&d->status, d->arg); break;
         case CLIENT_STATS: d->callback.stats(&d->stats, d->arg); break;
+        case CLIENT_TXN: d->callback.txn(&d->txn, d->arg); break;
         case CLIENT_ACTIVITY: d->callback.activity(&d->activity, d->arg); break;
         case CLIENT_RING: d->callback.ring(&d->ring, d->arg); break;
         case CLIENT_WHERE: d->callback.where(&d->where, d->arg); break;

@@ -1,0 +1,170 @@
+/* One transaction, as the state machine of its coordinator. docs/internals/multi-key-transactions.md explains the protocol.
+ *
+ * The transaction runs in rounds. A round has at most one step for each key, and the next round begins when all steps
+ * have ended. The state machine only chooses steps and interprets their answers; txn_runner.h turns them into requests.
+ *
+ *     without writes:  READ -> READ [-> READ]; if the keys keep changing, LOCK -> TRY_LOCKS -> VALIDATE
+ *     with writes:     LOCK -> TRY_LOCKS -> COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY
+ *     a busy key:      TRY_LOCKS -> BACK_OFF -> LOCK
+ *
+ * A failure before the commit leads to DISCARD, and from there to the end or to a new attempt. */
+#ifndef CLIENT_TXN_H
+#define CLIENT_TXN_H
+
+#include "base/arena.h"
+#include "kv_txn.h"
+#include "model/deed.h"
+#include "model/lock.h"
+
+#define TXN_MESSAGE_BYTES 512u
+
+enum txn_verb {
+    TXN_NO_STEP,
+    TXN_STEP_SETTLE, /* A read in the session, which brings the session's version of the key to a majority. */
+    TXN_STEP_READ,
+    TXN_STEP_WRITE, /* The conditional write that is the whole transaction. */
+    TXN_STEP_TRY_LOCK,
+    TXN_STEP_LOCK, /* Waits while another transaction holds the key. */
+    TXN_STEP_COMMIT,
+    TXN_STEP_APPLY,
+    TXN_STEP_DISCARD,
+};
+
+struct txn_version {
+    bool found;
+    struct stamp stamp;
+    uint64_t expires_hlc;
+};
+
+/* The byte strings are borrowed from the step's request. */
+struct txn_answer {
+    int status;
+    bool unknown; /* A step that failed may have taken effect. */
+    bool mergeable;
+    uint8_t acked;
+    const char *message;
+    struct lock_reply lock;
+    struct txn_version version;
+    struct blob *value;
+};
+
+enum txn_hold { TXN_UNLOCKED, TXN_MAYBE_LOCKED, TXN_LOCKED };
+
+struct txn_key {
+    struct bytes key;
+    uint32_t condition_count;
+    bool needs_value;     /* The key is read, or has conditions that its node cannot check alone. */
+    struct update update; /* The condition that the node checks, and the TTL. */
+    uint8_t intent;       /* enum lock_intent */
+    struct row row;       /* The value to put. */
+
+    enum txn_verb verb; /* The step of the current round. */
+    bool omits_value;
+    struct txn_answer answer;
+
+    enum txn_hold hold;
+    struct stamp lock_id;
+    struct txn_version seen;
+    bool has_value; /* `value` belongs to the version `seen`. */
+    struct blob *value;
+    struct stamp written;
+};
+
+enum txn_phase {
+    TXN_NEW,
+    TXN_SETTLE,
+    TXN_READ,
+    TXN_WRITE,
+    TXN_LOCK,      /* The first key that is not locked yet. */
+    TXN_TRY_LOCKS, /* All keys that are not locked yet. */
+    TXN_BACK_OFF,  /* Gives up the locks behind a busy key, so that waiting for that key cannot deadlock. */
+    TXN_COMMIT,
+    TXN_COMMIT_AGAIN, /* An earlier commit may have arrived. */
+    TXN_VALIDATE,     /* Discards the locks of a read, and learns whether they were still held. */
+    TXN_APPLY_SECONDARIES,
+    TXN_APPLY_PRIMARY,
+    TXN_DISCARD,
+    TXN_OVER,
+};
+
+struct txn_condition {
+    uint32_t key; /* An index into `keys`. */
+    enum kv_txn_test test;
+    struct stamp stamp;
+    struct bytes value;
+};
+
+/* What the runner knows at the end of a round. */
+struct txn_moment {
+    uint64_t now_us;
+    struct stamp unused_id;
+    bool may_restart; /* There is time for another attempt. */
+    bool may_repeat;  /* There is time to repeat the steps of this round. */
+};
+
+struct txn {
+    struct arena arena;
+    struct txn_key *keys; /* In byte order. The first key is the primary. */
+    uint32_t key_count;
+    struct txn_condition *conditions;
+    uint32_t *reads, *writes; /* Indexes into `keys`, in the order of the request. */
+    uint32_t condition_count, read_count, write_count;
+    bool in_session;
+    enum kv_txn_step stop_after;
+
+    enum txn_phase phase;
+    uint32_t repeats; /* The number of earlier rounds of this phase. */
+    struct stamp id;  /* Of this attempt. */
+    uint32_t attempts;
+    uint64_t round_began_us, previous_round_began_us;
+    struct blob *commit_record;
+
+    enum kv_txn_outcome outcome; /* 0: not decided. */
+    int status;
+    bool retriable; /* Another attempt may avoid this failure. */
+    uint32_t failed;
+    uint8_t acked;
+    struct kv_txn_entry *entries; /* Room for the result, so that a committed transaction cannot fail. */
+    struct kv_stamp *versions;
+    char message[TXN_MESSAGE_BYTES];
+};
+
+/* txn_plan.c */
+
+/* Checks the request without copying it. On an error, `why` receives the reason. */
+int txn_check(const struct kv_txn *request, char *why, size_t why_size);
+
+/* The size of the keys and values of a request that txn_check accepts. */
+size_t txn_bytes(const struct kv_txn *request);
+
+/* Copies a request that txn_check accepts. `*t` needs txn_deinit even after KV_E_NO_MEMORY. */
+int txn_init(struct txn *t, const struct kv_txn *request);
+void txn_deinit(struct txn *t);
+
+/* txn_protocol.c */
+
+/* Interprets the answers of the round that has ended, and sets the verbs of the next round. Returns false at the end. */
+bool txn_advance(struct txn *t, const struct txn_moment *moment);
+
+/* txn_outcome.c */
+
+/* Aborts the transaction if a condition fails on the seen version of `key`. Returns whether all of them hold. */
+bool txn_conditions_hold(struct txn *t, const struct txn_key *key);
+
+/* Records why the attempt ends without any effect. An earlier failure that rules out another attempt prevails. */
+void txn_fail(struct txn *t, const struct txn_key *key, int status, const char *why);
+
+void txn_decide(struct txn *t, enum kv_txn_outcome outcome, int status, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* Fills in the result of a transaction that is over. The result borrows from the transaction. */
+void txn_result(struct txn *t, uint64_t now_hlc, struct kv_txn_result *out);
+
+/* The length of the part of a step's message that gives the cause. The rest does not apply to the whole transaction. */
+int txn_cause_len(const char *message);
+
+/* Abbreviates a key for a message, with a '?' for each unprintable byte. */
+#define TXN_KEY_TEXT_BYTES 64u
+const char *txn_key_text(struct bytes key, char out[TXN_KEY_TEXT_BYTES]);
+
+#endif

@@ -1,0 +1,52 @@
+/* Runs the transactions of a handle: admits them in order, sends their steps as conditional writes, and keeps their time.
+ *
+ * Steps bypass the handle's window of requests, because the requests in the window may be waiting for the very locks that
+ * the steps would release. The number of running transactions is limited instead. */
+#ifndef CLIENT_TXN_RUNNER_H
+#define CLIENT_TXN_RUNNER_H
+
+#include "base/list.h"
+#include "client/client.h"
+
+#define TXN_RUNNING_MAX      256u
+#define TXN_RUNNING_KEYS_MAX 1024u
+
+struct client_request;
+struct txn_run;
+struct txn_step;
+
+struct client_txns {
+    struct list queued, running; /* Of struct txn_run. */
+    struct list answered;        /* The finished requests of steps. */
+    uint32_t count, running_count, running_keys;
+    size_t bytes;
+    uint64_t last_id;
+    enum kv_txn_step stop_after;
+};
+
+void client_txns_init(struct client_txns *txns);
+void client_txns_deinit(struct client *c);
+
+/* Takes over `request`, which is never launched and carries the result. On an error it stays with the caller. */
+int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
+                      struct client_request *request);
+
+/* Writes the reason if the order's transaction is refused as invalid or too large. Returns that status, or KV_OK. */
+int client_txn_check(const struct client_order *order, char *why, size_t why_size);
+
+/* Frees the transaction of a request whose result is no longer needed. NULL is ignored. */
+void client_txn_free(struct txn_run *run);
+
+/* Continues the transactions whose steps have ended. On a closed handle, this ends all transactions. */
+void client_txns_continue(struct client *c, uint64_t now_us);
+void client_txns_stood_still(struct client *c, uint64_t for_us);
+
+/* What the other parts of the client do for the request of a step. */
+void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r);
+void client_step_fill(const struct txn_step *step, struct msg_request *m);
+void client_step_answered(struct txn_step *step, const struct msg_response *m);
+
+/* Whether the step is part of a transaction that holds locks, and is answered without waiting for other locks. */
+bool client_step_is_urgent(const struct txn_step *step);
+
+#endif
