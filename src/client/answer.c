@@ -135,6 +135,7 @@ static int take_row(struct client *c, struct client_request *r, const struct msg
         /* The node remembers a refusal, so no other attempt of this write is applied either. */
         r->fate = m->refusal ? FATE_UNDONE : FATE_UNKNOWN;
     }
+    r->causal.ballot = m->ballot;
     if (r->done.is_causal)
         return client_causal_result(c, r, &m->row, status);
     bool has_value =

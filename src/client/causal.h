@@ -17,6 +17,7 @@ struct causal_request {
     int64_t number;            /* As in msg_response. */
     uint8_t refusal;           /* enum causal_refusal */
     struct blob *encoded;      /* Owns the result's `state`. */
+    struct stamp ballot;       /* The outer stamp, if the nodes store `state` wrapped. */
     struct blob *inflated;     /* Owns a sibling that was stored compressed. */
     void *lists;               /* Owns the result's values, vector and context. */
 };

@@ -270,8 +270,15 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
                           const struct msg_read_reply *m)
 {
     struct coordination *d = &r->coordination;
-    client_clock_receive(&c->clock, m->row.stamp.hlc);
-    bool differs = d->acked && r->round == ROUND_FINAL && stamp_cmp(d->seen, m->row.stamp) != 0;
+    bool wrapped = !stamp_is_zero(m->ballot);
+    struct stamp stored = wrapped ? m->ballot : m->row.stamp;
+    client_clock_receive(&c->clock, stored.hlc);
+    bool differs = d->acked && r->round == ROUND_FINAL && stamp_cmp(d->seen, stored) != 0;
+    /* Only a coordinator can wait for a lock, and trace the visible version of each replica. */
+    if (r->round == ROUND_FINAL && (m->locked || (wrapped && r->flags & KV_EXPLAIN))) {
+        give_up(c, now_us, r);
+        return;
+    }
     if (m->behind && r->round == ROUND_FINAL) { /* a node finds the others to ask */
         p->away_until_us = now_us + AWAY_US;
         give_up(c, now_us, r);
@@ -283,7 +290,8 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         return;
     }
     d->acked++;
-    d->seen = m->row.stamp;
+    d->seen = stored;
+    r->causal.ballot = m->ballot;
     if (p == d->asked.homes[0] && r->round == ROUND_FINAL)
         d->found = row_ref(&m->row);
     if (d->acked < d->needed)
@@ -315,7 +323,8 @@ static void answered(struct client *c, uint64_t now_us, struct client_request *r
 {
     bool write = m->type == MSG_WRITE_ACK;
     int status = status_of(m);
-    client_trace_answer(r, now_us, p, status, write ? r->row.stamp : m->read_reply.row.stamp);
+    if (write || r->round == ROUND_STAMP || stamp_is_zero(m->read_reply.ballot))
+        client_trace_answer(r, now_us, p, status, write ? r->row.stamp : m->read_reply.row.stamp);
     if (write)
         put_answered(c, now_us, r, p, status);
     else

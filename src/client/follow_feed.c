@@ -277,14 +277,23 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
 
 /* ---- what is told ---- */
 
+static struct stamp take_ballot(struct bytes *ballots)
+{
+    struct bytes encoded;
+    if (bytes_take(ballots, FOLLOW_BALLOT_BYTES, &encoded) != KV_OK)
+        return (struct stamp){0};
+    return (struct stamp){be64_get(encoded.data), be64_get(encoded.data + 8)};
+}
+
 /* What is listed for the first time has been there before. */
 static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed,
                       const struct msg_followed *m)
 {
-    struct bytes rest = blob_bytes(m->pack);
+    struct bytes rest = blob_bytes(m->pack), ballots = m->ballots;
     struct packed_row p;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint32_t partition = token_partition(key_token(p.key), f->partitions);
+        struct stamp ballot = take_ballot(&ballots);
         if (f->flags & KV_ONE_KEY && !bytes_eq(p.key, buf_bytes(&f->prefix)))
             continue;
         bool first = m->step == FOLLOW_LIST && !(f->listed[partition] & LISTED_EVER);
@@ -296,6 +305,7 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
                                 .silent = first && f->flags & KV_FROM_NOW,
                                 .relisted = m->step == FOLLOW_LIST,
                                 .merged = m->merged,
+                                .ballot = ballot,
                                 .listed = f->rounds[partition - f->first]};
         int rc = known_take(&f->known, &row, client_follow_hlc(c));
         if (rc != KV_OK && f->flags & KV_EVERY_COPY)

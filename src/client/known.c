@@ -142,6 +142,22 @@ static void take_overtaken(struct known *k, struct known_key *e, const struct kn
     changed(k, e, hlc);
 }
 
+/* Orders a row by its version, and by the ballots of wrapped rows where these decide what the replicas keep. */
+static int compare(const struct known_key *e, const struct known_row *r)
+{
+    int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
+    bool is_latest_ballot = stamp_cmp(r->ballot, e->ballot) > 0 && stamp_cmp(r->ballot, e->stamp) > 0;
+    if (newer < 0 && (is_latest_ballot || (r->merged && r->row.stamp.hlc == e->stamp.hlc)))
+        return 1;
+    return newer;
+}
+
+static bool has_lost_to_lock(const struct known_key *e, const struct known_row *r)
+{
+    return !r->got && stamp_cmp(r->row.stamp, e->stamp) > 0 && stamp_cmp(r->row.stamp, e->ballot) < 0 &&
+           stamp_cmp(r->ballot, e->ballot) < 0;
+}
+
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
 {
     struct known_key *e = known_find(k, r->key);
@@ -151,9 +167,11 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
     e = e ? e : add(k, r->key);
     if (!e)
         return KV_E_NO_MEMORY;
-    int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
-    if (r->merged && newer < 0 && r->row.stamp.hlc == e->stamp.hlc)
-        newer = 1;
+    if (has_lost_to_lock(e, r))
+        return KV_OK;
+    int newer = compare(e, r);
+    if (r->rewinds || stamp_cmp(r->ballot, e->ballot) > 0)
+        e->ballot = r->ballot;
     MUTANT(follower_takes_older, newer = 1);
     if (newer < 0 && !e->live && !k->forgets && live) {
         if (dispute(e, r))

@@ -9,7 +9,8 @@
  * comes to that node, which tells of it.
  *
  * There are two additions. A key that appears and dies between two events is still reported (`unsent`, `missed`). A key
- * returns to an older version if the cluster has lost the newer one (`rewinds`). */
+ * returns to an older version if the cluster has lost the newer one (`rewinds`), or if the newer one was a plain write that
+ * lost to a transaction's lock (`ballot`). */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H
 
@@ -29,6 +30,8 @@ struct known_key {
     struct heap_node expires; /* `at` is on the hybrid clock; in known.expiring while it lives */
     uint64_t token;
     struct stamp stamp;
+    struct stamp
+        ballot; /* The latest ballot of a wrapped row. A put with an earlier version has no effect. */
     uint64_t died_hlc;
     uint64_t round; /* of known.round, when a node last had it: not one that only has an older delete */
     struct row row; /* to be told: flags and size of the value, */
@@ -74,7 +77,8 @@ struct known_row {
     bool relisted; /* It comes from a listing, so the watch may have missed earlier versions. */
     bool rewinds;  /* It replaces a newer version, which the cluster has lost. */
     bool merged; /* It is the result of a merge, and replaces any other version with the same clock value. */
-    uint64_t listed; /* known.round when the watched node began to list this partition; 0 for a get. */
+    uint64_t listed;     /* known.round when the watched node began to list this partition; 0 for a get. */
+    struct stamp ballot; /* The outer stamp, if the node stores the row wrapped. */
 };
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc);
 

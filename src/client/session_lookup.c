@@ -84,6 +84,13 @@ static bool may_be_collected(const struct session_entry *need, const struct row 
     return row_is_absent(row) || row->stamp.hlc > need->stamp.hlc;
 }
 
+/* A write with an earlier version than a transaction's lock is lost, so no replica will ever return it. */
+static bool has_lost_to_lock(const struct lookup *l, const struct session_entry *need)
+{
+    struct row stored = {.kind = ROW_REGISTER, .stamp = l->result.ballot};
+    return session_entry_met_by(need, &stored);
+}
+
 enum evidence { EVIDENCE_SO_FAR, EVIDENCE_ALL_MEMBERS };
 
 static bool meets_all(const struct lookup *l, enum evidence evidence)
@@ -92,7 +99,7 @@ static bool meets_all(const struct lookup *l, enum evidence evidence)
         const struct session_entry *need = &l->needs[i];
         bool conclusive = evidence == EVIDENCE_ALL_MEMBERS || (need->settled && l->has_majority);
         MUTANT(session_believes_absence, conclusive = true);
-        if (!session_entry_met_by(need, &l->result.row) &&
+        if (!session_entry_met_by(need, &l->result.row) && !has_lost_to_lock(l, need) &&
             !(conclusive && may_be_collected(need, &l->result.row)))
             return false;
     }
@@ -304,6 +311,8 @@ static bool take_row(struct client *c, uint64_t now_us, struct lookup *l, const 
     int status = r->done.result.status;
     if ((status != KV_OK && status != KV_E_NOT_FOUND) || row_merge(&l->result.row, row, NULL) != KV_OK)
         return false;
+    if (stamp_cmp(r->causal.ballot, l->result.ballot) > 0)
+        l->result.ballot = r->causal.ballot;
     uint64_t hlc = client_clock_peek(&c->clock, now_us);
     if (status == KV_E_NOT_FOUND && !(row->flags & ROW_TOMBSTONE) && row->expires_hlc > hlc)
         hlc = row->expires_hlc;

@@ -201,11 +201,11 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
     int status = KV_OK;
     bool proven = false;
     if (r->op == OP_STAMP) {
-        row = r->row;
-        row.payload = NULL;
+        row = row_stamp_header(&r->row);
     } else {
         repair_stale(c, t, r);
-        if (row_is_dead(&r->row, t->hlc)) {
+        struct row visible = row_visible_header(&r->row, blob_bytes(r->row.payload));
+        if (row_is_dead(&visible, t->hlc)) {
             row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
             proven = quorum_proves_deletion(r->shape.homes, sure_count(r), homes_answered(r));
@@ -520,7 +520,8 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
         status = row_check(&a->row, c->config.value_max_bytes);
     if (status == KV_OK)
         status = row_came(c, r, g, &a->row);
-    trace(r, t, TRACE_ANSWER, g->peer->member, 0, status, a->row.stamp);
+    trace(r, t, TRACE_ANSWER, g->peer->member, 0, status,
+          a->row.payload && status == KV_OK ? row_visible_stamp(&a->row) : a->row.stamp);
     latest = latest && !g->writing;
     if (latest && g->state == TARGET_SENT)
         latency_record(&g->peer->read, t->now.mono_us - g->sent_us);

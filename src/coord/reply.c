@@ -85,6 +85,11 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
                    struct row owned)
 {
     KV_ASSERT(!request_answered(r));
+    struct stamp ballot = {0};
+    if (row_is_wrapped(&owned) && r->client.conn) { /* The node's own actors need the stored row. */
+        ballot = owned.stamp;
+        status = row_unwrap(&owned) == KV_OK ? status : KV_E_UNAVAILABLE;
+    }
     trace(r, t, TRACE_DECIDE, c->config.self, 0, status, owned.stamp);
     struct message *m = outbox_send(t->out, r->client, MSG_RESPONSE, r->client_id);
     struct msg_response *a = &m->response;
@@ -100,6 +105,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->coordinator = c->config.self;
     a->us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
     a->row = owned;
+    a->ballot = ballot;
     a->row.flags &= (uint8_t)~ROW_UPDATED;
     if (r->trace_count)
         copy_trace(r, &t->out->arena, a);

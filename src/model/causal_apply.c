@@ -2,6 +2,7 @@
 #include "model/causal_internal.h"
 
 #include "kv_error.h"
+#include "model/flatten.h"
 #include "model/clock.h"
 
 #include <stdlib.h>
@@ -207,10 +208,16 @@ static int delete_key(struct change *c, bool was_live)
     return s->kind == ROW_COUNTER ? vector_merge(&s->cancelled, &s->seen) : KV_OK;
 }
 
+static bool is_live(const struct change *c, const struct row *row)
+{
+    struct row visible = row_visible_header(row, blob_bytes(row->payload));
+    return !row_is_dead(&visible, c->author->hlc);
+}
+
 /* An operation never silently replaces a live value of another kind that its node can see. */
 static bool is_wrong_type(const struct change *c, const struct row *before)
 {
-    if (before->kind == c->op->kind || row_is_dead(before, c->author->hlc))
+    if (before->kind == c->op->kind || !is_live(c, before))
         return false;
     if (row_is_mergeable(before) || c->op->kind != ROW_CAUSAL)
         return true;
@@ -235,7 +242,7 @@ static int run(struct change *c, const struct row *own, const struct row *before
         c->actor = mine.actor;
 
     if (c->op->verb == CAUSAL_DELETE)
-        return delete_key(c, !row_is_dead(before, c->author->hlc));
+        return delete_key(c, is_live(c, before));
     if (c->op->kind == ROW_CAUSAL)
         return put(c, size_before);
     return c->op->kind == ROW_COUNTER ? add_to_counter(c) : change_set(c);

@@ -2,6 +2,7 @@
 #include "model/causal_internal.h"
 
 #include "kv_error.h"
+#include "model/lock.h"
 #include "model/value.h"
 
 /* Writes of different kinds are ordered by time. At the same time, a plain write is the latest, and otherwise the kind
@@ -18,6 +19,12 @@ static struct stamp reset_stamp(const struct row *row, uint8_t kind)
 /* A sibling has no expiry time of its own, so a value with a TTL cannot become one. */
 static int keep_as_sibling(struct row_view row, struct causal_state *s)
 {
+    struct wrapped wrapped;
+    if (row_is_wrapped(&row.head)) {
+        if (wrapped_decode(&row.head, row.payload, &wrapped) != KV_OK || wrapped.visible.kind != ROW_REGISTER)
+            return KV_OK;
+        row = (struct row_view){wrapped.visible, wrapped.visible_payload};
+    }
     const struct row *head = &row.head;
     if ((head->flags & ROW_TOMBSTONE) || head->expires_hlc || head->raw_size > CAUSAL_PLAIN_SIBLING_MAX_BYTES)
         return KV_OK;

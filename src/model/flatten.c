@@ -3,13 +3,14 @@
 
 #include "kv_error.h"
 #include "model/causal.h"
+#include "model/lock.h"
 
 int row_flatten(struct row *row)
 {
-    if (!row_is_mergeable(row))
-        return KV_OK;
+    int status = row_unwrap(row);
+    if (status != KV_OK || !row_is_mergeable(row))
+        return status;
     struct row flat = {.kind = ROW_REGISTER, .flags = row->flags & ROW_TOMBSTONE, .stamp = row->stamp};
-    int status = KV_OK;
     if (!(row->flags & ROW_TOMBSTONE)) {
         flat.raw_size = row->raw_size;
         if (row->payload)
@@ -20,4 +21,20 @@ int row_flatten(struct row *row)
     if (status == KV_OK)
         *row = flat;
     return status;
+}
+
+struct row row_visible_header(const struct row *row, struct bytes payload)
+{
+    struct row header = *row;
+    header.payload = NULL;
+    if (row_is_wrapped(row) && wrapped_visible_header(payload, &header) != KV_OK)
+        return row_absent();
+    return header;
+}
+
+struct row row_stamp_header(const struct row *row)
+{
+    struct row header = row_is_wrapped(row) ? (struct row){.kind = ROW_REGISTER, .stamp = row->stamp} : *row;
+    header.payload = NULL;
+    return header;
 }

@@ -34,6 +34,11 @@ struct msg_followed {
     bool merged;        /* CHANGES: the row is the flattened result of a merge. See node/follow_merged.h. */
     struct cursor next; /* LIST */
     struct blob *pack;  /* rows (model/pack.h); NULL: none */
+    /* For each row of the pack, the outer stamp of the stored row if that is wrapped, and zeros otherwise. It is empty if
+     * no row was unwrapped. */
+    struct bytes ballots;
 };
+
+#define FOLLOW_BALLOT_BYTES 16u /* The hlc and the origin, big-endian. */
 
 #endif

@@ -189,6 +189,7 @@ struct msg_response {
     const struct trace_line *trace;
     struct lock_reply lock;
     struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
+    struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
 };
 
 struct msg_scan {
@@ -352,7 +353,8 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
-    bool locked; /* To a client: `row` is the visible part of a locked row. */
+    bool locked;         /* To a client: `row` is the visible part of a locked row. */
+    struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */
 };
 
 struct msg_range {

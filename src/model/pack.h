@@ -8,11 +8,14 @@
 #define MODEL_PACK_H
 
 #include "model/event.h"
+#include "model/lock.h"
 
 /* Of a pack of one row: the largest payload that any message has. */
 #define PACK_ROW_EXTRA_BYTES 8u
-#define PACK_MAX_BYTES       (PACK_ROW_EXTRA_BYTES + KEY_MAX_BYTES + ROW_HEADER_BYTES + VALUE_MAX_CEILING_BYTES)
-#define PACK_ROWS_MAX        2048u /* rows of one pack */
+#define PACK_MAX_BYTES                                                                       \
+    (PACK_ROW_EXTRA_BYTES + KEY_MAX_BYTES + ROW_HEADER_BYTES + 2 * VALUE_MAX_CEILING_BYTES + \
+     WRAPPED_EXTRA_MAX_BYTES)
+#define PACK_ROWS_MAX 2048u /* rows of one pack */
 
 struct packed_row {
     struct bytes key;

@@ -3,6 +3,7 @@
 
 #include "kv_error.h"
 #include "model/limits.h"
+#include "model/lock.h"
 
 #define ROW_FLAGS (ROW_TOMBSTONE | ROW_LZ4 | ROW_UPDATED)
 
@@ -42,11 +43,16 @@ bool row_sizes_agree(const struct row *r, size_t payload_bytes)
     return payload_bytes == r->raw_size;
 }
 
+uint32_t row_size_max(const struct row *r, uint32_t value_max_bytes)
+{
+    return row_is_wrapped(r) ? wrapped_max_bytes(value_max_bytes) : value_max_bytes;
+}
+
 int row_check(const struct row *r, uint32_t value_max_bytes)
 {
     if (!fields_ok(r))
         return KV_E_INVALID;
-    if (r->raw_size > value_max_bytes)
+    if (r->raw_size > row_size_max(r, value_max_bytes))
         return KV_E_TOO_LARGE;
     return row_sizes_agree(r, blob_bytes(r->payload).len) ? KV_OK : KV_E_INVALID;
 }
@@ -87,7 +93,8 @@ int row_peek(struct bytes in, struct row *out)
     int status = row_decode_header(in, out);
     if (status != KV_OK)
         return status;
-    if (out->raw_size <= VALUE_MAX_CEILING_BYTES && row_sizes_agree(out, in.len - ROW_HEADER_BYTES))
+    if (out->raw_size <= row_size_max(out, VALUE_MAX_CEILING_BYTES) &&
+        row_sizes_agree(out, in.len - ROW_HEADER_BYTES))
         return KV_OK;
     *out = row_absent();
     return KV_E_CORRUPT;

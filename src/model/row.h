@@ -97,6 +97,9 @@ bool row_wins(const struct row *a, const struct row *b);
 /* The row reads as absent: absent, a tombstone, or expired at hybrid time `hlc`. */
 bool row_is_dead(const struct row *r, uint64_t hlc);
 
+/* The largest `raw_size` of a row with these flags. A wrapped row may hold two values and a commit record. */
+uint32_t row_size_max(const struct row *r, uint32_t value_max_bytes);
+
 /* Whether the fields can be a row: known kind and flags, sizes that agree and are within `value_max` bytes, a
  * stamp. All rows are checked with this before they reach the engine, so that its merge can never fail.
  * KV_E_INVALID, KV_E_TOO_LARGE. */

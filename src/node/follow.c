@@ -196,15 +196,30 @@ void follow_closed(struct node *n, uint64_t conn)
 
 /* ---- a page of what there is ---- */
 
+int follow_flatten(struct row *row)
+{
+    int status = row_flatten(row);
+    /* A pack cannot hold an absent row. A tombstone that is older than every write has the same meaning. */
+    if (status == KV_OK && row_is_absent(row))
+        *row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {.hlc = 1}};
+    row->flags &= (uint8_t)~ROW_UPDATED;
+    return status;
+}
+
+static void put_ballot(uint8_t *ballots, uint32_t index, struct stamp ballot)
+{
+    be64_put(ballots + (size_t)index * FOLLOW_BALLOT_BYTES, ballot.hlc);
+    be64_put(ballots + (size_t)index * FOLLOW_BALLOT_BYTES + 8, ballot.origin);
+}
+
 /* If changes were notified while the page was read, one may have been a plain operand of a key that was not known to be
  * mergeable yet. Such a key is read again. */
 static int flatten_listed(struct node *n, const struct feed *f, struct page_entry *entry)
 {
     struct follow_merged *merged = &n->follow.merged;
     int status = KV_OK;
-    entry->row.flags &= (uint8_t)~ROW_UPDATED;
     if (!row_is_mergeable(&entry->row))
-        return KV_OK;
+        return follow_flatten(&entry->row);
     if (f->told != f->told_at_list && !follow_merged_has(merged, entry->key))
         status = follow_merged_reread(n, entry->key, entry->row.stamp);
     if (status == KV_OK)
@@ -215,12 +230,16 @@ static int flatten_listed(struct node *n, const struct feed *f, struct page_entr
 static void say_page(struct node *n, struct feed *f, const struct event *in)
 {
     struct page_entry *kept = arena_alloc(&n->out->arena, (in->page.count + 1) * sizeof *kept);
+    uint8_t *ballots = arena_alloc(&n->out->arena, ((size_t)in->page.count + 1) * FOLLOW_BALLOT_BYTES);
+    bool unwrapped = false;
     uint32_t count = 0;
-    int status = kept ? KV_OK : KV_E_NO_MEMORY;
+    int status = kept && ballots ? KV_OK : KV_E_NO_MEMORY;
     for (uint32_t i = 0; status == KV_OK && i < in->page.count; i++) {
         const struct page_entry *entry = &in->page.entries[i];
         if (!has_bit(&f->lists, ring_partition(n->ring, key_token(entry->key))))
             continue;
+        unwrapped |= row_is_wrapped(&entry->row);
+        put_ballot(ballots, count, row_is_wrapped(&entry->row) ? entry->row.stamp : (struct stamp){0});
         kept[count] = (struct page_entry){.key = entry->key, .row = row_ref(&entry->row)};
         status = flatten_listed(n, f, &kept[count++]);
     }
@@ -234,6 +253,7 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
         return;
     }
     page->pack = pack;
+    page->ballots = bytes_of(ballots, unwrapped ? (size_t)fit * FOLLOW_BALLOT_BYTES : 0);
     page->done = in->page.done && fit == count;
     page->next = in->page.next;
     if (fit < count)
@@ -347,16 +367,21 @@ static struct blob *share_row(const struct node *n, const struct feed *f, struct
     return wants(n, f, token, row->key) ? blob_ref(pack) : NULL;
 }
 
-void follow_notify(struct node *n, struct blob *pack, bool merged)
+void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row first;
     if (pack_take(&rest, &first) != KV_OK)
         return;
+    uint8_t encoded[FOLLOW_BALLOT_BYTES];
+    put_ballot(encoded, 0, ballot);
+    struct bytes ballots = {0};
+    if (!stamp_is_zero(ballot))
+        ballots = arena_copy(&n->out->arena, bytes_of(encoded, sizeof encoded));
     uint64_t token = key_token(first.key);
     for (uint32_t i = n->follow.count; i-- > 0;) {
         struct feed *f = &n->follow.feeds[i];
-        bool lost = false;
+        bool lost = !stamp_is_zero(ballot) && !ballots.len;
         struct blob *rows = rest.len ? share(n, f, pack, &lost) : share_row(n, f, pack, &first, token);
         size_t bytes = blob_bytes(rows).len + FOLLOW_CHANGE_BYTES;
         bool full = f->told > f->taken && f->told - f->taken + bytes > FOLLOW_WINDOW_BYTES;
@@ -369,6 +394,7 @@ void follow_notify(struct node *n, struct blob *pack, bool merged)
             struct msg_followed *change = say(n, f, FOLLOW_CHANGES);
             change->pack = rows;
             change->merged = merged;
+            change->ballots = ballots;
         }
     }
 }

@@ -65,9 +65,13 @@ void follow_pack(struct node *n, uint64_t op, struct blob *pack);
 void follow_written(struct node *n, const struct event *in);
 void follow_stored(struct node *n, const struct event *in);
 
-/* Whether any watcher covers the key; and the notification of a pack of plain or flattened rows. */
+/* Whether any watcher covers the key; and the notification of a pack of plain or flattened rows. A `ballot`
+ * other than zero is the outer stamp of the only row, which was unwrapped. */
 bool follow_wanted(const struct node *n, struct bytes key);
-void follow_notify(struct node *n, struct blob *pack, bool merged);
+void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp ballot);
+
+/* Replaces a stored row by what watchers receive. KV_E_CORRUPT and KV_E_NO_MEMORY leave the row absent. */
+int follow_flatten(struct row *row);
 
 /* Makes every watcher list again, because the store has changed in a way that no notification describes. */
 void follow_relist(struct node *n);

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "model/flatten.h"
 #include "model/pack.h"
 
 struct reread {
@@ -64,20 +63,46 @@ static bool may_be_merged(const struct follow_merged *m, const struct packed_row
     return row_is_mergeable(&p->row) || (m->filter && follow_merged_has(m, p->key));
 }
 
-static bool has_merged_rows(const struct follow_merged *m, const struct blob *pack)
+static int notify_row(struct node *n, struct bytes key, const struct row *row)
+{
+    struct page_entry entry = {.key = key, .row = row_ref(row)};
+    int status = follow_flatten(&entry.row);
+    if (status != KV_OK)
+        return status;
+    struct blob *pack = pack_rows(&entry, 1);
+    row_release(&entry.row);
+    if (!pack)
+        return KV_E_NO_MEMORY;
+    follow_notify(n, pack, row_is_mergeable(row), row_is_wrapped(row) ? row->stamp : (struct stamp){0});
+    blob_unref(pack);
+    return KV_OK;
+}
+
+/* A wrapped row may be the first that this replica learns of the visible version, so watchers receive it. They report only
+ * a version that they do not have yet. */
+static int notify_wrapped(struct node *n, const struct packed_row *p)
+{
+    struct row row = p->row;
+    row.payload = blob_copy(p->payload);
+    int status = row.payload ? notify_row(n, p->key, &row) : KV_E_NO_MEMORY;
+    row_release(&row);
+    return status;
+}
+
+static bool is_all_plain(const struct follow_merged *m, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     while (rest.len && pack_take(&rest, &p) == KV_OK)
-        if (may_be_merged(m, &p))
-            return true;
-    return false;
+        if (may_be_merged(m, &p) || row_is_wrapped(&p.row))
+            return false;
+    return true;
 }
 
 void follow_merged_written(struct node *n, struct blob *pack)
 {
-    if (!has_merged_rows(&n->follow.merged, pack)) {
-        follow_notify(n, pack, false);
+    if (is_all_plain(&n->follow.merged, pack)) {
+        follow_notify(n, pack, false, (struct stamp){0});
         return;
     }
     struct buf plain = {0};
@@ -90,6 +115,8 @@ void follow_merged_written(struct node *n, struct blob *pack)
             continue;
         if (may_be_merged(&n->follow.merged, &p))
             status = follow_merged_reread(n, p.key, (struct stamp){0, 0});
+        else if (row_is_wrapped(&p.row))
+            status = notify_wrapped(n, &p);
         else
             status = buf_append(&plain, bytes_of(from, (size_t)(rest.data - from)));
     }
@@ -97,25 +124,9 @@ void follow_merged_written(struct node *n, struct blob *pack)
     if (status != KV_OK || (plain.len && !others))
         follow_relist(n);
     else if (others)
-        follow_notify(n, others, false);
+        follow_notify(n, others, false, (struct stamp){0});
     blob_unref(others);
     buf_deinit(&plain);
-}
-
-static int notify_row(struct node *n, struct bytes key, const struct row *row)
-{
-    struct page_entry entry = {.key = key, .row = row_ref(row)};
-    int status = row_flatten(&entry.row);
-    if (status != KV_OK)
-        return status;
-    entry.row.flags &= (uint8_t)~ROW_UPDATED;
-    struct blob *pack = pack_rows(&entry, 1);
-    row_release(&entry.row);
-    if (!pack)
-        return KV_E_NO_MEMORY;
-    follow_notify(n, pack, row_is_mergeable(row));
-    blob_unref(pack);
-    return KV_OK;
 }
 
 static struct bytes key_of(const struct reread *r)

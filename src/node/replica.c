@@ -277,8 +277,8 @@ static bool is_client(const struct node *n, struct endpoint to)
     return c && !c->member;
 }
 
-static void reply_read(struct node *n, struct endpoint to, uint64_t id, int status, const struct row *row,
-                       bool promised, bool full)
+static struct msg_read_reply *reply_read(struct node *n, struct endpoint to, uint64_t id, int status,
+                                         const struct row *row, bool promised, bool full)
 {
     struct message *m = outbox_send(n->out, to, MSG_READ_REPLY, id);
     m->read_reply.promised = promised;
@@ -290,10 +290,11 @@ static void reply_read(struct node *n, struct endpoint to, uint64_t id, int stat
         m->read_reply.row = row_ref(row);
     if (m->read_reply.row.flags & ROW_UPDATED && is_client(n, to))
         m->read_reply.row.flags &= (uint8_t)~ROW_UPDATED;
+    return &m->read_reply;
 }
 
-static void reply_local(struct node *n, struct endpoint to, uint64_t id, int status, const struct row *row,
-                        bool wants_state, uint64_t us)
+static struct msg_response *reply_local(struct node *n, struct endpoint to, uint64_t id, int status,
+                                        const struct row *row, bool wants_state, uint64_t us)
 {
     struct message *m = outbox_send(n->out, to, MSG_RESPONSE, id);
     bool answered = status == KV_OK;
@@ -316,6 +317,7 @@ static void reply_local(struct node *n, struct endpoint to, uint64_t id, int sta
                                        .flags = ROW_TOMBSTONE,
                                        .stamp = row->stamp};
     m->response.row.flags &= (uint8_t)~ROW_UPDATED;
+    return &m->response;
 }
 
 void replica_local_get(struct node *n, struct endpoint from, const struct message *m)
@@ -334,23 +336,40 @@ static void count_get(struct node *n, const struct row *row)
         n->asked.gets_ok++;
 }
 
+/* Replaces a stored row by what a client may see of it. */
+static int prepare_for_client(const struct replica_op *op, struct row *row)
+{
+    if (!row->payload) /* The client has asked only for the version. */
+        *row = row_stamp_header(row);
+    return op->wants_state ? row_unwrap(row) : row_flatten(row);
+}
+
 void replica_read(struct node *n, const struct event *in)
 {
     struct replica *r = &n->replica;
     struct replica_op *op = completed(r, in->read.op);
-    r->reads++;
-    if (op->counts && in->read.status == KV_OK)
-        count_get(n, &in->read.row);
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    if (row_is_mergeable(&row) && !op->wants_state && (op->type != MSG_READ || is_client(n, op->from)) &&
-        row_flatten(&row) != KV_OK)
+    bool converts =
+        (row_is_mergeable(&row) || row_is_wrapped(&row)) && (op->type != MSG_READ || is_client(n, op->from));
+    bool locked = converts && row_is_locked(&row);
+    struct stamp ballot = converts && row_is_wrapped(&row) ? row.stamp : (struct stamp){0};
+    if (converts && prepare_for_client(op, &row) != KV_OK)
         status = KV_E_UNAVAILABLE;
+    r->reads++;
+    if (op->counts && status == KV_OK)
+        count_get(n, &row);
     if (op->type == MSG_READ) {
-        reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
+        struct msg_read_reply *reply =
+            reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
+        reply->ballot = ballot;
+        reply->locked = locked;
+        reply->behind |= locked; /* Released clients then ask a coordinator, which knows about locks. */
         recall(n, op);
-    } else
-        reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us);
+    } else {
+        reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us)
+            ->ballot = ballot;
+    }
     row_release(&row);
     end(r, op);
 }
@@ -391,10 +410,13 @@ void replica_page(struct node *n, const struct event *in)
         end(r, op);
         return;
     }
+    uint32_t count = 0;
     for (uint32_t i = 0; i < in->page.count; i++) {
-        entries[i].key = in->page.entries[i].key;
-        entries[i].row = in->page.entries[i].row;
-        entries[i].row.payload = NULL; /* a page of keys: values are fetched one by one */
+        const struct page_entry *entry = &in->page.entries[i];
+        if (row_is_absent(&entry->row)) /* The stored row wraps an absent key. */
+            continue;
+        entries[count] = (struct scan_entry){entry->key, entry->row};
+        entries[count++].row.payload = NULL; /* a page of keys: values are fetched one by one */
     }
     struct message *m = outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id);
     m->range_page = (struct msg_range_page){
@@ -402,7 +424,7 @@ void replica_page(struct node *n, const struct event *in)
         .done = in->page.done,
         .behind = catchup_behind(n),
         .next = in->page.next,
-        .count = in->page.count,
+        .count = count,
         .entries = entries,
     };
     end(r, op);

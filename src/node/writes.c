@@ -9,7 +9,7 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
-    if (row_is_mergeable(row))
+    if (row_is_mergeable(row) || row_is_wrapped(row))
         support_use(n);
     purge_wrote(n->purge, step_of(n), key, row);
     if (n->promises.table)
@@ -30,7 +30,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     uint64_t newest = 0;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
-        if (row_is_mergeable(&p.row))
+        if (row_is_mergeable(&p.row) || row_is_wrapped(&p.row))
             support_use(n);
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))

@@ -5,7 +5,9 @@
 
 #include "base/buf.h"
 #include "kv_error.h"
+#include "model/flatten.h"
 #include "model/key.h"
+#include "model/lock.h"
 
 #define AHEAD     8u   /* rows that are on their way from memory while one is looked at */
 #define ROW_BYTES 192u /* of a small one: its key lies behind the payload */
@@ -75,8 +77,11 @@ static int add(struct filling *f, const struct match *m)
     struct page_entry entry = {.key = arena_copy(page->arena, held_key(m->held)), .row = held_head(m->held)};
     if (!entry.key.data)
         return KV_E_NO_MEMORY;
-    if (page->values && m->marks & MARK_BARE)
+    bool unwraps = page->unwraps && row_is_wrapped(&entry.row);
+    if ((page->values || unwraps) && m->marks & MARK_BARE)
         return KV_E_AGAIN;
+    if (unwraps)
+        entry.row = row_visible_header(&entry.row, blob_bytes(held_payload(m->held, m->marks)));
     if (page->values)
         entry.row.payload = held_payload(m->held, m->marks);
     f->key_bytes += entry.key.len;

@@ -20,6 +20,7 @@ struct rows_page {
     uint32_t limit;       /* entries at most */
     uint32_t limit_bytes; /* The row that reaches this size is the last. 0: ROWS_PAGE_MAX_BYTES. */
     bool values;          /* each entry has a reference to its payload */
+    bool unwraps;         /* The entries are the headers of the visible rows. */
     struct arena *arena;
     struct page_entry *entries;
     uint32_t count;

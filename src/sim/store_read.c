@@ -1,5 +1,6 @@
 /* What a store answers without changing a row; see store.h. */
 #include "kv_error.h"
+#include "model/flatten.h"
 #include "model/key.h"
 #include "sim/store_state.h"
 
@@ -49,8 +50,8 @@ static void read_range(const struct sim_store *st, const struct effect *e, uint3
             continue;
         }
         bytes += r->at.key.len;
-        entries[out->page.count] = (struct page_entry){.key = r->at.key, .row = r->row};
-        entries[out->page.count++].row.payload = NULL;
+        entries[out->page.count++] = (struct page_entry){
+            .key = r->at.key, .row = row_visible_header(&r->row, blob_bytes(r->row.payload))};
     }
     out->page.done = i == st->rows.count && !gap;
 }

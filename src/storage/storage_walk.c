@@ -72,6 +72,7 @@ bool walk_page(struct storage *s, struct storage_job *job)
                              .until_token = job->run.until_token,
                              .limit_bytes = job->run.limit_bytes,
                              .values = job->type == EF_STORE_ROWS && !job->run.headers,
+                             .unwraps = job->type == EF_STORE_RANGE,
                              .arena = &job->arena};
     if (rows_page(&s->rows, &page) != KV_OK)
         return false;

@@ -1,5 +1,6 @@
-/* Releases before 0.4.0 would discard mergeable rows as soon as they opened the store. They do refuse a store whose
- * OPTIONS file names an unknown merge operator. So the operator changes its name before the first such row is written. */
+/* Releases before 0.4.0 would discard mergeable and wrapped rows as soon as they opened the store. They do refuse a store
+ * whose OPTIONS file names an unknown merge operator. So the operator changes its name before the first such row is
+ * written. */
 #include "store/engine.h"
 
 int fence_for_rows(struct store *s, const struct store_put *puts, size_t count)
@@ -8,7 +9,7 @@ int fence_for_rows(struct store *s, const struct store_put *puts, size_t count)
     if (atomic_load(&s->fenced))
         return KV_OK;
     for (size_t i = 0; i < count; i++)
-        needed = needed || row_is_mergeable(&puts[i].row);
+        needed = needed || row_is_mergeable(&puts[i].row) || row_is_wrapped(&puts[i].row);
     if (!needed)
         return KV_OK;
     if (s->refused)

@@ -2,11 +2,14 @@
  * for a rare prefix answers in time and says how far it got. */
 #include "store/engine.h"
 
+#include "model/flatten.h"
+
 /* Headers are wanted, but the engine reads whole rows: bounds the disk's work for a page of large values. */
 #define PAGE_READ_MAX_BYTES (8u << 20)
 
 struct page {
     struct store_run run;
+    bool unwraps; /* The entries are the headers of the visible rows. */
     struct arena *arena;
     struct engine_key last; /* looked at; a copy, because the walk moves on */
     struct page_entry *entries;
@@ -44,9 +47,13 @@ static int page_take(struct page *p, const struct walk *w)
     if (!entry->key.data)
         return KV_E_NO_MEMORY;
     int status = p->run.headers ? row_decode_header(value, &entry->row) : row_decode(value, &entry->row);
-    if (status == KV_OK)
-        p->count++;
-    return status;
+    if (status != KV_OK)
+        return status;
+    if (p->unwraps)
+        entry->row = row_visible_header(
+            &entry->row, bytes_of(value.data + ROW_HEADER_BYTES, value.len - ROW_HEADER_BYTES));
+    p->count++;
+    return KV_OK;
 }
 
 /* The last key looked at, or where the page began when there was none. */
@@ -128,6 +135,7 @@ int store_range(struct store *s, struct cursor after, struct bytes prefix, uint3
                 bool *done)
 {
     struct page page = {.run = {.after = after, .prefix = prefix, .limit = limit, .headers = true},
+                        .unwraps = true,
                         .arena = arena};
     return read_page(&page, s, entries, count, next, done);
 }

@@ -11,7 +11,10 @@
 
 static uint32_t frame_max(const struct conn *c)
 {
-    return c->accepted ? c->shell->options.value_max_bytes + FRAME_EXTRA_MAX_BYTES : STRANGER_MAX_BYTES;
+    uint32_t value_max_bytes = c->shell->options.value_max_bytes;
+    if (!c->accepted)
+        return STRANGER_MAX_BYTES;
+    return (c->member ? wrapped_max_bytes(value_max_bytes) : value_max_bytes) + FRAME_EXTRA_MAX_BYTES;
 }
 
 /* ---- memory for frames ---- */

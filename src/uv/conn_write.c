@@ -23,8 +23,10 @@ static size_t queue_max(const struct conn *c)
 void conn_bound_answer(struct conn *c, struct message *m)
 {
     struct row *row = m->type == MSG_RESPONSE ? &m->response.row : &m->read_reply.row;
-    if ((m->type != MSG_RESPONSE && m->type != MSG_READ_REPLY) ||
-        conn_queued(c) + blob_bytes(row->payload).len <= values_max(c) || !row->payload)
+    if ((m->type != MSG_RESPONSE && m->type != MSG_READ_REPLY) || !row->payload)
+        return;
+    /* A wrapped row can exceed the bound by itself, and must still be readable. */
+    if (conn_queued(c) + (row_is_wrapped(row) ? 0 : row->payload->len) <= values_max(c))
         return;
     c->shell->counters.answers_refused++;
     row_release(row);

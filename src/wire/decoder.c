@@ -131,9 +131,9 @@ static int check_header(const struct row *row, uint32_t value_max_bytes)
     struct row same;
     row_encode_header(row, header);
     if (row_decode_header(bytes_of(header, sizeof header), &same) ||
-        (row->flags & ROW_TOMBSTONE && !row_is_mergeable(row)))
+        (row->flags & ROW_TOMBSTONE && !row_is_mergeable(row) && !row_is_wrapped(row)))
         return KV_E_INVALID;
-    return row->raw_size > value_max_bytes ? KV_E_TOO_LARGE : KV_OK;
+    return row->raw_size > row_size_max(row, value_max_bytes) ? KV_E_TOO_LARGE : KV_OK;
 }
 
 struct row wire_take_row(struct decoder *d, const Gureum__Row *row, enum wire_row kind)

@@ -52,6 +52,7 @@ static void followed_encode(struct encoder *e, const struct message *m)
     body.misses = followed->misses;
     body.merged = followed->merged;
     body.done = followed->done;
+    body.ballots = wire_bytes(followed->ballots);
     body.next = followed->step == FOLLOW_LIST ? &next : NULL;
     body.payload_size = (uint32_t)blob_bytes(followed->pack).len;
     wire_put_body(e, &body);
@@ -71,6 +72,7 @@ static void followed_decode(struct decoder *d, const void *body, struct message 
         .done = b->done != 0,
         .next = wire_take_cursor(d, b->next),
         .pack = wire_take_payload(d, b->payload_size),
+        .ballots = bytes_of(b->ballots.data, b->ballots.len),
     };
 }
 

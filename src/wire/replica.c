@@ -141,6 +141,8 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.promised = m->read_reply.promised;
     body.behind = m->read_reply.behind;
     body.full = m->read_reply.full;
+    body.ballot_hlc = m->read_reply.ballot.hlc;
+    body.ballot_origin = m->read_reply.ballot.origin;
     body.locked = m->read_reply.locked;
     body.queue_us = m->read_reply.time.queue_us;
     body.disk_us = m->read_reply.time.disk_us;
@@ -158,6 +160,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .promised = b->promised != 0,
         .behind = b->behind != 0,
         .full = b->full != 0,
+        .ballot = {b->ballot_hlc, b->ballot_origin},
         .locked = b->locked != 0,
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),

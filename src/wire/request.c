@@ -194,6 +194,8 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.us = response->us;
     body.number = response->number;
     body.refusal = response->refusal;
+    body.ballot_hlc = response->ballot.hlc;
+    body.ballot_origin = response->ballot.origin;
     body.lock_state = response->lock.state;
     body.lock_hlc = response->lock.id.hlc;
     body.lock_origin = response->lock.id.origin;
@@ -229,6 +231,7 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .number = b->number,
         .refusal = wire_take_u8(d, b->refusal, CAUSAL_OUT_OF_RANGE),
         .row = wire_take_row(d, b->row, WIRE_ROW_ANY),
+        .ballot = {b->ballot_hlc, b->ballot_origin},
         .trace_count = count,
         .trace = trace,
         .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED), {b->lock_hlc, b->lock_origin}},

@@ -1,0 +1,72 @@
+/* A watcher ends up with the row that the replicas keep, also when a plain put loses to a transaction's lock. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "client/known.h"
+#include "kv_error.h"
+
+#define NO_EVENT 0
+
+/* Returns the version of the event that the row causes. */
+static uint64_t receive(struct known *k, uint64_t version, uint64_t ballot)
+{
+    struct known_row row = {.key = bytes_str("k"),
+                            .row = {.kind = ROW_REGISTER, .stamp = {version, 0}},
+                            .news = true,
+                            .ballot = {ballot, 0}};
+    assert_int_equal(known_take(k, &row, 100), KV_OK);
+    struct known_key *e = known_next(k);
+    if (!e)
+        return NO_EVENT;
+    known_told(k, e);
+    return e->stamp.hlc;
+}
+
+static void only_a_commit_is_an_event(void **state)
+{
+    struct known k;
+    known_init(&k);
+    assert_int_equal(receive(&k, 5, 0), 5);
+    assert_int_equal(receive(&k, 5, 10), NO_EVENT);
+    assert_int_equal(receive(&k, 5, 11), NO_EVENT);
+    assert_int_equal(receive(&k, 12, 0), 12);
+    assert_int_equal(receive(&k, 5, 11), NO_EVENT);
+    assert_int_equal(receive(&k, 14, 15), 14);
+    assert_int_equal(receive(&k, 14, 0), NO_EVENT);
+    known_deinit(&k);
+}
+
+static void a_put_that_arrives_after_a_later_lock_is_ignored(void **state)
+{
+    struct known k;
+    known_init(&k);
+    assert_int_equal(receive(&k, 5, 10), 5);
+    assert_int_equal(receive(&k, 7, 0), NO_EVENT);
+    assert_int_equal(receive(&k, 7, 8), NO_EVENT);
+    assert_int_equal(receive(&k, 7, 12), 7);
+    known_deinit(&k);
+}
+
+static void a_put_that_a_lock_replaces_is_taken_back(void **state)
+{
+    struct known k;
+    known_init(&k);
+    assert_int_equal(receive(&k, 7, 0), 7);
+    assert_int_equal(receive(&k, 5, 6), NO_EVENT);
+    assert_int_equal(receive(&k, 5, 10), 5);
+    assert_int_equal(receive(&k, 7, 0), NO_EVENT);
+    known_deinit(&k);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_commit_is_an_event),
+        cmocka_unit_test(a_put_that_arrives_after_a_later_lock_is_ignored),
+        cmocka_unit_test(a_put_that_a_lock_replaces_is_taken_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
