@@ -415,7 +415,8 @@ struct kv_status {
     const char *const *older;  /* no node that stays down is evicted */
     const uint32_t *problems;  /* Since 0.4.0. For each of `members`, bits of enum kv_problem. */
     const char *note;          /* Since 0.4.0. Why a member that is down is not evicted, or "". */
-    const struct kv_gateways *gateways; /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
+    const struct kv_gateways *gateways;       /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
+    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
 };
 
 struct kv_ring {
@@ -429,13 +430,8 @@ struct kv_ring {
     double max_over_mean;
     uint32_t count;
     const struct kv_member *members;
-    struct kv_placement placement; /* Since 0.4.0. */
-};
-
-/* A replica that moves; both members hold it until the change is over. One is "" if it is added or dropped. */
-struct kv_move {
-    const char *from;
-    const char *to;
+    struct kv_placement placement;            /* Since 0.4.0. */
+    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
 };
 
 /* A key's place, by the ring alone, whether members are alive or not. */
@@ -450,6 +446,7 @@ struct kv_where {
     const char *const *fallbacks;
     uint32_t move_count; /* while the ring changes: of its copies, those that move */
     const struct kv_move *moves;
+    const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
 };
 
 struct kv_stat {

@@ -27,6 +27,12 @@ struct kv_replica {
     uint32_t twin;   /* The other end of the move; equal to `member` if the replica does not move. */
 };
 
+/* A replica that moves; both members hold it until the change is over. One is "" if it is added or dropped. */
+struct kv_move {
+    const char *from;
+    const char *to;
+};
+
 struct kv_placement {
     uint32_t width; /* The replication factor, or the number of members if that is smaller. */
     const struct kv_replica *replicas; /* The replicas of partition p begin at replicas[p * width]. */

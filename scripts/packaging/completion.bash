@@ -29,6 +29,8 @@ _kvcli_options() {
 # The nodes that the cluster at hand names, if it answers at once.
 _kvcli_nodes() { kvcli --timeout 300 status --tsv 2>/dev/null | awk -F'\t' '$1 != "" && $1 !~ /[^A-Za-z0-9._-]/ { print $1 }'; }
 
+_kvcli_datacenters() { kvcli --timeout 300 datacenter list 2>/dev/null | awk 'NR > 1 && $1 !~ /[^A-Za-z0-9._-]/ { print $1 }'; }
+
 # The subcommands of one: "node list | leave NAME | ..." up to the line that does not end in a bar.
 _kvcli_verbs() {
     kvcli help "$1" 2>/dev/null | awk -v command="$1" '{ sub("^" command " ", ""); print } !/\|$/ { exit }' |
@@ -41,7 +43,9 @@ _kvcli() {
     case $before/$word in
     --via/* | --from/* | --to/* | stats/* | slowlog/* | leave/* | remove/* | replace/* | weight/* | zone/*) _gureum_offer "$(_kvcli_nodes)" ;;
     */-*) _gureum_offer "$(_kvcli_options "$command")" ;;
-    counter/* | set/* | node/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
+    retire/* | rename/* | --into/*) _gureum_offer "$(_kvcli_datacenters)" ;;
+    set/*) [ "$command" = replication ] || _gureum_offer "$(_kvcli_verbs set)" ;;
+    counter/* | node/* | replication/* | datacenter/* | fault/* | dns/*) _gureum_offer "$(_kvcli_verbs "$before")" ;;
     --format/*) _gureum_offer "dump tsv csv json consul etcd" ;;
     explain/*) _gureum_offer "get put" ;;
     */@*) mapfile -t COMPREPLY < <(compgen -f -P @ -- "${word#@}") ;;

@@ -121,6 +121,7 @@ struct client_order {
     uint32_t limit;
     struct kv_fault fault;
     const struct kv_change *change;
+    const struct kv_datacenter_change *datacenter_change; /* Takes the place of `change`. */
     const struct kv_update *update;
     const struct kv_causal_op *causal;
     const struct kv_request *request; /* NULL: as the handle's options say */

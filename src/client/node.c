@@ -148,6 +148,7 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node)
     m->hello.role = ROLE_CLIENT;
     m->hello.cluster = c->cluster;
     m->hello.name = "";
+    m->hello.reads_datacenters = true;
 }
 
 static uint64_t backoff_us(struct client *c, const struct client_node *p)

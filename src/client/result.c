@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "client/activity.h"
+#include "client/datacenters.h"
 #include "client/state.h"
 #include "kv_gateway.h"
 #include "model/value.h"
@@ -314,7 +315,8 @@ int client_result_status(struct client_request *r, const struct client_node *p, 
     out->queue = queue;
     out->count = m->count;
     out->members = members;
-    return keep_copies(r, p, m, members);
+    out->datacenters = client_datacenters_of_status(&r->arena, m);
+    return out->datacenters ? keep_copies(r, p, m, members) : KV_E_NO_MEMORY;
 }
 
 int client_result_stats(struct client_request *r, const struct client_node *p, const struct msg_stats *m)
@@ -444,7 +446,8 @@ int client_result_ring(struct client *c, struct client_request *r)
     out->max_over_mean = ring_max_over_mean(ring);
     out->count = ring->value.member_count;
     out->members = members;
-    return fill_placement(r, ring);
+    out->datacenters = client_datacenters_of_ring(&r->arena, ring, NULL, ring->value.member_count);
+    return out->datacenters ? fill_placement(r, ring) : KV_E_NO_MEMORY;
 }
 
 static int fill_moves(struct client *c, struct client_request *r, const struct ring *ring)
@@ -481,7 +484,8 @@ int client_result_where(struct client *c, struct client_request *r)
     out->homes = names;
     out->fallback_count = count - ring->homes;
     out->fallbacks = names + ring->homes;
-    return fill_moves(c, r, ring);
+    out->datacenters = client_datacenters_of_ring(&r->arena, ring, ids, count);
+    return out->datacenters ? fill_moves(c, r, ring) : KV_E_NO_MEMORY;
 }
 
 /* ---- the end ---- */

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "base/assert.h"
+#include "client/datacenters.h"
 #include "client/state.h"
 #include "model/value.h"
 
@@ -32,6 +33,15 @@ static bool change_ok(const struct kv_change *change)
     if (change->kind == KV_CHANGE_JOIN && !change->plan)
         return false;
     return !change->zone || !*change->zone || name_ok(change->zone);
+}
+
+static bool order_of_change_ok(const struct client_order *o)
+{
+    struct ring_change change = {0};
+    if (!o->datacenter_change)
+        return change_ok(o->change);
+    return client_datacenter_change(o->datacenter_change, &change) &&
+           (change.kind != RING_JOIN || (change_ok(o->change) && o->change->kind == KV_CHANGE_JOIN));
 }
 
 static bool ttl_ok(const struct kv_request *q, uint64_t ttl_ms)
@@ -68,7 +78,7 @@ static int check(const struct client *c, const struct client_order *o)
     if ((o->key.len && !o->key.data) || (o->value.len && !o->value.data) ||
         (o->after.key_len && !o->after.key))
         return KV_E_INVALID;
-    if ((o->op == CLIENT_CHANGE && !change_ok(o->change)) ||
+    if ((o->op == CLIENT_CHANGE && !order_of_change_ok(o)) ||
         (o->op == CLIENT_UPDATE && !update_ok(o->update, o->request)))
         return KV_E_INVALID;
     const struct kv_request *q = o->request;
@@ -177,13 +187,18 @@ static int copy_bytes(struct bytes from, struct blob **out)
 }
 
 /* Names fit: change_ok. */
-static int copy_change(struct client_request *r, const struct kv_change *from)
+static int copy_change(struct client_request *r, const struct client_order *o)
 {
+    const struct kv_change *from = o->change;
     r->change = arena_alloc(&r->arena, sizeof *r->change);
     if (!r->change)
         return KV_E_NO_MEMORY;
     struct ring_change *to = &r->change->change;
-    *r->change = (struct msg_change){.plan = from->plan};
+    *r->change = (struct msg_change){.plan = from ? from->plan : o->datacenter_change->plan};
+    if (o->datacenter_change)
+        (void)client_datacenter_change(o->datacenter_change, to);
+    if (!from)
+        return KV_OK;
     to->kind = from->kind;
     to->weight = from->weight;
     memcpy(to->name, from->name, strlen(from->name) + 1);
@@ -231,7 +246,7 @@ static int copy_content(struct client_request *r, const struct client_order *o)
     if (rc == KV_OK && o->causal)
         rc = client_causal_fill(r, o);
     if (rc == KV_OK && o->op == CLIENT_CHANGE)
-        rc = copy_change(r, o->change);
+        rc = copy_change(r, o);
     if (client_is_write(r))
         r->row.kind = ROW_REGISTER;
     if (o->op == CLIENT_DEL)

@@ -210,6 +210,12 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     }
     if (client_is_causal_write(r) && r->round == ROUND_FINAL && !client_causal_sending(c, now_us, r, p))
         return;
+    if (r->done.op == CLIENT_CHANGE && p->old_release && ring_change_uses_datacenters(&r->change->change)) {
+        r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
+        r->word = DATACENTERS_UNSUPPORTED_TEXT; /* An older node would close the connection. */
+        client_request_finish(c, now_us, r, KV_E_UNSUPPORTED);
+        return;
+    }
     client_request_allow_for(c, r, p);
     client_try_mint(c, now_us, r);
     struct message *m = client_send(c, p, message_type(r), client_id(c, r, t->number));

@@ -88,6 +88,9 @@ static void invalid(const struct client *c, const struct client_order *o, char *
         SAY("a key or value is NULL, but its length is not 0");
     else if (o->causal && client_causal_invalid(o))
         SAY("%s", client_causal_invalid(o));
+    else if (o->datacenter_change)
+        SAY("the change has an invalid kind or name, or factors that are not like \"5\" or \"eu=3,us=3\" "
+            "with at most 7 in all");
     else if (o->op == CLIENT_CHANGE)
         SAY("the ring change has an invalid name, kind, weight or zone");
     else if (o->op == CLIENT_UPDATE && !o->update)

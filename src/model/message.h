@@ -19,6 +19,7 @@
 #include "model/operation.h"
 #include "model/ring_value.h"
 #include "model/row.h"
+#include "model/status.h"
 #include "model/topology.h"
 
 #define PROTOCOL_VERSION 1u
@@ -98,8 +99,9 @@ enum message_type {
 /* With id 0 it is about the connection, which is closed after it; with that of a question, about this one
  * alone. */
 struct msg_refused {
-    int32_t status;   /* KV_E_WRONG_CLUSTER, KV_E_VERSION, KV_E_DUPLICATE_ID, KV_E_OVERLOADED, ... */
-    const char *text; /* one sentence for a person */
+    int32_t status;         /* KV_E_WRONG_CLUSTER, KV_E_VERSION, KV_E_DUPLICATE_ID, KV_E_OVERLOADED, ... */
+    const char *text;       /* one sentence for a person */
+    bool knows_datacenters; /* An older node would ignore the data centre in a request to join. */
 };
 
 struct msg_ring {
@@ -115,6 +117,7 @@ struct msg_found {
     const char *zone;       /* of the sender: the value has every founder's */
     uint32_t weight;
     uint8_t wants_reply;
+    const char *datacenter; /* NULL or empty if the sender names none. */
 };
 
 enum op {
@@ -214,67 +217,6 @@ struct msg_scan_page {
     struct cursor next;
     uint32_t count;
     const struct scan_entry *entries;
-};
-
-/* What a member is to a ring that changes. */
-enum ring_state {
-    RING_STATE_NONE = 0, /* no member: a newcomer, a founder before there is a ring */
-    RING_STATE_NORMAL = 1,
-    RING_STATE_JOINING = 2,
-    RING_STATE_LEAVING = 3,
-    RING_STATE_LEFT = 4,    /* by its own wish, and its place is taken */
-    RING_STATE_REMOVED = 5, /* given up: the others take its place */
-};
-
-struct status_member {
-    uint32_t id;
-    const char *name;
-    const char *zone;
-    struct addr addr;
-    uint8_t state;
-    uint8_t in_ring; /* 0: known but no member of the ring (a newcomer) */
-    uint64_t generation;
-    uint32_t incarnation;
-    uint32_t partitions;
-    uint32_t rtt_us; /* 0: unknown */
-    uint32_t weight;
-    uint8_t ring;             /* enum ring_state */
-    uint64_t epoch;           /* of the ring that it is known to have adopted; 0: not heard of */
-    uint32_t partitions_done; /* while the ring changes: what it has taken over, of what it gains */
-    uint32_t partitions_total;
-    uint64_t moved_bytes; /* and what that came to */
-    uint8_t behind;       /* it was away, and has not got yet what it missed */
-    uint8_t aside;        /* it is set aside until it is back; its `ring` is REMOVED, as 0.2.0 knows it */
-    uint8_t holds_aside;  /* it is of a release that does not know of that, so no member is set aside */
-    uint32_t problems;    /* Bits of enum problem. */
-};
-
-struct msg_status_get {
-    struct bytes gateway; /* The registration of the gateway that asks, or empty; see node/gateways.h. */
-};
-
-struct msg_status {
-    const char *cluster;
-    uint32_t seen_by;
-    const char *seen_by_name;
-    uint64_t ring_hash;
-    uint64_t ring_epoch;
-    uint8_t phase;    /* enum ring_phase */
-    uint8_t topology; /* enum topology */
-    uint32_t hub;     /* member id; 0: none */
-    uint32_t queue_count;
-    const char *const *queue;          /* changes asked for, as text; the first is under way unless STABLE */
-    uint32_t copy_count;               /* N + 1; 0: not known */
-    uint32_t copies[REPLICAS_MAX + 1]; /* [i]: partitions that i reachable homes have whole */
-    /* Partitions that the sender makes copies of for members that are away, those that are there, and how long it has
-     * been at it. */
-    uint32_t copies_due, copies_made;
-    uint64_t copies_ms;
-    const char *note; /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
-    uint32_t count;
-    const struct status_member *members;
-    uint32_t gateway_count;
-    const struct bytes *gateways; /* Only in the reply to a registration. */
 };
 
 struct stat_value {

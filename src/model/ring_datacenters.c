@@ -76,7 +76,7 @@ uint32_t ring_value_target(const struct ring_value *v, uint32_t datacenter)
 bool ring_value_has_datacenters(const struct ring_value *v)
 {
     for (uint32_t i = 0; i < v->queue_count; i++)
-        if (v->queue[i].kind >= RING_REPLICATION || v->queue[i].datacenter[0] != '\0')
+        if (ring_change_uses_datacenters(&v->queue[i]))
             return true;
     return v->datacenter_count > 0;
 }

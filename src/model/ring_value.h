@@ -166,6 +166,11 @@ uint32_t ring_value_factor(const struct ring_value *v, uint32_t datacenter, bool
 uint32_t ring_value_target(const struct ring_value *v, uint32_t datacenter);
 bool ring_value_retires(const struct ring_value *v, uint32_t datacenter);
 
+static inline bool ring_change_uses_datacenters(const struct ring_change *c)
+{
+    return c->kind >= RING_REPLICATION || c->datacenter[0] != '\0';
+}
+
 /* Whether the value or its queue uses data centres or a change of factor, which releases before 0.4.0 cannot decode. */
 bool ring_value_has_datacenters(const struct ring_value *v);
 

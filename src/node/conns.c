@@ -21,6 +21,7 @@ static void say_refused(struct node *n, struct endpoint at, int status, const ch
     struct message *m = outbox_send(n->out, at, MSG_REFUSED, 0);
     m->refused.status = status;
     m->refused.text = text;
+    m->refused.knows_datacenters = true;
 }
 
 void conns_refuse(struct node *n, struct endpoint at, int status, const char *text)
@@ -264,6 +265,7 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
     }
     c->id = id;
     c->store_id = h->store_id;
+    c->reads_datacenters = h->reads_datacenters || h->support != SUPPORT_NONE;
     c->clock_steps = n->hlc.news.steps;
     return c;
 }

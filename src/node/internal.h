@@ -15,7 +15,8 @@
  *     form.c       cluster bootstrap                  join.c       joining a cluster
  *     ask.c        requests for ring changes          change.c     the reconfiguration driver
  *     adopt.c      fetching and adopting a ring       gains.c      partitions to stream
- *     aside.c      eviction and return
+ *     aside.c      eviction and return                datacenters.c  the node's data centre and factors
+ *     released.c   the ring as clients before 0.4.0 get it
  *
  *   conditional/
  *     promises.c   the CASPaxos acceptor's promises   deeds.c      the deduplication table
@@ -55,6 +56,8 @@
 #include "node/health.h"
 #include "node/mergeable/actor.h"
 #include "node/support.h"
+#include "node/ring_change/datacenters.h"
+#include "node/ring_change/form.h"
 #include "node/ring_change/gains.h"
 #include "node/recovery/comparing.h"
 #include "node/recovery/damaged.h"
@@ -141,6 +144,7 @@ struct peer {
     bool sets_aside;              /* it understands rings with members that are set aside */
     bool takes_forwards;          /* it coordinates conditional writes for other members, as 0.4.0 does */
     bool recalls, forgets;        /* updates that come again; neither: it has not said yet */
+    bool knows_datacenters;       /* As its refusal of this guest said. */
     bool guest;                   /* it refused us because we are no member, and hears us all the same */
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
@@ -201,6 +205,7 @@ struct inbound {
     uint32_t member; /* 0: a client, or a guest */
     bool guest;      /* a node that is no member: it may ask to become one, within a stranger's limits */
     bool sets_aside; /* ... and understands rings with members that are set aside */
+    bool reads_datacenters;
     uint64_t store_id;
     uint32_t clock_steps;          /* struct clock_news, when a client was last sent the time */
     uint32_t requests;             /* a client's, not answered yet */
@@ -248,11 +253,12 @@ struct adopt {
     bool written;            /* it is on disk */
     struct blob *value;      /* of n->ring, */
     struct blob *plain; /* and for those who do not know of members that are set aside; NULL: it has none */
-    uint64_t asked_us;  /* a newer ring was last asked for */
-    uint64_t retry_us;  /* the disk was full; UINT64_MAX: no */
-    uint32_t member;    /* as which this store was taken into a ring, as the disk has it; 0: never */
-    uint64_t mark_us;   /* that is written again then; UINT64_MAX: no */
-    unsigned unchecked; /* node_setting bits that have not been compared with the ring yet */
+    struct blob *released; /* For clients before 0.4.0; NULL if they can decode `plain`. */
+    uint64_t asked_us;     /* a newer ring was last asked for */
+    uint64_t retry_us;     /* the disk was full; UINT64_MAX: no */
+    uint32_t member;       /* as which this store was taken into a ring, as the disk has it; 0: never */
+    uint64_t mark_us;      /* that is written again then; UINT64_MAX: no */
+    unsigned unchecked;    /* node_setting bits that have not been compared with the ring yet */
 };
 
 uint64_t adopt_epoch(const struct node *n);
@@ -372,46 +378,6 @@ void ask_look(struct node *n);    /* answers those that are decided or late */
 uint64_t ask_deadline_us(const struct node *n);
 const char *ask_text(struct node *n, const struct ring_change *c); /* in the arena */
 
-/* ---- form.c ---- */
-
-struct founder {
-    char name[NAME_MAX_BYTES + 1];
-    char zone[NAME_MAX_BYTES + 1];
-    struct addr addr;
-    uint32_t weight;
-    uint64_t store_id;      /* 0: not heard of */
-    uint64_t accepted_hash; /* what it says it has accepted durably */
-};
-
-struct form {
-    struct founder *founders; /* in order of name: ids are index + 1 */
-    uint32_t count;
-    uint32_t self; /* index */
-    uint64_t initial_hash;
-    struct blob *accepted; /* epoch 1 as we accepted it; NULL: not yet */
-    uint64_t accepted_hash;
-    bool durable; /* ... and it is on disk, so it may be told */
-    bool writing;
-    uint64_t retry_us;
-    struct founder caller; /* a node that is no founder, and has a ring; no name: none */
-    struct log_limit mismatch, stuck;
-};
-
-int form_init(struct node *n, const struct node_config *config, char error[256]);
-int form_hash(struct node *n); /* what founders must agree on, once it is known. KV_E_NO_MEMORY */
-bool form_active(const struct node *n);
-const struct founder *form_find(const struct node *n, const char *name);
-uint32_t form_id(const struct node *n, const struct founder *f);
-void form_start(struct node *n);
-void form_called(struct node *n, const struct message *hello); /* by a node that is no founder */
-uint32_t form_caller_id(const struct node *n); /* as a peer, behind the founders; 0: there is none */
-void form_welcomed(struct node *n, const struct peer *p);
-void form_message(struct node *n, struct endpoint from, uint32_t member, const struct message *m);
-void form_written(struct node *n, int status);
-void form_tick(struct node *n);
-uint64_t form_deadline_us(const struct node *n);
-void form_deinit(struct node *n);
-
 /* ---- replica.c ---- */
 
 struct replica_op {
@@ -501,7 +467,7 @@ struct node {
     char zone[NAME_MAX_BYTES + 1];
     uint32_t weight;
     struct addr addr;
-    uint32_t replicas; /* N and Q to found with */
+    struct datacenter_settings datacenter_settings;
     uint32_t partitions;
     uint32_t value_max_bytes;
     uint64_t store_id;

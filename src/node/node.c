@@ -45,7 +45,6 @@ static void take_config(struct node *n, const struct node_config *c)
     memcpy(n->zone, c->zone, strlen(c->zone));
     n->weight = c->weight;
     n->addr = c->addr;
-    n->replicas = c->replicas;
     n->partitions = c->partitions;
     n->value_max_bytes = c->value_max_bytes;
     n->store_id = c->store_id;
@@ -108,7 +107,9 @@ int node_create(const struct node_config *config, struct node **out, char error[
     n->transfer_rate_bytes = config->transfer_rate_bytes;
     n->row_age_max_ms = config->row_age_max_ms ? config->row_age_max_ms : ROW_AGE_MAX_MS;
     n->hints_max_bytes = config->hints_max_bytes ? config->hints_max_bytes : HINTS_MAX_BYTES;
-    rc = gains_config(n, config->transfer);
+    rc = datacenters_config(n, config, error);
+    if (rc == KV_OK)
+        rc = gains_config(n, config->transfer);
     if (rc == KV_OK)
         rc = standin_config(n, config->standin_after_us);
     if (rc != KV_OK) {

@@ -38,7 +38,13 @@ enum snapshot_stage {
 };
 
 /* Settings that apply only when a cluster is created or a node joins. */
-enum node_setting { SETTING_REPLICAS = 1, SETTING_ZONE = 2, SETTING_WEIGHT = 4, SETTING_HUB = 8 };
+enum node_setting {
+    SETTING_REPLICAS = 1,
+    SETTING_ZONE = 2,
+    SETTING_WEIGHT = 4,
+    SETTING_HUB = 8,
+    SETTING_DATACENTER = 16
+};
 
 struct node_founder {
     char name[NAME_MAX_BYTES + 1];
@@ -53,6 +59,10 @@ struct node_config {
     struct addr addr;  /* where others can reach this node */
     uint32_t replicas; /* N and Q: only for founding; afterwards the ring says */
     uint32_t partitions;
+    /* NULL or "" if the node names no data centre. Either all founders name one, or none does. */
+    const char *datacenter;
+    const struct replication
+        *replication; /* The factors to found with; NULL gives `replicas` to each data centre. */
     uint32_t value_max_bytes;
     uint64_t transfer_rate_bytes; /* a second, taken over from others or read for them; 0: the default */
     uint64_t purge_interval_us;   /* from a delete to the look for it; 0: PURGE_INTERVAL_US */

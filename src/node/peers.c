@@ -45,7 +45,7 @@ bool peers_are_most(const struct node *n)
     uint32_t reached = 1, all = 1;
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct member *m = ring_value_find(&n->ring->value, n->peers.items[i].id);
-        if (m && ring_value_aside(m))
+        if (m && (ring_value_aside(m) || ring_value_factor(&n->ring->value, m->datacenter, true) == 0))
             continue;
         reached += n->peers.items[i].reachable;
         all++;
@@ -421,6 +421,7 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
 {
     const struct msg_refused *r = &m->refused;
     if (r->status == KV_E_NOT_MEMBER && join_active(n) && m->cluster == n->cluster_hash) {
+        p->knows_datacenters = r->knows_datacenters;
         join_refused(n, p);
         return;
     }

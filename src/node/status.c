@@ -40,6 +40,7 @@ static struct status_member member_status(const struct node *n, const struct mem
         .id = m->id,
         .name = m->name,
         .zone = m->zone,
+        .datacenter = ring_value_datacenter_name(&n->ring->value, m->datacenter),
         .addr = m->addr,
         .state = MEMBER_DEAD,
         .in_ring = !ring_value_aside(m) || !m->dead,
@@ -81,6 +82,7 @@ static struct status_member self_status(const struct node *n)
         .id = n->self,
         .name = n->name,
         .zone = n->zone,
+        .datacenter = n->datacenter_settings.name,
         .addr = n->addr,
         .state = n->stopping ? MEMBER_LEFT : MEMBER_ALIVE,
         .generation = n->generation,
@@ -97,6 +99,7 @@ static struct status_member founder_status(const struct node *n, uint32_t index)
         .id = index + 1,
         .name = f->name,
         .zone = f->zone,
+        .datacenter = f->datacenter,
         .addr = f->addr,
         .state = p && p->up ? MEMBER_ALIVE : MEMBER_DEAD,
         .generation = p && p->up ? p->generation : 0,
@@ -201,6 +204,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     count_copies(n, &m->status);
+    datacenters_report(n, &m->status);
     if (request->status_get.gateway.len)
         m->status.gateway_count = gateways_register(&n->gateways, n->now.mono_us, request->status_get.gateway,
                                                     &n->out->arena, &m->status.gateways);

@@ -102,7 +102,7 @@ struct paxos {
     const char *meta;
     struct prng prng;
     uint64_t epoch; /* the instance; 0: none */
-    uint32_t partitions, replicas;
+    uint32_t partitions;
     uint32_t *voters; /* ids, ascending */
     uint32_t voter_count;
     bool votes; /* this node is one of them */

@@ -62,7 +62,6 @@ int paxos_ring_set(struct paxos *p, const struct ring_value *ring)
             p->voters[p->voter_count++] = ring->members[i].id;
     p->epoch = ring->epoch + 1;
     p->partitions = ring->partitions;
-    p->replicas = ring->replicas;
     p->votes = paxos_voter(p, p->self) < p->voter_count;
     acceptor_instance(p);
     proposer_reset(&p->proposer);
@@ -73,7 +72,7 @@ int paxos_value_check(const struct paxos *p, const struct blob *value)
 {
     struct ring_value v;
     int rc = ring_value_decode(blob_bytes(value), &v);
-    if (rc == KV_OK && (v.epoch != p->epoch || v.partitions != p->partitions || v.replicas != p->replicas))
+    if (rc == KV_OK && (v.epoch != p->epoch || v.partitions != p->partitions))
         rc = KV_E_INVALID;
     ring_value_deinit(&v);
     return rc == KV_OK || rc == KV_E_NO_MEMORY ? rc : KV_E_INVALID;

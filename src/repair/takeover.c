@@ -50,7 +50,7 @@ int takeover_want(struct entropy *e, struct now now, uint32_t partition, const s
     if (!all->wants)
         return KV_E_NO_MEMORY;
     takeover_cancel(e, partition);
-    bool whole = t->from.needed == 0;
+    bool whole = t->from.needed == 0 && t->from.local_needed == 0;
     all->wants[partition] = (struct want){.what = *t, .whole = whole};
     all->wants[partition].what.urgency = whole ? 0 : t->urgency;
     all->whole += whole;
@@ -127,17 +127,43 @@ static uint64_t earlier(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+static uint32_t local_sources(const struct want *w)
+{
+    return (1u << w->what.from.local_count) - 1;
+}
+
+static bool has_read_enough(const struct want *w)
+{
+    return (uint32_t)__builtin_popcount(w->read) >= w->what.from.needed &&
+           (uint32_t)__builtin_popcount(w->read & local_sources(w)) >= w->what.from.local_needed;
+}
+
+/* The sources that may be read next, as bits. A source in another data centre waits for the local ones, even if those are
+ * busy, because it would otherwise send rows across the link that are already on this side. */
+static uint32_t open_sources(const struct entropy *e, const struct want *w)
+{
+    const struct ring_sources *from = &w->what.from;
+    uint32_t local = local_sources(w), unread = ~(uint32_t)w->read;
+    for (uint32_t i = 0; i < from->local_count; i++) {
+        const struct partner *p = entropy_peer(e, from->members[i]);
+        if (p && p->reachable && p->gives && !((w->read | w->failed) >> i & 1))
+            return unread & local;
+    }
+    bool needs_remote = (uint32_t)__builtin_popcount(w->read & ~local) + from->local_needed < from->needed;
+    return needs_remote ? unread : unread & local;
+}
+
 /* The member to read it from: one that has not failed, with few sessions. NULL: none now; `*again_us` is when
  * to look again. */
 static struct partner *choose_source(const struct entropy *e, const struct want *w, uint64_t now_us,
                                      uint64_t *again_us)
 {
     struct partner *best = NULL;
-    uint32_t least = UINT32_MAX;
+    uint32_t least = UINT32_MAX, open = open_sources(e, w);
     for (uint32_t i = 0; i < w->what.from.count; i++) {
         struct partner *p = entropy_peer(e, w->what.from.members[i]);
         bool can = p && p->reachable && (p->gives || w->what.mends);
-        if (w->read >> i & 1 || !can || p->giving >= per_source(e))
+        if (!(open >> i & 1) || !can || p->giving >= per_source(e))
             continue;
         if (p->given_us > now_us) {
             *again_us = earlier(*again_us, p->given_us);
@@ -205,7 +231,7 @@ static uint64_t fill_batch(struct entropy *e, struct session *s, uint32_t first,
         struct want *next = want_of(e, i);
         if (!is_waiting(e, i, now_us) || next->what.urgency != w->what.urgency || !next->read != !w->read ||
             next->what.filled != w->what.filled || next->what.mends != w->what.mends ||
-            !(source_bit(next, member) & (uint8_t)~next->read) || (next->failed && i != first))
+            !(source_bit(next, member) & open_sources(e, next)) || (next->failed && i != first))
             continue;
         next->session = (uint8_t)(s - e->sessions);
         next->at_us = 0;
@@ -241,8 +267,9 @@ void takeover_tick(struct entropy *e, const struct step *t)
         }
         p->giving++;
         all->wake_us = t->now.mono_us;
-        session_begin_wanted(s, p->id, fill_batch(e, s, first, p->id, t->now.mono_us),
-                             &want_of(e, first)->what);
+        struct takeover how = want_of(e, first)->what;
+        how.filled |= how.hashes_after_first && want_of(e, first)->read;
+        session_begin_wanted(s, p->id, fill_batch(e, s, first, p->id, t->now.mono_us), &how);
         session_due(e, s, t);
     }
 }
@@ -275,7 +302,7 @@ void takeover_read(struct entropy *e, const struct session *s, uint64_t trees)
         if (w->at_us)
             continue; /* a row was held back */
         w->read |= source_bit(w, s->member);
-        if ((uint32_t)__builtin_popcount(w->read) < w->what.from.needed)
+        if (!has_read_enough(w))
             continue;
         w->what.urgency = 0;
         w->whole = true;
@@ -390,7 +417,7 @@ void takeover_check(const struct entropy *e)
         wanted += w->what.urgency > 0;
         whole += w->whole;
         KV_ASSERT(!w->session || e->sessions[w->session].state != SESSION_NONE);
-        KV_ASSERT(!w->what.urgency || (uint32_t)__builtin_popcount(w->read) < w->what.from.needed);
+        KV_ASSERT(!w->what.urgency || !has_read_enough(w));
     }
     KV_ASSERT(wanted == all->wanted && whole == all->whole);
     for (uint32_t i = 0; i < e->peer_count; i++)

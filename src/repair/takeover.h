@@ -43,6 +43,8 @@ struct takeover {
     uint8_t urgency; /* 1 or more: the highest comes first */
     bool filled;     /* much of it is here, most likely: hashes are compared before rows */
     bool mends;      /* this node is a home of it, or set aside and gives what it has; always with `filled` */
+    bool
+        hashes_after_first; /* Sources after the first are compared by hashes, which spares a link a digest per row. */
 };
 
 /* From now on, until it is whole or cancelled, or a new ring comes. One that is wanted already is wanted like

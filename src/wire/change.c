@@ -46,7 +46,8 @@ static void paxos_decode(struct decoder *d, const void *body, struct message *m)
 static void change_encode(struct encoder *e, const struct message *m)
 {
     const struct ring_change *change = &m->change.change;
-    Gureum__Addr addr = wire_addr(&change->addr);
+    Gureum__Addr addr;
+    char factors[REPLICATION_TEXT_BYTES];
     Gureum__Change body = GUREUM__CHANGE__INIT;
     body.kind = change->kind;
     body.member = change->member;
@@ -54,7 +55,13 @@ static void change_encode(struct encoder *e, const struct message *m)
     body.weight = change->weight;
     body.name = wire_text(change->name);
     body.zone = wire_text(change->zone);
-    body.addr = change->addr.port ? &addr : NULL;
+    body.datacenter = wire_text(change->datacenter);
+    if (change->kind == RING_REPLICATION) {
+        body.replication = wire_text(replication_format(&change->replication, factors));
+    } else if (change->addr.port) {
+        addr = wire_addr(&change->addr);
+        body.addr = &addr;
+    }
     body.timeout_us = m->change.timeout_us;
     body.plan = m->change.plan;
     wire_put_body(e, &body);
@@ -65,16 +72,23 @@ static void change_decode(struct decoder *d, const void *body, struct message *m
     const Gureum__Change *b = body;
     struct ring_change *change = &m->change.change;
     *change = (struct ring_change){
-        .kind = wire_take_u8(d, b->kind, RING_ZONE),
+        .kind = wire_take_u8(d, b->kind, RING_RENAME),
         .member = b->member,
         .store_id = b->store_id,
         .weight = wire_take_u32(d, b->weight, WEIGHT_MAX),
-        .addr = wire_take_addr(d, b->addr),
     };
+    char error[REPLICATION_ERROR_BYTES];
+    if (change->kind != RING_REPLICATION)
+        change->addr = wire_take_addr(d, b->addr);
+    else if (replication_parse(wire_take_text(d, b->replication, WIRE_TEXT_MAX_BYTES), &change->replication,
+                               error) != KV_OK)
+        wire_fail(d, KV_E_MALFORMED);
+    const char *datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY);
     const char *name = wire_take_name(d, b->name, WIRE_NAME_OR_EMPTY);
     const char *zone = wire_take_name(d, b->zone, WIRE_NAME_OR_EMPTY);
     memcpy(change->name, name, strlen(name)); /* names are bounded by NAME_MAX_BYTES */
     memcpy(change->zone, zone, strlen(zone));
+    memcpy(change->datacenter, datacenter, strlen(datacenter));
     m->change.timeout_us = b->timeout_us;
     m->change.plan = b->plan != 0;
 }

@@ -149,6 +149,7 @@ static void refused_encode(struct encoder *e, const struct message *m)
     body.text = wire_text(m->refused.text);
     if (body.text.len > WIRE_TEXT_MAX_BYTES)
         body.text.len = WIRE_TEXT_MAX_BYTES;
+    body.knows_datacenters = m->refused.knows_datacenters;
     wire_put_body(e, &body);
 }
 
@@ -158,6 +159,7 @@ static void refused_decode(struct decoder *d, const void *body, struct message *
     m->refused = (struct msg_refused){
         .status = wire_take_status(d, b->status),
         .text = wire_take_text(d, b->text, WIRE_TEXT_MAX_BYTES),
+        .knows_datacenters = b->knows_datacenters != 0,
     };
 }
 
@@ -186,6 +188,7 @@ static void found_encode(struct encoder *e, const struct message *m)
     body.zone = wire_text(found->zone);
     body.weight = found->weight;
     body.wants_reply = found->wants_reply;
+    body.datacenter = wire_text(found->datacenter);
     wire_put_body(e, &body);
 }
 
@@ -200,6 +203,7 @@ static void found_decode(struct decoder *d, const void *body, struct message *m)
         .zone = wire_take_name(d, b->zone, WIRE_NAME_OR_EMPTY),
         .weight = wire_take_u32(d, b->weight, WEIGHT_MAX),
         .wants_reply = b->wants_reply != 0,
+        .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
     };
 }
 

@@ -50,6 +50,7 @@ static void status_member_encode(struct encoder *e, const struct status_member *
     item.aside = member->aside;
     item.holds_aside = member->holds_aside;
     item.problems = member->problems;
+    item.datacenter = wire_text(member->datacenter);
     wire_put_item(e, &item);
 }
 
@@ -76,7 +77,37 @@ static struct status_member status_member_decode(struct decoder *d, const Gureum
         .aside = item->aside != 0,
         .holds_aside = item->holds_aside != 0,
         .problems = item->problems,
+        .datacenter = wire_take_name(d, item->datacenter, WIRE_NAME_OR_EMPTY),
     };
+}
+
+static Gureum__StatusDatacenter datacenter_encode(const struct status_datacenter *from)
+{
+    Gureum__StatusDatacenter item = GUREUM__STATUS_DATACENTER__INIT;
+    item.name = wire_text(from->name);
+    item.members = from->members;
+    item.replicas = from->replicas;
+    item.target = from->target;
+    item.serves_locally = from->serves_locally;
+    item.retiring = from->retiring;
+    return item;
+}
+
+static void datacenters_decode(struct decoder *d, const Gureum__Status *b, struct msg_status *status)
+{
+    struct status_datacenter *list = wire_take_list(d, b->n_datacenters, DATACENTERS_MAX, sizeof *list);
+    for (size_t i = 0; list && i < b->n_datacenters; i++) {
+        const Gureum__StatusDatacenter *item = b->datacenters[i];
+        list[status->datacenter_count++] = (struct status_datacenter){
+            .name = wire_take_name(d, item->name, WIRE_NAME),
+            .members = item->members,
+            .replicas = wire_take_u8(d, item->replicas, REPLICAS_MAX),
+            .target = wire_take_u8(d, item->target, REPLICAS_MAX),
+            .serves_locally = item->serves_locally != 0,
+            .retiring = item->retiring != 0,
+        };
+    }
+    status->datacenters = list;
 }
 
 static void status_encode(struct encoder *e, const struct message *m)
@@ -103,6 +134,14 @@ static void status_encode(struct encoder *e, const struct message *m)
         gateways[i] = wire_bytes(status->gateways[i]);
     body.n_gateways = status->gateway_count;
     body.gateways = gateways;
+    Gureum__StatusDatacenter datacenters[DATACENTERS_MAX], *datacenter_list[DATACENTERS_MAX];
+    KV_ASSERT(status->datacenter_count <= DATACENTERS_MAX);
+    for (uint32_t i = 0; i < status->datacenter_count; i++) {
+        datacenters[i] = datacenter_encode(&status->datacenters[i]);
+        datacenter_list[i] = &datacenters[i];
+    }
+    body.n_datacenters = status->datacenter_count;
+    body.datacenters = datacenter_list;
     body.n_copies = status->copy_count;
     body.copies_due = status->copies_due;
     body.copies_made = status->copies_made;
@@ -152,6 +191,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
     for (size_t i = 0; gateways && i < b->n_gateways; i++)
         gateways[m->status.gateway_count++] = registration_decode(d, b->gateways[i]);
     m->status.gateways = gateways;
+    datacenters_decode(d, b, &m->status);
     for (size_t i = 0; i < b->n_copies && i <= REPLICAS_MAX; i++)
         m->status.copies[m->status.copy_count++] = b->copies[i];
 }

@@ -23,7 +23,7 @@ static struct ring_change any_change(struct maker *k)
 {
     struct prng *p = k->p;
     struct ring_change c = {
-        .kind = any_u8(p, RING_ZONE),
+        .kind = any_u8(p, RING_RENAME),
         .member = any_u32(p),
         .store_id = any_u64(p),
         .weight = up_to(p, WEIGHT_MAX),
@@ -31,7 +31,30 @@ static struct ring_change any_change(struct maker *k)
     };
     strcpy(c.name, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
     strcpy(c.zone, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
+    strcpy(c.datacenter, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
+    if (c.kind != RING_REPLICATION)
+        return c;
+    c.replication = (struct replication){0};
+    for (uint32_t i = 1 + up_to(p, DATACENTERS_MAX - 1); i > 0; i--)
+        replication_set(&c.replication, any_name(p, k->arena), up_to(p, 1));
     return c;
+}
+
+static void random_datacenters(struct maker *k, struct msg_status *status)
+{
+    struct prng *p = k->p;
+    struct status_datacenter *list = arena_alloc(k->arena, DATACENTERS_MAX * sizeof *list);
+    status->datacenters = list;
+    status->datacenter_count = up_to(p, DATACENTERS_MAX);
+    for (uint32_t i = 0; i < status->datacenter_count; i++)
+        list[i] = (struct status_datacenter){
+            .name = any_name(p, k->arena),
+            .members = any_u32(p),
+            .replicas = any_u8(p, REPLICAS_MAX),
+            .target = any_u8(p, REPLICAS_MAX),
+            .serves_locally = any_u8(p, 1),
+            .retiring = any_u8(p, 1),
+        };
 }
 
 static void random_change(struct maker *k, struct message *m)

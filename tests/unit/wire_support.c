@@ -244,6 +244,7 @@ static const struct status_member *random_members(struct maker *k, uint32_t *cou
             .partitions_total = any_u32(k->p),
             .moved_bytes = any_u64(k->p),
             .problems = any_u32(k->p),
+            .datacenter = any_text(k->p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
         };
     return members;
 }
@@ -331,7 +332,8 @@ static void random_connection(struct maker *k, struct message *m)
         }
         break;
     case MSG_REFUSED:
-        m->refused = (struct msg_refused){any_status(p), any_text(p, k->arena, 0, 255, TEXT_CHARS)};
+        m->refused =
+            (struct msg_refused){any_status(p), any_text(p, k->arena, 0, 255, TEXT_CHARS), any_u8(p, 1)};
         break;
     case MSG_RING: m->ring.value = any_blob(p, up_to(p, k->value_max)); break;
     case MSG_FOUND:
@@ -343,6 +345,7 @@ static void random_connection(struct maker *k, struct message *m)
             .zone = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
             .weight = up_to(p, WEIGHT_MAX),
             .wants_reply = any_u8(p, 1),
+            .datacenter = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
         };
         break;
     default: break; /* RING_GET, STATUS_GET, STATS_GET say nothing */
@@ -410,6 +413,7 @@ static void random_operator(struct maker *k, struct message *m)
         };
         m->status.queue = random_queue(k, &m->status.queue_count);
         m->status.members = random_members(k, &m->status.count);
+        random_datacenters(k, &m->status);
         m->status.copy_count = up_to(k->p, REPLICAS_MAX + 1);
         for (uint32_t i = 0; i < m->status.copy_count; i++)
             m->status.copies[i] = any_u32(k->p);

@@ -45,6 +45,12 @@ static void say_bytes(struct buf *out, const char *name, struct bytes bytes)
     KV_ASSERT(buf_append_byte(out, ' ') == KV_OK);
 }
 
+static void say_datacenter(struct buf *out, const char *name)
+{
+    if (name && *name)
+        say_text(out, "datacenter", name);
+}
+
 static void say_addr(struct buf *out, const struct addr *a)
 {
     say_text(out, "host", a->host);
@@ -144,6 +150,8 @@ static void say_connection(struct buf *out, const struct message *m)
     case MSG_REFUSED:
         say_status(out, m->refused.status);
         say_text(out, "text", m->refused.text);
+        if (m->refused.knows_datacenters)
+            say_u64(out, "knows_datacenters", 1);
         break;
     case MSG_RING: say_bytes(out, "value", blob_bytes(m->ring.value)); break;
     case MSG_FOUND:
@@ -154,6 +162,7 @@ static void say_connection(struct buf *out, const struct message *m)
         say_text(out, "zone", m->found.zone);
         say_u64(out, "weight", m->found.weight);
         say_u64(out, "wants_reply", m->found.wants_reply);
+        say_datacenter(out, m->found.datacenter);
         break;
     default: break;
     }
@@ -267,6 +276,13 @@ static void say_members(struct buf *out, const struct msg_status *status)
             {"weight", s->weight}, {"ring", s->ring}, {"epoch", s->epoch}, {"done", s->partitions_done},
             {"total", s->partitions_total}, {"moved_bytes", s->moved_bytes}, {"aside", s->aside},
             {"holds", s->holds_aside}, {"problems", s->problems});
+        say_datacenter(out, s->datacenter);
+    }
+    for (uint32_t i = 0; i < status->datacenter_count; i++) {
+        const struct status_datacenter *d = &status->datacenters[i];
+        say_text(out, "\n  datacenter", d->name);
+        SAY(out, {"members", d->members}, {"replicas", d->replicas}, {"target", d->target},
+            {"serves_locally", d->serves_locally}, {"retiring", d->retiring});
     }
 }
 
@@ -401,7 +417,12 @@ static void say_change(struct buf *out, const struct message *m)
         SAY(out, {"kind", c->kind}, {"member", c->member}, {"store_id", c->store_id}, {"weight", c->weight});
         say_text(out, "name", c->name);
         say_text(out, "zone", c->zone);
-        say_addr(out, &c->addr);
+        say_datacenter(out, c->datacenter);
+        if (c->kind == RING_REPLICATION)
+            say_text(out, "replication",
+                     replication_format(&c->replication, (char[REPLICATION_TEXT_BYTES]){0}));
+        else
+            say_addr(out, &c->addr);
         SAY(out, {"timeout_us", m->change.timeout_us}, {"plan", m->change.plan});
         break;
     case MSG_CHANGE_REPLY:

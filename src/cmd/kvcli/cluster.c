@@ -2,11 +2,13 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cmd/shared/datacenters.h"
 #include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
 #include "cmd/kvcli/activity.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/replica_versions.h"
+#include "cmd/kvcli/replication.h"
 
 /* A callback's answer on its way to the command: printed there and then, since it is borrowed. */
 struct view {
@@ -50,22 +52,35 @@ static const struct kv_member *next_by_name(const struct kv_member *members, uin
     return next;
 }
 
+/* The last column, which only a cluster with named data centres has. `index` is UINT32_MAX for the heading. */
+static void end_row(const struct kv_datacenters *all, uint32_t index, bool tsv)
+{
+    const char *name = index == UINT32_MAX ? "datacenter" : datacenter_of_member(all, index);
+    if (datacenters_are_named(all))
+        printf("%s%s", tsv ? "\t" : "  ", *name || tsv ? name : "-");
+    putchar('\n');
+}
+
 static void print_status(const struct kv_status *s)
 {
     printf("cluster %s, seen by %s", s->cluster, s->seen_by);
     if (*s->hub)
         printf("; topology %s, its hub is %s", s->topology, s->hub);
     printf("\n");
-    printf("%-8s %-21s %-6s %-7s %-7s %10s %6s %7s\n", "node", "address", "zone", "state", "ring",
-           "partitions", "share", "rtt us");
+    printf("%-8s %-21s %-6s %-7s %-7s %10s %6s %7s", "node", "address", "zone", "state", "ring", "partitions",
+           "share", "rtt us");
+    end_row(s->datacenters, UINT32_MAX, false);
     for (const struct kv_member *m = NULL; (m = next_by_name(s->members, s->count, m)) != NULL;) {
         printf("%-8s %-21s %-6s %-7s %-7s %10u %5.1f%% ", m->name, m->address, *m->zone ? m->zone : "-",
                state_text(m->state), ring_word(m), m->partitions, 100 * m->share);
         if (m->rtt_us)
-            printf("%7u\n", m->rtt_us);
+            printf("%7u", m->rtt_us);
         else
-            printf("%7s\n", "-");
+            printf("%7s", "-");
+        end_row(s->datacenters, (uint32_t)(m - s->members), false);
     }
+    if (datacenters_are_named(s->datacenters))
+        replication_print(s->datacenters);
     print_change(s);
     struct buf problems = {0};
     health_problem_lines(s, &problems);
@@ -84,9 +99,10 @@ static void on_status(const struct kv_status *s, void *arg)
     } else if (v->cli->given & OPT_TSV) {
         for (uint32_t i = 0; i < s->count; i++) {
             const struct kv_member *m = &s->members[i];
-            printf("%s\t%u\t%s\t%s\t%s\t%s\t%u\t%.4f\t%u\t%u\t%" PRIu64 "\n", m->name, m->id, m->address,
-                   m->zone, state_word(m->state), ring_word(m), m->partitions, m->share, m->partitions_done,
+            printf("%s\t%u\t%s\t%s\t%s\t%s\t%u\t%.4f\t%u\t%u\t%" PRIu64, m->name, m->id, m->address, m->zone,
+                   state_word(m->state), ring_word(m), m->partitions, m->share, m->partitions_done,
                    m->partitions_total, m->moved_bytes);
+            end_row(s->datacenters, i, true);
         }
     } else {
         print_status(s);
@@ -110,25 +126,33 @@ static void on_ring(const struct kv_ring *r, void *arg)
                ": %u partitions, %u %s;\nbusiest member %.2f of the mean\n",
                r->ring_hash, r->epoch, r->partitions, r->replicas,
                human_word(r->replicas, "replica", "replicas"), r->max_over_mean);
-        printf("%-8s %-22s %6s %10s %7s\n", "node", "address", "weight", "partitions", "share");
+        printf("%-8s %-22s %6s %10s %7s", "node", "address", "weight", "partitions", "share");
+        end_row(r->datacenters, UINT32_MAX, false);
     }
     const struct kv_member *m = NULL;
     for (uint32_t i = 0; i < r->count; i++) {
         m = tsv ? &r->members[i] : next_by_name(r->members, r->count, m);
         if (tsv)
-            printf("%s\t%u\t%s\t%u\t%u\t%.4f\n", m->name, m->id, m->address, m->weight, m->partitions,
+            printf("%s\t%u\t%s\t%u\t%u\t%.4f", m->name, m->id, m->address, m->weight, m->partitions,
                    m->share);
         else
-            printf("%-8s %-22s %6u %10u %6.1f%%\n", m->name, m->address, m->weight, m->partitions,
+            printf("%-8s %-22s %6u %10u %6.1f%%", m->name, m->address, m->weight, m->partitions,
                    100 * m->share);
+        end_row(r->datacenters, (uint32_t)(m - r->members), tsv);
     }
+    if (!tsv && datacenters_are_named(r->datacenters))
+        replication_print(r->datacenters);
 }
 
-static void print_names(const char *title, const char *const *names, uint32_t count)
+static void print_names(const char *title, const char *const *names, uint32_t count,
+                        const struct kv_datacenters *all, uint32_t first)
 {
     printf("%-10s", title);
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         printf(" %s", names[i]);
+        if (datacenters_are_named(all))
+            printf(" (%s)", datacenter_of_member(all, first + i));
+    }
     putchar('\n');
 }
 
@@ -156,8 +180,8 @@ static void on_where(const struct kv_where *w, void *arg)
         json_print(o);
     } else {
         printf("%-10s %016" PRIx64 "\n%-10s %u\n", "token", w->token, "partition", w->partition);
-        print_names("homes", w->homes, w->home_count);
-        print_names("fallbacks", w->fallbacks, w->fallback_count);
+        print_names("homes", w->homes, w->home_count, w->datacenters, 0);
+        print_names("fallbacks", w->fallbacks, w->fallback_count, w->datacenters, w->home_count);
         print_moves(w);
         replica_versions_print(v->replicas);
     }

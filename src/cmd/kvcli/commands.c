@@ -4,6 +4,7 @@
 
 #include "cmd/kvcli/activity.h"
 #include "cmd/kvcli/mergeable.h"
+#include "cmd/kvcli/replication.h"
 
 #define MANY (CLI_ARGS_MAX - 2)
 
@@ -258,8 +259,35 @@ const struct cli_command CLI_COMMANDS[] = {
              "  add      previews a join; kvd --join performs it",
      .least = 1,
      .most = 3,
-     .options = OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE,
+     .options = OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE | OPT_INTO,
      .run = cmd_node},
+    {.name = "replication",
+     .arguments = "show | set N | set NAME=N,...",
+     .summary = "Show or change the replication factor.",
+     .help =
+         "The factor changes by one replica at a time, while the cluster serves requests. No repair or "
+         "cleanup "
+         "is needed afterwards. The nodes make the change; if you interrupt the command, run it again to see "
+         "the progress. Data centres that are not named keep their factors, and all factors together may be "
+         "at most 7.\n"
+         "  kvcli replication set 5 --plan\n"
+         "  kvcli replication set eu=3,us=2",
+     .most = 2,
+     .options = OPT_PLAN | OPT_NO_WAIT,
+     .run = cmd_replication},
+    {.name = "datacenter",
+     .arguments = "list | add NAME[=N] | retire NAME | rename OLD NEW",
+     .summary = "Add, retire or rename a data centre.",
+     .help = "  list    lists the data centres and their replication factors\n"
+             "  add     stores N replicas of each key in a data centre whose nodes\n"
+             "          have joined with kvd --datacenter NAME; N defaults to the\n"
+             "          highest factor of the others\n"
+             "  retire  drains a data centre; its nodes then leave and exit\n"
+             "  rename  changes a name, such as \"default\"; no data moves",
+     .least = 1,
+     .most = 3,
+     .options = OPT_PLAN | OPT_NO_WAIT,
+     .run = cmd_datacenter},
     {.name = "repair",
      .arguments = "[NODE]",
      .summary = "Run anti-entropy repair now.",

@@ -50,6 +50,7 @@
 #define OPT_CHECK      OPT_BIT(29)
 #define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
 #define OPT_HOT        OPT_BIT(40)
+#define OPT_INTO       OPT_BIT(45)
 #define OPT_CAUSAL     OPT_BIT(31)
 #define OPT_CONTEXT    OPT_BIT(32)
 
@@ -88,6 +89,7 @@ struct cli {
     uint32_t expires_s;
     uint16_t check_port;
     const char *zone;
+    const char *into;
     int argc; /* the command's word first */
     char *argv[CLI_ARGS_MAX];
     struct buf key; /* that it is about, if it is: cli_key */

@@ -73,12 +73,14 @@ const struct argp_option CLI_OPTIONS[] = {
     {"to", KEY(OPT_TO), "NODE", 0, "Inject the fault into this node only.", 0},
     {"plan", KEY(OPT_PLAN), 0, 0, "Show how much data would move, and change nothing.", 0},
     {"no-wait", KEY(OPT_NO_WAIT), 0, 0,
-     "Do not wait for the operation to finish (node, repair), or for nodes that are down (backup, restore).",
+     "Do not wait for the operation to finish (node, replication, datacenter, repair), or for nodes that are "
+     "down (backup, restore).",
      0},
     {"weight", KEY(OPT_WEIGHT), "W", 0, "With add --plan: the new node's weight, from 1 (the default) to 16.",
      0},
     {"zone", KEY(OPT_ZONE), "ZONE", 0,
      "With add --plan: the new node's zone. The default is a zone of its own.", 0},
+    {"into", KEY(OPT_INTO), "DATACENTER", 0, "With add --plan: the new node's data centre.", 0},
     {"expires", KEY(OPT_EXPIRES), "SECONDS", 0,
      "With add or set: remove the record after this time unless it is added again.", 0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
@@ -178,6 +180,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_PERCENT): c->percent = (uint32_t)number(state, "--percent", arg, 0, 100); break;
     case KEY(OPT_WEIGHT): c->weight = (uint32_t)number(state, "--weight", arg, 1, 16); break;
     case KEY(OPT_ZONE): c->zone = arg; break;
+    case KEY(OPT_INTO): c->into = nonempty(state, "--into", arg); break;
     case KEY(OPT_IF_ABSENT):
     case KEY(OPT_CAUSAL):
     case KEY(OPT_LITERAL):

@@ -38,6 +38,7 @@ enum {
     KEY_SLOW_MOTION,
     KEY_ADVERTISE,
     KEY_SNAPSHOTS,
+    KEY_DATACENTER,
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -74,7 +75,13 @@ static const struct argp_option OPTIONS[] = {
      0},
     {"cluster", KEY_CLUSTER, "NAME", 0,
      "Name of the cluster; nodes of different clusters refuse each other (default: gureum)", 0},
-    {"replicas", KEY_REPLICAS, "N", 0, "Replication factor, fixed when the cluster is created (default: 3)",
+    {"replicas", KEY_REPLICAS, "N|NAME=N,...", 0,
+     "Replication factor of a new cluster, in each of its data centres or by their names (default: 3). "
+     "Change it later with 'kvcli replication set'",
+     0},
+    {"datacenter", KEY_DATACENTER, "NAME", 0,
+     "Data centre of this node, for as long as it is a member. A data centre that is new to the cluster "
+     "stores nothing until 'kvcli datacenter add'",
      0},
     {"topology", KEY_TOPOLOGY, "ring|central|directory", 0,
      "ring: decentralised, all nodes are equal (default). central: one node, the hub, tracks membership and "
@@ -218,6 +225,16 @@ static void parse_join(struct argp_state *state, const char *arg, struct kvd_opt
         argp_error(state, "--join: the list is empty");
 }
 
+static void parse_replicas(struct argp_state *state, const char *arg, struct replication *out)
+{
+    char error[REPLICATION_ERROR_BYTES];
+    *out = (struct replication){0};
+    if (!strchr(arg, '='))
+        (void)replication_set(out, "", (uint32_t)flag_number(state, "--replicas", arg, 1, REPLICAS_MAX));
+    else if (replication_parse(arg, out, error) != KV_OK)
+        argp_error(state, "--replicas: %s", error);
+}
+
 static void parse_topology(struct argp_state *state, const char *arg, struct kvd_options *o)
 {
     if (topology_parse(arg, &o->topology) != KV_OK)
@@ -248,6 +265,7 @@ static unsigned setting_of(int key)
 {
     switch (key) {
     case KEY_REPLICAS: return SETTING_REPLICAS;
+    case KEY_DATACENTER: return SETTING_DATACENTER;
     case 'z': return SETTING_ZONE;
     case 'w': return SETTING_WEIGHT;
     case KEY_HUB: return SETTING_HUB;
@@ -274,7 +292,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'j': parse_join(state, arg, o); break;
     case KEY_SNAPSHOTS: copy_name(state, "--from-snapshots", arg, o->snapshots); break;
     case KEY_CLUSTER: copy_name(state, "--cluster", arg, o->cluster); break;
-    case KEY_REPLICAS: o->replicas = (uint32_t)flag_number(state, "--replicas", arg, 1, REPLICAS_MAX); break;
+    case KEY_REPLICAS: parse_replicas(state, arg, &o->replication); break;
+    case KEY_DATACENTER: copy_name(state, "--datacenter", arg, o->datacenter); break;
     case KEY_TOPOLOGY: parse_topology(state, arg, o); break;
     case KEY_HUB: copy_name(state, "--hub", arg, o->hub); break;
     case 'z': copy_name(state, "--zone", arg, o->zone); break;
@@ -337,6 +356,7 @@ static const char DOC[] =
     "  kvd --name n4 --data n4.data --listen 127.0.0.1:7604 \\\n"
     "      --join 127.0.0.1:7601,127.0.0.1:7602\n"
     "  kvd --name n1 ... --topology central --hub n1        # on every node\n"
+    "  kvd --name n5 ... --datacenter us --join 192.0.2.1:7600\n"
     "  kvd --config /etc/gureum/n1.conf\n\n"
     "A restart needs only --name, --data and --listen; the data directory holds the\n"
     "membership. The address may change between starts. If all nodes move at once,\n"
@@ -389,7 +409,6 @@ void kvd_options_parse(int argc, char **argv, struct kvd_options *out)
 {
     memset(out, 0, sizeof *out);
     snprintf(out->cluster, sizeof out->cluster, "gureum");
-    out->replicas = REPLICAS_DEFAULT;
     out->weight = 1;
     out->value_max_bytes = VALUE_MAX_BYTES;
     out->batch_scheduling = true;

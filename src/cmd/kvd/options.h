@@ -9,6 +9,7 @@ struct kvd_options {
     char name[NAME_MAX_BYTES + 1];
     char cluster[NAME_MAX_BYTES + 1];
     char zone[NAME_MAX_BYTES + 1];
+    char datacenter[NAME_MAX_BYTES + 1];
     char data[4096];
     struct addr listen;
     struct addr advertise; /* port 0: not said */
@@ -25,7 +26,7 @@ struct kvd_options {
     uint64_t purge_interval_us;         /* 0: the default */
     char snapshots[NAME_MAX_BYTES + 1]; /* the label of --from-snapshots; "": none */
     unsigned explicit_settings;         /* node_setting bits */
-    uint32_t replicas;
+    struct replication replication;
     enum topology topology;
     bool topology_given; /* else the store's ring says */
     char hub[NAME_MAX_BYTES + 1];

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cmd/shared/datacenters.h"
 #include "cmd/shared/health.h"
 #include "cmd/shared/json_text.h"
 #include "cmd/shared/words.h"
@@ -155,12 +156,13 @@ json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value
 
 /* ---- the cluster ---- */
 
-static json_t *member_json(const struct kv_member *m, bool with_state)
+static json_t *member_json(const struct kv_member *m, const char *datacenter, bool with_state)
 {
     char id[24];
     snprintf(id, sizeof id, "%u", m->id);
     json_t *o =
         json_pack("{s:s, s:s, s:s, s:s}", "name", m->name, "id", id, "addr", m->address, "zone", m->zone);
+    json_object_set_new(o, "datacenter", json_string(datacenter));
     if (with_state)
         json_object_set_new(o, "state", json_string(state_word(m->state)));
     json_object_set_new(o, "ring", json_string(ring_word(m)));
@@ -227,29 +229,38 @@ json_t *json_status(const struct kv_status *s)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < s->count; i++)
-        json_array_append_new(list, member_json(&s->members[i], true));
-    return json_pack("{s:s, s:s, s:s, s:s, s:o, s:o, s:I, s:s, s:o, s:o}", "cluster", s->cluster, "seen_by",
-                     s->seen_by, "topology", s->topology, "hub", s->hub, "ring_hash", hash_json(s->ring_hash),
-                     "members", list, "epoch", (json_int_t)s->epoch, "phase", phase_word(s->phase), "queue",
-                     names_json(s->queue, s->queue_count), "health", json_health(s));
+        json_array_append_new(list,
+                              member_json(&s->members[i], datacenter_of_member(s->datacenters, i), true));
+    return json_pack("{s:s, s:s, s:s, s:s, s:o, s:o, s:I, s:s, s:o, s:o, s:o}", "cluster", s->cluster,
+                     "seen_by", s->seen_by, "topology", s->topology, "hub", s->hub, "ring_hash",
+                     hash_json(s->ring_hash), "members", list, "epoch", (json_int_t)s->epoch, "phase",
+                     phase_word(s->phase), "queue", names_json(s->queue, s->queue_count), "health",
+                     json_health(s), "datacenters", datacenters_json(s->datacenters));
 }
 
 json_t *json_ring(const struct kv_ring *r)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < r->count; i++)
-        json_array_append_new(list, member_json(&r->members[i], false));
-    return json_pack("{s:o, s:I, s:i, s:i, s:f, s:o}", "ring_hash", hash_json(r->ring_hash), "epoch",
+        json_array_append_new(list,
+                              member_json(&r->members[i], datacenter_of_member(r->datacenters, i), false));
+    return json_pack("{s:o, s:I, s:i, s:i, s:f, s:o, s:o}", "ring_hash", hash_json(r->ring_hash), "epoch",
                      (json_int_t)r->epoch, "partitions", (int)r->partitions, "replicas", (int)r->replicas,
-                     "max_over_mean", r->max_over_mean, "members", list);
+                     "max_over_mean", r->max_over_mean, "members", list, "datacenters",
+                     datacenters_json(r->datacenters));
 }
 
 json_t *json_where(struct bytes key, const struct kv_where *w)
 {
-    return json_pack("{s:o, s:o, s:i, s:o, s:o, s:o}", "key", json_bytes(key.data, key.len), "token",
+    json_t *sites = json_object();
+    for (uint32_t i = 0; i < w->home_count + w->fallback_count; i++)
+        json_object_set_new(sites, i < w->home_count ? w->homes[i] : w->fallbacks[i - w->home_count],
+                            json_string(datacenter_of_member(w->datacenters, i)));
+    return json_pack("{s:o, s:o, s:i, s:o, s:o, s:o, s:o}", "key", json_bytes(key.data, key.len), "token",
                      hash_json(w->token), "partition", (int)w->partition, "homes",
                      names_json(w->homes, w->home_count), "fallbacks",
-                     names_json(w->fallbacks, w->fallback_count), "moving", moves_json(w));
+                     names_json(w->fallbacks, w->fallback_count), "moving", moves_json(w), "datacenter_of",
+                     sites);
 }
 
 json_t *json_stats(const struct kv_stats *s)

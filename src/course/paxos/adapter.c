@@ -45,7 +45,7 @@ static paxos_value checked_handle(struct paxos *p, const struct blob *value)
 {
     struct ring_value ring;
     bool fits = ring_value_decode(blob_bytes(value), &ring) == KV_OK && ring.epoch == p->epoch &&
-                ring.partitions == p->partitions && ring.replicas == p->replicas;
+                ring.partitions == p->partitions;
     ring_value_deinit(&ring);
     return fits ? adapter_handle(p, blob_bytes(value)) : PAXOS_NO_VALUE;
 }
@@ -101,7 +101,6 @@ int paxos_ring_set(struct paxos *p, const struct ring_value *ring)
     }
     p->epoch = ring->epoch + 1;
     p->partitions = ring->partitions;
-    p->replicas = ring->replicas;
     p->voter_count = 0;
     for (uint32_t i = 0; i < ring->member_count; i++)
         if (ring_value_votes(ring, &ring->members[i]))

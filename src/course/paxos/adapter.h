@@ -52,7 +52,7 @@ struct paxos {
     const char *meta;
     struct prng prng;
     uint64_t epoch;
-    uint32_t partitions, replicas;
+    uint32_t partitions;
     uint32_t voters[PAXOS_ACCEPTORS_MAX];
     uint32_t voter_count;
     struct blob **values; /* The handle of values[i] is i + 1. */

@@ -10,6 +10,7 @@
  * a time. */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/ring_change/released.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,12 +50,12 @@ void adopt_heard(struct node *n, struct endpoint from, uint64_t epoch)
 void adopt_send(struct node *n, struct endpoint to, uint64_t id)
 {
     const struct inbound *c = to.conn ? conns_find(n, to.conn) : NULL;
-    if (c && !c->member && !c->sets_aside) {
-        adopt_send_plain(n, to, id);
-        return;
-    }
-    struct message *m = outbox_send(n->out, to, MSG_RING, id);
-    m->ring.value = blob_ref(n->adopt.value);
+    struct blob *value = n->adopt.value;
+    if (c && !c->member && !c->sets_aside && n->adopt.plain)
+        value = n->adopt.plain;
+    if (c && !c->member && !c->reads_datacenters && n->adopt.released)
+        value = n->adopt.released;
+    outbox_send(n->out, to, MSG_RING, id)->ring.value = blob_ref(value);
 }
 
 void adopt_send_plain(struct node *n, struct endpoint to, uint64_t id)
@@ -70,8 +71,14 @@ static int set_value(struct node *n, struct blob *value)
     struct buf plain = {0};
     blob_unref(n->adopt.value);
     blob_unref(n->adopt.plain);
+    blob_unref(n->adopt.released);
     n->adopt.value = value;
-    n->adopt.plain = NULL;
+    n->adopt.plain = n->adopt.released = NULL;
+    if (ring_value_has_datacenters(v)) {
+        n->adopt.released = released_ring(v, n->name);
+        if (!n->adopt.released)
+            return KV_E_NO_MEMORY;
+    }
     uint32_t i = 0;
     while (i < v->member_count && !v->members[i].aside_ms)
         i++;
@@ -153,6 +160,8 @@ void adopt_begin(struct node *n, struct bytes value)
         return;
     }
     n->adopt.known_us = n->now.mono_us;
+    if (find_self(n, n->adopt.next))
+        datacenters_use(n, &n->adopt.next->value);
     write_next(n);
 }
 
@@ -247,12 +256,7 @@ static void log_ignored_settings(struct node *n)
     unsigned given = n->adopt.unchecked;
     uint32_t weight = m->weight ? m->weight : m->old_weight ? m->old_weight : m->aside_weight;
     n->adopt.unchecked = 0;
-    if ((given & SETTING_REPLICAS) && n->replicas != v->replicas)
-        outbox_log(n->out, LOG_WARN,
-                   IGNORED
-                   "--replicas %u is ignored: the cluster was created with a replication factor of %u, "
-                   "which cannot be changed\"",
-                   "replicas", n->replicas, v->replicas);
+    datacenters_log_ignored(n, given);
     if ((given & SETTING_WEIGHT) && n->weight != weight)
         outbox_log(n->out, LOG_WARN,
                    IGNORED
@@ -444,6 +448,9 @@ int adopt_restore(struct node *n, struct bytes value, char error[256])
     const struct member *self = find_self(n, n->ring);
     if (!self)
         return KV_OK;
+    rc = datacenters_check_member(n, self, error);
+    if (rc != KV_OK)
+        return rc;
     /* Given up, it waits, and with it what it keeps for others: as a member again it hands that over. */
     rc = hints_create(self->id, n->hints_max_bytes, &n->hints);
     if (rc != KV_OK || given_up(self))
@@ -477,6 +484,7 @@ void adopt_deinit(struct node *n)
     drop_next(n);
     blob_unref(n->adopt.value);
     blob_unref(n->adopt.plain);
+    blob_unref(n->adopt.released);
     if (n->ring)
         ring_destroy(n->ring);
 }

@@ -26,10 +26,17 @@ const char *ask_text(struct node *n, const struct ring_change *c)
     struct arena *arena = &n->out->arena;
     const struct member *m = ring_value_find(&n->ring->value, c->member);
     const char *name = c->name[0] ? c->name : m ? m->name : "?";
-    char addr[ADDR_TEXT_MAX];
+    char addr[ADDR_TEXT_MAX], factors[REPLICATION_TEXT_BYTES];
     switch (c->kind) {
     case RING_JOIN:
-        return arena_printf(arena, "join %s %s weight %u", name, addr_format(&c->addr, addr), c->weight);
+        return arena_printf(arena, "join %s %s weight %u%s%s", name, addr_format(&c->addr, addr), c->weight,
+                            c->datacenter[0] ? " datacenter " : "", c->datacenter);
+    case RING_REPLICATION:
+        if (c->replication.count == 1 && ring_value_datacenters(&n->ring->value) == 1)
+            return arena_printf(arena, "replication %u", c->replication.factors[0].replicas);
+        return arena_printf(arena, "replication %s", replication_format(&c->replication, factors));
+    case RING_RETIRE: return arena_printf(arena, "retire %s", c->datacenter);
+    case RING_RENAME: return arena_printf(arena, "rename %s %s", c->datacenter, c->name);
     case RING_WEIGHT: return arena_printf(arena, "weight %s %u", name, c->weight);
     case RING_ZONE: return arena_printf(arena, "zone %s %s", name, c->zone);
     default: return arena_printf(arena, "%s %s", ring_change_kind_name(c->kind), name);
@@ -43,7 +50,7 @@ static int resolve(const struct node *n, const struct ring_change *asked, struct
                    char error[TEXT_MAX])
 {
     *c = *asked;
-    if (c->kind == RING_JOIN)
+    if (c->kind == RING_JOIN || c->kind >= RING_REPLICATION)
         return KV_OK;
     const struct member *m = ring_value_find_name(&n->ring->value, asked->name);
     if (asked->name[0] && !m) {
@@ -56,6 +63,14 @@ static int resolve(const struct node *n, const struct ring_change *asked, struct
     if (c->kind == RING_ZONE)
         memcpy(c->zone, asked->zone, sizeof c->zone);
     return KV_OK;
+}
+
+/* A request that is repeated may find its renaming done, so that the old name no longer exists. */
+static bool is_renamed(const struct ring_value *v, const struct ring_change *c)
+{
+    uint32_t datacenter = ring_value_find_datacenter(v, c->name);
+    return c->kind == RING_RENAME && datacenter != DATACENTER_NONE &&
+           ring_value_find_datacenter_alias(v, c->datacenter) == datacenter;
 }
 
 static bool is_alive(const struct node *n, const struct member *m)
@@ -95,6 +110,14 @@ static int check_life(const struct node *n, const struct ring_change *c, char er
     return KV_OK;
 }
 
+static int check_support(const struct node *n, const struct ring_change *c, char error[TEXT_MAX])
+{
+    if (n->support.level >= SUPPORT_ALL || !ring_change_uses_datacenters(c))
+        return KV_OK;
+    snprintf(error, TEXT_MAX, DATACENTERS_UNSUPPORTED_TEXT);
+    return KV_E_UNSUPPORTED;
+}
+
 /* No decision without a majority of the voters. */
 static int check_voters(const struct node *n, char error[TEXT_MAX])
 {
@@ -111,6 +134,12 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
     }
     if (votes && reached >= majority_of(voters))
         return KV_OK;
+    /* A client gives up after a few KV_E_UNAVAILABLE, and a whole data centre may be without a vote. */
+    if (!votes && ring_value_factor(v, ring_datacenter_of(n->ring, n->self), true) == 0) {
+        snprintf(error, TEXT_MAX, "%s has no vote while its data centre holds no replicas: ask another node",
+                 n->name);
+        return KV_E_NOT_COORDINATOR;
+    }
     if (!votes)
         snprintf(error, TEXT_MAX, "this node is still joining and has no vote: ask another node");
     else
@@ -209,7 +238,11 @@ void ask_message(struct node *n, const struct inbound *c, const struct message *
         return;
     }
     if (rc == KV_OK)
+        known = is_renamed(&n->ring->value, &change);
+    if (rc == KV_OK && !known)
         rc = ring_change_check(&n->ring->value, &change, &known, error);
+    if (rc == KV_OK && !known)
+        rc = check_support(n, &change, error);
     if (rc == KV_OK && !known)
         rc = check_life(n, &change, error);
     if (rc == KV_OK && !known)
@@ -243,7 +276,9 @@ static bool settled(const struct node *n, const struct ask *it, int *status, cha
     const struct ring_value *v = &n->ring->value;
     *status = ring_change_check(v, &it->change, &known, error);
     bool goes = it->change.kind == RING_LEAVE || it->change.kind == RING_REMOVE;
-    if (goes && !ring_value_find(v, it->change.member)) {
+    bool retired = it->change.kind == RING_RETIRE &&
+                   ring_value_find_datacenter(v, it->change.datacenter) == DATACENTER_NONE;
+    if (retired || is_renamed(v, &it->change) || (goes && !ring_value_find(v, it->change.member))) {
         *status = KV_OK; /* it went while we waited */
         error[0] = '\0';
         return true;

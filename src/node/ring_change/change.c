@@ -67,6 +67,7 @@ int change_propose(struct node *n, struct ring_value *next, const char *what)
 {
     struct buf encoded = {0};
     addresses_renew(n, next);
+    datacenters_use(n, next);
     int rc = ring_value_encode(next, &encoded);
     struct blob *value = rc == KV_OK ? blob_copy(buf_bytes(&encoded)) : NULL;
     buf_deinit(&encoded);

@@ -66,7 +66,11 @@ int form_hash(struct node *n)
     struct buf b = {0};
     if (n->form.count == 0)
         return KV_OK;
-    int rc = buf_printf(&b, "%s %u %u", n->cluster, n->partitions, n->replicas);
+    char factors[REPLICATION_TEXT_BYTES];
+    const struct datacenter_settings *settings = &n->datacenter_settings;
+    int rc = buf_printf(&b, "%s %u %s%s", n->cluster, n->partitions,
+                        replication_format(&settings->replication, factors),
+                        settings->name[0] ? " with data centres" : "");
     for (uint32_t i = 0; rc == KV_OK && i < n->form.count; i++) {
         char text[ADDR_TEXT_MAX];
         const struct founder *f = &n->form.founders[i];
@@ -131,6 +135,7 @@ int form_init(struct node *n, const struct node_config *config, char error[256])
     self->store_id = n->store_id;
     self->weight = n->weight;
     memcpy(self->zone, n->zone, sizeof self->zone);
+    memcpy(self->datacenter, n->datacenter_settings.name, sizeof self->datacenter);
     return config->accepted.len ? restore_accepted(n, config->accepted, error) : KV_OK;
 }
 
@@ -147,6 +152,7 @@ static void say_found(struct node *n, struct endpoint to, uint64_t id, bool want
         .zone = n->zone,
         .weight = n->weight,
         .wants_reply = wants_reply,
+        .datacenter = n->datacenter_settings.name,
     };
 }
 
@@ -196,13 +202,12 @@ static void write_accepted(struct node *n)
 
 /* Epoch 1 as it follows from what the founders said: a pure function of the list and their answers, so all
  * come to the same. */
-static int first_ring(const struct node *n, struct ring_value *v)
+static int first_ring(const struct node *n, struct ring_value *v, char error[256])
 {
     const struct form *f = &n->form;
     *v = (struct ring_value){
         .epoch = 1,
         .partitions = n->partitions,
-        .replicas = n->replicas,
         .topology = (uint8_t)n->topology,
         .hub = n->hub[0] ? form_id(n, form_find(n, n->hub)) : 0,
         .next_id = f->count + 1,
@@ -221,14 +226,18 @@ static int first_ring(const struct node *n, struct ring_value *v)
         memcpy(m->name, f->founders[i].name, sizeof m->name);
         memcpy(m->zone, f->founders[i].zone, sizeof m->zone);
     }
-    return ring_value_check(v);
+    int rc = datacenters_found(n, v, error);
+    return rc == KV_OK ? ring_value_check(v) : rc;
 }
 
 static void accept(struct node *n)
 {
     struct ring_value v;
     struct buf encoded = {0};
-    int rc = first_ring(n, &v);
+    char error[256] = "";
+    int rc = first_ring(n, &v, error);
+    if (rc == KV_OK)
+        datacenters_use(n, &v);
     if (rc == KV_OK)
         rc = ring_value_encode(&v, &encoded);
     if (rc == KV_OK) {
@@ -240,7 +249,8 @@ static void accept(struct node *n)
     if (n->form.accepted)
         write_accepted(n);
     else if (log_may(n, &n->form.stuck))
-        outbox_log(n->out, LOG_ERROR, "event=founding_failed status=%s", kv_error_word(rc));
+        outbox_log(n->out, LOG_ERROR, "event=founding_failed status=%s text=\"%s\"", kv_error_word(rc),
+                   error[0] ? error : kv_error_text(rc));
 }
 
 static bool all_known(const struct node *n)
@@ -302,6 +312,7 @@ static void take_word(struct founder *f, const struct msg_found *m)
     f->weight = m->weight;
     memset(f->zone, 0, sizeof f->zone);
     memcpy(f->zone, m->zone, strlen(m->zone));
+    (void)snprintf(f->datacenter, sizeof f->datacenter, "%s", m->datacenter ? m->datacenter : "");
 }
 
 void form_message(struct node *n, struct endpoint from, uint32_t member, const struct message *m)
@@ -320,7 +331,8 @@ void form_message(struct node *n, struct endpoint from, uint32_t member, const s
         if (log_may(n, &n->form.mismatch))
             outbox_log(n->out, LOG_ERROR,
                        "event=founding_mismatch founder=%s text=\"that node was started with different "
-                       "settings; --initial and --replicas must be the same on every node\"",
+                       "settings; --initial and --replicas must be the same on every node, and either all "
+                       "or none must have --datacenter\"",
                        f->name);
         /* It hears what it would hear from an equal, so that it can say the same in its own log. */
         if (found->wants_reply)

@@ -137,11 +137,23 @@ int gains_ring_set(struct node *n)
     return KV_OK;
 }
 
+static bool was_home(const struct node *n, uint32_t partition)
+{
+    struct ring_slot slots[REPLICAS_MAX];
+    for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;)
+        if (slots[i].from == n->self)
+            return true;
+    return false;
+}
+
 static void want_all(struct node *n)
 {
     struct gains *g = &n->gains;
+    bool datacenters = ring_value_has_datacenters(&n->ring->value);
     for (uint32_t p = 0; p < n->partitions; p++) {
-        struct takeover t = {.urgency = URGENCY, .filled = g->begun_before};
+        struct takeover t = {.urgency = URGENCY,
+                             .filled = g->begun_before || (datacenters && was_home(n, p)),
+                             .hashes_after_first = datacenters};
         if (!is_done(g, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
             takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
             g->note_us = n->now.mono_us + META_RETRY_US; /* all over again */
@@ -186,12 +198,14 @@ static void say_if_stuck(struct node *n)
     uint32_t waiting = 0, first = 0;
     for (uint32_t p = n->partitions; p-- > 0;) {
         struct ring_sources from;
-        uint32_t usable = 0;
+        uint32_t usable = 0, local = 0;
         if (is_done(g, p) || !ring_takes_over(n->ring, p, n->self, &from))
             continue;
-        for (uint32_t i = 0; i < from.count; i++)
+        for (uint32_t i = 0; i < from.count; i++) {
             usable += can_read(n, from.members[i]);
-        if (usable >= from.needed)
+            local += i < from.local_count && can_read(n, from.members[i]);
+        }
+        if (usable >= from.needed && local >= from.local_needed)
             continue;
         waiting++;
         first = p;

@@ -83,19 +83,29 @@ static void ask(struct node *n, const struct peer *p)
             refuse_to_displace(n);
         return;
     }
+    if (n->datacenter_settings.name[0] && !p->knows_datacenters) {
+        if (log_may(n, &n->join.refused))
+            outbox_log(n->out, LOG_WARN,
+                       "event=join_refused peer=%s status=%s text=\"" DATACENTERS_UNSUPPORTED_TEXT "\"",
+                       peers_name(n, p->id), kv_error_word(KV_E_UNSUPPORTED));
+        return;
+    }
     struct message *m = outbox_send(n->out, to_peer(p->id), MSG_CHANGE, id_make(ID_CHANGE, p->id));
     struct ring_change *c = &m->change.change;
     *c = (struct ring_change){
         .kind = RING_JOIN, .store_id = n->store_id, .weight = n->weight, .addr = n->addr};
     memcpy(c->name, n->name, sizeof c->name);
     memcpy(c->zone, n->zone, sizeof c->zone);
+    memcpy(c->datacenter, n->datacenter_settings.name, sizeof c->datacenter);
     m->change.timeout_us = (uint32_t)JOIN_TIMEOUT_US;
 }
 
-/* Any member, or the hub alone. */
+/* The hub alone, or any member of a data centre that stores data. */
 static bool may_decide(const struct node *n, const struct peer *p)
 {
-    return !n->ring->value.hub || n->ring->value.hub == p->id;
+    const struct ring_value *v = &n->ring->value;
+    const struct member *m = ring_value_find(v, p->id);
+    return v->hub ? v->hub == p->id : !m || ring_value_factor(v, m->datacenter, true) > 0;
 }
 
 void join_refused(struct node *n, struct peer *p)

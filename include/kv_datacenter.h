@@ -1,0 +1,63 @@
+/* Data centres and their replication factors. Since 0.4.0.
+ *
+ * Every member belongs to one data centre, and each data centre has its own replication factor. A cluster whose nodes
+ * name no data centre has a single one, "default". */
+#ifndef KV_DATACENTER_H
+#define KV_DATACENTER_H
+
+#include "kv.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+#ifdef __GNUC__
+#pragma GCC visibility push(default)
+#endif
+
+struct kv_datacenter {
+    const char *name;
+    uint32_t members;
+    uint32_t
+        replicas; /* The replication factor in force. It moves towards `target` by one replica at a time. */
+    uint32_t target;     /* Equal to `replicas` unless a change of the factor has been requested. */
+    bool serves_locally; /* False while it holds nothing, is being filled or is being drained. */
+    bool retiring;       /* Its members leave the cluster once it holds nothing. */
+};
+
+/* The field `datacenters` of kv_status, kv_ring and kv_where. It is never NULL after success. */
+struct kv_datacenters {
+    uint32_t count; /* 0 in the status of a node that has no ring yet, or that is older than 0.4.0. */
+    const struct kv_datacenter *list;
+    /* The name of each member's data centre, or "" if it is not known. The order is that of `members`; in kv_where, that
+     * of `homes` followed by `fallbacks`. */
+    const char *const *of_members;
+};
+
+enum kv_datacenter_change_kind {
+    KV_SET_REPLICATION = 1,   /* Sets `factors`. Data centres that are not named keep theirs. */
+    KV_RETIRE_DATACENTER = 2, /* Drains the data centre `name`. Its nodes then leave the cluster and exit. */
+    KV_RENAME_DATACENTER = 3, /* Renames `name` to `new_name`. No data moves. */
+    KV_PLAN_JOIN = 4,         /* Plans the join `join` into the data centre `name`. */
+};
+
+struct kv_datacenter_change {
+    uint8_t kind;        /* enum kv_datacenter_change_kind */
+    const char *factors; /* "eu=3,us=3", or just "5" if only one data centre stores data. At most 7 in all. */
+    const char *name;
+    const char *new_name;
+    const struct kv_change *join;
+    bool plan; /* Changes nothing, and reports what would move. */
+};
+
+/* Works as kv_change. The result is KV_E_UNSUPPORTED until every member runs 0.4.0 or later. */
+int kv_datacenter_change(struct kv *kv, const struct kv_datacenter_change *change,
+                         const struct kv_request *request, kv_change_fn done, void *arg);
+
+#ifdef __GNUC__
+#pragma GCC visibility pop
+#endif
+#ifdef __cplusplus
+}
+#endif
+
+#endif
