@@ -36,7 +36,7 @@
     X(KV_E_IO, -41, "io", "the disk failed")                                                              \
     X(KV_E_CORRUPT, -42, "corrupt", "the data is corrupt")                                                \
     X(KV_E_FULL, -43, "full", "no space left on the disk")                                                \
-    X(KV_E_BUSY, -44, "busy", "in use by another process")                                                \
+    X(KV_E_BUSY, -44, "busy", "locked by a transaction, or in use by another process")                    \
     X(KV_E_AGAIN, -45, "again", "temporarily not possible")                                               \
     X(KV_E_CLOSED, -46, "closed", "the connection or handle is closed")                                   \
     X(KV_E_MALFORMED, -47, "malformed", "the message is malformed")

@@ -1,4 +1,4 @@
-/* A key whose updates are being made: what update.c, update_reply.c and recall.c share. Private to this folder. */
+/* A key whose updates are being made: what update.c and its helpers share. Private to this folder. */
 #ifndef COORD_CONTEST_H
 #define COORD_CONTEST_H
 
@@ -7,13 +7,24 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "coord/modify.h"
+#include "coord/resolver.h"
 #include "coord/stragglers.h"
 #include "coord/streak.h"
 #include "coord/update.h"
 
 #define TRIES_MAX 32u
 
-enum phase { PHASE_FREE, PHASE_PAUSE, PHASE_PREPARE, PHASE_DECIDE };
+/* Requests that end a lock may exceed CONTESTS_MAX and CONTEST_MAX, since waiters could otherwise keep them out. */
+#define CONTEST_SLOTS       2048u
+#define CONTEST_RESERVE_MAX 256u
+
+enum phase {
+    PHASE_FREE,
+    PHASE_PARKED, /* Every request waits for a lock (waiters.c). */
+    PHASE_PAUSE,
+    PHASE_PREPARE,
+    PHASE_DECIDE,
+};
 
 struct asker {
     struct list link;
@@ -22,6 +33,8 @@ struct asker {
     uint64_t arrived_us, deadline_us;
     struct modify change;
     uint64_t weight_bytes;
+    bool omits_value;
+    bool blocked; /* The latest batch left the key locked against this request. */
     /* recall.c */
     struct stamp stamp;  /* its client's: what tells it from all others */
     bool again;          /* it may have been made before, by this node or another */
@@ -29,6 +42,9 @@ struct asker {
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
     struct stamp of_row; /* ... of this row */
+    uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
+    bool unapplied;      /* A waiter that is known not to be part of the row `unapplied_in`. */
+    struct stamp unapplied_in;
 };
 
 /* One slot of the key's partition: `other` is 0 unless the slot moves. */
@@ -40,8 +56,15 @@ struct seat {
     struct stamp held;
 };
 
+/* The lock that requests last had to wait for. */
+struct blocker {
+    struct stamp id;
+    uint64_t seen_us;
+};
+
 struct contest {
     struct heap_node timer;
+    struct contest *next; /* In its bucket of `by_token`, or among the free contests. */
     uint32_t slot, serial;
     enum phase phase;
     struct buf key;
@@ -57,7 +80,8 @@ struct contest {
     uint64_t round_trip_us;        /* to the farthest home of its seats */
     struct row newest;             /* of the round at hand */
     struct row result;             /* what the batch makes of its base */
-    uint32_t changes;              /* of the batch */
+    uint32_t changes;              /* of the batch, to the visible row */
+    bool writes;                   /* The result differs from the newest row. */
     struct stamp base;             /* what the batch was applied to; */
     bool base_put;                 /* ... it is of no update */
     struct stamp tried[TRIES_MAX]; /* stamps under which the result was sent */
@@ -67,11 +91,14 @@ struct contest {
     bool lag;      /* enough have promised */
     bool goes_on;  /* the round is one alone */
     bool restores; /* the newest row was sent as it is */
+    struct blocker blocker;
+    uint64_t poll_us; /* When a parked contest reads the key again; 0 if that is not set yet. */
 };
 
 struct updates {
     struct coord *coord;
     const struct ring *ring;
+    uint32_t self;
     struct prng prng;
     uint64_t origin, last_hlc;
     uint32_t value_max_bytes;
@@ -82,14 +109,26 @@ struct updates {
     void *node;
     struct streaks streaks;
     struct stragglers stragglers;
+    struct resolver resolver;
     struct heap timers;
-    struct contest *contests[CONTESTS_MAX];
+    struct contest *contests[CONTEST_SLOTS];
+    struct contest *by_token[CONTEST_SLOTS];
+    struct contest *free;
     uint32_t slot_count, active;
     uint64_t bytes; /* that requests keep alive */
     struct update_counters counters;
 };
 
 /* ---- contest.c */
+
+struct contest *contest_find(const struct updates *u, uint64_t token, struct bytes key);
+struct contest *contest_begin(struct updates *u, uint64_t token,
+                              struct bytes key); /* NULL: no slot or no memory */
+void contest_end(struct updates *u, struct contest *c);
+void contest_wake(struct updates *u, struct contest *c, uint64_t at_us);
+
+/* Takes a request out of the contest. The caller owns it afterwards. */
+void contest_remove(struct updates *u, struct contest *c, struct asker *a);
 
 void asker_free(struct asker *a);
 void contest_clear(struct contest *c);
@@ -98,6 +137,27 @@ bool contest_tried(const struct contest *c, struct stamp stamp); /* it is of a r
 
 /* The batch surely did nothing: it waits again, before all others. */
 void contest_take_back(struct contest *c);
+
+/* ---- batch.c */
+
+/* Applies the requests that can proceed to `newest`, moves them to `batch`, and sets `result`. */
+void batch_apply(struct updates *u, const struct step *at, struct contest *c);
+
+/* ---- waiters.c */
+
+/* Handles a request that `lock` blocks: it waits, or is refused and freed. An overdue lock goes to the resolver. */
+void waiter_block(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                  const struct lock *lock);
+
+/* Refuses and frees a blocked request whose deadline is near. Returns whether it did. */
+bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, struct asker *a);
+
+void waiters_unblock(struct contest *c);
+bool waiters_all_blocked(const struct contest *c);
+void waiters_park(struct updates *u, const struct step *at, struct contest *c);
+
+/* Turns away the waiting LOCKs of a client that seems dead. Each would otherwise block the key for a grace period. */
+void waiters_dismiss_client(struct updates *u, const struct step *at, struct contest *c, uint64_t origin);
 
 /* ---- seats.c */
 
@@ -112,6 +172,11 @@ bool seats_awaited(struct updates *u, const struct step *at, const struct contes
 bool seats_contested(const struct updates *u, const struct contest *c);
 
 /* ---- update_reply.c: what clients are told */
+
+/* Answers a request without a row, and frees it. After update_turn_away, the client does not take the status for a result. */
+void update_refuse(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status);
+void update_turn_away(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                      int status);
 
 void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
                      int status);
@@ -139,7 +204,13 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
 void recall_heard(struct contest *c, const struct msg_read_reply *r);
 
 /* Of one that waits. `all_recall`: no member is known not to. */
-enum recall recall_judge(const struct contest *c, struct asker *a, bool all_recall);
+enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base,
+                         bool all_recall);
+
+/* A request that waits for a lock grows old, and the replicas could no longer vouch for it. So the coordinator notes that
+ * the request is not in the newest row, and carries that fact over to each row that it decides from there. */
+void recall_note_unapplied(const struct contest *c, struct asker *a);
+void recall_carry_over(struct contest *c, struct stamp decided);
 
 /* For DECIDE: the requests that are in the result. */
 uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct deed **out);

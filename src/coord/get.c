@@ -429,6 +429,8 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
         return;
     } else if (row_is_absent(&r->row) && r->op == OP_GET) {
         prove_absence(c, t, r);
+    } else if (r->op == OP_GET && request_strict(r) && row_is_locked(&r->row) && c->config.settle) {
+        hand_over(c, t, r); /* The transaction may have committed, so the get waits for the lock. */
     } else if (!writes_back(r)) {
         answer_row(c, t, r);
     } else {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "coord/modify_lock.h"
 #include "kv_error.h"
 #include "model/flatten.h"
 #include "model/limits.h"
@@ -15,22 +16,35 @@ void modify_init(struct modify *c, const struct update *update, const struct row
     *c = (struct modify){.update = *update, .row = row_ref(row), .answer = row_absent()};
 }
 
+int modify_set_lock(struct modify *c, const struct lock_request *request)
+{
+    c->primary = blob_copy(request->primary);
+    c->lock = *request;
+    c->lock.primary = blob_bytes(c->primary);
+    return c->lock.primary.len == request->primary.len ? KV_OK : KV_E_NO_MEMORY;
+}
+
 void modify_deinit(struct modify *c)
 {
     row_release(&c->row);
     row_release(&c->answer);
+    blob_unref(c->primary);
 }
 
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes)
 {
-    return (struct modify_base){.row = row_ref(newest),
-                                .there = !row_is_absent(newest) && !row_is_dead(newest, hlc),
-                                .hlc = hlc,
-                                .value_max_bytes = value_max_bytes};
+    struct modify_base base = {.row = row_ref(newest), .hlc = hlc, .value_max_bytes = value_max_bytes};
+    if (row_is_wrapped(newest)) {
+        base.wrapped = row_ref(newest);
+        base.status = row_unwrap(&base.row);
+    }
+    /* Under a lock, the value stays as the holder found it. */
+    base.there = !row_is_dead(&base.row, row_lock(&base.wrapped, &base.lock) ? base.lock.acquired_hlc : hlc);
+    return base;
 }
 
 /* A client that says a time and no span has it in its row. */
-static uint64_t expiry(const struct modify_base *base, const struct modify *c)
+uint64_t modify_expiry(const struct modify_base *base, const struct modify *c)
 {
     uint64_t ttl_ms = c->update.ttl_ms;
     if (ttl_ms == UPDATE_TTL_KEEP)
@@ -113,7 +127,7 @@ static int change(struct modify_base *base, const struct modify *c)
     switch ((enum update_what)u->what) {
     case UPDATE_READ: return base->there ? KV_OK : KV_E_NOT_FOUND;
     case UPDATE_SET: {
-        uint64_t expires_hlc = expiry(base, c);
+        uint64_t expires_hlc = modify_expiry(base, c);
         row_release(&base->row);
         base->row = row_ref(&c->row);
         base->row.expires_hlc = expires_hlc;
@@ -124,14 +138,14 @@ static int change(struct modify_base *base, const struct modify *c)
     case UPDATE_APPEND: return append(base, &c->row);
     case UPDATE_EXPIRE:
         if (base->there)
-            base->row.expires_hlc = expiry(base, c);
+            base->row.expires_hlc = modify_expiry(base, c);
         return base->there ? KV_OK : KV_E_NOT_FOUND;
     default: break;
     }
     return KV_E_INVALID;
 }
 
-static bool holds(const struct modify_base *base, const struct update *u)
+bool modify_condition_holds(const struct modify_base *base, const struct update *u)
 {
     switch ((enum update_condition)u->condition) {
     case UPDATE_IF_ABSENT: return !base->there;
@@ -165,15 +179,41 @@ static void flatten_answer(struct modify *c)
         c->status = KV_E_TIMEOUT; /* The change may have been made. */
 }
 
+static bool is_dead(const struct modify_base *base)
+{
+    return !base->there && (base->version || !row_is_absent(&base->row));
+}
+
+static void apply_lock_verb(struct modify *c, struct modify_base *base)
+{
+    uint8_t verb = c->update.what;
+    row_release(&c->answer);
+    c->status = modify_lock_verb(c, base);
+    c->version = base->version;
+    c->found_dead = false;
+    if (verb != UPDATE_LOCK && verb != UPDATE_RELEASE)
+        return;
+    c->found_dead = is_dead(base);
+    c->answer = base->there ? row_ref(&base->row) : row_absent();
+    flatten_answer(c);
+    if (verb == UPDATE_RELEASE)
+        drop_payload(&c->answer);
+}
+
 void modify_apply(struct modify *c, struct modify_base *base)
 {
+    if (update_is_lock_verb(c->update.what)) {
+        apply_lock_verb(c, base);
+        return;
+    }
+    c->found_dead = is_dead(base);
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
     row_release(&c->answer); /* of an attempt that did nothing */
     if (is_wrong_type(base, &c->update))
         c->status = KV_E_WRONG_TYPE;
     else
-        c->status = holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
+        c->status = modify_condition_holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;
     if (c->status == KV_OK && c->update.what != UPDATE_READ) {
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
@@ -189,6 +229,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         return;
     }
     row_release(&before);
+    c->found_dead = is_dead(base);
     c->answer = base->there ? row_ref(&base->row) : row_absent();
     if (c->status == KV_OK && c->update.what == UPDATE_SET)
         drop_payload(&c->answer);
@@ -200,6 +241,10 @@ void modify_leave_trace(struct modify *c, struct modify_base *base)
 {
     if (row_is_mergeable(&base->row))
         return; /* A state cannot be written under another stamp. */
+    if (row_is_wrapped(&base->wrapped) || base->rewrites) {
+        base->rewrites = true; /* The visible row keeps its version. */
+        return;
+    }
     base->version++;
     c->version += !c->update.before;
 }
@@ -220,11 +265,14 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
 {
     row_release(&c->answer);
     c->status = deed->status;
+    c->found_dead = false;
     if (!(deed->flags & DEED_VALUE))
         return true;
     if (deed->flags & DEED_LAST) {
         c->version = 0;
         c->answer = row_ref(newest);
+        if (row_unwrap(&c->answer) != KV_OK)
+            return false;
         if (c->status == KV_OK && c->update.what == UPDATE_SET)
             drop_payload(&c->answer);
         flatten_answer(c);
@@ -237,14 +285,46 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
     return !(deed->flags & DEED_LARGE) && (!deed->len || c->answer.payload);
 }
 
+/* Gives the visible row the form and the version that it has inside a wrapped row. */
+static void prepare_for_wrapping(struct modify_base *base)
+{
+    if (base->version) {
+        base->row.stamp = base->ballot;
+        base->row.flags |= ROW_UPDATED;
+    } else if (row_is_mergeable(&base->row)) { /* Only a dead state can be locked. */
+        struct stamp stamp = base->row.stamp;
+        row_release(&base->row);
+        base->row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = stamp};
+    }
+}
+
 struct row modify_end(struct modify_base *base)
 {
-    struct row row = base->row;
     if (base->version && !base->there) {
-        row_release(&row);
-        row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
+        row_release(&base->row);
+        base->row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
     }
+    bool locked = base->lock.state != LOCK_NONE;
+    struct row row;
+    if (base->rewrites && (locked || !base->version)) {
+        prepare_for_wrapping(base);
+        base->status = row_wrap(&base->row, locked ? &base->lock : NULL, &row);
+    } else {
+        row = row_ref(!base->version && row_is_wrapped(&base->wrapped) ? &base->wrapped : &base->row);
+    }
+    row_release(&base->row);
+    row_release(&base->wrapped);
     return row;
+}
+
+static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
+{
+    return c->version == last ? stamp : (struct stamp){stamp.hlc, stamp.origin + 1 + c->version};
+}
+
+struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
+{
+    return c->found_dead ? answer_stamp(c, stamp, last) : (struct stamp){0, 0};
 }
 
 struct row modify_answer(struct modify *c, struct stamp stamp, uint32_t last)
@@ -253,6 +333,6 @@ struct row modify_answer(struct modify *c, struct stamp stamp, uint32_t last)
     c->answer = row_absent();
     if (!row.kind)
         return row_absent();
-    row.stamp = c->version == last ? stamp : (struct stamp){stamp.hlc, stamp.origin + 1 + c->version};
+    row.stamp = c->update.what == UPDATE_ABORT ? c->lock.id : answer_stamp(c, stamp, last);
     return row;
 }

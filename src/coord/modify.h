@@ -6,11 +6,21 @@
 
 /* The row after so many changes. */
 struct modify_base {
-    struct row row; /* there or not: a dead one counts for nothing, but may have to be written again */
+    struct row
+        row; /* the visible row, there or not: a dead one counts for nothing, but may have to be written again */
     bool there;
     uint32_t version;
     uint64_t hlc;
     uint32_t value_max_bytes;
+    int status; /* Not KV_OK if the row could not be unwrapped or wrapped. */
+
+    /* For transactions (modify_lock.h). */
+    struct row wrapped; /* The newest row, if it is wrapped. */
+    struct lock lock;   /* It borrows from `wrapped` and from the changes that were applied. */
+    struct stamp
+        ballot; /* The caller sets it. It gives locks their ids, and a changed visible row its version. */
+    uint32_t acquisitions;
+    bool rewrites; /* The row has to be written even if `version` is 0. */
 };
 
 struct modify {
@@ -20,14 +30,26 @@ struct modify {
     int status;
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */
+    bool found_dead;   /* The answer is absent, but there is a tombstone or an expired row. */
+
+    struct lock_request lock; /* Its primary key is in `primary`. */
+    struct blob *primary;
+    struct lock_reply reply;
+    bool waited; /* The change has waited for a lock. */
 };
 
 void modify_init(struct modify *c, const struct update *update, const struct row *row);
+int modify_set_lock(struct modify *c, const struct lock_request *request); /* KV_E_NO_MEMORY */
 void modify_deinit(struct modify *c);
 
 /* Takes a reference of `newest`. */
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes);
 void modify_apply(struct modify *c, struct modify_base *base);
+
+bool modify_condition_holds(const struct modify_base *base, const struct update *u);
+
+/* When the value that `c` writes will expire; 0: never. */
+uint64_t modify_expiry(const struct modify_base *base, const struct modify *c);
 
 /* The row is written again though the change did nothing. */
 void modify_leave_trace(struct modify *c, struct modify_base *base);
@@ -43,5 +65,8 @@ struct row modify_end(struct modify_base *base);
 /* What the client is told, owned by the caller. `stamp`: of the row that stands in the end, after `last`
  * changes. An answer that others changed in the same round has a stamp that no row ever has. */
 struct row modify_answer(struct modify *c, struct stamp stamp, uint32_t last);
+
+/* The version of the dead row that the change found, or zero. The arguments are those of modify_answer. */
+struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last);
 
 #endif

@@ -5,10 +5,15 @@
  * DEED_SLACK_HLC: only then can it have come again through another node, whose round was so much above it. So what comes
  * in time costs no question.
  *
- * Of one that comes again a trace stays in any case, also when it changed nothing: else its first copy, late, might. */
+ * Of one that comes again a trace stays in any case, also when it changed nothing: else its first copy, late, might.
+ *
+ * The verbs of transactions are idempotent, and need none of this. Only a COMMIT that no longer finds its lock has to ask
+ * what happened, so the homes remember each commit and abort under the id of the primary lock. */
 #include "coord/contest.h"
 
 #include "base/arena.h"
+#include "base/mutant.h"
+#include "coord/modify_lock.h"
 #include "kv_error.h"
 
 static bool is_late(const struct asker *a, struct stamp row)
@@ -21,6 +26,23 @@ static bool reads(const struct asker *a)
     return a->change.update.what == UPDATE_READ;
 }
 
+static bool is_lock_verb(const struct asker *a)
+{
+    return update_is_lock_verb(a->change.update.what);
+}
+
+static struct stamp deed_id(const struct asker *a)
+{
+    return is_lock_verb(a) ? a->change.lock.id : a->stamp;
+}
+
+static bool needs_asking(const struct contest *c, const struct asker *a)
+{
+    if (is_lock_verb(a))
+        return a->change.update.what == UPDATE_COMMIT;
+    return !reads(a) && is_late(a, c->ballot);
+}
+
 /* `ballot` is still that of the last round: no row of this node is newer. */
 uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out)
 {
@@ -29,58 +51,102 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
     *out = NULL;
     list_each (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
-        if (reads(a) || !is_late(a, c->ballot) || count == DEEDS_MAX)
+        if (!needs_asking(c, a) || count == DEEDS_MAX)
             continue;
         if (!deeds && !(deeds = arena_alloc(arena, DEEDS_MAX * sizeof *deeds)))
             return 0;
         a->asked = c->serial;
         a->of_row = (struct stamp){0, 0};
-        a->found = deeds[count++] = (struct deed){.id = a->stamp};
+        a->found = deeds[count++] = (struct deed){.id = deed_id(a)};
     }
     *out = deeds;
     return count;
 }
 
-static struct asker *find(const struct contest *c, struct stamp id)
+static void hear(struct asker *a, const struct deed *deed, struct stamp row)
+{
+    if (a->found.fate != DEED_UNKNOWN && stamp_cmp(row, a->of_row) <= 0)
+        return;
+    a->found = *deed;
+    a->of_row = row;
+}
+
+/* Several COMMITs of one lock share an id, and all of them get the answer. */
+static void hear_deed(struct contest *c, const struct deed *deed, struct stamp row)
 {
     list_each (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
-        if (a->asked == c->serial && stamp_cmp(a->stamp, id) == 0)
-            return a;
+        if (a->asked != c->serial || stamp_cmp(deed_id(a), deed->id) != 0)
+            continue;
+        hear(a, deed, row);
+        if (!is_lock_verb(a))
+            return;
     }
-    return NULL;
 }
 
 /* What counts is what is said of the newest row, by any home that knows. */
 void recall_heard(struct contest *c, const struct msg_read_reply *r)
 {
-    for (uint32_t i = 0; i < r->deed_count; i++) {
-        const struct deed *deed = &r->deeds[i];
-        struct asker *a = deed->fate == DEED_UNKNOWN ? NULL : find(c, deed->id);
-        if (!a || (a->found.fate != DEED_UNKNOWN && stamp_cmp(r->row.stamp, a->of_row) <= 0))
-            continue;
-        a->found = *deed;
-        a->of_row = r->row.stamp;
-    }
+    for (uint32_t i = 0; i < r->deed_count; i++)
+        if (r->deeds[i].fate != DEED_UNKNOWN)
+            hear_deed(c, &r->deeds[i], r->row.stamp);
 }
 
-/* Two copies of one request do not go into one row. */
-static bool is_in_batch(const struct contest *c, struct stamp id)
+static bool has_copy(const struct list *askers, struct stamp id)
 {
-    list_each (it, &c->batch)
+    list_each (it, askers)
         if (stamp_cmp(container_of(it, struct asker, link)->stamp, id) == 0)
             return true;
     return false;
 }
 
-enum recall recall_judge(const struct contest *c, struct asker *a, bool all_recall)
+void recall_note_unapplied(const struct contest *c, struct asker *a)
+{
+    a->unapplied = !reads(a) && !is_lock_verb(a);
+    a->unapplied_in = c->newest.stamp;
+}
+
+void recall_carry_over(struct contest *c, struct stamp decided)
+{
+    list_each (it, &c->waiting) {
+        struct asker *a = container_of(it, struct asker, link);
+        a->unapplied = a->unapplied && stamp_cmp(a->unapplied_in, c->base) == 0 &&
+                       !has_copy(&c->batch, a->stamp) && !has_copy(&c->gone, a->stamp);
+        a->unapplied_in = decided;
+    }
+}
+
+static enum recall judge_commit(const struct contest *c, struct asker *a, const struct modify_base *base)
+{
+    if (c->ballot.hlc < a->least_hlc)
+        return RECALL_WAIT;
+    if (modify_has_lock(base, a->change.lock.id))
+        return RECALL_MAKE;
+    struct lock before; /* If this batch has removed the lock, the homes do not know the outcome yet. */
+    if (a->asked != c->serial ||
+        (row_lock(&c->newest, &before) && stamp_cmp(before.id, a->change.lock.id) == 0))
+        return RECALL_WAIT;
+    if (a->found.fate != DEED_DONE || stamp_cmp(a->of_row, c->newest.stamp) != 0)
+        return is_late(a, c->newest.stamp) ? RECALL_LOST : RECALL_MAKE;
+    MUTANT(txn_commit_ignores_id, return RECALL_MAKE);
+    modify_outcome_recall(&a->change, &a->found);
+    return RECALL_DONE;
+}
+
+enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base,
+                         bool all_recall)
 {
     a->recalled = false; /* in a round that failed it may have been */
-    if (reads(a))
+    if (a->change.update.what == UPDATE_COMMIT)
+        return judge_commit(c, a, base);
+    if (reads(a) || is_lock_verb(a))
         return RECALL_MAKE;
-    if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC || (c->repeats && is_in_batch(c, a->stamp)))
+    /* Two copies of one request do not go into one row. */
+    if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC || (c->repeats && has_copy(&c->batch, a->stamp)))
         return RECALL_WAIT;
     if (!is_late(a, c->newest.stamp))
+        return RECALL_MAKE;
+    if (a->unapplied && stamp_cmp(a->unapplied_in, c->newest.stamp) == 0 && c->ballot.hlc >= a->least_hlc)
         return RECALL_MAKE;
     if (a->asked != c->serial)
         return RECALL_WAIT;
@@ -96,7 +162,9 @@ enum recall recall_judge(const struct contest *c, struct asker *a, bool all_reca
 static void tell(const struct contest *c, const struct asker *a, struct deed *deeds, uint32_t *count)
 {
     bool changed = a->change.status == KV_OK && !reads(a);
-    if (a->recalled) {
+    if (is_lock_verb(a)) {
+        *count += modify_outcome_deed(&a->change, &deeds[*count]);
+    } else if (a->recalled) {
         deeds[*count] = a->found;
         deeds[(*count)++].flags &= c->changes ? (uint8_t)~DEED_LAST : UINT8_MAX;
     } else if (changed || a->again) {

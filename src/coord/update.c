@@ -1,4 +1,4 @@
-/* See update.h; what a change does to a row is in modify.c. */
+/* See update.h; batch.c applies the requests to a row. */
 #include "coord/update.h"
 
 #include <stdlib.h>
@@ -11,8 +11,6 @@
 #include "model/causal.h"
 #include "model/id.h"
 
-#define BATCH_MAX_BYTES \
-    (16u << 20) /* of values made in one pair of rounds; each request has its own answer */
 /* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
  * connection may have been replaced meanwhile. */
 #define ROUND_MAX_US UINT64_C(1200000)
@@ -33,6 +31,7 @@ int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes,
     u->origin = prng_u64(&u->prng) >> 1 | 1; /* streaks grow upwards */
     heap_init(&u->timers);
     stragglers_init(&u->stragglers);
+    resolver_init(&u->resolver);
     *out = u;
     return KV_OK;
 }
@@ -48,36 +47,22 @@ void updates_destroy(struct updates *u)
         heap_deinit(&u->timers);
         streaks_deinit(&u->streaks);
         stragglers_deinit(&u->stragglers);
+        resolver_deinit(&u->resolver);
     }
     free(u);
-}
-
-static void wake(struct updates *u, struct contest *c, uint64_t at_us)
-{
-    int rc = heap_set(&u->timers, &c->timer, at_us);
-    KV_ASSERT(rc == KV_OK); /* room was made with the slot */
 }
 
 static void await_answers(struct updates *u, const struct step *at, struct contest *c)
 {
     c->sent_us = at->now.mono_us;
-    wake(u, c, c->sent_us + LIVENESS_OVERDUE_US + 2 * c->round_trip_us);
-}
-
-static void end(struct updates *u, struct contest *c)
-{
-    KV_ASSERT(c->count == 0);
-    contest_clear(c);
-    heap_remove(&u->timers, &c->timer);
-    c->phase = PHASE_FREE;
-    u->active--;
+    contest_wake(u, c, c->sent_us + LIVENESS_OVERDUE_US + 2 * c->round_trip_us);
 }
 
 /* ---- rounds ---- */
 
 static uint64_t contest_id(const struct contest *c)
 {
-    return id_make(ID_UPDATE, (uint64_t)c->serial * CONTESTS_MAX + c->slot);
+    return id_make(ID_UPDATE, (uint64_t)c->serial * CONTEST_SLOTS + c->slot);
 }
 
 static struct message *send(const struct contest *c, const struct step *at, uint32_t member,
@@ -100,7 +85,7 @@ static void pause(struct updates *u, const struct step *at, struct contest *c)
     c->failures++;
     u->counters.again++;
     c->phase = PHASE_PAUSE;
-    wake(u, c, at->now.mono_us + us / 2 + prng_below(&u->prng, us + 1));
+    contest_wake(u, c, at->now.mono_us + us / 2 + prng_below(&u->prng, us + 1));
 }
 
 static void prepare(struct updates *u, const struct step *at, struct contest *c)
@@ -111,7 +96,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
         if (c->count)
             pause(u, at, c); /* what may have been accepted may yet be seen */
         else
-            end(u, c);
+            contest_end(u, c);
         return;
     }
     c->serial++;
@@ -192,37 +177,24 @@ static void restore(struct updates *u, const struct step *at, struct contest *c)
     await_answers(u, at, c);
 }
 
-/* Applies what waits to the newest row. */
-static void apply(struct updates *u, const struct step *at, struct contest *c)
+static bool has_work(const struct contest *c)
 {
-    struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
-    uint64_t made = 0;
-    contest_forget_gone(c);
-    for (uint32_t count = 0; made < BATCH_MAX_BYTES && count < DEEDS_MAX && !list_empty(&c->waiting);
-         count++) {
-        struct asker *a = container_of(c->waiting.next, struct asker, link);
-        enum recall recall = recall_judge(c, a, !u->forgets);
-        if (recall == RECALL_WAIT)
-            break;
-        if (recall == RECALL_LOST) {
-            update_lose_track(u, at, c, a);
-            continue;
-        }
-        if (recall == RECALL_MAKE) {
-            uint32_t before = base.version;
-            modify_apply(&a->change, &base);
-            if (a->again && base.version == before)
-                modify_leave_trace(&a->change, &base);
-        }
-        list_remove(&a->link);
-        list_push_back(&c->batch, &a->link);
-        made += blob_bytes(base.row.payload).len;
-    }
-    c->base = c->newest.stamp;
-    c->base_put = !(c->newest.flags & ROW_UPDATED);
-    c->changes = base.version;
-    row_release(&c->result);
-    c->result = modify_end(&base);
+    return !list_empty(&c->batch) || !waiters_all_blocked(c);
+}
+
+static void rest(struct updates *u, const struct step *at, struct contest *c)
+{
+    if (c->count)
+        waiters_park(u, at, c);
+    else
+        contest_end(u, c);
+}
+
+/* A round that writes nothing leaves the promise of `ballot` in force, so the lock's holder still needs only one round. */
+static void keep_streak_for_holder(struct updates *u, struct contest *c, struct stamp ballot)
+{
+    if (u->recalls && row_is_locked(&c->newest))
+        streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, ballot, &c->newest);
 }
 
 /* One round (streak.h). What would change nothing has to ask all the same. */
@@ -241,8 +213,13 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
     c->newest = row;
     c->ballot = streak_next(last);
     c->serial++;
-    apply(u, at, c);
-    if (!c->changes) {
+    batch_apply(u, at, c);
+    if (!has_work(c)) {
+        keep_streak_for_holder(u, c, last);
+        rest(u, at, c);
+        return true;
+    }
+    if (!c->writes) {
         contest_take_back(c);
         return false;
     }
@@ -262,16 +239,18 @@ static void start(struct updates *u, const struct step *at, struct contest *c)
 static void over(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
 {
     update_answer_batch(u, at, c, stamp);
-    if (c->count)
+    c->poll_us = 0;
+    if (has_work(c))
         start(u, at, c);
     else
-        end(u, c);
+        rest(u, at, c);
 }
 
 /* A majority has accepted the ballot, or promised it, and this row is the newest. */
 static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
 {
-    struct stamp stamp = row->stamp;
+    struct stamp stamp = row_visible_stamp(row);
+    recall_carry_over(c, row->stamp);
     stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
     if (u->recalls)
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
@@ -317,16 +296,17 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
     if (list_empty(&c->batch)) {
         c->maybe = false;
         c->tried_count = 0;
-        apply(u, at, c);
+        batch_apply(u, at, c);
     }
     if (list_empty(&c->batch)) {
+        keep_streak_for_holder(u, c, c->ballot);
         over(u, at, c, c->newest.stamp);
-    } else if (!c->changes && (settled || row_is_absent(&c->result))) {
+    } else if (!c->writes && (settled || row_is_absent(&c->result))) {
         succeed(u, at, c, &c->newest);
-    } else if (!c->changes && !last && agree < c->needed && agree + silent >= c->needed) {
+    } else if (!c->writes && !last && agree < c->needed && agree + silent >= c->needed) {
         c->lag = true;
-        wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
-    } else if (!c->changes && !c->maybe && !c->restores && promised == c->seat_count &&
+        contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
+    } else if (!c->writes && !c->maybe && !c->restores && promised == c->seat_count &&
                u->ring->value.phase == RING_STABLE) {
         restore(u, at, c);
     } else if (row_is_mergeable(&c->result)) {
@@ -342,84 +322,73 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
 
 /* ---- events ---- */
 
-static struct contest *find(struct updates *u, uint64_t token, struct bytes key)
+static struct contest *contest_with_room(struct updates *u, const struct msg_request *q)
 {
-    for (uint32_t i = 0; i < u->slot_count; i++) {
-        struct contest *c = u->contests[i];
-        if (c->phase != PHASE_FREE && c->token == token && bytes_eq(buf_bytes(&c->key), key))
-            return c;
-    }
-    return NULL;
+    uint64_t token = key_token(q->key);
+    bool ends_lock = update_ends_lock(q->update.what);
+    struct contest *c = contest_find(u, token, q->key);
+    if (c)
+        return c->count < CONTEST_MAX + (ends_lock ? CONTEST_RESERVE_MAX : 0) ? c : NULL;
+    return u->active < CONTESTS_MAX || ends_lock ? contest_begin(u, token, q->key) : NULL;
 }
 
-static struct contest *begin(struct updates *u, uint64_t token, struct bytes key)
+static struct asker *asker_create(const struct step *at, struct endpoint from, const struct message *m,
+                                  bool again)
 {
-    struct contest *c = NULL;
-    for (uint32_t i = 0; i < u->slot_count && !c; i++)
-        c = u->contests[i]->phase == PHASE_FREE ? u->contests[i] : NULL;
-    if (!c) {
-        if (u->slot_count == CONTESTS_MAX || heap_reserve(&u->timers, u->slot_count + 1) != KV_OK ||
-            !(c = calloc(1, sizeof *c)))
-            return NULL;
-        c->slot = u->slot_count;
-        u->contests[u->slot_count++] = c;
-        list_init(&c->waiting);
-        list_init(&c->batch);
-        list_init(&c->gone);
-    }
-    if (buf_set(&c->key, key) != KV_OK)
+    const struct msg_request *q = &m->request;
+    struct asker *a = malloc(sizeof *a);
+    if (!a)
         return NULL;
-    c->token = token;
-    c->tried_count = c->failures = c->seat_count = 0;
-    c->ballot = (struct stamp){0, 0};
-    c->maybe = c->repeats = c->goes_on = c->restores = false;
-    c->phase = PHASE_PAUSE;
-    u->active++;
-    return c;
+    *a = (struct asker){
+        .from = from,
+        .id = m->id,
+        .arrived_us = at->now.mono_us,
+        .deadline_us = at->now.mono_us + q->timeout_us,
+        .weight_bytes = sizeof *a + q->key.len + q->lock.primary.len + blob_bytes(q->row.payload).len,
+        .omits_value = q->omits_value,
+        .stamp = q->row.stamp,
+        .again = again,
+        .least_hlc = again ? q->row.stamp.hlc + DEED_SLACK_HLC : 0,
+    };
+    modify_init(&a->change, &q->update, &q->row);
+    a->change.wants_state = q->wants_state;
+    if (modify_set_lock(&a->change, &q->lock) == KV_OK)
+        return a;
+    asker_free(a);
+    return NULL;
 }
 
 void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m)
 {
     const struct msg_request *q = &m->request;
-    uint64_t token = key_token(q->key);
-    struct contest *c = find(u, token, q->key);
-    bool fresh = !c;
-    bool again = (q->flags & REQ_AGAIN) != 0;
-    if (again && !u->recalls) {
+    bool lock_verb = update_is_lock_verb(q->update.what);
+    bool again = (q->flags & REQ_AGAIN) && (!lock_verb || q->update.what == UPDATE_COMMIT);
+    if (again && !u->recalls && !lock_verb) {
         outbox_send(at->out, from, MSG_RESPONSE, m->id)->response.status = KV_E_TIMEOUT;
         u->counters.unknown++;
         return;
     }
-    struct asker *a = calloc(1, sizeof *a);
-    c = a && !c ? begin(u, token, q->key) : c;
-    if (!a || !c || c->count == CONTEST_MAX) {
-        free(a);
+    struct asker *a = asker_create(at, from, m, again);
+    struct contest *c = a ? contest_with_room(u, q) : NULL;
+    if (!c) {
+        if (a)
+            asker_free(a);
         outbox_send(at->out, from, MSG_RESPONSE, m->id)->response.status = KV_E_OVERLOADED;
         u->counters.refused++;
         return;
     }
-    *a = (struct asker){.from = from,
-                        .id = m->id,
-                        .arrived_us = at->now.mono_us,
-                        .deadline_us = at->now.mono_us + q->timeout_us,
-                        .stamp = q->row.stamp,
-                        .again = again};
-    uint64_t least = a->stamp.hlc + (again ? DEED_SLACK_HLC : 0);
-    u->last_hlc = least > u->last_hlc ? least : u->last_hlc;
+    u->last_hlc = hlc_merge(u->last_hlc, again ? a->least_hlc : a->stamp.hlc);
     c->repeats |= again;
-    modify_init(&a->change, &q->update, &q->row);
-    a->change.wants_state = q->wants_state;
-    a->weight_bytes = sizeof *a + q->key.len + blob_bytes(q->row.payload).len;
     u->bytes += a->weight_bytes;
     list_push_back(&c->waiting, &a->link);
     c->count++;
-    if (fresh)
+    if (c->phase == PHASE_PARKED || !heap_contains(&c->timer)) /* A new contest has no timer yet. */
         start(u, at, c);
 }
 
 static struct contest *contest_of(const struct updates *u, uint64_t id)
 {
-    uint32_t slot = (uint32_t)(id_serial(id) % CONTESTS_MAX);
+    uint32_t slot = (uint32_t)(id_serial(id) % CONTEST_SLOTS);
     struct contest *c = id_owner(id) == ID_UPDATE && slot < u->slot_count ? u->contests[slot] : NULL;
     return c && c->phase != PHASE_FREE && contest_id(c) == id ? c : NULL;
 }
@@ -447,7 +416,7 @@ static void lose(struct updates *u, const struct step *at, struct contest *c)
     if (c->phase == PHASE_PREPARE || answered == c->seat_count)
         pause(u, at, c);
     else
-        wake(u, c, at->now.mono_us + DENIAL_US);
+        contest_wake(u, c, at->now.mono_us + DENIAL_US);
 }
 
 void updates_answer(struct updates *u, const struct step *at, uint32_t member, const struct message *m)
@@ -488,7 +457,7 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
     bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
     if (awaited && !contested && at->now.mono_us < c->sent_us + ROUND_MAX_US + 2 * c->round_trip_us) {
-        wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
+        contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
         return;
     }
     if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || (!awaited && !contested)))
@@ -496,18 +465,21 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
     if (c->count)
         pause(u, at, c);
     else
-        end(u, c);
+        contest_end(u, c);
 }
 
 void updates_tick(struct updates *u, const struct step *at)
 {
     stragglers_tick(&u->stragglers, u->coord, at);
+    resolver_tick(u, at);
     while (heap_deadline(&u->timers) <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
         struct contest *c = container_of(heap_first(&u->timers), struct contest, timer);
         update_expire(u, at, c);
         if (c->count == 0)
-            end(u, c);
-        else if (c->phase == PHASE_PAUSE)
+            contest_end(u, c);
+        else if (c->phase == PHASE_PARKED && at->now.mono_us < c->poll_us)
+            waiters_park(u, at, c);
+        else if (c->phase <= PHASE_PAUSE)
             prepare(u, at, c);
         else if (c->phase == PHASE_PREPARE && c->lag)
             prepared(u, at, c, true);
@@ -522,6 +494,11 @@ void updates_ring_set(struct updates *u, const struct step *at, const struct rin
     for (uint32_t i = 0; i < u->slot_count; i++)
         if (u->contests[i]->phase > PHASE_PAUSE)
             pause(u, at, u->contests[i]);
+}
+
+void updates_self(struct updates *u, uint32_t member)
+{
+    u->self = member;
 }
 
 void updates_recall(struct updates *u, bool all, bool some_forget)
@@ -545,7 +522,8 @@ void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token,
 uint64_t updates_deadline_us(const struct updates *u)
 {
     uint64_t rounds_us = heap_deadline(&u->timers), stragglers_us = stragglers_deadline_us(&u->stragglers);
-    return rounds_us < stragglers_us ? rounds_us : stragglers_us;
+    uint64_t due_us = rounds_us < stragglers_us ? rounds_us : stragglers_us;
+    return due_us < u->resolver.due_us ? due_us : u->resolver.due_us;
 }
 
 uint64_t updates_bytes_in_flight(const struct updates *u)
@@ -555,7 +533,7 @@ uint64_t updates_bytes_in_flight(const struct updates *u)
 
 uint32_t updates_active(const struct updates *u)
 {
-    return u->active + u->stragglers.count;
+    return u->active + u->stragglers.count + u->resolver.count;
 }
 
 struct update_counters updates_counters(const struct updates *u)

@@ -17,6 +17,8 @@
  *
  * One that comes again, since the node that had it first is gone, is made once: recall.c.
  *
+ * The steps of transactions are such requests too (model/lock.h). Other requests wait while a key is locked: waiters.c.
+ *
  * A round belongs to one ring, and begins anew under the next. Of a slot that moves both homes have to
  * accept. */
 #ifndef COORD_UPDATE_H
@@ -38,6 +40,9 @@ void updates_destroy(struct updates *u);
 /* Borrowed until the next call. */
 void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring);
 
+/* This node's member id, to which the resolver addresses the answers of its own requests. */
+void updates_self(struct updates *u, uint32_t member);
+
 /* Whether every member has said that it recalls the updates it has accepted: else none that comes again is taken; and
  * whether one does not: then all goes on as in its release. */
 void updates_recall(struct updates *u, bool all, bool some_forget);
@@ -53,6 +58,16 @@ void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token,
 /* MSG_REQUEST with OP_UPDATE; answered with MSG_RESPONSE, maybe at once. */
 void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m);
 
+/* Resolves the lock on `key` once it is overdue. If a majority shows no lock, the row is written again with its version
+ * unchanged, which replaces a lock that only a minority has. Does nothing while other requests for the key are in progress. */
+void updates_sweep(struct updates *u, const struct step *at, struct bytes key);
+
+/* MSG_RESPONSE with an id of ID_UPDATE, which answers a request of the resolver (coord/resolver.h). */
+void updates_resolver_answer(struct updates *u, const struct step *at, const struct message *m);
+
+/* Drops the LOCKs that wait on behalf of this connection, since nobody would release their locks. */
+void updates_connection_closed(struct updates *u, uint64_t conn);
+
 /* READ_REPLY and WRITE_ACK, id ID_UPDATE's. */
 void updates_answer(struct updates *u, const struct step *at, uint32_t member, const struct message *m);
 void updates_tick(struct updates *u, const struct step *at);
@@ -64,6 +79,9 @@ struct update_counters {
     uint64_t ok, refused, unknown, unavailable; /* requests; refused: by their condition, too */
     uint64_t rounds, again;                     /* pairs of rounds; those that followed one that failed */
     uint64_t single;                            /* rounds alone */
+    uint64_t locks, commits;
+    uint64_t lock_waits, lock_wait_timeouts;
+    uint64_t resolved_commits, resolved_aborts;
 };
 struct update_counters updates_counters(const struct updates *u);
 void updates_check(const struct updates *u);

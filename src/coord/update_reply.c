@@ -22,12 +22,14 @@ static void name_homes(const struct updates *u, const struct contest *c, struct 
 }
 
 /* It is on no list then, and the caller's. */
-static void answer(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status,
-                   struct row owned)
+static struct msg_response *answer(struct updates *u, const struct step *at, struct contest *c,
+                                   struct asker *a, int status, struct row owned)
 {
     struct message *m = outbox_send(at->out, a->from, MSG_RESPONSE, a->id);
     uint32_t acked = 0;
-    if (a->again && (status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED))
+    uint8_t verb = a->change.update.what;
+    bool busy_write = status == KV_E_BUSY && verb != UPDATE_READ && verb != UPDATE_LOCK;
+    if (a->again && (status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED || busy_write))
         status = KV_E_TIMEOUT; /* this time nothing was done */
     owned.flags &= (uint8_t)~ROW_UPDATED;
     for (uint32_t i = 0; i < c->seat_count; i++)
@@ -51,15 +53,37 @@ static void answer(struct updates *u, const struct step *at, struct contest *c, 
     u->counters.unknown += status == KV_E_TIMEOUT;
     u->counters.unavailable += status == KV_E_UNAVAILABLE;
     u->counters.refused += status != KV_OK && status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE;
-    list_remove(&a->link);
-    c->count--;
-    u->bytes -= a->weight_bytes;
+    contest_remove(u, c, a);
+    return &m->response;
 }
 
-static void reply(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status,
-                  struct row owned)
+void update_refuse(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status)
 {
-    answer(u, at, c, a, status, owned);
+    answer(u, at, c, a, status, row_absent());
+    asker_free(a);
+}
+
+void update_turn_away(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                      int status)
+{
+    answer(u, at, c, a, status, row_absent())->asked = 0;
+    asker_free(a);
+}
+
+static void reply_result(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                         struct stamp stamp)
+{
+    struct modify *change = &a->change;
+    struct row row = modify_answer(change, stamp, c->changes);
+    if (a->omits_value && change->status != KV_E_CONDITION && change->update.what != UPDATE_ABORT) {
+        blob_unref(row.payload);
+        row.payload = NULL;
+    }
+    struct msg_response *response = answer(u, at, c, a, change->status, row);
+    response->lock = change->reply;
+    response->dead_stamp = modify_dead_stamp(change, stamp, c->changes);
+    u->counters.locks += change->update.what == UPDATE_LOCK && change->status == KV_OK;
+    u->counters.commits += change->update.what == UPDATE_COMMIT && change->status == KV_OK;
     asker_free(a);
 }
 
@@ -67,15 +91,13 @@ void update_fail_all(struct updates *u, const struct step *at, struct contest *c
                      int status)
 {
     while (!list_empty(askers))
-        reply(u, at, c, container_of(askers->next, struct asker, link), status, row_absent());
+        update_refuse(u, at, c, container_of(askers->next, struct asker, link), status);
 }
 
 void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
 {
-    while (!list_empty(&c->batch)) {
-        struct asker *a = container_of(c->batch.next, struct asker, link);
-        reply(u, at, c, a, a->change.status, modify_answer(&a->change, stamp, c->changes));
-    }
+    while (!list_empty(&c->batch))
+        reply_result(u, at, c, container_of(c->batch.next, struct asker, link), stamp);
     contest_forget_gone(c);
     c->tried_count = c->failures = 0;
     c->maybe = c->restores = false;
@@ -85,9 +107,7 @@ void update_answer_batch(struct updates *u, const struct step *at, struct contes
 
 void update_lose_track(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
 {
-    int status = a->again ? KV_E_TIMEOUT : KV_E_STALE;
-    reply(u, at, c, a, status, row_absent());
-    at->out->effects[at->out->count - 1].send.message.response.asked = 0;
+    update_turn_away(u, at, c, a, a->again ? KV_E_TIMEOUT : KV_E_STALE);
 }
 
 /* Only those that wait have surely done nothing. The others are in the
@@ -98,10 +118,10 @@ void update_expire(struct updates *u, const struct step *at, struct contest *c)
     for (int i = 0; i < 2; i++)
         list_each_safe (it, lists[i]) {
             struct asker *a = container_of(it, struct asker, link);
-            if (a->deadline_us > at->now.mono_us)
+            if (waiter_expire(u, at, c, a) || a->deadline_us > at->now.mono_us)
                 continue;
             if (!i || !c->maybe) {
-                reply(u, at, c, a, KV_E_UNAVAILABLE, row_absent());
+                update_refuse(u, at, c, a, KV_E_UNAVAILABLE);
                 continue;
             }
             answer(u, at, c, a, KV_E_TIMEOUT, row_absent());

@@ -18,11 +18,18 @@ enum update_what {
     UPDATE_COMMIT,
     UPDATE_ABORT,
     UPDATE_RELEASE,
+    UPDATE_SWEEP, /* Only within a node: see updates_sweep. */
 };
 
 static inline bool update_is_lock_verb(uint8_t what)
 {
     return what >= UPDATE_LOCK;
+}
+
+/* These verbs never wait for a lock. */
+static inline bool update_ends_lock(uint8_t what)
+{
+    return what == UPDATE_COMMIT || what == UPDATE_ABORT || what == UPDATE_RELEASE;
 }
 
 #define UPDATE_TTL_KEEP UINT64_MAX /* as the row there has it */

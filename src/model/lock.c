@@ -1,13 +1,14 @@
 /* The encoding of wrapped rows. A lock is stored as follows, with big-endian numbers:
  *
- *     0       1        2            3   4    20    36           52         60        68         72
- *     | state | intent | compressed | 0 | id | txn | primary id | acquired | expires | raw size |
+ *     0       1        2            3         4    20    36           52         60        68         72
+ *     | state | intent | compressed | retries | id | txn | primary id | acquired | expires | raw size |
  *
  *     72             76                 80           84
  *     | primary size | secondaries size | value size | primary | secondaries | value | */
 #include "model/lock.h"
 
 #include "kv_error.h"
+#include "model/deed.h"
 
 static void stamp_put(uint8_t *at, struct stamp stamp)
 {
@@ -71,7 +72,7 @@ static uint8_t *lock_encode(const struct lock *lock, uint8_t *at)
     at[0] = lock->state;
     at[1] = lock->intent;
     at[2] = lock->compressed;
-    at[3] = 0;
+    at[3] = lock->retries;
     stamp_put(at + 4, lock->id);
     stamp_put(at + 20, lock->txn);
     stamp_put(at + 36, lock->primary_id);
@@ -115,6 +116,7 @@ static bool lock_take(struct bytes *in, struct lock *out)
         .state = at[0],
         .intent = at[1],
         .compressed = at[2] != 0,
+        .retries = at[3],
         .id = stamp_get(at + 4),
         .txn = stamp_get(at + 20),
         .primary_id = stamp_get(at + 36),
@@ -206,4 +208,20 @@ struct stamp row_visible_stamp(const struct row *row)
     if (row_is_wrapped(row) && wrapped_visible_header(blob_bytes(row->payload), &visible) == KV_OK)
         return visible.stamp;
     return row->stamp;
+}
+
+bool lock_request_valid(const struct lock_request *request, uint8_t verb, struct bytes key,
+                        const struct row *row)
+{
+    bool has_id = !stamp_is_zero(request->id), has_txn = !stamp_is_zero(request->txn);
+    switch ((enum update_what)verb) {
+    case UPDATE_LOCK:
+        return has_txn && has_id == (request->primary.len > 0) && !bytes_eq(request->primary, key) &&
+               (request->intent != LOCK_INTENT_PUT || !(row->flags & ROW_TOMBSTONE));
+    case UPDATE_COMMIT:
+        return has_id && !(row->flags & ROW_LZ4) && lock_secondaries_valid(blob_bytes(row->payload));
+    case UPDATE_ABORT: return has_id;
+    case UPDATE_RELEASE: return has_id || (has_txn && !request->applies);
+    default: return false;
+    }
 }

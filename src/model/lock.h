@@ -39,6 +39,7 @@ struct lock {
     struct stamp id;  /* No two acquisitions share an id, not even on different keys of one transaction. */
     struct stamp txn; /* The client chooses this id for each attempt of a transaction. */
     uint8_t state;    /* LOCK_HELD or LOCK_COMMITTED */
+    uint8_t retries;  /* As in struct lock_request. */
     uint64_t acquired_hlc;
 
     struct bytes primary;     /* The primary key of a secondary lock. It is empty in a primary lock. */
@@ -119,11 +120,12 @@ bool lock_secondaries_valid(struct bytes list);
  * Each is an OP_UPDATE whose row has a fresh stamp, as for any conditional write. Any of them may be repeated with
  * REQ_AGAIN. `state` and `id` below are those of the response's struct lock_reply.
  *
- * UPDATE_LOCK takes `txn`, `intent` and `waits`, and for a secondary lock `primary` and the primary's `id`. The value,
- * the TTL and the condition are given as for UPDATE_SET.
+ * UPDATE_LOCK takes `txn`, `intent`, `waits` and `retries`, and for a secondary lock `primary` and the primary's `id`.
+ * The value, the TTL and the condition are given as for UPDATE_SET.
  *     KV_OK            LOCK_HELD with the new `id`, and the visible row. A repetition returns the existing lock.
  *     KV_E_CONDITION   No lock was taken. The response has the visible row.
  *     KV_E_BUSY        Another transaction holds the key. With `waits`, it did so until shortly before the deadline.
+ *     KV_E_AGAIN       A resolver has removed another lock with the same `txn.origin`. A live client asks again.
  *     KV_E_WRONG_TYPE  The key has a live mergeable value.
  *
  * UPDATE_COMMIT takes the primary's `id`. The payload of its row is the uncompressed commit record.
@@ -140,15 +142,21 @@ bool lock_secondaries_valid(struct bytes list);
  *     KV_E_CONDITION   The request would apply an uncommitted primary lock, or discard a committed one.
  *
  * A client that discards a lock must receive the answer before it locks the same key under the same `txn` again.
- * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. */
+ * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. If it has a `txn`, it is
+ * refused like a LOCK with KV_E_UNSUPPORTED until every member supports transactions. */
 struct lock_request {
     struct stamp txn;
     struct stamp id;
     struct bytes primary; /* Borrowed, like the key of the request. */
     uint8_t intent;       /* enum lock_intent */
+    uint8_t retries; /* How often nodes have aborted this transaction. Each time doubles the grace period. */
     bool waits;
     bool applies;
 };
+
+/* Whether the fields suit the verb. `key` and `row` are those of the request. */
+bool lock_request_valid(const struct lock_request *request, uint8_t verb, struct bytes key,
+                        const struct row *row);
 
 struct lock_reply {
     uint8_t state; /* enum lock_state */

@@ -150,7 +150,7 @@ struct msg_request {
     struct update update;
     struct operation operation;
     struct lock_request lock;
-    bool omits_value; /* OP_UPDATE: the response has the row's header, but not its payload. */
+    bool omits_value; /* OP_UPDATE: the response has no payload, unless the condition failed. */
 };
 
 enum trace_kind {

@@ -80,6 +80,18 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(update_rounds, COUNTER, u.rounds, "Two-phase CASPaxos rounds that this node began.") \
     X(update_single_rounds, COUNTER, u.single, "CASPaxos rounds that skipped the prepare phase.") \
     X(update_rounds_again, COUNTER, u.again, "CASPaxos rounds that had to be retried.") \
+    X(locks_acquired, COUNTER, u.locks, \
+      "Locks that this node granted to transactions.") \
+    X(lock_commits, COUNTER, u.commits, \
+      "Commits of multi-key transactions that this node recorded.") \
+    X(lock_waits, COUNTER, u.lock_waits, \
+      "Requests that had to wait for the lock of a transaction.") \
+    X(lock_wait_timeouts, COUNTER, u.lock_wait_timeouts, \
+      "Requests whose time ran out while they waited for a lock.") \
+    X(locks_resolved_committed, COUNTER, u.resolved_commits, \
+      "Committed transactions that this node finished for a dead or slow client.") \
+    X(locks_resolved_aborted, COUNTER, u.resolved_aborts, \
+      "Transactions that this node aborted because their client was dead or slow.") \
     X(causal_writes_ok, COUNTER, n->actors.counters.ok, \
       "Writes to causal keys, counters and sets that succeeded.") \
     X(causal_writes_refused, COUNTER, n->actors.counters.refused, \

@@ -333,6 +333,8 @@ void conns_closed(struct node *n, uint64_t id)
     if (!c)
         return; /* it never was accepted */
     follow_closed(n, id);
+    if (n->updates)
+        updates_connection_closed(n->updates, id);
     if (c->guest)
         n->conns.guests--;
     else if (!c->member)

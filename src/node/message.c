@@ -121,6 +121,8 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
     case MSG_RESPONSE:
         if (m->from == n->self && id_owner(m->id) == ID_ACTOR)
             actors_answer(n, m);
+        else if (n->updates && id_owner(m->id) == ID_UPDATE)
+            updates_resolver_answer(n->updates, step_of(n), m);
         else
             forward_answer(n, m);
         break;

@@ -92,6 +92,7 @@ static int create_updates(struct node *n)
     int rc = updates_create(n->coord, prng_u64(&n->prng), n->value_max_bytes, &n->updates);
     if (rc != KV_OK)
         return rc;
+    updates_self(n->updates, n->self);
     updates_last(n->updates, promise_is_last, n);
     updates_on_rival(n->updates, forward_rival_met);
     return KV_OK;

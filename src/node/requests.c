@@ -58,6 +58,16 @@ static int check_compressed(const struct node *n, const struct row *row)
     return rc == KV_E_CORRUPT ? KV_E_INVALID : rc;
 }
 
+/* A request that ends a lock is never refused for the feature gate, because the lock exists already. */
+static int check_transaction_step(const struct node *n, const struct msg_request *q)
+{
+    uint8_t verb = q->update.what;
+    if (update_is_lock_verb(verb) && !lock_request_valid(&q->lock, verb, q->key, &q->row))
+        return KV_E_INVALID;
+    bool gated = !stamp_is_zero(q->lock.txn) && !update_ends_lock(verb);
+    return gated && n->support.level < SUPPORT_ALL ? KV_E_UNSUPPORTED : KV_OK;
+}
+
 static int check_request(struct node *n, const struct msg_request *q)
 {
     if (q->key.len > KEY_MAX_BYTES)
@@ -71,6 +81,8 @@ static int check_request(struct node *n, const struct msg_request *q)
     if (q->op == OP_GET || q->op == OP_STAMP)
         return KV_OK;
     int rc = check_row(n, &q->row);
+    if (rc == KV_OK && q->op == OP_UPDATE)
+        rc = check_transaction_step(n, q);
     return rc == KV_OK ? check_compressed(n, &q->row) : rc;
 }
 
@@ -105,6 +117,8 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         n->asked.local_gets++;
         replica_local_get(n, from, m);
     } else if (q->op == OP_UPDATE) {
+        if (q->update.what == UPDATE_LOCK)
+            support_use(n);
         if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */
             updates_request(n->updates, step_of(n), from, m);
     } else if (q->op == OP_CAUSAL) {

@@ -13,11 +13,22 @@ static bool is_who_it_says(const struct identity *who, const struct message *m)
     return !is_node || (who->role == IDENTITY_MEMBER && strcmp(who->name, name) == 0);
 }
 
+/* A resolver acts on the keys that a lock names, so the client must be allowed to write them too. */
+static bool may_name_keys(const struct identity *who, const struct msg_request *q)
+{
+    struct bytes record = blob_bytes(q->update.what == UPDATE_COMMIT ? q->row.payload : NULL);
+    struct lock_secondary secondary;
+    while (lock_secondary_take(&record, &secondary))
+        if (!identity_may(who, true, secondary.key))
+            return false;
+    return !q->lock.primary.len || identity_may(who, true, q->lock.primary);
+}
+
 static bool may_request(const struct identity *who, const struct message *m)
 {
     const struct msg_request *q = &m->request;
     bool reads = q->op == OP_GET || (q->op == OP_UPDATE && q->update.what == UPDATE_READ);
-    return identity_may(who, !reads, q->key);
+    return identity_may(who, !reads, q->key) && may_name_keys(who, q);
 }
 
 static bool may(const struct identity *who, const struct conn *c, const struct message *m)

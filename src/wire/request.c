@@ -45,6 +45,7 @@ static Gureum__LockRequest lock_request_encode(struct encoder *e, const struct l
     body.id_origin = lock->id.origin;
     body.primary = wire_key(e, lock->primary);
     body.intent = lock->intent;
+    body.retries = lock->retries;
     body.waits = lock->waits;
     body.applies = lock->applies;
     return body;
@@ -61,6 +62,7 @@ static struct lock_request lock_request_decode(struct decoder *d, const Gureum__
         .id = {b->id_hlc, b->id_origin},
         .primary = wire_take_prefix(d, b->primary),
         .intent = wire_take_u8(d, b->intent, LOCK_INTENT_DELETE),
+        .retries = wire_take_u8(d, b->retries, UINT8_MAX),
         .waits = b->waits != 0,
         .applies = b->applies != 0,
     };
@@ -110,7 +112,8 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.operation = request->op == OP_CAUSAL ? &operation : NULL;
     body.omits_value = request->omits_value;
     Gureum__LockRequest lock;
-    if (request->op == OP_UPDATE && update_is_lock_verb(request->update.what)) {
+    if (request->op == OP_UPDATE &&
+        (update_is_lock_verb(request->update.what) || !stamp_is_zero(request->lock.txn))) {
         lock = lock_request_encode(e, &request->lock);
         body.lock = &lock;
     }
@@ -142,7 +145,7 @@ static void request_decode(struct decoder *d, const void *body, struct message *
     };
     if (op == OP_UPDATE)
         m->request.update = update_decode(d, b->update);
-    if (update_is_lock_verb(m->request.update.what))
+    if (op == OP_UPDATE && (b->lock || update_is_lock_verb(m->request.update.what)))
         m->request.lock = lock_request_decode(d, b->lock);
     if (op == OP_CAUSAL)
         m->request.operation = operation_decode(d, b->operation, &m->request.row);

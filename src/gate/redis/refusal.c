@@ -56,6 +56,7 @@ const char *refusal_word(int status)
 {
     switch (status) {
     case KV_E_UNAVAILABLE:
+    case KV_E_BUSY:
     case KV_E_NO_NODE: return "UNAVAILABLE";
     case KV_E_TIMEOUT: return "TIMEOUT";
     case KV_E_OVERLOADED:

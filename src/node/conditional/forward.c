@@ -51,7 +51,8 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
         return false;
     uint32_t home = first_live_home(n, token);
     struct bytes key = home ? arena_copy(&n->out->arena, m->request.key) : (struct bytes){NULL, 0};
-    struct forwarded *f = key.len ? malloc(sizeof *f) : NULL;
+    struct bytes primary = arena_copy(&n->out->arena, m->request.lock.primary);
+    struct forwarded *f = key.len && primary.len == m->request.lock.primary.len ? malloc(sizeof *f) : NULL;
     uint64_t id = id_make(ID_FORWARD, ++all->serial);
     if (!f || map_set(&all->by_id, id, f) != KV_OK) {
         free(f);
@@ -72,6 +73,7 @@ bool forward_request(struct node *n, struct endpoint client, const struct messag
     struct msg_request *request = &outbox_send(n->out, to_peer(home), MSG_REQUEST, id)->request;
     *request = m->request;
     request->key = key;
+    request->lock.primary = primary;
     request->row = row_ref(&m->request.row);
     return true;
 }

@@ -1,0 +1,167 @@
+#include "coord/modify_lock.h"
+
+#include "base/mutant.h"
+#include "kv_error.h"
+
+bool modify_has_lock(const struct modify_base *base, struct stamp id)
+{
+    return base->lock.state != LOCK_NONE && stamp_cmp(base->lock.id, id) == 0;
+}
+
+static bool is_repetition(const struct lock_request *request, const struct lock *lock)
+{
+    return lock->state != LOCK_NONE && stamp_cmp(lock->txn, request->txn) == 0 &&
+           stamp_cmp(lock->primary_id, request->id) == 0;
+}
+
+bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
+{
+    if (base->lock.state == LOCK_NONE)
+        return false;
+    MUTANT(txn_reader_ignores_lock, if (c->update.what == UPDATE_READ) return false);
+    if (c->update.what == UPDATE_LOCK)
+        return !is_repetition(&c->lock, &base->lock);
+    return !update_ends_lock(c->update.what);
+}
+
+static int acquire(struct modify *c, struct modify_base *base)
+{
+    if (!is_repetition(&c->lock, &base->lock)) {
+        if (base->there && row_is_mergeable(&base->row))
+            return KV_E_WRONG_TYPE;
+        if (!modify_condition_holds(base, &c->update))
+            return KV_E_CONDITION;
+        /* The ballot is unique, and no other ballot lies within STREAK_STEP above it. */
+        base->lock = (struct lock){
+            .id = {base->ballot.hlc, base->ballot.origin + ++base->acquisitions},
+            .txn = c->lock.txn,
+            .state = LOCK_HELD,
+            .retries = c->lock.retries,
+            .acquired_hlc = base->hlc,
+            .primary = c->lock.primary,
+            .primary_id = c->lock.id,
+            .intent = c->lock.intent,
+        };
+        if (c->lock.intent == LOCK_INTENT_PUT) {
+            base->lock.compressed = c->row.flags & ROW_LZ4;
+            base->lock.raw_size = c->row.raw_size;
+            base->lock.expires_hlc = modify_expiry(base, c);
+            base->lock.value = blob_bytes(c->row.payload);
+        }
+        base->rewrites = true;
+    }
+    c->reply = (struct lock_reply){base->lock.state, base->lock.id};
+    return KV_OK;
+}
+
+static int commit(struct modify *c, struct modify_base *base)
+{
+    if (!modify_has_lock(base, c->lock.id)) {
+        MUTANT(txn_commit_ignores_id, c->reply.state = LOCK_COMMITTED; return KV_OK);
+        return KV_E_CONDITION;
+    }
+    if (!lock_is_primary(&base->lock))
+        return KV_E_INVALID;
+    if (base->lock.state == LOCK_HELD) {
+        base->lock.state = LOCK_COMMITTED;
+        base->lock.secondaries = blob_bytes(c->row.payload);
+        base->rewrites = true;
+    }
+    c->reply.state = LOCK_COMMITTED;
+    return KV_OK;
+}
+
+/* The value may have expired while it was locked. */
+static void unlock(struct modify_base *base)
+{
+    base->lock = (struct lock){0};
+    base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
+    base->rewrites = true;
+}
+
+static int abort_unless_committed(struct modify *c, struct modify_base *base)
+{
+    if (!modify_has_lock(base, c->lock.id))
+        return KV_OK;
+    if (!lock_is_primary(&base->lock))
+        return KV_E_INVALID;
+    if (base->lock.state == LOCK_HELD) {
+        unlock(base);
+        c->reply.state = LOCK_ABORTED;
+        return KV_OK;
+    }
+    struct bytes record = base->lock.secondaries;
+    struct blob *payload = blob_copy(record);
+    if (record.len && !payload)
+        return KV_E_OVERLOADED;
+    c->answer = (struct row){.kind = ROW_REGISTER, .raw_size = (uint32_t)record.len, .payload = payload};
+    c->reply.state = LOCK_COMMITTED;
+    return KV_OK;
+}
+
+static int apply_intent(struct modify_base *base)
+{
+    const struct lock *lock = &base->lock;
+    if (lock->intent == LOCK_INTENT_READ)
+        return KV_OK;
+    if (lock->intent == LOCK_INTENT_PUT) {
+        struct blob *payload = blob_copy(lock->value);
+        if (lock->value.len && !payload)
+            return KV_E_OVERLOADED;
+        row_release(&base->row);
+        base->row = (struct row){.kind = ROW_REGISTER,
+                                 .flags = lock->compressed ? ROW_LZ4 : 0,
+                                 .raw_size = lock->raw_size,
+                                 .expires_hlc = lock->expires_hlc,
+                                 .payload = payload};
+    }
+    base->there = lock->intent == LOCK_INTENT_PUT;
+    base->version++;
+    return KV_OK;
+}
+
+static int release(struct modify *c, struct modify_base *base)
+{
+    const struct lock *lock = &base->lock;
+    bool by_txn = stamp_is_zero(c->lock.id);
+    if (lock->state == LOCK_NONE ||
+        (by_txn ? stamp_cmp(lock->txn, c->lock.txn) : stamp_cmp(lock->id, c->lock.id)) != 0)
+        return KV_OK;
+    c->reply = (struct lock_reply){lock->state, lock->id};
+    if (lock_is_primary(lock) && c->lock.applies != (lock->state == LOCK_COMMITTED))
+        return KV_E_CONDITION;
+    int status = c->lock.applies ? apply_intent(base) : KV_OK;
+    if (status == KV_OK)
+        unlock(base);
+    return status;
+}
+
+int modify_lock_verb(struct modify *c, struct modify_base *base)
+{
+    c->reply = (struct lock_reply){.state = LOCK_NONE};
+    switch ((enum update_what)c->update.what) {
+    case UPDATE_LOCK: return acquire(c, base);
+    case UPDATE_COMMIT: return commit(c, base);
+    case UPDATE_ABORT: return abort_unless_committed(c, base);
+    case UPDATE_RELEASE: return release(c, base);
+    case UPDATE_SWEEP: base->rewrites |= !c->waited && !row_is_mergeable(&base->row); return KV_OK;
+    default: return KV_E_INVALID;
+    }
+}
+
+bool modify_outcome_deed(const struct modify *c, struct deed *out)
+{
+    bool committed = c->update.what == UPDATE_COMMIT && c->reply.state == LOCK_COMMITTED;
+    if (!committed && c->reply.state != LOCK_ABORTED)
+        return false;
+    *out = (struct deed){.id = c->lock.id, .fate = DEED_DONE, .status = committed ? KV_OK : KV_E_CONDITION};
+    return true;
+}
+
+void modify_outcome_recall(struct modify *c, const struct deed *deed)
+{
+    row_release(&c->answer);
+    c->found_dead = false;
+    c->status = deed->status == KV_OK ? KV_OK : KV_E_CONDITION;
+    c->reply = (struct lock_reply){.state = deed->status == KV_OK ? LOCK_COMMITTED : LOCK_ABORTED};
+}

@@ -1,0 +1,36 @@
+/* Finishes or aborts a transaction whose lock has outlived its grace period. Private to this folder.
+ *
+ * The resolver sends the same requests that a client would. It first aborts the transaction at its primary key, unless
+ * the transaction has committed. For a committed transaction, it then applies the locks in the commit record, and the
+ * primary lock last. In every other case it discards the lock that it was started for.
+ *
+ * Each request is safe at any time, so several resolvers and the client may run at once. A resolution that fails is
+ * dropped, and the next waiter or sweep that meets the lock starts another. */
+#ifndef COORD_RESOLVER_H
+#define COORD_RESOLVER_H
+
+#include "base/list.h"
+#include "model/outbox.h"
+
+#define RESOLUTIONS_MAX 256u
+
+struct contest;
+struct updates;
+
+struct resolver {
+    struct list resolutions;
+    uint32_t count;
+    uint64_t serial;
+    uint64_t due_us; /* No resolution is due earlier. */
+};
+
+void resolver_init(struct resolver *r);
+void resolver_deinit(struct resolver *r);
+
+/* Schedules the resolution of `lock` on the key of `c` for the next tick, unless it is already under way. */
+void resolver_start(struct resolver *r, const struct step *at, const struct contest *c,
+                    const struct lock *lock);
+
+void resolver_tick(struct updates *u, const struct step *at);
+
+#endif

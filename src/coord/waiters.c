@@ -1,0 +1,107 @@
+/* Requests that wait for a lock. They stay in the queue of their key's contest (batch.c), which is parked while nothing
+ * else is to be done. The holder's next request resumes the contest. A parked contest also polls the replicas, because the
+ * release may go through another coordinator. */
+#include "coord/contest.h"
+#include "kv_error.h"
+
+#define POLL_US          UINT64_C(50000)
+#define POLL_ROUND_TRIPS 4u
+
+/* A live client needs about four round trips between replicas from its first lock to its commit. */
+#define GRACE_US          UINT64_C(500000)
+#define GRACE_ROUND_TRIPS 8u
+#define GRACE_DOUBLINGS   3u
+
+#define REPLY_MARGIN_US UINT64_C(100000)
+
+/* The refusal has to reach the client before its own deadline, after which it would report an unknown outcome. */
+static uint64_t give_up_us(const struct contest *c, const struct asker *a)
+{
+    uint64_t margin_us = REPLY_MARGIN_US + 2 * c->round_trip_us,
+             most_us = (a->deadline_us - a->arrived_us) / 4;
+    return a->deadline_us - (margin_us < most_us ? margin_us : most_us);
+}
+
+/* The clock of the node that granted the lock may be ahead, so this node also measures how long it has seen the lock. */
+static bool is_overdue(struct contest *c, const struct step *at, const struct lock *lock)
+{
+    if (stamp_cmp(c->blocker.id, lock->id) != 0)
+        c->blocker = (struct blocker){.id = lock->id, .seen_us = at->now.mono_us};
+    uint64_t grace_us = (GRACE_US + GRACE_ROUND_TRIPS * c->round_trip_us)
+                        << (lock->retries < GRACE_DOUBLINGS ? lock->retries : GRACE_DOUBLINGS);
+    return at->now.mono_us - c->blocker.seen_us >= grace_us ||
+           (at->hlc > lock->acquired_hlc && at->hlc - lock->acquired_hlc >= hlc_from_ms(grace_us / 1000));
+}
+
+void waiter_block(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                  const struct lock *lock)
+{
+    if (is_overdue(c, at, lock))
+        resolver_start(&u->resolver, at, c, lock);
+    if (a->change.update.what == UPDATE_LOCK && !a->change.lock.waits) {
+        update_refuse(u, at, c, a, KV_E_BUSY);
+        return;
+    }
+    u->counters.lock_waits += !a->change.waited;
+    a->change.waited = true;
+    waiter_expire(u, at, c, a);
+}
+
+bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
+{
+    if (!a->blocked || at->now.mono_us < give_up_us(c, a))
+        return false;
+    u->counters.lock_wait_timeouts++;
+    update_refuse(u, at, c, a, KV_E_BUSY);
+    return true;
+}
+
+void waiters_unblock(struct contest *c)
+{
+    list_each (it, &c->waiting)
+        container_of(it, struct asker, link)->blocked = false;
+}
+
+bool waiters_all_blocked(const struct contest *c)
+{
+    list_each (it, &c->waiting)
+        if (!container_of(it, struct asker, link)->blocked)
+            return false;
+    return true;
+}
+
+void waiters_park(struct updates *u, const struct step *at, struct contest *c)
+{
+    if (!c->poll_us)
+        c->poll_us = at->now.mono_us + POLL_US + POLL_ROUND_TRIPS * c->round_trip_us;
+    uint64_t wake_us = c->poll_us;
+    list_each (it, &c->waiting) {
+        uint64_t due_us = give_up_us(c, container_of(it, struct asker, link));
+        wake_us = due_us < wake_us ? due_us : wake_us;
+    }
+    c->phase = PHASE_PARKED;
+    contest_wake(u, c, wake_us);
+}
+
+void waiters_dismiss_client(struct updates *u, const struct step *at, struct contest *c, uint64_t origin)
+{
+    list_each_safe (it, &c->waiting) {
+        struct asker *a = container_of(it, struct asker, link);
+        if (a->blocked && a->change.update.what == UPDATE_LOCK && a->change.lock.txn.origin == origin)
+            update_turn_away(u, at, c, a, KV_E_AGAIN);
+    }
+}
+
+void updates_connection_closed(struct updates *u, uint64_t conn)
+{
+    for (uint32_t i = 0; u->active && i < u->slot_count; i++) {
+        struct contest *c = u->contests[i];
+        list_each_safe (it, &c->waiting) {
+            struct asker *a = container_of(it, struct asker, link);
+            if (a->from.conn == conn && a->change.update.what == UPDATE_LOCK) {
+                contest_remove(u, c, a);
+                asker_free(a);
+            }
+        }
+    }
+}
