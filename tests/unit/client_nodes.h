@@ -90,7 +90,7 @@ static bool sends_to_the_hub(struct world *w, uint32_t node, const struct messag
         return false;
     if (q->type == MSG_RING_GET || q->type == MSG_STATUS_GET)
         answer(w, node, MSG_REFUSED, q->id)->refused =
-            (struct msg_refused){KV_E_NOT_COORDINATOR, "somebody else"};
+            (struct msg_refused){.status = KV_E_NOT_COORDINATOR, .text = "somebody else"};
     else if (q->type == MSG_REQUEST && (w->topology == TOPOLOGY_CENTRAL || q->ring_epoch == 0))
         answer(w, node, MSG_RESPONSE, q->id)->response.status = KV_E_NOT_COORDINATOR;
     else

@@ -394,6 +394,8 @@ static void random_request(struct maker *k, struct message *m)
     m->response.trace = random_trace(k, &m->response.trace_count);
 }
 
+static void random_datacenters(struct maker *k, struct msg_status *status); /* wire_random.h */
+
 static void random_operator(struct maker *k, struct message *m)
 {
     switch (m->type) {
