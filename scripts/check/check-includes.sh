@@ -103,7 +103,7 @@ check_own_header() {
     local at=$1 file=$2 folder=$3 header=$4 target=${4%%/*}
     case $header in
     kv_error.h) return ;;
-    kv.h | kv_activity.h | kv_causal.h | kv_datacenter.h | kv_follow.h | kv_gateway.h | kv_health.h | kv_many.h | kv_session.h | kv_txn.h | kv_update.h | kv_keys.h | kv_lab.h)
+    kv.h | kv_activity.h | kv_causal.h | kv_datacenter.h | kv_follow.h | kv_gateway.h | kv_health.h | kv_locality.h | kv_many.h | kv_session.h | kv_txn.h | kv_update.h | kv_keys.h | kv_lab.h)
         one_of "$folder" client cmd gate include || breach "$at: $folder/ may not include $header, the client's front door"
         return
         ;;

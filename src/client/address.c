@@ -25,7 +25,8 @@ static void ask(struct client *c, uint64_t now_us)
 static bool any_lost(const struct client *c)
 {
     for (uint32_t i = 0; i < c->node_count; i++)
-        if (c->nodes[i]->in_ring && c->nodes[i]->failures && c->nodes[i]->state != NODE_READY)
+        if (c->nodes[i]->in_ring && c->nodes[i]->failures && c->nodes[i]->state != NODE_READY &&
+            !client_node_is_excluded(c, c->nodes[i]))
             return true;
     return false;
 }
@@ -43,13 +44,19 @@ void client_address_look(struct client *c, uint64_t now_us)
 /* The last connection is gone: another node is called, as long as the others are where they were. */
 static void call_another(struct client *c, uint64_t now_us)
 {
+    struct client_node *remote = NULL;
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[(c->rotor + i) % c->node_count];
-        if (p->state == NODE_IDLE && p->in_ring) {
+        if (p->state != NODE_IDLE || !p->in_ring)
+            continue;
+        if (!client_node_is_excluded(c, p)) {
             client_node_want(c, now_us, p);
             return;
         }
+        remote = p;
     }
+    if (remote) /* Only a remote node can report that the handle's data centre has moved or been retired. */
+        client_node_want(c, now_us, remote);
 }
 
 void client_address_lost(struct client *c, uint64_t now_us, const struct client_node *p)

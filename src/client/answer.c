@@ -148,7 +148,8 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
 {
     if (!is_answer(r, m)) {
         struct numbers n = {m->asked, m->acked, m->needed, m->hinted, m->reachable, m->us};
-        r->counted = m->status == KV_E_OVERLOADED ? client_full_disks(c, r, m) : client_counted(c, r, m);
+        r->counted = m->status == KV_E_OVERLOADED ? client_full_disks(c, r, m)
+                                                  : client_locality_counted(c, r, m, client_counted(c, r, m));
         refused(c, now_us, r, p, m->status, n);
         return;
     }
@@ -243,7 +244,8 @@ static void deliver(struct client *c, uint64_t now_us, struct try *t, struct cli
 {
     struct client_request *r = t->request;
     struct try ended = *t;
-    client_node_answered(p, now_us - t->sent_us);
+    if (!client_request_crosses_link(c, r)) /* The link's latency would delay the hedges of local requests. */
+        client_node_answered(p, now_us - t->sent_us);
     client_try_end(t);
     switch (m->type) {
     case MSG_RESPONSE:
@@ -264,8 +266,11 @@ void client_answer(struct client *c, uint64_t now_us, struct client_node *p, con
 {
     if (m->id == CLIENT_PING_ID || (m->type == MSG_RING && m->id == 0)) {
         p->ping_out = p->ping_out && m->id != CLIENT_PING_ID;
+        bool searching = c->locality.state == LOCALITY_SEARCHING;
         if (m->type == MSG_RING && client_ring_adopt(c, m->ring.value) != KV_OK)
             c->ring_stale = true;
+        if (searching && c->locality.state != LOCALITY_SEARCHING)
+            client_requests_ring_arrived(c, now_us);
         if (m->type == MSG_STATUS)
             client_address_take(c, now_us, &m->status);
         return;

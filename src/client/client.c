@@ -106,8 +106,8 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     map_init(&c->members);
     heap_init(&c->node_timers);
     heap_init(&c->request_timers);
-    c->window = CLIENT_WINDOW_FIRST;
-    list_init(&c->waiting);
+    client_window_init(&c->window);
+    client_window_init(&c->linearizable_window);
     list_init(&c->stranded);
     list_init(&c->done);
     list_init(&c->spare);
@@ -421,7 +421,8 @@ void client_check(const struct client *c)
     for (uint32_t i = c->free_slot; i != SLOT_NONE; i = c->slots[i].next_free)
         unused++;
     KV_ASSERT(pending == c->pending && pending <= KV_REQUESTS_MAX && bytes == c->pending_bytes);
-    KV_ASSERT(late == c->late_count && unused + pending + late == c->slot_count && begun == c->begun);
+    KV_ASSERT(late == c->late_count && unused + pending + late == c->slot_count);
+    KV_ASSERT(begun == c->window.begun + c->linearizable_window.begun);
     for (uint32_t i = 0; i < c->node_count; i++) {
         const struct client_node *p = c->nodes[i];
         ready += p->state == NODE_READY;

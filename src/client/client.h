@@ -23,6 +23,7 @@
 #include "kv_causal.h"
 #include "kv_activity.h"
 #include "kv_follow.h"
+#include "kv_locality.h"
 #include "kv_session.h"
 #include "kv_txn.h"
 #include "kv_update.h"
@@ -75,6 +76,13 @@ struct client;
  * (options that make no sense), KV_E_NO_MEMORY. */
 int client_create(const struct kv_options *options, uint64_t seed, struct client **out);
 void client_destroy(struct client *c);
+
+/* As kv_use_datacenter. Returns KV_E_INVALID for a malformed name, and KV_E_AGAIN if the handle has been used. */
+int client_use_datacenter(struct client *c, const struct kv_locality *locality);
+/* As kv_own_datacenter, kv_local_replicas and kv_member_is_local. */
+const char *client_datacenter(const struct client *c);
+uint32_t client_local_replicas(struct client *c);
+bool client_member_is_local(const struct client *c, uint32_t member);
 
 /* ---- Requests ---- */
 

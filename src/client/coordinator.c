@@ -11,6 +11,9 @@
  * other programs want, which takes the client half as many system calls. Else the way through a node would be the longer
  * one.
  *
+ * A local quorum involves only the replicas of the handle's data centre, and the first of them relays a put to the others.
+ * A global request that is confined to a data centre goes through a node.
+ *
  * Homes that have not acknowledged a put when W of them have are late.c's.
  *
  * Answers count only while the ring is the one that they were asked under: of two that were given under
@@ -34,7 +37,7 @@ static bool writes(const struct client_request *r)
 /* A program that waits in each call runs no loop in which a late home could be cared for. */
 static bool plain(const struct client *c, const struct client_request *r)
 {
-    if (!client_has_home(r) || r->via || (r->flags & (KV_LOCAL | KV_THROUGH_NODE)))
+    if (!client_has_home(r) || r->round == ROUND_RING || r->via || (r->flags & (KV_LOCAL | KV_THROUGH_NODE)))
         return false;
     if (writes(r) && ((c->waits && c->pending == 1) || blob_bytes(r->row.payload).len > WRITE_MAX_BYTES))
         return false;
@@ -82,6 +85,15 @@ static void open_connection(struct client *c, uint64_t now_us, struct client_nod
         client_node_want(c, now_us, p);
 }
 
+static uint32_t keep_local(const struct client *c, uint32_t *ids, uint32_t count)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (client_member_is_local(c, ids[i]))
+            ids[kept++] = ids[i];
+    return kept;
+}
+
 /* The homes to be asked, and how many have to answer. False: not all that are needed can be asked. */
 static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
 {
@@ -92,6 +104,12 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
     if (!ring || ring->value.epoch != c->ring_value.epoch)
         return false;
     uint32_t count = ring_homes(ring, ring_partition(ring, key_token(blob_bytes(r->key))), ids);
+    d->local = client_request_is_confined(c, r) && client_spans_datacenters(c);
+    if (client_request_is_confined(c, r) &&
+        (c->locality.state != LOCALITY_FOUND || client_request_crosses_link(c, r)))
+        return false;
+    if (d->local)
+        count = keep_local(c, ids, count);
     for (uint32_t i = 0; i < count; i++) {
         struct client_node *p = map_get(&c->members, ids[i]);
         if (p && p->member != ids[i])
@@ -102,16 +120,16 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
             open_connection(c, now_us, p);
     }
     uint32_t quorum = writes(r) ? r->w : r->round == ROUND_STAMP ? 0 : r->r;
-    quorum = quorum ? quorum : majority_of(ring->homes);
-    if (fits < (writes(r) ? ring->homes : quorum) || quorum > ring->homes)
+    quorum = quorum ? quorum : majority_of(count);
+    if (fits < (writes(r) ? count : quorum) || quorum > count)
         return false;
     if (!writes(r) && fits > quorum)
         nearest_first(c, homes, fits, quorum);
     if (!writes(r) && quorum > 1 && c->pending == 1 && client_node_crowded(homes[0]))
         return false;
-    d->ring_homes = (uint8_t)ring->homes;
+    d->ring_homes = (uint8_t)count;
     d->needed = (uint8_t)quorum;
-    d->asked.count = (uint8_t)(writes(r) ? ring->homes : quorum);
+    d->asked.count = (uint8_t)(writes(r) ? count : quorum);
     return true;
 }
 
@@ -136,18 +154,25 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
 {
     uint32_t count = r->coordination.asked.count;
     struct bytes key = blob_bytes(r->key);
+    bool local = r->coordination.local;
     if (writes(r)) {
         client_try_mint(c, now_us, r);
-        ask(c, now_us, r, 0, count, MSG_WRITE)->write =
-            (struct msg_write){.key = key, .row = r->row, .began_hlc = r->row.stamp.hlc};
+        struct msg_write write = {.key = key, .row = r->row, .began_hlc = r->row.stamp.hlc};
+        uint32_t relays = local;
+        if (relays < count)
+            ask(c, now_us, r, relays, count, MSG_WRITE)->write = write;
+        write.flags = WRITE_RELAY;
+        if (relays)
+            ask(c, now_us, r, 0, relays, MSG_WRITE)->write = write;
         return;
     }
     uint32_t values = r->round == ROUND_FINAL;
     if (values)
         ask(c, now_us, r, 0, 1, MSG_READ)->read =
-            (struct msg_read){.key = key, .wants_state = r->done.is_causal};
+            (struct msg_read){.key = key, .wants_state = r->done.is_causal, .local_quorum = local};
     if (values < count)
-        ask(c, now_us, r, values, count, MSG_READ)->read = (struct msg_read){.key = key, .stamp_only = true};
+        ask(c, now_us, r, values, count, MSG_READ)->read =
+            (struct msg_read){.key = key, .stamp_only = true, .local_quorum = local};
 }
 
 bool client_coordinate(struct client *c, uint64_t now_us, struct client_request *r)

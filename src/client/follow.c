@@ -146,9 +146,12 @@ void client_follow_deinit(struct client *c)
 
 static void dial_all(struct client *c)
 {
-    for (uint32_t i = 0; i < c->node_count; i++)
-        if (c->nodes[i]->state == NODE_IDLE && (c->nodes[i]->in_ring || c->ring_value.epoch == 0))
-            client_node_want(c, c->follow.now_us, c->nodes[i]);
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        struct client_node *p = c->nodes[i];
+        bool wanted = c->ring_value.epoch == 0 || (p->in_ring && !client_node_is_excluded(c, p));
+        if (p->state == NODE_IDLE && wanted)
+            client_node_want(c, c->follow.now_us, p);
+    }
 }
 
 /* Whether all there is has been told, as far as anyone knows. */
@@ -225,10 +228,11 @@ void client_follow_tick(struct client *c, uint64_t now_us)
     c->follow.due_us = UINT64_MAX;
     if (!client_follows(c) || c->closed)
         return;
+    bool located = !c->locality.confined || client_locality_seek(c, now_us);
     if (look)
         dial_all(c);
     const struct ring *ring = client_ring(c);
-    if (!ring || c->lineage.orphaned) {
+    if (!ring || !located || c->lineage.orphaned) {
         client_ring_want(c, now_us, NULL);
         client_follow_due(c, now_us + CLIENT_RING_RETRY_US);
     }
@@ -298,6 +302,8 @@ static const char *no_node(struct client *c)
 
 static const char *why(struct client *c, const struct kv_follower *f)
 {
+    if (client_watch_locality_why(c, c->follow.message, sizeof c->follow.message))
+        return c->follow.message;
     if (c->ready_count == 0)
         return no_node(c);
     for (uint32_t i = 0; i < f->feed_count; i++) {

@@ -163,6 +163,8 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
     for (; s->asked < count; s->asked++) {
         uint32_t member = members[count - 1 - s->asked];
         const struct client_node *p = map_get(&c->members, member);
+        if (p && !client_watch_may_use(c, p))
+            continue; /* The global read of STEP_CONFIRM covers the other data centres. */
         if (p && p->member == member && p->state == NODE_READY && !p->silent)
             return p;
         s->incomplete = true;
@@ -183,12 +185,15 @@ static int submit(struct client *c, struct doubt *d, const struct client_node *s
     const struct kv_request local = {.flags = KV_LOCAL, .via = searched ? client_node_name(searched) : NULL};
     const struct kv_request quorum = {.flags = KV_STRICT,
                                       .r = (uint8_t)(c->ring ? c->ring->homes / 2 + 1 : 0)};
+    const struct kv_request global = {.flags = KV_GLOBAL_QUORUM};
     struct client_order order = {
         .op = CLIENT_GET, .key = blob_bytes(d->key), .callback.result = on_got, .arg = d};
     if (searched)
         order.request = &local;
     else if (d->step == STEP_CONFIRM && d->search.older)
         order.request = &quorum;
+    else if (d->step == STEP_CONFIRM)
+        order.request = &global;
     return client_submit(c, c->follow.now_us, &order);
 }
 

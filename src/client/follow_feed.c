@@ -50,7 +50,7 @@ enum fitness { FIT_HOME, FIT_HOME_BEHIND, FIT_FALLBACK, FIT_NOT };
 
 static enum fitness fitness(const struct client *c, const struct kv_follower *f, const struct client_node *p)
 {
-    if (p->state != NODE_READY || !p->follows)
+    if (p->state != NODE_READY || !p->follows || !client_watch_may_use(c, p))
         return FIT_NOT;
     const struct feed *feed = feed_of(f, p);
     if (feed && feed->shun_us > c->follow.now_us)
@@ -72,7 +72,8 @@ static struct candidate candidate_of(const struct client *c, const struct kv_fol
     if (!p || p->member != member) /* another member may answer at its address */
         return (struct candidate){.fit = FIT_NOT};
     return (struct candidate){p->slot + 1, (uint8_t)fitness(c, f, p),
-                              p->failures == 0 && p->state <= NODE_GREETED, false};
+                              p->failures == 0 && p->state <= NODE_GREETED && client_watch_may_use(c, p),
+                              false};
 }
 
 /* Who tells of this partition from now on: who does already, unless another one is fitter. A home that is opening is
@@ -155,13 +156,17 @@ static void assign_all(struct client *c, struct kv_follower *f)
 
 bool client_follow_all_tell(const struct client *c, const struct kv_follower *f)
 {
+    bool any = false;
     for (uint32_t i = 0; i < c->node_count; i++) {
         const struct client_node *p = c->nodes[i];
         const struct feed *feed = feed_of(f, p);
-        if (p->state == NODE_READY && p->in_ring && (!feed || feed->state != FEED_TELLS))
+        if (p->state != NODE_READY || !client_watch_may_use(c, p))
+            continue;
+        if (p->in_ring && (!feed || feed->state != FEED_TELLS))
             return false;
+        any = true;
     }
-    return c->ready_count > 0;
+    return any;
 }
 
 bool client_follow_all_full(const struct client *c, const struct kv_follower *f)
@@ -171,7 +176,8 @@ bool client_follow_all_full(const struct client *c, const struct kv_follower *f)
         const struct client_node *p = c->nodes[i];
         const struct feed *feed = feed_of(f, p);
         bool opening = p->failures == 0 && (p->state == NODE_DIALLING || p->state == NODE_GREETED);
-        if (opening || (p->state == NODE_READY && p->in_ring && (!feed || !feed->refusal)))
+        bool may_accept = opening || (p->state == NODE_READY && p->in_ring && (!feed || !feed->refusal));
+        if (may_accept && client_watch_may_use(c, p))
             return false;
         any |= feed && feed->refusal;
     }

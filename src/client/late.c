@@ -71,6 +71,7 @@ bool client_late_begin(struct client *c, uint64_t now_us, struct client_request 
         .key = blob_ref(r->key),
         .row = row_ref(&r->row),
         .asked = *asked,
+        .local = client_wants_local_quorum(r),
         .due_us = now_us + LATE_US,
     };
     list_push_back(&c->late, &late->link);

@@ -99,19 +99,11 @@ void client_node_destroy(struct client_node *p)
     free(p);
 }
 
-bool client_nodes_connecting(const struct client *c)
-{
-    for (uint32_t i = 0; i < c->node_count; i++) {
-        const struct client_node *p = c->nodes[i];
-        if ((p->state == NODE_DIALLING || p->state == NODE_GREETED) && p->failures == 0)
-            return true;
-    }
-    return false;
-}
-
 /* A node that has not been measured may be as far away as the farthest peer of a connected node. */
-static uint32_t guess_round_trip_us(const struct client *c)
+static uint32_t guess_round_trip_us(const struct client *c, const struct client_node *p)
 {
+    if (client_spans_datacenters(c) && !client_node_is_remote(c, p))
+        return 0;
     for (uint32_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->state == NODE_READY)
             return c->nodes[i]->round_trip_us + c->nodes[i]->farthest_us;
@@ -122,7 +114,7 @@ static void dial(struct client *c, uint64_t now_us, struct client_node *p)
 {
     set_state(c, p, NODE_DIALLING);
     p->dialled_us = now_us;
-    p->round_trip_us = guess_round_trip_us(c);
+    p->round_trip_us = guess_round_trip_us(c, p);
     set_timer(c, p, now_us + c->connect_us);
     client_effect_add(c, CLIENT_DIAL, p->slot)->addr = p->addr;
 }
@@ -148,6 +140,7 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node)
     m->hello.role = ROLE_CLIENT;
     m->hello.cluster = c->cluster;
     m->hello.name = "";
+    m->hello.datacenter = c->locality.confined ? c->locality.name : "";
     m->hello.reads_datacenters = true;
 }
 
@@ -333,7 +326,8 @@ void client_node_flush(struct client *c, uint64_t now_us, struct client_node *p)
 static bool worth_dialling(const struct client *c, uint64_t now_us, const struct client_node *p)
 {
     bool busy = c->pending > 0 || client_follows(c) || now_us - c->last_submit_us < CLIENT_IDLE_US;
-    return busy && (p->in_ring || p->seed);
+    bool wanted = !client_node_is_excluded(c, p) || !list_empty(&c->stranded);
+    return busy && wanted && (p->in_ring || p->seed);
 }
 
 static void still_silent(struct client *c, uint64_t now_us, struct client_node *p)
@@ -409,6 +403,7 @@ static void identify(struct client *c, struct client_node *p, const struct msg_w
 {
     uint32_t before = p->member;
     (void)snprintf(p->name, sizeof p->name, "%s", w->name);
+    (void)snprintf(p->datacenter, sizeof p->datacenter, "%s", w->datacenter ? w->datacenter : "");
     const struct member *m = w->member_id ? ring_value_find(&c->ring_value, w->member_id)
                                           : ring_value_find_name(&c->ring_value, w->name);
     /* One that has just joined may not know yet that it is a member, though the ring says so. */
@@ -451,6 +446,7 @@ static void learn_time(struct client *c, uint64_t now_us, struct client_node *p,
     if (!w->clock.unconfirmed)
         client_clock_keep(&c->clock, is_ready, c);
     client_clock_report(&c->clock, p->slot, w->wall_ms, &w->clock, now_us);
+    client_locality_prefer_clocks(c);
     client_clock_receive(&c->clock, m->hlc);
     p->farthest_us = (uint32_t)min_u64(w->farthest_us, CLIENT_CONNECT_US);
 }
@@ -493,7 +489,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     learn_time(c, now_us, p, m);
     for (uint32_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->state == NODE_DIALLING && !c->nodes[i]->round_trip_us)
-            c->nodes[i]->round_trip_us = guess_round_trip_us(c);
+            c->nodes[i]->round_trip_us = guess_round_trip_us(c, c->nodes[i]);
     client_lineage_welcome(c, now_us, p, m);
     /* Before any request: then an answer that names members finds their names here. */
     client_ring_heard(c, now_us, p, m->ring_epoch);

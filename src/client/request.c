@@ -56,7 +56,8 @@ void client_request_set_timer(struct client *c, struct client_request *r)
 
 void client_request_allow_for(struct client *c, struct client_request *r, const struct client_node *p)
 {
-    uint64_t round_trip_us = p->round_trip_us > p->farthest_us ? p->round_trip_us : p->farthest_us;
+    uint64_t farthest_us = client_wants_local_quorum(r) && client_local_replicas(c) ? 0 : p->farthest_us;
+    uint64_t round_trip_us = p->round_trip_us > farthest_us ? p->round_trip_us : farthest_us;
     uint64_t distance_us = CLIENT_TIMEOUT_ROUND_TRIPS * round_trip_us;
     if (round_trip_us < CLIENT_HEDGE_MIN_US || distance_us <= r->distance_us)
         return;
@@ -96,7 +97,8 @@ static bool hopeful(const struct client *c, const struct client_request *r)
     bool refused = r->refusal.status != KV_OK && r->refusal.status != KV_E_NOT_COORDINATOR;
     if (client_needs_hub(c, r))
         return c->hub->failures == 0 && !refused && !r->unanswered;
-    return r->via_node ? r->via_node->ever_ready : c->ever_ready || client_nodes_connecting(c);
+    return r->via_node ? r->via_node->ever_ready
+                       : client_route_ever_ready(c, r) || client_route_connecting(c, r);
 }
 
 /* For an answer, or the end of a pause. */
@@ -110,7 +112,10 @@ static void wait_on(struct client *c, struct client_request *r)
 static void settle(struct client *c, uint64_t now_us, struct client_request *r)
 {
     if (live_tries(r) > 0 || r->retry_us != UINT64_MAX) {
-        r->hedge_us = UINT64_MAX;
+        /* The local nodes that owe an answer may turn out to be down. */
+        bool may_leave_later =
+            c->locality.allow_remote && client_spans_datacenters(c) && client_request_tried(r);
+        r->hedge_us = may_leave_later && !r->via ? now_us + CLIENT_HEDGE_MAX_US : UINT64_MAX;
         wait_on(c, r);
     } else if (r->sends >= CLIENT_SENDS_MAX || r->unavailable > 0 || r->invalid > 0 || !hopeful(c, r) ||
                client_causal_orphaned(r)) {
@@ -126,8 +131,9 @@ static void settle(struct client *c, uint64_t now_us, struct client_request *r)
     }
 }
 
-/* Whether one more try may be begun. One that still waits for its connection makes room: nothing was sent. */
-static bool has_room(struct client_request *r)
+/* Whether one more try may be begun. One that still waits for its connection makes room: nothing was sent. So does a try in
+ * a data centre that the request leaves. */
+static bool has_room(const struct client *c, uint64_t now_us, struct client_request *r)
 {
     if (r->sends >= CLIENT_SENDS_MAX)
         return false;
@@ -135,7 +141,10 @@ static bool has_room(struct client_request *r)
         return true;
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++) {
         struct try *t = &r->tries[i];
-        if (t->state == TRY_QUEUED && t->node->state != NODE_READY) {
+        bool left = t->state == TRY_SENT && client_spans_datacenters(c) &&
+                    !client_node_is_remote(c, t->node) && client_request_may_leave(c, now_us, r);
+        if (left || (t->state == TRY_QUEUED && t->node->state != NODE_READY)) {
+            client_try_unanswered(t);
             client_try_end(t);
             return true;
         }
@@ -145,13 +154,13 @@ static bool has_room(struct client_request *r)
 
 void client_request_go(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    struct client_node *p = has_room(r) ? client_route(c, now_us, r) : NULL;
+    struct client_node *p = has_room(c, now_us, r) ? client_route(c, now_us, r) : NULL;
     if (!p) {
         settle(c, now_us, r);
         return;
     }
     client_request_move(r, REQUEST_ASKED);
-    client_try_begin(now_us, r, p);
+    client_try_begin(c, now_us, r, p);
     client_request_set_timer(c, r);
     client_node_want(c, now_us, p);
     client_node_flush(c, now_us, p);
@@ -185,6 +194,30 @@ void client_requests_wake(struct client *c, uint64_t now_us)
         client_request_go(c, now_us, container_of(link, struct client_request, link));
 }
 
+/* The ring has arrived. Returns true if the request can go on. If not, it has ended, or waits for the seed that decides the
+ * handle's data centre. */
+static bool is_routable(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    bool located = !client_request_is_confined(c, r) || client_locality_seek(c, now_us);
+    if (located && (r->via || !client_quorum_exceeds_factor(c, r)))
+        return true;
+    if (!located && c->locality.state == LOCALITY_SEARCHING)
+        client_request_retry(c, now_us, r, RETRY_US, 0);
+    else
+        client_request_finish(c, now_us, r, KV_E_INVALID);
+    return false;
+}
+
+/* The requests have asked a seed that may be far away, and a nearer one has answered first. */
+void client_requests_ring_arrived(struct client *c, uint64_t now_us)
+{
+    for (uint32_t i = 0; i < c->slot_count; i++) {
+        struct client_request *r = c->slots[i].request;
+        if (r && r->state == REQUEST_ASKED && r->round == ROUND_RING && client_request_is_confined(c, r))
+            client_request_next_round(c, now_us, r);
+    }
+}
+
 /* The round is over, and well. */
 void client_request_next_round(struct client *c, uint64_t now_us, struct client_request *r)
 {
@@ -196,6 +229,8 @@ void client_request_next_round(struct client *c, uint64_t now_us, struct client_
     r->retry_us = UINT64_MAX;
     r->unavailable = r->overloaded = r->again = r->invalid = r->unanswered = 0;
     r->refusal = (struct refusal){0};
+    if (had_ring && !is_routable(c, now_us, r))
+        return;
     if (had_ring && (r->done.op == CLIENT_RING || r->done.op == CLIENT_WHERE)) {
         int rc = r->done.op == CLIENT_RING ? client_result_ring(c, r) : client_result_where(c, r);
         client_request_finish(c, now_us, r, rc);
@@ -230,7 +265,7 @@ static bool keeps_coordinator(struct client *c, uint64_t now_us, struct client_r
     bool down = doubted && now_us >= client_node_down_us(p);
     if (down && (t->state == TRY_SENT || client_route(c, now_us, r)))
         return false;
-    r->hedge_us = now_us + client_try_patience_us(r, p);
+    r->hedge_us = now_us + client_try_patience_us(c, r, p);
     if (doubted && !down)
         r->hedge_us = min_u64(r->hedge_us, client_node_down_us(p));
     client_request_set_timer(c, r);
@@ -265,7 +300,7 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
         client_node_silent(c, now_us, p);
     bool paid = silent || c->hedge_tokens >= CLIENT_HEDGE_EARN;
     if (!paid) {
-        r->hedge_us = now_us + client_try_patience_us(r, p);
+        r->hedge_us = now_us + client_try_patience_us(c, r, p);
         client_request_set_timer(c, r);
         return;
     }
@@ -310,9 +345,12 @@ void client_request_stood_still(struct client *c, uint64_t now_us, struct client
 /* Why no node could be asked: the refusals that came, if any did. */
 static int connection_verdict(const struct client *c, const struct client_request *r)
 {
+    if (client_request_is_confined(c, r) && c->locality.state == LOCALITY_RETIRED &&
+        !c->locality.allow_remote)
+        return KV_E_INVALID;
     for (uint32_t i = 0; i < c->node_count; i++) {
         const struct client_node *p = c->nodes[i];
-        bool concerned = !r->via_node || p == r->via_node;
+        bool concerned = r->via_node ? p == r->via_node : !client_route_excludes(c, r, p);
         if (concerned && p->refusal && p->state != NODE_READY)
             return p->refusal;
     }
@@ -378,12 +416,13 @@ static void measure_losers(struct client_request *r, uint64_t now_us)
 
 void client_request_finish(struct client *c, uint64_t now_us, struct client_request *r, int status)
 {
-    measure_losers(r, now_us);
+    if (!client_request_crosses_link(c, r))
+        measure_losers(r, now_us);
     end_tries(r);
     client_homes_end(r);
     list_remove(&r->link);
     heap_remove(&c->request_timers, &r->timer);
-    client_window_over(c, now_us, r, status);
+    client_window_over(now_us, r, status);
     client_request_move(r, REQUEST_DONE);
     c->pending--;
     c->pending_bytes -= r->weight_bytes;

@@ -12,16 +12,19 @@
 
 struct client_node *client_any_ready(const struct client *c)
 {
-    struct client_node *silent = NULL;
+    struct client_node *silent = NULL, *remote = NULL;
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[(c->rotor + i) % c->node_count];
         if (p->state != NODE_READY)
             continue;
-        if (!p->silent)
+        if (c->locality.confined && client_node_is_remote(c, p))
+            remote = p;
+        else if (p->silent)
+            silent = p;
+        else
             return p;
-        silent = p;
     }
-    return silent;
+    return silent ? silent : remote;
 }
 
 void client_ring_want(struct client *c, uint64_t now_us, struct client_node *p)
@@ -102,6 +105,7 @@ int client_ring_adopt(struct client *c, const struct blob *blob)
         return KV_OK;
     }
     client_lineage_adopt(c, &value);
+    client_locality_follow_rename(c, &value);
     ring_value_deinit(&c->ring_value);
     c->ring_value = value;
     c->ring_hash = ring_value_hash(&value);
@@ -110,6 +114,7 @@ int client_ring_adopt(struct client *c, const struct blob *blob)
         c->nodes[i]->in_ring = false;
     for (uint32_t i = 0; i < value.member_count; i++)
         client_ring_map(c, &value.members[i]);
+    client_locality_resolve(c);
     client_follow_look(c);
     return KV_OK;
 }

@@ -9,6 +9,8 @@
  * With a hub (model/topology.h) there are requests that only the hub answers: they go there and nowhere else,
  * and each of them dials it when it is away, so that it is found out at once, and the moment it is back.
  *
+ * A request that is confined to a data centre (locality.h) chooses in the same way among the nodes there.
+ *
  * Nodes are taken in four passes, from good to hopeless; a pass is only made when those before found none. A
  * node that this request has used is left out, until the request begins a new pass over all. */
 #include "client/state.h"
@@ -48,6 +50,44 @@ static bool belongs(const struct client *c, const struct client_node *p)
     return c->ring_value.epoch == 0 || p->in_ring || (p->seed && p->member == 0);
 }
 
+enum scope { SCOPE_ALL, SCOPE_LOCAL, SCOPE_REMOTE };
+
+static bool in_scope(const struct client *c, enum scope scope, const struct client_node *p)
+{
+    return scope == SCOPE_ALL || client_node_is_remote(c, p) == (scope == SCOPE_REMOTE);
+}
+
+/* A request that waits for the ring of a retired data centre asks any node, to learn whether the name is back. */
+static bool stays_local(const struct client *c, const struct client_request *r)
+{
+    return client_request_is_confined(c, r) && (r->round != ROUND_RING || client_spans_datacenters(c));
+}
+
+bool client_route_excludes(const struct client *c, const struct client_request *r,
+                           const struct client_node *p)
+{
+    return stays_local(c, r) && !c->locality.allow_remote && client_node_is_remote(c, p);
+}
+
+bool client_route_ever_ready(const struct client *c, const struct client_request *r)
+{
+    for (uint32_t i = 0; i < c->node_count; i++)
+        if (c->nodes[i]->ever_ready && !client_route_excludes(c, r, c->nodes[i]))
+            return true;
+    return false;
+}
+
+bool client_route_connecting(const struct client *c, const struct client_request *r)
+{
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        const struct client_node *p = c->nodes[i];
+        bool opening = p->state == NODE_DIALLING || p->state == NODE_GREETED;
+        if (opening && p->failures == 0 && !client_route_excludes(c, r, p))
+            return true;
+    }
+    return false;
+}
+
 /* The nodes of a key's preference list that may be asked, homes first; how many of them are homes. */
 struct choice {
     struct client_node *nodes[PREFERENCE_MAX];
@@ -55,7 +95,7 @@ struct choice {
     uint32_t homes;
 };
 
-static void choose(struct client *c, const struct client_request *r, struct choice *out)
+static void choose(struct client *c, const struct client_request *r, enum scope scope, struct choice *out)
 {
     *out = (struct choice){0};
     const struct ring *ring = client_has_home(r) ? client_ring(c) : NULL;
@@ -65,7 +105,7 @@ static void choose(struct client *c, const struct client_request *r, struct choi
     uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(r->key))), ids);
     for (uint32_t i = 0; i < count; i++) {
         struct client_node *p = map_get(&c->members, ids[i]);
-        if (!p || client_route_tried(r, p))
+        if (!p || client_route_tried(r, p) || !in_scope(c, scope, p))
             continue;
         out->nodes[out->count++] = p;
         out->homes = i < ring->homes ? out->count : out->homes;
@@ -111,12 +151,13 @@ static struct client_node *first_alive(const struct choice *choice, uint64_t now
 
 /* Anybody of exactly this fitness, in turn. */
 static struct client_node *anybody(struct client *c, uint64_t now_us, const struct client_request *r,
-                                   enum fitness wanted)
+                                   enum scope scope, enum fitness wanted)
 {
     for (uint32_t i = 0; i < c->node_count; i++) {
         uint32_t slot = (c->rotor + i) % c->node_count;
         struct client_node *p = c->nodes[slot];
-        if (fitness(p, now_us) != wanted || !belongs(c, p) || client_route_tried(r, p))
+        if (fitness(p, now_us) != wanted || !belongs(c, p) || client_route_tried(r, p) ||
+            !in_scope(c, scope, p))
             continue;
         c->rotor = slot + 1;
         return p;
@@ -126,9 +167,9 @@ static struct client_node *anybody(struct client *c, uint64_t now_us, const stru
 
 /* A node that was there once is dialled again in the background, and requests wait for that (request.c); one
  * that was never there is dialled by each request that has no other, so that the request can fail at once. */
-static bool may_dial_failed(const struct client *c, const struct client_node *via)
+static bool may_dial_failed(const struct client *c, const struct client_request *r)
 {
-    return via ? !via->ever_ready : !c->ever_ready;
+    return r->via_node ? !r->via_node->ever_ready : !client_route_ever_ready(c, r);
 }
 
 bool client_needs_hub(const struct client *c, const struct client_request *r)
@@ -159,6 +200,27 @@ static bool is_sent(const struct client_request *r)
     return false;
 }
 
+static struct client_node *best_node(struct client *c, uint64_t now_us, const struct client_request *r,
+                                     enum scope scope)
+{
+    struct choice choice;
+    choose(c, r, scope, &choice);
+    struct client_node *p = client_may_contend(r) ? first_alive(&choice, now_us)
+                            : client_is_write(r)  ? NULL
+                                                  : near_home(c, now_us, &choice);
+    if (!p)
+        p = first_fit(&choice, now_us, FIT_NEW);
+    for (enum fitness wanted = FIT_GOOD; !p && wanted <= FIT_NEW; wanted++)
+        p = anybody(c, now_us, r, scope, wanted);
+    if (!p)
+        p = first_fit(&choice, now_us, FIT_POOR);
+    if (!p)
+        p = anybody(c, now_us, r, scope, FIT_POOR);
+    if (!p && may_dial_failed(c, r))
+        p = anybody(c, now_us, r, scope, FIT_FAILED);
+    return p;
+}
+
 struct client_node *client_route(struct client *c, uint64_t now_us, const struct client_request *r)
 {
     if (client_is_causal_write(r) && r->round == ROUND_FINAL && is_sent(r))
@@ -171,23 +233,12 @@ struct client_node *client_route(struct client *c, uint64_t now_us, const struct
         return client_route_tried(r, c->hub) ? NULL : c->hub;
     if (r->via_node) {
         struct client_node *p = r->via_node;
-        bool hopeless = fitness(p, now_us) == FIT_FAILED && !may_dial_failed(c, p);
+        bool hopeless = fitness(p, now_us) == FIT_FAILED && !may_dial_failed(c, r);
         return client_route_tried(r, p) || hopeless ? NULL : p;
     }
-    struct choice choice;
-    choose(c, r, &choice);
-    struct client_node *p = client_may_contend(r) ? first_alive(&choice, now_us)
-                            : client_is_write(r)  ? NULL
-                                                  : near_home(c, now_us, &choice);
-    if (!p)
-        p = first_fit(&choice, now_us, FIT_NEW);
-    for (enum fitness wanted = FIT_GOOD; !p && wanted <= FIT_NEW; wanted++)
-        p = anybody(c, now_us, r, wanted);
-    if (!p)
-        p = first_fit(&choice, now_us, FIT_POOR);
-    if (!p)
-        p = anybody(c, now_us, r, FIT_POOR);
-    if (!p && may_dial_failed(c, NULL))
-        p = anybody(c, now_us, r, FIT_FAILED);
-    return p;
+    if (!stays_local(c, r))
+        return best_node(c, now_us, r, SCOPE_ALL);
+    struct client_node *p =
+        client_request_may_leave(c, now_us, r) ? best_node(c, now_us, r, SCOPE_REMOTE) : NULL;
+    return p ? p : best_node(c, now_us, r, SCOPE_LOCAL);
 }

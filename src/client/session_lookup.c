@@ -11,6 +11,7 @@ enum lookup_step {
     STEP_USUAL,
     STEP_MAJORITY,
     STEP_REPLICAS,
+    STEP_GLOBAL, /* A local coordinator reads the replicas that a confined handle does not contact itself. */
     STEP_MEMBERS,
     STEP_STATUS,
     STEP_RECHECK,
@@ -46,6 +47,8 @@ int session_ask(struct client *c, uint64_t now_us, const struct client_order *or
     if (rc != KV_OK)
         return rc;
     r->waiter = waiter;
+    if (route.majority)
+        r->r = 0;
     r->via = route.via || (route.like && route.like->via);
     r->via_node = route.like ? route.like->via_node : route.via;
     if (route.like)
@@ -164,7 +167,18 @@ static void read_row(struct client *c, uint64_t now_us, struct lookup *l, const 
 
 uint8_t session_majority(const struct client *c)
 {
-    return (uint8_t)majority_of((uint32_t)min_u64(c->ring_value.replicas, c->ring_value.member_count));
+    const struct ring_value *ring = &c->ring_value;
+    uint32_t before = 0, after = 0;
+    for (uint32_t i = 0; i < ring_value_datacenters(ring); i++) {
+        before += ring_value_factor(ring, i, true);
+        after += ring_value_factor(ring, i, false);
+    }
+    return (uint8_t)majority_of((uint32_t)min_u64(before > after ? before : after, ring->member_count));
+}
+
+bool session_is_majority(const struct client *c, uint32_t quorum)
+{
+    return quorum == 0 || (!c->ring_stale && quorum >= session_majority(c));
 }
 
 static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uint32_t timeout_ms)
@@ -174,9 +188,21 @@ static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uin
     struct kv_request request = {.r = own ? like->r : 0, .timeout_ms = timeout_ms};
     request.flags = own ? like->flags & (KV_EXPLAIN | KV_LOCAL | KV_THROUGH_NODE) : 0;
     request.flags |= l->step == STEP_MAJORITY || (like->flags & KV_STRICT) ? KV_STRICT : KV_SLOPPY;
-    if (l->step == STEP_MAJORITY && request.r < session_majority(c))
-        request.r = session_majority(c);
-    read_row(c, now_us, l, &request, (struct session_route){.like = like});
+    request.flags |= like->flags & KV_LOCAL_QUORUM ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM;
+    bool majority = l->step == STEP_MAJORITY && (request.r <= session_majority(c) || c->ring_stale);
+    read_row(c, now_us, l, &request, (struct session_route){.like = like, .majority = majority});
+}
+
+/* A write that another data centre has acknowledged may be on a minority of all replicas, so all are read. The second read
+ * needs only a majority, and usually finds the version while a replica is down. */
+static void read_globally(struct client *c, uint64_t now_us, struct lookup *l, uint32_t timeout_ms)
+{
+    const struct ring *ring = client_ring(c);
+    struct kv_request request = {.r = (uint8_t)(ring ? ring->homes : 0),
+                                 .flags = KV_SLOPPY | KV_GLOBAL_QUORUM,
+                                 .timeout_ms = timeout_ms};
+    read_row(c, now_us, l, &request, (struct session_route){0});
+    read_row(c, now_us, l, &request, (struct session_route){.majority = true});
 }
 
 static void read_member(struct client *c, uint64_t now_us, struct lookup *l, uint32_t member,
@@ -185,7 +211,7 @@ static void read_member(struct client *c, uint64_t now_us, struct lookup *l, uin
     struct client_node *p = map_get(&c->members, member);
     struct kv_request request = {.flags = KV_LOCAL | KV_SLOPPY | (l->order.like->flags & KV_EXPLAIN),
                                  .timeout_ms = timeout_ms};
-    if (p && p->member == member && p->state != NODE_WAITING)
+    if (p && p->member == member && p->state != NODE_WAITING && !client_node_is_excluded(c, p))
         read_row(c, now_us, l, &request, (struct session_route){.via = p});
     else
         l->unanswered++;
@@ -214,6 +240,7 @@ static void begin_step(struct client *c, uint64_t now_us, struct lookup *l, enum
         read_quorum(c, now_us, l, l->order.goal == LOOKUP_READ ? (left_ms + 1) / 2 : left_ms);
         break;
     case STEP_REPLICAS: read_replicas(c, now_us, l, (left_ms + 3) / 4); break;
+    case STEP_GLOBAL: read_globally(c, now_us, l, (left_ms + 1) / 2); break;
     case STEP_MEMBERS:
         l->epoch = c->ring_value.epoch;
         for (uint32_t i = 0; i < c->ring_value.member_count; i++)
@@ -260,8 +287,12 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
             *verdict = LOOKUP_NO_MAJORITY;
             return STEP_OVER;
         }
+        if (!l->unanswered && !l->has_majority && c->ring_stale)
+            return STEP_MAJORITY; /* The ring has changed, so the request's own R may no longer be a majority. */
         return !settles ? STEP_REPLICAS : meets_all(l, EVIDENCE_ALL_MEMBERS) ? STEP_MEMBERS : STEP_OVER;
-    case STEP_REPLICAS: return STEP_MEMBERS;
+    case STEP_REPLICAS:
+        return c->locality.confined && client_spans_datacenters(c) ? STEP_GLOBAL : STEP_MEMBERS;
+    case STEP_GLOBAL: return STEP_MEMBERS;
     case STEP_MEMBERS: return proof_holds(c, l) ? STEP_STATUS : STEP_OVER;
     case STEP_STATUS: return proof_holds(c, l) ? STEP_RECHECK : STEP_OVER;
     case STEP_RECHECK: *verdict = proof_holds(c, l) ? LOOKUP_MET : *verdict; break;
@@ -295,7 +326,7 @@ static bool lists_all_members(const struct lookup *l, const struct kv_status *s)
 
 static bool is_majority_read(const struct client *c, const struct client_request *r)
 {
-    return (r->flags & (KV_STRICT | KV_LOCAL)) == KV_STRICT && (!r->r || r->r >= session_majority(c));
+    return (r->flags & (KV_STRICT | KV_LOCAL)) == KV_STRICT && session_is_majority(c, r->r);
 }
 
 /* A node before 0.4.0 does not say which tombstone it has found. Only a majority read makes that tombstone stick. */

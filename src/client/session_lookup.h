@@ -65,12 +65,16 @@ void session_lookups_destroy(struct list *lookups);
 struct session_route {
     const struct client_request *like;
     struct client_node *via;
+    bool majority; /* R is a majority by the coordinator's ring, whatever the handle's default is. */
 };
 int session_ask(struct client *c, uint64_t now_us, const struct client_order *order,
                 struct session_route route, struct session_waiter *waiter);
 
-/* A majority of the replicas of a key. */
+/* A majority of the replicas of a key, both before and after a change of the replication factor. */
 uint8_t session_majority(const struct client *c);
+
+/* Whether R or W is known to be a majority. The factor may have risen if a node has reported a newer ring. */
+bool session_is_majority(const struct client *c, uint32_t quorum);
 
 /* The time until a deadline for kv_request.timeout_ms, which is at least 1. */
 uint32_t session_timeout_ms(uint64_t now_us, uint64_t deadline_us);

@@ -9,7 +9,10 @@ static bool is_on_majority(const struct client *c, const struct client_request *
     bool stable = c->ring_value.phase == RING_STABLE && !c->ring_stale;
     bool replicas_only = stable && result->asked == c->ring_value.replicas && result->hinted == 0;
     MUTANT(session_counts_fallbacks, replicas_only = true);
-    return result->acked >= session_majority(c) && (replicas_only || (r->flags & KV_STRICT));
+    if (r->flags & KV_STRICT)
+        return r->w == 0 || session_is_majority(c, result->acked);
+    bool local = client_wants_local_quorum(r) && ring_value_datacenters(&c->ring_value) > 1;
+    return !local && replicas_only && result->acked >= session_majority(c);
 }
 
 void session_write_ended(struct client *c, uint64_t now_us, struct session_op *op)

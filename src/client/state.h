@@ -4,6 +4,7 @@
  *     node.c     one node: dialling, welcome, silence, its queue of tries
  *     ring.c     the ring as the cluster tells it: members to nodes, placement when it is needed
  *     lineage.c  whether that ring still describes the cluster
+ *     locality.h the handle's data centre, and what is confined to it
  *     route.c    which node is asked next
  *     submit.c   requests checked and begun
  *     window.c   when each begins, if there are many
@@ -29,6 +30,7 @@
 #include "client/clock.h"
 #include "client/follow.h"
 #include "client/lineage.h"
+#include "client/locality.h"
 #include "client/session.h"
 #include "client/txn_runner.h"
 #include "ring/ring.h"
@@ -55,9 +57,10 @@ struct client_node {
     uint32_t slot;
     struct addr addr;
     char addr_text[ADDR_TEXT_MAX];
-    char name[NAME_MAX_BYTES + 1]; /* "": not known yet */
-    uint32_t member;               /* 0: not known yet */
-    bool seed;                     /* named in the options or as `via` */
+    char name[NAME_MAX_BYTES + 1];       /* "": not known yet */
+    uint32_t member;                     /* 0: not known yet */
+    char datacenter[NAME_MAX_BYTES + 1]; /* From its WELCOME. Only a seed outside the ring needs it. */
+    bool seed;                           /* named in the options or as `via` */
     enum node_state state;
     struct node_lineage lineage;
     bool ever_ready;
@@ -104,6 +107,7 @@ struct asked_homes {
 struct coordination {
     struct asked_homes asked; /* a get: the first one for the value */
     uint8_t ring_homes;       /* that there are */
+    bool local;               /* They are the replicas of one of several data centres. */
     uint8_t needed, acked;
     uint64_t epoch;
     struct stamp seen; /* a get: what the last one holds */
@@ -118,6 +122,7 @@ struct late_put {
     struct row row;
     struct asked_homes asked;
     bool missed; /* a home has refused it, was lost or says nothing: a node has to see to it */
+    bool local;  /* It has a local quorum. */
     uint64_t due_us;
 };
 
@@ -141,7 +146,7 @@ try {
  * and from each of them DONE. */
 enum request_state {
     REQUEST_NEW,      /* nothing: it is being filled */
-    REQUEST_WAITING,  /* for its turn, in client.waiting */
+    REQUEST_WAITING,  /* for its turn, in its window */
     REQUEST_READY,    /* nothing: a round begins; never between two events */
     REQUEST_ASKED,    /* for homes of its key, for nodes that coordinate it, or for both */
     REQUEST_PAUSED,   /* until retry_us */
@@ -173,7 +178,7 @@ struct refusal {
 
 struct client_request {
     struct client_done done; /* first: the shell holds it by this */
-    struct list link;        /* in client.waiting, stranded, done or spare, or in none of them */
+    struct list link;        /* in its window, client.stranded, done or spare, or in none */
     struct heap_node timer;  /* in client.request_timers */
     uint32_t slot;
     enum request_state state;
@@ -200,7 +205,8 @@ struct client_request {
     struct client_node *via_node; /* NULL: its name is not known yet */
     size_t weight_bytes;
     /* How it goes. */
-    uint64_t began_us;    /* the call */
+    uint64_t began_us; /* the call */
+    struct client_window *window;
     uint64_t admitted_us; /* when its time began */
     uint64_t timeout_us;  /* how much it has */
     uint64_t distance_us; /* added to that for a slow network; UINT64_MAX: the caller chose the timeout */
@@ -238,6 +244,17 @@ struct client_slot {
     uint32_t next_free;
 };
 
+/* Limits the requests in flight (window.c). */
+struct client_window {
+    struct list waiting;  /* for their turn */
+    uint32_t begun;       /* pending ones that had it */
+    uint32_t size;        /* so many at a time */
+    int32_t mean_share;   /* of their time that ended ones took */
+    uint64_t narrowed_us; /* when the window last became smaller */
+    uint64_t progress_us; /* when something was last answered */
+    bool admitting;
+};
+
 struct client {
     /* Options. */
     uint8_t r, w;
@@ -259,6 +276,7 @@ struct client {
     struct ring *ring; /* its placement, or that of an earlier one: client_ring makes it anew when needed */
     bool ring_stale;   /* a node knows a newer one */
     struct client_lineage lineage;
+    struct client_locality locality;
     uint64_t ring_asked_us;
     uint64_t ring_due_us; /* it is not asked for before */
     uint64_t lost_us;     /* a member was lost then; 0: all are there */
@@ -279,13 +297,8 @@ struct client {
     uint32_t free_slot; /* the first; SLOT_NONE: none is free */
     uint32_t pending;
     size_t pending_bytes;
-    struct list waiting;  /* for their turn */
-    uint32_t begun;       /* pending ones that had it */
-    uint32_t window;      /* so many at a time */
-    int32_t mean_share;   /* of their time that ended ones took (window.c) */
-    uint64_t narrowed_us; /* when the window last became smaller */
-    uint64_t progress_us; /* when something was last answered */
-    bool admitting;
+    struct client_window window;
+    struct client_window linearizable_window; /* Used only if local quorums are the default. */
     uint64_t last_submit_us;
     uint32_t hedge_tokens; /* in 1/CLIENT_HEDGE_EARN of a hedge */
     struct heap request_timers;
@@ -376,7 +389,6 @@ void client_node_heard(struct client *c, uint64_t now_us, struct client_node *p)
 uint64_t client_node_down_us(const struct client_node *p);
 void client_node_measure(struct client_node *p, uint64_t took_us);
 void client_node_answered(struct client_node *p, uint64_t took_us); /* measures an answer that did arrive */
-bool client_nodes_connecting(const struct client *c); /* a first connection to some node is being made */
 bool client_node_crowded(const struct client_node *p);
 uint64_t client_node_hedge_us(const struct client_node *p, size_t bytes);
 uint64_t client_node_load(const struct client_node *p);
@@ -407,15 +419,23 @@ const char *client_member_name(const struct client *c, uint32_t member, struct a
 
 /* route.c */
 struct client_node *client_route(struct client *c, uint64_t now_us, const struct client_request *r);
+/* Whether the request can never go to the node, because of its data centre. */
+bool client_route_excludes(const struct client *c, const struct client_request *r,
+                           const struct client_node *p);
+/* Whether a node that the request may use has been connected before, or is being dialled for the first time. */
+bool client_route_ever_ready(const struct client *c, const struct client_request *r);
+bool client_route_connecting(const struct client *c, const struct client_request *r);
 bool client_needs_hub(const struct client *c, const struct client_request *r);
 bool client_route_tried(const struct client_request *r, const struct client_node *p);
 
 /* window.c */
 void client_window_wait(struct client *c, uint64_t now_us, struct client_request *r); /* or begin at once */
+void client_window_init(struct client_window *w);
+struct client_window *client_window_of(struct client *c, bool linearizable);
 void client_window_fill(struct client *c, uint64_t now_us); /* begins as many as there is room for */
 /* Its time is up; whether it has more, since it waits for its turn and others are answered. */
 bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r);
-void client_window_over(struct client *c, uint64_t now_us, const struct client_request *r, int status);
+void client_window_over(uint64_t now_us, const struct client_request *r, int status);
 
 /* coordinator.c */
 bool client_coordinate(struct client *c, uint64_t now_us,
@@ -459,6 +479,7 @@ void client_request_fail(struct client *c, uint64_t now_us, struct client_reques
 void client_request_finish(struct client *c, uint64_t now_us, struct client_request *r, int status);
 void client_request_tick(struct client *c, uint64_t now_us, struct client_request *r);
 void client_request_stood_still(struct client *c, uint64_t now_us, struct client_request *r, uint64_t for_us);
+void client_requests_ring_arrived(struct client *c, uint64_t now_us);
 void client_requests_wake(struct client *c, uint64_t now_us); /* the stranded: a node is welcome */
 
 /* submit.c */
@@ -479,9 +500,10 @@ struct client_slot *client_id_slot(const struct client *c, uint64_t id); /* NULL
 uint8_t client_id_number(uint64_t id);
 struct try *client_try_find(struct client *c, const struct client_node *p, uint64_t id);
 void client_try_mint(struct client *c, uint64_t now_us, struct client_request *r);
-void client_try_begin(uint64_t now_us, struct client_request *r, struct client_node *p);
+void client_try_begin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p);
 /* How long its answer is waited for before another one is begun. */
-uint64_t client_try_patience_us(const struct client_request *r, const struct client_node *p);
+uint64_t client_try_patience_us(struct client *c, const struct client_request *r,
+                                const struct client_node *p);
 void client_try_send(struct client *c, uint64_t now_us, struct try *t);
 void client_try_end(struct try *t);
 void client_try_unanswered(struct try *t); /* and will not be: what that means for its fate */

@@ -61,7 +61,22 @@ static bool needs_key(enum client_op op)
            op == CLIENT_CAUSAL || op == CLIENT_WHERE;
 }
 
-static int check(const struct client *c, const struct client_order *o)
+/* The factor may have risen while the handle was idle. Only a node that has just been heard vouches for the ring. */
+static uint32_t quorum_max(const struct client *c, uint64_t now_us)
+{
+    for (uint32_t i = 0; c->ring_value.epoch && !c->ring_stale && i < c->node_count; i++)
+        if (c->nodes[i]->state == NODE_READY && now_us - c->nodes[i]->heard_us < CLIENT_RING_SPREAD_US)
+            return c->ring_value.replicas;
+    return REPLICAS_MAX;
+}
+
+static bool flags_conflict(uint32_t flags)
+{
+    return ((flags & KV_STRICT) && (flags & KV_SLOPPY)) ||
+           ((flags & KV_LOCAL_QUORUM) && (flags & KV_GLOBAL_QUORUM));
+}
+
+static int check(const struct client *c, uint64_t now_us, const struct client_order *o)
 {
     if (c->closed)
         return KV_E_CLOSED;
@@ -82,10 +97,10 @@ static int check(const struct client *c, const struct client_order *o)
         (o->op == CLIENT_UPDATE && !update_ok(o->update, o->request)))
         return KV_E_INVALID;
     const struct kv_request *q = o->request;
-    if (q && (!ttl_ok(q, q->ttl_ms) || ((q->flags & KV_STRICT) && (q->flags & KV_SLOPPY))))
+    if (q && (!ttl_ok(q, q->ttl_ms) || flags_conflict(q->flags)))
         return KV_E_INVALID;
-    uint32_t replicas = c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX;
-    if (q && (q->r > replicas || q->w > replicas))
+    uint32_t quorum = !q ? 0 : q->r > q->w ? q->r : q->w;
+    if (quorum > c->ring_value.replicas && quorum > quorum_max(c, now_us))
         return KV_E_INVALID;
     size_t weight = o->key.len + (size_t)value_bytes(o) + o->after.key_len;
     if (c->pending + c->late_count >= KV_REQUESTS_MAX ||
@@ -288,6 +303,8 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     r->flags = q->flags;
     if (c->strict && !(q->flags & KV_SLOPPY))
         r->flags |= KV_STRICT;
+    if (c->locality.local_quorum && !(q->flags & KV_GLOBAL_QUORUM))
+        r->flags |= KV_LOCAL_QUORUM;
     if (client_is_update(r)) /* it has rounds of its own, which a node makes */
         r->flags = (r->flags & ~(uint32_t)KV_STRICT) | KV_THROUGH_NODE;
     r->r = q->r ? q->r : c->r;
@@ -326,7 +343,7 @@ static bool answer_from_ring(struct client *c, uint64_t now_us, struct client_re
 int client_request_create(struct client *c, uint64_t now_us, const struct client_order *o,
                           struct client_request **out)
 {
-    int rc = check(c, o);
+    int rc = check(c, now_us, o);
     if (rc)
         return rc;
     struct client_request *r = take_request(c);
@@ -351,12 +368,17 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     c->last_submit_us = now_us;
     if (c->ring_stale)
         client_ring_want(c, now_us, NULL);
-    if (answer_from_ring(c, now_us, r))
+    if (client_request_is_confined(c, r) && !client_locality_seek(c, now_us))
+        r->round = ROUND_RING;
+    else if (answer_from_ring(c, now_us, r))
         return KV_OK;
+    if (!r->via && client_quorum_exceeds_factor(c, r)) /* It fails unless the factor has risen. */
+        r->round = ROUND_RING;
     /* Updates of a key that meet at its first home do not compete, and causal writes there share one actor. */
     bool needs_first_home = client_is_update(r) || client_is_causal_write(r);
     if (r->via ? !r->via_node : needs_first_home && c->ring_value.epoch == 0)
         r->round = ROUND_RING;
+    r->window = client_window_of(c, client_is_update(r) || (r->flags & KV_STRICT));
     if (r->step)
         client_step_begin(c, now_us, r);
     else
@@ -387,7 +409,7 @@ bool client_submit_again(struct client *c, uint64_t now_us, const struct late_pu
     r->done.op = CLIENT_PUT;
     r->own = true;
     r->round = ROUND_FINAL;
-    r->flags = KV_THROUGH_NODE;
+    r->flags = KV_THROUGH_NODE | (late->local ? (uint32_t)KV_LOCAL_QUORUM : 0);
     r->w = 1; /* the coordinator brings it to all homes, whatever it answers */
     r->key = blob_ref(late->key);
     r->row = row_ref(&late->row);
@@ -399,7 +421,8 @@ bool client_submit_again(struct client *c, uint64_t now_us, const struct late_pu
     r->hedge_us = r->retry_us = UINT64_MAX;
     take_slot(c, r);
     c->own_count++;
-    c->begun++;
+    r->window = &c->window;
+    r->window->begun++;
     client_request_begin(c, now_us, r);
     return true;
 }

@@ -44,15 +44,20 @@ struct try *client_try_find(struct client *c, const struct client_node *p, uint6
 
 /* ---- from its beginning to its end ---- */
 
-uint64_t client_try_patience_us(const struct client_request *r, const struct client_node *p)
+uint64_t client_try_patience_us(struct client *c, const struct client_request *r, const struct client_node *p)
 {
     bool order = r->done.op == CLIENT_CHANGE || r->done.op == CLIENT_REPAIR;
     if (r->done.op == CLIENT_SCAN)
         return CLIENT_HEDGE_SCAN_US;
-    return order ? CLIENT_HEDGE_CHANGE_US : client_node_hedge_us(p, r->weight_bytes);
+    if (order)
+        return CLIENT_HEDGE_CHANGE_US;
+    /* A second local coordinator would only send the same messages across the link again. */
+    bool waits_for_link = !client_may_contend(r) && client_request_crosses_link(c, r);
+    return client_node_hedge_us(p, r->weight_bytes) +
+           (waits_for_link ? p->farthest_us + p->farthest_us / 2 : 0);
 }
 
-void client_try_begin(uint64_t now_us, struct client_request *r, struct client_node *p)
+void client_try_begin(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p)
 {
     struct try *t = r->tries;
     while (t->state != TRY_NONE)
@@ -65,7 +70,7 @@ void client_try_begin(uint64_t now_us, struct client_request *r, struct client_n
         list_push_front(&p->queued, &t->link);
     else
         list_push_back(&p->queued, &t->link);
-    r->hedge_us = now_us + client_try_patience_us(r, p);
+    r->hedge_us = now_us + client_try_patience_us(c, r, p);
 }
 
 void client_try_end(struct try *t)
@@ -119,7 +124,8 @@ static void fill_request(const struct client *c, const struct client_request *r,
     m->op = (uint8_t)request_op(r);
     m->wants_state = r->done.is_causal && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
-                         (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0));
+                         (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0) |
+                         (client_wants_local_quorum(r) ? REQ_LOCAL_QUORUM : 0));
     m->r = stamp ? 0 : r->r; /* the first round of a strict put is always a majority */
     m->w = r->w;
     m->timeout_us = time_left_us(r, now_us);
@@ -228,6 +234,7 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
             .limit = r->limit,
             .strict_complete = (r->flags & KV_STRICT) != 0,
             .timeout_us = time_left_us(r, now_us),
+            .local_quorum = client_wants_local_quorum(r),
         };
     else if (m->type == MSG_STATUS_GET)
         m->status_get.gateway = blob_bytes(r->key);

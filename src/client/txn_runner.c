@@ -260,7 +260,8 @@ static void admit(struct client *c, uint64_t now_us)
         struct client_request *r = run->carrier;
         if (txns->running_keys + run->txn.key_count > TXN_RUNNING_KEYS_MAX)
             return;
-        if (now_us >= (r->began_us > c->progress_us ? r->began_us : c->progress_us) + r->timeout_us) {
+        uint64_t progress_us = client_window_of(c, true)->progress_us;
+        if (now_us >= (r->began_us > progress_us ? r->began_us : progress_us) + r->timeout_us) {
             txn_decide(
                 &run->txn, KV_TXN_NOT_APPLIED, KV_E_UNAVAILABLE,
                 "the transaction timed out behind earlier ones, which got no answers; nothing was changed");

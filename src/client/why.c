@@ -101,6 +101,8 @@ static void invalid(const struct client *c, const struct client_order *o, char *
         SAY("ttl_ms must be at most %llu", (unsigned long long)most);
     else if ((q->flags & KV_STRICT) && (q->flags & KV_SLOPPY))
         SAY("KV_STRICT and KV_SLOPPY cannot be combined");
+    else if ((q->flags & KV_LOCAL_QUORUM) && (q->flags & KV_GLOBAL_QUORUM))
+        SAY("KV_LOCAL_QUORUM and KV_GLOBAL_QUORUM cannot be combined");
     else if (q->via && !via_ok(q->via))
         SAY("the node '%.128s' is neither HOST:PORT nor a node name", q->via);
     else if (q->r > replicas || q->w > replicas)
@@ -159,6 +161,11 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
     const char *causal = r->done.is_causal ? client_causal_why(r, status) : NULL;
     if (causal)
         return causal;
+    const char *locality = client_locality_why(c, r, status);
+    if (locality)
+        return locality;
+    if (status == KV_E_INVALID && r->round == ROUND_RING && client_quorum_exceeds_factor(c, r))
+        return arena_printf(&r->arena, "R or W is above the replication factor, %u", replicas);
     if (c->closed && status == KV_E_TIMEOUT)
         return "the handle was closed before the answer came; the outcome is unknown: the write may still be "
                "applied";

@@ -8,7 +8,10 @@
  *
  * The window is halved when ended requests have taken more than a quarter of their time on average, once for
  * each round of them; it grows with every one that ends while they take less than a sixteenth. An average,
- * for the sake of the others when some keys' homes stand still. */
+ * for the sake of the others when some keys' homes stand still.
+ *
+ * If local quorums are the default, strict requests and conditional writes have a window of their own. They would otherwise
+ * fill the window while the link between data centres is slow or down, and local requests would wait behind them. */
 #include "client/state.h"
 
 #define SHARE_ONE   1024 /* all of a request's time */
@@ -16,62 +19,80 @@
 #define SHARE_QUICK (SHARE_ONE / 16)
 #define MEAN_OF     32
 
+void client_window_init(struct client_window *w)
+{
+    *w = (struct client_window){.size = CLIENT_WINDOW_FIRST};
+    list_init(&w->waiting);
+}
+
+struct client_window *client_window_of(struct client *c, bool linearizable)
+{
+    return linearizable && c->locality.local_quorum ? &c->linearizable_window : &c->window;
+}
+
+static void fill(struct client *c, uint64_t now_us, struct client_window *w)
+{
+    if (w->admitting || c->closed)
+        return; /* one that ends at once gives its turn to the next in the loop below */
+    w->admitting = true;
+    while (w->begun < w->size && !list_empty(&w->waiting)) {
+        struct client_request *r = container_of(list_pop_front(&w->waiting), struct client_request, link);
+        r->admitted_us = now_us;
+        r->deadline_us = now_us + r->timeout_us;
+        w->begun++;
+        client_request_begin(c, now_us, r);
+    }
+    w->admitting = false;
+}
+
 void client_window_wait(struct client *c, uint64_t now_us, struct client_request *r)
 {
     client_request_move(r, REQUEST_WAITING);
-    list_push_back(&c->waiting, &r->link);
-    client_window_fill(c, now_us);
+    list_push_back(&r->window->waiting, &r->link);
+    fill(c, now_us, r->window);
     if (r->state == REQUEST_WAITING)
         client_request_set_timer(c, r);
 }
 
 void client_window_fill(struct client *c, uint64_t now_us)
 {
-    if (c->admitting || c->closed)
-        return; /* one that ends at once gives its turn to the next in the loop below */
-    c->admitting = true;
-    while (c->begun < c->window && !list_empty(&c->waiting)) {
-        struct client_request *r = container_of(list_pop_front(&c->waiting), struct client_request, link);
-        r->admitted_us = now_us;
-        r->deadline_us = now_us + r->timeout_us;
-        c->begun++;
-        client_request_begin(c, now_us, r);
-    }
-    c->admitting = false;
+    fill(c, now_us, &c->window);
+    fill(c, now_us, &c->linearizable_window);
 }
 
 bool client_window_may_come(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    if (r->state != REQUEST_WAITING || c->progress_us + r->timeout_us <= now_us)
+    if (r->state != REQUEST_WAITING || r->window->progress_us + r->timeout_us <= now_us)
         return false;
-    r->deadline_us = c->progress_us + r->timeout_us;
+    r->deadline_us = r->window->progress_us + r->timeout_us;
     client_request_set_timer(c, r);
     return true;
 }
 
-static void adapt(struct client *c, uint64_t now_us, const struct client_request *r, int status)
+static void adapt(struct client_window *w, uint64_t now_us, const struct client_request *r, int status)
 {
     uint64_t took_us = now_us - r->admitted_us;
     bool whole = status == KV_E_OVERLOADED || took_us >= r->timeout_us;
     int32_t share = whole ? SHARE_ONE : (int32_t)(took_us * SHARE_ONE / r->timeout_us);
-    c->mean_share += (share * MEAN_OF - c->mean_share) / MEAN_OF;
-    int32_t mean = c->mean_share / MEAN_OF;
-    if (mean > SHARE_SLOW && r->admitted_us >= c->narrowed_us) {
-        c->window = c->window / 2 > CLIENT_WINDOW_MIN ? c->window / 2 : CLIENT_WINDOW_MIN;
-        c->narrowed_us = now_us;
-    } else if (mean < SHARE_QUICK && !list_empty(&c->waiting) && c->window < CLIENT_WINDOW_MAX) {
-        c->window++;
+    w->mean_share += (share * MEAN_OF - w->mean_share) / MEAN_OF;
+    int32_t mean = w->mean_share / MEAN_OF;
+    if (mean > SHARE_SLOW && r->admitted_us >= w->narrowed_us) {
+        w->size = w->size / 2 > CLIENT_WINDOW_MIN ? w->size / 2 : CLIENT_WINDOW_MIN;
+        w->narrowed_us = now_us;
+    } else if (mean < SHARE_QUICK && !list_empty(&w->waiting) && w->size < CLIENT_WINDOW_MAX) {
+        w->size++;
     }
 }
 
-void client_window_over(struct client *c, uint64_t now_us, const struct client_request *r, int status)
+void client_window_over(uint64_t now_us, const struct client_request *r, int status)
 {
     if (r->state == REQUEST_WAITING || r->state == REQUEST_NEW)
         return;
+    struct client_window *w = r->window;
     if (status == KV_OK || status == KV_E_NOT_FOUND || (r->step && status == KV_E_CONDITION))
-        c->progress_us = now_us;
+        w->progress_us = now_us;
     if (r->step)
         return;
-    c->begun--;
-    adapt(c, now_us, r, status);
+    w->begun--;
+    adapt(w, now_us, r, status);
 }

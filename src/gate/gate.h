@@ -34,7 +34,8 @@ struct gate_options {
     uint32_t crdt_prefix_count;
     uint8_t r, w;
     bool strict;
-    uint32_t timeout_ms; /* 0: libkv's */
+    const struct kv_locality *locality; /* NULL if the gateway belongs to no data centre. */
+    uint32_t timeout_ms;                /* 0: libkv's */
     bool trust_network;
     uint32_t connections_max;  /* of Redis clients, and of HTTP ones */
     uint32_t request_max_mib;  /* of one command or body */

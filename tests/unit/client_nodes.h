@@ -64,7 +64,10 @@ static void answer_rows(struct world *w, uint32_t node, const struct message *m)
     bool write = m->type == MSG_WRITE;
     const struct row *row = write ? &m->write.row : find_row(w, m->read.key, false);
     assert_true(w->takes_rows && m->ring_epoch > 0);
-    note(w, (struct seen){.type = m->type, .node = node, .stamp = write ? row->stamp : (struct stamp){0}});
+    uint8_t flags = write ? m->write.flags : m->read.local_quorum ? REQ_LOCAL_QUORUM : 0;
+    note(w,
+         (struct seen){
+             .type = m->type, .node = node, .flags = flags, .stamp = write ? row->stamp : (struct stamp){0}});
     if (write && n->say_row == KV_OK)
         put_row(w, m->write.key, row);
     if (n->say_row == ANSWER_NOTHING)

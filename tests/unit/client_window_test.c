@@ -102,20 +102,20 @@ static void the_window_is_narrowed_by_the_many_and_not_by_the_few(void **state)
         world_get(&w, "key", &(struct kv_request){.via = via, .timeout_ms = 1000}, NULL);
         world_run(&w, MS);
     }
-    assert_int_equal(w.client->window, CLIENT_WINDOW_FIRST);
+    assert_int_equal(w.client->window.size, CLIENT_WINDOW_FIRST);
     for (uint32_t i = 1; i <= 5; i++) {
         world_mode(&w, i, NODE_UP);
         w.nodes[i].delay_us = 600 * MS;
     }
     ask_many(&w, MANY / 4, NULL);
     world_run(&w, 4 * SECOND);
-    assert_true(w.client->window < CLIENT_WINDOW_FIRST);
+    assert_true(w.client->window.size < CLIENT_WINDOW_FIRST);
     for (uint32_t i = 1; i <= 5; i++)
         w.nodes[i].delay_us = 0;
     world_drain(&w);
     ask_many(&w, MANY, NULL);
     world_drain(&w);
-    assert_true(w.client->window > CLIENT_WINDOW_FIRST);
+    assert_true(w.client->window.size > CLIENT_WINDOW_FIRST);
     world_deinit(&w);
 }
 

@@ -9,6 +9,7 @@
 #include "cmd/shared/exit.h"
 #include "cmd/shared/flag.h"
 #include "cmd/shared/keys.h"
+#include "cmd/shared/locality.h"
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
 #include "cmd/shared/version.h"
@@ -92,6 +93,7 @@ static const struct argp_option OPTIONS[] = {
     {"write-quorum", 'w', "N", 0, "Replicas that must store a put, W (default: a majority)", 0},
     {"write", 0, 0, OPTION_ALIAS, 0, 0},
     {"strict", KEY_STRICT, 0, 0, "Use strict (linearizable) instead of sloppy quorums", 0},
+    LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0, "Timeout of an operation (default: 2000, plus 1000 per MiB of value)",
      0},
     {"json", KEY_JSON, 0, 0, "Print one JSON object for the load and one for the run", 0},
@@ -126,6 +128,10 @@ static const struct argp_option OPTIONS[] = {
     {0, 0, 0, 0, "Options of names:", 7},
     {"any-node", KEY_ANY_NODE, 0, 0,
      "Let clients route requests as the topology prescribes, instead of only to their own node", 0},
+    /* These abbreviations were unambiguous in 0.3.0. */
+    {"lo", KEY_LOAD, 0, OPTION_HIDDEN, 0, 0},
+    {"l", KEY_LOAD, 0, OPTION_HIDDEN, 0, 0},
+    {"a", KEY_ANY_NODE, 0, OPTION_HIDDEN, 0, 0},
     {0},
 };
 
@@ -192,7 +198,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
             argp_error(state, "too many arguments; the limit is 64");
         o->files[o->file_count++] = arg;
         break;
-    default: return ARGP_ERR_UNKNOWN;
+    default: return locality_parse(key, arg, state);
     }
     return 0;
 }

@@ -16,6 +16,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/session.h"
 #include "cmd/shared/version.h"
+#include "kv_locality.h"
 #include "model/limits.h"
 
 int cli_usage(const struct cli *cli, const char *format, ...)
@@ -62,8 +63,9 @@ struct kv_request cli_request(const struct cli *cli)
     return (struct kv_request){
         .r = cli->r,
         .w = cli->w,
-        .flags =
-            (cli->strict ? (unsigned)KV_STRICT : 0u) | (cli->given & OPT_LOCAL ? (unsigned)KV_LOCAL : 0u),
+        .flags = (cli->strict ? (unsigned)KV_STRICT : 0u) |
+                 (cli->given & OPT_LOCAL ? (unsigned)KV_LOCAL : 0u) |
+                 (cli->local_quorum ? (unsigned)KV_LOCAL_QUORUM : 0u),
         .timeout_ms = cli->timeout_ms,
         .ttl_ms = cli->ttl_ms,
         .via = cli->via,

@@ -64,6 +64,7 @@ struct cli {
     const char *via;
     uint8_t r, w;
     bool strict;
+    bool local_quorum; /* From a line at the prompt. On the command line, it is a setting of the handle. */
     uint32_t timeout_ms;
     const char *session_path;
     struct session_file *session_file; /* while a command runs in a session */

@@ -5,6 +5,7 @@
 
 #include "cmd/shared/flag.h"
 #include "cmd/shared/keys.h"
+#include "cmd/shared/locality.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/line.h"
 #include "cmd/kvcli/mergeable.h"
@@ -100,13 +101,29 @@ const struct argp_option CLI_OPTIONS[] = {
     {"session", KEY_SESSION, "FILE", 0,
      "Never read an older version of a key than earlier commands with this FILE have read or written.", 0},
 
-    /* Released spellings. --s, --o and --ex were unambiguous abbreviations in 0.3.0. */
+    {"datacenter", LOCALITY_KEY_DATACENTER, "NAME", 0,
+     "Use only the nodes of this data centre. The default is $KV_DATACENTER; with --local-quorum, it is the "
+     "data centre "
+     "of the first address in --nodes.",
+     0},
+    {"local-quorum", LOCALITY_KEY_LOCAL_QUORUM, 0, 0,
+     "Wait only for replicas in one data centre. Strict requests and conditional writes stay global. "
+     "KV_LOCAL_QUORUM=1 has the same effect.",
+     0},
+    {"allow-remote", LOCALITY_KEY_ALLOW_REMOTE, 0, 0,
+     "Fail over to another data centre, which may lack recent writes. KV_ALLOW_REMOTE=1 has the same effect.",
+     0},
+
+    /* Released spellings. --s, --o, --ex, --lo, --loc and --loca were unambiguous abbreviations in 0.3.0. */
     {"keys", KEY_KEYS, "DIR", OPTION_HIDDEN, 0, 0},
     {"read", 'r', "N", OPTION_HIDDEN, 0, 0},
     {"write", 'w', "N", OPTION_HIDDEN, 0, 0},
     {"s", KEY_STRICT, 0, OPTION_HIDDEN, 0, 0},
     {"o", KEY(OPT_ONCE), 0, OPTION_HIDDEN, 0, 0},
     {"ex", KEY(OPT_EXPIRES), "SECONDS", OPTION_HIDDEN, 0, 0},
+    {"lo", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
+    {"loc", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
+    {"loca", KEY(OPT_LOCAL), 0, OPTION_HIDDEN, 0, 0},
     {0},
 };
 
@@ -135,6 +152,20 @@ static const char *nonempty(struct argp_state *state, const char *flag, const ch
     return arg;
 }
 
+/* All lines of a prompt share one handle, so a line can choose its quorum but not its data centre. */
+static error_t parse_locality(int key, const char *arg, struct argp_state *state)
+{
+    struct cli *c = state->input;
+    if (!c->interactive)
+        return locality_parse(key, arg, state);
+    if (key == LOCALITY_KEY_LOCAL_QUORUM) {
+        c->local_quorum = true;
+        return 0;
+    }
+    argp_error(state, "--datacenter and --allow-remote apply to all lines; give them when you start kvcli");
+    return EINVAL;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
     struct cli *c = state->input;
@@ -153,6 +184,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'w': c->w = (uint8_t)number(state, "-w", arg, 1, 7); break;
     case KEY_SESSION: c->session_path = nonempty(state, "--session", arg); break;
     case KEY_STRICT: c->strict = true; break;
+    case LOCALITY_KEY_DATACENTER:
+    case LOCALITY_KEY_LOCAL_QUORUM:
+    case LOCALITY_KEY_ALLOW_REMOTE: return parse_locality(key, arg, state);
     case KEY_JSON: c->json = true; break;
     case 'v': c->verbose = true; break;
     case '0': c->given |= OPT_NULL; break;

@@ -7,6 +7,7 @@
 #include "cmd/shared/config.h"
 #include "cmd/shared/flag.h"
 #include "cmd/shared/keys.h"
+#include "cmd/shared/locality.h"
 #include "cmd/shared/version.h"
 #include "kv_error.h"
 
@@ -33,6 +34,7 @@ static const struct argp_option OPTIONS[] = {
     {"tls-dir", KEY_KEYS, "DIR", 0,
      "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
+    LOCALITY_OPTIONS,
     {"secondary", KEY_SECONDARY, "HOST:PORT,...", 0,
      "Secondary servers, which receive NOTIFY and may transfer zones (AXFR, IXFR). Without TLS, clients on "
      "loopback may also transfer zones",
@@ -122,7 +124,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
-    default: return ARGP_ERR_UNKNOWN;
+    default: return locality_parse(key, arg, state);
     }
     return 0;
 }

@@ -6,6 +6,7 @@
 
 #include "cmd/shared/config.h"
 #include "cmd/shared/flag.h"
+#include "cmd/shared/locality.h"
 #include "cmd/shared/version.h"
 #include "gate/peers/protocol.h"
 #include "kv_error.h"
@@ -68,6 +69,7 @@ static const struct argp_option OPTIONS[] = {
     {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
+    LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
     {"host", KEY_HOST, "NAME,...", 0, "Names besides localhost to accept in the HTTP Host header", 0},
@@ -200,7 +202,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_LOG_FORMAT: flag_log_format(state, arg); break;
     case CONFIG_KEY: break;
     case ARGP_KEY_ARG: argp_error(state, "unexpected argument '%s'", arg); break;
-    default: return ARGP_ERR_UNKNOWN;
+    default: return locality_parse(key, arg, state);
     }
     return 0;
 }
@@ -249,6 +251,7 @@ void gate_options_parse(int argc, char **argv, struct gate_options *out)
     argp_program_version = GUREUM_VERSION_TEXT("kvgate");
     argp_err_exit_status = 2;
     config_parse("kvgate", argc, argv, &PARSER, out);
+    out->locality = locality_settings();
     if (!out->redis && (out->redis_cluster || out->announce.host || out->announce.redis_port))
         usage("--redis-cluster, --announce and --announce-port require --redis");
     if (out->announce.cluster_port && !out->redis_cluster)

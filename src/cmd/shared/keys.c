@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cmd/shared/locality.h"
 #include "kv_keys.h"
 
 const char *keys_dir(void)
@@ -24,7 +25,9 @@ static int use(struct kv *kv)
         fprintf(stderr, "%s: warning: KV_TLS_DIR and KV_KEYS differ; using KV_TLS_DIR (%s)\n",
                 program_invocation_short_name, dir);
     }
-    return dir ? kv_use_keys(kv, dir) : KV_OK;
+    const struct kv_locality *locality = locality_settings();
+    int rc = locality ? kv_use_datacenter(kv, locality) : KV_OK;
+    return rc == KV_OK && dir ? kv_use_keys(kv, dir) : rc;
 }
 
 /* The ports of $KV_NODES may have passed to somebody else's cluster since a terminal was told of them. */

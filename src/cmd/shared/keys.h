@@ -1,5 +1,5 @@
 /* Handles as the programs open them: with the TLS credentials of keys_dir(), if any, and at the nodes of $KV_NODES only to
- * the cluster that $KV_CLUSTER names. */
+ * the cluster that $KV_CLUSTER names. They have the settings of locality.h. */
 #ifndef CMD_SHARED_KEYS_H
 #define CMD_SHARED_KEYS_H
 
