@@ -138,10 +138,10 @@ bool contest_tried(const struct contest *c, struct stamp stamp); /* it is of a r
 /* The batch surely did nothing: it waits again, before all others. */
 void contest_take_back(struct contest *c);
 
-/* ---- batch.c */
+/* ---- contest_batch.c */
 
 /* Applies the requests that can proceed to `newest`, moves them to `batch`, and sets `result`. */
-void batch_apply(struct updates *u, const struct step *at, struct contest *c);
+void contest_apply(struct updates *u, const struct step *at, struct contest *c);
 
 /* ---- waiters.c */
 

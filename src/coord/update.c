@@ -1,4 +1,4 @@
-/* See update.h; batch.c applies the requests to a row. */
+/* See update.h; contest_batch.c applies the requests to a row. */
 #include "coord/update.h"
 
 #include <stdlib.h>
@@ -213,7 +213,7 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
     c->newest = row;
     c->ballot = streak_next(last);
     c->serial++;
-    batch_apply(u, at, c);
+    contest_apply(u, at, c);
     if (!has_work(c)) {
         keep_streak_for_holder(u, c, last);
         rest(u, at, c);
@@ -296,7 +296,7 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
     if (list_empty(&c->batch)) {
         c->maybe = false;
         c->tried_count = 0;
-        batch_apply(u, at, c);
+        contest_apply(u, at, c);
     }
     if (list_empty(&c->batch)) {
         keep_streak_for_holder(u, c, c->ballot);

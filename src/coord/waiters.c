@@ -1,4 +1,4 @@
-/* Requests that wait for a lock. They stay in the queue of their key's contest (batch.c), which is parked while nothing
+/* Requests that wait for a lock. They stay in the queue of their key's contest (contest_batch.c), which is parked while nothing
  * else is to be done. The holder's next request resumes the contest. A parked contest also polls the replicas, because the
  * release may go through another coordinator. */
 #include "coord/contest.h"

@@ -67,7 +67,7 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
     }
 }
 
-void batch_apply(struct updates *u, const struct step *at, struct contest *c)
+void contest_apply(struct updates *u, const struct step *at, struct contest *c)
 {
     struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
     base.ballot = c->ballot;
