@@ -210,7 +210,7 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
         return;
     }
-    if (client_is_update(r) && r->fate == FATE_UNKNOWN && !p->recalls) {
+    if (client_is_update(r) && r->fate == FATE_UNKNOWN && !p->recalls && !r->step) {
         client_request_fail(c, now_us, r);
         return;
     }

@@ -116,6 +116,7 @@ struct txn {
     uint32_t repeats; /* The number of earlier rounds of this phase. */
     struct stamp id;  /* Of this attempt. */
     uint32_t attempts;
+    uint8_t lost_locks; /* Attempts that a node has aborted. Nodes wait longer after each. */
     uint64_t round_began_us, previous_round_began_us;
     struct blob *commit_record;
 

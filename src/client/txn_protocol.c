@@ -340,6 +340,8 @@ static void lose_track(struct txn *t, const char *why)
 
 static void lose_lock(struct txn *t)
 {
+    if (t->lost_locks < UINT8_MAX)
+        t->lost_locks++;
     txn_fail(t, t->keys, KV_E_BUSY, "its lock was held for too long, so a node aborted the transaction");
 }
 

@@ -101,6 +101,7 @@ void client_step_fill(const struct txn_step *step, struct msg_request *m)
     if (m->update.what != UPDATE_LOCK)
         return;
     m->lock.intent = key->intent;
+    m->lock.retries = t->lost_locks;
     m->lock.waits = key->verb == TXN_STEP_LOCK;
     if (key != t->keys) {
         m->lock.primary = t->keys->key;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "client/follow.h"
+#include "model/flatten.h"
 #include "sim/cached.h"
 #include "sim/internal.h"
 #include "sim/look.h"
@@ -59,7 +60,7 @@ static bool may_give_up(const struct follower *f, struct bytes key, struct stamp
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row =
             sim_node(s, i) && sim_member(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
-        if (row && stamp_cmp(row->stamp, stamp) == 0)
+        if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
             return table_find(&f->all->lost, 0, key) != NULL;
     }
     return true;
@@ -158,9 +159,9 @@ void followed_tell(struct followed *f)
                 sim_kv_tell(f->followers[i].kv, n);
 }
 
-/* The newest row that any node has, as a scan finds it; NULL: it is dead, or there is none. `settled`: all homes have
+/* The newest version that any node has, as a scan finds it; zero: it is dead, or there is none. `settled`: all homes have
  * it. That of an update need not be, where homes are not compared. */
-static const struct row *newest(const struct sim *s, struct bytes key, bool *settled)
+static struct stamp newest(const struct sim *s, struct bytes key, bool *settled)
 {
     const struct row *found = NULL;
     uint64_t hlc = 0;
@@ -181,7 +182,8 @@ static const struct row *newest(const struct sim *s, struct bytes key, bool *set
         const struct row *row = home ? sim_store_row(sim_store((struct sim *)s, home), key) : NULL;
         *settled = *settled && row && stamp_cmp(row->stamp, found->stamp) == 0;
     }
-    return found && !row_is_dead(found, hlc) ? found : NULL;
+    struct row visible = found ? row_visible_header(found, blob_bytes(found->payload)) : row_absent();
+    return row_is_dead(&visible, hlc) ? (struct stamp){0} : visible.stamp;
 }
 
 struct comparison {
@@ -198,19 +200,19 @@ static void compare(struct comparison *c, struct bytes key)
     if (c->differs || table_find((struct table *)&c->all->lost, 0, key) ||
         !bytes_starts_with(key, bytes_str(c->follower->prefix)))
         return;
-    const struct row *there = newest(c->all->sim, key, &settled);
+    struct stamp now = newest(c->all->sim, key, &settled);
     const struct record *seen = table_find((struct table *)&c->follower->seen, 0, key);
     bool known = seen && !row_is_absent(&seen->row);
     if (!settled)
         return;
     c->judged++;
-    if (there ? known && stamp_cmp(there->stamp, seen->row.stamp) == 0 : !known)
+    if (stamp_is_zero(now) ? !known : known && stamp_cmp(now, seen->row.stamp) == 0)
         return;
     c->differs = true;
     snprintf(c->text, 300,
              "a watcher of '%s' has version t=%lld of %.*s, but the replicas have t=%lld (0: none)",
              c->follower->prefix, virtual_ms(known ? seen->row.stamp.hlc : 0), (int)key.len,
-             (const char *)key.data, virtual_ms(there ? there->stamp.hlc : 0));
+             (const char *)key.data, virtual_ms(now.hlc));
     if (!c->all->wrong[0])
         observe_violation(c->all->sim, "followed", key, 0, 0);
 }
@@ -222,9 +224,8 @@ static void compare_kept(struct bytes key, struct stamp kept, void *arg)
     bool settled;
     if (c->differs || table_find((struct table *)&c->all->lost, 0, key))
         return;
-    const struct row *there = newest(c->all->sim, key, &settled);
-    struct stamp now = there ? there->stamp : (struct stamp){0};
-    if (!settled || stamp_cmp(now, kept) == 0 || (there && stamp_cmp(now, kept) < 0))
+    struct stamp now = newest(c->all->sim, key, &settled);
+    if (!settled || stamp_cmp(now, kept) == 0 || (!stamp_is_zero(now) && stamp_cmp(now, kept) < 0))
         return;
     c->differs = true;
     snprintf(c->text, 300, "a cache has version t=%lld of %.*s, but the replicas have t=%lld (0: none)",

@@ -20,6 +20,9 @@ struct sim_kv {
     struct sim_conn *conns[KV_SLOTS];
     uint64_t dials[KV_SLOTS]; /* of several attempts only the latest counts */
     struct list diallings;
+    void (*sent)(const struct message *m, void *arg);
+    void *sent_arg;
+    uint64_t paused_until_us;
 };
 
 struct dialling {
@@ -82,6 +85,8 @@ static void send_to(struct sim_kv *kv, uint32_t slot, const struct message *m)
 {
     if (kv->conns[slot])
         net_send(kv->sim, kv->conns[slot], 0, m);
+    if (kv->sent && m->type == MSG_REQUEST)
+        kv->sent(m, kv->sent_arg);
 }
 
 static void carry_out(struct sim_kv *kv)
@@ -108,6 +113,8 @@ static void call_back(const struct client_done *done)
     else if (done->op == CLIENT_GET || done->op == CLIENT_PUT || done->op == CLIENT_DEL ||
              done->op == CLIENT_UPDATE)
         done->callback.result(&done->result, done->arg);
+    else if (done->op == CLIENT_TXN)
+        done->callback.txn(&done->txn, done->arg);
     else if (done->op == CLIENT_SCAN)
         done->callback.scan(&done->scan, done->arg);
 }
@@ -118,7 +125,9 @@ static void pump(struct sim_kv *kv)
     struct client_done *done;
     carry_out(kv);
     while ((done = client_next_done(kv->core))) {
-        observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
+        if (done->op != CLIENT_TXN) /* Observers expect one key, and see a transaction's messages only. */
+            observe(kv->sim,
+                    (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
         served_judge(kv->sim, done);
         call_back(done);
         client_done_release(kv->core, done);
@@ -138,9 +147,19 @@ static void pump(struct sim_kv *kv)
         sim_schedule(kv->sim, &kv->tick, deadline_us > kv->sim->now_us ? deadline_us : kv->sim->now_us + 1);
 }
 
+static bool waits_for_resume(struct sim_kv *kv, struct sim_timer *t)
+{
+    if (kv->sim->now_us >= kv->paused_until_us)
+        return false;
+    sim_schedule(kv->sim, t, kv->paused_until_us);
+    return true;
+}
+
 static void fire_tick(struct sim *s, struct sim_timer *t)
 {
     struct sim_kv *kv = container_of(t, struct sim_kv, tick);
+    if (waits_for_resume(kv, t))
+        return;
     client_tick(kv->core, s->now_us);
     pump(kv);
 }
@@ -159,7 +178,7 @@ static uint32_t answers(const struct sim *s, enum message_type type)
 bool sim_kv_defers(struct sim *s, struct sim_kv *kv, struct sim_timer *t, enum message_type type)
 {
     uint32_t ns = s->config.service.client_ns;
-    return ns && thread_takes(s, kv->thread, t, ns / answers(s, type));
+    return waits_for_resume(kv, t) || (ns && thread_takes(s, kv->thread, t, ns / answers(s, type)));
 }
 
 void sim_kv_message(struct sim *s, struct sim_conn *c, struct message *m)
@@ -241,7 +260,7 @@ void sim_kv_tell(struct sim_kv *kv, uint32_t node)
 int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 {
     int rc = client_submit(kv->core, kv->sim->now_us, order);
-    if (rc == KV_OK)
+    if (rc == KV_OK && order->op != CLIENT_TXN)
         observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_BEGAN, .party = kv->party, .order = order});
     pump(kv);
     return rc;
@@ -252,6 +271,28 @@ void sim_kv_follow(struct sim_kv *kv, const struct client_following *following)
     struct kv_follower *follower;
     KV_ASSERT(client_follow(kv->core, kv->sim->now_us, following, &follower) == KV_OK);
     pump(kv);
+}
+
+void sim_kv_tap(struct sim_kv *kv, void (*sent)(const struct message *m, void *arg), void *arg)
+{
+    kv->sent = sent;
+    kv->sent_arg = arg;
+}
+
+bool sim_kv_inject(struct sim_kv *kv, const struct message *m)
+{
+    uint32_t slots[KV_SLOTS], count = 0;
+    for (uint32_t slot = 0; slot < KV_SLOTS; slot++)
+        if (kv->conns[slot])
+            slots[count++] = slot;
+    if (count > 0)
+        net_send(kv->sim, kv->conns[slots[sim_between(kv->sim, 0, count - 1)]], 0, m);
+    return count > 0;
+}
+
+void sim_kv_pause(struct sim_kv *kv, uint64_t us)
+{
+    kv->paused_until_us = kv->sim->now_us + us;
 }
 
 uint32_t sim_kv_pending(const struct sim_kv *kv)

@@ -24,6 +24,15 @@ void sim_kv_tell(struct sim_kv *kv, uint32_t node);
 
 int sim_kv_submit(struct sim_kv *kv, const struct client_order *order);
 
+/* Calls `sent` with each MSG_REQUEST that the handle sends from now on. `sent` must not use the handle. */
+void sim_kv_tap(struct sim_kv *kv, void (*sent)(const struct message *m, void *arg), void *arg);
+
+/* Sends `m` over a random connection, without the knowledge of the core. Returns false if there is no connection. */
+bool sim_kv_inject(struct sim_kv *kv, const struct message *m);
+
+/* For `us`, the handle receives nothing and its timers do not fire, as after SIGSTOP. */
+void sim_kv_pause(struct sim_kv *kv, uint64_t us);
+
 uint32_t sim_kv_pending(const struct sim_kv *kv);
 
 /* As client_follow, until the handle goes. */

@@ -13,11 +13,11 @@
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
-const char *const run_invariants[] = {"formed",   "alive",    "members", "ring",    "converged", "placed",
-                                      "settled",  "crossed",  "purged",  "risen",   "stamped",   "bounded",
-                                      "clock",    "durable",  "own",     "linear",  "absent",    "scanned",
-                                      "updated",  "followed", "served",  "health",  "siblings",  "counted",
-                                      "add_wins", "dots",     "pruned",  "session", "scenario",  NULL};
+const char *const run_invariants[] = {
+    "formed",  "alive",    "members",  "ring",     "converged", "placed",  "settled",  "crossed", "purged",
+    "risen",   "stamped",  "bounded",  "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
+    "updated", "followed", "served",   "health",   "siblings",  "counted", "add_wins", "dots",    "pruned",
+    "session", "serial",   "isolated", "unlocked", "scenario",  NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -51,6 +51,9 @@ const char *const run_invariant_texts[] = {
     "no dot names two operations, and no causal put has two dots",
     "after all faults have ended, long version vectors are pruned, in runs with a short grace period",
     "a session never gets an older version than it has read or written, and can read again after all faults",
+    "transactions, conditional writes and strict gets are strictly serializable",
+    "a plain get, a scan or a watcher never sees a lock, or a write of a transaction that has not committed",
+    "after all faults have ended, the nodes remove all locks, and every client can commit a transaction",
     "the expectations of a scenario hold",
     NULL,
 };
@@ -72,7 +75,7 @@ void run_violated(struct run *r, const char *invariant, const char *format, ...)
 
 struct run_size run_default_size(enum run_workload workload)
 {
-    if (workload == WORKLOAD_SESSION)
+    if (workload == WORKLOAD_SESSION || workload == WORKLOAD_BANK)
         return (struct run_size){600, 25};
     return workload == WORKLOAD_CAUSAL ? (struct run_size){300, 25} : (struct run_size){1200, 45};
 }
@@ -154,13 +157,15 @@ static void suffer(struct run *r)
     bool plain = r->config->workload == WORKLOAD_PLAIN;
     if (!plan && r->config->workload == WORKLOAD_SESSION)
         r->sessions = sessions_create(r->sim, r->config->ops, us);
+    else if (!plan && r->config->workload == WORKLOAD_BANK)
+        r->bank = bank_create(r->sim, r->config->ops, us, r->calm);
     else if (!plan && !plain)
         mergeable_begin(run_mergeable(r), r->config->ops, us);
     else if (!plan)
         workload_begin(r->workload);
     if (r->repairs && plain) /* Without anti-entropy, health promises nothing. */
         r->sim->health = health_judge_create(r->sim);
-    if (!plan && plain && r->config->topology != TOPOLOGY_CENTRAL) {
+    if (!plan && (plain || r->bank) && r->config->topology != TOPOLOGY_CENTRAL) {
         r->followed = followed_create(r->sim, us);
         plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
     }
@@ -186,6 +191,8 @@ static void lost(struct bytes key, bool wiped, void *arg)
     const struct run *r = arg;
     if (r->workload)
         workload_lost(r->workload, key, wiped);
+    if (r->bank)
+        bank_lost(r->bank, key);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
     if (r->sessions)
@@ -335,6 +342,10 @@ static void tear_down(struct run *r)
         out->ops += sessions_counts(r->sessions).done;
         out->ops_ok += sessions_counts(r->sessions).ok;
     }
+    out->ops += bank_counts(r->bank).done;
+    out->ops_ok += bank_counts(r->bank).ok;
+    bank_destroy(r->bank);
+    r->bank = NULL;
     sessions_destroy(r->sessions);
     r->sessions = NULL;
     mergeable_destroy(r->mergeable);

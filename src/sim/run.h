@@ -15,6 +15,7 @@
  *     updated    updates happen once, one after another      scenario   what a script expects
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
+ *     serial, isolated, unlocked: of transactions, in bank.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *
@@ -31,6 +32,7 @@ enum run_workload {
     WORKLOAD_PLAIN,   /* sim/workload.h */
     WORKLOAD_CAUSAL,  /* sim/mergeable.h */
     WORKLOAD_SESSION, /* sim/sessions.h */
+    WORKLOAD_BANK,    /* sim/bank.h */
 };
 
 /* The size of a run unless the user chooses another. */

@@ -2,6 +2,7 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
+#include "sim/bank.h"
 #include "sim/followed.h"
 #include "sim/internal.h"
 #include "sim/mergeable.h"
@@ -43,6 +44,7 @@ struct run {
     bool repairs;   /* homes compare what they have all the time, and not only in the end, when asked */
     struct witness witness;
     struct workload *workload;
+    struct bank *bank;           /* NULL in a run with another workload. */
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */

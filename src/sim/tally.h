@@ -62,6 +62,11 @@
     X(PURGED, "purged", "dead rows purged")                                              \
     X(PURGE_SPARED, "purges_spared", "dead rows that stayed since a member had another") \
     X(PRUNED, "pruned", "version vectors pruned")                                        \
+    X(TXN_COMMIT, "txn_commits", "transactions committed")                               \
+    X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")         \
+    X(TXN_DUPLICATE, "txn_duplicates", "steps of transactions delivered again later")    \
+    X(CLIENT_CRASH, "client_crashes", "clients killed during an operation")              \
+    X(CLIENT_PAUSE, "client_pauses", "clients paused during an operation")               \
     X(RECREATED, "recreated", "mergeable keys written under faults after their collection")
 
 enum tally_item {

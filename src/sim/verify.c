@@ -534,15 +534,17 @@ void run_verify(struct run *r)
         mergeable_end(r->mergeable);
     if (r->sessions)
         sessions_end(r->sessions);
+    if (r->bank)
+        bank_end(r->bank);
     faults_heal(r->faults);
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        run_verify_ring,    verify_drained,    verify_members,       run_verify_ring,     verify_members,
-        verify_hints,       verify_mended,     verify_placed,        read_as_clients,     verify_equal,
-        run_read_mergeable, run_verify_pruned, run_verify_collected, run_verify_sessions, verify_purged,
-        verify_followed,    read_finally,      verify_updated,       verify_leftovers,    verify_stays,
-        run_verify_history, run_verify_scans};
+        run_verify_ring,    verify_drained,     verify_members,       run_verify_ring,     verify_members,
+        verify_hints,       verify_mended,      verify_placed,        read_as_clients,     verify_equal,
+        run_read_mergeable, run_verify_pruned,  run_verify_collected, run_verify_sessions, run_verify_bank,
+        verify_purged,      verify_followed,    read_finally,         verify_updated,      verify_leftovers,
+        verify_stays,       run_verify_history, run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
     run_verify_mergeable(r);

@@ -46,12 +46,13 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal|session", 0,
-     "What the clients use: plain keys; causal keys, counters and sets; or all of them in sessions (default: "
+    {"workload", LONG('W'), "plain|causal|session|bank", 0,
+     "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; or "
+     "transactions (default: "
      "plain)",
      0},
     {"ops", LONG('o'), "N", 0,
-     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session)", 0},
+     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank)", 0},
     {"seconds", LONG('v'), "V", 0,
      "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads)", 0},
     {"topology", LONG('T'), "ring|central|directory", 0,
@@ -154,6 +155,22 @@ static void take_plan(const char *text, struct plan *plan)
     exit(2);
 }
 
+static const char *const WORKLOADS[] = {[WORKLOAD_PLAIN] = "plain",
+                                        [WORKLOAD_CAUSAL] = "causal",
+                                        [WORKLOAD_SESSION] = "session",
+                                        [WORKLOAD_BANK] = "bank"};
+
+static bool take_workload(const char *name, enum run_workload *out)
+{
+    for (uint32_t i = 0; i < sizeof WORKLOADS / sizeof *WORKLOADS; i++) {
+        if (strcmp(name, WORKLOADS[i]) == 0) {
+            *out = (enum run_workload)i;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool take_option(int letter, const char *value, void *to)
 {
     struct options *o = to;
@@ -168,11 +185,7 @@ static bool take_option(int letter, const char *value, void *to)
         o->all_scenarios = strcmp(value, "all") == 0;
         o->scenario = scenario_find(value);
         return o->scenario || o->all_scenarios;
-    case 'W':
-        o->workload = strcmp(value, "causal") == 0    ? WORKLOAD_CAUSAL
-                      : strcmp(value, "session") == 0 ? WORKLOAD_SESSION
-                                                      : WORKLOAD_PLAIN;
-        return o->workload != WORKLOAD_PLAIN || strcmp(value, "plain") == 0;
+    case 'W': return take_workload(value, &o->workload);
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
     case 'x': o->explain.path = value; return true;
@@ -228,7 +241,7 @@ static void note_replay(const struct options *o, const struct run_config *c)
                 topology, c->scenario ? "--scenario" : "--faults",
                 c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
     if (c->workload != WORKLOAD_PLAIN)
-        text_printf(&replay, " --workload %s", c->workload == WORKLOAD_CAUSAL ? "causal" : "session");
+        text_printf(&replay, " --workload %s", WORKLOADS[c->workload]);
     if (c->plan && !o->explain.path)
         kvsim_plan_arguments(c->plan, &replay);
 }

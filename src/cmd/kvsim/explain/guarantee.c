@@ -44,6 +44,13 @@ static const struct guarantee guarantees[] = {
      "After all faults have ended, the entries of retired actors must be removed from the version vectors."},
     {"session", "A session went back in time",
      "A read must never return an older version than its session has read or written."},
+    {"serial", "Transactions are not strictly serializable",
+     "All transactions must appear to run one at a time, each at some moment between its start and its end."},
+    {"isolated", "An unfinished transaction was visible",
+     "A plain read must never return a lock, or a write of a transaction that has not committed."},
+    {"unlocked", "A key stayed locked",
+     "After all faults have ended, the nodes must remove abandoned locks, and every client must be able to "
+     "commit."},
     {"converged", "Eventual consistency is violated",
      "After all faults have ended, hinted handoff and anti-entropy must make all replicas of a key equal."},
     {"placed", "A write did not reach its replicas",

@@ -1,0 +1,78 @@
+/* What the files of the bank workload share: bank.c (clients and their faults), bank_operations.c (what the clients do)
+ * and bank_verdict.c. */
+#ifndef SIM_BANK_STATE_H
+#define SIM_BANK_STATE_H
+
+#include "sim/bank.h"
+#include "sim/internal.h"
+#include "sim/serial_check.h"
+
+#define BANK_PREFIX     "bank/"
+#define BANK_CLIENTS    5u
+#define BANK_ACCOUNTS   4u
+#define BANK_FIRST_DUTY BANK_ACCOUNTS
+#define BANK_FIRST_ITEM (BANK_FIRST_DUTY + 2)
+#define BANK_KEYS       SERIAL_KEYS_MAX
+
+enum bank_plan { BANK_NO_PLAN, BANK_TRANSFER, BANK_GUARDED_WRITE };
+enum bank_mishap { BANK_NO_MISHAP, BANK_CRASH, BANK_PAUSE };
+
+struct bank_value {
+    uint32_t writer; /* As in serial_op.reads. */
+    int32_t balance;
+    struct kv_stamp stamp;
+};
+
+struct bank_client {
+    struct bank *bank;
+    struct sim_kv *kv;
+    struct sim_timer timer;
+    bool busy, committed;
+    uint32_t op; /* The number of the pending operation, or 0 if it is a plain read. */
+    uint32_t key;
+    struct kv_txn_condition conditions[BANK_KEYS];
+
+    enum bank_plan plan; /* What follows the consistent read that fills `seen`. */
+    struct bank_value seen[BANK_KEYS];
+
+    enum bank_mishap mishap;
+    uint32_t mishap_after; /* The number of requests that the client still sends before its mishap. */
+    struct sim_timer mishap_timer;
+};
+
+struct bank {
+    struct sim *sim;
+    struct bank_client clients[BANK_CLIENTS];
+    struct sim_kv *watcher;
+    struct list duplicates;
+    bool faulty;
+    uint32_t left;
+    uint64_t gap_us;
+    struct bank_counts counts;
+
+    struct serial_op *ops;
+    bool *atomic; /* For each operation: even a plain read may see its values only if it has committed. */
+    uint32_t op_count;
+    bool excused;          /* A disk has lost a row, so results are no longer recorded. */
+    uint32_t judged_count; /* The operations that began before that. */
+    const char *invariant; /* The first violation that needs no search; NULL: none. */
+    char violation[300];
+    uint32_t violated_key;
+};
+
+extern const char *const bank_keys[BANK_KEYS];
+
+/* bank.c */
+uint32_t bank_key_number(struct bytes key); /* BANK_KEYS for a key of another workload. */
+void bank_operation_ended(struct bank_client *c, bool ok);
+void bank_reconnect(struct bank_client *c);
+void bank_violated(struct bank *b, const char *invariant, uint32_t key, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* bank_operations.c */
+void bank_begin_any(struct bank_client *c);
+void bank_begin_audit(struct bank_client *c);     /* A consistent read of all keys. */
+void bank_begin_hot_write(struct bank_client *c); /* A transaction that no condition can abort. */
+void bank_on_event(const struct kv_event *event, void *bank);
+
+#endif

@@ -1,0 +1,109 @@
+/* The invariants of the bank workload that are checked after all faults have ended. */
+#include "sim/bank_state.h"
+#include "sim/run_internal.h"
+
+#define FINAL_ATTEMPTS    5u
+#define OPERATION_MAX_US  UINT64_C(60000000) /* The default timeout of a transaction on the slowest network. */
+#define UNLOCKED_LIMIT_US EQUAL_LIMIT_US
+#define CLOCK_SLACK_US    UINT64_C(1000000)
+
+static bool is_idle(struct sim *s, void *bank)
+{
+    const struct bank *b = bank;
+    (void)s;
+    return b->counts.pending == 0 && list_empty(&b->duplicates);
+}
+
+static void await_operations(struct run *r)
+{
+    if (!sim_run_until(r->sim, is_idle, r->bank, OPERATION_MAX_US))
+        run_violated(r, "bounded", "%u operations of the bank have not ended", r->bank->counts.pending);
+}
+
+/* Only the newest row of a key counts. An older lock on one replica has lost to that row, and blocks nobody. */
+static uint32_t locked_key(const struct run *r)
+{
+    for (uint32_t key = 0; key < BANK_KEYS; key++) {
+        const struct row *newest = NULL;
+        for (uint32_t i = 1; i <= r->nodes; i++) {
+            bool member = sim_node(r->sim, i) && sim_member(r->sim, i);
+            const struct row *row =
+                member ? sim_store_row(sim_store(r->sim, i), bytes_str(bank_keys[key])) : NULL;
+            newest = row && (!newest || row_wins(row, newest)) ? row : newest;
+        }
+        if (newest && row_is_locked(newest))
+            return key;
+    }
+    return BANK_KEYS;
+}
+
+/* No client touches the keys meanwhile, so the nodes must find the locks by themselves. */
+static void verify_unlocked(struct run *r)
+{
+    for (uint64_t us = 0; us < UNLOCKED_LIMIT_US && locked_key(r) < BANK_KEYS; us += EQUAL_LOOK_US)
+        sim_run(r->sim, EQUAL_LOOK_US);
+    uint32_t key = locked_key(r);
+    if (key == BANK_KEYS)
+        return;
+    observe_violation(r->sim, "unlocked", bytes_str(bank_keys[key]), 0, 0);
+    run_violated(r, "unlocked", "%llu ms after the last request, %s is still locked",
+                 (unsigned long long)(UNLOCKED_LIMIT_US / 1000), bank_keys[key]);
+}
+
+/* All clients run at once. A ring change that was proposed before the network healed can still disturb an attempt. */
+static void verify_progress(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients)
+{
+    struct bank *b = r->bank;
+    uint32_t failing = clients;
+    for (uint32_t i = 0; i < clients; i++)
+        b->clients[i].committed = false;
+    for (uint32_t attempt = 0; attempt < FINAL_ATTEMPTS && failing && !run_failed(r); attempt++) {
+        run_verify_ring(r);
+        for (uint32_t i = 0; i < clients; i++) {
+            if (b->clients[i].committed)
+                continue;
+            bank_reconnect(&b->clients[i]); /* An old handle cannot find a hub that has moved. */
+            begin(&b->clients[i]);
+        }
+        await_operations(r);
+        failing = 0;
+        for (uint32_t i = 0; i < clients; i++)
+            failing += !b->clients[i].committed;
+        sim_run(r->sim, failing ? REVIVE_US : 0);
+    }
+    if (failing)
+        run_violated(r, "unlocked", "after all faults have ended, %u clients cannot commit a transaction",
+                     failing);
+}
+
+static void verify_history(struct run *r)
+{
+    const struct bank *b = r->bank;
+    uint64_t skew_us = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000;
+    struct serial_verdict v =
+        serial_check(&(struct serial_history){b->ops, b->judged_count, skew_us + CLOCK_SLACK_US});
+    r->result->judged += v.judged;
+    if (b->invariant) {
+        observe_violation(r->sim, b->invariant, bytes_str(bank_keys[b->violated_key]), 0, 0);
+        run_violated(r, b->invariant, "%s", b->violation);
+    } else if (v.what) {
+        observe_violation(r->sim, "serial", bytes_str(bank_keys[v.key]), 0, 0);
+        run_violated(r, "serial",
+                     "operation %u, which began at %.6f s, %s; see %s and operation %u (0: none)", v.op,
+                     (double)b->ops[v.op - 1].start_us / 1e6, v.what, bank_keys[v.key], v.other);
+    }
+}
+
+void run_verify_bank(struct run *r)
+{
+    if (!r->bank)
+        return;
+    await_operations(r);
+    if (!run_failed(r))
+        verify_unlocked(r);
+    if (!run_failed(r))
+        verify_progress(r, bank_begin_audit, 1);
+    if (!run_failed(r))
+        verify_progress(r, bank_begin_hot_write, BANK_CLIENTS);
+    verify_history(r);
+}
