@@ -183,6 +183,7 @@ void coord_ring_set(struct coord *c, const struct step *at, const struct ring *r
         c->by_index[i] = peer_add(c, ring->value.members[i].id);
         KV_ASSERT(c->by_index[i] != NULL);
         c->by_index[i]->given_up = ring->value.members[i].dead;
+        c->by_index[i]->datacenter = ring->value.members[i].datacenter;
     }
     for (uint32_t i = 0; i < c->slot_count; i++) {
         struct request *r = c->slots[i];
@@ -283,7 +284,8 @@ static int admit(const struct coord *c, const struct message *m)
         return KV_E_INVALID;
     if (!c->ring)
         return KV_E_UNAVAILABLE;
-    if ((q->op == OP_PUT ? q->w : q->r) > c->ring->homes)
+    uint32_t scope = request_reach(c, q) == REACH_LOCAL ? scope_local(c->ring, c->config.self) : SCOPE_GLOBAL;
+    if ((q->op == OP_PUT ? q->w : q->r) > scope_homes(c->ring, scope))
         return KV_E_INVALID;
     return KV_OK;
 }
@@ -291,7 +293,7 @@ static int admit(const struct coord *c, const struct message *m)
 /* The slot's lasting parts (key, trace, generation, the timer's place in no heap) stay; the rest begins anew.
  */
 static void request_begin(struct coord *c, const struct step *t, struct request *r, struct endpoint from,
-                          const struct message *m)
+                          const struct message *m, enum reach reach)
 {
     const struct msg_request *q = &m->request;
     *r = (struct request){
@@ -304,6 +306,7 @@ static void request_begin(struct coord *c, const struct step *t, struct request 
         .flags = q->flags,
         .wants_state = q->wants_state,
         .quorum = q->op == OP_PUT ? q->w : q->r,
+        .reach = (uint8_t)reach,
         .client = from,
         .client_id = m->id,
         .arrived_us = t->now.mono_us,
@@ -331,11 +334,22 @@ struct request *request_without_client(struct coord *c, const struct step *t, co
 {
     struct request *r = c->ring ? slot_for(c, m->request.key) : NULL;
     if (r) {
-        request_begin(c, t, r, (struct endpoint){0}, m);
+        request_begin(c, t, r, (struct endpoint){0}, m, REACH_GLOBAL);
         r->phase = PHASE_SETTLE;
         c->unanswered--;
     }
     return r;
+}
+
+static void request_start(struct coord *c, const struct step *t, struct request *r)
+{
+    trace_unreachable(r, t);
+    if (request_reachable(r) >= r->needed) {
+        request_run(c, t, r);
+    } else {
+        request_reply(c, t, r, KV_E_UNAVAILABLE, false, row_absent());
+        request_end(c, r);
+    }
 }
 
 /* One get in so many measures a home that it would not have asked. */
@@ -350,16 +364,25 @@ void coord_request(struct coord *c, const struct step *at, struct endpoint from,
         reply_refusal(c, t.out, from, m, status == KV_OK ? KV_E_OVERLOADED : status);
         return;
     }
-    request_begin(c, &t, r, from, m);
+    request_begin(c, &t, r, from, m, request_reach(c, &m->request));
     if (r->op != OP_PUT)
         r->exploring = ++c->gets_begun % EXPLORE_EVERY == 0;
-    trace_unreachable(r, &t);
-    if (request_reachable(r) >= r->needed) {
-        request_run(c, &t, r);
-    } else {
-        request_reply(c, &t, r, KV_E_UNAVAILABLE, false, row_absent());
-        request_end(c, r);
+    request_start(c, &t, r);
+}
+
+void coord_put_relayed(struct coord *c, const struct step *at, uint64_t id, struct bytes key,
+                       const struct row *row, uint64_t began_hlc)
+{
+    struct step t = step_of(c, at);
+    struct message m = {.type = MSG_REQUEST, .id = id, .request = {.op = OP_PUT, .key = key, .row = *row}};
+    struct request *r = slot_for(c, key);
+    if (!r) {
+        outbox_send(t.out, to_peer(c->config.self), MSG_RESPONSE, id)->response.status = KV_E_OVERLOADED;
+        return;
     }
+    request_begin(c, &t, r, to_peer(c->config.self), &m, REACH_RELAYED);
+    r->began_hlc = began_hlc;
+    request_start(c, &t, r);
 }
 
 /* The request that an id was made for; NULL: it is over. */

@@ -42,6 +42,9 @@
  * put cares for all of them, with hints for up to HOLDERS_MAX. Under a new ring a request is placed again:
  * see place.c for what stays true of what it was told.
  *
+ * A request with REQ_LOCAL_QUORUM has only the members of this node's data centre on its list (scope.h), and N is that
+ * data centre's factor. Everything above then applies unchanged.
+ *
  * A replica that answers WRONG_RING knows a newer ring, and is sent the same again after coord_ring_set, or
  * at once if that came between; or it knows an older one, and is sent the same again after a short while.
  *
@@ -76,7 +79,9 @@ struct coord_config {
     void (*ping)(void *arg, uint32_t member);
     /* This node's own store has acknowledged the put of a mergeable row. May be NULL. */
     void (*stored)(void *arg, uint64_t token, struct stamp stamp);
-    void *settle_arg; /* for all three */
+    /* A replica has stored a local-quorum put, which the other data centres still need (relay.h). May be NULL. */
+    void (*relay)(void *arg, struct bytes key, const struct row *row, uint64_t began_hlc);
+    void *settle_arg; /* for all of them */
 };
 
 int coord_create(const struct coord_config *config, struct coord **out);
@@ -103,6 +108,10 @@ bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);
  * of MSG_RESPONSE with the request's id to `from`, maybe at once. KV_E_OVERLOADED is answered when all slots
  * are in use. That bytes in flight are bounded is the caller's business, too (coord_bytes_in_flight). */
 void coord_request(struct coord *c, const struct step *at, struct endpoint from, const struct message *m);
+
+/* Puts a row from another data centre on the replicas of this one. The MSG_RESPONSE goes to this node itself. */
+void coord_put_relayed(struct coord *c, const struct step *at, uint64_t id, struct bytes key,
+                       const struct row *row, uint64_t began_hlc);
 
 /* A row that a conditional write has decided, and the replicas that are known to have stored it under `epoch`. */
 struct backfill {

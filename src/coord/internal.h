@@ -21,6 +21,7 @@
 #include "base/list.h"
 #include "coord/coord.h"
 #include "coord/plan.h"
+#include "coord/scope.h"
 #include "kv_error.h"
 #include "model/id.h"
 
@@ -45,6 +46,7 @@ struct coord_member {
     uint32_t member;
     bool connected;      /* as the node says */
     bool given_up;       /* by the ring in force: it is sent nothing, whatever the node says */
+    uint8_t datacenter;  /* Its index in the ring in force. */
     bool missed_write;   /* See coord_take_missed. */
     struct latency read; /* of its answers to reads: writes wait for the disk and would blur it */
     /* The latest read sent only to measure it, 0: none: its answer counts even when the request is over. */
@@ -96,6 +98,13 @@ enum phase {
     PHASE_WRITE_BACK, /* the newest row is not on enough members yet */
 };
 
+/* A request whose data centre stops serving local quorums becomes global, and stays so. */
+enum reach {
+    REACH_GLOBAL,
+    REACH_LOCAL,   /* A local quorum. */
+    REACH_RELAYED, /* A put from another data centre. It is local even while this one is being filled. */
+};
+
 struct request {
     struct heap_node timer;
     struct list free;    /* in coord.free while PHASE_FREE */
@@ -112,6 +121,8 @@ struct request {
     bool probing;         /* get: everything was absent so far; the rest of the N is asked */
     bool exploring;       /* get: one more is to be asked, only to measure it */
     bool wants_state;     /* get: the answer is the row as it is stored */
+    uint8_t reach;        /* enum reach */
+    bool relayed;         /* A local put has been handed to the relay. */
     uint16_t attempts;
     struct endpoint client;
     uint64_t client_id;
@@ -170,6 +181,13 @@ static inline bool request_answered(const struct request *r)
 }
 
 /* ---- place.c */
+
+/* The reach of a client's request. */
+enum reach request_reach(const struct coord *c, const struct msg_request *q);
+
+/* For each holder, the fallbacks in its own data centre. Returns NULL if the request has only one data centre. */
+const position_set *request_neighbours(const struct coord *c, const struct request *r,
+                                       position_set out[POSITIONS_MAX]);
 
 /* The targets of a new request. */
 void request_place(struct coord *c, struct request *r);

@@ -15,22 +15,65 @@ static void add_target(const struct coord *c, struct request *r, uint16_t index)
 }
 
 /* The ring changes: twins and extras, and the members that are given up. */
-static void add_twins(const struct coord *c, struct request *r, uint32_t partition)
+static void add_twins(const struct coord *c, struct request *r, uint32_t partition, uint32_t scope)
 {
     struct plan_shape *s = &r->shape;
+    const uint16_t *list = &c->ring->table[(size_t)partition * c->ring->width];
     const uint16_t *twins = &c->ring->twins[(size_t)partition * c->ring->twin_width];
     for (uint32_t i = 0; i < c->ring->twin_width; i++) {
-        if (twins[i] == RING_NOBODY)
+        if (twins[i] == RING_NOBODY || !scope_includes(c->ring, scope, twins[i]) ||
+            request_position(r, c->by_index[twins[i]]->member) != PLAN_NONE)
             continue;
         MUTANT(forget_dual_write, add_target(c, r, twins[i]); continue);
-        if (i < s->homes)
-            s->twin[i] = s->width;
+        if (i < c->ring->homes)
+            s->twin[request_position(r, c->by_index[list[i]]->member)] = s->width;
         add_target(c, r, twins[i]);
     }
     for (uint32_t p = 0; p < s->width; p++) {
         if (r->targets[p].peer->given_up)
             s->given_up |= position_bit(p);
     }
+}
+
+enum reach request_reach(const struct coord *c, const struct msg_request *q)
+{
+    bool wanted = (q->flags & REQ_LOCAL_QUORUM) && !(q->flags & REQ_STRICT) && q->op != OP_STAMP;
+    return wanted && scope_local(c->ring, c->config.self) != SCOPE_GLOBAL ? REACH_LOCAL : REACH_GLOBAL;
+}
+
+/* The first replica of a new data centre is an extra, which has no slot yet. A relayed put treats it as its only home. */
+static bool add_extra_as_home(const struct coord *c, struct request *r, uint32_t partition, uint32_t scope)
+{
+    const struct ring *ring = c->ring;
+    for (uint32_t i = ring->homes; i < ring->twin_width; i++) {
+        uint16_t extra = ring->twins[(size_t)partition * ring->twin_width + i];
+        if (extra != RING_NOBODY && scope_includes(ring, scope, extra)) {
+            add_target(c, r, extra);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Begins the shape, and returns the scope of the request under the ring in force. */
+static uint32_t begin_shape(const struct coord *c, struct request *r, uint32_t partition)
+{
+    uint32_t scope = SCOPE_GLOBAL;
+    if (r->reach == REACH_LOCAL)
+        scope = scope_local(c->ring, c->config.self);
+    else if (r->reach == REACH_RELAYED)
+        scope = ring_datacenter_of(c->ring, c->config.self);
+    r->shape = (struct plan_shape){.homes = (uint8_t)scope_homes(c->ring, scope)};
+    if (r->shape.homes == 0 && add_extra_as_home(c, r, partition, scope)) {
+        r->shape.homes = 1;
+    } else if (r->shape.homes == 0) {
+        scope = SCOPE_GLOBAL;
+        r->shape.homes = (uint8_t)c->ring->homes;
+    }
+    if (scope == SCOPE_GLOBAL && r->reach == REACH_LOCAL)
+        r->reach = REACH_GLOBAL;
+    MUTANT(remote_counts_as_local, r->shape = (struct plan_shape){.homes = (uint8_t)c->ring->homes}; return SCOPE_GLOBAL);
+    return scope;
 }
 
 /* Every target new; straight from the ring's table, whose indexes find the peers without a search. */
@@ -41,13 +84,29 @@ void request_place(struct coord *c, struct request *r)
     const uint16_t *list = &ring->table[(size_t)partition * ring->width];
     KV_ASSERT(ring->width <= PREFERENCE_MAX && ring->twin_width <= REPLICAS_MAX);
     KV_ASSERT(ring->homes >= 1 && ring->homes <= REPLICAS_MAX && ring->homes <= ring->width);
-    r->shape = (struct plan_shape){.homes = (uint8_t)ring->homes};
+    uint32_t scope = begin_shape(c, r, partition);
     for (uint32_t i = 0; i < ring->width && list[i] != RING_NOBODY; i++)
-        add_target(c, r, list[i]);
+        if (scope_includes(ring, scope, list[i]))
+            add_target(c, r, list[i]);
     r->shape.listed = r->shape.width;
     if (ring->twin_width)
-        add_twins(c, r, partition);
+        add_twins(c, r, partition, scope);
     r->needed = quorum_of(r);
+    MUTANT(remote_counts_as_local, if (r->reach == REACH_LOCAL && !r->quorum) r->needed = (uint8_t)majority_of(scope_homes(ring, scope_local(ring, c->config.self))));
+}
+
+const position_set *request_neighbours(const struct coord *c, const struct request *r,
+                                       position_set out[POSITIONS_MAX])
+{
+    if (r->reach != REACH_GLOBAL || r->shape.listed == r->shape.homes ||
+        ring_value_datacenters(&c->ring->value) == 1)
+        return NULL;
+    position_set fallbacks[DATACENTERS_MAX] = {0};
+    for (uint32_t p = r->shape.homes; p < r->shape.listed; p++)
+        fallbacks[r->targets[p].peer->datacenter] |= position_bit(p);
+    for (uint32_t p = 0; p < r->shape.width; p++)
+        out[p] = fallbacks[r->targets[p].peer->datacenter];
+    return out;
 }
 
 /* ---- under the next ring */

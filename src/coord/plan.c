@@ -1,6 +1,8 @@
 /* Planning (Dynamo section 4.6, sloppy quorum and hinted handoff): see plan.h. */
 #include "coord/plan.h"
 
+#include <stddef.h>
+
 #include "base/assert.h"
 
 _Static_assert(POSITIONS_MAX <= 32, "positions fit their masks");
@@ -60,6 +62,23 @@ static uint32_t carrier(const struct plan_view *v, position_set send)
     return lowest(sent ? sent : all);
 }
 
+/* Gives each of the `seats` the first of the `spare` fallbacks that is still free, and among its `neighbours` if those are
+ * given. Returns the seats that are left. */
+static position_set seat_fallbacks(struct plan *plan, position_set seats, position_set spare,
+                                   const position_set *neighbours)
+{
+    for (position_set left = seats; left; left &= left - 1) {
+        uint32_t seat = lowest(left),
+                 p = lowest(spare & ~plan->send & (neighbours ? neighbours[seat] : spare));
+        if (p == PLAN_NONE)
+            continue;
+        plan->send |= position_bit(p);
+        plan->hints[p] = position_bit(seat);
+        seats &= ~position_bit(seat);
+    }
+    return seats;
+}
+
 struct plan plan_write(const struct plan_view *v)
 {
     KV_ASSERT(v->holders && !(v->holders & v->fallbacks));
@@ -68,13 +87,9 @@ struct plan plan_write(const struct plan_view *v)
                                                                   yet */
     position_set seats = bare | v->vacant;
     position_set spare = v->idle & v->fallbacks & ~v->no_hints;
-    while (seats && spare) {
-        uint32_t p = lowest(spare);
-        plan.send |= position_bit(p);
-        plan.hints[p] = seats & -seats;
-        seats &= seats - 1;
-        spare &= spare - 1;
-    }
+    if (v->neighbours)
+        seats = seat_fallbacks(&plan, seats, spare, v->neighbours);
+    seats = seat_fallbacks(&plan, seats, spare, NULL);
     bare &= seats;
     uint32_t last = bare ? carrier(v, plan.send) : PLAN_NONE;
     if (last != PLAN_NONE) {

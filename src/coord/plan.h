@@ -81,6 +81,8 @@ struct plan_view {
     position_set no_hints;  /* have refused hints */
     position_set covered;   /* holders */
     position_set vacant;    /* holders that need a stand-in, whether they have the row or not */
+    const position_set
+        *neighbours; /* By holder, the fallbacks that it prefers. NULL if it has no preference. */
 };
 
 /* The writes to send now: to every position of `send` one, with hints for the holders in hints[position]. */

@@ -64,8 +64,11 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
 /* Sends until nothing is left that could be sent now. */
 static void send_planned(struct coord *c, const struct step *t, struct request *r)
 {
+    position_set storage[POSITIONS_MAX];
+    const position_set *neighbours = request_neighbours(c, r, storage);
     for (;;) {
         struct plan_view v = view_of(c, r, t->now.mono_us);
+        v.neighbours = neighbours;
         struct plan plan = plan_write(&v);
         if (!plan.send)
             return;
@@ -167,6 +170,11 @@ void put_answered(struct coord *c, const struct step *t, struct request *r, uint
     /* Also an acknowledgement of a former attempt says that the row is there; only the latest can say it of
      * the hints. */
     g->ok = true;
+    /* Not earlier, because a put that every replica refuses must have no effect. */
+    if (r->reach == REACH_LOCAL && !r->relayed && c->config.relay) {
+        r->relayed = true;
+        c->config.relay(c->config.settle_arg, buf_bytes(&r->key), &r->row, r->began_hlc);
+    }
     if (g->peer->member == c->config.self && row_is_mergeable(&r->row) && c->config.stored)
         c->config.stored(c->config.settle_arg, r->token, r->row.stamp);
     if (latest) {

@@ -117,7 +117,8 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     KV_ASSERT(a->acked <= a->asked);
     KV_ASSERT(c->unanswered > 0);
     c->unanswered--;
-    count(c, r->op, status);
+    if (r->reach != REACH_RELAYED)
+        count(c, r->op, status);
 }
 
 void reply_refusal(struct coord *c, struct outbox *out, struct endpoint client, const struct message *m,

@@ -7,7 +7,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/mutant.h"
-#include "coord/plan.h"
+#include "coord/scope.h"
 #include "kv_error.h"
 #include "model/flatten.h"
 #include "model/id.h"
@@ -55,8 +55,9 @@ struct scan {
     uint64_t began_us, deadline_us;
     uint64_t retry_us; /* when those that are held are asked again; UINT64_MAX: there are none */
     uint32_t limit;    /* rows to return */
-    bool strict_complete;
-    bool outdated; /* the ring has changed: the page is begun anew with the next tick */
+    bool strict_complete, local_quorum;
+    uint32_t scope; /* Of the members that were asked. */
+    bool outdated;  /* the ring has changed: the page is begun anew with the next tick */
     struct buf after_key, prefix;
     uint64_t after_token;
     struct asked *asked;
@@ -187,9 +188,10 @@ void scans_ring_set(struct scans *s, struct now now, const struct ring *ring)
 /* ---- asking */
 
 /* So many rows of each member that all together find about SCAN_PAGE_MAX keys: a key has `homes` rows. */
-static uint32_t rows_of_each(const struct ring *ring)
+static uint32_t rows_of_each(const struct ring *ring, const struct scan *s)
 {
-    uint32_t rows = SCAN_PAGE_MAX * ring->homes / ring->value.member_count;
+    uint32_t members = s->scope == SCOPE_GLOBAL ? ring->value.member_count : s->asked_count;
+    uint32_t rows = SCAN_PAGE_MAX * scope_homes(ring, s->scope) / members;
     return rows > SCAN_READ_MIN ? rows : SCAN_READ_MIN;
 }
 
@@ -215,7 +217,8 @@ static void ask(struct scans *all, struct scan *s, struct outbox *out)
             outbox_send(out, to_peer(s->asked[i].member), MSG_RANGE, id_make(ID_SCAN, serial));
         m->range.after = after;
         m->range.prefix = prefix;
-        m->range.limit = rows_of_each(all->ring);
+        m->range.limit = rows_of_each(all->ring, s);
+        m->range.local_quorum = s->scope != SCOPE_GLOBAL;
     }
 }
 
@@ -228,8 +231,9 @@ static int ask_everybody(struct scans *all, struct scan *s, struct outbox *out)
     if (!asked)
         return KV_E_OVERLOADED;
     s->asked = asked;
+    s->scope = s->local_quorum ? scope_local(all->ring, all->self) : SCOPE_GLOBAL;
     for (uint32_t i = 0; i < v->member_count; i++) {
-        if (!v->members[i].dead && reachable(all, v->members[i].id))
+        if (!v->members[i].dead && scope_includes(all->ring, s->scope, i) && reachable(all, v->members[i].id))
             asked[s->asked_count++] = (struct asked){v->members[i].id, ASKED_HELD, false};
     }
     s->waiting = s->asked_count;
@@ -252,19 +256,11 @@ static bool complete(const struct scans *all, const struct scan *s)
         while (a < s->asked_count && s->asked[a].member < v->members[i].id)
             a++;
         answered[i] = a < s->asked_count && s->asked[a].member == v->members[i].id &&
-                      s->asked[a].state == ASKED_ANSWERED && !(s->asked[a].behind && ring->homes % 2 == 0);
+                      s->asked[a].state == ASKED_ANSWERED &&
+                      !(s->asked[a].behind && scope_homes(ring, s->scope) % 2 == 0);
     }
     uint32_t last = s->front_end ? v->partitions - 1 : ring_partition(ring, s->front_token);
-    for (uint32_t p = ring_partition(ring, s->after_token); p <= last; p++) {
-        const uint16_t *list = &ring->table[(size_t)p * ring->width];
-        uint32_t homes = 0;
-        for (uint32_t h = 0; h < ring->homes; h++)
-            homes += answered[list[h]];
-        MUTANT(scan_one_home, if (homes) continue);
-        if (homes < quorum_cover(ring->homes))
-            return false;
-    }
-    return true;
+    return scope_covered(ring, s->scope, answered, ring_partition(ring, s->after_token), last);
 }
 
 /* By place, the newest row of a key first. */
@@ -437,6 +433,7 @@ static int scan_begin(struct scan *s, uint64_t now_us, struct endpoint from, con
     s->deadline_us = now_us + timeout_us - timeout_us / 4;
     s->limit = q->limit && q->limit < SCAN_PAGE_MAX ? q->limit : SCAN_PAGE_MAX;
     s->strict_complete = q->strict_complete;
+    s->local_quorum = q->local_quorum;
     s->after_token = q->after.token;
     if (buf_set(&s->after_key, q->after.key) || buf_set(&s->prefix, q->prefix) || page_begin(s))
         return KV_E_OVERLOADED;

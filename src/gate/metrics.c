@@ -117,7 +117,7 @@ int metrics_write_node(const struct kv_stats *s, struct buf *out)
     SAY("# HELP gureum_node_up 1 if the gateway's own node responds.\n# TYPE gureum_node_up gauge\n"
         "gureum_node_up %d\n",
         s->status == KV_OK);
-    for (uint32_t i = 0; rc == KV_OK && s->status == KV_OK && i < s->count; i++)
-        rc = series_write(s->node, &s->stats[i], out);
+    if (rc == KV_OK && s->status == KV_OK)
+        rc = series_write_all(s->node, s->stats, s->count, out);
     return rc;
 }

@@ -4,6 +4,8 @@
 
 #include <stdint.h>
 
+#include "model/datacenter.h"
+
 /* These bits travel on the wire, and equal those of enum kv_problem, where each is explained. */
 enum problem {
     PROBLEM_CATCHING_UP = 1 << 0,
@@ -32,6 +34,10 @@ struct condition {
     uint32_t missed_writes; /* Grows when a member has missed a write of the sender and has no hint for it. */
     uint32_t owed_count;
     uint32_t owed[CONDITION_OWED_MAX]; /* Members for which the sender keeps overdue hints. */
+    /* The sender's relay (node/datacenter/links.h). Both fields are indexed like the data centres of its ring. */
+    uint32_t backlogs; /* A bit for each queue that has a backlog. */
+    uint32_t behind_since_s
+        [DATACENTERS_MAX]; /* The cluster time of the oldest write that is overdue there, or 0. */
 };
 
 #endif

@@ -336,7 +336,8 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(answers_refused, COUNTER, c->answers_refused, \
       "Responses replaced by an overload error because too much output was queued.") \
     X(stalled_closed, COUNTER, c->stalled, "Connections closed because they had stalled.") \
-    X(receive_bytes, GAUGE, s->pools[0].used_bytes + s->pools[1].used_bytes, "Bytes in receive buffers.") \
+    X(receive_bytes, GAUGE, s->pools[0].used_bytes + s->pools[1].used_bytes + s->pools[2].used_bytes, \
+      "Bytes in receive buffers.") \
     X(held_bytes, GAUGE, s->held_bytes, "Bytes of received messages that are waiting to be processed.") \
     X(output_bytes, GAUGE, s->output_bytes, "Bytes queued for sending to clients.") \
     X(rows, GAUGE, rowcount_rows(&s->rows, &st), "Rows on this node's disk, tombstones included.") \
@@ -372,6 +373,17 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(faults_duplicated, COUNTER, s->faults.duplicated, "Messages duplicated by fault injection.") \
     X(keys_end_ms, GAUGE, s->options.keys ? (uint64_t)tls_keys_end_s(s->options.keys) * 1000 : 0, \
       "Unix time at which the first of this node's TLS certificates expires.")
+
+/* One series for each other data centre, named datacenter_NAME_ and then as below. */
+#define DATACENTER_STATS(X) \
+    X(lag_ms, GAUGE, links_lag_ms(n, d), \
+      "Age of the oldest local-quorum write that the data centre is not known to have.") \
+    X(relay_queued, GAUGE, link.queued, "Writes that wait at this node for the data centre.") \
+    X(relay_queued_bytes, GAUGE, link.queued_bytes, "Size of the writes that wait for the data centre.") \
+    X(relay_delivered, COUNTER, link.delivered, "Relayed writes that the data centre has acknowledged.") \
+    X(relay_dropped, COUNTER, link.dropped, "Writes that the relay has left to anti-entropy.") \
+    X(bytes_out, COUNTER, link.bytes_out, "Bytes sent to the members of the data centre over TCP.") \
+    X(bytes_in, COUNTER, link.bytes_in, "Bytes received from the members of the data centre over TCP.")
 
 #define ALL_STATS(X) \
     NODE_STATS(X) COORDINATOR_STATS(X) SWIM_STATS(X) HUB_STATS(X) PAXOS_STATS(X) REPLICATION_STATS(X) \

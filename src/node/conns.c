@@ -238,6 +238,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .recalls = 1,
         .support = (uint8_t)n->support.level,
         .process = n->actors.process,
+        .datacenter = links_own_name(n),
         .sets_aside = true,
         .follows = n->topology != TOPOLOGY_CENTRAL,
         .addr = &n->addr,

@@ -56,6 +56,7 @@ struct condition health_condition(const struct node *n)
         return c;
     c.problems = own_problems(n);
     c.missed_writes = n->health.audit.missed_writes;
+    links_report(n, &c);
     /* Dead members come last, because they do not count as replicas in any case. */
     list_owed(n, true, &c);
     list_owed(n, false, &c);

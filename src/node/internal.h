@@ -24,6 +24,7 @@
  *     forward.c    requests for contended keys, passed on to one coordinator
  *
  *   mergeable/ the write path of causal keys, counters and sets; the internal.h there lists its files
+ *   datacenter/ the links between data centres
  *
  *   recovery/
  *     catchup.c    catching up after an absence       standin.c    temporary replicas
@@ -51,6 +52,7 @@
 #include "node/recovery/catchup.h"
 #include "node/centre.h"
 #include "node/conditional/deeds.h"
+#include "node/datacenter/links.h"
 #include "node/follow.h"
 #include "node/gateways.h"
 #include "node/health.h"
@@ -165,9 +167,8 @@ struct peers {
 };
 
 struct peer *peers_find(const struct node *n, uint32_t member);
-void peers_recall(const struct node *n); /* tells n->updates who does */
-bool peers_are_most(
-    const struct node *n); /* those that can be reached, and this node, of all that are not set aside */
+void peers_recall(const struct node *n);   /* tells n->updates who does */
+bool peers_are_most(const struct node *n); /* the reachable ones and this node, of all that are not evicted */
 const char *peers_name(const struct node *n, uint32_t member);
 int peers_set(struct node *n); /* from the ring, or the founders before it. KV_E_NO_MEMORY */
 void peers_connected(struct node *n, uint32_t member);
@@ -397,6 +398,7 @@ struct replica_op {
     bool deletes;     /* may go well on a full disk */
     bool counts;      /* as a client's request */
     bool wants_state; /* A client's read is not flattened. */
+    bool local;       /* READ, RANGE: for a local quorum. */
     uint8_t hint_count;
     uint32_t hints[HOLDERS_MAX];
 };
@@ -426,7 +428,6 @@ void replica_check(const struct node *n);
 void replica_deinit(struct node *n);
 
 /* ---- writes.c ---- */
-
 /* Adds the effect that writes a row; all rows of a pack, of which the effect takes a reference. */
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row);
 void write_pack(void *node, uint64_t op, struct blob *pack);
@@ -455,7 +456,6 @@ void requests_check_rows(struct node *n, struct inbound *c, struct message *m); 
 uint64_t requests_bytes(const struct node *n);
 
 /* ---- status.c ---- */
-
 void status_send(struct node *n, struct endpoint to, const struct message *request);
 void stats_send(struct node *n, struct endpoint to, uint64_t id);
 
@@ -494,6 +494,7 @@ struct node {
     struct actors actors;
     struct support support;
     struct hints *hints;
+    struct links links;
     struct paxos *paxos;
 
     struct clock clock;

@@ -58,7 +58,8 @@ void membership_datagram(struct node *n, const struct addr *from, const struct m
 {
     if (!concerns_us(n, m))
         return;
-    roster_datagram(&n->members, n->now, from, m, n->out);
+    struct message heard = links_temper_gossip(n, m);
+    roster_datagram(&n->members, n->now, from, &heard, n->out);
     log_denial(n);
 }
 

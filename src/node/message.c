@@ -63,6 +63,7 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     case MSG_READ:
     case MSG_RANGE: replica_message(n, from, m, false); break;
     case MSG_REQUEST: requests_check(n, conns_find(n, from.conn), m); break; /* conditional/forward.h */
+    case MSG_RELAY: links_receive(n, from, m); break;
     case MSG_PULL: break;
     case MSG_ROOTS:
     case MSG_COMPARE:
@@ -123,8 +124,14 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
             actors_answer(n, m);
         else if (n->updates && id_owner(m->id) == ID_UPDATE)
             updates_resolver_answer(n->updates, step_of(n), m);
+        else if (m->from == n->self && id_owner(m->id) == ID_RELAY)
+            relay_inbox_answer(&n->links.inbox, step_of(n), m);
         else
             forward_answer(n, m);
+        break;
+    case MSG_RELAYED:
+        if (n->links.relay)
+            relay_answer(n->links.relay, step_of(n), m);
         break;
     case MSG_RANGE_PAGE:
         if (n->scans)

@@ -262,7 +262,7 @@ static void exit_when_done(struct node *n)
     bool idle = n->replica.active == 0 && (!n->coord || coord_in_flight(n->coord) == 0) &&
                 (!n->scans || scans_active(n->scans) == 0) &&
                 (!n->updates || updates_active(n->updates) == 0) && n->forwarding.count == 0 &&
-                n->actors.pending == 0;
+                n->actors.pending == 0 && !links_busy(n);
     if (idle || n->now.mono_us >= n->stop_us)
         node_exit(n, 0, "stopped");
 }

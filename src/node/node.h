@@ -132,6 +132,12 @@ const struct ring *node_ring(const struct node *n);             /* NULL: none ye
 const struct ring_value *node_ring_value(const struct node *n); /* likewise */
 bool node_serving(const struct node *n); /* a member of a formed ring that may take requests */
 
+/* Whether a member is in another data centre. */
+bool node_is_remote(const struct node *n, uint32_t member);
+
+/* The shell has exchanged frames of these sizes with a member. */
+void node_count_traffic(struct node *n, uint32_t member, uint64_t bytes_out, uint64_t bytes_in);
+
 /* It has ended since it was away for too long: it may begin anew, with an empty store that knows no other. */
 bool node_too_late(const struct node *n);
 

@@ -72,6 +72,7 @@ static int create_coord(struct node *n)
                                   .settle = settle,
                                   .ping = timing_ping,
                                   .stored = actors_stored,
+                                  .relay = links_relay,
                                   .settle_arg = n};
     return coord_create(&config, &n->coord);
 }
@@ -184,6 +185,7 @@ static const struct part parts[] = {
     {NULL, catchup_ring_set, catchup_peer_set, catchup_tick, catchup_deadline_us, NULL, NULL},
     {standin_create, standin_ring_set, standin_peer_set, standin_tick, standin_deadline_us, NULL,
      standin_deinit},
+    {links_create, links_ring_set, links_peer_set, links_tick, links_deadline_us, links_check, links_deinit},
     {NULL, audit_ring_set, audit_peer_set, audit_tick, audit_deadline_us, NULL, NULL},
     {NULL, NULL, NULL, health_tick, NULL, NULL, NULL},
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
@@ -263,6 +265,7 @@ void parts_deinit(struct node *n)
 static void written(struct node *n, const struct event *in)
 {
     promise_pack_written(n, in->written.op);
+    links_written(n, in);
     if (in->written.status ==
         KV_E_FULL) /* The store is opened again, and may lose writes that were not synced. */
         actors_retire_all(n);

@@ -279,6 +279,7 @@ void peers_say_hello(struct node *n, struct peer *p)
         .hub = n->hub,
         .sets_aside = true,
         .support = (uint8_t)n->support.level,
+        .datacenter = links_own_name(n),
     };
 }
 

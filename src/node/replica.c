@@ -157,7 +157,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     int rc = check_write(n, m);
     if (rc == KV_E_AGAIN && promise_holds_up(n, w))
         return held_keep(n, from, m, counts);
-    if (rc == KV_OK && w->hint_count && !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count))
+    if (rc == KV_OK && w->hint_count &&
+        !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count + links_hint_reserve_bytes(n, w)))
         rc = KV_E_OVERLOADED;
     struct replica_op *op = NULL;
     if (rc == KV_OK)
@@ -175,6 +176,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     }
     op->deletes = (w->row.flags & ROW_TOMBSTONE) != 0;
     n->replica.hinting += op->hint_count > 0;
+    if (w->flags & WRITE_RELAY)
+        links_relay_when_stored(n, op_id(&n->replica, op), w);
     struct effect *e = node_write_row(n, op_id(&n->replica, op), w->key, &w->row);
     e->write.hint_count = op->hint_count;
     memcpy(e->write.hints, op->hints, sizeof e->write.hints);
@@ -249,6 +252,7 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
         return rc;
     op->counts = counts;
     op->promised = promise;
+    op->local = m->read.local_quorum;
     op->token = key_token(m->read.key);
     op->asked = m->read.deed_count ? calloc(m->read.deed_count, sizeof *op->asked) : NULL;
     op->asked_count = op->asked ? m->read.deed_count : 0;
@@ -364,7 +368,8 @@ void replica_read(struct node *n, const struct event *in)
             reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
         reply->ballot = ballot;
         reply->locked = locked;
-        reply->behind |= locked; /* Released clients then ask a coordinator, which knows about locks. */
+        /* With a locked row, released clients then ask a coordinator, which knows about locks. */
+        reply->behind = locked || catchup_behind_for(n, op->local);
         recall(n, op);
     } else {
         reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us)
@@ -390,6 +395,7 @@ static int range(struct node *n, struct endpoint from, const struct message *m)
     int rc = begin(n, from, m, &op);
     if (rc != KV_OK)
         return rc;
+    op->local = q->local_quorum;
     struct effect *e = outbox_add(n->out, EF_STORE_RANGE);
     e->op = op_id(&n->replica, op);
     e->range.after = q->after;
@@ -422,7 +428,7 @@ void replica_page(struct node *n, const struct event *in)
     m->range_page = (struct msg_range_page){
         .status = KV_OK,
         .done = in->page.done,
-        .behind = catchup_behind(n),
+        .behind = catchup_behind_for(n, op->local),
         .next = in->page.next,
         .count = count,
         .entries = entries,

@@ -12,6 +12,19 @@ uint64_t requests_bytes(const struct node *n)
            (n->updates ? updates_bytes_in_flight(n->updates) : 0);
 }
 
+/* Requests that wait for another data centre pile up when the link is slow. They leave a quarter of the coordinator's
+ * slots and memory to the requests that do not. */
+static bool crowds_out_local_requests(const struct node *n, const struct message *m)
+{
+    if (m->type != MSG_REQUEST || !links_exist(n))
+        return false;
+    const struct msg_request *q = &m->request;
+    if ((q->flags & (REQ_LOCAL_QUORUM | REQ_LOCAL)) && !(q->flags & REQ_STRICT) && q->op != OP_UPDATE)
+        return false;
+    return coord_in_flight(n->coord) >= REQUESTS_MAX - REQUESTS_MAX / 4 ||
+           requests_bytes(n) + message_weight(m) > INFLIGHT_MAX_BYTES - INFLIGHT_MAX_BYTES / 4;
+}
+
 /* Whether requests are taken at all, and by this connection. */
 static int admit(const struct node *n, const struct inbound *c, const struct message *m)
 {
@@ -21,7 +34,7 @@ static int admit(const struct node *n, const struct inbound *c, const struct mes
         return KV_E_UNAVAILABLE;
     if (c->requests > CONN_REQUESTS_MAX)
         return KV_E_OVERLOADED;
-    if (requests_bytes(n) + message_weight(m) > INFLIGHT_MAX_BYTES)
+    if (requests_bytes(n) + message_weight(m) > INFLIGHT_MAX_BYTES || crowds_out_local_requests(n, m))
         return KV_E_OVERLOADED;
     return KV_OK;
 }
@@ -163,7 +176,7 @@ static int check_rows(struct node *n, struct inbound *c, struct message *m, int 
         return m->ring_epoch == n->ring->value.epoch ? KV_E_INVALID : KV_E_WRONG_RING;
     if (m->type == MSG_READ)
         return stamp_is_zero(m->read.promise) && !m->read.deed_count ? KV_OK : KV_E_INVALID;
-    if (m->write.hint_count || m->write.flags || m->write.deed_count)
+    if (m->write.hint_count || (m->write.flags & ~WRITE_RELAY) || m->write.deed_count)
         return KV_E_INVALID;
     m->write.began_hlc = m->write.row.stamp.hlc;
     MUTANT(direct_stamps, m->write.began_hlc = hlc_now(n); return KV_OK);
@@ -181,15 +194,16 @@ static void refuse_rows(struct node *n, struct endpoint to, const struct message
     n->replica.refused++;
 }
 
-/* A request is one operation, though several homes are asked: the first home of its key counts a put, and the
- * one that is asked for the value a get. */
+/* A request is one operation, though several homes are asked: the first home of its key, or the one that
+ * relays it, counts a put, and the one that is asked for the value a get. */
 void requests_check_rows(struct node *n, struct inbound *c, struct message *m)
 {
     int place = 0;
     c->requests++;
     int rc = check_rows(n, c, m, &place);
+    bool counts = m->type == MSG_WRITE ? place == 0 || (m->write.flags & WRITE_RELAY) : !m->read.stamp_only;
     if (rc == KV_OK)
-        replica_message(n, to_conn(c->id), m, m->type == MSG_WRITE ? place == 0 : !m->read.stamp_only);
+        replica_message(n, to_conn(c->id), m, counts);
     else
         refuse_rows(n, to_conn(c->id), m, rc);
 }

@@ -214,7 +214,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
 
 /* ---- STATS ---- */
 
-#define STATS_MAX 192u
+#define STATS_MAX 320u
 
 struct table {
     struct stat_value *stats;
@@ -339,6 +339,23 @@ static void add_purge(const struct node *n, struct table *t)
     PRUNE_STATS(ADD)
 }
 
+static void add_datacenters(const struct node *n, struct table *t)
+{
+    for (uint32_t d = 0; n->self && d < ring_value_datacenters(&n->ring->value); d++) {
+        if (d == ring_datacenter_of(n->ring, n->self))
+            continue;
+        const char *datacenter = ring_value_datacenter_name(&n->ring->value, d);
+        struct relay_link link = relay_link(n->links.relay, d);
+#define FIGURE(name, kind, value, help) {#name, value},
+        const struct stat_value figures[] = {DATACENTER_STATS(FIGURE)};
+        for (size_t i = 0; i < sizeof figures / sizeof *figures; i++) {
+            const char *name = arena_printf(&n->out->arena, "datacenter_%s_%s", datacenter, figures[i].name);
+            if (*name)
+                add(t, name, figures[i].value);
+        }
+    }
+}
+
 void stats_send(struct node *n, struct endpoint to, uint64_t id)
 {
     struct table t = {.stats = arena_alloc(&n->out->arena, STATS_MAX * sizeof *t.stats)};
@@ -355,6 +372,7 @@ void stats_send(struct node *n, struct endpoint to, uint64_t id)
         add_move(n, &t);
         add_entropy(n, &t);
         add_purge(n, &t);
+        add_datacenters(n, &t);
     }
     struct message *m = outbox_send(n->out, to, MSG_STATS, id);
     m->stats = (struct msg_stats){.count = t.count, .stats = t.stats};

@@ -200,17 +200,26 @@ static bool in_session(const struct entropy *e, uint32_t partition)
     return false;
 }
 
+/* An engagement prevents two peers from sending the same rows. It does not hold up a row on its way between a link and
+ * the rest of this data centre. */
+static bool is_engaged(const struct entropy *e, const struct partition_state *p, uint32_t member,
+                       uint64_t now_us)
+{
+    return p->engaged_until_us > now_us &&
+           entropy_is_remote(e, p->engaged_with) == entropy_is_remote(e, member);
+}
+
 bool entropy_may_answer(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
 {
     const struct partition_state *p = &e->partitions[partition];
-    return !in_session(e, partition) && (p->engaged_until_us <= now_us || p->engaged_with == member);
+    return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || p->engaged_with == member);
 }
 
 bool entropy_may_ask(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
 {
     const struct partition_state *p = &e->partitions[partition];
     bool first = p->engaged_with == member && e->config.self < member;
-    return !in_session(e, partition) && (p->engaged_until_us <= now_us || first);
+    return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || first);
 }
 
 void entropy_engage(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)

@@ -120,6 +120,12 @@ enum entropy_audit entropy_audit_progress(const struct entropy *e);
 /* A row of this partition was held back: it is compared again soon, with the homes that this one asks. */
 void entropy_again(struct entropy *e, struct now now, uint32_t partition);
 
+/* While this is set, comparisons with other data centres are put off. */
+void entropy_defer_remote(struct entropy *e, bool defer);
+
+/* Whether this node has received rows that it still has to pass on across a link, or from one (entropy_links.c). */
+bool entropy_spreading(const struct entropy *e);
+
 /* This node has a copy of a partition that it is no home of, and gives it to those that take it over. */
 void entropy_stands_in(struct entropy *e, uint32_t partition, bool whole);
 

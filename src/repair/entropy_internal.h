@@ -8,6 +8,7 @@
  *     takeover.c         which partitions are taken over next, from which members
  *     entropy_missed.c   what an operator's order could not compare
  *     entropy_audit.c    a pass whose outcome health waits for
+ *     entropy_links.c    which pairs compare across data centres
  *     span.c             the run of rows that is compared at a time
  *     merkle.c           roots, and which leaves and rows differ
  *     digest.c           digests of single rows */
@@ -51,6 +52,7 @@ struct tree {
     uint32_t partition;
     bool rehash;                  /* from all rows */
     bool ordered;                 /* by an operator: what is missed is reported */
+    bool spreads;                 /* As in struct partition_state. */
     uint32_t pairs[REPLICAS_MAX]; /* peers to compare with, one after the other */
     uint32_t pair_count, pair_at;
     bool known;
@@ -105,6 +107,7 @@ struct partition_state {
     uint8_t held;   /* by purging: how often */
     bool stands_in; /* a whole copy of a partition that this node is no home of */
     uint8_t again;  /* enum again */
+    bool spreads;   /* The next comparison is with all partners, and not only with those later in the list. */
     uint32_t engaged_with;
     uint64_t engaged_until_us;
 };
@@ -234,6 +237,7 @@ struct entropy {
     uint64_t again_us; /* when those are looked at */
     bool aside;        /* this node is set aside */
     bool foreground;
+    bool defers_remote;
     uint64_t serial;
     struct rate rate; /* of rows, both ways */
     struct round round;
@@ -302,6 +306,19 @@ void round_again(struct entropy *e, uint32_t partition, uint64_t now_us);
 /* A session is over; what it has not compared, and why, is tried again or not. */
 void round_session_over(struct entropy *e, const struct step *t, uint32_t member, uint64_t left, int why);
 bool round_busy(const struct entropy *e, uint32_t partition);
+
+/* ---- entropy_links.c ---- */
+
+bool entropy_is_remote(const struct entropy *e, uint32_t member);
+
+/* False if the member is in another data centre, and the link is left to another pair of replicas. */
+bool entropy_pair_crosses_once(const struct entropy *e, uint32_t partition, uint32_t member);
+
+/* Moves the members of this node's data centre to the front, and keeps the order otherwise. */
+void entropy_local_first(const struct entropy *e, uint32_t *members, uint32_t count);
+
+/* The rows of a checked pack have come from a member. */
+void entropy_spread(struct entropy *e, uint32_t member, const struct blob *pack, uint64_t now_us);
 
 /* ---- entropy_missed.c ---- */
 

@@ -39,9 +39,9 @@ static bool scrub_due(const struct entropy *e, uint32_t partition)
 }
 
 /* Adds the partition to the slice if there is something to be done with it. */
-static void slice_add(struct entropy *e, uint32_t partition, uint8_t again)
+static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool spreads)
 {
-    struct tree tree = {.partition = partition};
+    struct tree tree = {.partition = partition, .spreads = spreads};
     uint32_t homes[REPLICAS_MAX], count = entropy_homes(e, partition, homes), self = 0;
     while (self < count && homes[self] != e->config.self)
         self++;
@@ -49,14 +49,18 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again)
         return;
     tree.ordered = again == AGAIN_WITH_ALL || (e->slice.kind == SLICE_OF_PASS && e->pass.repair);
     bool one = e->slice.kind == SLICE_OF_PASS && e->pass.catch_up && !e->pass.repair;
-    for (uint32_t i = 0; i < count && !(one && tree.pair_count); i++) {
-        if (i == self)
+    bool all_pairs = one || tree.ordered || e->slice.kind == SLICE_OF_ROUND;
+    for (uint32_t i = 0; i < count; i++) {
+        if (i == self || !(all_pairs || entropy_pair_crosses_once(e, partition, homes[i])))
             continue;
-        if (pair_wanted(e, entropy_peer(e, homes[i]), self < i, again))
+        if (pair_wanted(e, entropy_peer(e, homes[i]), self < i || spreads, again))
             tree.pairs[tree.pair_count++] = homes[i];
         else if (tree.ordered)
             missed_add(e, partition, homes[i], KV_E_UNAVAILABLE);
     }
+    entropy_local_first(e, tree.pairs, tree.pair_count);
+    if (one && tree.pair_count > 1)
+        tree.pair_count = 1;
     tree.rehash = scrub_due(e, partition);
     if (tree.pair_count > 0 || tree.rehash)
         e->slice.trees[e->slice.count++] = tree;
@@ -72,6 +76,9 @@ void round_again(struct entropy *e, uint32_t partition, uint64_t now_us)
     if (p->again != AGAIN_WITH_ALL)
         p->again = all ? AGAIN_WITH_ALL : AGAIN_IN_ROUND;
     e->again_us = now_us + ENTROPY_AGAIN_US;
+    for (uint32_t i = 0; e->slice.state != SLICE_NONE && e->slice.kind == SLICE_AGAIN && i < e->slice.count;
+         i++)
+        p->spreads |= e->slice.trees[i].partition == partition && e->slice.trees[i].spreads;
 }
 
 void entropy_again(struct entropy *e, struct now now, uint32_t partition)
@@ -90,7 +97,8 @@ static void fill_again(struct entropy *e)
             continue;
         e->partitions[i].again = AGAIN_NO;
         e->again_count--;
-        slice_add(e, i, again);
+        slice_add(e, i, again, e->partitions[i].spreads);
+        e->partitions[i].spreads = false;
     }
 }
 
@@ -127,7 +135,7 @@ static void slice_fill(struct entropy *e, enum slice_kind kind)
     if (kind == SLICE_AGAIN)
         fill_again(e);
     for (uint32_t i = 0; kind != SLICE_AGAIN && i < size; i++)
-        slice_add(e, first + i, AGAIN_NO);
+        slice_add(e, first + i, AGAIN_NO, false);
 }
 
 static void slice_begin(struct entropy *e, enum slice_kind kind, const struct step *t)
@@ -172,9 +180,10 @@ void round_tree(struct entropy *e, const struct event *in, const struct step *t)
 /* Of what is to be compared with a peer, what can be now; the rest is for later. */
 static uint64_t not_engaged(struct entropy *e, uint32_t member, uint64_t trees, uint64_t now_us)
 {
+    bool deferred = e->defers_remote && entropy_is_remote(e, member);
     for (uint64_t left = trees; left; left &= left - 1) {
         uint32_t partition = e->slice.trees[__builtin_ctzll(left)].partition;
-        if (!entropy_held(e, partition) && entropy_may_ask(e, partition, member, now_us))
+        if (!deferred && !entropy_held(e, partition) && entropy_may_ask(e, partition, member, now_us))
             continue;
         trees &= ~(left & -left);
         round_again(e, partition, now_us);

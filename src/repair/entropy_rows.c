@@ -228,6 +228,8 @@ static int check_compared(struct entropy *e, const struct session *s, const stru
     if (rc == KV_OK)
         rc = entropy_pack_check(e, c->pack, c->began_hlc, t->hlc, &s->span, s->member, &facts);
     entropy_received(e, s->takes, m, facts.rows, t->now.mono_us);
+    if (rc == KV_OK && !s->wanted)
+        entropy_spread(e, s->member, m->compared.pack, t->now.mono_us);
     return rc;
 }
 

@@ -350,6 +350,7 @@ static int begin_merge(struct entropy *e, struct serve *v, const struct message 
     v->gives = false;
     v->first = facts.first;
     v->last = facts.last;
+    entropy_spread(e, m->from, m->merge.pack, t->now.mono_us);
     e->config.write(e->config.write_arg, new_op(e, v), m->merge.pack);
     return KV_OK;
 }

@@ -4,8 +4,9 @@
  *
  * Bounds on what is received:
  *   - a stranger may send STRANGER_MAX_BYTES of frames before its HELLO is accepted;
- *   - half-received frames book their memory from one of two pools, clients' and members', so that clients
- *     cannot keep members from each other; a connection that finds no room waits in line and is not read from
+ *   - half-received frames book their memory from a pool: that of clients, of members, or of members in other
+ *     data centres, so that neither clients nor a slow link can keep members from each other;
+ *     a connection that finds no room waits in line and is not read from
  *     meanwhile. Frames up to FRAME_SMALL_BYTES, and those that are here whole, need no booking;
  *   - a frame that takes too long closes the connection.
  *

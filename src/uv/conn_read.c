@@ -34,6 +34,8 @@ bool pool_ready(const struct receive_pool *pool)
 static bool pool_book(struct conn *c, uint32_t need)
 {
     struct receive_pool *pool = &c->shell->pools[c->member != 0];
+    if (c->member && node_is_remote(c->shell->node, c->member))
+        pool = &c->shell->pools[2];
     c->pool = pool;
     if ((!c->granted && !list_empty(&pool->waiting)) || !pool_fits(pool, need))
         return false;

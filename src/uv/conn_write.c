@@ -116,6 +116,8 @@ static void send_over_link(struct conn *c, const struct message *m, struct verdi
     size_t bytes = v.drop ? 0 : delay_send(c->shell, c, m, v.delay_ms);
     c->shell->counters.frames_out++;
     traffic_out(&c->shell->counters, m->type, bytes);
+    if (c->member)
+        node_count_traffic(c->shell->node, c->member, bytes, 0);
     count_answer(c, m, bytes);
 }
 

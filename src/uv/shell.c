@@ -114,6 +114,8 @@ void shell_message(struct shell *s, struct conn *c, struct message *m, struct by
 {
     s->counters.frames_in++;
     traffic_in(&s->counters, m->type, sizeof c->in.header.length + c->in.header.length);
+    if (c->member)
+        node_count_traffic(s->node, c->member, 0, sizeof c->in.header.length + c->in.header.length);
     struct verdict v = {0};
     if (s->faults.count)
         v = faults_judge(&s->faults, m->type == MSG_HELLO ? m->hello.member_id : c->member);
@@ -186,7 +188,7 @@ static void feed(struct shell *s)
 {
     uint32_t fed = 0;
     s->feed_wanted = false;
-    for (int i = 0; i < 2; i++)
+    for (size_t i = 0; i < sizeof s->pools / sizeof *s->pools; i++)
         for (; pool_ready(&s->pools[i]) && fed < FEED_MAX; fed++)
             conn_feed(container_of(s->pools[i].waiting.next, struct conn, waiting));
     for (; !list_empty(&s->resumed) && fed < FEED_MAX; fed++)
@@ -378,9 +380,10 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
     if (s->options.stall_us == 0)
         s->options.stall_us = FRAME_STALL_MAX_US;
     s->pools[0].max_bytes = RECEIVE_CLIENTS;
-    s->pools[1].max_bytes = RECEIVE_MAX_BYTES - RECEIVE_CLIENTS;
-    struct list *const lists[] = {&s->dirty,   &s->resumed,          &s->strangers,
-                                  &s->delayed, &s->pools[0].waiting, &s->pools[1].waiting};
+    s->pools[1].max_bytes = s->pools[2].max_bytes = RECEIVE_MAX_BYTES - RECEIVE_CLIENTS;
+    struct list *const lists[] = {&s->dirty,           &s->resumed,          &s->strangers,
+                                  &s->delayed,         &s->pools[0].waiting, &s->pools[1].waiting,
+                                  &s->pools[2].waiting};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);
     map_init(&s->peers);

@@ -136,7 +136,7 @@ struct shell {
     struct names names;
     struct list dirty;            /* have output */
     struct list resumed;          /* read on in this turn: their answers have been taken */
-    struct receive_pool pools[2]; /* of clients, of members */
+    struct receive_pool pools[3]; /* of clients, of members, of members in other data centres */
     bool feed_wanted;             /* a connection may be able to read on */
     uint64_t held_bytes;          /* of all connections */
     uint64_t turn_output_bytes;   /* queued in this turn, for all connections */

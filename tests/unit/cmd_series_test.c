@@ -41,6 +41,23 @@ static void corrected_series_keep_their_old_names(void **state)
     expect_in_series("store_tree_leaves", 9, " untyped\ngureum_node_store_tree_leaves{");
 }
 
+static void data_centres_become_labels_of_one_series(void **state)
+{
+    const struct kv_stat stats[] = {{"datacenter_us-east.1_lag_ms", 1500},
+                                    {"datacenter_us-east.1_relay_dropped", 3},
+                                    {"datacenter_ap_lag_ms", 0}};
+    struct buf out = {0};
+    assert_int_equal(series_write_all("n1", stats, 3, &out), KV_OK);
+    assert_int_equal(buf_append_byte(&out, 0), KV_OK);
+    assert_non_null(
+        strstr((const char *)out.data,
+               " gauge\ngureum_node_datacenter_lag_seconds{node=\"n1\",datacenter=\"us-east.1\"} 1.5\n"
+               "gureum_node_datacenter_lag_seconds{node=\"n1\",datacenter=\"ap\"} 0\n"
+               "# HELP gureum_node_datacenter_relay_dropped_total "));
+    assert_null(strstr((const char *)out.data, "untyped"));
+    buf_deinit(&out);
+}
+
 #define ROW(name, kind, value, help) {#name, STAT_##kind, help},
 
 static void the_manual_lists_every_statistic(void **state)
@@ -49,7 +66,7 @@ static void the_manual_lists_every_statistic(void **state)
         const char *name;
         enum stat_kind kind;
         const char *help;
-    } ROWS[] = {ALL_STATS(ROW)};
+    } ROWS[] = {ALL_STATS(ROW) DATACENTER_STATS(ROW)};
     static char page[64 << 10];
     FILE *file = fopen("docs/reference/metrics.md", "r");
     assert_non_null(file);
@@ -70,6 +87,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_follow_type_and_unit),
         cmocka_unit_test(corrected_series_keep_their_old_names),
+        cmocka_unit_test(data_centres_become_labels_of_one_series),
         cmocka_unit_test(the_manual_lists_every_statistic),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

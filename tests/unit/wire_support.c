@@ -320,7 +320,7 @@ static void random_connection(struct maker *k, struct message *m)
             .hub_name = any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS),
             .hub_addr = any_addr(p),
             .keeps = any_u64(p),
-            .condition = {any_u32(p), any_u32(p), up_to(p, 2), {any_u32(p), any_u32(p)}},
+            .condition = {any_u32(p), any_u32(p), up_to(p, 2), {any_u32(p), any_u32(p)}, 1, {0, 9}},
         };
         if (m->welcome.hub == 0)
             m->welcome.hub_addr = (struct addr){0};

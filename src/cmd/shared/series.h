@@ -9,4 +9,7 @@
  * counter ends with _total. KV_E_NO_MEMORY. */
 int series_write(const char *node, const struct kv_stat *stat, struct buf *out);
 
+/* Writes all statistics of a node. Those that exist for each data centre become one series with a label. */
+int series_write_all(const char *node, const struct kv_stat *stats, size_t count, struct buf *out);
+
 #endif

@@ -167,7 +167,9 @@ static bool is_home(const struct node *n, const struct actor_key *k)
 /* Whether the node's own row is likely to hold the key's recent writes. */
 static bool is_informed(const struct node *n, const struct actor_key *k)
 {
-    return is_home(n, k) && !catchup_behind(n) && (k->read_status == KV_OK || k->read_status == KV_E_FULL);
+    uint8_t flags = actor_op_of(k->batch.next)->flags;
+    bool behind = catchup_behind_for(n, (flags & REQ_LOCAL_QUORUM) && !(flags & REQ_STRICT));
+    return is_home(n, k) && !behind && (k->read_status == KV_OK || k->read_status == KV_E_FULL);
 }
 
 static void after_read(struct node *n, struct actor_key *k)
@@ -294,7 +296,7 @@ int actors_request(struct node *n, struct endpoint client, const struct message 
                             .deadline_us = n->now.mono_us + q->timeout_us,
                             .request = row_ref(&q->row),
                             .operation = q->operation,
-                            .flags = q->flags & (REQ_STRICT | REQ_EXPLAIN),
+                            .flags = q->flags & (REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL_QUORUM),
                             .r = q->r,
                             .w = q->w,
                             .again = (q->flags & REQ_AGAIN) != 0};

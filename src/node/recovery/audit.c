@@ -111,6 +111,9 @@ void audit_tick(struct node *n)
         audit_request(n);
     }
     a->look_us = n->now.mono_us + LOOK_US;
+    /* Another member's audit has brought rows here, and is complete only when this node has passed them on. */
+    if (a->state == AUDIT_IDLE && n->entropy_round_us && entropy_spreading(n->entropy))
+        a->state = AUDIT_COMPARING;
     if (a->state == AUDIT_WAITING)
         begin(n);
     else if (a->state == AUDIT_COMPARING)

@@ -13,6 +13,7 @@
  * most members its word does not count. */
 #include "base/mutant.h"
 #include "kv_error.h"
+#include "model/majority.h"
 #include "node/internal.h"
 
 static bool owed(const struct node *n)
@@ -44,9 +45,36 @@ static void ask_all(struct node *n)
         n->peers.items[i].owes = n->peers.items[i].up && n->peers.items[i].says_kept;
 }
 
+static void look_locally(struct node *n)
+{
+    struct catchup *c = &n->catchup;
+    uint32_t reached = 1, all = 1, own = ring_datacenter_of(n->ring, n->self);
+    c->owed_locally = false;
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        const struct member *m = ring_value_find(&n->ring->value, p->id);
+        if (!m || m->datacenter != own)
+            continue;
+        c->owed_locally |= p->reachable && p->owes;
+        reached += p->reachable && !ring_value_aside(m);
+        all += !ring_value_aside(m);
+    }
+    if (reached < majority_of(all)) {
+        c->local = CATCHUP_LOCAL_CUT_OFF;
+    } else if (c->local == CATCHUP_LOCAL_CUT_OFF) {
+        c->local = CATCHUP_LOCAL_RETURNED;
+        c->stage = CATCHUP_HINTS;
+        ask_all(n);
+    } else if (c->stage == CATCHUP_DONE) {
+        c->local = CATCHUP_LOCAL_WHOLE;
+    }
+}
+
 static void look(struct node *n)
 {
     struct catchup *c = &n->catchup;
+    if (n->self && links_exist(n))
+        look_locally(n);
     if (c->cut_off && peers_are_most(n)) {
         c->cut_off = false;
         c->stage = CATCHUP_HINTS;
@@ -73,6 +101,9 @@ void catchup_begin(struct node *n, bool away)
         n->catchup.stage = CATCHUP_HINTS;
     ask_all(n);
     look(n);
+    /* A silent link keeps this node behind and causes doubt again and again. The local peers must dispel it at once. */
+    if (links_exist(n) && n->catchup.ask_us != UINT64_MAX)
+        n->catchup.ask_us = n->now.mono_us;
 }
 
 /* A member that runs probes in every period. The first thing that it reads after a pause may be a get. */
@@ -86,7 +117,7 @@ void catchup_idled(struct node *n, uint64_t idle_us)
 
 int catchup_ring_set(struct node *n)
 {
-    if (n->catchup.cut_off) /* those that were set aside are not missed any more */
+    if (n->catchup.cut_off || links_exist(n)) /* those that were set aside are not missed any more */
         look(n);
     return KV_OK;
 }
@@ -112,6 +143,14 @@ bool catchup_behind(const struct node *n)
     bool cut_off = n->catchup.cut_off && !peers_are_most(n);
     MUTANT(believes_itself, return false);
     return n->catchup.behind || cut_off;
+}
+
+bool catchup_behind_for(const struct node *n, bool local_quorum)
+{
+    if (!local_quorum || !links_exist(n))
+        return catchup_behind(n);
+    MUTANT(believes_itself, return false);
+    return n->catchup.local != CATCHUP_LOCAL_WHOLE || n->catchup.owed_locally;
 }
 
 /* What the member itself keeps for this node does not count: it may have lost just that, and would wait for ever for what

@@ -12,10 +12,15 @@ struct peer;
 
 enum catchup_stage { CATCHUP_DONE, CATCHUP_HINTS, CATCHUP_COMPARE };
 
+/* Only the node's own data centre matters to a local quorum, so the loss of a link does not put the node behind. */
+enum catchup_local { CATCHUP_LOCAL_WHOLE, CATCHUP_LOCAL_CUT_OFF, CATCHUP_LOCAL_RETURNED };
+
 struct catchup {
     enum catchup_stage stage; /* of what a node does that was away; one that was not is done */
     bool behind;              /* it was away, or a peer keeps rows for it */
     bool cut_off;             /* it does not reach most members any more */
+    enum catchup_local local;
+    bool owed_locally; /* A member of this data centre keeps rows for this node. */
     uint64_t since_us;
     uint64_t doubted_us; /* what peers were asked before this says nothing of what they keep now */
     uint64_t ask_us;
@@ -27,6 +32,7 @@ void catchup_told(struct node *n, struct peer *p, uint64_t keeps, bool first); /
 int catchup_ring_set(struct node *n);
 void catchup_peer_set(struct node *n, uint32_t member, bool reachable);
 bool catchup_behind(const struct node *n); /* others may have rows that it lacks, and will get later */
+bool catchup_behind_for(const struct node *n, bool local_quorum);
 /* Rows that it missed are on their way from others than `member`, which would rely on what is here. */
 bool catchup_lacks(const struct node *n, uint32_t member);
 void catchup_tick(struct node *n);

@@ -6,6 +6,8 @@
  * lists and from the members that are away, so both sides of a cut do it for themselves. A *seat* is a partition that
  * this node stands in for: of a partition with k homes away, the first k fallbacks that are not away have one.
  *
+ * With several data centres all this happens within each of them, so an unreachable site causes no copies elsewhere.
+ *
  * Copies are dropped by repair/drop.h, and only when all homes of their partition can be reached and lack nothing:
  * until then they may be the last. */
 #include "node/internal.h"
@@ -77,7 +79,7 @@ static bool has_home_away(void *node, uint32_t partition)
     ring_preference(n->ring, partition, list);
     for (uint32_t i = 0; i < n->ring->homes; i++) {
         const struct peer *p = peers_find(n, list[i]);
-        if (p && !p->reachable)
+        if (p && !p->reachable && links_is_local(n, p->id))
             return true;
     }
     return false;
@@ -104,13 +106,18 @@ static uint64_t who_is_away(const struct node *n)
 /* The members that stand in for homes that are away, in the order of the list. Returns how many. */
 static uint32_t seated(const struct node *n, uint32_t partition, uint32_t out[REPLICAS_MAX])
 {
-    uint32_t list[PREFERENCE_MAX], missing = 0, count = 0;
+    uint32_t list[PREFERENCE_MAX], vacant[DATACENTERS_MAX] = {0}, count = 0;
     uint32_t listed = ring_preference(n->ring, partition, list);
-    for (uint32_t i = 0; i < n->ring->homes; i++)
-        missing += is_away(n, list[i]);
-    for (uint32_t i = n->ring->homes; i < listed && count < missing; i++)
-        if (!is_away(n, list[i]))
+    const uint16_t *indexes = &n->ring->table[(size_t)partition * n->ring->width];
+    for (uint32_t i = 0; i < listed; i++) {
+        uint32_t *seats = &vacant[n->ring->value.members[indexes[i]].datacenter];
+        if (i < n->ring->homes) {
+            *seats += is_away(n, list[i]);
+        } else if (*seats && !is_away(n, list[i])) {
+            --*seats;
             out[count++] = list[i];
+        }
+    }
     return count;
 }
 
@@ -125,17 +132,20 @@ static bool has_seat(const struct node *n, uint32_t partition, uint32_t *missing
 }
 
 /* All homes that are there are read, for each may have what the others have missed; where there is none, one of
- * those that stood in for them. */
+ * those that stood in for them. Homes in other data centres are read only if this one has none left. */
 static struct ring_sources sources(const struct node *n, uint32_t partition)
 {
     struct ring_sources from = {0};
     uint32_t list[PREFERENCE_MAX], listed = ring_preference(n->ring, partition, list);
     for (uint32_t i = 0; i < n->ring->homes; i++)
+        if (!is_away(n, list[i]) && links_is_local(n, list[i]))
+            from.members[from.count++] = list[i];
+    for (uint32_t i = 0, local = from.count; !local && i < n->ring->homes; i++)
         if (!is_away(n, list[i]))
             from.members[from.count++] = list[i];
     from.needed = from.count;
     for (uint32_t i = n->ring->homes; i < listed && !from.needed && from.count < REPLICAS_MAX; i++)
-        if (list[i] != n->self && !is_away(n, list[i]))
+        if (list[i] != n->self && !is_away(n, list[i]) && links_is_local(n, list[i]))
             from.members[from.count++] = list[i];
     from.needed = from.needed ? from.needed : from.count > 0;
     return from;
