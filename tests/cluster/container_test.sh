@@ -19,10 +19,20 @@ LIMITS=(--ulimit nofile=1024:1024 --ulimit nproc=1024:1024) # podman asks for mo
 PODMAN_OPTIONS=(--root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp")
 ISOLATED=() # The command that enters the network namespace of the deployment files.
 pod() { "${ISOLATED[@]}" podman "${PODMAN_OPTIONS[@]}" --runtime "$RUNTIME" "$@"; }
+# Podman has one DNS server for the whole machine. One that outlives this test's network namespace would keep the next run
+# from resolving names.
+stop_dns_server() {
+    local dir=/run/containers/networks/aardvark-dns pid
+    pid=$(cat $dir/aardvark.pid 2>/dev/null) && [ "/proc/$pid/ns/net" -ef "$STORE/namespace" ] || return 0
+    kill "$pid"
+    rm -f $dir/aardvark.pid $dir/trial $dir/demo_default
+}
 tear_down() {
+    pod pod rm --all --force --time 0 >/dev/null 2>&1
     pod rm --all --force --time 0 >/dev/null 2>&1
     pod volume rm --all --force >/dev/null 2>&1
     pod rmi --all --force >/dev/null 2>&1
+    stop_dns_server
     umount "$STORE/root/overlay" "$STORE/namespace" 2>/dev/null
     rm -rf "$STORE"
 }
