@@ -56,6 +56,7 @@ struct sim_config {
     uint32_t partitions; /* 0: 256 */
     /* A message takes this long, uniformly; 0, 0: 100 to 500 µs. So does a storage operation. */
     uint64_t delay_min_us, delay_max_us;
+    uint64_t site_delay_us; /* What a message takes between two data centres (sim/sites.h). */
     uint64_t disk_min_us, disk_max_us;
     enum sim_sync sync;
     enum topology topology;   /* with a hub it is node SIM_HUB */
@@ -118,6 +119,8 @@ struct sim_setup {
     char name[NAME_MAX_BYTES + 1];
     char cluster[NAME_MAX_BYTES + 1];
     char zone[NAME_MAX_BYTES + 1];
+    char datacenter[NAME_MAX_BYTES + 1];
+    struct replication replication; /* Takes the place of `replicas` unless it is empty. */
     struct addr addr;
     struct addr told; /* where it looks for the others, too; port 0: it was not told */
     uint32_t weight;

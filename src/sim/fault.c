@@ -54,13 +54,24 @@ static bool has_share(const struct sim *s, uint32_t node)
     return m && m->weight > 0;
 }
 
-/* Members that were not told to leave: never fewer than the homes of a key. */
-static bool can_spare_one(const struct faults *f)
+bool faults_is_staying(const struct faults *f, uint32_t node)
 {
-    uint32_t staying = 0;
+    return faults_present(f, node) && has_share(f->sim, node) && !operator_dismissed(f->ring_operator, node);
+}
+
+/* Members that were not told to leave: never fewer than the homes of a key in the data centre of `node`. */
+static bool can_spare_one(const struct faults *f, uint32_t node)
+{
+    const struct ring *ring = sim_ring(f->sim);
+    const char *site = sim_setup(f->sim, node)->datacenter;
+    uint32_t staying = 0,
+             datacenter = ring ? ring_value_find_datacenter(&ring->value, site) : DATACENTER_NONE;
     for (uint32_t i = 1; i <= f->nodes; i++)
-        staying += faults_present(f, i) && has_share(f->sim, i) && !operator_dismissed(f->ring_operator, i);
-    return staying > f->sim->config.replicas;
+        staying += faults_is_staying(f, i) && strcmp(sim_setup(f->sim, i)->datacenter, site) == 0;
+    if (datacenter == DATACENTER_NONE)
+        return staying > f->sim->config.replicas;
+    return staying > ring_value_target(&ring->value, datacenter) &&
+           staying > ring_value_factor(&ring->value, datacenter, true);
 }
 
 struct ring_operator *faults_operator(struct faults *f)
@@ -143,7 +154,7 @@ static void strike(struct faults *f, const struct fault *one)
         break;
     case FAULT_JOIN: (void)faults_join(f); break;
     case FAULT_LEAVE:
-        if (can_spare_one(f))
+        if (can_spare_one(f, one->a))
             t->counts[TALLY_LEAVE] += operator_ask(f->ring_operator, RING_LEAVE, one->a, 0);
         break;
     case FAULT_WEIGHT:
@@ -265,7 +276,7 @@ static void begin(struct faults *f, struct fault one)
     if (!place || ends_the_hub(f, &one) || (is_process_fault(one.class) && is_taken(f, one.a)) ||
         (one.class == FAULT_DRIFT && is_drifting(f, one.a)) ||
         ((one.class == FAULT_WIPE || one.class == FAULT_REMOVE || one.class == FAULT_RESTORE) &&
-         (f->wiped || sim_unmended(f->sim) || !sim_member(f->sim, one.a) || !can_spare_one(f))) ||
+         (f->wiped || sim_unmended(f->sim) || !sim_member(f->sim, one.a) || !can_spare_one(f, one.a))) ||
         (one.class == FAULT_DAMAGE &&
          (f->wiped || sim_unmended(f->sim) || !sim_ring(f->sim) || !sim_member(f->sim, one.a))))
         return;

@@ -78,6 +78,9 @@ void faults_revive_exited(struct faults *f);
  * lost or has left the ring. */
 bool faults_present(const struct faults *f, uint32_t node);
 
+/* Whether a process is a member that has not been evicted or told to leave. */
+bool faults_is_staying(const struct faults *f, uint32_t node);
+
 /* Who asks for changes of the ring: scenarios may, too. */
 struct ring_operator *faults_operator(struct faults *f);
 

@@ -1,5 +1,6 @@
 /* Applies the active faults to links, clocks and disks. */
 #include "sim/fault_state.h"
+#include "sim/sites.h"
 
 static void shape_link(struct sim *s, const struct fault *f, uint32_t from, uint32_t to)
 {
@@ -73,6 +74,7 @@ static void shape_node(struct faults *f, const struct fault *one)
 void faults_shape(struct faults *f)
 {
     sim_heal(f->sim);
+    sites_spread_out(f->sim);
     for (uint32_t i = 1; i <= f->nodes; i++) {
         struct sim_setup *setup = sim_setup(f->sim, i);
         setup->skew_ms = f->jumped_ms[i];

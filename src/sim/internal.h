@@ -129,7 +129,8 @@ struct process {
     struct addr
         others[SIM_OTHERS_MAX]; /* it began anew, and knew them there: as kvd it founds nothing then */
     uint32_t others_count;
-    bool wiped; /* it lost a disk, so the operator has added --join to its settings */
+    bool retired; /* Its data centre has been retired, or is being retired. */
+    bool wiped;   /* it lost a disk, so the operator has added --join to its settings */
     struct buf log;
 };
 

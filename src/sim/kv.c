@@ -295,6 +295,11 @@ void sim_kv_pause(struct sim_kv *kv, uint64_t us)
     kv->paused_until_us = kv->sim->now_us + us;
 }
 
+void sim_kv_set_datacenter(struct sim_kv *kv, const char *name)
+{
+    KV_ASSERT(client_use_datacenter(kv->core, &(struct kv_locality){.datacenter = name}) == KV_OK);
+}
+
 uint32_t sim_kv_pending(const struct sim_kv *kv)
 {
     return client_pending(kv->core);

@@ -33,6 +33,9 @@ bool sim_kv_inject(struct sim_kv *kv, const struct message *m);
 /* For `us`, the handle receives nothing and its timers do not fire, as after SIGSTOP. */
 void sim_kv_pause(struct sim_kv *kv, uint64_t us);
 
+/* Confines the handle to a data centre. It must not have been used yet. */
+void sim_kv_set_datacenter(struct sim_kv *kv, const char *name);
+
 uint32_t sim_kv_pending(const struct sim_kv *kv);
 
 /* As client_follow, until the handle goes. */

@@ -37,7 +37,7 @@ static uint32_t anybody(struct sim *s)
  * removed may still be taken for alive: both are asked for again. */
 static bool is_over(const struct wish *w, int status)
 {
-    return status == KV_OK || (status == KV_E_INVALID && w->change.kind == RING_WEIGHT);
+    return status == KV_OK || (status == KV_E_INVALID && w->change.kind >= RING_WEIGHT);
 }
 
 static void look(struct ring_operator *o, struct wish *w)
@@ -50,7 +50,7 @@ static void look(struct ring_operator *o, struct wish *w)
         return;
     }
     const struct member *m = sim_ring(s) ? ring_value_find(&sim_ring(s)->value, w->change.member) : NULL;
-    if (sim_ring(s) && (!m || (ring_value_aside(m) && m->dead))) {
+    if (sim_ring(s) && w->change.member && (!m || (ring_value_aside(m) && m->dead))) {
         *w = (struct wish){0}; /* it is no member any more, or was away for too long to be one again */
         return;
     }
@@ -88,16 +88,25 @@ void operator_destroy(struct ring_operator *o)
 bool operator_ask(struct ring_operator *o, enum ring_change_kind kind, uint32_t node, uint32_t weight)
 {
     struct sim *s = o->sim;
-    uint32_t member = sim_member(s, node), i = 0;
-    while (i < WISHES_MAX && o->wishes[i].change.kind)
-        i++;
-    if (!member || i == WISHES_MAX)
+    uint32_t member = sim_member(s, node);
+    struct ring_change change = {.kind = (uint8_t)kind, .member = member, .weight = weight};
+    if (!member || !operator_ask_for(o, &change))
         return false;
-    o->wishes[i] = (struct wish){.change = {.kind = (uint8_t)kind, .member = member, .weight = weight}};
     if (kind == RING_LEAVE || kind == RING_REMOVE)
         o->dismissed[node] = sim_store_id(sim_store(s, node));
     sim_say(s, node, "the operator asks for change %d of member %u", (int)kind, member);
-    sim_schedule(s, &o->timer, s->now_us + 1);
+    return true;
+}
+
+bool operator_ask_for(struct ring_operator *o, const struct ring_change *change)
+{
+    uint32_t i = 0;
+    while (i < WISHES_MAX && o->wishes[i].change.kind)
+        i++;
+    if (i == WISHES_MAX)
+        return false;
+    o->wishes[i] = (struct wish){.change = *change};
+    sim_schedule(o->sim, &o->timer, o->sim->now_us + 1);
     return true;
 }
 
@@ -111,5 +120,5 @@ uint32_t operator_waiting(const struct ring_operator *o)
 
 bool operator_dismissed(const struct ring_operator *o, uint32_t node)
 {
-    return o->dismissed[node] == sim_store_id(sim_store(o->sim, node));
+    return o->sim->processes[node].retired || o->dismissed[node] == sim_store_id(sim_store(o->sim, node));
 }

@@ -15,6 +15,9 @@ void operator_destroy(struct ring_operator *o);
  * is no member, or too much is asked for already. */
 bool operator_ask(struct ring_operator *o, enum ring_change_kind kind, uint32_t node, uint32_t weight);
 
+/* The same for a change that concerns a data centre. */
+bool operator_ask_for(struct ring_operator *o, const struct ring_change *change);
+
 /* Changes that no node has accepted yet. */
 uint32_t operator_waiting(const struct ring_operator *o);
 

@@ -166,13 +166,6 @@ struct process *process_at(struct sim *s, const struct addr *addr)
     return NULL;
 }
 
-int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node)
-{
-    const struct sim_setup *setup = &s->processes[node].setup;
-    int64_t since_us = (int64_t)(s->now_us - setup->drift_us);
-    return setup->skew_ms + since_us / 1000 * setup->drift_ppm / 1000000;
-}
-
 static uint64_t wall_ms(struct sim *s, const struct process *p)
 {
     int64_t skew_ms = sim_clock_offset_ms(s, p->index);
@@ -444,6 +437,8 @@ int sim_start(struct sim *s, uint32_t node)
         .name = p->setup.name,
         .cluster = p->setup.cluster,
         .zone = p->setup.zone,
+        .datacenter = p->setup.datacenter,
+        .replication = p->setup.replication.count ? &p->setup.replication : NULL,
         .weight = p->setup.weight,
         .addr = p->setup.addr,
         .replicas = p->setup.replicas,

@@ -64,6 +64,15 @@ bool sim_rings_complete(const struct ring_value *v)
     return true;
 }
 
+/* The machines of a retired data centre are not started again, whatever store they have. */
+static void note_retired(struct sim *s, const struct ring_value *v)
+{
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        uint32_t datacenter = ring_value_find_datacenter(v, s->processes[i].setup.datacenter);
+        s->processes[i].retired |= datacenter != DATACENTER_NONE && ring_value_retires(v, datacenter);
+    }
+}
+
 void sim_rings_watch(struct sim *s, uint32_t node)
 {
     struct process *p = &s->processes[node];
@@ -78,6 +87,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     s->tally.counts[TALLY_RING]++;
     if (s->config.ring_changes)
         s->config.ring_changes(s->config.ring_changes_arg);
+    note_retired(s, &r->value);
     struct ring *last = s->rings.newest;
     if (last) {
         count_aside(s, &last->value, &r->value);

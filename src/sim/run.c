@@ -17,7 +17,7 @@ const char *const run_invariants[] = {
     "formed",  "alive",    "members",  "ring",     "converged", "placed",  "settled",  "crossed", "purged",
     "risen",   "stamped",  "bounded",  "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
     "updated", "followed", "served",   "health",   "siblings",  "counted", "add_wins", "dots",    "pruned",
-    "session", "serial",   "isolated", "unlocked", "scenario",  NULL};
+    "session", "serial",   "isolated", "unlocked", "local",     "filled",  "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -54,6 +54,8 @@ const char *const run_invariant_texts[] = {
     "transactions, conditional writes and strict gets are strictly serializable",
     "a plain get, a scan or a watcher never sees a lock, or a write of a transaction that has not committed",
     "after all faults have ended, the nodes remove all locks, and every client can commit a transaction",
+    "a local quorum counts only replicas in its own data centre, and never waits for another one",
+    "while replicas are added and removed, none is read that lacks a key which all replicas had",
     "the expectations of a scenario hold",
     NULL,
 };
@@ -89,12 +91,16 @@ struct mergeable *run_mergeable(struct run *r)
 
 uint32_t run_key_count(const struct run *r)
 {
-    return workload_keys(r->workload) + (r->mergeable ? mergeable_key_count(r->mergeable) : 0);
+    return workload_keys(r->workload) + (r->mergeable ? mergeable_key_count(r->mergeable) : 0) +
+           (r->sites_load ? sites_load_key_count(r->sites_load) : 0);
 }
 
 struct bytes run_key(const struct run *r, uint32_t number)
 {
     uint32_t plain = workload_keys(r->workload);
+    uint32_t others = plain + (r->mergeable ? mergeable_key_count(r->mergeable) : 0);
+    if (number >= others)
+        return sites_load_key(r->sites_load, number - others);
     return number < plain ? workload_key(r->workload, number)
                           : bytes_str(mergeable_key(r->mergeable, number - plain));
 }
@@ -169,11 +175,17 @@ static void suffer(struct run *r)
         r->followed = followed_create(r->sim, us);
         plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
     }
+    if (r->sites) {
+        r->sites_load = sites_load_create(r->sim, us, r->result->classes == 0);
+        sites_begin(r->sites);
+    }
     if (!r->early)
         begin_faults(r);
     r->sim->served.watching = r->calm;
     sim_run(r->sim, us);
     r->sim->served.watching = false;
+    if (r->sites)
+        sites_end(r->sites);
     if (r->sim->served.failure[0])
         run_violated(r, "served", "%s", r->sim->served.failure);
 }
@@ -197,13 +209,15 @@ static void lost(struct bytes key, bool wiped, void *arg)
         mergeable_lost(r->mergeable, key);
     if (r->sessions)
         sessions_lost(r->sessions, key);
+    if (r->sites_load)
+        sites_load_lost(r->sites_load, key);
     if (r->followed)
         followed_lost(r->followed, key);
     if (r->sim)
         health_judge_lost(r->sim->health, key);
 }
 
-/* Repair refills a damaged store, so only the checkers of mergeable keys and sessions count damage as a loss. */
+/* Repair refills a damaged store, so only the checkers of mergeable keys, sessions and sites count damage as a loss. */
 static void torn(struct bytes key, void *arg)
 {
     const struct run *r = arg;
@@ -211,6 +225,8 @@ static void torn(struct bytes key, void *arg)
         mergeable_lost(r->mergeable, key);
     if (r->sessions)
         sessions_lost(r->sessions, key);
+    if (r->sites_load)
+        sites_load_lost(r->sites_load, key);
 }
 
 /* What was told holds until the ring is another, and under that one, too. */
@@ -219,6 +235,8 @@ static void ring_changes(void *arg)
     const struct run *r = arg;
     if (r->workload)
         workload_look(r->workload);
+    if (r->sites_load)
+        sites_load_look(r->sites_load);
 }
 
 /* How long a message, or a disk, takes: a rack, a busy rack, a house, two towns. */
@@ -235,6 +253,10 @@ static void set_up(struct run *r)
     uint32_t any_nodes = 3 + (uint32_t)prng_below(&prng, 7);
     r->founders = config->nodes ? config->nodes : config->scenario ? config->scenario->nodes : any_nodes;
     r->nodes = r->founders + (config->scenario ? STORY_SPARES : SPARES);
+    if (config->datacenters) {
+        r->founders = sites_layout_of(config->seed)->founders;
+        r->nodes = (uint32_t)strlen(sites_layout_of(config->seed)->nodes);
+    }
     r->result->nodes = r->founders;
     r->result->classes = config->scenario ? 0 : choose_classes(&prng, config->classes);
     /* Some clusters are founded under faults. A founder that loses its disk then is none any more, and the
@@ -250,6 +272,8 @@ static void set_up(struct run *r)
         r->result->classes = 0;
         r->early = false;
     }
+    /* Even without other faults the links between sites fail, and global requests with them. */
+    r->calm = r->calm && !config->datacenters;
     if (r->early)
         r->result->classes &= ~(FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(MOVE));
     uint32_t net = (uint32_t)prng_below(&prng, 4), disk = (uint32_t)prng_below(&prng, 4);
@@ -278,9 +302,10 @@ static void set_up(struct run *r)
         .seed = config->seed,
         .nodes = r->nodes,
         .founders = r->founders,
-        .partitions = causal ? CAUSAL_PARTITIONS : 64,
+        .partitions = causal || config->datacenters ? CAUSAL_PARTITIONS : 64,
         .delay_min_us = paces[net].min_us,
         .delay_max_us = paces[net].max_us,
+        .site_delay_us = config->datacenters ? 20000 + prng_below(&prng, 60000) : 0,
         .disk_min_us = 0,
         .disk_max_us = paces[disk].max_us,
         .sync = config->scenario ? SIM_SYNC_ALWAYS : choose_sync(&prng),
@@ -311,6 +336,9 @@ static void set_up(struct run *r)
         if (config->plan->steps[i].client > clients)
             clients = config->plan->steps[i].client;
     r->faults = faults_create(r->sim, r->result->classes, gap_us);
+    if (config->datacenters)
+        r->sites =
+            sites_create(r->sim, r->faults, r->result->classes | (config->classes & FAULT_BIT(PARTITION)));
     r->workload = workload_create(r->sim, clients, config->ops, (uint64_t)config->seconds * 1000000);
     if (!config->log)
         return;
@@ -354,10 +382,23 @@ static void tear_down(struct run *r)
     r->followed = NULL;
     health_judge_destroy(r->sim->health);
     r->sim->health = NULL;
+    sites_load_destroy(r->sites_load);
+    r->sites_load = NULL;
+    sites_destroy(r->sites);
     faults_destroy(r->faults);
     sim_destroy(r->sim);
     witness_deinit(&r->witness);
     buf_deinit(&r->answer.value);
+}
+
+static void judge_sites(struct run *r)
+{
+    if (!run_failed(r))
+        sites_load_finish(r->sites_load);
+    const struct sites_verdict *verdict = sites_load_verdict(r->sites_load);
+    r->result->judged += verdict->judged;
+    if (verdict->invariant)
+        run_violated(r, verdict->invariant, "%s", verdict->text);
 }
 
 void run_seed(const struct run_config *config, struct run_result *out)
@@ -377,6 +418,8 @@ void run_seed(const struct run_config *config, struct run_result *out)
     plan_player_destroy(r.player);
     if (!run_failed(&r))
         run_verify(&r);
+    if (r.sites_load)
+        judge_sites(&r);
     if (health_judge_verdict(r.sim->health))
         run_violated(&r, "health", "%s", health_judge_verdict(r.sim->health));
     tear_down(&r);

@@ -18,6 +18,7 @@
  *     serial, isolated, unlocked: of transactions, in bank.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
+ *     local, filled: of data centres, in sites_load.h
  *
  * What disks have lost is taken into account: a key of which a disk lost a row promises nothing but
  * *durable*, and nothing at all when as many disks lost one as acknowledge a put. */
@@ -49,6 +50,7 @@ struct run_config {
     uint32_t seconds; /* of virtual time in which faults happen */
     enum topology topology;
     enum run_workload workload;
+    bool datacenters;                /* The seed chooses a layout of sim/sites.h, and `nodes` is ignored. */
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);
     struct sim_observer observer;

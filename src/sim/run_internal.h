@@ -12,6 +12,8 @@
 #include "sim/run.h"
 #include "sim/scenario.h"
 #include "sim/sessions.h"
+#include "sim/sites.h"
+#include "sim/sites_load.h"
 
 #define SETTLE_LIMIT_US UINT64_C(60000000)  /* after healing: until all nodes see all others */
 #define RING_LIMIT_US   UINT64_C(600000000) /* … until all changes of the ring are made, or undone */
@@ -48,6 +50,8 @@ struct run {
     struct mergeable *mergeable; /* NULL until run_mergeable is called */
     struct followed *followed;   /* NULL: a scenario, or a topology without followers */
     struct sessions *sessions;   /* NULL: another workload */
+    struct sites *sites;         /* NULL in a run without data centres, as is the next. */
+    struct sites_load *sites_load;
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
@@ -69,7 +73,7 @@ bool run_settled(struct sim *s, void *run);
 /* The workload of mergeable keys. Its first use adds its steps to run_verify. */
 struct mergeable *run_mergeable(struct run *r);
 
-/* The keys of both workloads. */
+/* The keys of all workloads. */
 uint32_t run_key_count(const struct run *r);
 struct bytes run_key(const struct run *r, uint32_t number);
 

@@ -212,7 +212,7 @@ static uint32_t homes_with(const struct run *r, struct bytes key, struct stamp s
 static void verify_placed(struct run *r)
 {
     uint32_t replicas = r->sim->config.replicas, needed = majority_of(replicas);
-    if (r->founders < replicas)
+    if (r->founders < replicas || r->sites) /* The quorum of a put depends on the factor at that time. */
         return;
     for (uint32_t k = 0; k < workload_keys(r->workload) && !run_failed(r); k++) {
         struct bytes key = workload_key(r->workload, k);
@@ -237,7 +237,8 @@ static void verify_placed(struct run *r)
 static uint32_t pending(const struct run *r)
 {
     return workload_pending(r->workload) + (r->mergeable ? mergeable_counts(r->mergeable).pending : 0) +
-           (r->sessions ? sessions_counts(r->sessions).pending : 0);
+           (r->sessions ? sessions_counts(r->sessions).pending : 0) +
+           (r->sites_load ? sites_load_pending(r->sites_load) : 0);
 }
 
 static bool is_drained(struct sim *s, void *run)

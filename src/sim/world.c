@@ -99,6 +99,13 @@ uint64_t sim_now_us(const struct sim *s)
     return s->now_us;
 }
 
+int64_t sim_clock_offset_ms(const struct sim *s, uint32_t node)
+{
+    const struct sim_setup *setup = &s->processes[node].setup;
+    int64_t since_us = (int64_t)(s->now_us - setup->drift_us);
+    return setup->skew_ms + since_us / 1000 * setup->drift_ppm / 1000000;
+}
+
 struct prng *sim_prng(struct sim *s)
 {
     return &s->prng;

@@ -18,20 +18,21 @@
 #define SCENARIO_SEEDS_MAX 10u
 
 /* The runs in which a bug can show. */
-enum habitat { PLAIN_RUNS, HUB_RUNS, CAUSAL_RUNS, SESSION_RUNS, BANK_RUNS };
+enum habitat { PLAIN_RUNS, HUB_RUNS, CAUSAL_RUNS, SESSION_RUNS, BANK_RUNS, DATACENTER_RUNS };
 
-#define PLAIN_ROW(name, text)   {#name, text, PLAIN_RUNS},
-#define HUB_ROW(name, text)     {#name, text, HUB_RUNS},
-#define CAUSAL_ROW(name, text)  {#name, text, CAUSAL_RUNS},
-#define SESSION_ROW(name, text) {#name, text, SESSION_RUNS},
-#define TXN_ROW(name, text)     {#name, text, BANK_RUNS},
+#define PLAIN_ROW(name, text)      {#name, text, PLAIN_RUNS},
+#define HUB_ROW(name, text)        {#name, text, HUB_RUNS},
+#define CAUSAL_ROW(name, text)     {#name, text, CAUSAL_RUNS},
+#define SESSION_ROW(name, text)    {#name, text, SESSION_RUNS},
+#define TXN_ROW(name, text)        {#name, text, BANK_RUNS},
+#define DATACENTER_ROW(name, text) {#name, text, DATACENTER_RUNS},
 
 static const struct {
     const char *name, *text;
     enum habitat habitat;
 } mutants[] = {{"none", "control without a bug: no invariant may fail", PLAIN_RUNS},
                MUTANT_TABLE(PLAIN_ROW) MUTANT_HUB_TABLE(HUB_ROW) MUTANT_CAUSAL_TABLE(CAUSAL_ROW)
-                   MUTANT_SESSION_TABLE(SESSION_ROW) MUTANT_DATACENTER_TABLE(PLAIN_ROW)
+                   MUTANT_SESSION_TABLE(SESSION_ROW) MUTANT_DATACENTER_TABLE(DATACENTER_ROW)
                        MUTANT_TXN_TABLE(TXN_ROW)};
 
 /* What a child, which may end by an assertion, leaves behind. */
@@ -62,6 +63,7 @@ static bool hunt(struct finding *f, uint64_t seeds, enum habitat habitat, const 
                                     .topology = topology_of(f->seed, habitat == HUB_RUNS && !scenario),
                                     .classes = FAULT_ALL,
                                     .workload = workload,
+                                    .datacenters = habitat == DATACENTER_RUNS && !scenario,
                                     .ops = run_default_size(workload).ops,
                                     .seconds = run_default_size(workload).seconds,
                                     .scenario = scenario};

@@ -18,6 +18,7 @@
 #include "sim/plan.h"
 #include "sim/run.h"
 #include "sim/scenario.h"
+#include "sim/sites.h"
 
 static const char doc[] =
     "Deterministic simulator: runs the real node and client code on a simulated clock, network and disks, "
@@ -29,6 +30,7 @@ static const char doc[] =
     "  kvsim --scenario split_brain_heals      run a named scenario\n"
     "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
     "  kvsim --seeds 100 --workload causal     use causal keys, counters and sets\n"
+    "  kvsim --seeds 100 --datacenters         use several sites and changing factors\n"
     "  kvsim members --nodes 1000              simulate only failure detection\n"
     "  kvsim growth                            throughput by cluster size\n"
     "  kvsim list                              list scenarios, faults, invariants\n\n"
@@ -57,6 +59,10 @@ static const struct argp_option option_table[] = {
      "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads)", 0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
+    {"datacenters", LONG('D'), 0, 0,
+     "Spread the nodes over up to three data centres, whose links fail and whose replication factors change; "
+     "each seed chooses the number of nodes",
+     0},
     {"bug", LONG('b'), "NAME", 0, "Enable a planted bug; needs a build with make MODE=mutants", 0},
     {"twice", LONG('w'), 0, 0, "Check determinism: run every seed twice and compare the traces", 0},
     {"quiet", LONG('q'), 0, 0, "Print only failures and the summary", 0},
@@ -78,7 +84,7 @@ struct options {
     const struct scenario *scenario;
     enum topology topology;
     enum run_workload workload;
-    bool all_scenarios, forever, twice, quiet, json;
+    bool all_scenarios, datacenters, forever, twice, quiet, json;
     const char *trace_path, *faults, *bug;
     struct plan plan; /* without `steps` unless --plan is given */
     struct explain_options explain;
@@ -194,6 +200,7 @@ static bool take_option(int letter, const char *value, void *to)
     case 'i': return take_u64(value, 0, UINT64_MAX, &o->plan.timing);
     case 't': o->trace_path = value; return true;
     case 'j': o->json = true; return true;
+    case 'D': o->datacenters = true; return true;
     case 'w': o->twice = true; return true;
     case 'F': o->forever = true; return true;
     case 'q': o->quiet = true; return true;
@@ -242,6 +249,8 @@ static void note_replay(const struct options *o, const struct run_config *c)
                 c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
     if (c->workload != WORKLOAD_PLAIN)
         text_printf(&replay, " --workload %s", WORKLOADS[c->workload]);
+    if (c->datacenters)
+        text_printf(&replay, " --datacenters");
     if (c->plan && !o->explain.path)
         kvsim_plan_arguments(c->plan, &replay);
 }
@@ -280,6 +289,7 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
         .seconds = o->seconds,
         .topology = o->topology,
         .workload = o->workload,
+        .datacenters = o->datacenters,
         .scenario = scenario,
         .log = trace_file ? on_line : NULL,
         .plan = o->plan.steps ? &o->plan : NULL,
@@ -378,11 +388,16 @@ int kvsim_run(int argc, char **argv)
     struct sum sum = {0};
     kvsim_options("kvsim", option_table, doc, take_option, argc, argv, &o);
     if (o.ops == UNSET)
-        o.ops = run_default_size(o.workload).ops;
+        o.ops = o.datacenters ? SITES_OPS : run_default_size(o.workload).ops;
     if (o.seconds == UNSET)
-        o.seconds = run_default_size(o.workload).seconds;
+        o.seconds = o.datacenters ? SITES_SECONDS : run_default_size(o.workload).seconds;
     if (o.explain.path && (o.json || o.twice || o.trace_path)) {
         fprintf(stderr, "kvsim: --explain cannot be combined with --json, --trace or --twice\n");
+        free(o.plan.steps);
+        return 2;
+    }
+    if (o.datacenters && (o.explain.path || o.plan.steps || o.scenario || o.all_scenarios)) {
+        fprintf(stderr, "kvsim: --datacenters cannot be combined with --explain, --plan or --scenario\n");
         free(o.plan.steps);
         return 2;
     }
