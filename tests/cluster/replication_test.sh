@@ -1,0 +1,140 @@
+#!/usr/bin/env bash
+# The replication factor goes from 3 to 5 and back, and a data centre is added and retired, under load and with a node
+# killed in each change. With KV_LONG=1 there is more data, Redis clients run too, and tombstones are collected.
+# modes: asan
+# shellcheck disable=SC2154 # lib.sh sets out, err, status and job
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+. "$(dirname "$0")/lib.sh"
+
+KEYS=300 FILL_KEYS=500 RATE=40 COUNTERS=4
+[ -z "${KV_LONG:-}" ] || KEYS=10000 FILL_KEYS=50000 RATE=400
+LEVELS=('-r 1' '' --strict '--local-quorum --datacenter eu')
+
+sum_of() { # METRIC NODE...
+    local node
+    for node in "${@:2}"; do stat_of "$node" "$1"; done | awk '{ n += $1 } END { print n + 0 }'
+}
+rows_are() { [ "$(sum_of rows "${@:2}")" = "$1" ]; }
+has_exited() { ! grep -qsF "$DIR/n$1/data" "/proc/$(pid_of "$1")/cmdline"; }
+
+# Reads all old keys at each consistency level in turn, until the file `stop` exists.
+read_old_keys() {
+    local level
+    until [ -e "$TMP/stop" ]; do
+        for level in "${LEVELS[@]}"; do
+            # shellcheck disable=SC2086 # a level is several words
+            echo "${level:-default}: $(kvcli $level check "$TMP/old.tsv" 2>&1 | tail -n 1)"
+            sleep 0.1
+        done
+    done >"$TMP/reads"
+}
+
+# interrupted NODE COMMAND...: the node is frozen, so the change cannot end before the node is killed. The same command is
+# then run again.
+interrupted() {
+    local node=$1
+    shift
+    must cluster pause "$node"
+    must kvcli --via n1 "$@" --no-wait
+    must cluster kill "$node"
+    exits "$*: the change waits for n$node" 0 'changing to' kvcli --via n1 replication
+    more "${#LEVELS[@]}" "$TMP/reads"
+    must cluster start "$node"
+    exits "$*: the command follows it to the end" 0 ': done; the replication factor is' kvcli "$@"
+}
+
+export KVD_ARGS='--purge-interval 1'
+up sites --nodes 5 --sync none
+
+# ---- requests that are refused ----
+
+exits "the factor is shown" 0 '^replication factor 3$' kvcli replication
+exits "a factor above the limit" 2 'from 1 to 7' kvcli replication set 8
+exits "an empty factor" 2 "'' is neither" kvcli replication set ''
+exits "a factor above the number of members" 6 '6 replicas need 6 members' kvcli replication set 6
+exits "an unknown data centre" 6 'no member is in data centre mars' kvcli datacenter add mars
+exits "retiring the only data centre" 6 'only data centre' kvcli datacenter retire default
+exits "a plan" 0 'would take 2 steps and copy 8192 replicas' kvcli replication set 5 --plan
+matches "warns about explicit quorums" 'R \+ W > 5' "$err"
+exits "and changes nothing" 0 '"replicas":3,"target":3' kvcli --json replication
+
+# ---- a second site ----
+
+exits "the first site gets a name" 0 'the replication factor is eu=3' kvcli datacenter rename default eu
+exits "which can be repeated" 0 'done' kvcli datacenter rename default eu
+must cluster add --datacenter us --nodes 2
+use sites
+exits "new nodes hold nothing" 0 'us +2 +0 +0 +empty' kvcli datacenter list
+exits "status shows their data centre" 0 'n6 [^
+]* us' kvcli status
+exits "a client of a node without a vote finds another" 0 'done' kvcli --nodes "$(addr_of 6)" node zone n7 west
+must cluster stop 7
+exits "a node cannot change its data centre" 1 'this node is in data centre us, not in eu' \
+    kvd --name n7 --data "$DIR/n7/data" --listen 127.0.0.1:1 --datacenter eu
+must cluster start 7
+
+must kvbench --load --workload put --records "$FILL_KEYS" --key-prefix fill --ops 1 -w 3
+exits "the default factor is that of the other site" 6 '3 replicas need 3 members, but us has 2' kvcli datacenter add us
+exits "the site is filled" 0 '"status":"ok".*"replication":"eu=3,us=2"' kvcli --json datacenter add us=2
+soon "with every key" 30 rows_are $((2 * FILL_KEYS)) 6 7
+exits "where names the data centres" 0 'homes +(n. \(eu\) ){3}n. \(us\) n. \(us\)' kvcli where key
+exits "a bare factor is ambiguous now" 6 'name them' kvcli replication set 4
+exits "add does not change a factor" 6 'has a factor of 2 already' kvcli datacenter add us=1
+
+# ---- lower, delete, crash, raise ----
+
+seq 100 | awk '{ print "gone/" $1 "\t" $1 }' >"$TMP/gone.tsv"
+must kvcli load "$TMP/gone.tsv" -w 5
+must kvcli replication set us=0
+cut -f1 "$TMP/gone.tsv" | sed 's/^/del /' | must kvcli
+soon "dropped replicas are deleted" 60 rows_are 0 6 7
+[ -z "${KV_LONG:-}" ] || soon "the tombstones are collected" 300 rows_are $((3 * FILL_KEYS)) 1 2 3 4 5
+must cluster kill 6
+must cluster start 6
+
+# ---- under load ----
+
+seq "$KEYS" | awk '{ print "old/" $1 "\t" $1 }' >"$TMP/old.tsv"
+must kvcli load "$TMP/old.tsv" -w 3
+start_job read_old_keys
+reader=$job
+start_job kvbench --workload a --records 20 --clients 4 --rate "$RATE" --duration 3600 --strict --key-prefix strict \
+    --history "$TMP/strict.jsonl" --json >/dev/null
+strict=$job
+start_job kvbench --workload add --records "$COUNTERS" --clients 4 --rate "$RATE" --duration 3600 --key-prefix sum \
+    --json >"$TMP/add.json"
+adder=$job
+if [ -n "${KV_LONG:-}" ]; then
+    start_job python3 "$TOP/tests/gate/linear.py" "$(redis_port 1)" "$(redis_port 2)" "$(redis_port 3)" >"$TMP/steps"
+    redis_clients=$job
+fi
+
+interrupted 4 replication set eu=5
+interrupted 5 replication set eu=3
+interrupted 6 datacenter add us=2
+interrupted 4 datacenter retire us
+for node in 6 7; do
+    soon "n$node exits" 30 has_exited "$node"
+    check "because it has left" grep -q 'event=left' "$(log_of "$node")"
+done
+
+touch "$TMP/stop"
+kill -TERM "$strict" "$adder"
+wait "$reader" "$strict" "$adder"
+equals "no read at any level missed an old key" "" "$(grep -v ' 0 missing' "$TMP/reads")"
+for level in "${LEVELS[@]}"; do
+    check "reads succeeded at level ${level:-default}" grep -qe "^${level:-default}: $KEYS equal" "$TMP/reads"
+done
+check "strict requests were linearizable" kvbench check --skew-ms "$SKEW_MS" "$TMP/strict.jsonl"
+result=$(tail -n 1 "$TMP/add.json")
+ops=${result#*'"phase":"run","ops":'} ops=${ops%%,*}
+between "each conditional write counted once" $((ops - $(failures_of "$result"))) \
+    "$(kvcli dump sum --strict | awk -F'\t' '{ n += $2 } END { print n }')" "$ops"
+if [ -n "${KV_LONG:-}" ]; then
+    kill -TERM "$redis_clients"
+    wait "$redis_clients" || true # its output has the verdicts
+    tap grep -v ' steps$' "$TMP/steps"
+fi
+exits "no deleted key came back" 1 '0 equal, 0 different or failed, 100 missing' kvcli check "$TMP/gone.tsv"
+soon_exits "the cluster is healthy, without a manual repair" 0 'has 3 replicas' kvcli health
+done_testing
