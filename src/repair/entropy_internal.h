@@ -153,6 +153,7 @@ struct session {
     bool wanted;       /* by takeover.c: it has a list of its own; else it is of the slice */
     bool takes;        /* one way, and every row; not one that mends: see takeover.h */
     bool hashed;       /* ... after the trees were compared */
+    bool frugal;       /* As in struct takeover. */
     bool waits;        /* for the answer to `op`; else it is to go on, from `at_us` on */
     uint32_t member;   /* of the peer */
     uint64_t op;       /* of the question or storage operation that is under way */

@@ -52,6 +52,7 @@ void session_begin_wanted(struct session *s, uint32_t member, uint64_t trees, co
     begin(s, member, trees);
     s->takes = !how->mends;
     s->hashed = false;
+    s->frugal = how->frugal;
     for (uint64_t left = trees; left; left &= left - 1) {
         uint32_t i = (uint32_t)__builtin_ctzll(left);
         s->pull[i] = s->push[i] = 0;
@@ -343,10 +344,13 @@ static void on_own_page(struct entropy *e, struct session *s, const struct event
     KV_ASSERT(in->page.count <= SCAN_PAGE_MAX);
     int rc = in->page.status ? in->page.status : take_own(s, in);
     bool full = s->own_count + SCAN_PAGE_MAX > COMPARE_DIGESTS_MAX;
+    bool many = full || (s->frugal && s->own_count > TAKEOVER_FEW_ROWS);
     if (rc != KV_OK)
         session_fail(e, s, rc, t);
+    else if (many && s->takes && !s->hashed)
+        session_go_to(s, SESSION_TREES);
     else if (full)
-        session_go_to(s, s->takes && !s->hashed ? SESSION_TREES : SESSION_COMPARE);
+        session_go_to(s, SESSION_COMPARE);
     else
         read_own(e, s, t);
 }

@@ -267,9 +267,8 @@ void takeover_tick(struct entropy *e, const struct step *t)
         }
         p->giving++;
         all->wake_us = t->now.mono_us;
-        struct takeover how = want_of(e, first)->what;
-        how.filled |= how.hashes_after_first && want_of(e, first)->read;
-        session_begin_wanted(s, p->id, fill_batch(e, s, first, p->id, t->now.mono_us), &how);
+        session_begin_wanted(s, p->id, fill_batch(e, s, first, p->id, t->now.mono_us),
+                             &want_of(e, first)->what);
         session_due(e, s, t);
     }
 }

@@ -30,6 +30,7 @@
 #define TAKEOVER_SESSIONS        12u
 #define TAKEOVER_PER_SOURCE      2u
 #define TAKEOVER_BATCH           16u /* partitions of a session */
+#define TAKEOVER_FEW_ROWS        64u /* Their digests cost little more than hashes, and are found in one read. */
 #define TAKEOVER_GIVES           8u
 #define TAKEOVER_BUSY_PAGE_BYTES (64u << 10)
 #define TAKEOVER_RATE_BYTES      (UINT64_C(32) << 20) /* a second, of all sources together; the default */
@@ -43,8 +44,7 @@ struct takeover {
     uint8_t urgency; /* 1 or more: the highest comes first */
     bool filled;     /* much of it is here, most likely: hashes are compared before rows */
     bool mends;      /* this node is a home of it, or set aside and gives what it has; always with `filled` */
-    bool
-        hashes_after_first; /* Sources after the first are compared by hashes, which spares a link a digest per row. */
+    bool frugal;     /* Hashes are compared as soon as more than TAKEOVER_FEW_ROWS of a batch are here. */
 };
 
 /* From now on, until it is whole or cancelled, or a new ring comes. One that is wanted already is wanted like

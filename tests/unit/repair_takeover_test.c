@@ -66,6 +66,63 @@ static void here_already(bool expected)
     lab_destroy(lab);
 }
 
+/* Member 1 stands for the only source in the joiner's data centre. Returns the number of partitions. */
+static uint32_t want_across_sites(struct lab *lab)
+{
+    uint32_t count = 0;
+    for (uint32_t p = 0; p < lab->ring->value.partitions; p++) {
+        struct takeover t = {
+            .from = {.members = {1}, .count = 1, .needed = 2, .local_count = 1, .local_needed = 1},
+            .urgency = 1,
+            .frugal = true};
+        uint32_t homes[REPLICAS_MAX];
+        for (uint32_t i = ring_homes(lab->ring, p, homes); i-- > 0;)
+            if (homes[i] != 1)
+                t.from.members[t.from.count++] = homes[i];
+        if (t.from.count != 3)
+            continue;
+        assert_int_equal(takeover_want(lab->nodes[JOINER], lab->now, p, &t), KV_OK);
+        count++;
+    }
+    return count;
+}
+
+static uint32_t count_whole(struct lab *lab)
+{
+    uint32_t count = 0, partition;
+    while (takeover_whole(lab->nodes[JOINER], &partition))
+        count++;
+    return count;
+}
+
+static void the_own_datacenter_is_read_first(void **state)
+{
+    struct lab *lab = lab_joining(64, 8000, 100, 3);
+    lab_connect(lab);
+    uint32_t total = want_across_sites(lab);
+    lab_run(lab, 5 * SECOND);
+    assert_int_equal(count_whole(lab), total);
+    uint64_t local = takeover_counters(lab->nodes[1]).bytes_given;
+    assert_true(local > 100 * (uint64_t)lab->stores[JOINER].count);
+    assert_true(taken(lab).bytes - local < local / 100);
+    assert_true(lab->stores[JOINER].hashed > 0); /* The remote sources were not sent a digest of every row. */
+    lab_destroy(lab);
+}
+
+static void remote_sources_cannot_replace_a_local_one(void **state)
+{
+    struct lab *lab = lab_joining(64, 1000, 100, 4);
+    lab_connect(lab);
+    lab_reach(lab, 1, false);
+    uint32_t total = want_across_sites(lab);
+    lab_run(lab, 5 * SECOND);
+    assert_int_equal(count_whole(lab), 0);
+    lab_reach(lab, 1, true);
+    lab_run(lab, 5 * SECOND);
+    assert_int_equal(count_whole(lab), total);
+    lab_destroy(lab);
+}
+
 static void what_is_here_is_not_sent_again(void **state)
 {
     here_already(true);
@@ -417,6 +474,8 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_gained_is_streamed),
         cmocka_unit_test(what_is_here_is_not_sent_again),
+        cmocka_unit_test(the_own_datacenter_is_read_first),
+        cmocka_unit_test(remote_sources_cannot_replace_a_local_one),
         cmocka_unit_test(a_damaged_source_does_not_count),
         cmocka_unit_test(the_most_urgent_come_first),
         cmocka_unit_test(as_many_sources_are_read_as_are_needed),

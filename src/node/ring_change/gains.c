@@ -137,23 +137,13 @@ int gains_ring_set(struct node *n)
     return KV_OK;
 }
 
-static bool was_home(const struct node *n, uint32_t partition)
-{
-    struct ring_slot slots[REPLICAS_MAX];
-    for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;)
-        if (slots[i].from == n->self)
-            return true;
-    return false;
-}
-
 static void want_all(struct node *n)
 {
     struct gains *g = &n->gains;
-    bool datacenters = ring_value_has_datacenters(&n->ring->value);
+    /* Most sources then have nothing new, and a digest of every row would cross the link for each of them. */
+    bool frugal = ring_value_has_datacenters(&n->ring->value);
     for (uint32_t p = 0; p < n->partitions; p++) {
-        struct takeover t = {.urgency = URGENCY,
-                             .filled = g->begun_before || (datacenters && was_home(n, p)),
-                             .hashes_after_first = datacenters};
+        struct takeover t = {.urgency = URGENCY, .filled = g->begun_before, .frugal = frugal};
         if (!is_done(g, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
             takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
             g->note_us = n->now.mono_us + META_RETRY_US; /* all over again */
