@@ -36,6 +36,11 @@ static void learn_list(struct world *w)
     }
 }
 
+static void count_relayed(void *world, struct bytes key, const struct row *row, uint64_t began_hlc)
+{
+    ((struct world *)world)->relayed++;
+}
+
 static struct world *create(uint32_t members, uint32_t replicas, uint32_t position, uint32_t self_id)
 {
     struct world *w = calloc(1, sizeof *w);
@@ -51,7 +56,8 @@ static struct world *create(uint32_t members, uint32_t replicas, uint32_t positi
     w->next_id = 1000;
     w->self = self_id ? self_id : w->list[position];
     assert_int_equal(outbox_init(&w->out), KV_OK);
-    struct coord_config config = {.self = w->self, .value_max_bytes = VALUE_MAX_BYTES};
+    struct coord_config config = {
+        .self = w->self, .value_max_bytes = VALUE_MAX_BYTES, .relay = count_relayed, .settle_arg = w};
     assert_int_equal(coord_create(&config, &w->coord), KV_OK);
     coord_ring_set(w->coord, &(struct step){.now = w->now, .out = &w->out}, w->ring);
     for (uint32_t i = 0; i < members; i++)
@@ -196,7 +202,7 @@ void world_peer(struct world *w, uint32_t member, bool reachable)
     collect(w);
 }
 
-static void set_ring(struct world *w, struct ring *next)
+void world_adopt(struct world *w, struct ring *next)
 {
     assert_true(w->old_ring_count < sizeof w->old_rings / sizeof w->old_rings[0]);
     w->old_rings[w->old_ring_count++] = w->ring;
@@ -208,7 +214,7 @@ static void set_ring(struct world *w, struct ring *next)
 
 void world_ring(struct world *w, uint32_t replicas, const uint32_t *members, uint32_t count)
 {
-    set_ring(w, make_ring(w->ring->value.epoch + 1, replicas, members, count));
+    world_adopt(w, make_ring(w->ring->value.epoch + 1, replicas, members, count));
 }
 
 void world_change(struct world *w, const struct ring_spec *spec)
@@ -218,7 +224,7 @@ void world_change(struct world *w, const struct ring_spec *spec)
     next.epoch = spec->epoch ? spec->epoch : v->epoch + 1;
     next.replicas = v->replicas;
     next.since = spec->since ? spec->since : v->since ? v->since : next.epoch;
-    set_ring(w, rings_make(&next));
+    world_adopt(w, rings_make(&next));
 }
 
 void world_pick(struct world *w, const struct ring_spec *spec, uint32_t movers)

@@ -55,6 +55,7 @@ struct world {
     struct blob *blobs[BLOBS_MAX];                  /* payloads made, one reference kept of each */
     uint32_t blob_count;
     uint64_t next_id;
+    uint32_t relayed;                /* Rows that the coordinator has handed to the relay. */
     uint64_t answer_epoch;           /* of those that answer by hand; 0: ours, or with WRONG_RING the next */
     uint32_t accepted[ACCEPTED_MAX]; /* by the hlc a row was made with: the members that took it, bit by id */
 };
@@ -88,6 +89,9 @@ void world_peer(struct world *w, uint32_t member, bool reachable);
 
 /* Another ring: the next epoch, over the members listed. */
 void world_ring(struct world *w, uint32_t replicas, const uint32_t *members, uint32_t count);
+
+/* Any ring, which the world takes over. */
+void world_adopt(struct world *w, struct ring *next);
 
 /* The next ring of a change: phase, before, after, dead as `spec` says; epoch, since: as follows from the
  * ring before, unless they are given. */

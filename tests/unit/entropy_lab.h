@@ -508,7 +508,7 @@ static uint32_t lab_homes(const struct lab *lab, struct bytes key, uint32_t out[
 }
 
 /* A row at those of its homes whose bit is set. */
-static void lab_put(struct lab *lab, uint32_t i, uint64_t version, size_t bytes, uint32_t which)
+static inline void lab_put(struct lab *lab, uint32_t i, uint64_t version, size_t bytes, uint32_t which)
 {
     char text[LAB_KEY_MAX];
     struct bytes key = lab_key(i, text);

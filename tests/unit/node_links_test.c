@@ -1,0 +1,221 @@
+/* Member 1 of three in "eu", with three more members in "us". Every member is a replica of every key. */
+#include "unit/node_support.h"
+#include "unit/sites.h"
+
+#include "model/pack.h"
+
+static struct bench b;
+
+static void start(uint32_t eu, uint32_t peers)
+{
+    struct ring *ring = sites_ring((struct sites){.epoch = 1, .eu = eu, .us = 3, .factors = "eu=3,us=3"});
+    struct buf encoded = {0};
+    assert_int_equal(ring_value_encode(&ring->value, &encoded), KV_OK);
+    struct node_config *c = bench_config(eu + 3);
+    c->ring = buf_bytes(&encoded);
+    c->hlc_floor = hlc_from_ms(WALL_MS + HLC_RESERVE_MS);
+    c->hints_max_bytes = 1000;
+    bench_start(&b, c);
+    while (!meta_write(&b, META_FLOOR))
+        tick_at(&b, b.now.mono_us + 100000);
+    written(&b, meta_write(&b, META_FLOOR)->op, KV_OK);
+    for (uint32_t id = 2; id <= peers; id++)
+        peer_up(&b, id);
+    buf_deinit(&encoded);
+    ring_destroy(ring);
+}
+
+static int stop(void **state)
+{
+    bench_destroy(&b);
+    return 0;
+}
+
+static void lose(uint32_t member)
+{
+    step(&b, &(struct event){.type = EV_PEER_LOST, .peer = member});
+}
+
+static void write_directly(int stored)
+{
+    struct endpoint from = client(&b);
+    struct message m = write_of(&b, "k", "v");
+    m.write.flags = WRITE_RELAY;
+    say(&b, from, &m);
+    written(&b, effect(&b, EF_STORE_WRITE)->op, stored);
+    assert_int_equal(sent_to(&b, MSG_WRITE_ACK, from)->write_ack.status, stored);
+}
+
+static void a_direct_write_is_relayed_only_if_it_is_stored(void **state)
+{
+    start(3, 6);
+    write_directly(KV_E_FULL);
+    assert_int_equal(relay_link(b.node->links.relay, US).queued, 0);
+    write_directly(KV_OK);
+    tick_at(&b, b.now.mono_us + RELAY_LINGER_US);
+    assert_int_equal(links_lag_ms(b.node, US), RELAY_LINGER_US / 1000);
+    struct message ack = message_of(&b, MSG_RELAYED);
+    ack.id = sent(&b, MSG_RELAY)->id;
+    say(&b, to_peer(4), &ack);
+    assert_int_equal(links_lag_ms(b.node, US), 0);
+}
+
+static struct message batch_of(uint32_t rows, uint64_t age_ms)
+{
+    static struct page_entry entries[2 * RELAY_PUTS_MAX];
+    struct message m = message_of(&b, MSG_RELAY);
+    for (uint32_t i = 0; i < rows; i++)
+        entries[i] = (struct page_entry){.key = bytes_str("k"),
+                                         .row = {.kind = ROW_REGISTER, .stamp = {m.hlc, i + 1}}};
+    m.merge = (struct msg_merge){m.hlc - hlc_from_ms(age_ms), pack_rows(entries, rows)};
+    return m;
+}
+
+static void a_batch_is_acknowledged_by_a_local_quorum_and_keeps_its_age(void **state)
+{
+    start(3, 6);
+    struct endpoint from = member(&b, 4);
+    struct message m = batch_of(1, 5000), ack = message_of(&b, MSG_WRITE_ACK);
+    uint64_t began_hlc = m.merge.began_hlc;
+    say(&b, from, &m);
+    assert_int_equal(count_of(&b, EF_SEND), 2);
+    assert_int_equal(sent_to(&b, MSG_WRITE, to_peer(3))->write.began_hlc, began_hlc);
+    ack.id = sent_to(&b, MSG_WRITE, to_peer(2))->id;
+    written(&b, effect(&b, EF_STORE_WRITE)->op, KV_OK);
+    assert_null(sent(&b, MSG_RELAYED));
+    say(&b, to_peer(2), &ack);
+    assert_int_equal(sent_to(&b, MSG_RELAYED, from)->merged.status, KV_OK);
+    assert_int_equal(relay_link(b.node->links.relay, US).queued, 0);
+    assert_int_equal(coord_counters(b.node->coord).puts[OUTCOME_OK], 0);
+}
+
+static void bad_batches_are_refused(void **state)
+{
+    start(3, 6);
+    struct endpoint from = member(&b, 4);
+    struct message m = batch_of(1, ROW_AGE_MAX_MS + 1000);
+    say(&b, from, &m);
+    assert_int_equal(sent(&b, MSG_RELAYED)->merged.status, KV_E_STALE);
+    m = batch_of(0, 0);
+    m.merge.pack = blob_copy(bytes_str("no rows"));
+    say(&b, from, &m);
+    assert_int_equal(sent(&b, MSG_RELAYED)->merged.status, KV_E_MALFORMED);
+    lose(2);
+    lose(3);
+    m = batch_of(2 * RELAY_PUTS_MAX, 0);
+    say(&b, from, &m);
+    assert_int_equal(sent(&b, MSG_RELAYED)->merged.status, KV_E_UNAVAILABLE);
+}
+
+static void a_backlog_takes_few_slots_of_the_coordinator(void **state)
+{
+    start(3, 6);
+    struct endpoint from = member(&b, 4);
+    struct message m = batch_of(2 * RELAY_PUTS_MAX, 0);
+    say(&b, from, &m);
+    assert_int_equal(coord_in_flight(b.node->coord), RELAY_PUTS_MAX);
+}
+
+static void a_dead_link_puts_a_node_behind_only_for_global_reads(void **state)
+{
+    start(3, 6);
+    b.node->catchup.stage = CATCHUP_DONE;
+    peers_find(b.node, 2)->owes = peers_find(b.node, 3)->owes = false;
+    for (uint32_t id = 4; id <= 6; id++)
+        lose(id);
+    assert_true(catchup_behind_for(b.node, false));
+    assert_false(catchup_behind_for(b.node, true));
+    peer_up_keeping(&b, 4, 10);
+    for (uint32_t id = 2; id <= 3; id++)
+        catchup_told(b.node, peers_find(b.node, id), 1, false);
+    assert_true(catchup_behind_for(b.node, false));
+    assert_false(catchup_behind_for(b.node, true));
+    lose(2);
+    lose(3);
+    peer_up(&b, 2);
+    assert_true(catchup_behind_for(b.node, true));
+}
+
+static void the_loss_of_a_local_member_puts_its_queue_in_doubt(void **state)
+{
+    start(3, 6);
+    lose(5);
+    assert_int_equal(links_lag_ms(b.node, US), 0);
+    peers_find(b.node, 2)->health.said.behind_since_s[US] = (uint32_t)(b.now.wall_ms / 1000 - 20);
+    assert_in_range(links_lag_ms(b.node, US), 19000, 22000);
+    lose(2);
+    assert_in_range(links_lag_ms(b.node, US), 19000, 22000);
+    tick_at(&b, b.now.mono_us + RELAY_CALM_US);
+    assert_int_equal(b.node->health.audit.state, AUDIT_WAITING);
+    assert_int_not_equal(health_condition(b.node).missed_writes, 0);
+}
+
+static void another_data_centre_cannot_declare_a_local_member_dead(void **state)
+{
+    start(3, 6);
+    const struct gossip deaths[] = {{.member = 2, .generation = 1, .state = MEMBER_DEAD, .from = 4},
+                                    {.member = 5, .generation = 1, .state = MEMBER_DEAD, .from = 4}};
+    struct message m = message_of(&b, MSG_PING);
+    m.probe = (struct msg_probe){.from = 4, .from_generation = 1, .target = 1, .count = 2, .gossip = deaths};
+    step(&b, &(struct event){.type = EV_DATAGRAM, .datagram = {.from = addr_of(4), .message = &m}});
+    assert_true(peers_find(b.node, 2)->reachable);
+    assert_false(peers_find(b.node, 5)->reachable);
+}
+
+static bool takes_hint_for(uint32_t absent)
+{
+    char value[600] = {0};
+    memset(value, 'v', sizeof value - 1);
+    struct endpoint from = member(&b, absent == 2 ? 3 : 2);
+    struct message m = write_of(&b, "k", value);
+    m.write.hints[m.write.hint_count++] = absent;
+    say(&b, from, &m);
+    return effect(&b, EF_STORE_WRITE) != NULL;
+}
+
+static void hints_for_other_data_centres_get_half_of_the_room(void **state)
+{
+    start(3, 3);
+    assert_false(takes_hint_for(4));
+    assert_true(takes_hint_for(2));
+}
+
+static uint32_t temporary_replicas(void)
+{
+    for (uint32_t i = 0; i < b.node->peers.count; i++)
+        if (!b.node->peers.items[i].reachable)
+            b.node->peers.items[i].dead_since_us = 1;
+    b.node->standin.after_us = 1;
+    b.node->standin.look_us = 0;
+    tick_at(&b, b.now.mono_us + 1);
+    return b.node->standin.count;
+}
+
+static void a_dead_site_causes_no_temporary_replicas(void **state)
+{
+    start(5, 5);
+    assert_int_equal(temporary_replicas(), 0);
+}
+
+static void a_dead_local_member_causes_temporary_replicas(void **state)
+{
+    start(5, 4);
+    assert_in_range(temporary_replicas(), 1, ring_owned(b.node->ring, 5));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_direct_write_is_relayed_only_if_it_is_stored, stop),
+        cmocka_unit_test_teardown(a_batch_is_acknowledged_by_a_local_quorum_and_keeps_its_age, stop),
+        cmocka_unit_test_teardown(bad_batches_are_refused, stop),
+        cmocka_unit_test_teardown(a_backlog_takes_few_slots_of_the_coordinator, stop),
+        cmocka_unit_test_teardown(a_dead_link_puts_a_node_behind_only_for_global_reads, stop),
+        cmocka_unit_test_teardown(the_loss_of_a_local_member_puts_its_queue_in_doubt, stop),
+        cmocka_unit_test_teardown(another_data_centre_cannot_declare_a_local_member_dead, stop),
+        cmocka_unit_test_teardown(hints_for_other_data_centres_get_half_of_the_room, stop),
+        cmocka_unit_test_teardown(a_dead_site_causes_no_temporary_replicas, stop),
+        cmocka_unit_test_teardown(a_dead_local_member_causes_temporary_replicas, stop),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
