@@ -111,14 +111,19 @@ void conn_send_delayed(struct conn *c, struct bytes frame)
     frame_queued(c);
 }
 
-static void send_over_link(struct conn *c, const struct message *m, struct verdict v)
+static void count_frame(struct conn *c, const struct message *m, size_t bytes)
 {
-    size_t bytes = v.drop ? 0 : delay_send(c->shell, c, m, v.delay_ms);
     c->shell->counters.frames_out++;
     traffic_out(&c->shell->counters, m->type, bytes);
     if (c->member)
         node_count_traffic(c->shell->node, c->member, bytes, 0);
     count_answer(c, m, bytes);
+}
+
+static void send_over_link(struct conn *c, const struct message *m, struct verdict v)
+{
+    size_t bytes = v.drop ? 0 : delay_send(c->shell, c, m, v.delay_ms);
+    count_frame(c, m, bytes);
 }
 
 void conn_send(struct conn *c, const struct message *m)
@@ -144,10 +149,8 @@ void conn_send(struct conn *c, const struct message *m)
         return;
     }
     size_t bytes = output_size(out) - before;
-    c->shell->counters.frames_out++;
-    traffic_out(&c->shell->counters, m->type, bytes);
+    count_frame(c, m, bytes);
     c->shell->turn_output_bytes += bytes;
-    count_answer(c, m, bytes);
     frame_queued(c);
 }
 

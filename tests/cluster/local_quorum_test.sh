@@ -2,6 +2,7 @@
 # modes: asan
 # Local quorums in two data centres: what crosses the link, and what works while the link is cut.
 # With KV_LONG=1 the relay's queue also overflows, and anti-entropy has to bring the dropped writes.
+# shellcheck disable=SC2317 # Functions are called by name.
 # shellcheck source=tests/cluster/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -37,7 +38,7 @@ load eu direct/ 1000 --value-size 1000
 load eu coordinated/ 1000 --value-size 1000 --through-nodes
 soon "the relay empties its queues" 10 nothing_queued
 between "each put was relayed" 2000 "$(total datacenter_us_relay_delivered "${EU[@]}")" 2200
-between "each put crossed the link once" 0 $(($(link_bytes) - before)) $((2000 * 1000 * 19 / 10))
+between "each put crossed the link once" 2000000 $(($(link_bytes) - before)) $((2000 * 1000 * 19 / 10))
 check "the other data centre has the puts that clients coordinated" has_keys us direct/ 1000
 check "and those that nodes coordinated" has_keys us coordinated/ 1000
 
