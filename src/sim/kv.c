@@ -300,6 +300,11 @@ void sim_kv_set_datacenter(struct sim_kv *kv, const char *name)
     KV_ASSERT(client_use_datacenter(kv->core, &(struct kv_locality){.datacenter = name}) == KV_OK);
 }
 
+void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step)
+{
+    client_txn_stop_after(kv->core, step);
+}
+
 uint32_t sim_kv_pending(const struct sim_kv *kv)
 {
     return client_pending(kv->core);

@@ -35,6 +35,7 @@ void sim_kv_pause(struct sim_kv *kv, uint64_t us);
 
 /* Confines the handle to a data centre. It must not have been used yet. */
 void sim_kv_set_datacenter(struct sim_kv *kv, const char *name);
+void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step); /* See kv_txn_stop_after. */
 
 uint32_t sim_kv_pending(const struct sim_kv *kv);
 

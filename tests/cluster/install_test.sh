@@ -103,6 +103,10 @@ exits "and reads and counts" 0 '^greeting = hello.visits = 1$' timeout $((60 * P
 apps=$TOP/tests/cluster/apps
 compiles "an application with functions named as libkv's inner ones links" own_names "$CC" -std=gnu11 "$apps/own_names.c" "${FLAGS[@]}"
 exits "and they are not called" 0 '^2 found$' timeout $((60 * PATIENCE)) "$TMP/own_names" "$KV_NODES"
+compiles "an application with transactions links" transfer "$CC" -std=gnu11 "$apps/transfer.c" "${FLAGS[@]}"
+exits "and they commit, abort, and end with their handle" 0 \
+    '^transfer: ok.again: condition, alice has 20.largest: committed, 16777200 bytes.closed: 300 not applied$' \
+    timeout $((60 * PATIENCE)) "$TMP/transfer" "$KV_NODES" $((30000 * PATIENCE))
 compiles "the headers are C99 to the letter" c99.o "$CC" -std=c99 -pedantic -Wshadow -Wconversion -fsyntax-only -I"$ROOT/include" -x c "$ROOT/include/kv.h"
 
 read -ra KEYS_FLAGS <<<"$(pkg-config --cflags --libs libkvkeys 2>&1)"
