@@ -12,6 +12,8 @@
 
 #include "sim/kv.h"
 
+#define BANK_PREFIX "bank/"
+
 struct bank;
 struct run;
 

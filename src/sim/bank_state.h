@@ -7,7 +7,6 @@
 #include "sim/internal.h"
 #include "sim/serial_check.h"
 
-#define BANK_PREFIX     "bank/"
 #define BANK_CLIENTS    5u
 #define BANK_ACCOUNTS   4u
 #define BANK_FIRST_DUTY BANK_ACCOUNTS

@@ -6,6 +6,7 @@
 
 #include "client/follow.h"
 #include "model/flatten.h"
+#include "sim/bank.h"
 #include "sim/cached.h"
 #include "sim/internal.h"
 #include "sim/look.h"
@@ -89,12 +90,14 @@ static void on_event(const struct kv_event *e, void *arg)
             : e->kind == KV_EVENT_DELETED ? "deleted"
                                           : "expired",
             (unsigned long long)stamp.hlc);
-    if ((order < 0 && !f->rewinds) || (put && there && order == 0))
+    /* A write that is not decided yet can lose to a later lock, which shows the version before that write again. */
+    bool lockable = bytes_starts_with(bytes_of(e->key, e->key_len), bytes_str(BANK_PREFIX));
+    if ((order < 0 && !f->rewinds && !lockable) || (put && there && order == 0))
         wrong(f->all, "of an older version", e, before);
     if (!put && !there && order <= 0)
         wrong(f->all, "twice that a key is gone", e, before);
     bool undone = order < 0 || (e->kind == KV_EVENT_DELETED && order == 0);
-    if (undone && f->rewinds && !may_give_up(f, bytes_of(e->key, e->key_len), before))
+    if (undone && f->rewinds && !lockable && !may_give_up(f, bytes_of(e->key, e->key_len), before))
         wrong(f->all, "that a version is lost which a node still has", e, before);
     r->stamp = stamp;
     row_release(&r->row);
