@@ -235,6 +235,11 @@ def a_prefix_hides_everything_else(admin):
     equals("a WATCH outside the prefix aborts the next transaction", ["NOPERM", "OK", "QUEUED", True, 0],
            [app.word("WATCH", "secret/1"), app.word("MULTI"), app.word("SET", "app/unguarded", 1),
             "EXECABORT" in str(app("EXEC")), app("EXISTS", "app/unguarded")])
+    equals("every key of a command or script must be inside the prefix", ["NOPERM"] * 7,
+           [app.word(*line.split()) for line in (
+               "RENAME app/0 secret/0", "COPY secret/0 app/new", "COPY app/0 app/new DB 1", "MOVE app/0 1",
+               "ZUNIONSTORE secret/0 1 app/none", "ZUNIONSTORE app/new 1 secret/0", "EVAL return 2 app/0 secret/0")])
+    equals("the number of keys is not taken for a key", 0, app("ZUNIONSTORE", "app/new", 1, "app/none"))
     equals("REDIRECT does not tell another user's connection from none",
            app("CLIENT", "TRACKING", "on", "REDIRECT", 999999),
            app("CLIENT", "TRACKING", "on", "REDIRECT", admin("CLIENT", "ID")))

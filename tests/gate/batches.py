@@ -190,7 +190,7 @@ def watches(gate, other):
     # In some of these attempts, the tombstone has not reached every replica yet.
     missed = [r for r in (attempt(nothing, set_and_delete, 1) for _ in range(200)) if r != (NULL, 0)]
     report("EXEC notices a delete that has only just been decided", not missed, missed)
-    replies = pipeline(gate, [("WATCH", "a", "b"), ("MULTI",), ("SET", "a", 1), ("EXEC",), ("EXISTS", "a")])
+    replies = pipeline(gate, [("WATCH", "a", ""), ("MULTI",), ("SET", "a", 1), ("EXEC",), ("EXISTS", "a")])
     report("a transaction does not run after a refused WATCH",
            is_error(replies[3], "EXECABORT") and replies[4][1] == b"0", replies)
 
@@ -233,13 +233,6 @@ def competing_scripts(ports):
     report("and only its last attempt counts", stored == (":", b"%d" % applied), (stored, applied))
 
 
-def bitop(gate):
-    queued = pipeline(gate, [("MULTI",), ("BITOP", "NOT", "b", "b"), ("EXEC",)])[1]
-    called = ask(gate, "EVAL", "return redis.call('BITOP', 'NOT', KEYS[1], KEYS[1])", 1, "b")
-    report("BITOP on one key is not refused as a command on several keys",
-           is_error(queued, "UNSUPPORTED") and is_error(called, "UNSUPPORTED"), (queued, called))
-
-
 def fresh_reads(port, other):
     """A change that finds nothing to do must still see every write that completed before it began."""
     stop = threading.Event()
@@ -275,7 +268,6 @@ def main():
     watches(gate, other)
     competing_pipelines(ports[1:])
     competing_scripts(ports[1:])
-    bitop(gate)
     fresh_reads(ports[1], other)
 
 

@@ -126,11 +126,12 @@ def check_key_positions():
     known = {info[0]: info for info in theirs("COMMAND")}
     different = [info[0] for info in ours("COMMAND")
                  if info[0] in known and positions(info) != positions(known[info[0]])]
-    # Redis describes OBJECT by its subcommands, and BITOP's destination by a specification of its own.
-    equals("COMMAND has the key positions of Redis", ["bitop", "object"], different)
+    # Redis describes OBJECT by its subcommands.
+    equals("COMMAND has the key positions of Redis", ["object"], different)
     commands = ["GET a", "GET a b", "PING a", "NONSENSE a", "MSET a 1 b 2", "BLPOP a b 0", "BITOP AND a b c",
                 "EVAL s 0", "EVAL s 2 a b c", "EVAL s 3 a", "ZUNION 2 a b WITHSCORES", "ZUNION 3 a", "ZUNION x a",
-                "BLMPOP 0 2 a b LEFT", "OBJECT ENCODING a"]
+                "BLMPOP 0 2 a b LEFT", "OBJECT ENCODING a", "ZUNIONSTORE a 2 b c WEIGHTS 1 2",
+                "ZUNIONSTORE a 2 b", "BLMOVE a b LEFT LEFT 0", "COPY a b DB 1"]
     equals("and so has COMMAND GETKEYS",
            *([client("COMMAND GETKEYS", line) for line in commands] for client in (theirs, ours)))
 

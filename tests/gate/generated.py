@@ -26,7 +26,7 @@ REFUSALS = [
     ("SETRANGE|SETBIT|BITFIELD", "UNSUPPORTED string exceeds maximum allowed size"),
     ("P?EXPIRE(AT)?|P?SETEX|SET|GETEX", "UNSUPPORTED a TTL is limited"),
     ("[SZ]RANDMEMBER|HRANDFIELD", "OVERLOADED (a negative count is limited|the reply would)"),
-    ("BITOP", "CROSSSLOT|UNSUPPORTED"),
+    ("MOVE|COPY", "CROSSSLOT"),
 ]
 # Then the commands that may get another reply, with the gateway's error and Redis's reply.
 OTHER_REPLIES = [
@@ -35,7 +35,7 @@ OTHER_REPLIES = [
     # Only cursors that a gateway could have returned are valid.
     ("SCAN", "ERR invalid cursor", r"\*"),
     # In Redis 7.0, a huge timeout overflows.
-    ("B.*POP.*", "ERR timeout is out of range", "-ERR timeout is negative"),
+    ("B.*POP.*|BLMOVE", "ERR timeout is out of range", "-ERR timeout is negative"),
 ]
 # These refusals depend on the machine's speed. After TIMEOUT, the data is unknown.
 SLOW = re.compile("TIMEOUT |OVERLOADED .*script.* (time|second|ms)")
@@ -74,11 +74,11 @@ def pipeline(connection, commands):
     return replies
 
 
-def run_plain(connection, commands, _key):
+def run_plain(connection, commands, _keys):
     return pipeline(connection, commands)
 
 
-def run_multi(connection, commands, _key):
+def run_multi(connection, commands, _keys):
     """Returns a reply for each command: that of EXEC if there is one, otherwise the one it got when it was queued."""
     _, *queued, executed = pipeline(connection, [["MULTI"], *commands, ["EXEC"]])
     if executed[0] == "*":
@@ -87,9 +87,9 @@ def run_multi(connection, commands, _key):
     return [executed if reply == ("+", b"QUEUED") else reply for reply in queued]
 
 
-def run_script(connection, commands, key):
+def run_script(connection, commands, keys):
     arguments = [word for words in commands for word in (str(len(words)), *words)]
-    (reply,) = pipeline(connection, [["EVAL", SCRIPT, "1", key, *arguments]])
+    (reply,) = pipeline(connection, [["EVAL", SCRIPT, str(len(keys)), *keys, *arguments]])
     return reply[1] if reply[0] == "*" else [reply] * len(commands)
 
 
@@ -115,7 +115,7 @@ def changed_after_7_0(run, words):
     """Whether later versions of Redis differ from 7.0, which the gateway follows here."""
     name, second = words[0], (words + ["0", "0"])[2]
     return (
-        (run is run_script and name in ("BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "WAIT"))
+        (run is run_script and name in ("BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX", "BLMOVE", "BRPOPLPUSH", "WAIT"))
         or (name.endswith("SCAN") and not second.isdigit())
         or (name == "LREM" and integer(second) == -(2**63))
         or (name == "LSET" and abs(integer(second) or 0) >= 2**31)  # They truncate the index.
@@ -124,8 +124,9 @@ def changed_after_7_0(run, words):
 
 def may_be_refused(words):
     """Whether a command has an argument that is beyond one of the gateway's limits."""
-    limited = any(re.fullmatch(names, words[0]) for names, _ in REFUSALS[1:])
-    return words[0] == "BITOP" or (limited and any(abs(integer(w.lstrip("#")) or 0) > 10**5 for w in words[2:]))
+    limited = any(re.fullmatch(names, words[0]) for names, _ in REFUSALS[1:-1])
+    other_database = words[0] == "MOVE" or (words[0] == "COPY" and "DB" in words)
+    return other_database or (limited and any(abs(integer(w.lstrip("#")) or 0) > 10**5 for w in words[2:]))
 
 
 def in_order(reply, width):
@@ -212,16 +213,16 @@ class Comparison:
             theirs, ours = in_order(theirs, UNORDERED[name]), in_order(ours, UNORDERED[name])
         return len(theirs[1]) == len(ours[1]) and all(self.same(words, a, b) for a, b in zip(theirs[1], ours[1]))
 
-    def run_gate(self, run, commands, key, connection=None):
+    def run_gate(self, run, commands, keys, connection=None):
         self.sent[run].update(words[0] for words in commands)
-        replies = run(connection or self.gate, commands, key)
+        replies = run(connection or self.gate, commands, keys)
         if any(error_of(reply).startswith("TIMEOUT") for reply in replies):
             raise TimedOut
         return replies
 
-    def compare(self, run, commands, key=None):
+    def compare(self, run, commands, keys=None):
         """Runs one batch on both servers."""
-        replies = self.run_gate(run, commands, key)
+        replies = self.run_gate(run, commands, keys)
         accepted = []
         for words, reply in zip(commands, replies):
             error = error_of(reply).removeprefix("EXECABORT ")
@@ -238,7 +239,7 @@ class Comparison:
                 accepted.append((["SREM", words[1], *members], (":", b"%d" % len(members))))
             else:
                 accepted.append((words, reply))
-        for (words, ours), theirs in zip(accepted, run(self.redis, [words for words, _ in accepted], key)):
+        for (words, ours), theirs in zip(accepted, run(self.redis, [words for words, _ in accepted], keys)):
             if not self.same(words, theirs, ours):
                 self.differences[run].append((words, theirs, ours))
 
@@ -251,11 +252,11 @@ class Comparison:
             if not self.same(words, theirs, ours):
                 self.differences[run].append((words, theirs, ours))
 
-    def draw(self, run, group, count, key=None, accept=lambda words: True):
+    def draw(self, run, group, count, keys=None, accept=lambda words: True):
         commands = []
         while len(commands) < count:
             own = group or self.random.choice(DATA_GROUPS)
-            words = self.grammar.command(own, self.grammar.template(own), key)
+            words = self.grammar.command(own, self.grammar.template(own), keys)
             if self.is_comparable(run, words) and accept(words):
                 commands.append(words)
         return commands
@@ -264,29 +265,29 @@ class Comparison:
         """Every template in a batch of its own, where a wrong command cannot hide another."""
         for group in DATA_GROUPS + ["key"]:
             for template in TEMPLATES[group]:
-                key = self.grammar.key(group)
-                words = self.grammar.command(group, template, None if run is run_plain else key)
+                keys = self.grammar.keys(group)
+                words = self.grammar.command(group, template, None if run is run_plain else keys)
                 if self.is_comparable(run, words):
-                    self.compare(run, [words], key)
+                    self.compare(run, [words], keys)
                 else:
-                    self.uncompared.append((run, words, key))
+                    self.uncompared.append((run, words, keys))
 
     def large_batch(self, run, group, count):
-        key = self.grammar.key(group)
+        keys = self.grammar.keys(group)
         if run is run_plain:
             self.compare(run, self.draw(run, None, count))
         else:
-            commands = self.draw(run, group, count, key, lambda w: self.grammar.has_arity(w) and not may_be_refused(w))
-            self.compare(run, commands, key)
+            commands = self.draw(run, group, count, keys, lambda w: self.grammar.has_arity(w) and not may_be_refused(w))
+            self.compare(run, commands, keys)
 
     def server_commands(self, run):
         """Each runs on a new connection. The servers must agree on whether it is an error."""
         for template in TEMPLATES["server"]:
-            words = self.grammar.command("server", template, "string0")
+            words = self.grammar.command("server", template, ["string0"])
             gate, redis = self.connect(self.ports[1]), self.connect(self.ports[0])
-            ours = self.try_on(lambda: self.run_gate(run, [words], "string0", gate))
+            ours = self.try_on(lambda: self.run_gate(run, [words], ["string0"], gate))
             if self.is_comparable(run, words) and not REFUSAL.match(error_of(ours)):
-                theirs = self.try_on(lambda: run(redis, [words], "string0"))
+                theirs = self.try_on(lambda: run(redis, [words], ["string0"]))
                 if (theirs[0] == "-") != (ours[0] == "-") and not is_known_difference(words[0], theirs, ours):
                     self.differences[run].append((words, theirs, ours))
             for connection in gate, redis:
@@ -310,8 +311,8 @@ class Comparison:
             for _ in range(2):
                 self.each_template(run)
                 self.compare_data(run)
-            for how, words, key in self.uncompared:
-                self.run_gate(how, [words], key)
+            for how, words, keys in self.uncompared:
+                self.run_gate(how, [words], keys)
             self.server_commands(run)
 
 

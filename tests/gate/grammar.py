@@ -10,7 +10,7 @@ TEMPLATES = {
         SET k v|SET k n|SET k v [NX] [XX] [GET] [PX t] [KEEPTTL]|SET k v EXAT t [EXAT t]|SET k v IFEQ v|STRLEN k
         SETRANGE k n v|SUBSTR k n n|BITCOUNT k [n n] [BIT]|BITPOS k 1 [n] [n] [BYTE]|BITPOS k 0 [n] [n] [BIT]
         GETBIT k n|SETBIT k n 1|BITFIELD k [OVERFLOW w] {INCRBY i n n} [SET i #1 n] [GET i n]|BITFIELD_RO k {GET i n}
-        BITOP XOR k {k}|BITOP NOT k k""",
+        BITOP XOR k {k}|BITOP NOT k k|MSETNX {k v}""",
     "hash": """
         HDEL k {f}|HEXISTS k f|HGET k f|HGETALL k|HINCRBY k f n|HINCRBYFLOAT k f s|HKEYS k|HLEN k|HMGET k {f}
         HMSET k {f v}|HSET k {f v}|HSET k {f n}|HSETNX k f v|HSTRLEN k f|HVALS k|HRANDFIELD k [n] [WITHVALUES]
@@ -21,10 +21,12 @@ TEMPLATES = {
         LINDEX k n|LINSERT k BEFORE v v|LINSERT k AFTER v v|LLEN k|LPOP k [n]|RPOP k [n]|LPUSH k {v}|RPUSH k {v} {v}
         LPUSHX k {v}|RPUSHX k {v}|LPOS k v [RANK n] [COUNT n] [MAXLEN n]|LRANGE k n n|LREM k n v|LSET k n v
         LTRIM k n n|BLPOP {k} 0|BRPOP {k} 0|LMPOP 1 k LEFT [COUNT n]|LMPOP 2 k k RIGHT [COUNT n]
-        BLMPOP 0 2 k k LEFT [COUNT n]|RPUSH k {v} {v}""",
+        BLMPOP 0 2 k k LEFT [COUNT n]|RPUSH k {v} {v}|LMOVE k k e e|RPOPLPUSH k k|BLMOVE k k e e 0
+        BRPOPLPUSH k k 0""",
     "set": """
         SADD k {f} {f}|SADD k {n}|SCARD k|SDIFF {k}|SINTER {k}|SUNION {k}|SINTERCARD 2 k k [LIMIT n]|SISMEMBER k f
-        SMEMBERS k|SMISMEMBER k {f}|SPOP k [n]|SRANDMEMBER k [n]|SREM k {f}|SSCAN k 0 [MATCH g] [COUNT n]""",
+        SMEMBERS k|SMISMEMBER k {f}|SPOP k [n]|SRANDMEMBER k [n]|SREM k {f}|SSCAN k 0 [MATCH g] [COUNT n]
+        SMOVE k k f|SDIFFSTORE k {k}|SINTERSTORE k {k}|SUNIONSTORE k {k}""",
     "zset": """
         ZADD k [o] [o] {s f}|ZADD k {s f} {s f}|ZADD k [o] INCR s f|ZCARD k|ZCOUNT k b b|ZINCRBY k s f|ZMSCORE k {f}
         ZDIFF 2 k k [WITHSCORES]|ZINTER 2 k k [WEIGHTS s s] [AGGREGATE MIN] [WITHSCORES]|ZINTERCARD 2 k k [LIMIT n]
@@ -33,14 +35,18 @@ TEMPLATES = {
         ZRANGEBYSCORE k b b [WITHSCORES] [LIMIT n n]|ZREVRANGEBYSCORE k b b [WITHSCORES] [LIMIT n n]
         ZRANK k f [WITHSCORE]|ZREVRANK k f [WITHSCORE]|ZREMRANGEBYRANK k n n|ZREMRANGEBYSCORE k b b
         ZREVRANGE k n n [WITHSCORES]|ZSCAN k 0 [MATCH g] [COUNT n]|BZPOPMIN {k} 0|BZPOPMAX {k} 0
-        ZMPOP 1 k MIN [COUNT n]|ZMPOP 2 k k MAX [COUNT n]|BZMPOP 0 2 k k MIN [COUNT n]""",
+        ZMPOP 1 k MIN [COUNT n]|ZMPOP 2 k k MAX [COUNT n]|BZMPOP 0 2 k k MIN [COUNT n]|ZDIFFSTORE k 2 k k
+        ZINTERSTORE k 2 k k [WEIGHTS s s] [AGGREGATE MAX]|ZUNIONSTORE k 2 k k [WEIGHTS s s] [AGGREGATE MIN]
+        ZUNIONSTORE k 1 k [WITHSCORES]|ZRANGESTORE k k n n [REV] [WITHSCORES]
+        ZRANGESTORE k k b b BYSCORE [REV] [LIMIT n n]""",
     # A range of names is defined only if all scores are equal, so these sets have their own keys and ZADD.
     "lex": """
         ZADD k {0 f} {0 f}|ZLEXCOUNT k l l|ZRANGEBYLEX k l l [LIMIT n n]|ZREVRANGEBYLEX k l l [LIMIT n n]
-        ZREMRANGEBYLEX k l l|ZRANGE k l l BYLEX [REV] [LIMIT n n]""",
+        ZREMRANGEBYLEX k l l|ZRANGE k l l BYLEX [REV] [LIMIT n n]|ZRANGESTORE k k l l BYLEX [REV] [LIMIT n n]""",
     "key": """
         DEL {k}|UNLINK {k}|EXISTS {k}|TOUCH {k}|TYPE k|EXPIRE k t [c] [c]|PEXPIRE k t [c]|EXPIREAT k t [c]|TTL k
-        PEXPIREAT k t [c]|PERSIST k|PTTL k|EXPIRETIME k|PEXPIRETIME k|ECHO v|PING [v]""",
+        PEXPIREAT k t [c]|PERSIST k|PTTL k|EXPIRETIME k|PEXPIRETIME k|ECHO v|PING [v]
+        RENAME k k|RENAMENX k k|COPY k k [REPLACE]|COPY k k [DB n] [REPLACE]|MOVE k n""",
     # These change the connection, or their replies describe the server.
     "server": """
         AUTH v [v]|CLIENT ID|CLIENT SETNAME v|CLIENT GETNAME|CLIENT SETINFO LIB-NAME x|CLIENT INFO|CLIENT LIST
@@ -68,6 +74,7 @@ ARGUMENTS = {
     "b": SCORES + ["(1", "(2", "+inf"],
     "l": ["-", "+", "[a", "(a", "[c", "(b", "["],
     "g": ["*", "a*", "?", "[ab]", "[^a", "\\"],
+    "e": ["LEFT", "RIGHT"],
     "o": ["NX", "XX", "GT", "LT", "CH"],
     "c": ["NX", "XX", "GT", "LT"],
     "i": ["u1", "u8", "i5", "u63", "i64"],
@@ -84,8 +91,9 @@ EXTREMES = [str(sign * number) for number in BOUNDARIES for sign in (1, -1)] + [
 SECONDS_OR_MS = {"EX": 1, "PX": 1000, "EXAT": 1, "PXAT": 1000}
 TIME_AT_2 = re.compile(r"H?(P?)(EXPIRE|EXPIREAT|SETEX)")
 KEY_COUNT_AT = dict.fromkeys("SINTERCARD ZDIFF ZINTER ZINTERCARD ZUNION LMPOP ZMPOP".split(), 1)
-KEY_COUNT_AT |= {"BLMPOP": 2, "BZMPOP": 2}
-TIMEOUT_AT = dict.fromkeys("BLPOP BRPOP BZPOPMIN BZPOPMAX WAIT".split(), -1) | {"BLMPOP": 1, "BZMPOP": 1}
+KEY_COUNT_AT |= dict.fromkeys("BLMPOP BZMPOP ZDIFFSTORE ZINTERSTORE ZUNIONSTORE".split(), 2)
+TIMEOUT_AT = dict.fromkeys("BLPOP BRPOP BZPOPMIN BZPOPMAX BLMOVE BRPOPLPUSH WAIT".split(), -1)
+TIMEOUT_AT |= {"BLMPOP": 1, "BZMPOP": 1}
 YEAR_2100 = 4102444800
 
 
@@ -105,20 +113,24 @@ class Grammar:
             group = self.random.choice(DATA_GROUPS[:-1])
         return group + self.random.choice("01")
 
+    def keys(self, group):
+        """The keys of a transaction or script: mostly one or two, and sometimes three."""
+        return sorted({self.key(group) for _ in range(3)})
+
     def template(self, group):
         return self.random.choice(TEMPLATES["key" if self.random.random() < 0.1 else group])
 
-    def command(self, group, template, key=None):
-        """Half of the commands follow the template. With `key`, every key of the command is that key."""
+    def command(self, group, template, keys=None):
+        """Half of the commands follow the template. With `keys`, the command uses no other keys."""
         r = self.random
         text = re.sub(r"\[(.*?)\]", lambda part: r.choice(["", part[1]]), template)
         text = re.sub(r"\{(.*?)\}", lambda part: " ".join([part[1]] * r.randint(1, 3)), text)
         words = [self.key(group) if w == "k" else r.choice(ARGUMENTS.get(w, [w])) for w in text.split()]
         while r.random() < 0.5 and (group, words[0]) != ("lex", "ZADD"):
             self.mutate(words)
-        if key:
+        if keys:
             for i in self.key_positions(words):
-                words[i] = key
+                words[i] = r.choice(keys)
         self.spread_times(words)
         self.shorten_timeout(words)
         return words
@@ -143,7 +155,8 @@ class Grammar:
         if words[0] in KEY_COUNT_AT:
             at = KEY_COUNT_AT[words[0]]
             count = integer(words[at]) if at < len(words) else None
-            return range(at + 1, min(at + 1 + (count or 0), len(words)))
+            destination = [1] if words[0].endswith("STORE") and len(words) > 1 else []
+            return [*destination, *range(at + 1, min(at + 1 + (count or 0), len(words)))]
         _, first, last, step = self.table[words[0]]
         return range(first, min(last + 1 if last > 0 else len(words) + last + 1, len(words)), step) if first else []
 

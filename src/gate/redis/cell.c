@@ -52,7 +52,7 @@ void cell_deinit(struct cell *cell)
 
 size_t cell_bytes(const struct cell *cell)
 {
-    return cell->arena.used_bytes + cell->saved_arena.used_bytes + cell->now.outbox_len;
+    return cell->arena.used_bytes + cell->saved_arena.used_bytes;
 }
 
 static bool needs_encoding(const struct cell_state *state)
@@ -116,7 +116,6 @@ void cell_rollback(struct cell *cell)
 void cell_discard(struct cell *cell)
 {
     cell->now.changed = cell->saved.changed = false;
-    cell->now.outbox_len = cell->saved.outbox_len = 0;
 }
 
 void cell_compact(struct cell *cell)
@@ -173,6 +172,25 @@ static void note_change(struct cell *cell, bool there)
     now->there = there;
     now->changed = true;
     cell->version++;
+}
+
+int cell_copy(struct cell *to, struct cell *from)
+{
+    int rc = cell_encode(from);
+    if (rc == KV_OK)
+        rc = replace(to, from->now.value);
+    if (rc != KV_OK)
+        return rc;
+    note_change(to, true);
+    to->now.ttl_ms = from->now.ttl_ms;
+    to->now.until = from->now.until;
+    to->now.same_ttl = false;
+    return KV_OK;
+}
+
+void cell_remove(struct cell *cell)
+{
+    note_change(cell, false);
 }
 
 struct items cell_items(struct cell *cell)

@@ -20,14 +20,11 @@ struct cell_state {
     uint64_t ttl_ms;    /* 0: no TTL */
     bool until;         /* `ttl_ms` is a time, as with KV_UNTIL. */
     bool same_ttl;      /* The TTL is the stored one. */
-    size_t outbox_len;  /* The valid bytes of step_cell.outbox. */
 };
 
 /* A cell points into itself, so it must not be moved. */
 struct cell {
     struct bytes key; /* data NULL: a script without keys */
-    bool script;      /* A script has called the current command, */
-    bool resp2;       /* and wants the reply in RESP2. */
     struct cell_state now, saved;
     struct arena arena;
     struct arena saved_arena; /* The arena of `saved` after `now` has moved to a new one; otherwise empty. */
@@ -57,6 +54,9 @@ void cell_compact(struct cell *cell);
 int cell_update(struct cell *cell, const struct kv_update *u, bool until, uint64_t now_ms, kv_result_fn done,
                 void *arg);
 int cell_encode(struct cell *cell);
+
+int cell_copy(struct cell *to, struct cell *from); /* Copies an existing value with its TTL. */
+void cell_remove(struct cell *cell);
 
 /* Pads a string with zeros to at least `len` bytes and returns its first byte, or NULL without memory. The caller may change
  * the bytes from `from` on, and then passes `now.value` to cell_update, which does not copy it. */

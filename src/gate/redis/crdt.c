@@ -36,8 +36,8 @@ static const struct bytes *find_covered_key(const struct command *c)
     struct key_spec spec = key_spec_of(c->info);
     int64_t count = key_spec_count(spec, c->argv, c->argc);
     for (int64_t i = 0; i < count; i++)
-        if (has_prefix(c->gate->o, c->argv[spec.first + i * spec.step]))
-            return &c->argv[spec.first + i * spec.step];
+        if (has_prefix(c->gate->o, c->argv[key_spec_index(spec, i)]))
+            return &c->argv[key_spec_index(spec, i)];
     return NULL;
 }
 

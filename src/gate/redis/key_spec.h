@@ -11,6 +11,7 @@ enum key_spec_kind {
     KEY_SPEC_NONE,
     KEY_SPEC_RANGE,    /* From `first` to `last`. A negative `last` counts from the end. */
     KEY_SPEC_COUNTED,  /* The argument before `first` is the number of keys. */
+    KEY_SPEC_STORED,   /* `first` is a destination. The number of further keys and those keys follow it. */
     KEY_SPEC_CHANNELS, /* A range of shard channels, which clients route like keys. */
 };
 
@@ -22,7 +23,10 @@ struct key_spec {
 struct key_spec key_spec_of(const struct command_info *info);
 
 /* Returns the number of keys in a command, or -1 if its count of keys is invalid. Channels are not keys. The command must
- * have the right arity. Key i is argv[spec.first + i * spec.step]. */
+ * have the right arity. */
 int64_t key_spec_count(struct key_spec spec, const struct bytes *argv, uint32_t argc);
+
+/* Returns the index of key `i` among the arguments. */
+int64_t key_spec_index(struct key_spec spec, int64_t i);
 
 #endif

@@ -1,6 +1,7 @@
 #include "gate/redis/precheck.h"
 
 #include "gate/redis/redis.h"
+#include "gate/redis/transfer.h"
 #include "kv_keys.h"
 
 #define SMALLEST_VALUE_LIMIT_BYTES (1u << 20) /* the least that kvd --value-max accepts */
@@ -9,7 +10,7 @@ static bool check_keys(struct command *c)
 {
     struct bytes prefix = bytes_str(kv_permitted_prefix(c->gate->kv));
     uint32_t end = command_key_end(c);
-    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step) {
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i)) {
         if (!bytes_starts_with(c->argv[i], prefix)) {
             command_fail_status(
                 c, KV_E_NOT_PERMITTED, false,
@@ -46,7 +47,7 @@ static bool check_mset(struct command *c)
     return true;
 }
 
-/* A SET with an option other than a TTL is allowed only in a transaction on one key, which is atomic. */
+/* A SET with an option other than a TTL is allowed only in an atomic transaction. */
 static bool check_set(struct command *c)
 {
     if (c->argc >= 5) {
@@ -62,7 +63,7 @@ bool precheck_command(struct command *c)
     void (*run)(struct command *) = c->info->run;
     if (!check_keys(c))
         return false;
-    if (run == run_mset)
+    if (run == run_mset || run == run_msetnx)
         return check_mset(c);
     if (run == run_set)
         return check_set(c);

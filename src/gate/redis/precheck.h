@@ -1,4 +1,4 @@
-/* A command or transaction on several keys is not atomic, so it cannot be undone after a refusal. These checks find, before
+/* A command or transaction that runs key by key cannot be undone after a refusal. These checks find, before
  * the first write, the refusals that depend only on the arguments. */
 #ifndef GATE_REDIS_PRECHECK_H
 #define GATE_REDIS_PRECHECK_H

@@ -14,10 +14,11 @@
  *     redis_wait.c     BLPOP and its kin, which wait for an element
  *     redis_modify.c   read, work out, and write if nothing changed meanwhile
  *     redis_share.c    the line of changes that wait for a key (step.h)
- *     redis_round.c    several changes of one key in one compare-and-set
+ *     redis_round.c    several changes in one compare-and-set or transaction (round.h)
+ *     transfer.c       RENAME, COPY, MOVE and MSETNX
  *     redis_known.c    values that were written last: a key's next change need not ask first
  *     redis_bits.c     single bits
- *     redis_step.c     what commands ask of the cluster; several on one key as one step
+ *     redis_step.c     what commands ask of the cluster; several as one step
  *     redis_multi.c    MULTI; redis_exec.c and redis_watch.c have the rest (multi.h)
  *     lua/             EVAL and SCRIPT
  *     redis_walk.c     commands on all keys
@@ -64,6 +65,7 @@
 #define REDIS_NAME_MAX      64u
 #define COMMAND_ARENA_BYTES (64u << 20) /* at most, of one command */
 #define KEYS_COUNTED        (-100) /* command_info.last: the word before the first key says how many there are */
+#define KEYS_STORED         (-101)  /* The same for the keys from word 3 on. Word 1 is the destination. */
 #define REDIS_VERSION       "7.4.0" /* whose commands these are. Below 7.4 redis-py keeps no values */
 
 /* What a command does to its key, and so which others have to be over before it begins. */
@@ -201,6 +203,7 @@ struct command {
     struct in_line place;
     struct charge charge;
     bool follows;             /* It is pipelined behind another command on its key. */
+    bool key_by_key;          /* Its keys cannot be changed atomically: see step_fall_back. */
     bool released;            /* It is a member of a transaction on several keys, which EXEC has released. */
     kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
     struct waiter *waiter;    /* it waits until a key has something */
@@ -226,7 +229,8 @@ struct redis {
     struct log_limit shed_log;
     struct tasks tasks;
     struct type_jobs type_jobs;
-    struct map lines;         /* by their keys' hashes: redis_share.c */
+    struct map lines; /* by their keys' hashes: redis_share.c */
+    uint64_t next_ticket;
     struct scripts *scripts;  /* lua/eval.c */
     struct last_value *known; /* redis_known.c; NULL: nothing yet */
     size_t known_bytes;
@@ -329,9 +333,12 @@ void run_command(struct command *c);
 
 /* ---- redis_db.c ---- */
 bool command_place(struct command *c, struct bytes *key);
+bool command_place_in(struct command *c, uint32_t database, struct bytes *key);
 bool command_place_keys(struct command *c); /* from names in the connection's database to those in the store;
                                                false after an answer */
 uint32_t command_key_end(const struct command *c); /* behind the last word that is a key; 0: none is */
+uint32_t command_next_key(const struct command_info *info,
+                          uint32_t i); /* The index of the key after word `i`. */
 
 /* ---- redis_walk.c ---- */
 struct key_counts *redis_key_counts(const struct redis_conn *conn);
@@ -391,9 +398,12 @@ void command_get_all(struct command *c, const struct bytes *keys, uint32_t count
 
 /* ---- redis_wait.c ---- */
 bool wait_passes_over(const struct command *c, const struct modified *now); /* the key has nothing to pop */
-uint32_t waits_blocked(const struct redis *redis);                          /* counts the blocked clients */
-void wait_for_more(struct command *c);                                      /* its key has nothing */
-void wait_over(struct command *c);                                          /* it is answered */
+bool wait_found_nothing(
+    const struct command *c); /* A round has run a blocking move, whose source is empty. */
+bool wait_is_blocked(const struct redis_conn *conn);
+uint32_t waits_blocked(const struct redis *redis); /* counts the blocked clients */
+void wait_for_more(struct command *c);             /* its key has nothing */
+void wait_over(struct command *c);                 /* it is answered */
 void wait_leave(struct redis_conn *conn);
 void waits_redirect(struct redis *redis); /* Answers MOVED to blocked clients whose slot has moved. */
 void waits_start(struct redis *redis);
@@ -444,6 +454,8 @@ bool own_is_later(const struct redis_conn *conn, struct bytes key, const struct 
 bool multi_waits(struct command *c); /* the command waits for EXEC, or has been refused */
 bool multi_goes(
     struct redis_conn *conn); /* after EXEC, lets those that have waited go first; false: no memory */
+/* Lets the queued commands of the EXEC `c` run one by one, if they can do without atomicity. */
+bool multi_release(struct command *c);
 void multi_reset(struct redis_conn *conn);
 void multi_deinit(struct multi *m);
 
@@ -486,6 +498,9 @@ void run_object(struct command *c);
 void run_type_read(struct command *c);
 void run_type_change(struct command *c);
 void run_type_several(struct command *c);
+void run_type_store(struct command *c);
+void run_type_move(struct command *c);
+void run_blocking_move(struct command *c);
 void run_blocking(struct command *c);
 void run_multi_pop(struct command *c);
 void run_scan(struct command *c);

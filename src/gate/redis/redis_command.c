@@ -66,12 +66,9 @@ static const char *key_flags(const struct command_info *info, struct key_spec sp
     return strstr(info->flags, "readonly") ? "RO access" : "RW access update";
 }
 
-static void reply_key_specs(struct reply *reply, const struct command_info *info, struct key_spec spec)
+static void reply_key_spec(struct reply *reply, const struct command_info *info, struct key_spec spec)
 {
     bool counted = spec.kind == KEY_SPEC_COUNTED;
-    reply_array(reply, spec.kind != KEY_SPEC_NONE);
-    if (spec.kind == KEY_SPEC_NONE)
-        return;
     reply_map(reply, 3);
     reply_text(reply, "flags");
     reply_words(reply, key_flags(info, spec));
@@ -89,6 +86,22 @@ static void reply_key_specs(struct reply *reply, const struct command_info *info
     }
 }
 
+/* A command that writes one key from others has a specification for its first key, and another for the rest. */
+static void reply_key_specs(struct reply *reply, const struct command_info *info, struct key_spec spec)
+{
+    void (*run)(struct command *) = info->run;
+    bool two = spec.last == spec.first + 1 || run == run_type_store || run == run_bitop;
+    reply_array(reply, two ? 2 : spec.kind != KEY_SPEC_NONE);
+    if (two)
+        reply_key_spec(reply, info, (struct key_spec){KEY_SPEC_RANGE, spec.first, spec.first, 1});
+    if (spec.kind == KEY_SPEC_STORED)
+        spec = (struct key_spec){KEY_SPEC_COUNTED, spec.first + 2, 0, 1};
+    else
+        spec.first += two;
+    if (spec.kind != KEY_SPEC_NONE)
+        reply_key_spec(reply, info, spec);
+}
+
 static void reply_info(struct reply *reply, const struct command_info *info)
 {
     if (!info) {
@@ -96,7 +109,8 @@ static void reply_info(struct reply *reply, const struct command_info *info)
         return;
     }
     struct key_spec spec = key_spec_of(info);
-    bool movable = spec.kind == KEY_SPEC_COUNTED; /* The flag makes clients ask COMMAND GETKEYS. */
+    bool counted = spec.kind == KEY_SPEC_COUNTED;
+    bool movable = counted || spec.kind == KEY_SPEC_STORED; /* The flag makes clients ask COMMAND GETKEYS. */
     char flags[128];
     (void)snprintf(flags, sizeof flags, "%s%s%s", info->flags, movable && *info->flags ? " " : "",
                    movable ? "movablekeys" : "");
@@ -104,9 +118,9 @@ static void reply_info(struct reply *reply, const struct command_info *info)
     reply_text(reply, info->name);
     reply_integer(reply, info->arity);
     reply_words(reply, flags);
-    reply_integer(reply, movable ? 0 : spec.first);
-    reply_integer(reply, movable ? 0 : spec.last);
-    reply_integer(reply, movable ? 0 : spec.step);
+    reply_integer(reply, counted ? 0 : spec.first);
+    reply_integer(reply, counted ? 0 : spec.last);
+    reply_integer(reply, counted ? 0 : spec.step);
     reply_set(reply, 0); /* ACL categories */
     reply_words(reply, tips_of(info));
     reply_key_specs(reply, info, spec);
@@ -179,7 +193,7 @@ static void commands_getkeys(struct command *c)
     struct reply *reply = command_reply(c);
     reply_array(reply, count > 0 ? (size_t)count : 0);
     for (int64_t i = 0; i < count; i++)
-        reply_bytes(reply, argv[spec.first + i * spec.step]);
+        reply_bytes(reply, argv[key_spec_index(spec, i)]);
     command_done(c);
 }
 

@@ -4,6 +4,7 @@
 #include "gate/redis/cluster/cluster.h"
 #include "collection/database.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/transfer.h"
 #include "gate/redis/walk.h"
 #include "gate/word.h"
 
@@ -16,18 +17,30 @@ uint32_t command_key_end(const struct command *c)
 {
     const struct command_info *info = c->info;
     int64_t last = info->last < 0 ? (int64_t)c->argc + info->last : info->last, count;
-    if (info->last == KEYS_COUNTED) {
-        bool fits = word_integer(c->argv[info->first - 1], &count) && count > 0 &&
-                    count <= (int64_t)c->argc - info->first;
-        return fits ? (uint32_t)info->first + (uint32_t)count : 0;
+    if (info->last == KEYS_COUNTED || info->last == KEYS_STORED) {
+        bool stores = info->last == KEYS_STORED;
+        uint32_t first = (uint32_t)info->first + (stores ? 2 : 0);
+        if (word_integer(c->argv[first - 1], &count) && count > 0 && count <= (int64_t)c->argc - first)
+            return first + (uint32_t)count;
+        return stores ? (uint32_t)info->first + 1 : 0;
     }
     return info->first && last >= info->first && last < c->argc ? (uint32_t)last + 1 : 0;
 }
 
+uint32_t command_next_key(const struct command_info *info, uint32_t i)
+{
+    return i + (info->last == KEYS_STORED && i == (uint32_t)info->first ? 2 : (uint32_t)info->step);
+}
+
 bool command_place(struct command *c, struct bytes *key)
 {
-    struct bytes own = database_prefix(c->database);
-    uint32_t other = c->database ? 0 : database_of(*key);
+    return command_place_in(c, c->database, key);
+}
+
+bool command_place_in(struct command *c, uint32_t database, struct bytes *key)
+{
+    struct bytes own = database_prefix(database);
+    uint32_t other = database ? 0 : database_of(*key);
     if (other) {
         command_error(c, "UNSUPPORTED keys that begin with '%s' belong to database %u; use SELECT %u",
                       (const char *)database_prefix(other).data, other, other);
@@ -56,9 +69,11 @@ bool command_place(struct command *c, struct bytes *key)
 bool command_place_keys(struct command *c)
 {
     uint32_t end = command_key_end(c);
-    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
-        if (!command_place(c, &c->argv[i]))
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i)) {
+        uint32_t database = c->info->run == run_copy && i == 2 ? transfer_database(c) : c->database;
+        if (!command_place_in(c, database, &c->argv[i]))
             return false;
+    }
     return true;
 }
 

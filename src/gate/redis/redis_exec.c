@@ -1,4 +1,4 @@
-/* A transaction on one key: EXEC is a part that runs the queued commands on the cell, in slices. A command that fails as it
+/* An atomic transaction: EXEC is a part that runs the queued commands on the cells, in slices. A command that fails as it
  * would in Redis gets its error, and the others go on. A refusal that Redis would not give discards the whole transaction. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +32,11 @@ static void free_exec(struct exec *e)
 static struct command *discard(struct exec *e)
 {
     struct command *c = e->command;
-    cell_discard(c->cell);
+    if (c->conn->multi
+            .has_script) /* The savepoint is that of the last script, and the round has no other member. */
+        step_discard(step_of(c->cell));
+    else
+        step_rollback(step_of(c->cell));
     buf_deinit(&c->own);
     free_exec(e);
     return c;
@@ -46,7 +50,7 @@ static void abort_for_watch(struct command *c)
 
 static void abort_for_refusal(struct exec *e)
 {
-    struct step_cell *step = step_cell_of(e->command->cell);
+    struct step *step = step_of(e->command->cell);
     char refusal[sizeof step->refusal];
     uint32_t number = e->begun;
     memcpy(refusal, step->refusal, sizeof refusal);
@@ -61,27 +65,15 @@ static void succeed(struct exec *e)
     command_done(c);
 }
 
-static void on_watch_checked(const struct kv_result *r, void *arg)
+static void on_watches_confirmed(int status, void *arg)
 {
     struct exec *e = arg;
-    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
-        command_fail_status(discard(e), r->status, false, "cannot check the watched key; nothing was done");
-    else if (watch_is_intact(e->command, r))
+    if (status == KV_OK)
         succeed(e);
-    else
+    else if (status == KV_E_CONDITION)
         abort_for_watch(discard(e));
-}
-
-/* An absent key is checked last, as close to the write as possible. */
-static void finish(struct exec *e)
-{
-    if (e->command->conn->multi.watched.state != WATCH_ABSENT) {
-        succeed(e);
-        return;
-    }
-    int rc = watch_check_absent(e->command, on_watch_checked, e);
-    if (rc != KV_OK)
-        command_sent(discard(e), rc);
+    else
+        command_fail_status(discard(e), status, false, "cannot check the watched key; nothing was done");
 }
 
 /* The queue holds only whole commands, so parsing can fail only for lack of memory. */
@@ -127,7 +119,8 @@ static void run_commands_in_slice(struct task *task)
             e->next = e->next->next;
         }
         if (e->left.len == 0) {
-            finish(e);
+            watch_confirm(c, on_watches_confirmed,
+                          e); /* This comes last, as close to the write as possible. */
             return;
         }
         if (task_slice_over(tasks)) {
@@ -141,26 +134,16 @@ static void run_commands_in_slice(struct task *task)
         e->begun++;
         part_init(&e->part, c, c->cell, e->argv, e->parser.count);
         if (e->part.info->run == run_eval) /* A script that fails undoes only its own changes. */
-            cell_save(c->cell);
+            step_save(step_of(c->cell));
         if (!part_run(&e->part, run_command, task))
             return;
     }
 }
 
-static bool watch_is_broken(const struct watched_key *watched, const struct step_cell *step)
-{
-    struct kv_stamp stored = step->stamp;
-    if (watched->state == WATCH_PRESENT && !step->cell.now.there)
-        return true;
-    if (watched->state == WATCH_PRESENT || watched->state == WATCH_EMPTY)
-        return stored.hlc != watched->stamp.hlc || stored.origin != watched->stamp.origin;
-    return watched->state == WATCH_ABSENT && stored.hlc != 0;
-}
-
 void exec_on_cell(struct command *c)
 {
     const struct multi *m = &c->conn->multi;
-    if (watch_is_broken(&m->watched, step_cell_of(c->cell))) {
+    if (watch_is_broken(c)) {
         abort_for_watch(c);
         return;
     }

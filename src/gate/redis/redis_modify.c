@@ -148,7 +148,7 @@ static bool command_scratch(struct command *c, int rc, struct kv_update *to)
 
 uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_update *to)
 {
-    struct charge *charge = &step_cell_of(c->cell)->charge;
+    struct charge *charge = &step_of(c->cell)->charge;
     size_t old_len = c->cell->now.value.len, padding = len > old_len ? len - old_len : 0;
     /* A short command can ask for megabytes of padding, so it is charged in advance. */
     bool fits = charge_set(charge, charge->conn, charge->bytes + padding);

@@ -1,15 +1,17 @@
 /* MULTI: commands wait for EXEC, and nothing is done that it does not answer for.
  *
- * On one key they are one step (redis_exec.c). On several keys nothing is: then only commands are let in that can be
- * done twice as well as once, and EXEC lets them go as if they had come without it. */
+ * EXEC runs them as one step (redis_exec.c). Plain writes to several keys are released instead: they run as if they had come
+ * without MULTI, and so need no majority. Other idempotent commands are released if no step can run them. */
 #include <stdlib.h>
 
+#include "gate/redis/lua/eval.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
-#include "gate/word.h"
+#include "kv_txn.h"
 
-#define QUEUE_MEMORY_SHARE 2u           /* One transaction may take half of --memory. */
-#define CHUNK_BYTES        (256u << 10) /* A chunk of this size takes no further command. */
+#define QUEUE_MEMORY_SHARE   2u  /* One transaction may take half of --memory. */
+#define SHARING_COMMANDS_MAX 64u /* A longer transaction is too costly to repeat for the sake of others. */
+#define CHUNK_BYTES          (256u << 10) /* A chunk of this size takes no further command. */
 
 static void free_first_chunk(struct multi *m)
 {
@@ -24,14 +26,14 @@ static void forget(struct multi *m)
 {
     while (m->first)
         free_first_chunk(m);
-    buf_deinit(&m->key);
-    *m = (struct multi){.watched = m->watched, .unstarted = m->unstarted};
+    arena_deinit(&m->arena);
+    *m = (struct multi){.watches = m->watches, .unstarted = m->unstarted};
 }
 
 void multi_deinit(struct multi *m)
 {
     forget(m);
-    watch_forget(&m->watched);
+    watch_forget(&m->watches);
 }
 
 void multi_reset(struct redis_conn *conn)
@@ -49,6 +51,9 @@ void run_multi(struct command *c)
     }
     forget(m);
     m->on = true;
+    arena_init(&m->arena, COMMAND_ARENA_BYTES);
+    for (uint32_t i = 0; i < m->watches.count; i++)
+        m->watches.failed |= !key_set_add(&m->keys, &m->arena, buf_bytes(&m->watches.at[i].key));
     command_ok(c);
 }
 
@@ -60,29 +65,21 @@ void run_discard(struct command *c)
         return;
     }
     forget(m);
-    watch_forget(&m->watched);
+    watch_forget(&m->watches);
     command_ok(c);
 }
 
 /* ---- waiting ---- */
 
-/* Returns the number of keys that a script declares, or 0 if that argument is invalid: EXEC then reports the error. */
-static uint32_t script_keys(const struct command *c)
+bool multi_is_pinned(const struct multi *m)
 {
-    int64_t count;
-    bool valid = c->info->run == run_eval && word_integer(c->argv[2], &count) && count > 0 &&
-                 count <= (int64_t)c->argc - 3;
-    return valid ? (uint32_t)count : 0;
+    return (m->watches.count && !m->watches.failed) || (m->on && !m->broken && m->keys.count);
 }
 
 /* What it leaves behind is the same when it is done twice. */
-static bool can_repeat(const struct command *c)
+static bool is_plain_write(const struct command *c)
 {
     void (*run)(struct command *) = c->info->run;
-    if (script_keys(c))
-        return strstr(c->info->flags, "readonly") != NULL;
-    if (strstr(c->info->flags, "write") == NULL)
-        return true;
     for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
         if (ttl_unit_of(c->argv[i]) == TTL_UNITS)
             return false;
@@ -90,35 +87,23 @@ static bool can_repeat(const struct command *c)
            run == run_flush || (run == run_expire && c->argc == 3);
 }
 
-/* A key that the cluster would refuse is refused now, while the transaction has not changed anything. */
-static bool note_key(struct command *c, struct multi *m, struct bytes key)
+static void note_command(struct multi *m, const struct command *c)
 {
-    if (key.len == 0 || key.len > KV_KEY_MAX_BYTES) {
-        command_error(c, "UNSUPPORTED a key must have 1 to %u bytes, not %zu", KV_KEY_MAX_BYTES, key.len);
-        return false;
-    }
-    if (m->key.len == 0 && buf_set(&m->key, key) != KV_OK) {
-        command_error(c, "OVERLOADED out of memory");
-        return false;
-    }
-    m->several |= !bytes_eq(key, buf_bytes(&m->key));
-    return true;
+    const struct bytes *declared;
+    bool script = script_keys(c, &declared) > 0;
+    bool writes = script ? !strstr(c->info->flags, "readonly") : strstr(c->info->flags, "write") != NULL;
+    enum multi_need need = script || c->info->first ? MULTI_SNAPSHOT : MULTI_PLAIN_WRITES;
+    if (writes)
+        need = is_plain_write(c) ? MULTI_PLAIN_WRITES : MULTI_ATOMICITY;
+    m->need = need > m->need ? need : m->need;
+    m->writes |= writes;
+    m->has_script |= c->info->run == run_eval;
+    m->outside |= !step_admits(c);
 }
 
-/* Which keys it is about. False after an answer. */
-static bool note_keys(struct command *c, struct multi *m)
+static bool must_be_atomic(const struct multi *m)
 {
-    uint32_t declared = script_keys(c), end = declared ? 0 : command_key_end(c);
-    for (uint32_t i = 0; i < declared; i++) {
-        struct bytes key = c->argv[3 + i];
-        if (!command_place(c, &key) || !note_key(c, m, key))
-            return false;
-    }
-    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
-        if (!note_key(c, m, c->argv[i]))
-            return false;
-    m->several |= !step_has(c, buf_bytes(&m->key));
-    return true;
+    return m->need == MULTI_ATOMICITY || m->watches.count > 0;
 }
 
 static struct multi_chunk *chunk_with_room(struct multi *m)
@@ -155,14 +140,6 @@ static bool keep(struct command *c, struct multi *m)
     return charge_set(&chunk->charge, c->conn, chunk->commands.cap);
 }
 
-/* After a failed WATCH, EXEC reports that failure instead. */
-static bool leaves_watched_key(const struct multi *m)
-{
-    if (m->watched.state == WATCH_OFF || m->watched.state == WATCH_FAILED)
-        return false;
-    return m->several || (m->key.len && !bytes_eq(buf_bytes(&m->key), buf_bytes(&m->watched.key)));
-}
-
 bool multi_waits(struct command *c)
 {
     struct multi *m = &c->conn->multi;
@@ -174,29 +151,29 @@ bool multi_waits(struct command *c)
         command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }
-    if (run == run_bitop) {
-        command_error(c, "UNSUPPORTED bitop cannot be part of a transaction; send it outside MULTI");
-        return true;
-    }
     if (!keep(c, m)) {
         forget(m); /* Other clients need the memory now. */
         m->on = true;
+        arena_init(&m->arena, COMMAND_ARENA_BYTES);
         command_error(c, "OVERLOADED the transaction is too large for --memory %u; split it",
                       c->gate->o->memory_mib);
         return true;
     }
-    if (!command_place_keys(c) || !command_allowed(c) || !note_keys(c, m) || !precheck_command(c))
+    if (!command_place_keys(c) || !command_allowed(c) || !step_add_keys(c, &m->keys, &m->arena) ||
+        !precheck_command(c))
         return true;
-    m->depends |= !can_repeat(c);
-    if (leaves_watched_key(m)) {
-        command_error(c, "CROSSSLOT %s: after WATCH, a transaction may use only the watched key",
-                      c->info->name);
-    } else if (m->several && m->depends) {
+    note_command(m, c);
+    if (m->keys.overflowed && (must_be_atomic(m) || c->conn->strict)) {
         command_error(
             c,
-            "CROSSSLOT %s: atomic changes to several keys are not supported, because the keys are on "
-            "different nodes. A transaction on several keys may contain only reads, SET, MSET, DEL "
-            "and EXPIRE. In redis-py, use pipeline(transaction=False)",
+            "UNSUPPORTED %s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
+            "pipeline(transaction=False) if you need no atomicity",
+            c->info->name, KV_TXN_KEYS_MAX);
+    } else if (m->outside && must_be_atomic(m)) {
+        command_error(
+            c,
+            "UNSUPPORTED %s: an atomic transaction cannot contain SELECT, INFO, SCRIPT, WAIT or a command on "
+            "all keys, such as DBSIZE; send that command outside MULTI",
             c->info->name);
     } else {
         m->count++;
@@ -219,6 +196,14 @@ static void let_go(struct command *c)
     conn->multi.next = MULTI_RELEASE;
     conn->multi.unstarted = conn->multi.unreleased = c->members;
     command_done(c);
+}
+
+bool multi_release(struct command *c)
+{
+    if (must_be_atomic(&c->conn->multi))
+        return false;
+    let_go(c);
+    return true;
 }
 
 bool multi_goes(struct redis_conn *conn)
@@ -246,13 +231,15 @@ bool multi_goes(struct redis_conn *conn)
 }
 
 /* The queue and the watch stay until EXEC has ended. No other command of the connection begins before that. */
-static void run_as_step(struct command *c, struct bytes key)
+static void run_as_step(struct command *c)
 {
     struct multi *m = &c->conn->multi;
     m->on = false;
     m->next = MULTI_FORGET;
+    /* A watch must not see the uncommitted changes of others, and a script replaces the round's only savepoint. */
+    bool combines = m->watches.count == 0 && !m->has_script && m->count <= SHARING_COMMANDS_MAX;
     if (command_keep(c))
-        step_run(c, key);
+        step_run(c, &m->keys, combines);
 }
 
 static void abort_as_redis_does(struct command *c)
@@ -270,21 +257,34 @@ static void abort_for_failed_watch(struct command *c)
     command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
 }
 
+static bool needs_step(const struct redis_conn *conn)
+{
+    const struct multi *m = &conn->multi;
+    if (must_be_atomic(m))
+        return true;
+    if (m->outside || m->keys.overflowed || m->keys.count == 0)
+        return false;
+    return m->keys.count == 1 || m->need == MULTI_SNAPSHOT || conn->strict;
+}
+
+bool exec_only_reads(const struct command *c)
+{
+    return c->info->run == run_exec && !c->conn->multi.writes && !c->conn->multi.watches.count;
+}
+
 void run_exec(struct command *c)
 {
     struct multi *m = &c->conn->multi;
-    bool watches = m->watched.state != WATCH_OFF;
-    struct bytes key = buf_bytes(watches ? &m->watched.key : &m->key);
     if (c->cell)
         exec_on_cell(c);
     else if (!m->on)
         command_error(c, "ERR EXEC without MULTI");
     else if (m->broken)
         abort_as_redis_does(c);
-    else if (m->watched.state == WATCH_FAILED)
+    else if (m->watches.failed)
         abort_for_failed_watch(c);
-    else if (m->several || key.len == 0)
-        let_go(c);
+    else if (needs_step(c->conn))
+        run_as_step(c);
     else
-        run_as_step(c, key);
+        let_go(c);
 }

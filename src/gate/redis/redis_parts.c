@@ -1,5 +1,5 @@
 /* Commands on several keys: a request for each, some at a time. They are no single step; when some fail, the
- * answer says how many were done. */
+ * answer says how many were done. The same code is atomic when it runs on the cells of a step, or reads from a snapshot. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,6 +7,7 @@
 #include "gate/redis/crdt.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/snapshot.h"
 #include "gate/redis/step.h"
 #include "gate/word.h"
 
@@ -19,8 +20,9 @@
 #define STARTS_PER_TURN  4096u
 #define BULK_FRAME_BYTES 14u /* At most, around a value in a reply. */
 
-#define TOO_MUCH                                                                                             \
-    "OVERLOADED the values exceed the 64 MiB that one command may read (2 MiB in a transaction or script), " \
+#define TOO_MUCH                                                                                            \
+    "OVERLOADED the values exceed the 64 MiB that one command may read (in a transaction or script, 2 MiB " \
+    "more than its keys hold), "                                                                            \
     "or the gateway's --memory"
 
 struct part {
@@ -45,6 +47,7 @@ struct parts {
     uint64_t value_bytes; /* of those */
     size_t in_flight_bytes, kept_bytes;
     struct task resume;
+    const struct kv_txn_entry *snapshot; /* The values of all keys, during the callback of snapshot_read. */
     /* command_get_all */
     const struct bytes *keys;
     void (*then)(struct command *c, const struct type_value *values);
@@ -105,7 +108,7 @@ static bool has_room(const struct parts *p)
 static void go_on(struct command *c)
 {
     struct parts *p = c->state;
-    uint32_t started = 0, most = c->cell && c->cell->script ? UINT32_MAX : STARTS_PER_TURN;
+    uint32_t started = 0, most = part_in_script(c) ? UINT32_MAX : STARTS_PER_TURN;
     if (p->starting)
         return;
     p->starting = true;
@@ -136,15 +139,23 @@ static void resume(struct task *task)
     go_on(container_of(task, struct parts, resume)->all[0].command);
 }
 
+/* A command that names one key many times could otherwise keep the loop busy with copying. */
+static size_t cell_read_limit(const struct command *c)
+{
+    const struct step *step = step_of(c->cell);
+    return CELL_READ_BYTES + (step->count > 1 || c->info->run == run_bitop ? step_value_bytes(step) : 0);
+}
+
 /* A reply needs as much memory again as the values, so both are charged. */
 static void keep_value(struct command *c, struct parts *p, struct part *part, struct bytes value)
 {
     p->kept_bytes += value.len;
     if (!p->too_much)
         part->value = arena_copy(&c->arena, value);
-    p->too_much |= part->value.len < value.len ||
-                   (c->cell ? p->kept_bytes > CELL_READ_BYTES && p->count > 1
-                            : !command_charge(c, p->kept_bytes + p->count * sizeof *part));
+    p->too_much |=
+        part->value.len < value.len ||
+        (c->cell ? p->count > 1 && p->kept_bytes > CELL_READ_BYTES && p->kept_bytes > cell_read_limit(c)
+                 : !command_charge(c, p->kept_bytes + p->count * sizeof *part));
 }
 
 static void on_part(const struct kv_result *r, void *arg)
@@ -175,8 +186,45 @@ static void weigh(struct command *c, struct part *part, size_t bytes)
 
 static int start_read(struct command *c, struct part *part, struct bytes key)
 {
+    const struct parts *p = c->state;
+    if (p->snapshot) {
+        struct kv_result read = snapshot_result(&p->snapshot[part - p->all]);
+        if (c->reads)
+            track_got(c, key, &read);
+        on_part(&read, part);
+        return KV_OK;
+    }
     weigh(c, part, reads_expected_size(c->gate, key));
     return command_get(c, key, on_part, part);
+}
+
+/* Separate reads remain for the keys and clusters that have no transactions, and keep a sloppy connection available. */
+static void on_snapshot(const struct kv_txn_result *r, void *arg)
+{
+    struct command *c = arg;
+    if (r->status == KV_OK)
+        ((struct parts *)c->state)->snapshot = r->reads;
+    if (r->status == KV_OK || r->status == KV_E_UNSUPPORTED || r->status == KV_E_WRONG_TYPE ||
+        !c->conn->strict) {
+        go_on(c);
+        return;
+    }
+    free(((struct parts *)c->state)->all);
+    command_fail_status(c, r->status, false, r->message);
+}
+
+/* Returns false if the keys are to be read separately. */
+static bool start_snapshot(struct command *c, const struct parts *p)
+{
+    bool wanted = c->info->run == run_type_several ||
+                  (c->conn->strict && (c->info->run == run_mget || c->info->run == run_exists));
+    if (!wanted || c->cell || !c->gate->kv || p->count < 2 || p->count > KV_TXN_KEYS_MAX)
+        return false;
+    const struct bytes *keys = c->argv + c->info->first;
+    for (uint32_t i = 0; i < p->count; i++)
+        if (crdt_covers(c->gate, keys[i]))
+            return false;
+    return snapshot_read(c, keys, p->count, on_snapshot, c) == KV_OK;
 }
 
 static void run_parts(struct command *c, struct parts parts)
@@ -193,7 +241,8 @@ static void run_parts(struct command *c, struct parts parts)
         command_error(c, "OVERLOADED out of memory");
         return;
     }
-    go_on(c);
+    if (!start_snapshot(c, p))
+        go_on(c);
 }
 
 /* ---- the commands ---- */
@@ -261,9 +310,15 @@ static int start_set(struct command *c, struct part *p, uint32_t i)
     return command_put(c, c->argv[1 + 2 * i], c->argv[2 + 2 * i], 0, on_part, p);
 }
 
+/* Returns true if the caller is to write the keys, and false after an answer or if a step has taken over. */
+static bool prepare_writes(struct command *c)
+{
+    return c->cell || (precheck_command(c) && !(c->conn->strict && step_try_change_all(c)));
+}
+
 void run_del(struct command *c)
 {
-    if (c->cell || precheck_command(c))
+    if (prepare_writes(c))
         run_parts(c, (struct parts){
                          .count = c->argc - 1, .start = start_del, .end = end_with_count, .changes = true});
 }
@@ -286,7 +341,7 @@ void run_mset(struct command *c)
 {
     if (c->argc % 2 == 0)
         command_error(c, "ERR wrong number of arguments for 'mset' command");
-    else if (c->cell || precheck_command(c))
+    else if (prepare_writes(c))
         run_parts(
             c, (struct parts){.count = c->argc / 2, .start = start_set, .end = end_with_ok, .changes = true});
 }
@@ -321,7 +376,7 @@ void command_get_all(struct command *c, const struct bytes *keys, uint32_t count
                                 .then = then});
 }
 
-/* ---- BITOP: reads each key by itself, and writes what comes out ---- */
+/* ---- BITOP ---- */
 
 enum bitop { BITOP_AND, BITOP_OR, BITOP_XOR, BITOP_NOT, BITOPS };
 
@@ -406,7 +461,7 @@ void run_bitop(struct command *c)
         command_syntax(c);
     else if (op == BITOP_NOT && c->argc != 4)
         command_error(c, "ERR BITOP NOT must be called with a single source key.");
-    else
+    else if (!step_try_change_all(c))
         run_parts(c,
                   (struct parts){
                       .count = c->argc - 3, .start = start_source, .end = end_with_bits, .keep = SIZE_MAX});

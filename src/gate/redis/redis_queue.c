@@ -61,7 +61,7 @@ struct reply *command_reply(struct command *c)
 {
     bool first = c->conn->commands.next == &c->link && !c->conn->closed;
     c->reply = (struct reply){.to = first ? &c->conn->stream.out.bytes : &c->own,
-                              .resp3 = c->cell && c->cell->script ? !c->cell->resp2 : c->conn->resp3};
+                              .resp3 = part_in_script(c) ? !step_of(c->cell)->resp2 : c->conn->resp3};
     c->reply_from = c->reply.to->len;
     return &c->reply;
 }
@@ -229,7 +229,7 @@ struct buf *redis_push(struct redis_conn *conn)
     return conn->members ? &conn->pushed : &conn->stream.out.bytes;
 }
 
-/* A transaction on several keys has its answers one after the other (redis_multi.c). */
+/* A released transaction has its answers one after the other (redis_multi.c). */
 static void count_members(struct redis_conn *conn, const struct command *c)
 {
     if (conn->members)

@@ -1,8 +1,8 @@
-/* A round reads a key, runs commands from the key's line on a cell, and writes the result with a compare-and-set. No client
- * gets a reply before the write has succeeded. A command that is refused is rolled back, and does not affect the others. */
+/* A round runs commands from the lines of its keys on cells (round.h). No client gets a reply before the result has been
+ * stored. A command that is refused is rolled back, and does not affect the others. */
 #include <stdlib.h>
 
-#include "gate/redis/redis.h"
+#include "gate/redis/round.h"
 
 #define NATIVE_CONFLICTS_MAX 3u /* For commands that the nodes can apply without a compare-and-set. */
 
@@ -10,34 +10,6 @@
 #define MEMBERS_MAX     1024u
 #define REPLY_MAX_BYTES (1u << 20)
 #define GATHER_MAX_MS   20u
-
-enum round_phase {
-    ROUND_READING,
-    ROUND_RUNNING,
-    ROUND_WRITING,
-};
-
-struct round {
-    struct redis *redis;
-    struct line *line;
-    struct command *first;
-    struct list members; /* struct command, by place.link. Each has its reply in `scratch`. */
-    enum round_phase phase;
-    uint32_t conflicts;
-    struct task task;
-    uint64_t ticket_limit; /* The commands below it were waiting when the last request was sent. */
-    struct writing writing;
-    bool until; /* The form of the TTL in the request that is in flight. */
-
-    /* The current attempt. */
-    struct step_cell step;
-    struct kv_result read; /* Without the value. */
-    bool cached;           /* The value came from redis_known.c, so only a write can confirm it. */
-    struct command part;   /* The last member, while it runs. */
-    uint32_t member_count;
-    size_t reply_bytes;
-    uint64_t begun_ms;
-};
 
 static struct command *member_of(struct list *link)
 {
@@ -48,10 +20,12 @@ static struct command *member_of(struct list *link)
 
 static void free_round(struct round *round)
 {
-    cell_deinit(&round->step.cell);
+    step_free_values(&round->step);
     charge_clear(&round->step.charge);
     buf_deinit(&round->step.outbox);
-    line_release(round->line);
+    for (uint32_t i = 0; i < round->step.count; i++)
+        if (round->keys[i].line)
+            line_release(round->keys[i].line);
     free(round);
 }
 
@@ -66,23 +40,29 @@ static struct command *take_member(struct round *round)
     return c;
 }
 
-static void reply_to_all(struct round *round, const struct kv_result *r)
+static void drop_reply(struct command *c)
+{
+    buf_deinit(&c->scratch);
+    (void)command_charge(c, 0);
+}
+
+void round_succeed(struct round *round)
 {
     publish_committed(&round->step);
     for (struct command *c; (c = take_member(round)) != NULL;) {
+        if (c->waiter && wait_found_nothing(c)) {
+            drop_reply(c);
+            wait_for_more(c);
+            continue;
+        }
         struct reply *reply = command_reply(c);
-        command_wrote(c, r);
+        if (round->acked)
+            command_wrote(c, &(struct kv_result){.acked = round->acked});
         c->failed = c->scratch.len && c->scratch.data[0] == '-';
         reply->failed |= !step_move_reply(reply->to, &c->scratch);
         command_done(c);
     }
     free_round(round);
-}
-
-static void drop_reply(struct command *c)
-{
-    buf_deinit(&c->scratch);
-    (void)command_charge(c, 0);
 }
 
 /* The members go back to the front of the line, in order, and each gets a turn of its own. */
@@ -92,87 +72,23 @@ static void dissolve(struct round *round)
         member_of(it)->place.combines = false;
         drop_reply(member_of(it));
     }
-    line_put_back(round->line, &round->members);
+    line_put_back(&round->members);
     free_round(round);
 }
 
 /* A write that was refused as a whole may be allowed to each member. One with an unknown outcome must not be repeated. */
-static void fail(struct round *round, int status, bool unknown, const char *message)
+void round_fail(struct round *round, int status, bool unknown, const char *message)
 {
     if (!unknown && round->members.next != round->members.prev) {
         dissolve(round);
         return;
     }
-    for (struct command *c; (c = take_member(round)) != NULL;)
-        command_fail_status(c, status, unknown, message);
+    for (struct command *c; (c = take_member(round)) != NULL;) {
+        drop_reply(c);
+        if (unknown || round->step.count == 1 || !step_fall_back(c, status))
+            command_fail_status(c, status, unknown, message);
+    }
     free_round(round);
-}
-
-static void fail_for_memory(struct round *round)
-{
-    fail(round, KV_E_OVERLOADED, false, "the gateway has reached its --memory limit; nothing was changed");
-}
-
-/* ---- requests ---- */
-
-static void on_result(const struct kv_result *r, void *arg);
-
-static bool has_one_connection(const struct round *round)
-{
-    list_each (it, &round->members)
-        if (member_of(it)->conn != round->first->conn)
-            return false;
-    return true;
-}
-
-static void send_request(struct round *round, const struct kv_update *u)
-{
-    struct command *first = round->first;
-    struct bytes key = first->place.key;
-    if (!first->gate->kv) {
-        fail(round, KV_E_CLOSED, false, "the gateway is stopping; nothing was done");
-        return;
-    }
-    struct kv_request request = command_request(first);
-    request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | (round->until ? KV_UNTIL : 0);
-    round->phase = u->what == KV_READ ? ROUND_READING : ROUND_WRITING;
-    round->ticket_limit = line_next_ticket(round->line);
-    round->writing = known_writing(round->redis, key, u);
-    kv_result_fn done = on_result;
-    void *arg = round;
-    struct own *own = round->phase == ROUND_WRITING && has_one_connection(round)
-                          ? own_begins(first, key, u->what == KV_REMOVE, &done, &arg)
-                          : NULL;
-    int rc = own_sent(own, kv_update(first->gate->kv, key.data, key.len, u, &request, done, arg));
-    cell_deinit(&round->step.cell); /* libkv has its own copy. */
-    if (rc != KV_OK)
-        fail(round, rc, false, kv_reason());
-}
-
-static void read_value(struct round *round)
-{
-    round->until = false;
-    send_request(round, &(struct kv_update){.what = KV_READ});
-}
-
-/* A key that the round has created and deleted again gets a tombstone, so that WATCH notices the change. */
-static void commit(struct round *round)
-{
-    struct step_cell *step = &round->step;
-    struct kv_update u;
-    if (!step->cell.now.changed) {
-        if (round->cached)
-            read_value(round);
-        else
-            reply_to_all(round, &round->read);
-    } else if (cell_result(&step->cell, &u, &round->until, gate_now_ms()) != KV_OK ||
-               !charge_set(&step->charge, round->first->conn, u.value_len + step->cell.now.outbox_len)) {
-        fail_for_memory(round);
-    } else {
-        u.condition = step->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT;
-        u.stamp = step->stamp;
-        send_request(round, &u);
-    }
 }
 
 /* ---- running the members ---- */
@@ -184,31 +100,47 @@ static struct command *next_member(struct round *round)
         return NULL;
     /* A round that changes nothing takes effect at its read. A command that arrived during the read could then miss a write
      * that had completed before it began. A cached value is always confirmed by a later request. */
-    struct command *c =
-        line_take(round->line, round->first, round->cached ? UINT64_MAX : round->ticket_limit);
-    if (c)
-        list_push_back(&round->members, &c->place.link);
-    return c;
+    uint64_t limit = round->source == ROUND_CACHED ? UINT64_MAX : round->ticket_limit;
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        struct command *c = round->keys[i].line ? line_take(round->keys[i].line, round->first, limit) : NULL;
+        if (c) {
+            list_push_back(&round->members, &c->place.link);
+            return c;
+        }
+    }
+    return NULL;
+}
+
+/* A script must not reach a key merely because another member has brought it into the round. */
+static void show_keys(struct round *round, const struct command *c)
+{
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        struct step_cell *cell = &round->step.cells[i];
+        struct key_set key = {.at = &round->first->place.keys.at[i], .count = 1};
+        cell->visible = round->step.count == 1 || key_set_includes(&c->place.keys, &key);
+        if (cell->visible)
+            track_ends(c, cell->cell.key, round->keys[i].stable_ms);
+    }
 }
 
 static bool start_member(struct round *round, struct command *c)
 {
-    struct cell *cell = &round->step.cell;
     round->member_count++;
-    track_ends(c, cell->key, round->read.ttl_ms);
-    cell_save(cell);
-    part_init(&round->part, c, cell, c->argv, c->argc);
+    show_keys(round, c);
+    step_save(&round->step);
+    part_init(&round->part, c, &round->step.cells[0].cell, c->argv, c->argc);
+    (void)part_select_cell(&round->part);
     return part_run(&round->part, c->info->run, &round->task);
 }
 
 /* The command may have been refused for the memory that it took, so that memory is freed at once. */
 static void undo_member(struct round *round)
 {
-    struct step_cell *step = &round->step;
-    cell_rollback(&step->cell);
-    cell_compact(&step->cell);
-    cell_save(&step->cell);
-    (void)charge_set(&step->charge, step->charge.conn, cell_bytes(&step->cell));
+    struct step *step = &round->step;
+    step_rollback(step);
+    step_compact(step);
+    step_save(step);
+    (void)charge_set(&step->charge, step->charge.conn, step_bytes(step));
 }
 
 static void finish_member(struct round *round)
@@ -244,32 +176,20 @@ static void run_members(struct task *task)
         if (!start_member(round, c))
             return;
     }
-    commit(round);
+    round_commit(round);
 }
 
 /* A new attempt takes its members from the line again, since its limits may admit more or fewer of them. */
-static void begin_attempt(struct round *round, const struct kv_result *r, bool cached)
+void round_begin_attempt(struct round *round, enum round_source source)
 {
-    struct step_cell *step = &round->step;
     list_each (it, &round->members)
         drop_reply(member_of(it));
     list_remove(&round->first->place.link);
-    line_put_back(round->line, &round->members);
+    line_put_back(&round->members);
     list_push_back(&round->members, &round->first->place.link);
-    round->phase = ROUND_RUNNING;
-    round->read = (struct kv_result){.status = r->status, .ttl_ms = r->ttl_ms, .acked = r->acked};
-    if (round->until && r->ttl_ms)
-        round->read.ttl_ms = r->ttl_ms > gate_now_ms() ? r->ttl_ms - gate_now_ms() : 1;
-    round->read.ttl_ms = key_expiry_next(bytes_of(r->value, r->value_len), round->read.ttl_ms, gate_now_ms());
-    round->cached = cached;
+    round->source = source;
     round->member_count = 0;
     round->reply_bytes = 0;
-    if (!charge_set(&step->charge, round->first->conn, r->value_len) ||
-        cell_init(&step->cell, round->first->place.key, r, round->until, gate_now_ms()) != KV_OK) {
-        fail_for_memory(round);
-        return;
-    }
-    step->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     task_defer(&round->redis->tasks, &round->task);
 }
 
@@ -286,41 +206,40 @@ static bool all_native(const struct round *round)
     return true;
 }
 
-static void on_result(const struct kv_result *r, void *arg)
+bool round_may_retry(struct round *round)
 {
-    struct round *round = arg;
-    known_written(round->writing, r, round->until);
-    if (round->phase == ROUND_READING && (r->status == KV_OK || r->status == KV_E_NOT_FOUND))
-        begin_attempt(round, r, false);
-    else if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) /* The latter has written a tombstone. */
-        reply_to_all(round, r);
-    else if (r->status != KV_E_CONDITION)
-        fail(round, r->status, r->unknown && round->phase == ROUND_WRITING, r->message);
-    else if (++round->conflicts >= NATIVE_CONFLICTS_MAX && all_native(round))
+    if (++round->conflicts >= NATIVE_CONFLICTS_MAX && all_native(round))
         dissolve(round);
-    else if (!command_may_retry(round->first, round->conflicts))
-        fail(round, KV_E_OVERLOADED, false, "too many concurrent writes to this key; nothing was changed");
+    else if (command_may_retry(round->first, round->conflicts))
+        return true;
+    else if (round->step.count == 1)
+        round_fail(round, KV_E_OVERLOADED, false,
+                   "too many concurrent writes to this key; nothing was changed");
     else
-        begin_attempt(round, r, false);
+        round_fail(round, KV_E_OVERLOADED, false,
+                   "too many concurrent writes to these keys; nothing was changed");
+    return false;
 }
 
-void round_start(struct line *line, struct command *first)
+void round_start(struct command *first)
 {
-    struct round *round = malloc(sizeof *round);
+    uint32_t count = first->place.keys.count;
+    struct round *round = calloc(1, sizeof *round + count * (sizeof *round->keys + sizeof(struct step_cell)));
     if (!round) {
         command_error(first, "OVERLOADED out of memory; nothing was done");
         return;
     }
-    *round = (struct round){
-        .redis = first->conn->redis, .line = line, .first = first, .task = {.run = run_members}};
+    round->redis = first->conn->redis;
+    round->first = first;
+    round->task.run = run_members;
+    round->step.cells = (struct step_cell *)(round->keys + count);
+    round->step.count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        round->keys[i] = (struct round_key){.round = round, .line = line_of_key(first, i)};
+        round->step.cells[i].step = &round->step;
+    }
+    first->place.turns = 0; /* They are the round's from here on. */
     list_init(&round->members);
     list_push_back(&round->members, &first->place.link);
-    struct kv_result known = {.status = KV_E_NOT_FOUND};
-    if (!first->place.key.data)
-        begin_attempt(round, &known, false);
-    else if (first->place.combines &&
-             known_value(round->redis, first->place.key, false, &first->arena, &known))
-        begin_attempt(round, &known, true);
-    else
-        read_value(round);
+    round_load(round);
 }

@@ -10,7 +10,6 @@ struct line {
     struct redis *redis;
     uint64_t hash;
     struct list waiting; /* struct command, by place.link */
-    uint64_t next_ticket;
     struct task task;
 };
 
@@ -23,12 +22,15 @@ static bool next_can_join(const struct line *line, const struct command *first)
 {
     const struct command *next = front(line);
     return next && first->place.combines && next->place.combines &&
-           bytes_eq(first->place.key, next->place.key);
+           key_set_includes(&first->place.keys, &next->place.keys);
 }
 
-uint64_t line_next_ticket(const struct line *line)
+struct line *line_of_key(const struct command *c, uint32_t i)
 {
-    return line->next_ticket;
+    const struct hashed_key *keys = c->place.keys.at;
+    if (i == 0)
+        return c->place.line;
+    return keys[i].hash == keys[i - 1].hash ? NULL : map_get(&c->conn->redis->lines, keys[i].hash);
 }
 
 struct command *line_take(struct line *line, const struct command *first, uint64_t limit)
@@ -39,10 +41,13 @@ struct command *line_take(struct line *line, const struct command *first, uint64
     return c;
 }
 
-void line_put_back(struct line *line, struct list *commands)
+void line_put_back(struct list *commands)
 {
-    list_splice(commands, &line->waiting);
-    list_splice(&line->waiting, commands);
+    while (!list_empty(commands)) {
+        struct in_line *place = container_of(commands->prev, struct in_line, link);
+        list_remove(&place->link);
+        list_push_front(&place->line->waiting, &place->link);
+    }
 }
 
 void line_release(struct line *line)
@@ -58,26 +63,18 @@ void line_release(struct line *line)
 
 void line_leave(struct command *c)
 {
-    struct line *line = c->place.line;
+    if (!c->place.line)
+        return;
+    for (uint32_t i = 1; i < c->place.turns; i++) {
+        struct line *line = line_of_key(c, i);
+        if (line)
+            line_release(line);
+    }
+    line_release(c->place.line);
     c->place.line = NULL;
-    if (line)
-        line_release(line);
 }
 
-static void give_turn(struct task *task)
-{
-    struct line *line = container_of(task, struct line, task);
-    struct command *c = front(line);
-    list_remove(&c->place.link);
-    if (!c->gate->kv)
-        command_fail_status(c, KV_E_CLOSED, false, "the gateway is stopping; nothing was done");
-    else if (c->place.kind == TURN_STEP || next_can_join(line, c))
-        round_start(line, c);
-    else if (c->place.kind == TURN_MODIFY)
-        modify_go(c);
-    else
-        c->info->run(c);
-}
+static void give_turn(struct task *task);
 
 /* A script without keys gets a line that no other command can find. */
 static struct line *create_line(struct redis *redis, struct bytes key, uint64_t hash)
@@ -92,26 +89,83 @@ static struct line *create_line(struct redis *redis, struct bytes key, uint64_t 
     return line;
 }
 
-bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool combines)
+/* Called when the command has got a turn. Returns true if it has all its turns, and false if it waits again or has ended. */
+static bool take_further_turns(struct command *c)
 {
-    if (c->place.line)
-        return true; /* It has the turn from line_follows. */
+    struct in_line *place = &c->place;
+    for (place->turns++; place->turns < place->keys.count; place->turns++) {
+        const struct hashed_key *next = &place->keys.at[place->turns];
+        if (next->hash == next[-1].hash)
+            continue;
+        struct line *busy = map_get(&c->conn->redis->lines, next->hash);
+        if (busy) {
+            list_push_back(&busy->waiting, &place->link);
+            return false;
+        }
+        if (!create_line(c->conn->redis, next->key, next->hash)) {
+            command_error(c, "OVERLOADED out of memory; nothing was done");
+            return false;
+        }
+    }
+    return true;
+}
+
+static void give_turn(struct task *task)
+{
+    struct line *line = container_of(task, struct line, task);
+    struct command *c = front(line);
+    list_remove(&c->place.link);
+    if (!take_further_turns(c))
+        return;
+    if (!c->gate->kv)
+        command_fail_status(c, KV_E_CLOSED, false, "the gateway is stopping; nothing was done");
+    else if (c->place.kind == TURN_STEP || next_can_join(line, c))
+        round_start(c);
+    else if (c->place.kind == TURN_MODIFY)
+        modify_go(c);
+    else
+        c->info->run(c);
+}
+
+static bool enter_first_line(struct command *c)
+{
     struct redis *redis = c->conn->redis;
-    uint64_t hash = hash64(key);
-    struct line *busy = key.data ? map_get(&redis->lines, hash) : NULL;
-    struct line *line = busy ? busy : create_line(redis, key, hash);
+    struct hashed_key first = c->place.keys.at[0];
+    struct line *busy = first.key.data ? map_get(&redis->lines, first.hash) : NULL;
+    struct line *line = busy ? busy : create_line(redis, first.key, first.hash);
     if (!line) {
         command_error(c, "OVERLOADED out of memory; nothing was done");
         return false;
     }
-    c->place = (struct in_line){
-        .line = line, .key = key, .ticket = line->next_ticket++, .kind = kind, .combines = combines};
-    if (!busy && kind == TURN_MODIFY)
+    c->place.line = line;
+    c->place.ticket = redis->next_ticket++;
+    if (!busy && c->place.kind == TURN_MODIFY)
         return true;
     list_push_back(&line->waiting, &c->place.link);
     if (!busy)
         task_defer(&redis->tasks, &line->task);
     return false;
+}
+
+bool line_enter(struct command *c, struct bytes key, enum turn_kind kind, bool combines)
+{
+    if (c->place.line)
+        return true; /* It has the turn from line_follows. */
+    c->place = (struct in_line){.keys = {.at = &c->place.only_key, .count = 1},
+                                .only_key = {key, hash64(key)},
+                                .kind = kind,
+                                .combines = combines};
+    return enter_first_line(c);
+}
+
+void line_enter_all(struct command *c, const struct key_set *keys, bool combines)
+{
+    if (keys->count == 0) {
+        (void)line_enter(c, (struct bytes){0}, TURN_STEP, combines);
+        return;
+    }
+    c->place = (struct in_line){.keys = *keys, .kind = TURN_STEP, .combines = combines};
+    (void)enter_first_line(c);
 }
 
 /* A cell converts the stored TTL to a time by the gateway's clock, which is not exact enough to return or to compare. */
@@ -128,7 +182,7 @@ bool line_follows(struct command *c)
     if (command_keep(c)) {
         struct bytes key = c->argv[c->info->first];
         bool cached = c->reads != NULL; /* Client-side caching needs to know which replicas answered. */
-        (void)line_enter(c, key, TURN_RUN, step_has(c, key) && !needs_expiry_time(c) && !cached);
+        (void)line_enter(c, key, TURN_RUN, step_admits(c) && !needs_expiry_time(c) && !cached);
     }
     return true;
 }

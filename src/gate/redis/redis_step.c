@@ -4,7 +4,10 @@
 #include "base/assert.h"
 #include "gate/redis/cell.h"
 #include "gate/redis/crdt.h"
+#include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/transfer.h"
+#include "kv_txn.h"
 
 #define PUTS_PER_REPLY \
     4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
@@ -32,7 +35,7 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
 {
     struct kv_request request = command_request(c);
     if (c->cell)
-        return cell_update(c->cell, u, c->until, gate_now_ms(), done, arg);
+        return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
@@ -106,15 +109,13 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 
 /* ---- parts ---- */
 
-/* Others ask more than one key's copies, or change the connection. */
-bool step_has(const struct command *c, struct bytes key)
+/* The other commands need the whole cluster, or change the connection. */
+bool step_admits(const struct command *c)
 {
-    static void (*const NOT[])(struct command *) = {run_select,  run_where, run_info,  run_bitop,
-                                                    run_quit,    run_reset, run_multi, run_watch,
-                                                    run_discard, run_script};
-    uint32_t end = command_key_end(c);
+    static void (*const NOT[])(struct command *) = {run_select, run_where, run_info,    run_quit,  run_reset,
+                                                    run_multi,  run_watch, run_discard, run_script};
     if (c->info->run == run_eval || c->info->run == run_unwatch)
-        return !(c->cell && c->cell->script);
+        return !part_in_script(c);
     if (c->info->run == run_publish)
         return true;
     if (c->info->access == ACCESS_WALL || (c->info->first == 0 && c->info->access >= ACCESS_ALL))
@@ -122,22 +123,120 @@ bool step_has(const struct command *c, struct bytes key)
     for (size_t i = 0; i < sizeof NOT / sizeof *NOT; i++)
         if (c->info->run == NOT[i])
             return false;
-    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
-        if (!key.data || !bytes_eq(key, c->argv[i]))
-            return false;
     return true;
 }
 
-void step_run(struct command *c, struct bytes key)
+bool part_in_script(const struct command *c)
 {
-    if (!key.data || track_reads_key(c, key))
-        (void)line_enter(c, key, TURN_STEP, c->info->run != run_exec);
+    return c->cell && step_of(c->cell)->script;
+}
+
+bool part_select_cell(struct command *part)
+{
+    struct step *step = step_of(part->cell);
+    uint32_t first = (uint32_t)part->info->first, end = command_key_end(part);
+    for (uint32_t i = first; i < end; i = command_next_key(part->info, i)) {
+        const struct step_cell *cell = step_find(step, part->argv[i]);
+        if (!cell || !cell->visible)
+            return false;
+    }
+    if (end)
+        part->cell = step_use(step, part->argv[first]);
+    return true;
+}
+
+void step_refuse_key(struct command *c)
+{
+    command_error(c, "CROSSSLOT %s may access only the keys that were passed to the script", c->info->name);
+}
+
+void step_refuse_key_count(struct command *c)
+{
+    command_error(c, "UNSUPPORTED %s: an atomic operation is limited to %u keys; split it. Nothing was done",
+                  c->info->name, KV_TXN_KEYS_MAX);
+}
+
+static bool add_key(struct command *c, struct key_set *keys, struct arena *arena, struct bytes key)
+{
+    if (key_set_add(keys, arena, key))
+        return true;
+    command_error(c, "OVERLOADED out of memory; nothing was done");
+    return false;
+}
+
+bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
+{
+    const struct bytes *declared;
+    struct bytes key;
+    for (uint32_t i = 0, count = script_keys(c, &declared); i < count && !keys->overflowed; i++) {
+        key = declared[i];
+        if (!command_place(c, &key) || !add_key(c, keys, arena, key))
+            return false;
+    }
+    uint32_t end = command_key_end(c);
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
+        if (!add_key(c, keys, arena, c->argv[i]))
+            return false;
+    return c->info->run != run_move || (transfer_move_target(c, &key) && add_key(c, keys, arena, key));
+}
+
+void step_run(struct command *c, const struct key_set *keys, bool combines)
+{
+    bool may_cache = c->info->run == run_exec || c->info->run == run_eval;
+    for (uint32_t i = 0; may_cache && i < keys->count; i++)
+        if (!track_reads_key(c, keys->at[i].key))
+            return;
+    line_enter_all(c, keys, combines);
+}
+
+void step_change_all(struct command *c)
+{
+    struct key_set keys = {0};
+    if (!step_add_keys(c, &keys, &c->arena))
+        return;
+    if (keys.overflowed)
+        step_refuse_key_count(c);
+    else if (command_keep(c))
+        step_run(c, &keys, true);
+}
+
+bool step_try_change_all(struct command *c)
+{
+    struct key_set keys = {0};
+    if (c->cell || c->key_by_key)
+        return false;
+    if (!step_add_keys(c, &keys, &c->arena))
+        return true;
+    if (keys.overflowed || (keys.count == 1 && c->info->run != run_bitop))
+        return false;
+    for (uint32_t i = 0; i < keys.count; i++)
+        if (crdt_covers(c->gate, keys.at[i].key))
+            return false;
+    if (command_keep(c))
+        step_run(c, &keys, true);
+    return true;
+}
+
+/* These statuses say that no transaction can do the job: a member is older than 0.4.0, a key is mergeable, or the values are
+ * too large. */
+bool step_fall_back(struct command *c, int status)
+{
+    void (*run)(struct command *) = c->info->run;
+    if (status != KV_E_UNSUPPORTED && status != KV_E_WRONG_TYPE && status != KV_E_TOO_LARGE)
+        return false;
+    if (run == run_exec)
+        return (status == KV_E_UNSUPPORTED || !c->conn->strict) && multi_release(c);
+    if (run != run_mset && run != run_del && run != run_bitop)
+        return false;
+    c->key_by_key = true;
+    run(c);
+    return true;
 }
 
 void step_change(struct command *c)
 {
     if (c->place.line) /* It has waited in line as part of a pipeline, and has the turn. */
-        round_start(c->place.line, c);
+        round_start(c);
     else if (command_keep(c))
         (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
 }
@@ -153,7 +252,7 @@ bool command_retry_if_empty(struct command *c, const struct kv_result *r)
     if (c->cell || !key_expiry_is_empty(r, gate_now_ms()))
         return false;
     if (c->place.line)
-        round_start(c->place.line, c);
+        round_start(c);
     else
         (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
     return true;
@@ -195,7 +294,7 @@ bool step_move_reply(struct buf *to, struct buf *from)
 }
 
 /* The first refusal counts. */
-static void refuse(struct step_cell *step, struct bytes text)
+static void refuse(struct step *step, struct bytes text)
 {
     if (!step->refusal[0])
         (void)snprintf(step->refusal, sizeof step->refusal, "%.*s", (int)text.len, (const char *)text.data);
@@ -210,7 +309,7 @@ static bool is_refusal(struct bytes reply)
 
 bool part_finish(struct command *part, struct buf *answers)
 {
-    struct step_cell *step = step_cell_of(part->cell);
+    struct step *step = step_of(part->cell);
     struct bytes reply = buf_bytes(&part->own);
     KV_ASSERT(part->done);
     charge_clear(&part->charge);
@@ -218,9 +317,12 @@ bool part_finish(struct command *part, struct buf *answers)
         refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
     else if (is_refusal(reply))
         refuse(step, bytes_of(reply.data + 1, reply.len - 3)); /* Without the dash and the end of the line. */
+    if (step->count > 1 && step_value_bytes(step) > (size_t)STEP_VALUES_MAX_MIB << 20)
+        refuse(step, bytes_str("OVERLOADED the values of an atomic operation on several keys are limited to "
+                               "64 MiB; nothing was changed"));
     if (!step->refusal[0])
-        cell_compact(part->cell);
-    if (!charge_set(&step->charge, step->charge.conn, cell_bytes(part->cell)))
+        step_compact(step);
+    if (!charge_set(&step->charge, step->charge.conn, step_bytes(step)))
         refuse(step, bytes_str("OVERLOADED the gateway has reached its --memory limit; nothing was changed"));
     if (!step->refusal[0] && !step_move_reply(answers, &part->own))
         refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
@@ -233,14 +335,14 @@ bool part_finish(struct command *part, struct buf *answers)
 
 bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer)
 {
-    struct cell *cell = c->cell;
+    struct step *step = step_of(c->cell);
     struct command part;
-    if (step_cell_of(cell)->refusal[0])
+    if (step->refusal[0])
         return false;
-    cell->script = true;
-    cell->resp2 = !resp3;
-    part_init(&part, c, cell, argv, argc);
-    run_command(&part); /* step_has admits only commands that end at once. */
-    cell->script = cell->resp2 = false;
+    step->script = true;
+    step->resp2 = !resp3;
+    part_init(&part, c, c->cell, argv, argc);
+    run_command(&part); /* step_admits allows only commands that end at once. */
+    step->script = step->resp2 = false;
     return part_finish(&part, answer);
 }

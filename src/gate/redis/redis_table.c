@@ -7,6 +7,7 @@
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/redis/sentinel.h"
+#include "gate/redis/transfer.h"
 #include "gate/word.h"
 
 #define READ   "readonly fast"
@@ -28,12 +29,16 @@ static const struct command_info TABLE[] = {
     {"bitop", -4, 2, -1, 1, ACCESS_ALL, run_bitop, WRITE, "bitmap", "Combines values bit by bit"},
     {"bitpos", -3, 1, 1, 1, ACCESS_READ, run_bitpos, "readonly", "bitmap",
      "Finds the first bit that is set, or not"},
+    {"blmove", 6, 1, 2, 1, ACCESS_ALL, run_blocking_move, "write denyoom blocking", "list",
+     "Moves an element to another list, or waits for one"},
     {"blmpop", -5, 3, KEYS_COUNTED, 1, ACCESS_ALL, run_multi_pop, "write blocking", "list",
      "Pops elements from the first list that exists, or waits for one"},
     {"blpop", -3, 1, -2, 1, ACCESS_ALL, run_blocking, "write blocking", "list",
      "Pops the first element, or waits for one"},
     {"brpop", -3, 1, -2, 1, ACCESS_ALL, run_blocking, "write blocking", "list",
      "Pops the last element, or waits for one"},
+    {"brpoplpush", 4, 1, 2, 1, ACCESS_ALL, run_blocking_move, "write denyoom blocking", "list",
+     "Moves the last element to the front of a list, or waits for one"},
     {"bzmpop", -5, 3, KEYS_COUNTED, 1, ACCESS_ALL, run_multi_pop, "write blocking", "sorted-set",
      "Pops members from the first sorted set that exists, or waits for one"},
     {"bzpopmax", -3, 1, -2, 1, ACCESS_ALL, run_blocking, "write blocking", "sorted-set",
@@ -47,6 +52,7 @@ static const struct command_info TABLE[] = {
     {"command", -1, 0, 0, 0, ACCESS_NONE, run_commands, ANY, "server", "Lists the supported commands"},
     {"config", -2, 0, 0, 0, ACCESS_NONE, run_config, ANY " noscript", "server",
      "Returns the gateway's settings"},
+    {"copy", -3, 1, 2, 1, ACCESS_ALL, run_copy, WRITE, "generic", "Copies a value to another key"},
     {"dbsize", 1, 0, 0, 0, ACCESS_ALL, run_dbsize, "readonly", "server", "Counts all keys, one by one"},
     {"decr", 2, 1, 1, 1, ACCESS_CHANGE, run_incr, QUICK, "string", "Decrements an integer by 1"},
     {"decrby", 3, 1, 1, 1, ACCESS_CHANGE, run_incr, QUICK, "string", "Decrements an integer"},
@@ -55,9 +61,8 @@ static const struct command_info TABLE[] = {
      "Deletes a key if it has the given value"},
     {"discard", 1, 0, 0, 0, ACCESS_NONE, run_discard, ANY, "transactions", "Discards a transaction"},
     {"echo", 2, 0, 0, 0, ACCESS_NONE, run_echo, ANY, "connection", "Returns its argument"},
-    {"eval", -3, 0, 0, 0, ACCESS_WALL, run_eval, "", "scripting", "Runs a script on one key"},
-    {"eval_ro", -3, 0, 0, 0, ACCESS_WALL, run_eval, "readonly", "scripting",
-     "Runs a script that only reads one key"},
+    {"eval", -3, 0, 0, 0, ACCESS_WALL, run_eval, "", "scripting", "Runs a script"},
+    {"eval_ro", -3, 0, 0, 0, ACCESS_WALL, run_eval, "readonly", "scripting", "Runs a script that only reads"},
     {"evalsha", -3, 0, 0, 0, ACCESS_WALL, run_eval, "", "scripting", "Runs a cached script"},
     {"evalsha_ro", -3, 0, 0, 0, ACCESS_WALL, run_eval, "readonly", "scripting",
      "Runs a cached read-only script"},
@@ -129,6 +134,7 @@ static const struct command_info TABLE[] = {
     {"linsert", 5, 1, 1, 1, ACCESS_CHANGE, run_type_change, WRITE, "list",
      "Inserts an element before or after another"},
     {"llen", 2, 1, 1, 1, ACCESS_READ, run_type_read, READ, "list", "Returns the length of a list"},
+    {"lmove", 5, 1, 2, 1, ACCESS_ALL, run_type_move, WRITE, "list", "Moves an element to another list"},
     {"lmpop", -4, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_multi_pop, "write", "list",
      "Pops elements from the first list that exists"},
     {"lpop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "list", "Pops the first elements"},
@@ -141,7 +147,10 @@ static const struct command_info TABLE[] = {
     {"lset", 4, 1, 1, 1, ACCESS_CHANGE, run_type_change, WRITE, "list", "Replaces an element"},
     {"ltrim", 4, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write", "list", "Keeps only some elements"},
     {"mget", -2, 1, -1, 1, ACCESS_ALL, run_mget, READ, "string", "Reads several values"},
-    {"mset", -3, 1, -1, 2, ACCESS_ALL, run_mset, WRITE, "string", "Writes several values, not atomically"},
+    {"move", 3, 1, 1, 1, ACCESS_ALL, run_move, "write fast", "generic", "Moves a key to another database"},
+    {"mset", -3, 1, -1, 2, ACCESS_ALL, run_mset, WRITE, "string", "Writes several values"},
+    {"msetnx", -3, 1, -1, 2, ACCESS_ALL, run_msetnx, WRITE, "string",
+     "Writes several values if none of the keys exists"},
     {"multi", 1, 0, 0, 0, ACCESS_NONE, run_multi, ANY, "transactions", "Begins a transaction"},
     {"object", -2, 2, 2, 1, ACCESS_READ, run_object, "readonly", "generic",
      "Returns the encoding that Redis would use"},
@@ -163,9 +172,14 @@ static const struct command_info TABLE[] = {
     {"randomkey", 1, 0, 0, 0, ACCESS_ALL, run_randomkey, "readonly", "generic", "Returns a random key"},
     {"readonly", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
     {"readwrite", 1, 0, 0, 0, ACCESS_NONE, run_cluster_flag, ANY " noscript", "cluster", "Has no effect"},
+    {"rename", 3, 1, 2, 1, ACCESS_ALL, run_rename, "write", "generic", "Renames a key"},
+    {"renamenx", 3, 1, 2, 1, ACCESS_ALL, run_rename, "write fast", "generic",
+     "Renames a key if the new name is free"},
     {"reset", 1, 0, 0, 0, ACCESS_ALL, run_reset, ANY, "connection", "Resets the connection"},
     {"role", 1, 0, 0, 0, ACCESS_NONE, run_role, "noscript " ANY, "server", "Reports the gateway as a master"},
     {"rpop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "list", "Pops the last elements"},
+    {"rpoplpush", 3, 1, 2, 1, ACCESS_ALL, run_type_move, WRITE, "list",
+     "Moves the last element to the front of a list"},
     {"rpush", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "list", "Appends elements"},
     {"rpushx", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "list",
      "Appends elements if the list exists"},
@@ -175,6 +189,7 @@ static const struct command_info TABLE[] = {
     {"script", -2, 0, 0, 0, ACCESS_CHANGE, run_script, "", "scripting", "Manages the script cache"},
     {"sdiff", -2, 1, -1, 1, ACCESS_ALL, run_type_several, "readonly", "set",
      "Returns the difference of sets"},
+    {"sdiffstore", -3, 1, -1, 1, ACCESS_ALL, run_type_store, WRITE, "set", "Stores the difference of sets"},
     {"select", 2, 0, 0, 0, ACCESS_NONE, run_select, ANY, "connection", "Chooses one of 16 databases"},
     {"sentinel", -2, 0, 0, 0, ACCESS_NONE, run_sentinel, "noscript " ANY, "sentinel",
      "Names the gateway that clients should use"},
@@ -187,9 +202,12 @@ static const struct command_info TABLE[] = {
      "Returns the intersection of sets"},
     {"sintercard", -3, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_type_several, "readonly", "set",
      "Returns the size of an intersection"},
+    {"sinterstore", -3, 1, -1, 1, ACCESS_ALL, run_type_store, WRITE, "set",
+     "Stores the intersection of sets"},
     {"sismember", 3, 1, 1, 1, ACCESS_READ, run_type_read, READ, "set", "Checks whether a value is a member"},
     {"smembers", 2, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "set", "Lists all members"},
     {"smismember", -3, 1, 1, 1, ACCESS_READ, run_type_read, READ, "set", "Checks which values are members"},
+    {"smove", 4, 1, 2, 1, ACCESS_ALL, run_type_move, "write fast", "set", "Moves a member to another set"},
     {"spop", -2, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "set", "Pops random members"},
     {"spublish", 3, 0, 0, 0, ACCESS_ALL, run_publish, PUBSUB, "pubsub", "Publishes on a shard channel"},
     {"srandmember", -2, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "set", "Returns random members"},
@@ -200,6 +218,7 @@ static const struct command_info TABLE[] = {
     {"subscribe", -2, 0, 0, 0, ACCESS_WALL, run_subscribe, PUBSUB, "pubsub", "Subscribes to channels"},
     {"substr", 4, 1, 1, 1, ACCESS_READ, run_getrange, "readonly", "string", "Reads a part of a value"},
     {"sunion", -2, 1, -1, 1, ACCESS_ALL, run_type_several, "readonly", "set", "Returns the union of sets"},
+    {"sunionstore", -3, 1, -1, 1, ACCESS_ALL, run_type_store, WRITE, "set", "Stores the union of sets"},
     {"sunsubscribe", -1, 0, 0, 0, ACCESS_WALL, run_unsubscribe, PUBSUB, "pubsub", "Ends SSUBSCRIBE"},
     {"time", 1, 0, 0, 0, ACCESS_NONE, run_time, ANY, "server", "Returns the time"},
     {"touch", -2, 1, -1, 1, ACCESS_ALL, run_exists, READ, "generic", "Counts the given keys that exist"},
@@ -212,7 +231,7 @@ static const struct command_info TABLE[] = {
     {"wait", 3, 0, 0, 0, ACCESS_ALL, run_wait, "", "generic",
      "Counts the other replicas that have the last write"},
     {"watch", -2, 1, -1, 1, ACCESS_ALL, run_watch, READ, "transactions",
-     "Aborts the next transaction if the key changes"},
+     "Aborts the next transaction if a key changes"},
     {"zadd", -4, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "sorted-set",
      "Adds members, or changes their scores"},
     {"zcard", 2, 1, 1, 1, ACCESS_READ, run_type_read, READ, "sorted-set", "Counts the members"},
@@ -220,11 +239,15 @@ static const struct command_info TABLE[] = {
      "Counts members between two scores"},
     {"zdiff", -3, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_type_several, "readonly", "sorted-set",
      "Returns the difference of sets"},
+    {"zdiffstore", -4, 1, KEYS_STORED, 1, ACCESS_ALL, run_type_store, WRITE, "sorted-set",
+     "Stores the difference of sets"},
     {"zincrby", 4, 1, 1, 1, ACCESS_CHANGE, run_type_change, QUICK, "sorted-set", "Adds to a member's score"},
     {"zinter", -3, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_type_several, "readonly", "sorted-set",
      "Returns the intersection of sets"},
     {"zintercard", -3, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_type_several, "readonly", "sorted-set",
      "Returns the size of an intersection"},
+    {"zinterstore", -4, 1, KEYS_STORED, 1, ACCESS_ALL, run_type_store, WRITE, "sorted-set",
+     "Stores the intersection of sets"},
     {"zlexcount", 4, 1, 1, 1, ACCESS_READ, run_type_read, READ, "sorted-set",
      "Counts members between two names"},
     {"zmpop", -4, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_multi_pop, "write", "sorted-set",
@@ -243,6 +266,8 @@ static const struct command_info TABLE[] = {
      "Lists members between two names"},
     {"zrangebyscore", -4, 1, 1, 1, ACCESS_READ, run_type_read, "readonly", "sorted-set",
      "Lists members between two scores"},
+    {"zrangestore", -5, 1, 2, 1, ACCESS_ALL, run_type_store, WRITE, "sorted-set",
+     "Stores a range of members"},
     {"zrank", -3, 1, 1, 1, ACCESS_READ, run_type_read, READ, "sorted-set", "Returns a member's rank"},
     {"zrem", -3, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write fast", "sorted-set", "Removes members"},
     {"zremrangebylex", 4, 1, 1, 1, ACCESS_CHANGE, run_type_change, "write", "sorted-set",
@@ -264,6 +289,8 @@ static const struct command_info TABLE[] = {
     {"zscore", 3, 1, 1, 1, ACCESS_READ, run_type_read, READ, "sorted-set", "Returns a member's score"},
     {"zunion", -3, 2, KEYS_COUNTED, 1, ACCESS_ALL, run_type_several, "readonly", "sorted-set",
      "Returns the union of sets"},
+    {"zunionstore", -4, 1, KEYS_STORED, 1, ACCESS_ALL, run_type_store, WRITE, "sorted-set",
+     "Stores the union of sets"},
 };
 
 #define COUNT     (sizeof TABLE / sizeof *TABLE)
@@ -296,16 +323,19 @@ const struct command_info *command_table(uint32_t *count)
     return TABLE;
 }
 
-/* A part of a step keeps to its key, and a script does not wait. */
+/* A part of a step keeps to its keys, and a script does not wait. */
 static bool may_join(struct command *c)
 {
-    bool script = c->cell && c->cell->script;
-    if (script && (c->info->run == run_blocking || strstr(c->info->flags, "noscript")))
+    void (*run)(struct command *) = c->info->run;
+    if (!c->cell)
+        return true;
+    if (part_in_script(c) &&
+        (run == run_blocking || run == run_blocking_move || strstr(c->info->flags, "noscript")))
         command_error(c, "ERR This Redis command is not allowed from script");
-    else if (c->cell && !step_has(c, c->cell->key) && command_key_end(c) && c->info->run != run_bitop)
-        command_error(c, "CROSSSLOT %s may access only the key that was passed to the script", c->info->name);
-    else if (c->cell && !step_has(c, c->cell->key))
+    else if (!step_admits(c))
         command_error(c, "UNSUPPORTED %s cannot be called from a script", c->info->name);
+    else if (!part_select_cell(c))
+        step_refuse_key(c);
     else
         return true;
     return false;
@@ -348,5 +378,5 @@ void run_command(struct command *c)
         track_passed(c);
     m->broken |= queues && c->failed;
     if (fits && info->run == run_watch && c->failed && !moved && !m->on && !c->cell)
-        m->watched.state = WATCH_FAILED;
+        m->watches.failed = true;
 }

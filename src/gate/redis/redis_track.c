@@ -190,7 +190,7 @@ bool track_reads(struct command *c)
 {
     uint32_t end =
         c->conn->track.on && !c->cell && strstr(c->info->flags, "readonly") ? command_key_end(c) : 0;
-    for (uint32_t i = (uint32_t)c->info->first; i < end; i += (uint32_t)c->info->step)
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
         if (!track_reads_key(c, c->argv[i]))
             return false;
     return true;

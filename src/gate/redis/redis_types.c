@@ -40,14 +40,47 @@ static bool check_limits(struct type_call *t, size_t from, int rc)
     return false;
 }
 
+static void note_status(const struct kv_result *r, void *arg)
+{
+    *(int *)arg = r->status == KV_E_NOT_FOUND ? KV_OK : r->status;
+}
+
+/* The result of a *STORE command replaces the destination, whatever its type and TTL. */
+static int store_items(struct command *c, struct items *items)
+{
+    struct buf encoded = {0};
+    items->is_view = false;
+    int rc = items->count ? items_write(items, &encoded) : items_status(items);
+    struct kv_update u = {
+        .what = items->count ? KV_SET : KV_REMOVE, .value = encoded.data, .value_len = encoded.len};
+    if (rc == KV_OK)
+        (void)command_update(c, c->argv[1], &u, note_status, &rc);
+    buf_deinit(&encoded);
+    return rc;
+}
+
+/* An error after one of two cells has changed is a refusal, so the step is rolled back. */
+static int keep_items(struct type_job *job)
+{
+    struct command *c = job->command;
+    struct type_call *t = &job->call;
+    if (t->stores && t->changed)
+        return store_items(c, &t->items);
+    if (t->items.arena == &job->arena)
+        return items_status(&t->items);
+    int rc = cell_keep_items(c->cell, &t->items, t->changed);
+    if (rc == KV_OK && t->target && t->target != t)
+        rc = cell_keep_items(step_use(step_of(c->cell), c->argv[2]), &t->target->items, t->target->changed);
+    return rc;
+}
+
 static void end_job(struct type_job *job)
 {
     struct command *c = job->command;
     struct type_call *t = &job->call;
-    bool on_cell = t->items.arena != &job->arena, aside = job->reply.to == &c->scratch;
+    bool aside = job->reply.to == &c->scratch;
     size_t from = aside ? 0 : c->reply_from;
-    (void)check_limits(t, from,
-                       on_cell ? cell_keep_items(c->cell, &t->items, t->changed) : items_status(&t->items));
+    (void)check_limits(t, from, keep_items(job));
     c->failed = job->reply.to->len > from && job->reply.to->data[from] == '-';
     arena_deinit(&job->arena);
     if (aside)
@@ -80,13 +113,18 @@ static void start_job(struct type_job *job, bool heavy)
 }
 
 /* A part works on the cell's decoded items, so its cost does not depend on the size of the collection. */
+static void lend_cell(struct type_call *t, struct cell *cell)
+{
+    t->value = (struct type_value){cell->now.there, cell->now.value};
+    t->items = cell_items(cell);
+}
+
 static void run_on_cell(struct command *c)
 {
     struct type_job *job = make_job(c);
     if (!job)
         return;
-    job->call.value = (struct type_value){c->cell->now.there, c->cell->now.value};
-    job->call.items = cell_items(c->cell);
+    lend_cell(&job->call, c->cell);
     start_job(job, type_job_is_heavy(job));
 }
 
@@ -108,13 +146,16 @@ static const struct type_value *keep_values(struct command *c, const struct type
     return kept;
 }
 
-/* For the few commands that need a cell's collection in its stored form. False after an answer. */
-static bool encode_cell(struct command *c)
+/* For the few commands that need their cells' collections in the stored form. False after an answer. */
+static bool encode_cells(struct command *c, uint32_t first, uint32_t end)
 {
-    if (!c->cell || cell_encode(c->cell) == KV_OK)
-        return true;
-    command_error(c, "OVERLOADED out of memory");
-    return false;
+    for (uint32_t i = first; c->cell && i < end; i++) {
+        if (cell_encode(step_use(step_of(c->cell), c->argv[i])) != KV_OK) {
+            command_error(c, "OVERLOADED out of memory");
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- reading ---- */
@@ -144,22 +185,75 @@ void run_type_read(struct command *c)
         command_sent(c, command_get(c, c->argv[1], on_read, c));
 }
 
+/* Returns the number of keys that a command on several collections reads, and the index of the first. */
+static uint32_t find_sources(const struct command *c, uint32_t *first)
+{
+    uint32_t end = command_key_end(c);
+    *first = (uint32_t)c->info->first;
+    if (c->info->run == run_type_store)
+        *first = command_next_key(c->info, *first);
+    return end > *first ? end - *first : 0;
+}
+
 static void on_all(struct command *c, const struct type_value *values)
 {
+    uint32_t first;
     struct type_job *job = make_job(c);
     if (!job)
         return;
-    job->call.others = values;
+    struct type_call *t = &job->call;
+    t->others = values;
+    t->other_count = find_sources(c, &first);
+    if (c->info->run == run_type_store) {
+        t->stores = true;
+        t->words++;
+        t->count--;
+        t->value = values ? values[0] : t->value; /* ZRANGESTORE reads its source as ZRANGE does. */
+    }
     start_job(job, values && type_job_is_heavy(job));
 }
 
 void run_type_several(struct command *c)
 {
-    uint32_t first = (uint32_t)c->info->first, end = command_key_end(c);
-    if (end == 0)
+    uint32_t first, count = find_sources(c, &first);
+    if (count == 0)
         on_all(c, NULL); /* which says what is wrong with their number */
-    else if (encode_cell(c) && command_keep(c))
-        command_get_all(c, c->argv + first, end - first, SIZE_MAX, on_all);
+    else if (encode_cells(c, first, first + count) && command_keep(c))
+        command_get_all(c, c->argv + first, count, SIZE_MAX, on_all);
+}
+
+/* ---- changing several keys ---- */
+
+void run_type_store(struct command *c)
+{
+    if (c->cell)
+        run_type_several(c);
+    else
+        step_change_all(c);
+}
+
+static void move_on_cells(struct command *c)
+{
+    struct cell *to = step_use(step_of(c->cell), c->argv[2]);
+    struct type_call *target = command_state(c, sizeof *target);
+    struct type_job *job = target ? make_job(c) : NULL;
+    if (!job)
+        return;
+    lend_cell(&job->call, c->cell);
+    *target = job->call;
+    lend_cell(target, to);
+    job->call.target = to == c->cell ? &job->call : target;
+    start_job(job, type_job_is_heavy(job));
+}
+
+void run_type_move(struct command *c)
+{
+    if (!c->cell)
+        step_change_all(c);
+    else if (c->cell->now.there)
+        move_on_cells(c);
+    else /* The reply does not depend on the destination, so polling an empty source takes no transaction. */
+        run_on_cell(c);
 }
 
 /* ---- changing: in a round, except for a pop that may have to wait ---- */
@@ -264,7 +358,7 @@ static void on_object(const struct kv_result *r, void *arg)
 
 void run_object(struct command *c)
 {
-    if (!encode_cell(c))
+    if (!encode_cells(c, 2, command_key_end(c)))
         return;
     if (c->argc == 3 && word_is(c->argv[1], "encoding"))
         command_sent(c, command_get(c, c->argv[2], on_object, c));

@@ -13,6 +13,7 @@
 #include "gate/redis/types/multi_pop.h"
 #include "gate/word.h"
 
+#define WORDS_MAX 6u     /* Of BLMOVE, or of a pop from one key. */
 #define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
 #define KEYS_MAX  16384u /* Of one command. */
 
@@ -41,8 +42,7 @@ struct waiter {
     struct heap_node ends;
     struct arena arena;
     struct bytes *keys;
-    struct bytes
-        words[2 + MULTI_POP_OPTIONS]; /* the command for one key: its name, the key and the options */
+    struct bytes words[WORDS_MAX]; /* the command for one key: its name, the key and the options */
     uint32_t word_count;
     struct place *places; /* NULL: it has not begun to wait */
     uint32_t count, at;
@@ -81,7 +81,10 @@ static void look(struct waiter *w)
     arena_reset(&c->arena);
     c->argv = w->words;
     c->argc = w->word_count;
-    run_type_change(c);
+    if (c->info->run == run_blocking_move)
+        step_change_all(c);
+    else
+        run_type_change(c);
 }
 
 static void look_at_all(struct waiter *w)
@@ -177,13 +180,22 @@ bool wait_passes_over(const struct command *c, const struct modified *now)
     return !now->there || (c->waiter->places && collection_kind_of(now->value) != kind_popped_by(c));
 }
 
+bool wait_found_nothing(const struct command *c)
+{
+    struct bytes reply = buf_bytes(&c->scratch);
+    return bytes_eq(reply, bytes_str("$-1\r\n")) || bytes_eq(reply, bytes_str("_\r\n"));
+}
+
+bool wait_is_blocked(const struct redis_conn *conn)
+{
+    return conn->waiter && conn->waiter->places;
+}
+
 uint32_t waits_blocked(const struct redis *redis)
 {
     uint32_t count = 0;
-    list_each (it, &redis->conns) {
-        const struct waiter *w = container_of(it, struct redis_conn, link)->waiter;
-        count += w && w->places;
-    }
+    list_each (it, &redis->conns)
+        count += wait_is_blocked(container_of(it, struct redis_conn, link));
     return count;
 }
 
@@ -259,6 +271,10 @@ static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_m
 /* Fills in the command for the first key, and returns its number of words. */
 static uint32_t first_words(const struct command *c, const struct bytes *options, struct bytes *words)
 {
+    if (c->info->run == run_blocking_move) {
+        memcpy(words, c->argv, c->argc * sizeof *words);
+        return c->argc;
+    }
     words[0] = bytes_str(c->info->name);
     words[1] = c->argv[c->info->first];
     if (!options)
@@ -285,7 +301,7 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
         return NULL;
     arena_init(&w->arena, COMMAND_ARENA_BYTES);
     w->command = c;
-    w->count = command_key_end(c) - (uint32_t)c->info->first;
+    w->count = c->info->run == run_blocking_move ? 1 : command_key_end(c) - (uint32_t)c->info->first;
     w->word_count = first_words(c, options, w->words);
     w->keys = arena_alloc(&w->arena, w->count * sizeof *w->keys);
     if (w->keys && keep_words(&w->arena, c->argv + c->info->first, w->count, w->keys) &&
@@ -296,11 +312,17 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
     return NULL;
 }
 
-/* A transaction or script has only one key, and never blocks. */
+/* A transaction or script never blocks. */
 static void pop_in_cell(struct command *c, const struct bytes *options)
 {
-    struct bytes words[2 + MULTI_POP_OPTIONS];
+    struct bytes *words = command_state(c, WORDS_MAX * sizeof *words);
+    uint32_t key = (uint32_t)c->info->first, end = command_key_end(c);
+    if (!words)
+        return;
+    while (!c->cell->now.there && key + 1 < end)
+        c->cell = step_use(step_of(c->cell), c->argv[++key]);
     c->argc = first_words(c, options, words);
+    words[1] = c->argv[key];
     c->argv = words;
     run_type_change(c);
 }
@@ -338,6 +360,25 @@ void run_blocking(struct command *c)
     uint64_t ends_ms;
     if (parse_timeout(c, c->argv[c->argc - 1], &ends_ms))
         pop_first(c, NULL, ends_ms);
+}
+
+/* BLMOVE, BRPOPLPUSH */
+void run_blocking_move(struct command *c)
+{
+    uint64_t ends_ms;
+    bool from_left, to_left;
+    if (!type_parse_ends(c->info->name, c->argv, &from_left, &to_left)) {
+        command_syntax(c);
+    } else if (!parse_timeout(c, c->argv[c->argc - 1], &ends_ms)) {
+        return;
+    } else if (!c->cell) {
+        pop_first(c, NULL, ends_ms);
+    } else if (wait_is_blocked(c->conn) && collection_kind_of(c->cell->now.value) != COLLECTION_LIST) {
+        reply_null(command_reply(c)); /* As in wait_passes_over. */
+        command_done(c);
+    } else {
+        run_type_move(c);
+    }
 }
 
 /* LMPOP and ZMPOP; BLMPOP and BZMPOP, which have a timeout before the number of keys */

@@ -4,6 +4,7 @@
 #include "gate/redis/glob.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/transfer.h"
 #include "gate/word.h"
 
 /* ---- sessions ---- */
@@ -208,11 +209,16 @@ bool command_may_count(const struct command *c)
 static bool may_use_keys(const struct command *c, const struct identity *who, bool writes)
 {
     const struct command_info *info = c->info;
-    struct bytes declared;
-    if (script_key(c, &declared)) /* A script occupies its key even if it runs no command. */
-        return database_is_inside(c->database, declared, bytes_str(who->prefix));
+    const struct bytes *declared;
+    /* A script occupies its keys even if it runs no command. */
+    for (uint32_t i = 0, count = script_keys(c, &declared); i < count; i++)
+        if (!database_is_inside(c->database, declared[i], bytes_str(who->prefix)))
+            return false;
+    if (info->run == run_move &&
+        !database_is_inside(transfer_database(c), database_name_of(c->argv[1]), bytes_str(who->prefix)))
+        return false;
     uint32_t end = command_key_end(c);
-    for (uint32_t i = (uint32_t)info->first; i < end; i += (uint32_t)info->step)
+    for (uint32_t i = (uint32_t)info->first; i < end; i = command_next_key(info, i))
         if (!identity_may(who, writes, c->argv[i]))
             return false;
     if (word_is(bytes_str(info->name), "flushall"))

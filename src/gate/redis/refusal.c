@@ -14,11 +14,9 @@ static const struct {
 } MISSING[] = {
     {"UNSUPPORTED", "functions are not supported; send the code as a script with EVAL",
      " fcall fcall_ro function "},
-    {"CROSSSLOT",
-     "atomic operations on several keys are not supported, because the keys are on different nodes. Write "
-     "the keys one by one",
-     " msetnx rename renamenx copy move swapdb lcs lmove blmove rpoplpush brpoplpush smove sinterstore "
-     "sunionstore sdiffstore zinterstore zunionstore zdiffstore zrangestore "},
+    {"UNSUPPORTED", "databases cannot be swapped atomically. Use MOVE for single keys", " swapdb "},
+    {"UNSUPPORTED", "comparing strings is not supported. Read them with MGET, and compare them in the client",
+     " lcs "},
     {"UNSUPPORTED",
      "only strings, hashes, lists, sets and sorted sets are supported. Use a list for a stream, a hash for "
      "coordinates, and a set for a HyperLogLog",

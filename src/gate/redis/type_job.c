@@ -30,24 +30,31 @@ static uint32_t stored_items(struct type_value value)
     return c.left;
 }
 
-static size_t items_of_others(const struct command *c, const struct type_call *t)
+static size_t items_of_others(const struct type_call *t)
 {
     size_t count = 0;
-    for (uint32_t i = (uint32_t)c->info->first, end = command_key_end(c); i < end; i++)
-        count += stored_items(t->others[i - (uint32_t)c->info->first]);
+    for (uint32_t i = 0; i < t->other_count; i++)
+        count += stored_items(t->others[i]);
     return count;
+}
+
+static size_t items_to_decode(const struct type_call *t)
+{
+    return t->items.count ? 0 : stored_items(t->value);
 }
 
 bool type_job_is_heavy(const struct type_job *job)
 {
     const struct command *c = job->command;
     const struct type_call *t = &job->call;
-    if ((c->cell && c->cell->script) || uv_is_closing((uv_handle_t *)&c->conn->redis->tasks.idle))
+    if (part_in_script(c) || uv_is_closing((uv_handle_t *)&c->conn->redis->tasks.idle))
         return false; /* A script's calls are synchronous; and after the loop has ended, nothing could report back. */
     if (t->count > LIGHT_ARGUMENTS || is_slow_on_few_items(t))
         return true;
+    if (t->target)
+        return items_to_decode(t) + items_to_decode(t->target) >= LIGHT_ITEMS;
     bool decoded = t->items.count > 0;
-    size_t items = t->others ? items_of_others(c, t) : decoded ? t->items.count : stored_items(t->value);
+    size_t items = t->others ? items_of_others(t) : decoded ? t->items.count : stored_items(t->value);
     if (items < (!c->cell && redis_turn_is_over(c->conn) ? TRIVIAL_ITEMS : LIGHT_ITEMS))
         return false;
     bool pops_many = t->count > 2 && strstr(t->name, "pop");
@@ -110,6 +117,8 @@ void type_job_submit(struct type_job *job)
     struct type_jobs *jobs = &redis->type_jobs;
     prng_init(&job->random, prng_u64(&redis->random));
     job->call.random = &job->random;
+    if (job->call.target)
+        job->call.target->random = &job->random;
     if (jobs->running) {
         list_push_back(&jobs->waiting, &job->link);
         return;

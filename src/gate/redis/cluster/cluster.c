@@ -122,9 +122,7 @@ struct cluster *cluster_create(struct redis *redis)
  * already queued. A transaction therefore ends on the gateway that accepted its first key. */
 static bool is_pinned(const struct command *c)
 {
-    const struct multi *m = &c->conn->multi;
-    bool watches = m->watched.state != WATCH_OFF && m->watched.state != WATCH_FAILED;
-    return c->cell || c->released || watches || (m->on && !m->broken && m->key.len);
+    return c->cell || c->released || multi_is_pinned(&c->conn->multi);
 }
 
 /* MOVED is the only reply after which every client reloads its map, so a stranded gateway names a gateway that it has lost.

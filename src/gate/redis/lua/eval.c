@@ -174,17 +174,24 @@ static void submit(struct eval *e)
 
 /* ---- EVAL ---- */
 
+/* One command may use several keys, so the worker gets either all values or none. */
 static enum loan_rights rights_of(const struct eval *e)
 {
     const struct command *c = e->command;
-    const struct cell *cell = c->cell;
-    bool open = !gate_asks_who(c->gate);
-    bool large =
-        cell->now.value.len > SMALL_STRING_BYTES && collection_kind_of(cell->now.value) == COLLECTION_NONE;
-    if (!cell->key.data || (large && e->job.lane == 0) ||
-        !(open || identity_may(&c->conn->who, false, cell->key)))
-        return LOAN_NONE;
-    return !e->read_only && (open || identity_may(&c->conn->who, true, cell->key)) ? LOAN_WRITE : LOAN_READ;
+    const struct step *step = step_of(c->cell);
+    bool open = !gate_asks_who(c->gate), writes = !e->read_only;
+    for (uint32_t i = 0; i < step->count; i++) {
+        const struct cell *cell = &step->cells[i].cell;
+        if (!step->cells[i].visible)
+            continue;
+        bool large = cell->now.value.len > SMALL_STRING_BYTES &&
+                     collection_kind_of(cell->now.value) == COLLECTION_NONE;
+        if (!cell->key.data || (large && e->job.lane == 0) ||
+            !(open || identity_may(&c->conn->who, false, cell->key)))
+            return LOAN_NONE;
+        writes &= open || identity_may(&c->conn->who, true, cell->key);
+    }
+    return writes ? LOAN_WRITE : LOAN_READ;
 }
 
 static bool begin_eval(struct script_job *job, struct script_header *header, struct buf *body)
@@ -192,11 +199,11 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     struct eval *e = eval_of(job);
     struct command *c = e->command;
     if (job->lane > 0) /* The interrupted run may have changed a value that was not lent. */
-        cell_rollback(c->cell);
+        step_rollback(step_of(c->cell));
     if (!write_request(e, FIRST_KEY, body))
         return false;
     size_t loan_start = body->len;
-    if (!loan_put(body, (struct loan_terms){rights_of(e), c->database}, c->cell) ||
+    if (!loan_put(body, (struct loan_terms){rights_of(e), c->database}, step_of(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
         command_error(c, NO_MEMORY);
         return false;
@@ -247,8 +254,8 @@ static void end_eval(struct script_job *job, enum script_outcome outcome, struct
         (void)script_cache_put(cache_of(c), &e->digest,
                                e->source); /* On failure, EVALSHA answers NOSCRIPT. */
     if (outcome != SCRIPT_RETURNED)
-        cell_rollback(c->cell);
-    if (reply.len && (!value.len || loan_take_value(value, c->cell)))
+        loan_abandon(step_of(c->cell));
+    if (reply.len && (!value.len || loan_take_changes(value, step_of(c->cell))))
         forward_reply(c, reply);
     else /* If the gateway has refused one of the commands, the step answers with that refusal instead. */
         command_error(c, NO_MEMORY);
@@ -265,36 +272,21 @@ static bool count_keys(struct command *c, uint32_t *out)
                                    : "ERR Number of keys can't be greater than number of args");
         return false;
     }
-    for (uint32_t i = 1; i < count; i++) {
-        if (!bytes_eq(c->argv[FIRST_KEY + i], c->argv[FIRST_KEY])) {
-            command_error(c,
-                          "CROSSSLOT a script may use only one key, because keys on different nodes cannot "
-                          "change atomically. Nothing was done");
-            return false;
-        }
-    }
     *out = (uint32_t)count;
     return true;
 }
 
-bool script_key(const struct command *c, struct bytes *key)
+uint32_t script_keys(const struct command *c, const struct bytes **keys)
 {
     int64_t count;
-    if (c->info->run != run_eval || c->argc <= FIRST_KEY || !word_integer(c->argv[FIRST_KEY - 1], &count) ||
-        count <= 0)
-        return false;
-    *key = c->argv[FIRST_KEY];
-    return true;
+    if (c->info->run != run_eval || !word_integer(c->argv[FIRST_KEY - 1], &count) || count <= 0 ||
+        count > c->argc - FIRST_KEY)
+        return 0;
+    *keys = c->argv + FIRST_KEY;
+    return (uint32_t)count;
 }
 
-static void start_step(struct command *c)
-{
-    struct bytes key = {0};
-    if (command_keep(c) && (!script_key(c, &key) || command_place(c, &key)))
-        step_run(c, key);
-}
-
-/* A client's command starts a step. The step reads the key and calls this function again with a cell, once per attempt. */
+/* A client's command starts a step. The step reads the keys and calls this function again with cells, once per attempt. */
 void run_eval(struct command *c)
 {
     struct eval eval = {.job = {.begin = begin_eval, .call = call_command, .end = end_eval},
@@ -309,7 +301,7 @@ void run_eval(struct command *c)
     } else if (by_digest && !find_source(c, c->argv[1], &eval.digest, &cached)) {
         command_error(c, NO_SCRIPT);
     } else if (!c->cell) {
-        start_step(c);
+        step_change_all(c);
     } else if ((by_digest || accept_source(&eval, c->argv[1])) && command_state(c, sizeof eval)) {
         submit(memcpy(c->state, &eval, sizeof eval));
     }

@@ -15,7 +15,8 @@ void scripts_stop(struct scripts *scripts);
 
 void scripts_free(struct scripts *scripts);
 
-/* Yields the key that a command such as EVAL declares, without the prefix of its database. False: there is none. */
-bool script_key(const struct command *c, struct bytes *key);
+/* Returns the number of keys that a command such as EVAL declares, or 0 if that number is invalid. The keys lack the prefix of
+ * their database. */
+uint32_t script_keys(const struct command *c, const struct bytes **keys);
 
 #endif

@@ -6,6 +6,8 @@
 #include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/protocol.h"
 #include "gate/redis/redis.h"
+#include "gate/redis/transfer.h"
+#include "kv_txn.h"
 
 #define KEPT_REPLY_BYTES (64u << 10)
 
@@ -15,9 +17,11 @@ struct executor {
     struct redis redis;
     struct redis_conn conn;
     struct command script; /* the caller of each command */
-    struct step_cell step;
+    struct step step;
+    struct step_cell cells[KV_TXN_KEYS_MAX];
     struct loan_terms terms;
-    struct buf key, reply;
+    struct arena keys;
+    struct buf reply;
     struct bytes argv[SCRIPT_WORDS_MAX];
 };
 
@@ -35,21 +39,34 @@ struct executor *executor_new(void)
     e->redis.gate = e->conn.gate = e->script.gate = &e->gate;
     e->conn.redis = &e->redis;
     e->script.conn = &e->conn;
-    e->script.cell = &e->step.cell;
+    e->step.cells = e->cells;
+    e->script.cell = &e->cells[0].cell;
+    arena_init(&e->keys, SIZE_MAX / 2);
     list_init(&e->conn.commands);
     return e;
 }
 
 bool executor_begin(struct executor *e, struct bytes loan)
 {
-    struct cell *cell = &e->step.cell;
-    if (!loan_take(loan, &e->terms, cell) || buf_set(&e->key, cell->key) != KV_OK)
+    arena_reset(&e->keys);
+    if (!loan_take(loan, &e->terms, &e->step, &e->keys))
         return false;
-    cell->key = e->key.len ? buf_bytes(&e->key) : (struct bytes){0};
     e->script.database = e->terms.database;
     e->step.refusal[0] = 0;
     (void)charge_set(&e->step.charge, &e->conn, 0);
     return true;
+}
+
+static bool is_lent(const struct executor *e, struct bytes name)
+{
+    struct bytes prefix = database_prefix(e->terms.database);
+    for (uint32_t i = 0; i < e->step.count; i++) {
+        struct bytes key = e->cells[i].cell.key;
+        if (bytes_starts_with(key, prefix) &&
+            bytes_eq(name, bytes_of(key.data + prefix.len, key.len - prefix.len)))
+            return true;
+    }
+    return false;
 }
 
 /* Every command that could be denied is left to the gateway, which knows the user and writes the audit log. */
@@ -63,11 +80,12 @@ static bool is_covered(struct executor *e, uint32_t argc)
     if (e->terms.rights == LOAN_NONE || info->run == run_watch ||
         (e->terms.rights == LOAN_READ && strstr(info->flags, "write")))
         return false;
-    size_t prefix = database_prefix(e->terms.database).len;
-    struct bytes name = bytes_of(e->key.data + prefix, e->key.len - prefix);
     uint32_t end = command_key_end(&(struct command){.info = info, .argv = e->argv, .argc = argc});
-    for (uint32_t i = (uint32_t)info->first; i < end; i += (uint32_t)info->step)
-        if (!bytes_eq(e->argv[i], name))
+    if (info->run == run_copy &&
+        argc > 3) /* Its destination may be lent under the prefix of another database. */
+        end = 2;
+    for (uint32_t i = (uint32_t)info->first; i < end; i = command_next_key(info, i))
+        if (!is_lent(e, e->argv[i]))
             return false;
     return end > 0;
 }
@@ -85,17 +103,17 @@ enum executor_verdict executor_call(struct executor *e, struct bytes words, bool
 
 size_t executor_bytes(const struct executor *e)
 {
-    return cell_bytes(&e->step.cell) + e->reply.cap;
+    return step_bytes(&e->step) + e->reply.cap;
 }
 
 bool executor_put_changes(struct executor *e, struct buf *body)
 {
-    return !e->step.cell.now.changed || loan_put_value(body, &e->step.cell);
+    return loan_put_changes(body, &e->step);
 }
 
 void executor_end(struct executor *e)
 {
-    cell_deinit(&e->step.cell);
+    step_free_values(&e->step);
     if (e->reply.cap > KEPT_REPLY_BYTES)
         buf_deinit(&e->reply);
 }

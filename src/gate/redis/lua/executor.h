@@ -1,4 +1,4 @@
-/* Runs a script's commands inside the worker, on a value that the gateway has lent (loan.h).
+/* Runs a script's commands inside the worker, on values that the gateway has lent (loan.h).
  *
  * The commands are the gateway's own functions. On a cell they do no I/O, so the executor gives them a gateway and a
  * connection that have no sockets, no users and no cluster. */
@@ -23,10 +23,10 @@ bool executor_begin(struct executor *e, struct bytes loan);
 /* Runs the command in `words` (see script_word_put). `reply` is valid until the next call. */
 enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply);
 
-/* The memory that the value and the last reply occupy. */
+/* The memory that the values and the last reply occupy. */
 size_t executor_bytes(const struct executor *e);
 
-/* Appends the value if the script has changed it. Returns false if memory is short. */
+/* Appends what the script has used and changed. Returns false if memory is short. */
 bool executor_put_changes(struct executor *e, struct buf *body);
 
 void executor_end(struct executor *e);

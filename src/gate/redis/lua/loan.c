@@ -1,9 +1,9 @@
 #include "gate/redis/lua/loan.h"
 
 #include "gate/redis/lua/protocol.h"
-#include "kv_error.h"
+#include "kv_txn.h"
 
-/* The key follows as a word, and then the value if the terms grant any rights. */
+/* If the terms grant any rights, each key follows as a word, and then its value. */
 struct loan_header {
     struct loan_terms terms;
     uint64_t now_ms;
@@ -12,9 +12,13 @@ struct loan_header {
 /* The bytes of the value follow. */
 struct value_header {
     uint64_t ttl_ms;
-    uint16_t there, until;
-    uint32_t same_ttl;
+    uint32_t len;
+    uint8_t there, until;
+    uint16_t same_ttl;
 };
+
+/* On the way back, one byte for each cell. A value follows CELL_CHANGED. */
+enum cell_report { CELL_UNUSED, CELL_USED, CELL_CHANGED };
 
 static bool take_struct(struct bytes *from, void *out, size_t size)
 {
@@ -25,11 +29,14 @@ static bool take_struct(struct bytes *from, void *out, size_t size)
     return true;
 }
 
-bool loan_put_value(struct buf *body, struct cell *cell)
+static bool put_value(struct buf *body, struct cell *cell)
 {
     const struct cell_state *now = &cell->now;
-    struct value_header header = {now->ttl_ms, now->there, now->until, now->same_ttl};
-    return cell_encode(cell) == KV_OK && buf_append(body, bytes_of(&header, sizeof header)) == KV_OK &&
+    if (cell_encode(cell) != KV_OK)
+        return false;
+    struct value_header header = {now->ttl_ms, (uint32_t)now->value.len, now->there, now->until,
+                                  now->same_ttl};
+    return buf_append(body, bytes_of(&header, sizeof header)) == KV_OK &&
            buf_append(body, now->value) == KV_OK;
 }
 
@@ -38,11 +45,12 @@ static void note_status(const struct kv_result *r, void *arg)
     *(int *)arg = r->status;
 }
 
-bool loan_take_value(struct bytes value, struct cell *cell)
+static bool take_value(struct bytes *from, struct cell *cell)
 {
+    struct bytes value;
     struct value_header header;
     int status = KV_OK;
-    if (!take_struct(&value, &header, sizeof header))
+    if (!take_struct(from, &header, sizeof header) || bytes_take(from, header.len, &value) != KV_OK)
         return false;
     struct kv_update update = {
         .what = header.there ? KV_SET : KV_REMOVE, .value = value.data, .value_len = value.len};
@@ -56,25 +64,73 @@ bool loan_take_value(struct bytes value, struct cell *cell)
     return true;
 }
 
-bool loan_put(struct buf *body, struct loan_terms terms, struct cell *cell)
+bool loan_put(struct buf *body, struct loan_terms terms, struct step *step)
 {
-    struct loan_header header = {terms, cell->now_ms};
-    return buf_append(body, bytes_of(&header, sizeof header)) == KV_OK &&
-           script_word_put(body, cell->key) == KV_OK &&
-           (terms.rights == LOAN_NONE || loan_put_value(body, cell));
+    struct loan_header header = {terms, step->cells[0].cell.now_ms};
+    bool ok = buf_append(body, bytes_of(&header, sizeof header)) == KV_OK;
+    for (uint32_t i = 0; ok && terms.rights != LOAN_NONE && i < step->count; i++) {
+        struct cell *cell = &step->cells[i].cell;
+        ok = !step->cells[i].visible || (script_word_put(body, cell->key) == KV_OK && put_value(body, cell));
+    }
+    return ok;
 }
 
-bool loan_take(struct bytes loan, struct loan_terms *terms, struct cell *cell)
+static struct cell *add_cell(struct step *step, struct bytes key, uint64_t now_ms)
 {
     static const struct kv_result absent = {.status = KV_E_NOT_FOUND};
+    struct step_cell *added = &step->cells[step->count++];
+    *added = (struct step_cell){.step = step, .visible = true};
+    (void)cell_init(&added->cell, key, &absent, false, now_ms); /* Without a value, this needs no memory. */
+    return &added->cell;
+}
+
+bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, struct arena *keys)
+{
     struct loan_header header;
-    struct bytes key;
-    if (!take_struct(&loan, &header, sizeof header) || !script_word_take(&loan, &key) ||
-        cell_init(cell, key, &absent, false, header.now_ms) != KV_OK)
+    if (!take_struct(&loan, &header, sizeof header))
         return false;
     *terms = header.terms;
-    if (terms->rights != LOAN_NONE && !loan_take_value(loan, cell))
-        return false;
-    cell->now.changed = false;
+    step->count = 0;
+    if (terms->rights == LOAN_NONE)
+        (void)add_cell(step, (struct bytes){0}, header.now_ms);
+    for (struct bytes key; step->count < KV_TXN_KEYS_MAX && script_word_take(&loan, &key);) {
+        struct cell *cell = add_cell(step, arena_copy(keys, key), header.now_ms);
+        if (!cell->key.data || !take_value(&loan, cell))
+            return false;
+        cell->now.changed = false;
+    }
+    return loan.len == 0 && step->count > 0;
+}
+
+bool loan_put_changes(struct buf *body, struct step *step)
+{
+    for (uint32_t i = 0; i < step->count && step->cells[i].cell.key.data; i++) {
+        struct step_cell *lent = &step->cells[i];
+        uint8_t report = lent->cell.now.changed ? CELL_CHANGED : lent->used ? CELL_USED : CELL_UNUSED;
+        if (buf_append(body, bytes_of(&report, sizeof report)) != KV_OK ||
+            (report == CELL_CHANGED && !put_value(body, &lent->cell)))
+            return false;
+    }
     return true;
+}
+
+bool loan_take_changes(struct bytes changes, struct step *step)
+{
+    for (uint32_t i = 0; i < step->count; i++) {
+        struct step_cell *lent = &step->cells[i];
+        uint8_t report = CELL_UNUSED;
+        if (lent->visible && !take_struct(&changes, &report, sizeof report))
+            return false;
+        lent->used |= report != CELL_UNUSED;
+        if (report == CELL_CHANGED && !take_value(&changes, &lent->cell))
+            return false;
+    }
+    return true;
+}
+
+void loan_abandon(struct step *step)
+{
+    step_rollback(step);
+    for (uint32_t i = 0; i < step->count; i++)
+        step->cells[i].used |= step->cells[i].visible;
 }

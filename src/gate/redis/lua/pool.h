@@ -18,7 +18,7 @@ struct script_job {
     bool (*begin)(struct script_job *job, struct script_header *header, struct buf *body);
     /* Runs a command of the script and appends its reply. Returns false to abort the script. NULL for COMPILE. */
     bool (*call)(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3, struct buf *reply);
-    /* `reply` is the script's result or error in RESP, and `value` is empty unless the worker has changed the lent value.
+    /* `reply` is the script's result or error in RESP, and `value` is empty unless a script with a loan has returned (loan.h).
      * Both are valid during the call. */
     void (*end)(struct script_job *job, enum script_outcome outcome, struct bytes reply, struct bytes value);
 };

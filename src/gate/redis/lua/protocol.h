@@ -38,7 +38,7 @@ enum script_message_type {
     SCRIPT_CALL,    /* words: a command */
     SCRIPT_REPLY,   /* RESP. `number` is the CPU time that the command took, in microseconds. */
     SCRIPT_ABORT,   /* The gateway refused the command, and the script must not continue. */
-    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. A changed value is attached. */
+    SCRIPT_RESULT,  /* RESP. `number` is an enum script_outcome. The changes are attached. */
 };
 
 enum script_outcome {

@@ -105,22 +105,22 @@ void publish_member_ended(const struct command *c)
 
 /* ---- steps ---- */
 
-/* The outbox's valid length is part of the cell's state, so a rollback of the cell also withdraws the messages. */
+/* A rollback of the step also withdraws the messages. */
 static bool add_to_outbox(struct command *c, const struct channel_message *m)
 {
-    struct buf *outbox = &step_cell_of(c->cell)->outbox;
+    struct buf *outbox = &step_of(c->cell)->outbox;
     struct publisher publisher = {c->conn};
-    outbox->len = c->cell->now.outbox_len;
-    if (buf_append(outbox, bytes_of(&publisher, sizeof publisher)) != KV_OK ||
-        channel_message_put(outbox, m) != KV_OK)
-        return false;
-    c->cell->now.outbox_len = outbox->len;
-    return true;
+    size_t before = outbox->len;
+    if (buf_append(outbox, bytes_of(&publisher, sizeof publisher)) == KV_OK &&
+        channel_message_put(outbox, m) == KV_OK)
+        return true;
+    outbox->len = before;
+    return false;
 }
 
-void publish_committed(const struct step_cell *step)
+void publish_committed(const struct step *step)
 {
-    struct bytes rest = bytes_of(step->outbox.data, step->cell.now.outbox_len), header;
+    struct bytes rest = buf_bytes(&step->outbox), header;
     struct publisher publisher;
     struct channel_message m;
     while (bytes_take(&rest, sizeof publisher, &header) == KV_OK && channel_message_take(&rest, &m)) {

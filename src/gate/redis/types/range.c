@@ -133,7 +133,7 @@ static bool parse_options(struct type_call *t, bool any, struct range *r)
 {
     for (uint32_t i = 4; i < t->count; i++) {
         struct bytes word = t->words[i];
-        if (word_is(word, "withscores")) {
+        if (!t->stores && word_is(word, "withscores")) {
             r->scores = true;
         } else if (word_is(word, "limit") && i + 2 < t->count) {
             if (!type_number(t, i + 1, &r->skip) || !type_number(t, i + 2, &r->most))
@@ -184,7 +184,7 @@ static void cut(const struct range *r, uint32_t *first, uint32_t *count)
 
 void type_zrange(struct type_call *t)
 {
-    bool removes = t->name[3] == 'm', any = strcmp(t->name, "zrange") == 0;
+    bool removes = t->name[3] == 'm', any = t->stores || strcmp(t->name, "zrange") == 0;
     struct range r = {.by = strstr(t->name, "score") ? BY_SCORE
                             : strstr(t->name, "lex") ? BY_NAME
                                                      : BY_PLACE,
@@ -200,11 +200,16 @@ void type_zrange(struct type_call *t)
     find(&t->items, &r, &first, &count);
     if (r.by != BY_PLACE)
         cut(&r, &first, &count);
-    if (!removes) {
+    first = count ? first : 0;
+    if (t->stores) {
+        items_delete(&t->items, first + count, t->items.count - first - count);
+        items_delete(&t->items, 0, first);
+    } else if (removes) {
+        items_delete(&t->items, first, count);
+    } else {
         say(t, &r, first, count);
         return;
     }
-    items_delete(&t->items, first, count);
-    t->changed = count > 0;
+    t->changed = count > 0 || t->stores;
     reply_integer(t->reply, count);
 }

@@ -96,7 +96,7 @@ static bool parse_options(struct type_call *t, struct combining *s)
         } else if (weighs && left && word_is(word, "aggregate") &&
                    parse_aggregate(t->words[i + 1], &s->aggregate)) {
             i++;
-        } else if (s->sorted && !s->counts && word_is(word, "withscores")) {
+        } else if (s->sorted && !s->counts && !t->stores && word_is(word, "withscores")) {
             s->scores = true;
         } else if (s->counts && left && word_is(word, "limit")) {
             if (!word_integer(t->words[++i], &s->limit) || s->limit < 0) {
@@ -230,6 +230,11 @@ void type_combine(struct type_call *t)
     struct combining s = {0};
     if (!combine(t, &s))
         return;
+    if (t->stores) {
+        t->changed = true;
+        reply_integer(t->reply, t->items.count);
+        return;
+    }
     bool pairs = s.scores && t->reply->resp3;
     if (s.sorted)
         reply_array(t->reply, s.scores && !pairs ? 2 * (size_t)t->items.count : t->items.count);

@@ -5,7 +5,8 @@
  *     hash.c list.c set.c sorted.c    the commands of each type
  *     range.c          parts of sorted sets
  *     draw.c           random members
- *     several.c        SINTER, ZUNION and their kin: they only read
+ *     several.c        SINTER, ZUNION and their kin
+ *     move.c           LMOVE and SMOVE
  *     items.c          a collection in memory
  */
 #ifndef GATE_TYPES_TYPE_H
@@ -28,6 +29,11 @@ struct type_call {
     struct bytes key; /* as the client calls it */
     struct type_value value;
     const struct type_value *others; /* of commands on several keys: all of them, in order */
+    uint32_t other_count;
+    bool
+        stores; /* The command leaves its result in `items` for the caller to store. `words` starts at the destination. */
+    struct type_call
+        *target; /* The destination of a move, which is this call itself if the keys are the same. */
     struct reply *reply;
     struct prng *random;
     uint64_t now_ms; /* the Unix time against which hash fields expire */
@@ -42,6 +48,9 @@ type_fn type_find(const char *name); /* NULL: there is none */
 
 /* How Redis would keep such a value, with its own settings. */
 const char *type_encoding(struct bytes value);
+
+/* Finds the ends of the lists that LMOVE or a related command uses. Returns false after a syntax error. */
+bool type_parse_ends(const char *name, const struct bytes *words, bool *from_left, bool *to_left);
 
 /* ---- for the commands ---- */
 
@@ -81,6 +90,7 @@ void type_draw(struct type_call *t);
 void type_sadd(struct type_call *t);
 void type_sismember(struct type_call *t);
 void type_smembers(struct type_call *t);
+void type_set_move(struct type_call *t);
 void type_spop(struct type_call *t);
 void type_combine(struct type_call *t);
 void type_count_common(struct type_call *t);
@@ -88,6 +98,7 @@ void type_count_common(struct type_call *t);
 void type_push(struct type_call *t);
 void type_pop(struct type_call *t);
 void type_blocking_pop(struct type_call *t);
+void type_list_move(struct type_call *t);
 void type_lindex(struct type_call *t);
 void type_lrange(struct type_call *t);
 void type_lset(struct type_call *t);

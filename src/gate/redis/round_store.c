@@ -1,0 +1,341 @@
+/* A round's requests to the cluster. Only the keys that the commands have used need to be validated. One such key takes a
+ * compare-and-set, and several take a transaction (kv_txn.h) with a condition on each version. */
+#include <stdio.h>
+
+#include "gate/redis/round.h"
+#include "gate/redis/snapshot.h"
+#include "kv_txn.h"
+
+static struct bytes key_at(const struct round *round, uint32_t i)
+{
+    return round->first->place.keys.at[i].key;
+}
+
+static bool is_answer(int status)
+{
+    return status == KV_OK || status == KV_E_NOT_FOUND;
+}
+
+/* Returns false if the round has ended. */
+static bool begin_requests(struct round *round)
+{
+    round->ticket_limit = round->redis->next_ticket;
+    if (round->redis->gate->kv)
+        return true;
+    round_fail(round, KV_E_CLOSED, false, "the gateway is stopping; nothing was done");
+    return false;
+}
+
+static struct kv_request request_of(const struct round *round, bool until)
+{
+    struct kv_request request = command_request(round->first);
+    request.flags = (request.flags & ~(uint32_t)KV_UNTIL) | (until ? KV_UNTIL : 0);
+    return request;
+}
+
+/* ---- reading ---- */
+
+static void empty_cells(struct round *round)
+{
+    step_free_values(&round->step);
+    buf_clear(&round->step.outbox);
+    (void)charge_set(&round->step.charge, round->first->conn, 0);
+}
+
+/* Returns false if memory has run out. */
+static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r, bool until)
+{
+    struct step *step = &round->step;
+    struct step_cell *cell = &step->cells[i];
+    uint64_t now_ms = gate_now_ms(), ttl_ms = r->ttl_ms;
+    if (until && ttl_ms)
+        ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
+    round->keys[i].stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
+    cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
+    cell->used = false;
+    return charge_set(&step->charge, round->first->conn, step->charge.bytes + r->value_len) &&
+           cell_init(&cell->cell, key_at(round, i), r, until, now_ms) == KV_OK;
+}
+
+static void begin_with_value(struct round *round, const struct kv_result *r, bool until,
+                             enum round_source source)
+{
+    empty_cells(round);
+    if (fill_cell(round, 0, r, until))
+        round_begin_attempt(round, source);
+    else
+        round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+}
+
+static void note_failure(struct round_reads *reads, int status, const char *message)
+{
+    if (reads->status != KV_OK)
+        return;
+    reads->status = status;
+    (void)snprintf(reads->message, sizeof reads->message, "%s", message);
+}
+
+static void end_reads(struct round *round)
+{
+    if (round->reads.status == KV_OK)
+        round_begin_attempt(round, ROUND_READ);
+    else
+        round_fail(round, round->reads.status, false, round->reads.message);
+}
+
+static void on_read(const struct kv_result *r, void *arg)
+{
+    const struct round_key *key = arg;
+    struct round *round = key->round;
+    round->acked = r->status == KV_OK ? r->acked : 0;
+    if (!is_answer(r->status))
+        note_failure(&round->reads, r->status, r->message);
+    else if (round->reads.status == KV_OK && !fill_cell(round, (uint32_t)(key - round->keys), r, false))
+        note_failure(&round->reads, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+    if (--round->reads.pending == 0)
+        end_reads(round);
+}
+
+/* These reads are cheaper than a snapshot, and a commit validates them anyway. */
+static void read_each_key(struct round *round)
+{
+    static const struct kv_update read = {.what = KV_READ};
+    struct kv_request request = request_of(round, false);
+    if (!begin_requests(round))
+        return;
+    empty_cells(round);
+    for (uint32_t i = 0; i < round->step.count && round->reads.status == KV_OK; i++) {
+        struct bytes key = key_at(round, i);
+        int rc =
+            kv_update(round->redis->gate->kv, key.data, key.len, &read, &request, on_read, &round->keys[i]);
+        if (rc == KV_OK)
+            round->reads.pending++;
+        else
+            note_failure(&round->reads, rc, kv_reason());
+    }
+    if (round->reads.pending == 0)
+        end_reads(round);
+}
+
+static void on_snapshot(const struct kv_txn_result *r, void *arg)
+{
+    struct round *round = arg;
+    if (r->status != KV_OK) {
+        round_fail(round, r->status, false, r->message);
+        return;
+    }
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        struct kv_result read = snapshot_result(&r->reads[i]);
+        if (!fill_cell(round, i, &read, false)) {
+            round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+            return;
+        }
+    }
+    round_begin_attempt(round, ROUND_SNAPSHOT);
+}
+
+static void read_snapshot(struct round *round)
+{
+    struct bytes keys[KV_TXN_KEYS_MAX];
+    if (!begin_requests(round))
+        return;
+    empty_cells(round);
+    for (uint32_t i = 0; i < round->step.count; i++)
+        keys[i] = key_at(round, i);
+    int rc = snapshot_read(round->first, keys, round->step.count, on_snapshot, round);
+    if (rc != KV_OK)
+        round_fail(round, rc, false, kv_reason());
+}
+
+void round_load(struct round *round)
+{
+    struct command *first = round->first;
+    struct kv_result known = {.status = KV_E_NOT_FOUND};
+    bool several = round->step.count > 1;
+    if (!key_at(round, 0).data)
+        begin_with_value(round, &known, false, ROUND_SNAPSHOT);
+    else if (several && exec_only_reads(first))
+        read_snapshot(round);
+    else if (!several && first->place.combines &&
+             known_value(round->redis, key_at(round, 0), false, &first->arena, &known))
+        begin_with_value(round, &known, false, ROUND_CACHED);
+    else
+        read_each_key(round);
+}
+
+/* ---- writing one key ---- */
+
+/* NOLOOP suppresses a client's own changes, so it cannot apply to a write that has other clients' changes too. */
+static struct own *begin_own_change(struct round *round, struct bytes key, bool removes, kv_result_fn *done,
+                                    void **arg)
+{
+    if (!round->first->conn->track.own)
+        return NULL;
+    list_each (it, &round->members)
+        if (container_of(it, struct command, place.link)->conn != round->first->conn)
+            return NULL;
+    return own_begins(round->first, key, removes, done, arg);
+}
+
+static void on_written(const struct kv_result *r, void *arg)
+{
+    struct round *round = arg;
+    known_written(round->writing, r, round->until);
+    round->acked = r->status == KV_OK ? r->acked : 0;
+    if (is_answer(r->status)) /* KV_E_NOT_FOUND has written a tombstone. */
+        round_succeed(round);
+    else if (r->status != KV_E_CONDITION)
+        round_fail(round, r->status, r->unknown, r->message);
+    else if (!round_may_retry(round))
+        return;
+    else if (round->step.count == 1)
+        begin_with_value(round, r, round->until, ROUND_READ);
+    else
+        read_each_key(round);
+}
+
+/* A key that the round has created and deleted again gets a tombstone, so that WATCH notices the change. */
+static void write_one(struct round *round, struct step_cell *cell)
+{
+    struct step *step = &round->step;
+    struct bytes key = cell->cell.key;
+    struct kv_update u;
+    if (cell_result(&cell->cell, &u, &round->until, gate_now_ms()) != KV_OK ||
+        !charge_set(&step->charge, round->first->conn, u.value_len + step->outbox.len)) {
+        round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+        return;
+    }
+    if (!begin_requests(round))
+        return;
+    u.condition = cell->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT;
+    u.stamp = cell->stamp;
+    round->writing = known_writing(round->redis, key, &u);
+    struct kv_request request = request_of(round, round->until);
+    kv_result_fn done = on_written;
+    void *arg = round;
+    struct own *own = begin_own_change(round, key, u.what == KV_REMOVE, &done, &arg);
+    int rc = own_sent(own, kv_update(round->redis->gate->kv, key.data, key.len, &u, &request, done, arg));
+    step_free_values(step); /* libkv has its own copy. */
+    if (rc != KV_OK)
+        round_fail(round, rc, false, kv_reason());
+}
+
+/* ---- writing several keys ---- */
+
+static void ignore_result(const struct kv_result *r, void *arg)
+{
+    (void)r;
+    (void)arg;
+}
+
+static void begin_own_changes(struct round *round)
+{
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        const struct cell *cell = &round->step.cells[i].cell;
+        struct round_key *key = &round->keys[i];
+        key->own_done = cell->now.changed ? ignore_result : NULL;
+        if (key->own_done)
+            (void)begin_own_change(round, cell->key, !cell->now.there, &key->own_done, &key->own_arg);
+    }
+}
+
+static void end_own_changes(struct round *round, const struct kv_txn_result *r)
+{
+    const struct kv_stamp *version = r->versions;
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        const struct round_key *key = &round->keys[i];
+        if (!key->own_done)
+            continue;
+        struct kv_result written = {.status = r->status};
+        if (r->status == KV_OK)
+            written.stamp = *version++;
+        key->own_done(&written, key->own_arg);
+    }
+}
+
+static void on_committed(const struct kv_txn_result *r, void *arg)
+{
+    struct round *round = arg;
+    end_own_changes(round, r);
+    round->acked = r->acked;
+    if (r->outcome == KV_TXN_COMMITTED)
+        round_succeed(round);
+    else if (r->outcome != KV_TXN_ABORTED)
+        round_fail(round, r->status, r->outcome == KV_TXN_UNKNOWN, r->message);
+    else if (round_may_retry(round))
+        read_each_key(round);
+}
+
+static struct kv_txn_condition condition_of(const struct step_cell *cell)
+{
+    return (struct kv_txn_condition){.key = {cell->cell.key.data, cell->cell.key.len},
+                                     .test = cell->stamp.hlc ? KV_TXN_VERSION : KV_TXN_ABSENT,
+                                     .stamp = cell->stamp};
+}
+
+static bool write_of(struct cell *cell, struct kv_txn_write *out)
+{
+    struct kv_update u;
+    *out = (struct kv_txn_write){.key = {cell->key.data, cell->key.len}, .remove = !cell->now.there};
+    if (out->remove)
+        return true;
+    int rc = cell_result(cell, &u, &out->until, gate_now_ms());
+    out->value = u.value;
+    out->value_len = u.value_len;
+    out->ttl_ms = u.ttl_ms;
+    return rc == KV_OK;
+}
+
+static void write_several(struct round *round)
+{
+    struct step *step = &round->step;
+    struct kv_txn_condition conditions[KV_TXN_KEYS_MAX];
+    struct kv_txn_write writes[KV_TXN_KEYS_MAX];
+    struct kv_txn txn = {.conditions = conditions, .writes = writes};
+    size_t bytes = step->outbox.len;
+    bool encoded = true;
+    for (uint32_t i = 0; i < step->count; i++) {
+        struct step_cell *cell = &step->cells[i];
+        if (cell->used)
+            conditions[txn.condition_count++] = condition_of(cell);
+        if (cell->cell.now.changed) {
+            encoded &= write_of(&cell->cell, &writes[txn.write_count]);
+            bytes += writes[txn.write_count++].value_len;
+        }
+    }
+    if (!encoded || !charge_set(&step->charge, round->first->conn, bytes)) {
+        round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
+        return;
+    }
+    if (!begin_requests(round))
+        return;
+    struct kv_request request = request_of(round, false);
+    int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_committed, round);
+    if (rc != KV_OK) {
+        round_fail(round, rc, false, kv_reason());
+        return;
+    }
+    begin_own_changes(round);
+    step_free_values(step);
+}
+
+void round_commit(struct round *round)
+{
+    struct step_cell *changed = NULL;
+    uint32_t used = 0;
+    for (uint32_t i = 0; i < round->step.count; i++) {
+        struct step_cell *cell = &round->step.cells[i];
+        used += cell->used;
+        changed = cell->cell.now.changed ? cell : changed;
+    }
+    if (changed && used > 1)
+        write_several(round);
+    else if (changed)
+        write_one(round, changed);
+    else if (round->source == ROUND_CACHED)
+        read_each_key(round);
+    else if (round->source == ROUND_READ && used > 1)
+        read_snapshot(round);
+    else
+        round_succeed(round);
+}

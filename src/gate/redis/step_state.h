@@ -1,0 +1,55 @@
+/* The working state of a step (step.h): a cell for each key, and what the step's commands share. */
+#ifndef GATE_REDIS_STEP_STATE_H
+#define GATE_REDIS_STEP_STATE_H
+
+#include "gate/redis/cell.h"
+#include "gate/redis/task.h"
+
+#define STEP_VALUES_MAX_MIB 64u /* The values of all cells together, if there are several. */
+
+/* Every cell that commands see is part of this. */
+struct step_cell {
+    struct cell cell;
+    struct step *step;
+    struct kv_stamp stamp; /* The version that was read; zero if no value is stored. */
+    bool visible;          /* The running member of the round has named the key. */
+    bool used;             /* A reply may depend on the value, even if its command was rolled back. */
+};
+
+struct step {
+    struct step_cell *cells;
+    uint32_t count; /* At least 1. A script without keys has a cell without a key. */
+    bool script;    /* A script has called the current command, */
+    bool resp2;     /* and wants the reply in RESP2. */
+    struct charge charge;
+    struct buf outbox; /* The messages to publish if the step succeeds; see pubsub/publish.h. */
+    size_t saved_outbox_len;
+    char refusal[512]; /* The error of a part that failed in a way that Redis would not; otherwise empty. */
+};
+
+static inline struct step_cell *step_cell_of(struct cell *cell)
+{
+    return container_of(cell, struct step_cell, cell);
+}
+
+static inline struct step *step_of(struct cell *cell)
+{
+    return step_cell_of(cell)->step;
+}
+
+struct step_cell *step_find(const struct step *step, struct bytes key); /* NULL: the step lacks the key. */
+
+/* Returns the cell of a key and marks it as used, or returns NULL if the key is not visible. */
+struct cell *step_use(struct step *step, struct bytes key);
+
+/* The functions of cell.h, applied to all cells and to the outbox. */
+void step_save(struct step *step);
+void step_rollback(struct step *step);
+void step_discard(struct step *step);
+void step_compact(struct step *step);
+size_t step_bytes(const struct step *step);
+
+size_t step_value_bytes(const struct step *step); /* The size that the values would have in the store. */
+void step_free_values(struct step *step);
+
+#endif

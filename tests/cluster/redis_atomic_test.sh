@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Redis transactions, scripts and commands on several keys: atomic through two gateways, and refused without a majority.
+# modes: asan
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+. "$(dirname "$0")/lib.sh"
+
+command -v redis-cli >/dev/null || { skip "Redis clients" "redis-tools are not installed"; done_testing; }
+
+up redis_atomic --nodes 3 --sync none
+port=$(redis_port 1)
+rounds=10
+[ -z "${KV_LONG:-}" ] || rounds=300
+tap python3 "$TOP/tests/gate/atomic.py" "$port" "$(redis_port 2)" "$rounds"
+
+counts_little() { [ "$(redis-cli -p "$port" info memory | sed -n 's/^waiting_bytes:\([0-9]*\).*/\1/p')" -lt 100000 ]; }
+soon "the memory of finished transactions is no longer counted" 10 counts_little
+
+must cluster kill 2 3
+ask() { redis-cli -p "$port" <<<"$(printf '%s\n' 'gureum.consistency r 1 w 1' "$@")" | grep . | tail -n 1; }
+sets_both() { [ "$(ask multi 'set p 1' 'set q 2' exec)" = OK ]; }
+soon "plain writes in MULTI need no majority" 10 sets_both
+matches "other transactions do" '^(UNAVAILABLE|TIMEOUT) ' "$(ask multi 'incr p' 'incr q' exec)"
+equals "and have written nothing" 2 "$(ask 'get q')"
+
+done_testing
