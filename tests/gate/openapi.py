@@ -116,6 +116,15 @@ def keys():
     conforms("PUT", "/renew?ttl=1000&prefix=none/", 404)
 
 
+def transactions():
+    writes = [{"key": "a", "value": {"base64": "/w=="}, "ttl": 1000}, {"key": "b", "delete": True}]
+    body = {"conditions": [{"key": "a", "exists": False}], "reads": ["a", "app/1"], "writes": writes}
+    equals("the request is as described", [], violations(DOCUMENT["components"]["schemas"]["Transaction"], body))
+    conforms("POST", "/txn", 200, json.dumps(body))
+    conforms("POST", "/txn?via=n1", 412, json.dumps(body))
+    conforms("POST", "/txn", 400, "[]")
+
+
 def mergeable_keys():
     conforms("PUT", "/kv/cart?causal=1", 204, "milk")
     conforms("GET", "/kv/cart", 200)
@@ -173,7 +182,7 @@ def outage():
 
 equals("the document has exactly the routes and query parameters of the gateway", set(),
        set(described_routes()) ^ set(implemented_routes()))
-for cases in keys, mergeable_keys, watch, cluster_and_page, outage:
+for cases in keys, transactions, mergeable_keys, watch, cluster_and_page, outage:
     cases()
 equals("every operation was sent", set(),
        {(method.upper(), path) for path, operations in DOCUMENT["paths"].items() for method in operations} - exercised)

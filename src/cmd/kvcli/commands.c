@@ -53,6 +53,26 @@ const struct cli_command CLI_COMMANDS[] = {
      .least = 2,
      .most = 2,
      .run = cmd_add},
+    {.name = "txn",
+     .arguments = "CLAUSE... | @FILE | -",
+     .summary = "Run a transaction on up to 100 keys.",
+     .help = "All clauses take effect at one instant, or none does. Conditions and reads see the state "
+             "before the writes.\n"
+             "  if KEY = VALUE | if KEY stamp STAMP | if KEY present | if KEY absent\n"
+             "  get KEY\n"
+             "  put KEY VALUE [ttl SECONDS]\n"
+             "  del KEY\n"
+             "The exit status is 0 if the transaction committed, 5 if a condition does not hold, and 4 if "
+             "the outcome is "
+             "unknown. Any other status means that nothing was written. A VALUE may be @FILE. For more than "
+             "62 words, "
+             "put the clauses into a file, one per line; - reads them from standard input.\n"
+             "  kvcli txn get alice get bob\n"
+             "  kvcli txn if alice = 100 if bob = 0 put alice 70 put bob 30",
+     .least = 1,
+     .most = MANY,
+     .options = OPT_LITERAL | OPT_CRASH_AFTER,
+     .run = cmd_txn},
     {.name = "counter",
      .arguments = "add KEY N | get KEY | del KEY",
      .summary = "Use a counter that merges (a CRDT).",

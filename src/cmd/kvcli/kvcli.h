@@ -54,6 +54,8 @@
 #define OPT_CAUSAL     OPT_BIT(31)
 #define OPT_CONTEXT    OPT_BIT(32)
 
+#define OPT_CRASH_AFTER OPT_BIT(50)
+
 /* What the options of a line ask for. */
 enum cli_line { LINE_RUN, LINE_HELP, LINE_INVALID };
 
@@ -82,6 +84,7 @@ struct cli {
     const char *context;
     const char *prefix;
     const char *exec;
+    const char *crash_after;
     uint32_t interval_ms;
     const char *format, *encoding;
     const char *from, *to;
@@ -156,6 +159,7 @@ int cmd_get(struct cli *cli);
 int cmd_del(struct cli *cli);
 int cmd_add(struct cli *cli);
 int cmd_expire(struct cli *cli);
+int cmd_txn(struct cli *cli);
 int cmd_scan(struct cli *cli);
 int cmd_follow(struct cli *cli);
 int cmd_renew(struct cli *cli);
@@ -219,5 +223,9 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
 
 /* prompt.c */
 int cli_prompt(struct cli *cli);
+
+/* Splits a line in place into words, with the quotes and backslashes of a shell. Returns the number of words, or -1 for
+ * an unclosed quote or more than `max` words. */
+int cli_split_words(char *line, char **words, int max);
 
 #endif

@@ -46,6 +46,10 @@ const struct argp_option CLI_OPTIONS[] = {
      "With --causal: replace the siblings that a read returned with this context, which is the field "
      "\"context\" of get --json.",
      0},
+    {"crash-after", KEY(OPT_CRASH_AFTER), "STEP", 0,
+     "For exercises: abandon the transaction after first-lock, locks, commit or writes, as a crashed client "
+     "would.",
+     0},
     {"local", KEY(OPT_LOCAL), 0, 0, "Read only the replica on the contacted node (see --via).", 0},
     {"limit", KEY(OPT_LIMIT), "N", 0, "List at most N keys or requests.", 0},
     {"cursor", KEY(OPT_CURSOR), "CURSOR", 0, "Continue the scan that printed this cursor.", 0},
@@ -193,6 +197,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_TTL): c->ttl_ms = (uint64_t)number(state, "--ttl", arg, 1, 3153600000L) * 1000; break;
     case KEY(OPT_LIMIT): c->limit = (uint32_t)number(state, "--limit", arg, 1, 1000000000); break;
     case KEY(OPT_CURSOR): c->cursor = arg; break;
+    case KEY(OPT_CRASH_AFTER): c->crash_after = arg; break;
     case KEY(OPT_FAILED): c->failed = arg; break;
     case KEY(OPT_IF_STAMP): c->if_stamp = arg; break;
     case KEY(OPT_CONTEXT): c->context = nonempty(state, "--context", arg); break;

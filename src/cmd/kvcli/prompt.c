@@ -28,9 +28,7 @@ static char *copy_quoted(char *out, const char *from, const char *end)
     return out;
 }
 
-/* Words, with 'single', "double" and $'ANSI C' quotes and backslashes, as in a shell. Returns how many, -1
- * for an open quote. The words are cut in place. */
-static int split(char *line, char **words, int max)
+int cli_split_words(char *line, char **words, int max)
 {
     int n = 0;
     char *out = line;
@@ -125,7 +123,7 @@ static int run_words(const struct cli *base, struct kv **kv, char **words, int c
 static int run_line(struct cli *cli, char *text)
 {
     char *words[CLI_ARGS_MAX];
-    int count = split(text, words, CLI_ARGS_MAX - 2);
+    int count = cli_split_words(text, words, CLI_ARGS_MAX - 2);
     if (count < 0) {
         fprintf(stderr, "kvcli: the line has an unclosed quote or too many arguments\n");
         return EXIT_USAGE;

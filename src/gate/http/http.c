@@ -153,7 +153,7 @@ void http_answer_json(struct http_request *q, unsigned status, json_t *body)
     free(text);
 }
 
-static unsigned status_of(const struct http_request *q, int status)
+unsigned http_status_code(const struct http_request *q, int status)
 {
     bool writes = q->route && q->route->method[0] != 'G';
     switch (status) {
@@ -174,7 +174,7 @@ void http_fail_with(struct http_request *q, int status, const char *message, jso
 {
     json_t *o = json_pack("{s:s, s:s}", "status", kv_error_word(status), "message", message);
     json_object_update_new(o, fields);
-    http_answer_json(q, status_of(q, status), o);
+    http_answer_json(q, http_status_code(q, status), o);
 }
 
 void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *r)
@@ -186,7 +186,7 @@ void http_fail(struct http_request *q, int status, const char *message, const st
         json_object_update_new(o, json_pack("{s:i, s:i, s:i, s:i, s:b}", "asked", r->asked, "acked", r->acked,
                                             "needed", r->needed, "reachable", r->reachable, "unknown",
                                             r->unknown));
-    http_answer_json(q, status_of(q, status), o);
+    http_answer_json(q, http_status_code(q, status), o);
 }
 
 void http_sent(struct http_request *q, int rc)

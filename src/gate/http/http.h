@@ -11,6 +11,7 @@
  *     http_tag.c       for which of them a request is meant: If-Match, If-None-Match
  *     http_values.c    many values in one response: POST /kv, GET /kv?values=1
  *     http_many.c      /renew
+ *     http_txn.c       /txn: transactions
  *     http_follow.c    /follow: changes, as they happen
  *     http_cluster.c   /status, /ring, /where, /stats, /healthz, /metrics
  *     http_ready.c     /readyz
@@ -112,6 +113,7 @@ void http_answer(struct http_request *q, unsigned status, const char *type, stru
 void http_answer_unchanged(struct http_request *q, uint64_t len); /* 304, of a value that has so many bytes */
 void http_answer_json(struct http_request *q, unsigned status, json_t *body); /* takes the reference */
 void http_refuse(struct http_request *q, unsigned status, const char *message);
+unsigned http_status_code(const struct http_request *q, int status); /* The code for a failure of libkv. */
 /* As http_fail, with further members in the body. Takes the reference to `fields`. */
 void http_fail_with(struct http_request *q, int status, const char *message, json_t *fields);
 void http_fail(struct http_request *q, int status, const char *message, const struct kv_result *numbers);
@@ -172,6 +174,7 @@ void http_list_values(struct http_request *q, struct kv_cursor after,
                       uint64_t limit); /* http_list?values=1 */
 void http_get_many(struct http_request *q);
 void http_renew(struct http_request *q);
+void http_txn(struct http_request *q);
 void http_follow(struct http_request *q);
 void http_status(struct http_request *q);
 void http_ring(struct http_request *q);

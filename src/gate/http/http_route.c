@@ -22,6 +22,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/kv", http_list, "GET /kv", " prefix limit cursor values "},
     {"POST", "/kv", http_get_many, "POST /kv", NULL},
     {"PUT", "/renew", http_renew, "PUT /renew", " prefix ttl "},
+    {"POST", "/txn", http_txn, "POST /txn", " via "},
     {"GET", "/follow", http_follow, "GET /follow", " prefix "},
     {"GET", "/status", http_status, "GET /status", NULL},
     {"GET", "/ring", http_ring, "GET /ring", NULL},

@@ -34,7 +34,7 @@ bool http_is_public(const struct http_route *route)
 
 static bool is_administrative(const struct http_route *r)
 {
-    return strcmp(r->method, "POST") == 0 && r->run != http_get_many;
+    return strcmp(r->method, "POST") == 0 && r->run != http_get_many && r->run != http_txn;
 }
 
 /* These routes count the keys and requests of all users. */
@@ -50,7 +50,7 @@ static bool may(struct http_request *q, bool has_body)
     const struct identity *who = &q->who;
     bool writes = strcmp(r->method, "GET") != 0;
     struct buf prefix = {0};
-    if (r->run == http_get_many)
+    if (r->run == http_get_many || r->run == http_txn)
         return who->role >= IDENTITY_READER; /* each key is looked at there, */
     if (r->run == http_renew && has_body)
         return who->role >= IDENTITY_WRITER; /* and there */

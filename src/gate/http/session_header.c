@@ -15,8 +15,8 @@ static enum coverage coverage_of(const struct http_route *route)
     static const struct {
         const char *path;
         enum coverage coverage;
-    } PATHS[] = {{"/kv/", COVERED}, {"/counter/", COVERED}, {"/set/", COVERED},
-                 {"/kv", REFUSED},  {"/renew", REFUSED},    {"/follow", REFUSED}};
+    } PATHS[] = {{"/kv/", COVERED},   {"/counter/", COVERED}, {"/set/", COVERED}, {"/kv", REFUSED},
+                 {"/renew", REFUSED}, {"/follow", REFUSED},   {"/txn", REFUSED}};
     for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++)
         if (strcmp(route->path, PATHS[i].path) == 0)
             return PATHS[i].coverage;

@@ -1,0 +1,89 @@
+/* POST /txn: a transaction over several keys. */
+#include <stdlib.h>
+
+#include "cmd/shared/json_txn.h"
+#include "gate/http/http.h"
+
+#define SMALL_VALUES_BYTES (64U << 10) /* Values up to this size are returned even when memory is short. */
+
+static bool may_use(const struct http_request *q, bool writes, struct kv_key key)
+{
+    return identity_may(&q->who, writes, bytes_of(key.data, key.len));
+}
+
+static bool is_permitted(const struct http_request *q, const struct kv_txn *txn)
+{
+    bool permitted = true;
+    if (!gate_asks_who(q->gate))
+        return true;
+    for (uint32_t i = 0; i < txn->condition_count; i++)
+        permitted &= may_use(q, false, txn->conditions[i].key);
+    for (uint32_t i = 0; i < txn->read_count; i++)
+        permitted &= may_use(q, false, txn->reads[i]);
+    for (uint32_t i = 0; i < txn->write_count; i++)
+        permitted &= may_use(q, true, txn->writes[i].key);
+    return permitted;
+}
+
+static void refuse(struct http_request *q, int status, const char *message)
+{
+    http_fail_with(q, status, message, json_pack("{s:s}", "outcome", txn_outcome_word(KV_TXN_NOT_APPLIED)));
+}
+
+/* The status code must tell the true outcome, so a shortage of memory costs the details and never causes an error. */
+static void answer(struct http_request *q, const struct kv_txn_result *result, bool with_values)
+{
+    unsigned code = result->status == KV_OK ? MHD_HTTP_OK : http_status_code(q, result->status);
+    json_t *body = json_txn_result(result, with_values);
+    char *text = body ? json_dumps(body, JSON_COMPACT) : NULL;
+    json_decref(body);
+    if (!json_lost_memory() && text) {
+        size_t len = strlen(text);
+        text[len++] = '\n';
+        (void)gate_waits(q->gate, q->response_bytes, len);
+        q->response_bytes = len;
+        http_answer(q, code, "application/json", bytes_of(text, len));
+    } else {
+        char brief[128];
+        (void)snprintf(brief, sizeof brief,
+                       "{\"status\":\"%s\",\"outcome\":\"%s\",\"values_omitted\":true}\n",
+                       kv_error_word(result->status), txn_outcome_word(result->outcome));
+        http_answer(q, code, "application/json", bytes_str(brief));
+    }
+    free(text);
+}
+
+static void on_result(const struct kv_txn_result *result, void *arg)
+{
+    struct http_request *q = arg;
+    size_t bytes = txn_result_bytes(result);
+    bool fits =
+        bytes <= SMALL_VALUES_BYTES || (bytes <= KV_TXN_MAX_BYTES && http_has_room_for_responses(q->gate));
+    bool only_reads = result->outcome == KV_TXN_COMMITTED && result->version_count == 0;
+    if (fits || !only_reads)
+        answer(q, result, fits);
+    else if (bytes > KV_TXN_MAX_BYTES)
+        refuse(q, KV_E_TOO_LARGE, "the values that were read exceed 16 MiB; read fewer keys at once");
+    else
+        refuse(q, KV_E_NO_MEMORY, HTTP_NO_MEMORY);
+}
+
+void http_txn(struct http_request *q)
+{
+    const struct kv_request request = {
+        .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
+    struct txn_draft draft;
+    txn_draft_init(&draft);
+    int rc = json_txn_parse(buf_bytes(&q->body), &draft);
+    const struct kv_txn txn = txn_draft_view(&draft);
+    if (rc != KV_OK) {
+        refuse(q, rc, draft.error);
+    } else if (!is_permitted(q, &txn)) {
+        refuse(q, KV_E_NOT_PERMITTED, "this user lacks permission for at least one of these keys");
+    } else {
+        rc = kv_txn(q->gate->kv, &txn, &request, on_result, q);
+        if (rc != KV_OK)
+            refuse(q, rc, kv_reason());
+    }
+    txn_draft_deinit(&draft);
+}
