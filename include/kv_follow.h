@@ -33,6 +33,7 @@
  * and the replicas return an older one, the watch reports KV_EVENT_CUT_OFF, then the older version, then KV_EVENT_READY.
  * The watch waits up to 30 seconds for unreachable nodes before it gives a version up. A map needs no special handling. A
  * program that derives state which it cannot undo should pass KV_REPORT_RESET, and start over on KV_EVENT_RESET.
+ * A plain write can also lose to a concurrent transaction (kv_txn.h). The watch then reports the older version at once.
  *
  * Costs and limits
  * Each key is watched at one of its replicas. When that node fails, the next replica lists its keys, and the library
@@ -43,7 +44,8 @@
  * Invalidating a cache
  * An ordinary watch cannot keep a cache of reads coherent: after one replica has reported a write, a get may still read
  * replicas that lack it. With KV_EVERY_COPY every node reports every version that it stores, so a write is reported
- * several times, and the library keeps nothing per key. Deletes are reported; expiry is not. The cache must drop
+ * several times, and the library keeps nothing per key. A transaction that locks a key reports its current state again.
+ * Deletes are reported; expiry is not. The cache must drop
  *   - a key when an event names it, including a value that was being read at that moment;
  *   - at once, any value that did not come from the key's replicas (see `from_homes` in the result);
  *   - everything on KV_EVENT_READY, which is repeated whenever a node starts reporting and whenever the ring changes;

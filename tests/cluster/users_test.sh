@@ -64,6 +64,12 @@ for who in nothing anna bert; do
     matches "Redis, $who: FLUSHDB" '^NO(AUTH|PERM)' "$(redis "$who" flushdb)"
     matches "Redis, $who: SCRIPT FLUSH" '^NO(AUTH|PERM)' "$(redis "$who" script flush)"
 done
+txn() { http "$1" /txn -d "$2"; }
+READ_OTHER='"reads":["other"]' WRITE_APP='"writes":[{"key":"app/1","value":""},{"key":"app/2","delete":true}]'
+soon_exits "a transaction within the prefix is permitted" 0 '^200$' txn bert "{$WRITE_APP}"
+equals "each of its keys is checked" "403 403 403" "$(txn bert "{$READ_OTHER,$WRITE_APP}") $(
+    txn bert '{"conditions":[{"key":"other","exists":true}]}') $(txn bert '{"writes":[{"key":"other","delete":true}]}')"
+equals "a read-only user's transaction may only read" "200 403" "$(txn anna "{$READ_OTHER}") $(txn anna "{$WRITE_APP}")"
 digest=$(redis admin script load 'return 1')
 equals "a prefix-limited user does not see the scripts of others" "1 0" \
     "$(redis anna script exists "$digest") $(redis bert script exists "$digest")"
