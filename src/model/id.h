@@ -26,6 +26,7 @@ enum id_owner {
     ID_PRUNE,
     ID_ACTOR, /* writes to mergeable keys */
     ID_RELAY, /* Batches of writes for other data centres. */
+    ID_LOCK_SWEEP,
 };
 
 #define ID_SERIAL_BITS 56

@@ -92,6 +92,12 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "Committed transactions that this node finished for a dead or slow client.") \
     X(locks_resolved_aborted, COUNTER, u.resolved_aborts, \
       "Transactions that this node aborted because their client was dead or slow.") \
+    X(locks_held, GAUGE, locks.count, \
+      "Keys whose row on this node is locked by a transaction.") \
+    X(lock_oldest_age_ms, GAUGE, locks.oldest_age_ms, \
+      "Age of the oldest lock on this node, or 0.") \
+    X(locks_swept, COUNTER, n->lock_sweep.swept, \
+      "Attempts to resolve an old lock for which no request was waiting.") \
     X(causal_writes_ok, COUNTER, n->actors.counters.ok, \
       "Writes to causal keys, counters and sets that succeeded.") \
     X(causal_writes_refused, COUNTER, n->actors.counters.refused, \

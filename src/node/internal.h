@@ -67,6 +67,7 @@
 #include "node/conditional/held.h"
 #include "node/recovery/snapshot.h"
 #include "node/recovery/standin.h"
+#include "node/conditional/lock_sweep.h"
 #include "node/conditional/promises.h"
 #include "node/roster.h"
 #include "node/hlc.h"
@@ -491,6 +492,7 @@ struct node {
     struct held held;
     struct forwarding forwarding;
     struct deeds deeds;
+    struct lock_sweep lock_sweep;
     struct actors actors;
     struct support support;
     struct hints *hints;

@@ -56,6 +56,7 @@ static void take_config(struct node *n, const struct node_config *c)
     prng_init(&n->prng, c->seed);
     actors_init(&n->actors, c->seed);
     support_restore(n, c->support);
+    lock_sweep_init(&n->lock_sweep, c->locks);
     clock_init(&n->clock, c->hlc_floor);
     MUTANT(clock_back, clock_init(&n->clock, 0));
     map_init(&n->conns.map);

@@ -191,6 +191,7 @@ static const struct part parts[] = {
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
     {NULL, gains_ring_set, NULL, gains_tick, gains_deadline_us, NULL, gains_deinit},
     {NULL, NULL, NULL, NULL, NULL, replica_check, replica_deinit},
+    {NULL, NULL, NULL, lock_sweep_tick, lock_sweep_deadline_us, NULL, lock_sweep_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, promises_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, deeds_deinit},
@@ -269,6 +270,8 @@ static void written(struct node *n, const struct event *in)
     if (in->written.status ==
         KV_E_FULL) /* The store is opened again, and may lose writes that were not synced. */
         actors_retire_all(n);
+    if (in->written.status == KV_E_FULL)
+        lock_sweep_write_failed(n);
     switch (id_owner(in->written.op)) {
     case ID_NODE: node_written(n, in); break;
     case ID_PAXOS: paxos_written(n->paxos, in, n->out); break;
@@ -278,6 +281,7 @@ static void written(struct node *n, const struct event *in)
     case ID_TAKEOVER:
     case ID_ENTROPY: comparing_stored(n, in); break;
     case ID_PURGE: purging_stored(n, in); break;
+    case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part writes */
     }
     if (n->follow.count)
@@ -305,7 +309,17 @@ static void page(struct node *n, const struct event *in)
     case ID_ENTROPY: comparing_stored(n, in); break;
     case ID_PURGE: purging_stored(n, in); break;
     case ID_FOLLOW: follow_stored(n, in); break;
+    case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
     default: KV_ASSERT(false); /* no other part reads pages */
+    }
+}
+
+static void looked_up(struct node *n, const struct event *in)
+{
+    switch (id_owner(in->has.op)) {
+    case ID_FOLLOW: follow_stored(n, in); break;
+    case ID_LOCK_SWEEP: lock_sweep_stored(n, in); break;
+    default: purging_stored(n, in); break;
     }
 }
 
@@ -316,7 +330,7 @@ void parts_stored(struct node *n, const struct event *in)
     case EV_STORE_READ: row_read(n, in); break;
     case EV_STORE_PAGE: page(n, in); break;
     case EV_STORE_TREE: comparing_stored(n, in); break;
-    case EV_STORE_HAS: (id_owner(in->has.op) == ID_FOLLOW ? follow_stored : purging_stored)(n, in); break;
+    case EV_STORE_HAS: looked_up(n, in); break;
     case EV_STORE_TOTALS: hints_counted(n->hints, n->now, in); break;
     default:
         KV_ASSERT(in->type == EV_STORE_GAPS);

@@ -236,6 +236,7 @@ static void add_coord(const struct node *n, struct table *t)
     c.gets[OUTCOME_NOT_FOUND] += n->asked.gets_not_found;
     c.puts[OUTCOME_OK] += n->asked.puts_ok;
     struct update_counters u = n->updates ? updates_counters(n->updates) : (struct update_counters){0};
+    struct lock_census locks = lock_sweep_census(n);
     COORDINATOR_STATS(ADD)
 }
 

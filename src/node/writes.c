@@ -15,6 +15,7 @@ struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, con
     if (n->promises.table)
         promise_writing(n, key_token(key), row);
     follow_write(n, op, key, row);
+    lock_sweep_note(n, key, row, blob_bytes(row->payload));
     struct effect *e = outbox_add(n->out, EF_STORE_WRITE);
     e->op = op;
     e->write.key = key;
@@ -33,6 +34,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
         if (row_is_mergeable(&p.row) || row_is_wrapped(&p.row))
             support_use(n);
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
+        lock_sweep_note(n, p.key, &p.row, p.payload);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))
             newest = hlc;
     }
