@@ -28,13 +28,14 @@ no_locks() { [ "$(total_of locks_held)" = 0 ]; }
 
 soon "transactions are available" 30 kvcli txn put a 100 put b 0
 exits "a transaction prints what it read before its writes" 0 "^a${TAB}100\$" \
-    kvcli txn if a = 100 if b stamp "$(stamp_of b)" if c absent get a put a -5 put b 105 ttl 1000
+    kvcli txn if a = 100 if b stamp "$(stamp_of b)" if c absent get a put a 95 put b 105 ttl 1000
 exits "a failed condition is named" 5 'condition 2 does not hold: b is 105 ' kvcli txn if a present if b = 0 del a del b
-exits "and nothing was written" 0 "^a$TAB-5.b${TAB}105kvcli: not found: c\$" kvcli txn get a get b get c
+exits "and nothing was written" 0 "^a${TAB}95.b${TAB}105kvcli: not found: c\$" kvcli txn get a get b get c
 exits "JSON has the TTL" 0 '"outcome":"committed".*"ttl_ms":[0-9]{6}' kvcli --json txn get a get b
 printf '%s\n' '# a comment' 'del b' '' "put 'two words' \$'x\\x00y'" >"$TMP/clauses"
 exits "the clauses may be in a file" 0 '^$' kvcli txn "@$TMP/clauses"
 equals "with any bytes" "x-y" "$(kvcli get 'two words' | tr '\0' -)"
+exits "a value may be negative" 0 '^$' kvcli txn put c -5 put d -6
 exits "a hundred keys fit" 0 '^$' kvcli txn - < <(printf 'put many/%s 1\n' {1..100})
 exits "one more does not" 6 '100' kvcli txn - < <(printf 'del many/%s\n' {0..100})
 exits "an error names its line" 2 "line 2: 'put KEY' needs a value" kvcli txn - <<<$'del a\nput b\nput c 1'
@@ -42,14 +43,14 @@ exits "empty input is no transaction" 2 'no clauses' kvcli txn - </dev/null
 exits "an empty key is refused" 2 'a key must have 1 to' kvcli txn put a 1 put '' 2
 exits "so is a TTL of 0" 2 "ttl '0'" kvcli txn put a 1 ttl 0
 exits "and a second write of a key" 6 'invalid' kvcli txn put a 1 del a
-equals "none of them wrote anything" "-5 - 1" "$(values a b many/1)"
+equals "none of them wrote anything" "95 - 1" "$(values a b many/1)"
 must kvcli counter add likes 1 -w 3
 exits "a counter cannot take part" 6 'wrong_type' kvcli txn put a 1 put likes 1
 
 # ---- POST /txn ----
 
-exits "HTTP commits" 0 '"reads":\[\{"key":"a","exists":true,"value":"-5".*"stamps":\["[^"]+","[^"]+"\]\}.200$' post \
-    '{"conditions":[{"key":"a","value":"-5"}],"reads":["a"],
+exits "HTTP commits" 0 '"reads":\[\{"key":"a","exists":true,"value":"95".*"stamps":\["[^"]+","[^"]+"\]\}.200$' post \
+    '{"conditions":[{"key":"a","value":"95"}],"reads":["a"],
       "writes":[{"key":"a","delete":true},{"key":{"base64":"/w=="},"value":{"base64":"/gA="},"ttl":1000}]}'
 exits "HTTP aborts" 0 '"failed":1,"actual":\{"key":\{"base64":"/w=="\},"exists":true,"value":\{"base64":"/gA="\}.*412$' post \
     '{"conditions":[{"key":"a","exists":false},{"key":{"base64":"/w=="},"exists":false}],"writes":[{"key":"a","value":""}]}'
@@ -62,8 +63,8 @@ exits "a body with too many items is refused" 0 'too many items.*413$' post @- <
 
 # ---- readers ----
 
-start_job kvcli follow k/ >"$TMP/events"
-start_job redis-cli -p "$(redis_port 2)" psubscribe '__keyspace@0__:k/*' >"$TMP/notifications"
+start_job kvcli follow k/ >"$TMP/events" 2>/dev/null
+start_job redis-cli -p "$(redis_port 2)" psubscribe '__keyspace@0__:k/*' >"$TMP/notifications" 2>&1
 must kvcli -w 3 put k/old old
 must kvcli -w 3 put k/doomed doomed
 must kvcli dns import "$TOP/scripts/example.zone"
@@ -115,20 +116,22 @@ must kvcli txn if w/2 = plain put w/1 txn
 must kvcli put --causal w/2 other
 exits "a causal put keeps the visible value as a sibling" 0 '^(plain.other|other.plain)' kvcli get w/2
 
-# A put reaches only n3, and the other replicas then lock the key without seeing the put.
-must kvcli -w 3 put late/1 old
-for i in 1 2 3; do start_job kvcli --json --via "n$i" follow late/ >"$TMP/late$i"; done
-last_event_is() { grep late/1 "$TMP/late$1" | tail -n 1 | grep -q "\"value\":\"$2\""; }
-for i in 1 2 3; do within 30 last_event_is "$i" old || die "a watcher starts"; done
+# Puts reach only n3, and the other replicas then lock the keys without seeing them. There are so many keys that the watcher
+# watches some of them on n3.
+must kvcli -w 3 load - < <(printf 'late/%s\told\n' {10..39})
+start_job kvcli --json follow late/ >"$TMP/late" 2>/dev/null
+within 30 has_lines "$TMP/late" 30 || die "the watcher starts"
 must cluster partition 3/1,2
-must kvcli --session "$TMP/late" --via n3 -w 1 put late/1 late
-within 30 last_event_is 3 late || die "the watcher on n3 reports the put"
-must kvcli --via n1 txn if late/1 = old put late/2 txn
+must kvcli --via n3 -w 1 load - < <(printf 'late/%s\tlate\n' {10..39})
+must kvcli --session "$TMP/session" --via n3 -w 1 put late/10 late
+within 30 grep -q '"value":"late"' "$TMP/late" || die "the watcher reports a put on n3"
+must kvcli --via n1 txn - < <(printf 'if late/%s = old\n' {10..39}; echo put other 1)
 must cluster heal
-has_converged() { kvcli repair n3 && [ "$(kvcli --via n3 get --local late/1)" = old ]; }
-soon "the late put loses to a lock that only read the key" 30 has_converged
-for i in 1 2 3; do soon "the watcher on n$i ends with the value that survived" 30 last_event_is "$i" old; done
-soon_exits "and the session can still read the key" 0 '^old$' kvcli --session "$TMP/late" get late/1
+has_converged() { kvcli -r 3 get late/{10..39} && [ "$(kvcli --via n3 get --local late/{10..39} | cut -f2 | sort -u)" = old ]; }
+soon "late puts lose to locks that only read the keys" 30 has_converged
+last_events() { grep -Po '"key":"\K[^"]+","value":"[^"]+' "$TMP/late" | tac | sort -s -u -t'"' -k1,1 | sed 's/.*"//' | uniq -c | xargs; }
+soon_exits "the watcher ends with the values that survived" 0 '^30 old$' last_events
+soon_exits "and the session can still read its key" 0 '^old$' kvcli --session "$TMP/session" get late/10
 
 # ---- crashed clients ----
 
@@ -143,6 +146,12 @@ for step in "${STEPS[@]}"; do
     equals "a reader resolves a crash after $step" "${EXPECTED[$step]}" "$(values "read/$step/"{1,2})"
 done
 
+shows_locks() {
+    crash_after locks put measured/1 1 put measured/2 2
+    [ "$(total_of locks_held)" -ge 4 ] && [ "$(total_of lock_oldest_age_ms)" -gt 0 ]
+}
+soon "the metrics show locks and their age" 30 shows_locks
+
 must kvcli txn put expiring/1 old ttl 1 put expiring/2 old
 crash_after commit put expiring/1 new ttl 1 put expiring/2 new
 crash_at_each_step swept
@@ -155,7 +164,8 @@ done
 soon_exits "a commit survives the expiry of its first key" 0 '^new$' kvcli get expiring/2
 soon_exits "which does expire" 1 'not found' kvcli get expiring/1
 soon "no lock remains" 30 no_locks
-equals "and none has an age" 0 "$(total_of lock_oldest_age_ms)"
+between "the sweeps are counted" 1 "$(total_of locks_swept)" 1000
+equals "no lock has an age" 0 "$(total_of lock_oldest_age_ms)"
 
 [ -n "${KV_LONG:-}" ] || done_testing
 
@@ -208,9 +218,9 @@ within 30 has_lines "$TMP/old_events" 2 || die "the watcher of 0.3.0 starts"
 crash_after locks put r/1 new del r/2 put r/3 new
 for state in locked unlocked; do
     exits "0.3.0 dumps $state keys" 0 '^r/1 old r/2 old$' listing old_kvcli dump r/
-    equals "0.3.0 reads $state keys directly" 30 "$(printf 'get r/1\n%.0s' {1..30} | old_kvcli | grep -c '^old$')"
-    exits "0.3.0 reads a $state key locally" 1 'not found' old_kvcli get --local r/3
-    exits "0.3.0 reads a $state key strictly" 0 '^old$' old_kvcli --strict get r/2
+    equals "0.3.0 reads $state keys directly" 30 "$(printf 'get r/1\n%.0s' {1..30} | old_kvcli --read 2 | grep -c '^old$')"
+    exits "0.3.0 reads $state keys locally" 1 'not found' old_kvcli get --local r/3
+    exits "0.3.0 reads $state keys strictly" 0 '^old$' old_kvcli --strict get r/2
     equals "the keys are unchanged" "old old -" "$(values r/{1,2,3})"
 done
 must old_kvcli --strict put r/1 plain
