@@ -75,6 +75,8 @@ struct contest {
     bool repeats;     /* one of them comes again */
     struct seat seats[REPLICAS_MAX];
     uint32_t seat_count, needed;
+    uint32_t
+        extra; /* A replica that is being added or removed. It needs the row, but has no vote. 0: none. */
     struct stamp ballot;
     uint64_t sent_us;              /* when the round at hand was sent */
     uint64_t round_trip_us;        /* to the farthest home of its seats */

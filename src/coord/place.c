@@ -55,6 +55,15 @@ static bool add_extra_as_home(const struct coord *c, struct request *r, uint32_t
     return false;
 }
 
+static bool is_all_given_up(const struct coord *c, uint32_t partition, uint32_t scope)
+{
+    uint32_t holders[HOLDERS_MAX], count = ring_holders(c->ring, partition, holders);
+    for (uint32_t i = 0; i < count; i++)
+        if (ring_datacenter_of(c->ring, holders[i]) == scope)
+            return false;
+    return true;
+}
+
 /* Begins the shape, and returns the scope of the request under the ring in force. */
 static uint32_t begin_shape(const struct coord *c, struct request *r, uint32_t partition)
 {
@@ -63,6 +72,8 @@ static uint32_t begin_shape(const struct coord *c, struct request *r, uint32_t p
         scope = scope_local(c->ring, c->config.self);
     else if (r->reach == REACH_RELAYED)
         scope = ring_datacenter_of(c->ring, c->config.self);
+    if (scope != SCOPE_GLOBAL && c->ring->twin_width && is_all_given_up(c, partition, scope))
+        scope = SCOPE_GLOBAL;
     r->shape = (struct plan_shape){.homes = (uint8_t)scope_homes(c->ring, scope)};
     if (r->shape.homes == 0 && add_extra_as_home(c, r, partition, scope)) {
         r->shape.homes = 1;

@@ -10,13 +10,15 @@ bool seats_take(struct updates *u, struct contest *c)
              there = 0;
     bool after = u->ring->value.phase == RING_SWITCH;
     c->epoch = u->ring->value.epoch;
-    c->seat_count = 0;
+    c->seat_count = c->extra = 0;
     c->round_trip_us = 0;
     c->needed = majority_of(u->ring->homes);
     for (uint32_t i = 0; i < count; i++) {
         uint32_t home = after ? slots[i].to : slots[i].from, other = after ? slots[i].from : slots[i].to;
-        if (!home)
+        if (!home) {
+            c->extra = other;
             continue;
+        }
         c->seats[c->seat_count++] = (struct seat){.home = home, .other = other == home ? 0 : other};
         if (!coord_peer_reachable(u->coord, home))
             continue;

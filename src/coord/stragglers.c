@@ -87,6 +87,8 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
         classify(&round, s->other, wrote && s->other_ok);
         hopeless |= s->refused;
     }
+    classify(&round, c->extra, false);
+    hopeless |= c->extra != 0; /* The round has sent it nothing. */
     if (round.awaited_count && (hopeless || !keep(all, &round, row)))
         coord_backfill(coord, at, &round.backfill);
 }

@@ -54,9 +54,13 @@ static const struct argp_option option_table[] = {
      "plain)",
      0},
     {"ops", LONG('o'), "N", 0,
-     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank)", 0},
+     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank; 240 with "
+     "--datacenters)",
+     0},
     {"seconds", LONG('v'), "V", 0,
-     "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads)", 0},
+     "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads or "
+     "--datacenters)",
+     0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
     {"datacenters", LONG('D'), 0, 0,
