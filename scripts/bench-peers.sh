@@ -37,6 +37,8 @@ Terms in the names of the comparisons:
                      and latency is measured from the put's acknowledgement
   follow 9900,       ten watchers for each of 990 prefixes; Gureum and Redis use keyspace notifications
   told 9900
+  txn put            a transaction that writes two keys; the number is that of the transactions in flight
+  txn transfer       a consistent read of two keys, then a write of both if they are unchanged, repeated after a conflict
   healing            Gureum alone, while a node is killed and returns (scripts/bench/bench-healing.py). The row with
                      10 KB values uses a tenth of --records
 
@@ -187,6 +189,7 @@ steps() {
     scripts/bench/steps-load.py "$port" "$2" "$3" "$SECONDS_EACH" $waits
 }
 etcd_load() { "$DIR/etcd-load" "$ETCD_AT" "$1" "$2" "$SECONDS_EACH" "$RECORDS" "${@:3}" 2> >(grep -v '"level":"warn"' >&2); }
+etcd_hot() { RECORDS=10 etcd_load "$@"; }
 
 # Name | the peer's command | the peer (in PIDS) | ours: options of kvbench, or "gate" and those of its Redis side
 COMPARISONS=()
@@ -217,6 +220,12 @@ get 50 handles R=2 vs cluster|cluster --workload get|cluster|--workload get
 get 50 by the gate vs cluster|cluster --workload get|cluster|gate --workload get
 told 9900, 10 a second vs redis|steps redis told-10 9900|redis|steps gate told-10 9900
 put 50, one handle vs etcd|etcd_load 50 1|etcd|--workload put --clients 1 --pipeline 50
+txn put 1 vs etcd|etcd_load 1 1 txn-put|etcd|txn --workload put --clients 1
+txn put 50 vs etcd|etcd_load 5 10 txn-put|etcd|txn --workload put --clients 1 --pipeline 50
+txn put 500 vs etcd|etcd_load 5 100 txn-put|etcd|txn --workload put --clients 1 --pipeline 500
+txn transfer 50 vs etcd|etcd_load 5 10 txn-transfer|etcd|txn --workload transfer --clients 1 --pipeline 50
+txn put 16, 10 keys vs etcd|etcd_hot 4 4 txn-put|etcd|txn --workload put --clients 1 --pipeline 16 --records 10
+txn transfer 16, 10 keys vs etcd|etcd_hot 4 4 txn-transfer|etcd|txn --workload transfer --clients 1 --pipeline 16 --records 10
 follow 1, 1000 a second vs etcd|etcd_load 1 1 1000 1|etcd|follow --clients 1 --rate 1000
 follow 100, 1000 a second vs etcd|etcd_load 100 1 1000 1|etcd|follow --clients 100 --rate 1000
 follow 1, 20000 a second vs etcd|etcd_load 1 1 20000 1|etcd|follow --clients 1 --rate 20000

@@ -2,6 +2,7 @@
 // connections, PIPELINE operations of each in flight, for SECONDS, 100-byte values on RECORDS keys; prints what
 // `kvbench --json` would. With RATE it is what `kvbench follow` does: one connection puts so often, and the others watch
 // all keys, each PIPELINE times; or, where keys have so many PREFIXES, one of these each time.
+// With the WORKLOAD txn-put or txn-transfer, it runs the transactions of `kvbench txn`.
 package main
 
 import (
@@ -41,12 +42,57 @@ func quantile(sorted []float64, q float64) float64 {
 	return sorted[int(q*float64(len(sorted)-1))]
 }
 
-func put(endpoints []string, clients, pipeline, seconds, records int) {
+// An operation acts on randomly chosen keys.
+type operation func(client *clientv3.Client, r *rand.Rand, records int) error
+
+var value = strings.Repeat("v", 100)
+
+func putOne(client *clientv3.Client, r *rand.Rand, records int) error {
+	_, err := client.Put(context.Background(), fmt.Sprintf("user%d", r.Intn(records)), value)
+	return err
+}
+
+func twoKeys(r *rand.Rand, records int) (string, string) {
+	first := r.Intn(records)
+	return fmt.Sprintf("user%d", first), fmt.Sprintf("user%d", (first+1+r.Intn(records-1))%records)
+}
+
+func putTwo(client *clientv3.Client, r *rand.Rand, records int) error {
+	a, b := twoKeys(r, records)
+	_, err := client.Txn(context.Background()).Then(clientv3.OpPut(a, value), clientv3.OpPut(b, value)).Commit()
+	return err
+}
+
+func unchanged(key string, read *clientv3.TxnResponse, i int) clientv3.Cmp {
+	revision := int64(0)
+	if found := read.Responses[i].GetResponseRange().Kvs; len(found) > 0 {
+		revision = found[0].ModRevision
+	}
+	return clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+}
+
+// A failed comparison returns the current values, so a retry costs etcd only one request.
+func transfer(client *clientv3.Client, r *rand.Rand, records int) error {
+	a, b := twoKeys(r, records)
+	reads := []clientv3.Op{clientv3.OpGet(a), clientv3.OpGet(b)}
+	reply, err := client.Txn(context.Background()).Then(reads...).Commit()
+	for err == nil {
+		reply, err = client.Txn(context.Background()).If(unchanged(a, reply, 0), unchanged(b, reply, 1)).
+			Then(clientv3.OpPut(a, value), clientv3.OpPut(b, value)).Else(reads...).Commit()
+		if err == nil && reply.Succeeded {
+			return nil
+		}
+	}
+	return err
+}
+
+var workloads = map[string]operation{"txn-put": putTwo, "txn-transfer": transfer}
+
+func load(endpoints []string, clients, pipeline, seconds, records int, operate operation) {
 	var wait sync.WaitGroup
 	var lock sync.Mutex
 	var all []float64
 	failed := 0
-	value := strings.Repeat("v", 100)
 	begin := time.Now()
 	end := begin.Add(time.Duration(seconds) * time.Second)
 	for c := 0; c < clients; c++ {
@@ -59,8 +105,7 @@ func put(endpoints []string, clients, pipeline, seconds, records int) {
 				var mine []float64
 				bad := 0
 				for start := time.Now(); start.Before(end); start = time.Now() {
-					key := fmt.Sprintf("user%d", r.Intn(records))
-					if _, err := client.Put(context.Background(), key, value); err != nil {
+					if operate(client, r, records) != nil {
 						bad++
 					} else {
 						mine = append(mine, float64(time.Since(start).Microseconds()))
@@ -145,14 +190,16 @@ func follow(endpoints []string, clients, pipeline, seconds, records, rate, prefi
 }
 
 func main() {
-	if len(os.Args) != 6 && len(os.Args) != 8 {
-		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS [RATE PREFIXES]")
+	if len(os.Args) != 6 && len(os.Args) != 8 && (len(os.Args) != 7 || workloads[os.Args[6]] == nil) {
+		fmt.Fprintln(os.Stderr, "usage: etcd-load ENDPOINT,... CLIENTS PIPELINE SECONDS RECORDS [RATE PREFIXES | WORKLOAD]")
 		os.Exit(2)
 	}
 	endpoints := strings.Split(os.Args[1], ",")
 	if len(os.Args) == 8 {
 		follow(endpoints, number(2), number(3), number(4), number(5), number(6), number(7))
+	} else if len(os.Args) == 7 {
+		load(endpoints, number(2), number(3), number(4), number(5), workloads[os.Args[6]])
 	} else {
-		put(endpoints, number(2), number(3), number(4), number(5))
+		load(endpoints, number(2), number(3), number(4), number(5), putOne)
 	}
 }

@@ -215,7 +215,8 @@ static const char DOC[] =
     "  printf '%s\\tkill\\n' $(kvbench clock) >> events      # a phase begins\n"
     "  kvbench timeline --phases --events events run.jsonl\n"
     "  kvbench names --ops 10000 --rate 1000 --json\n"
-    "  kvbench follow --clients 100 --rate 1000\n\n"
+    "  kvbench follow --clients 100 --rate 1000\n"
+    "  kvbench txn --workload transfer --records 10\n\n"
     "check reads the final value of every key in the history. For each violation it\n"
     "prints the operations that prove it. The violations are:\n"
     "  lost    An acknowledged put is gone: the key is absent, or holds an earlier\n"
@@ -235,13 +236,16 @@ static const char DOC[] =
     "follow measures watch latency, from the acknowledgement of a put to its\n"
     "notification. It puts at --rate while --clients clients hold --pipeline\n"
     "watches each. Each notification counts as one operation.\n\n"
+    "txn runs transactions on two uniformly chosen keys, and prints JSON. With\n"
+    "--workload put it writes both keys. With --workload transfer it reads both,\n"
+    "writes them if neither has changed, and starts again after a conflict.\n\n"
     "Exit status: 0 success, even if some operations failed; 1 check found\n"
     "violations; 2 usage error. If no operation succeeded, the most common failure\n"
     "decides: 3 unavailable; 4 timeout, outcome unknown; 6 refused (too large,\n"
     "invalid, overloaded or not permitted); 7 no node reachable.";
 
 static const struct argp PARSER = {
-    OPTIONS, parse, "\ncheck HISTORY...\ntimeline HISTORY...\nnames\nfollow\nclock", DOC, 0, 0, 0};
+    OPTIONS, parse, "\ncheck HISTORY...\ntimeline HISTORY...\nnames\nfollow\ntxn\nclock", DOC, 0, 0, 0};
 
 static int usage(const char *text)
 {
@@ -281,7 +285,7 @@ static int run(const struct bench_options *o)
     struct workload probe;
     if (o->file_count)
         return usage("unknown command or extra argument; the commands are check HISTORY..., timeline "
-                     "HISTORY..., names, follow and clock");
+                     "HISTORY..., names, follow, txn and clock");
     if (!o->workload && !o->load)
         return usage("--workload or --load is needed");
     if (o->workload && workload_init(&probe, o->workload, DIST_UNIFORM, 2, false, 1) != KV_OK)
@@ -343,5 +347,7 @@ int main(int argc, char **argv)
         return bench_names(&o);
     if (o.file_count == 1 && strcmp(o.files[0], "follow") == 0)
         return bench_follow(&o);
+    if (o.file_count == 1 && strcmp(o.files[0], "txn") == 0)
+        return bench_txn(&o);
     return run(&o);
 }

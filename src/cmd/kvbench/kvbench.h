@@ -70,4 +70,7 @@ int bench_names(const struct bench_options *o);
 /* kvbench follow: how soon after their acknowledgement puts are told. 0, 2 usage, bench_verdict's. */
 int bench_follow(const struct bench_options *o);
 
+/* kvbench txn: transactions on two keys. Returns the exit status. */
+int bench_txn(const struct bench_options *o);
+
 #endif
