@@ -18,10 +18,10 @@ C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_k
                UpdateAction="update_what", TraceKind="trace_kind", FollowStep="follow_step", MemberState="member_state",
                RingState="ring_state", RingPhase="ring_phase", Problem="problem", ChangeKind="ring_change_kind",
                FaultKind="fault_kind", SupportLevel="support_level", OperationVerb="operation_verb",
-               CausalRefusal="causal_refusal")
+               CausalRefusal="causal_refusal", LockIntent="lock_intent", LockState="lock_state")
 # proto3 demands a zero in every enum, and C has a mask of all request flags.
 ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
-ONLY_IN_C = {"RequestFlag": "case REQ_FLAGS: case REQ_LOCAL_QUORUM:"}
+ONLY_IN_C = {"UpdateAction": "case UPDATE_SWEEP:", "RequestFlag": "case REQ_FLAGS: case REQ_LOCAL_QUORUM:"}
 
 
 def equals(text, expected, found):
@@ -128,6 +128,39 @@ def watches(client):
         equals(f"a watch reports {text}", True, any(row[::2] == (b"w/new", value) for row in rows))
 
 
+def lock_both(client, value):
+    txn = client.clock.next()
+    primary = client.lock(b"t/a", value, txn)
+    return primary, client.lock(b"t/b", value, txn, primary=b"t/a", **primary)
+
+
+def commit_both(client, value):
+    """Starts again if a node's sweep aborts the transaction, which can happen on a slow machine."""
+    for _ in range(10):
+        primary, secondary = lock_both(client, value)
+        if failure_of(client.commit, b"t/a", primary, {b"t/b": secondary}) != "STATUS_CONDITION":
+            return primary, secondary
+    raise Failure("STATUS_CONDITION")
+
+
+def transactions(client):
+    def both():
+        return [client.get(key, pb.REQ_STRICT) for key in (b"t/b", b"t/a")]
+
+    primary, secondary = commit_both(client, b"1")
+    client.step(b"t/b", pb.UPDATE_RELEASE, applies=True, **secondary)
+    client.step(b"t/a", pb.UPDATE_RELEASE, applies=True, **primary)
+    equals("a transaction writes both keys", [b"1", b"1"], both())
+    commit_both(client, b"2")
+    equals("a strict get finishes a transaction that was abandoned after its commit", [b"2", b"2"], both())
+    primary, secondary = lock_both(client, b"3")
+    equals("a strict get aborts a transaction that was abandoned before its commit", [b"2", b"2"], both())
+    equals("that transaction cannot commit any more", "STATUS_CONDITION",
+           failure_of(client.commit, b"t/a", primary, {b"t/b": secondary}))
+    equals("a malformed commit record is refused", "STATUS_INVALID",
+           failure_of(client.step, b"t/a", pb.UPDATE_COMMIT, b"record", **primary))
+
+
 def failover(client):
     before = client.update(b"c/count", what=pb.UPDATE_ADD, number=1)[1]
     victim = ADDRESSES.index(client.addresses[0]) + 1
@@ -145,6 +178,11 @@ def tls(client):
            failure_of(client.put, b"other", b"x"))
     equals("a counter outside that prefix is refused too", "STATUS_NOT_PERMITTED",
            failure_of(client.operate, b"other", kind=pb.ROW_COUNTER, verb=pb.OPERATION_ADD, amount=1))
+    lock = client.lock(b"app/1", b"new", client.clock.next())
+    equals("a commit record cannot list a key outside that prefix", "STATUS_NOT_PERMITTED",
+           failure_of(client.commit, b"app/1", lock, {b"other": lock}))
+    equals("a lock cannot name a primary key outside that prefix", "STATUS_NOT_PERMITTED",
+           failure_of(client.lock, b"app/2", b"new", client.clock.next(), primary=b"other", **lock))
     node = Connection(ADDRESSES[0], client.clock, TLS_DIR)
     equals("a plain status request reveals no gateway", [],
            list(node.call(pb.MSG_STATUS_GET, pb.StatusGet())[0].gateways))
@@ -157,5 +195,5 @@ if TLS_DIR:
 else:
     enums()
     shared = Client(ADDRESSES[:1])
-    for case in reads_and_writes, refusals, conditional_writes, mergeable_keys, watches, failover:
+    for case in reads_and_writes, refusals, conditional_writes, transactions, mergeable_keys, watches, failover:
         case(shared)

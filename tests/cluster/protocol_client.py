@@ -148,6 +148,21 @@ class Client:
     def update(self, key, value=b"", **update):
         return self.request(value, op=pb.OP_UPDATE, key=key, row=self.new_row(value), update=pb.Update(**update))
 
+    def step(self, key, what, value=b"", **lock):
+        """Sends one step of a transaction, and returns the response."""
+        return self.request(value, op=pb.OP_UPDATE, key=key, row=self.new_row(value), update=pb.Update(what=what),
+                            lock=pb.LockRequest(**lock))[0]
+
+    def lock(self, key, value, txn_hlc, **primary):
+        """Returns the lock id, as the fields of a LockRequest."""
+        reply = self.step(key, pb.UPDATE_LOCK, value, txn_hlc=txn_hlc, txn_origin=self.clock.origin,
+                          intent=pb.LOCK_INTENT_PUT, waits=True, **primary)
+        return dict(id_hlc=reply.lock_hlc, id_origin=reply.lock_origin)
+
+    def commit(self, key, lock, secondaries):
+        record = b"".join(struct.pack(">QQI", i["id_hlc"], i["id_origin"], len(k)) + k for k, i in secondaries.items())
+        self.step(key, pb.UPDATE_COMMIT, record, **lock)
+
     def operate(self, key, argument=b"", row=None, flags=0, **operation):
         """Sends a write of a counter or set once, to the current node, and returns the reply's number."""
         request = pb.Request(op=pb.OP_CAUSAL, key=key, flags=flags, row=row or self.new_row(argument),

@@ -42,6 +42,8 @@ matches "names are changed, and how long all nodes take to know is measured" '"n
 names_by() { for i in {0..299}; do echo "get name$i"; done | kvcli --timeout "$DEADLINE_MS" --via "$1"; }
 between "those that were taken are there" $((300 - $(number_of "$out" refused))) "$(names_by n1 | wc -l)" 300
 equals "with the same values at every node" 1 "$(for i in 1 2 3 4 5; do names_by "n$i" | md5sum; done | sort -u | wc -l)"
+run kvbench txn --workload transfer --records 10 --clients 2 --ops 20 --key-prefix account --timeout "$DEADLINE_MS"
+matches "kvbench measures transactions" '"ops":20,.*"failures":\{"txn":0\}' "$out"
 
 must cluster kill 1 2 3 4 5
 must cluster start 1 2 3 4 5
