@@ -52,12 +52,6 @@ int kv_use_datacenter(struct kv *kv, const struct kv_locality *locality);
  * renaming of the data centre, and is valid until the loop runs again. */
 const char *kv_own_datacenter(const struct kv *kv);
 
-/* Returns the number of replicas that a local quorum counts, or 0 while a local quorum is the same as a global one. */
-uint32_t kv_local_replicas(const struct kv *kv);
-
-/* Returns whether the member with this kv_member.id is in the handle's data centre. */
-bool kv_member_is_local(const struct kv *kv, uint32_t member_id);
-
 #ifdef __GNUC__
 #pragma GCC visibility pop
 #endif

@@ -79,10 +79,8 @@ void client_destroy(struct client *c);
 
 /* As kv_use_datacenter. Returns KV_E_INVALID for a malformed name, and KV_E_AGAIN if the handle has been used. */
 int client_use_datacenter(struct client *c, const struct kv_locality *locality);
-/* As kv_own_datacenter, kv_local_replicas and kv_member_is_local. */
+/* As kv_own_datacenter. */
 const char *client_datacenter(const struct client *c);
-uint32_t client_local_replicas(struct client *c);
-bool client_member_is_local(const struct client *c, uint32_t member);
 
 /* ---- Requests ---- */
 

@@ -40,6 +40,9 @@ void client_locality_prefer_clocks(struct client *c);
 
 /* Whether the handle has found its data centre, and the cluster has others. */
 bool client_spans_datacenters(const struct client *c);
+bool client_member_is_local(const struct client *c, uint32_t member);
+/* The number of replicas that a local quorum counts, or 0 while a local quorum is the same as a global one. */
+uint32_t client_local_replicas(struct client *c);
 /* False until the handle has looked for its data centre in a ring, and in a cluster with only one. */
 bool client_node_is_remote(const struct client *c, const struct client_node *p);
 /* Whether a confined handle has no use for the node, apart from requests that name it. */

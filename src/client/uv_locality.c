@@ -22,13 +22,3 @@ const char *kv_own_datacenter(const struct kv *kv)
 {
     return kv ? client_datacenter(kv->core) : "";
 }
-
-uint32_t kv_local_replicas(const struct kv *kv)
-{
-    return kv ? client_local_replicas(kv->core) : 0;
-}
-
-bool kv_member_is_local(const struct kv *kv, uint32_t member_id)
-{
-    return kv && client_member_is_local(kv->core, member_id);
-}

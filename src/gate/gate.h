@@ -11,6 +11,7 @@
 #include "gate/metrics.h"
 #include "gate/reads.h"
 #include "kv.h"
+#include "kv_locality.h"
 #include "tls/tls.h"
 
 #define GATE_HOSTS_MAX         16u
@@ -77,6 +78,11 @@ struct gate {
 
 /* Milliseconds since 1970. */
 uint64_t gate_now_ms(void);
+
+static inline bool gate_uses_local_quorums(const struct gate_options *o)
+{
+    return o->locality && o->locality->local_quorum;
+}
 
 /* Whether it matters who somebody is. */
 static inline bool gate_asks_who(const struct gate *g)

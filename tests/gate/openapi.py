@@ -93,7 +93,7 @@ def conforms(method, target, status, body=None, headers=None):
 
 def keys():
     etag = conforms("PUT", "/kv/app%2F1?ttl=1000&w=3", 204, "one").getheader("ETag")
-    conforms("PUT", "/kv/app/%FF?strict=1", 204, b"\xff")
+    conforms("PUT", "/kv/app/%FF?strict=1&local_quorum=1", 204, b"\xff")
     conforms("PUT", "/kv/app/1", 412, "two", {"If-None-Match": "*"})
     conforms("PUT", "/kv/app/2?explain=1&strict=1&ttl=1000", 200, "two")
     conforms("PUT", "/kv/" + "k" * 4097, 413, "")

@@ -1,5 +1,7 @@
 #include "cmd/shared/quorums.h"
 
+#include <string.h>
+
 #include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
 #include "model/limits.h"
@@ -38,36 +40,46 @@ struct sloppy_counts {
     uint32_t r, w, readable, writable;
 };
 
-static struct sloppy_counts count_sloppy(const struct kv_status *s, uint32_t r, uint32_t w)
+static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w)
 {
     /* A node older than 0.3.0 does not report the replication factor. */
     uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
-    uint32_t majority = majority_of(s->copy_count ? s->copy_count - 1 : assumed);
+    uint32_t replicas = s->copy_count ? s->copy_count - 1 : assumed;
+    if (local)
+        replicas = local->replicas < local->members ? local->replicas : local->members;
+    uint32_t majority = majority_of(replicas);
     struct sloppy_counts n = {.r = r ? r : majority, .w = w ? w : majority};
     for (uint32_t i = 0; i < s->count; i++) {
+        if (local && strcmp(s->datacenters->of_members[i], local->name) != 0)
+            continue;
         n.readable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE);
         n.writable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
     }
     return n;
 }
 
-bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why)
+enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w, struct buf *why)
 {
     if (!s->seen_by_id) {
-        buf_printf(why, "%s is not a member of a cluster yet", s->seen_by);
-        return false;
+        if (why)
+            buf_printf(why, "%s is not a member of a cluster yet", s->seen_by);
+        return READY_FOR_NEITHER;
     }
-    struct sloppy_counts n = count_sloppy(s, r, w);
-    if (n.readable < n.r)
+    struct sloppy_counts n = count_sloppy(s, local, r, w);
+    bool reads = n.readable >= n.r, writes = n.writable >= n.w;
+    if (reads && writes)
+        return READY_FOR_BOTH;
+    if (why && local)
+        buf_printf(why, "in the data centre %s, ", local->name);
+    if (why && !reads)
         buf_printf(why, "reads need %u nodes, and %s reaches only %u", n.r, s->seen_by, n.readable);
-    else if (n.writable < n.w)
+    else if (why)
         buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", n.w,
                    human_word(n.w, "node", "nodes"), s->seen_by, n.writable);
-    return n.readable >= n.r && n.writable >= n.w;
+    return reads || writes ? READY_FOR_ONE : READY_FOR_NEITHER;
 }
 
-bool quorums_sloppy_either(const struct kv_status *s, uint32_t r, uint32_t w)
+bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why)
 {
-    struct sloppy_counts n = count_sloppy(s, r, w);
-    return s->seen_by_id && (n.readable >= n.r || n.writable >= n.w);
+    return quorums_readiness(s, NULL, r, w, why) == READY_FOR_BOTH;
 }

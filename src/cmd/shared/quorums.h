@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "kv.h"
+#include "kv_datacenter.h"
 
 /* Whether the member at `index` is a member of the ring, is alive, and has none of the `problems`. */
 bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems);
@@ -17,7 +18,10 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
  * reason is appended to `why`. */
 bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct buf *why);
 
-/* Whether enough members are up for sloppy reads, for sloppy writes, or for both. */
-bool quorums_sloppy_either(const struct kv_status *s, uint32_t r, uint32_t w);
+/* For how many of reads and writes there is a sloppy quorum. */
+enum readiness { READY_FOR_NEITHER, READY_FOR_ONE, READY_FOR_BOTH };
+
+/* Works as quorums_sloppy, but `why` may be NULL. Unless `local` is NULL, only the members of that data centre count. */
+enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w, struct buf *why);
 
 #endif

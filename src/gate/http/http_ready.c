@@ -5,6 +5,7 @@
 #include "cmd/shared/quorums.h"
 #include "gate/http/http.h"
 #include "gate/peers/peers.h"
+#include "gate/readiness.h"
 
 #define READY_TIMEOUT_MS 1000u
 
@@ -67,9 +68,11 @@ static void on_status(const struct kv_status *s, void *arg)
     struct http_request *q = arg;
     const struct gate_options *o = q->gate->o;
     struct buf why = {0};
-    if (s->status != KV_OK)
+    if (s->status == KV_E_INVALID) /* The message names the data centres that exist. */
+        answer(q, s->message);
+    else if (s->status != KV_OK)
         answer_failure(q, s->status);
-    else if (!quorums_sloppy(s, o->r, o->w, &why))
+    else if (gate_readiness(q->gate, s, &why) != READY_FOR_BOTH)
         answer(q, buf_append_byte(&why, 0) == KV_OK ? (const char *)why.data : "too few nodes are up");
     else if (o->strict)
         check_strict(q, s);

@@ -7,18 +7,18 @@
 #include "gate/word.h"
 
 /* What the queries of requests for a key may say. */
-#define REQUEST " key r w strict explain via "
+#define REQUEST " key r w strict local_quorum explain via "
 
 static const struct http_route ROUTES[] = {
     {"GET", "/kv/", http_get, "GET /kv/KEY", REQUEST},
     {"PUT", "/kv/", http_put, "PUT /kv/KEY", REQUEST "ttl causal "},
     {"DELETE", "/kv/", http_delete, "DELETE /kv/KEY", REQUEST "causal "},
-    {"GET", "/counter/", http_counter, "GET /counter/KEY", " key r w strict via "},
-    {"PATCH", "/counter/", http_counter, "PATCH /counter/KEY", " key r w strict via "},
-    {"DELETE", "/counter/", http_counter, "DELETE /counter/KEY", " key r w strict via "},
-    {"GET", "/set/", http_set, "GET /set/KEY", " key r w strict via "},
-    {"PATCH", "/set/", http_set, "PATCH /set/KEY", " key r w strict via "},
-    {"DELETE", "/set/", http_set, "DELETE /set/KEY", " key r w strict via "},
+    {"GET", "/counter/", http_counter, "GET /counter/KEY", " key r w strict local_quorum via "},
+    {"PATCH", "/counter/", http_counter, "PATCH /counter/KEY", " key r w strict local_quorum via "},
+    {"DELETE", "/counter/", http_counter, "DELETE /counter/KEY", " key r w strict local_quorum via "},
+    {"GET", "/set/", http_set, "GET /set/KEY", " key r w strict local_quorum via "},
+    {"PATCH", "/set/", http_set, "PATCH /set/KEY", " key r w strict local_quorum via "},
+    {"DELETE", "/set/", http_set, "DELETE /set/KEY", " key r w strict local_quorum via "},
     {"GET", "/kv", http_list, "GET /kv", " prefix limit cursor values "},
     {"POST", "/kv", http_get_many, "POST /kv", NULL},
     {"PUT", "/renew", http_renew, "PUT /renew", " prefix ttl "},

@@ -1,9 +1,10 @@
 #include "gate/peers/discovery.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/shared/quorums.h"
 #include "gate/gate.h"
+#include "gate/readiness.h"
 #include "kv_gateway.h"
 
 #define PROBE_INTERVAL_MS 2000u
@@ -40,12 +41,13 @@ struct discovery {
     struct gate *gate;
     const struct discovery_calls *calls;
     void *arg;
-    struct buf registration;
+    struct registration *self;
+    struct buf registration; /* The encoding of `self`. */
     struct probe probe;
     struct round round;
 };
 
-struct discovery *discovery_create(struct gate *g, const struct registration *self,
+struct discovery *discovery_create(struct gate *g, struct registration *self,
                                    const struct discovery_calls *calls, void *arg)
 {
     struct discovery *d = calloc(1, sizeof *d);
@@ -54,6 +56,7 @@ struct discovery *discovery_create(struct gate *g, const struct registration *se
         return NULL;
     }
     d->gate = g;
+    d->self = self;
     d->calls = calls;
     d->arg = arg;
     d->probe.interval_ms = PROBE_RETRY_MS;
@@ -178,12 +181,24 @@ static void end_probe(struct discovery *d, bool found_both, bool found_either)
     }
 }
 
-static bool shows_quorum(const struct discovery *d, const struct kv_status *status)
+/* The data centre decides which gateways are substitutes, so a gateway must know it before it registers. */
+static bool awaits_datacenter(const struct discovery *d)
 {
-    struct buf why = {0};
-    bool enough = quorums_sloppy(status, d->gate->o->r, d->gate->o->w, &why);
-    buf_deinit(&why);
-    return enough;
+    return d->gate->o->locality && !*d->self->datacenter;
+}
+
+static void learn_datacenter(struct discovery *d)
+{
+    struct registration next = *d->self;
+    struct buf encoded = {0};
+    (void)snprintf(next.datacenter, sizeof next.datacenter, "%s", kv_own_datacenter(d->gate->kv));
+    if (!d->gate->o->locality || strcmp(next.datacenter, d->self->datacenter) == 0 ||
+        registration_encode(&next, &encoded) != KV_OK)
+        return;
+    buf_deinit(&d->registration);
+    d->registration = encoded;
+    *d->self = next;
+    d->round.due_ms = 0;
 }
 
 static void on_probed(const struct kv_status *status, void *arg)
@@ -194,10 +209,15 @@ static void on_probed(const struct kv_status *status, void *arg)
         d->round.due_ms = 0; /* The nodes may have restarted with empty directories. */
         return;
     }
-    end_probe(d, shows_quorum(d, status), quorums_sloppy_either(status, d->gate->o->r, d->gate->o->w));
+    learn_datacenter(d);
+    enum readiness readiness = gate_readiness(d->gate, status, NULL);
+    end_probe(d, readiness == READY_FOR_BOTH, readiness != READY_FOR_NEITHER);
     d->calls->answered(d->arg, status);
+    if (awaits_datacenter(d))
+        return;
     begin_round(d, status);
-    report_gateways(d, status->gateways);
+    if (status->gateways)
+        report_gateways(d, status->gateways);
 }
 
 bool discovery_has_searched(const struct discovery *d)
@@ -210,7 +230,8 @@ void discovery_tick(struct discovery *d)
     if (d->probe.pending || uv_now(d->gate->loop) < d->probe.due_ms)
         return;
     d->probe.pending = true;
-    if (register_at(d, NULL, on_probed) !=
-        KV_OK) /* A handle that is full of requests is busy, not isolated. */
+    const struct kv_request request = {.timeout_ms = REQUEST_TIMEOUT_MS};
+    int rc = awaits_datacenter(d) ? kv_status(d->gate->kv, &request, on_probed, d) : register_at(d, NULL, on_probed);
+    if (rc != KV_OK) /* A handle that is full of requests is busy, not isolated. */
         schedule_probe(d, PROBE_INTERVAL_MS);
 }

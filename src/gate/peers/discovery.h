@@ -20,8 +20,8 @@ struct discovery_calls {
     void (*round_ended)(void *arg);
 };
 
-/* Returns NULL if memory ran out. */
-struct discovery *discovery_create(struct gate *g, const struct registration *self,
+/* Keeps the data centre in `self` up to date. Returns NULL if memory ran out. */
+struct discovery *discovery_create(struct gate *g, struct registration *self,
                                    const struct discovery_calls *calls, void *arg);
 /* Sends the requests that are due. */
 void discovery_tick(struct discovery *d);

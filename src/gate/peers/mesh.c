@@ -69,7 +69,10 @@ static struct member *add_member(struct peers *p, const struct registration *r)
     struct member *m = calloc(1, sizeof *m);
     if (!m)
         return NULL;
-    m->slot = view_add(&p->view, r->instance, r->started_ms, r->profile == p->self.registration.profile);
+    /* This is decided once, so that a group stays together while its gateways learn a new name of their data centre. */
+    const struct registration *self = &p->self.registration;
+    bool same_datacenter = strcmp(r->datacenter, self->datacenter) == 0;
+    m->slot = view_add(&p->view, r->instance, r->started_ms, r->profile == self->profile && same_datacenter);
     if (m->slot == VIEW_SELF) {
         if (log_allowed(now_ms(p) * 1000, &p->full_log.last_us, &p->full_log.suppressed))
             log_line(&p->gate->log, LOG_WARN,
@@ -81,6 +84,7 @@ static struct member *add_member(struct peers *p, const struct registration *r)
     m->registration = *r;
     m->noticed_ms = now_ms(p);
     announce_to_peer(r, &m->peer);
+    m->peer.remote = !same_datacenter && *r->datacenter && *self->datacenter;
     uint32_t at = position_of(p, m->peer.id);
     for (uint32_t i = p->count++; i > at; i--)
         p->members[i] = p->members[i - 1];

@@ -26,6 +26,7 @@ struct peer {
     enum peer_state state;
     bool self;
     bool substitute; /* It serves the same clients in the same way as this gateway. True for `self`. */
+    bool remote;     /* It belongs to another data centre, so no client waits for it. */
     bool demoted;    /* It is isolated while a substitute is not, so it gets no clients. */
     bool linked;     /* Messages can be sent to it. False for `self`. */
 };

@@ -42,10 +42,10 @@ bool host_is_valid(const char *host)
     return len > 0 && len <= PEER_HOST_MAX && strspn(host, NAME_CHARACTERS) == len;
 }
 
-static void put_host(struct buf *out, const char *host)
+static void put_text(struct buf *out, const char *text)
 {
-    (void)buf_append_byte(out, (uint8_t)strlen(host));
-    (void)buf_append(out, bytes_str(host));
+    (void)buf_append_byte(out, (uint8_t)strlen(text));
+    (void)buf_append(out, bytes_str(text));
 }
 
 int registration_encode(const struct registration *r, struct buf *out)
@@ -62,8 +62,9 @@ int registration_encode(const struct registration *r, struct buf *out)
     (void)buf_append_be32(out, r->redis_port);
     (void)buf_append_be32(out, r->cluster_port);
     (void)buf_append_be32(out, r->listener_port);
-    put_host(out, r->host);
-    put_host(out, r->listener_host);
+    put_text(out, r->host);
+    put_text(out, r->listener_host);
+    put_text(out, r->datacenter);
     return KV_OK;
 }
 
@@ -90,13 +91,18 @@ static bool take_port(struct bytes *in, uint16_t *out)
     return true;
 }
 
-static bool take_host(struct bytes *in, char *out, size_t size)
+static bool take_text(struct bytes *in, char *out, size_t size)
 {
     uint8_t len;
     if (bytes_take_byte(in, &len) != KV_OK || len >= size || !take_array(in, out, len))
         return false;
     out[len] = 0;
-    return strlen(out) == len && host_is_valid(out);
+    return strlen(out) == len;
+}
+
+static bool take_host(struct bytes *in, char *out, size_t size)
+{
+    return take_text(in, out, size) && host_is_valid(out);
 }
 
 bool registration_decode(struct bytes in, struct registration *out)
@@ -109,7 +115,8 @@ bool registration_decode(struct bytes in, struct registration *out)
                     take_u64(&in, &out->node_hash) && bytes_take_byte(&in, &tls) == KV_OK &&
                     take_port(&in, &out->redis_port) && take_port(&in, &out->cluster_port) &&
                     take_port(&in, &out->listener_port) && take_host(&in, out->host, sizeof out->host) &&
-                    take_host(&in, out->listener_host, sizeof out->listener_host);
+                    take_host(&in, out->listener_host, sizeof out->listener_host) &&
+ take_text(&in, out->datacenter, sizeof out->datacenter);
     out->tls = tls != 0;
     return complete && out->instance && out->redis_port && out->listener_port;
 }

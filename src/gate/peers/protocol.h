@@ -8,6 +8,7 @@
 
 #include "base/buf.h"
 #include "gate/peers/peer.h"
+#include "model/limits.h"
 
 /* Both ends send this first and in the clear. No Redis command and no TLS handshake begins this way. */
 #define LINK_PREAMBLE "\307gureum1"
@@ -39,7 +40,7 @@ enum frame_result frame_take(struct bytes *in, size_t body_max, struct frame *ou
 /* Appends a frame whose body is the concatenation of `parts`. After KV_E_NO_MEMORY, `out` is unchanged. */
 int frame_append(struct buf *out, uint8_t type, const struct bytes *parts, uint32_t part_count);
 
-/* What a gateway stores in the nodes' directory. It does not change while the process runs. */
+/* What a gateway stores in the nodes' directory. Only `datacenter` can change while the process runs. */
 struct registration {
     uint8_t id[PEER_ID_DIGITS / 2];
     uint8_t token[TOKEN_BYTES]; /* A secret. Whoever dials the gateway must prove that it knows the token. */
@@ -52,6 +53,7 @@ struct registration {
     uint16_t listener_port;
     char host[PEER_HOST_MAX + 1];
     char listener_host[IP_TEXT_MAX + 1];
+    char datacenter[NAME_MAX_BYTES + 1]; /* Empty if the gateway belongs to none. */
 };
 
 int registration_encode(const struct registration *r, struct buf *out);

@@ -48,14 +48,15 @@ static bool link_has_room(const struct peers *peers, const struct peer *to, cons
     return total <= PEERS_QUEUES_MAX_BYTES / 2;
 }
 
-/* Returns false if the message has to wait. */
+/* Returns false if the message has to wait. The link to another data centre must not slow publishers down, so it takes
+ * every message until its own queue overflows. */
 static bool offer(struct pacer *p, const struct peer *to, const struct channel_message *m)
 {
     uint8_t header[CHANNEL_HEADER_BYTES];
     const struct bytes parts[] = {channel_message_header(m, header), m->channel, m->payload};
     if (!p->may_read(to, m->channel))
         return true;
-    if (!link_has_room(p->gate->peers, to, m))
+    if (!to->remote && !link_has_room(p->gate->peers, to, m))
         return false;
     p->dropped += peers_send(p->gate->peers, to, PEER_MESSAGE_PUBLISH, parts, 3) != KV_OK;
     return true;

@@ -35,6 +35,7 @@ struct remote {
     size_t counted;
     uint64_t sent, acknowledged; /* Sequence numbers. */
     bool lagging;
+    bool distant; /* It is in another data centre, and SUBSCRIBE does not wait for it. */
     struct interest *next_to_list; /* Referenced; NULL once the gateway has been sent the full list. */
 };
 
@@ -205,7 +206,7 @@ static void send_next_batch(struct remote *remote, const struct peer *peer)
 
 static bool holds_up(const struct remote *remote, const struct relay_wait *w)
 {
-    return !remote->lagging && remote->acknowledged < remote->sent && remote->acknowledged < w->sequence;
+    return !remote->lagging && !remote->distant && remote->acknowledged < remote->sent && remote->acknowledged < w->sequence;
 }
 
 static bool is_held_up(const struct relay *r, const struct relay_wait *w)
@@ -357,6 +358,7 @@ static void on_linked(struct peers_observer *o, const struct peer *peer)
     remote = calloc(1, sizeof *remote);
     if (remote) {
         remote->relay = r;
+        remote->distant = peer->remote;
         memcpy(remote->id, peer->id, sizeof remote->id);
         list_push_back(&r->remotes, &remote->link);
         set_next_to_list(remote, r->pubsub->directory.all.next);
