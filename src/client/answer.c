@@ -148,8 +148,9 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
 {
     if (!is_answer(r, m)) {
         struct numbers n = {m->asked, m->acked, m->needed, m->hinted, m->reachable, m->us};
-        r->counted = m->status == KV_E_OVERLOADED ? client_full_disks(c, r, m)
-                                                  : client_locality_counted(c, r, m, client_counted(c, r, m));
+        r->counted = m->status == KV_E_OVERLOADED
+                         ? client_full_disks(c, r, m)
+                         : client_locality_counted(c, r, p, m, client_counted(c, r, m));
         refused(c, now_us, r, p, m->status, n);
         return;
     }

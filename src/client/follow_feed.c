@@ -276,6 +276,7 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
             f->rounds[p - f->first] = feed->round;
     feed->heard_us = feed->asked_us = feed->pinged_us = c->follow.now_us;
     struct msg_follow *m = &say(c, f, slot, FOLLOW_BEGIN)->follow;
+    m->local_quorum = c->locality.local_quorum;
     m->prefix = buf_bytes(&f->prefix);
     m->partitions = bytes_of(feed->bits, bytes);
     m->lists = bytes_of(feed->bits + bytes, bytes);

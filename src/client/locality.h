@@ -66,7 +66,8 @@ bool client_quorum_exceeds_factor(struct client *c, const struct client_request 
 const char *client_locality_why(struct client *c, struct client_request *r, int status);
 const char *client_watch_locality_why(struct client *c, char *out, size_t size);
 /* Adds the data centres to `counted`, the sentence that says which replicas have answered. */
-const char *client_locality_counted(struct client *c, struct client_request *r, const struct msg_response *m,
+const char *client_locality_counted(struct client *c, struct client_request *r,
+                                    const struct client_node *coordinator, const struct msg_response *m,
                                     const char *counted);
 
 #endif

@@ -91,33 +91,36 @@ const char *client_watch_locality_why(struct client *c, char *out, size_t size)
     return why_unreachable(c, out, size);
 }
 
-/* Returns one bit for each data centre whose nodes the coordinator has listed, and of which none was of use. */
-static uint32_t silent_datacenters(const struct ring_value *ring, const struct msg_response *m)
+/* Returns one bit for each data centre of which the coordinator lists all replicas, and has heard from none. */
+static uint32_t silent_datacenters(const struct ring *ring, const struct msg_response *m)
 {
-    uint32_t listed = 0, present = 0;
+    uint32_t listed[DATACENTERS_MAX] = {0}, silent = 0, heard = 0;
     for (uint32_t i = 0; i < m->trace_count; i++) {
         const struct trace_line *line = &m->trace[i];
-        const struct member *member = ring_value_find(ring, line->member);
-        uint32_t bit = member ? 1u << member->datacenter : 0;
-        listed |= bit;
+        uint32_t datacenter = ring_datacenter_of(ring, line->member);
+        if (datacenter == DATACENTER_NONE)
+            continue;
         if (line->kind == TRACE_ANSWER || (line->kind == TRACE_ASK && m->asked == 0))
-            present |= bit;
+            heard |= 1u << datacenter;
+        else if (++listed[datacenter] == ring->local_homes[datacenter])
+            silent |= 1u << datacenter;
     }
-    return listed & ~present;
+    return silent & ~heard;
 }
 
-const char *client_locality_counted(struct client *c, struct client_request *r, const struct msg_response *m,
+const char *client_locality_counted(struct client *c, struct client_request *r,
+                                    const struct client_node *coordinator, const struct msg_response *m,
                                     const char *counted)
 {
     const struct ring *ring = counted && ring_value_datacenters(&c->ring_value) > 1 ? client_ring(c) : NULL;
-    uint32_t own = ring ? ring_datacenter_of(ring, m->coordinator) : DATACENTER_NONE;
+    uint32_t own = ring ? ring_datacenter_of(ring, coordinator->member) : DATACENTER_NONE;
     if (own == DATACENTER_NONE)
         return counted;
     const char *own_name = ring_value_datacenter_name(&ring->value, own);
     if (client_wants_local_quorum(r) && ring_serves_locally(ring, own))
         return arena_printf(&r->arena, "in the data centre %s, %s", own_name, counted);
     char names[NAMES_BYTES];
-    uint32_t silent = silent_datacenters(&ring->value, m) & ~(1u << own);
+    uint32_t silent = silent_datacenters(ring, m) & ~(1u << own);
     if (!silent)
         return counted;
     const char *advice =

@@ -22,6 +22,7 @@ struct msg_follow {
     struct bytes partitions; /* BEGIN: a bit for each, the lowest first */
     struct bytes lists;      /* BEGIN: those whose rows will be listed */
     struct cursor after;     /* LIST */
+    bool local_quorum;       /* BEGIN: `misses` considers only the node's data centre. */
 };
 
 struct msg_followed {

@@ -123,6 +123,7 @@ static int begin(struct node *n, uint64_t conn, const struct message *m)
         return KV_E_NO_MEMORY;
     }
     f->id = m->id;
+    f->local_quorum = m->follow.local_quorum;
     f->op = id_make(ID_FOLLOW, ++n->follow.serial);
     /* Nobody wants to know: but the answer comes behind all writes that were asked for before. */
     static const struct bytes any_key = {(const uint8_t *)"-", 1};
@@ -183,7 +184,7 @@ void follow_message(struct node *n, uint64_t conn, const struct message *m)
     } else if (q->step == FOLLOW_TAKEN) {
         if (q->taken <= f->told && q->taken > f->taken)
             f->taken = q->taken;
-        say(n, f, FOLLOW_TAKEN)->misses = catchup_behind(n);
+        say(n, f, FOLLOW_TAKEN)->misses = catchup_behind_for(n, f->local_quorum);
     }
 }
 
@@ -267,7 +268,7 @@ void follow_stored(struct node *n, const struct event *in)
         return; /* it has begun anew, or is gone */
     f->op = 0;
     if (in->type == EV_STORE_HAS) {
-        say(n, f, FOLLOW_BEGIN)->misses = catchup_behind(n);
+        say(n, f, FOLLOW_BEGIN)->misses = catchup_behind_for(n, f->local_quorum);
     } else if (in->page.status == KV_OK) {
         say_page(n, f, in);
     } else {

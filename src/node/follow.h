@@ -32,6 +32,7 @@ struct feed {
     uint64_t told, taken;
     uint64_t told_at_list; /* `told` when the current page was requested from the store. */
     bool stale;            /* The watcher must list again, but the outbox had no room for that notice. */
+    bool local_quorum;     /* As in msg_follow. */
     struct buf prefix;
     struct buf partitions, lists; /* a bit for each */
 };

@@ -15,6 +15,7 @@ static void follow_encode(struct encoder *e, const struct message *m)
     body.partitions = wire_bytes(follow->partitions);
     body.lists = wire_bytes(follow->lists);
     body.after = &after;
+    body.local_quorum = follow->local_quorum;
     wire_put_body(e, &body);
 }
 
@@ -37,6 +38,7 @@ static void follow_decode(struct decoder *d, const void *body, struct message *m
         .partitions = take_bits(d, b->partitions),
         .lists = take_bits(d, b->lists),
         .after = wire_take_cursor(d, b->after),
+        .local_quorum = b->local_quorum != 0,
     };
 }
 

@@ -200,7 +200,8 @@ static void random_follow(struct maker *k, struct message *m)
                                         .prefix = any_bytes(p, k->arena, 0, k->key_max),
                                         .partitions = any_bytes(p, k->arena, 0, RING_PARTITIONS_MAX / 8),
                                         .lists = any_bytes(p, k->arena, 0, RING_PARTITIONS_MAX / 8),
-                                        .after = cursor};
+                                        .after = cursor,
+                                        .local_quorum = any_u8(p, 1)};
         return;
     }
     m->followed = (struct msg_followed){.status = any_status(p),

@@ -206,7 +206,8 @@ static void say_request(struct buf *out, const struct message *m)
 static void say_follow(struct buf *out, const struct message *m)
 {
     if (m->type == MSG_FOLLOW) {
-        SAY(out, {"step", m->follow.step}, {"follower", m->follow.follower}, {"taken", m->follow.taken});
+        SAY(out, {"step", m->follow.step}, {"follower", m->follow.follower}, {"taken", m->follow.taken},
+            {"local_quorum", m->follow.local_quorum});
         say_bytes(out, "prefix", m->follow.prefix);
         say_bytes(out, "partitions", m->follow.partitions);
         say_bytes(out, "lists", m->follow.lists);

@@ -40,7 +40,8 @@ struct sloppy_counts {
     uint32_t r, w, readable, writable;
 };
 
-static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w)
+static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local,
+                                         uint32_t r, uint32_t w)
 {
     /* A node older than 0.3.0 does not report the replication factor. */
     uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
@@ -58,7 +59,8 @@ static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct
     return n;
 }
 
-enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w, struct buf *why)
+enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r,
+                                 uint32_t w, struct buf *why)
 {
     if (!s->seen_by_id) {
         if (why)

@@ -22,6 +22,7 @@ bool quorums_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, struct bu
 enum readiness { READY_FOR_NEITHER, READY_FOR_ONE, READY_FOR_BOTH };
 
 /* Works as quorums_sloppy, but `why` may be NULL. Unless `local` is NULL, only the members of that data centre count. */
-enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r, uint32_t w, struct buf *why);
+enum readiness quorums_readiness(const struct kv_status *s, const struct kv_datacenter *local, uint32_t r,
+                                 uint32_t w, struct buf *why);
 
 #endif

@@ -26,13 +26,16 @@ bool http_take_request(struct http_request *q, struct kv_request *out)
     const struct gate_options *o = q->gate->o;
     uint64_t r, w, strict, local, explain;
     if (!http_number(q, "r", 7, o->r, &r) || !http_number(q, "w", 7, o->w, &w) ||
-        !http_number(q, "strict", 1, o->strict, &strict) || !http_number(q, "local_quorum", 1, gate_uses_local_quorums(o), &local) || !http_number(q, "explain", 1, 0, &explain))
+        !http_number(q, "strict", 1, o->strict, &strict) ||
+        !http_number(q, "local_quorum", 1, gate_uses_local_quorums(o), &local) ||
+        !http_number(q, "explain", 1, 0, &explain))
         return false;
     q->explain = explain;
     *out =
         (struct kv_request){.r = (uint8_t)r,
                             .w = (uint8_t)w,
-                            .flags = (strict ? KV_STRICT : KV_SLOPPY) | (explain ? KV_EXPLAIN : 0) | (local ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM),
+                            .flags = (strict ? KV_STRICT : KV_SLOPPY) | (explain ? KV_EXPLAIN : 0) |
+                                     (local ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM),
                             .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
     return true;
 }

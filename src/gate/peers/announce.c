@@ -107,10 +107,15 @@ static bool derive_id(struct registration *self)
 static uint64_t profile_of(const struct gate *g, const char *host)
 {
     const struct identity *who = g->keys ? tls_keys_own(g->keys) : NULL;
-    const uint8_t settings[] = {who != NULL,      !who || who->role >= IDENTITY_WRITER,
-                                g->users != NULL, g->o->strict,
-                                g->o->r,          g->o->w,
-                                is_loopback(host), gate_uses_local_quorums(g->o), g->o->locality && g->o->locality->allow_remote};
+    const uint8_t settings[] = {who != NULL,
+                                !who || who->role >= IDENTITY_WRITER,
+                                g->users != NULL,
+                                g->o->strict,
+                                g->o->r,
+                                g->o->w,
+                                is_loopback(host),
+                                gate_uses_local_quorums(g->o),
+                                g->o->locality && g->o->locality->allow_remote};
     return hash64_seeded(bytes_str(who ? who->prefix : ""), hash64(bytes_of(settings, sizeof settings)));
 }
 

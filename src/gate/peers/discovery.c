@@ -231,7 +231,8 @@ void discovery_tick(struct discovery *d)
         return;
     d->probe.pending = true;
     const struct kv_request request = {.timeout_ms = REQUEST_TIMEOUT_MS};
-    int rc = awaits_datacenter(d) ? kv_status(d->gate->kv, &request, on_probed, d) : register_at(d, NULL, on_probed);
+    int rc = awaits_datacenter(d) ? kv_status(d->gate->kv, &request, on_probed, d)
+                                  : register_at(d, NULL, on_probed);
     if (rc != KV_OK) /* A handle that is full of requests is busy, not isolated. */
         schedule_probe(d, PROBE_INTERVAL_MS);
 }

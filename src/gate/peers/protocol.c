@@ -116,7 +116,7 @@ bool registration_decode(struct bytes in, struct registration *out)
                     take_port(&in, &out->redis_port) && take_port(&in, &out->cluster_port) &&
                     take_port(&in, &out->listener_port) && take_host(&in, out->host, sizeof out->host) &&
                     take_host(&in, out->listener_host, sizeof out->listener_host) &&
- take_text(&in, out->datacenter, sizeof out->datacenter);
+                    take_text(&in, out->datacenter, sizeof out->datacenter);
     out->tls = tls != 0;
     return complete && out->instance && out->redis_port && out->listener_port;
 }

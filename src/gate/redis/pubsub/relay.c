@@ -35,7 +35,7 @@ struct remote {
     size_t counted;
     uint64_t sent, acknowledged; /* Sequence numbers. */
     bool lagging;
-    bool distant; /* It is in another data centre, and SUBSCRIBE does not wait for it. */
+    bool distant;                  /* It is in another data centre, and SUBSCRIBE does not wait for it. */
     struct interest *next_to_list; /* Referenced; NULL once the gateway has been sent the full list. */
 };
 
@@ -206,7 +206,8 @@ static void send_next_batch(struct remote *remote, const struct peer *peer)
 
 static bool holds_up(const struct remote *remote, const struct relay_wait *w)
 {
-    return !remote->lagging && !remote->distant && remote->acknowledged < remote->sent && remote->acknowledged < w->sequence;
+    return !remote->lagging && !remote->distant && remote->acknowledged < remote->sent &&
+           remote->acknowledged < w->sequence;
 }
 
 static bool is_held_up(const struct relay *r, const struct relay_wait *w)
