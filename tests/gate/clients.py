@@ -62,14 +62,8 @@ r.rpush("py:q", "late")
 waiting.join()
 check("who waits for a job gets it", taken[-1], ("py:q", "late"))
 check("or nothing, in time", r.bzpopmin("py:none", timeout=0.1), None)
-r.mset({"py:a": 100, "py:b": 0})
-try:
-    r.pipeline().decrby("py:a", 10).incrby("py:b", 10).execute()
-    said = ""
-except redis.ResponseError as error:
-    said = str(error)
-check("what cannot be one step is refused, with what to do instead", "pipeline(transaction=False)" in said, True)
-check("and nothing of it is done", r.mget("py:a", "py:b"), ["100", "0"])
+r.mset({"py:a": 110, "py:b": 0})
+check("a transfer", r.pipeline().decrby("py:a", 10).incrby("py:b", 10).execute(), [100, 10])
 try:
     said = r.pipeline().rpush("py:full", "a").rpush("py:full", "x" * (2 << 20)).execute()
 except redis.ResponseError as error:
