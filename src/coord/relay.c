@@ -19,8 +19,10 @@ struct link {
     char name[NAME_MAX_BYTES + 1]; /* Of the data centre. Empty if the slot is free. */
     struct relay_queue queue;
     uint32_t members, reachable;
-    uint32_t turn;      /* The index in the ring of the member that received the last batch. */
-    uint32_t failures;  /* In a row. After a failure only one batch is in flight. */
+    uint32_t receiver;  /* The member that batches go to, or 0 if none is reachable. */
+    uint32_t turn;      /* Selects the receiver among the reachable members. */
+    bool confirmed;     /* The receiver has acknowledged a batch. Until then only one batch is in flight. */
+    uint32_t failures;  /* In a row. */
     uint64_t retry_us;  /* Nothing is sent before this time. */
     uint64_t seal_us;   /* When the open rows have lingered long enough. */
     uint64_t expiry_us; /* When the ages of the waiting batches are next checked. */
@@ -147,6 +149,20 @@ static bool can_receive(const struct relay *r, const struct member *m)
     return !m->dead && !ring_value_aside(m) && map_get(&r->reachable, m->id);
 }
 
+/* The senders of a data centre choose different receivers, which spreads the work. A new receiver has to be confirmed,
+ * because its connection may not have survived an outage, and a whole window would then cross the link twice. */
+static void choose_receiver(const struct relay *r, struct link *l)
+{
+    uint32_t chosen = 0, skip = l->reachable ? (r->self + l->turn) % l->reachable : 0;
+    for (uint32_t i = 0; l->reachable && !chosen; i++) {
+        const struct member *m = &r->ring->value.members[i];
+        if (r->links[m->datacenter] == l && can_receive(r, m) && skip-- == 0)
+            chosen = m->id;
+    }
+    l->confirmed &= chosen == l->receiver;
+    l->receiver = chosen;
+}
+
 static void count_members(struct relay *r)
 {
     for (uint32_t i = 0; i < DATACENTERS_MAX; i++)
@@ -159,6 +175,8 @@ static void count_members(struct relay *r)
         l->members++;
         l->reachable += can_receive(r, m);
     }
+    for (uint32_t i = 0; i < DATACENTERS_MAX; i++)
+        choose_receiver(r, &r->slots[i]);
 }
 
 static struct link *open_link(struct relay *r)
@@ -226,22 +244,11 @@ void relay_peer_set(struct relay *r, struct now now, uint32_t member, bool reach
 
 /* ---- sending ---- */
 
-/* The members take turns, which spreads the work and avoids the member that has just failed. */
-static uint32_t next_receiver(const struct relay *r, struct link *l)
-{
-    const struct ring_value *v = &r->ring->value;
-    KV_ASSERT(l->reachable > 0);
-    do
-        l->turn = (l->turn + 1) % v->member_count;
-    while (r->links[v->members[l->turn].datacenter] != l || !can_receive(r, &v->members[l->turn]));
-    return v->members[l->turn].id;
-}
-
 static uint64_t send_due_us(const struct link *l)
 {
     const struct relay_queue *q = &l->queue;
     if (!l->reachable || q->in_flight_bytes >= RELAY_WINDOW_BYTES ||
-        q->in_flight_count >= (l->failures ? 1 : RELAY_WINDOW_BATCHES))
+        q->in_flight_count >= (l->confirmed ? RELAY_WINDOW_BATCHES : 1))
         return UINT64_MAX;
     if (!list_empty(&q->waiting))
         return l->retry_us;
@@ -264,7 +271,7 @@ static void send_oldest(struct relay *r, const struct step *at, struct link *l)
     }
     relay_queue_launch(&l->queue);
     b->id = id_make(ID_RELAY, ++r->serial);
-    b->receiver = next_receiver(r, l);
+    b->receiver = l->receiver;
     b->due_us = at->now.mono_us + RELAY_ANSWER_US + (l->queue.in_flight_bytes * TIMEOUT_PER_MIB_US >> 20);
     struct message *m = outbox_send(at->out, to_peer(b->receiver), MSG_RELAY, b->id);
     m->merge = (struct msg_merge){.began_hlc = b->began_hlc, .pack = blob_ref(b->pack)};
@@ -281,9 +288,15 @@ static void send_due(struct relay *r, const struct step *at, struct link *l)
     note_drops(l, at->now.mono_us);
 }
 
-static void retry_later(struct link *l, struct relay_batch *b, uint64_t now_us)
+static void retry_later(const struct relay *r, struct link *l, struct relay_batch *b, uint64_t now_us)
 {
+    bool by_receiver = b->receiver == l->receiver;
     relay_queue_return(&l->queue, b);
+    if (!by_receiver)
+        return;
+    l->turn++;
+    l->confirmed = false;
+    choose_receiver(r, l);
     l->retry_us =
         now_us + (RELAY_RETRY_US << (l->failures < RETRY_DOUBLINGS ? l->failures : RETRY_DOUBLINGS));
     l->failures++;
@@ -307,9 +320,11 @@ void relay_add(struct relay *r, const struct step *at, struct bytes key, const s
     }
 }
 
-static void batch_answered(struct link *l, struct relay_batch *b, int status, uint64_t now_us)
+static void batch_answered(const struct relay *r, struct link *l, struct relay_batch *b, int status,
+                           uint64_t now_us)
 {
     if (status == KV_OK) {
+        l->confirmed |= b->receiver == l->receiver;
         relay_queue_delivered(&l->queue, b);
         l->failures = 0;
         l->retry_us = 0;
@@ -317,7 +332,7 @@ static void batch_answered(struct link *l, struct relay_batch *b, int status, ui
                status == KV_E_TOO_LARGE) {
         relay_queue_drop(&l->queue, b);
     } else {
-        retry_later(l, b, now_us);
+        retry_later(r, l, b, now_us);
     }
 }
 
@@ -329,7 +344,7 @@ void relay_answer(struct relay *r, const struct step *at, const struct message *
     list_each (it, &l->queue.in_flight) {
         if (relay_batch_of(it)->id != m->id)
             continue;
-        batch_answered(l, relay_batch_of(it), m->merged.status, at->now.mono_us);
+        batch_answered(r, l, relay_batch_of(it), m->merged.status, at->now.mono_us);
         send_due(r, at, l);
         return;
     }
@@ -356,7 +371,7 @@ void relay_tick(struct relay *r, const struct step *at)
         if (l->expiry_us <= at->now.mono_us) {
             list_each_safe (it, &l->queue.in_flight)
                 if (relay_batch_of(it)->due_us <= at->now.mono_us)
-                    retry_later(l, relay_batch_of(it), at->now.mono_us);
+                    retry_later(r, l, relay_batch_of(it), at->now.mono_us);
             expire(r, at, l);
         }
         send_due(r, at, l);

@@ -176,11 +176,25 @@ static void a_slow_link_fills_only_the_window(void **state)
 {
     size_t bytes = 0;
     add(10000, 1000);
-    for (uint32_t i = 0; i < f.sent_count; i++)
+    assert_int_equal(f.sent_count, 1);
+    answer_next(KV_OK);
+    for (uint32_t i = 1; i < f.sent_count; i++)
         bytes += f.sent[i].bytes;
     assert_in_range(bytes, RELAY_WINDOW_BYTES, RELAY_WINDOW_BYTES + RELAY_BATCH_BYTES);
     deliver_all();
     assert_int_equal(us().delivered, 10000);
+}
+
+static void after_an_outage_one_batch_probes_the_connection(void **state)
+{
+    add(1, 10);
+    deliver_all();
+    set_link(false);
+    add(1000, 1000);
+    set_link(true);
+    wait_us(SECOND_US);
+    assert_int_equal(f.sent_count, 2);
+    deliver_all();
 }
 
 static void a_full_queue_drops_the_oldest_rows_and_remembers_it(void **state)
@@ -248,6 +262,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_silent_receiver_is_replaced_after_a_while, set_up, tear_down),
         cmocka_unit_test_setup_teardown(after_a_refusal_one_batch_probes_the_link, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_slow_link_fills_only_the_window, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(after_an_outage_one_batch_probes_the_connection, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_queue_drops_the_oldest_rows_and_remembers_it, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(old_rows_are_never_sent, set_up, tear_down),

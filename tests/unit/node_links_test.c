@@ -56,7 +56,7 @@ static void a_direct_write_is_relayed_only_if_it_is_stored(void **state)
     assert_int_equal(links_lag_ms(b.node, US), RELAY_LINGER_US / 1000);
     struct message ack = message_of(&b, MSG_RELAYED);
     ack.id = sent(&b, MSG_RELAY)->id;
-    say(&b, to_peer(4), &ack);
+    say(&b, to_peer(5), &ack);
     assert_int_equal(links_lag_ms(b.node, US), 0);
 }
 
