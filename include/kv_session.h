@@ -12,8 +12,8 @@
  *
  * A read never returns a version older than one that the session has read, or has written with KV_OK. If no
  * reachable node has such a version, the read fails with KV_E_UNAVAILABLE. A session covers gets, puts, deletes,
- * conditional writes, kv_get_many, kv_renew and the calls of kv_causal.h. Its requests for one key run one after the
- * other. Scans and watches are refused with KV_E_INVALID. docs/reference/sessions.md lists the costs and limits.
+ * conditional writes, transactions, kv_get_many, kv_renew and the calls of kv_causal.h. Its requests for one key run one
+ * after the other. Scans and watches are refused with KV_E_INVALID. docs/reference/sessions.md lists the costs and limits.
  *
  * A session is used by one thread at a time. It may move to another handle while it has no pending request. */
 #ifndef KV_SESSION_H

@@ -254,7 +254,7 @@ struct deed modify_deed(const struct modify *c, struct stamp id, uint32_t last)
     struct bytes value = blob_bytes(c->answer.payload);
     struct deed d = {.id = id, .fate = DEED_DONE, .status = c->status, .expires_hlc = c->answer.expires_hlc};
     d.flags = (uint8_t)((c->answer.kind ? DEED_VALUE : 0) | (c->version == last ? DEED_LAST : 0));
-    if (value.len > DEED_VALUE_BYTES)
+    if (value.len > DEED_VALUE_BYTES || c->answer.flags & ROW_LZ4) /* A deed holds only raw values. */
         d.flags |= DEED_LARGE;
     else if (value.len)
         memcpy(d.value, value.data, d.len = (uint8_t)value.len);

@@ -193,6 +193,26 @@ static void what_was_put_packed_is_appended_to(void **state)
     row_release(&there);
 }
 
+static void a_compressed_answer_is_not_recalled_as_raw_bytes(void **state)
+{
+    char text[600];
+    struct row there = {.kind = ROW_REGISTER, .stamp = {NOW - 1, 7}}, next = row_of("x");
+    struct modify m;
+    memset(text, 'a', sizeof text);
+    assert_int_equal(value_pack(bytes_of(text, sizeof text), &there), KV_OK);
+    assert_true(blob_bytes(there.payload).len <= DEED_VALUE_BYTES);
+    struct modify_base base = modify_begin(&there, NOW, sizeof text);
+    modify_init(&m, &(struct update){.what = UPDATE_SET, .before = true}, &next);
+    modify_apply(&m, &base);
+    struct deed deed = modify_deed(&m, (struct stamp){NOW, 9}, base.version);
+    struct row then = end_of(&base);
+    assert_false(modify_recall(&m, &deed, &then));
+    modify_deinit(&m);
+    row_release(&then);
+    row_release(&next);
+    row_release(&there);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +221,7 @@ int main(void)
         cmocka_unit_test(several_in_one_round),
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
+        cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
