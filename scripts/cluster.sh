@@ -549,9 +549,10 @@ up | down | clean | status | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wr
 esac
 case $COMMAND in
 up) cmd_up ;;
-down | clean | status | env | secure | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
-kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); with_nodes "cmd_$COMMAND" ;;
-wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
+status | env) conf_load; DIR=$(readlink -f "$DIR"); refresh_sites; "cmd_$COMMAND" ;;
+down | clean | secure | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
+kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); [[ ${ARGS[*]} =~ ^[n0-9\ ]*$ ]] || refresh_sites; with_nodes "cmd_$COMMAND" ;;
+wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); refresh_sites; "cmd_$COMMAND" ;;
 logs)
     conf_load
     [ ${#ARGS[@]} -eq 1 ] || wrong "logs needs one node, such as 2 or n2"

@@ -105,7 +105,7 @@ cmd_add() {
     [ -z "$NO_WAIT" ] || return 0
     for ((i = first; i <= NODES; i++)); do follow_until "the join of n$i" joined "$i"; done
     cmd_status
-    [ -z "$is_new" ] || say "$site holds no replicas yet; fill it with: kvcli replication set $site=$((count < 3 ? count : 3))"
+    [ -z "$is_new" ] || say "$site holds no replicas yet; fill it with: kvcli datacenter add $site=$((count < 3 ? count : 3))"
 }
 
 # add_node DATACENTER: starts the next node. DATACENTER is empty in a cluster without data centres.
@@ -138,7 +138,7 @@ few_nodes() {
 
 # It leaves by itself while it runs, and is given up when it is dead.
 leave_ring() {
-    local i=$1 word=leave
+    local i=$1 word=leave site
     if [ -n "$DEAD" ]; then
         word=remove
         ! find_pid "$i" || die "n$i is running; omit --dead to remove it gracefully"
@@ -146,7 +146,11 @@ leave_ring() {
     else
         find_pid "$i" || die "n$i is not running; use --dead to remove it and re-replicate its data"
     fi
-    [ -n "$FORCE" ] || ! few_nodes $(($(node_count) - 1)) || die "without n$i, $FEW; use --force to remove it anyway"
+    site=$(site_of "$i")
+    [ -z "$SITES" ] || [ "$(nodes_in "$site")" != "$i" ] || [ "$(factor_of "$site")" = 0 ] ||
+        die "n$i is the last node of $site; retire the data centre with: $(line remove "$site")"
+    [ -n "$FORCE" ] || ! REPLICAS=$(factor_of "$site") few_nodes $(($(nodes_in "$site" | wc -l) - 1)) ||
+        die "without n$i, ${SITES:+in $site }$FEW; use --force to remove it anyway"
     kvcli -n "$(other_addrs "$i")" node "$word" "n$i" || die "n$i is still a member"
 }
 
@@ -159,7 +163,11 @@ left() {
 cmd_remove() {
     local i ring
     [ ${#ARGS[@]} -eq 1 ] || wrong "remove needs one node, such as 2 or n2"
-    i=$(index "${ARGS[0]}") || exit 2
+    if [ -n "$SITES" ] && is_site "${ARGS[0]}"; then
+        retire_site "${ARGS[0]}"
+        return
+    fi
+    i=$(named_nodes "${ARGS[0]}") || exit 2
     ring=$(kvcli -n "$(other_addrs "$i")" ring --tsv) || die "no other node answers"
     if cut -f1 <<<"$ring" | grep -qx "n$i"; then
         leave_ring "$i"

@@ -57,6 +57,31 @@ check_site_name() {
     ! [[ $2 =~ ^n[0-9]+$ ]] || wrong "$1: '$2' looks like the name of a node; choose another name"
 }
 
+# kvcli can rename a data centre, so the names are taken from the ring if a node answers.
+refresh_sites() {
+    local i table all=() name
+    [ -n "$SITES${GIVEN[datacenter]:-}" ] && [ -z "$CUT_SITES" ] || return 0
+    i=$(observers | sed -n 1p)
+    [ -n "$i" ] && table=$(ask "$i" ring --tsv | awk -F'\t' '$NF ~ /^[A-Za-z]/ { print $1, $NF }') || return 0
+    for ((i = 1; i <= NODES; i++)); do all+=("$(site_of "$i")"); done
+    while read -r i name; do
+        ! [[ $i =~ ^n[0-9]+$ ]] || [ "${i#n}" -gt "$NODES" ] || all[${i#n} - 1]=$name
+    done <<<"$table"
+    [ -n "$table" ] && [ "${all[*]}" != "$SITES" ] || return 0
+    SITES=${all[*]}
+    conf_save
+    apply_links
+}
+
+# factor_of DATACENTER: the replication factor, which kvcli may have changed since the cluster was founded.
+factor_of() {
+    local factor
+    factor=$(kvcli -n "$(all_addrs)" datacenter list 2>/dev/null | awk -v name="$1" -v only="${SITES:-yes}" \
+        'NR > 1 && ($1 == name || only == "yes") { print $4; exit }') || true
+    [ -n "$factor" ] || [[ $REPLICAS == *=* ]] || factor=$REPLICAS
+    echo "${factor:-0}"
+}
+
 # ---- founding ----
 
 # The data centre of each founder, from --datacenters.
@@ -178,6 +203,24 @@ assign_site() {
     fi
     SITES="${all[*]} $2"
     [ -z "$CUT_SITES" ] || { mkdir -p "$(node_dir "$1")" && cut_network "$CUT" 100; }
+}
+
+retire_site() {
+    local i others='' table
+    for i in $(nodes); do [ "$(site_of "$i")" = "$1" ] || others+="${others:+,}$(addr "$i")"; done
+    [ -n "$others" ] || die "$1 is the only data centre; '$(line clean)' deletes the cluster"
+    table=$(kvcli -n "$others" datacenter list) || die "no node outside $1 answers"
+    if grep -q "^$1 " <(tail -n +2 <<<"$table"); then
+        kvcli -n "$others" datacenter retire "$1" || die "$1 was not retired"
+    else
+        say "$1 has already left the cluster"
+    fi
+    for i in $(nodes_in "$1"); do
+        wait_until "n$i to exit" left "$i"
+        GONE="${GONE:+$GONE }$i"
+    done
+    conf_save
+    cmd_status
 }
 
 # ---- links ----

@@ -59,6 +59,11 @@ static const char *datacenter_of(const struct shell *s, uint32_t member)
 static struct wan_link link_to(struct shell *s, const char *datacenter)
 {
     struct wan_link other = {0};
+    const struct ring_value *ring = node_ring_value(s->node);
+    uint32_t known =
+        ring && *datacenter ? ring_value_find_datacenter_alias(ring, datacenter) : DATACENTER_NONE;
+    if (known != DATACENTER_NONE)
+        datacenter = ring_value_datacenter_name(ring, known);
     if (!*datacenter || strcmp(datacenter, datacenter_of(s, node_self(s->node))) == 0)
         return other;
     if (shell_now_us() - s->wan.loaded_us >= WAN_RELOAD_US)
