@@ -14,6 +14,17 @@ extern "C" {
 #pragma GCC visibility push(default)
 #endif
 
+/* How one node sees a data centre. Only kv_status fills this in, and only in a cluster with several data centres. */
+struct kv_datacenter_health {
+    uint32_t
+        complete;    /* The fewest complete, reachable replicas that any partition has in this data centre. */
+    uint32_t quorum; /* The size of a default local quorum. */
+    bool
+        dispensable; /* Every partition keeps a global quorum of complete replicas without this data centre. */
+    uint64_t
+        lag_ms; /* The age of the oldest local-quorum write that it is not known to have; 0 if there is none. */
+};
+
 struct kv_datacenter {
     const char *name;
     uint32_t members;
@@ -22,6 +33,7 @@ struct kv_datacenter {
     uint32_t target;     /* Equal to `replicas` unless a change of the factor has been requested. */
     bool serves_locally; /* False while it holds nothing, is being filled or is being drained. */
     bool retiring;       /* Its members leave the cluster once it holds nothing. */
+    struct kv_datacenter_health health;
 };
 
 /* The field `datacenters` of kv_status, kv_ring and kv_where. It is never NULL after success. */

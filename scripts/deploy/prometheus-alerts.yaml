@@ -36,6 +36,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have too few replicas."
+      # The most pessimistic node counts, because each side of a broken link sees its own nodes as up.
+      - alert: GureumDatacenterUnreachable
+        expr: min by (job, datacenter) (gureum_node_datacenter_nodes_up) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The data centre {{ $labels.datacenter }} of {{ $labels.job }} is unreachable."
+      - alert: GureumDatacenterBehind
+        expr: max by (job, datacenter) (gureum_node_datacenter_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data centre {{ $labels.datacenter }} of {{ $labels.job }} is more than a minute behind."
       - alert: GureumDiskFull
         expr: gureum_node_disk_full == 1
         labels: {severity: critical}

@@ -26,6 +26,8 @@ static struct listing *list_all(struct arena *arena, const struct status_datacen
             .target = all[i].target,
             .serves_locally = all[i].serves_locally,
             .retiring = all[i].retiring,
+            .health = {all[i].health.complete, all[i].health.quorum, all[i].health.dispensable,
+                       all[i].health.lag_ms},
         };
     }
     return out;

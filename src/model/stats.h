@@ -391,6 +391,15 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(bytes_out, COUNTER, link.bytes_out, "Bytes sent to the members of the data centre over TCP.") \
     X(bytes_in, COUNTER, link.bytes_in, "Bytes received from the members of the data centre over TCP.")
 
+/* The same for every data centre, including the node's own, if there are several. */
+#define DATACENTER_HEALTH_STATS(X) \
+    X(nodes_up, GAUGE, health_members_up(n, d), \
+      "Members of the data centre that respond to this node.") \
+    X(failures_tolerated, GAUGE, tolerated, \
+      "Further node failures that the data centre's local quorums tolerate.") \
+    X(dispensable, GAUGE, health.dispensable, \
+      "1 if every partition keeps a global quorum without the data centre.")
+
 #define ALL_STATS(X) \
     NODE_STATS(X) COORDINATOR_STATS(X) SWIM_STATS(X) HUB_STATS(X) PAXOS_STATS(X) REPLICATION_STATS(X) \
     MEMBER_STATS(X) STREAMING_STATS(X) ENTROPY_STATS(X) PURGE_STATS(X) PRUNE_STATS(X) \

@@ -39,6 +39,17 @@ struct status_member {
     const char *datacenter; /* NULL or empty if it is not known. */
 };
 
+/* Health vouches for writes of this age, so a data centre that lags by more counts as missing them. */
+#define DATACENTER_OVERDUE_MS 5000u
+
+/* The fields are those of kv_datacenter_health. */
+struct datacenter_health {
+    uint8_t complete;
+    uint8_t quorum;
+    bool dispensable;
+    uint64_t lag_ms;
+};
+
 struct status_datacenter {
     const char *name;
     uint32_t members;
@@ -46,6 +57,7 @@ struct status_datacenter {
     uint8_t target;
     bool serves_locally;
     bool retiring;
+    struct datacenter_health health;
 };
 
 struct msg_status_get {

@@ -1,4 +1,5 @@
 #include "base/mutant.h"
+#include "model/majority.h"
 #include "node/internal.h"
 
 /* Health vouches for writes that are five seconds old. These delays, a tick and a message must fit into that time. */
@@ -190,15 +191,23 @@ static bool is_complete(const void *census, uint32_t member)
     return p ? c->complete[p - c->node->peers.items] : member == c->node->self && c->self_complete;
 }
 
-void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
+/* Returns the problems of all members together. */
+static uint32_t take_census(const struct node *n, struct census *census)
 {
-    uint32_t seen = health_problems(n, n->self), homes = n->ring->homes;
-    struct census census = {.node = n, .self_complete = !n->stopping && !(seen & PROBLEMS_INCOMPLETE)};
+    uint32_t seen = health_problems(n, n->self);
+    *census = (struct census){.node = n, .self_complete = !n->stopping && !(seen & PROBLEMS_INCOMPLETE)};
     for (uint32_t i = 0; i < n->peers.count; i++) {
         uint32_t problems = health_problems(n, n->peers.items[i].id);
-        census.complete[i] = n->peers.items[i].reachable && !(problems & PROBLEMS_INCOMPLETE);
+        census->complete[i] = n->peers.items[i].reachable && !(problems & PROBLEMS_INCOMPLETE);
         seen |= problems;
     }
+    return seen;
+}
+
+void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
+{
+    struct census census;
+    uint32_t seen = take_census(n, &census), homes = n->ring->homes;
     memset(copies, 0, (REPLICAS_MAX + 1) * sizeof *copies);
     for (uint32_t p = 0; p < n->partitions; p++)
         copies[standin_copies(n, p, is_complete, &census)]++;
@@ -211,4 +220,54 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
         copies[k - 1] = copies[k];
         copies[k] = 0;
     }
+}
+
+/* ---- data centres ---- */
+
+/* Keeps only the members inside the data centre, or only those outside it. */
+static struct census restrict_census(const struct census *all, uint32_t datacenter, bool inside)
+{
+    const struct node *n = all->node;
+    struct census part = *all;
+    part.self_complete &= (ring_datacenter_of(n->ring, n->self) == datacenter) == inside;
+    for (uint32_t i = 0; i < n->peers.count; i++)
+        part.complete[i] &= (ring_datacenter_of(n->ring, n->peers.items[i].id) == datacenter) == inside;
+    return part;
+}
+
+/* Temporary replicas count for local quorums, which are sloppy, but not for the strict quorums that span the links. */
+struct datacenter_health health_of_datacenter(const struct node *n, uint32_t datacenter)
+{
+    uint8_t homes = n->ring->local_homes[datacenter];
+    struct datacenter_health h = {
+        .complete = homes, .quorum = (uint8_t)majority_of(homes), .dispensable = true};
+    struct census all;
+    if (!n->self)
+        return (struct datacenter_health){0};
+    (void)take_census(n, &all);
+    h.lag_ms = links_lag_ms(n, datacenter);
+    struct census inside = restrict_census(&all, datacenter, true);
+    struct census outside = restrict_census(&all, datacenter, false);
+    for (uint32_t p = 0; p < n->partitions; p++) {
+        uint32_t list[PREFERENCE_MAX], elsewhere = 0, here = standin_copies(n, p, is_complete, &inside);
+        h.complete = here < h.complete ? (uint8_t)here : h.complete;
+        if (!h.dispensable)
+            continue;
+        ring_preference(n->ring, p, list);
+        for (uint32_t i = 0; i < n->ring->homes; i++)
+            elsewhere += is_complete(&outside, list[i]);
+        h.dispensable = elsewhere >= majority_of(n->ring->homes);
+    }
+    return h;
+}
+
+uint32_t health_members_up(const struct node *n, uint32_t datacenter)
+{
+    uint32_t up = ring_datacenter_of(n->ring, n->self) == datacenter;
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        up += ring_datacenter_of(n->ring, p->id) == datacenter && p->reachable &&
+              !(peer_problems(n, p) & (PROBLEM_SUSPECTED | PROBLEM_UNREACHABLE));
+    }
+    return up;
 }

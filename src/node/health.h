@@ -37,4 +37,8 @@ uint32_t health_problems(const struct node *n, uint32_t member);
 /* Sets copies[i] to the number of partitions that have i complete replicas. */
 void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]);
 
+/* These need a ring with several data centres. */
+struct datacenter_health health_of_datacenter(const struct node *n, uint32_t datacenter);
+uint32_t health_members_up(const struct node *n, uint32_t datacenter);
+
 #endif

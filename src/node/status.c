@@ -340,20 +340,27 @@ static void add_purge(const struct node *n, struct table *t)
     PRUNE_STATS(ADD)
 }
 
+#define ADD_FIGURE(name, kind, value, help) add_figure(n, t, d, #name, value);
+
+static void add_figure(const struct node *n, struct table *t, uint32_t d, const char *figure, uint64_t value)
+{
+    const char *datacenter = ring_value_datacenter_name(&n->ring->value, d);
+    const char *name = arena_printf(&n->out->arena, "datacenter_%s_%s", datacenter, figure);
+    if (*name)
+        add(t, name, value);
+}
+
 static void add_datacenters(const struct node *n, struct table *t)
 {
-    for (uint32_t d = 0; n->self && d < ring_value_datacenters(&n->ring->value); d++) {
+    for (uint32_t d = 0; n->self && links_exist(n) && d < ring_value_datacenters(&n->ring->value); d++) {
+        struct datacenter_health health = health_of_datacenter(n, d);
+        bool has_margin = ring_serves_locally(n->ring, d) && health.complete > health.quorum;
+        uint32_t tolerated = has_margin ? (uint32_t)(health.complete - health.quorum) : 0;
+        DATACENTER_HEALTH_STATS(ADD_FIGURE)
         if (d == ring_datacenter_of(n->ring, n->self))
             continue;
-        const char *datacenter = ring_value_datacenter_name(&n->ring->value, d);
         struct relay_link link = relay_link(n->links.relay, d);
-#define FIGURE(name, kind, value, help) {#name, value},
-        const struct stat_value figures[] = {DATACENTER_STATS(FIGURE)};
-        for (size_t i = 0; i < sizeof figures / sizeof *figures; i++) {
-            const char *name = arena_printf(&n->out->arena, "datacenter_%s_%s", datacenter, figures[i].name);
-            if (*name)
-                add(t, name, figures[i].value);
-        }
+        DATACENTER_STATS(ADD_FIGURE)
     }
 }
 

@@ -90,6 +90,10 @@ static Gureum__StatusDatacenter datacenter_encode(const struct status_datacenter
     item.target = from->target;
     item.serves_locally = from->serves_locally;
     item.retiring = from->retiring;
+    item.complete = from->health.complete;
+    item.quorum = from->health.quorum;
+    item.dispensable = from->health.dispensable;
+    item.lag_ms = from->health.lag_ms;
     return item;
 }
 
@@ -105,6 +109,10 @@ static void datacenters_decode(struct decoder *d, const Gureum__Status *b, struc
             .target = wire_take_u8(d, item->target, REPLICAS_MAX),
             .serves_locally = item->serves_locally != 0,
             .retiring = item->retiring != 0,
+            .health = {.complete = wire_take_u8(d, item->complete, REPLICAS_MAX),
+                       .quorum = wire_take_u8(d, item->quorum, REPLICAS_MAX),
+                       .dispensable = item->dispensable != 0,
+                       .lag_ms = item->lag_ms},
         };
     }
     status->datacenters = list;

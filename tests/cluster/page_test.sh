@@ -10,7 +10,7 @@ if [ -z "$browser" ] || [ ! -e "$node/node_modules/playwright-core" ]; then
     skip "the page, in a browser" "no chromium, or no playwright-core; scripts/deps.sh --web installs them"
     done_testing
 fi
-cp "$TOP"/tests/gate/{browser,page,beside,tour}.mjs "$TMP/"
+cp "$TOP"/tests/gate/{browser,page,beside,tour,sites}.mjs "$TMP/"
 ln -s "$node/node_modules" "$TMP/node_modules"
 
 # in_browser CASE...
@@ -41,4 +41,9 @@ KVD_ARGS_n1='--zone rack' KVD_ARGS_n2='--zone rack' up central --topology centra
 tour_case "http://localhost:$(http_port 1)/" zones
 in_browser hub
 KVD_ARGS_n1='--zone rack' must cluster start 1
+if [ -n "${KV_LONG:-}" ]; then
+    must cluster clean
+    up sites --datacenters eu:3,us:3 --latency 60
+    tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/sites.up")" link
+fi
 done_testing

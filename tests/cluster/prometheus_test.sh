@@ -13,7 +13,7 @@ equals "every alert has a case" "$(sed -n 's/.*- alert: //p' "$DEPLOY/prometheus
 equals "and is in the manual" "$(sed -n 's/.*- alert: //p' "$DEPLOY/prometheus-alerts.yaml")" \
     "$(grep -oE '^\| `Gureum\w+' "$TOP/docs/operating/monitoring.md" | cut -c4-)"
 
-up scraped --nodes 3 --secure
+up scraped --datacenters eu:2,us:1 --secure
 must "$TOP/scripts/cluster.sh" certs user prometheus --role write --dir "$DIR/keys" <<<secret
 for i in 1 2 3; do kill -HUP "$(cat "$DIR/n$i/gate.pid")"; done
 gate() { curl -fsS --cacert "$DIR/keys/authority.pem" -u prometheus:secret "https://localhost:$(http_port 1)$1" "${@:2}"; }
@@ -53,5 +53,5 @@ soon "a healthy cluster has no alert" 30 alerts_are
 must cluster kill 2
 must kill -KILL "$(pid_of 3)"
 soon "the loss of a machine and of a node is noticed" 30 \
-    alerts_are GureumGatewayDown GureumNoRedundancy GureumNodeDown GureumReplicasMissing
+    alerts_are GureumDatacenterUnreachable GureumGatewayDown GureumNoRedundancy GureumNodeDown GureumReplicasMissing
 done_testing

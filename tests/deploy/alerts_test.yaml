@@ -123,3 +123,24 @@ tests:
             exp_annotations: {summary: A TLS certificate on a expires within 30 days.}
           - exp_labels: {severity: warning, job: gureum, instance: b}
             exp_annotations: {summary: A TLS certificate on b expires within 30 days.}
+
+  - name: one side of a broken link is enough to report a data centre, and a short lag is no alert
+    interval: 1m
+    input_series:
+      - {series: 'gureum_node_datacenter_nodes_up{job="gureum", node="n1", datacenter="eu"}', values: 3x20}
+      - {series: 'gureum_node_datacenter_nodes_up{job="gureum", node="n1", datacenter="us"}', values: 3x9 0x10}
+      - {series: 'gureum_node_datacenter_nodes_up{job="gureum", node="n4", datacenter="us"}', values: 3x20}
+      - {series: 'gureum_node_datacenter_lag_seconds{job="gureum", node="n1", datacenter="us"}', values: 1x9 0+60x10}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GureumDatacenterUnreachable}
+      - {eval_time: 9m, alertname: GureumDatacenterBehind}
+      - eval_time: 12m
+        alertname: GureumDatacenterUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: gureum, datacenter: us}
+            exp_annotations: {summary: The data centre us of gureum is unreachable.}
+      - eval_time: 19m
+        alertname: GureumDatacenterBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum, datacenter: us}
+            exp_annotations: {summary: The data centre us of gureum is more than a minute behind.}

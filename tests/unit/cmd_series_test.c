@@ -66,7 +66,7 @@ static void the_manual_lists_every_statistic(void **state)
         const char *name;
         enum stat_kind kind;
         const char *help;
-    } ROWS[] = {ALL_STATS(ROW) DATACENTER_STATS(ROW)};
+    } ROWS[] = {ALL_STATS(ROW) DATACENTER_STATS(ROW) DATACENTER_HEALTH_STATS(ROW)};
     static char page[64 << 10];
     FILE *file = fopen("docs/reference/metrics.md", "r");
     assert_non_null(file);

@@ -54,6 +54,7 @@ static void random_datacenters(struct maker *k, struct msg_status *status)
             .target = any_u8(p, REPLICAS_MAX),
             .serves_locally = any_u8(p, 1),
             .retiring = any_u8(p, 1),
+            .health = {any_u8(p, REPLICAS_MAX), any_u8(p, REPLICAS_MAX), any_u8(p, 1), any_u64(p)},
         };
 }
 

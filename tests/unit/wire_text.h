@@ -284,6 +284,9 @@ static void say_members(struct buf *out, const struct msg_status *status)
         say_text(out, "\n  datacenter", d->name);
         SAY(out, {"members", d->members}, {"replicas", d->replicas}, {"target", d->target},
             {"serves_locally", d->serves_locally}, {"retiring", d->retiring});
+        if (d->health.complete || d->health.quorum || d->health.dispensable || d->health.lag_ms)
+            SAY(out, {"complete", d->health.complete}, {"quorum", d->health.quorum},
+                {"dispensable", d->health.dispensable}, {"lag_ms", d->health.lag_ms});
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "cmd/kvcli/survey.h"
 #include "cmd/shared/health.h"
+#include "cmd/shared/health_datacenters.h"
 
 #define SURVEY_MS 500u
 
@@ -10,6 +11,7 @@ struct report {
     struct cli *cli;
     struct survey survey;
     struct buf text;
+    struct buf datacenters; /* The lines after the first. */
     json_t *json;
     int exit;
 };
@@ -18,6 +20,8 @@ static void take_status(struct report *r, const struct kv_status *s)
 {
     buf_clear(&r->text);
     r->exit = health_text(s, &r->text) ? EXIT_OK : EXIT_CONDITION;
+    buf_clear(&r->datacenters);
+    datacenters_put_lines(s, &r->datacenters);
     json_decref(r->json);
     r->json = json_health(s);
 }
@@ -98,10 +102,12 @@ int cmd_health(struct cli *cli)
         if (cli->json)
             json_print(json_incref(r.json));
         else
-            printf("%.*s\n", (int)r.text.len, (const char *)r.text.data);
+            printf("%.*s%.*s\n", (int)r.text.len, (const char *)r.text.data, (int)r.datacenters.len,
+                   r.datacenters.len ? (const char *)r.datacenters.data : "");
     }
     json_decref(r.json);
     buf_deinit(&r.text);
+    buf_deinit(&r.datacenters);
     survey_deinit(&r.survey);
     return r.exit;
 }

@@ -33,6 +33,7 @@ int survey_init(struct survey *v, const struct kv_status *s)
         *it = (struct survey_member){
             .id = m->id, .address = strdup(m->address), .reported_down = health_is_absent(m)};
         (void)snprintf(it->name, sizeof it->name, "%s", m->name);
+        health_label(s, i, it->label);
         if (!it->address)
             return KV_E_NO_MEMORY;
     }
@@ -98,7 +99,7 @@ bool survey_partition(const struct survey *v, struct buf *out)
     struct buf names = {0};
     for (uint32_t i = 0; i < v->count; i++)
         if (v->members[i].finding == SURVEY_CUT_OFF)
-            buf_printf(&names, "%s%s", names.len ? ", " : "", v->members[i].name);
+            health_list_label(v->members[i].label, &names);
     if (names.len)
         health_partition(buf_bytes(&names), v->witness, out);
     buf_deinit(&names);

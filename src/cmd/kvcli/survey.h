@@ -5,6 +5,7 @@
 #define CMD_KVCLI_SURVEY_H
 
 #include "cmd/kvcli/kvcli.h"
+#include "cmd/shared/health.h"
 #include "model/limits.h"
 
 enum survey_finding {
@@ -16,6 +17,7 @@ enum survey_finding {
 struct survey_member {
     uint32_t id;
     char name[NAME_MAX_BYTES + 1];
+    char label[HEALTH_LABEL_BYTES];
     char *address; /* Clients cannot look up an evicted member by its name. */
     bool reported_down, old_release;
     enum survey_finding finding;

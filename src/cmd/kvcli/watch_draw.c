@@ -172,6 +172,25 @@ static void put_lines(struct canvas *c, enum style style, const char *text)
     }
 }
 
+#define SITE_NODES_LISTED 5u
+
+static void draw_datacenter(struct canvas *c, const struct watch_view *v, const struct watch_datacenter *d)
+{
+    uint32_t listed = 0;
+    put(c, BOLD, "%s", d->name);
+    for (uint32_t i = 0; i < v->node_count; i++) {
+        const struct watch_node *n = &v->nodes[v->order[i]];
+        if (strcmp(n->datacenter, d->name) == 0 && listed++ < SITE_NODES_LISTED)
+            put(c, DIM, " %s", n->name);
+    }
+    if (listed > SITE_NODES_LISTED)
+        put(c, DIM, " +%u", listed - SITE_NODES_LISTED);
+    put(c, PLAIN, ": %s", d->tolerance);
+    if (d->lag_ms)
+        put(c, d->lag_ms < 1000 ? PLAIN : WARN, "; %.1f s behind", (double)d->lag_ms / 1000);
+    end_line(c);
+}
+
 static void draw_trouble(struct canvas *c, const struct watch_view *v)
 {
     char text[WATCH_TEXT_MAX + 200];
@@ -188,6 +207,8 @@ static void draw_trouble(struct canvas *c, const struct watch_view *v)
     } else if (v->health_alarms) {
         put_lines(c, WARN, v->health);
     }
+    for (uint32_t i = 0; i < v->datacenter_count; i++)
+        draw_datacenter(c, v, &v->datacenters[i]);
 }
 
 /* Before the first answer of any node. */

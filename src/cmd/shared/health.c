@@ -1,7 +1,10 @@
 #include "cmd/shared/health.h"
 
+#include <stdio.h>
 #include <string.h>
 
+#include "cmd/shared/datacenters.h"
+#include "cmd/shared/health_datacenters.h"
 #include "cmd/shared/human.h"
 #include "cmd/shared/quorums.h"
 #include "model/condition.h"
@@ -99,6 +102,12 @@ static bool is_down(const struct kv_status *s, uint32_t index, uint32_t bit)
     return health_is_down(&s->members[index]);
 }
 
+/* The members of an unreachable data centre are not named, since one clause covers them all. */
+static bool is_down_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return is_down(s, index, bit) && !datacenters_lost_with(s, index);
+}
+
 static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
     (void)bit;
@@ -109,6 +118,11 @@ static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
 static bool has_problem(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
     return (health_problems_shown(s, index) & bit) && !is_evicted(s, index, bit);
+}
+
+static bool has_problem_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return has_problem(s, index, bit) && !((bit & CAUSES) && datacenters_lost_with(s, index));
 }
 
 /* Whether the members that started from snapshots are still waiting for this member. */
@@ -141,7 +155,9 @@ static bool put_clause(const struct kv_status *s, member_test test, const struct
 
 static bool put_down(const struct kv_status *s, const char *lead, struct buf *out)
 {
-    return put_clause(s, is_down, &(struct health_problem){.one = "is down", .many = "are down"}, lead, out);
+    static const struct health_problem DOWN = {.one = "is down", .many = "are down"};
+    bool lost = datacenters_put_lost(s, lead, out);
+    return put_clause(s, is_down_alone, &DOWN, lost ? "; " : lead, out) || lost;
 }
 
 static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,
@@ -149,7 +165,7 @@ static bool put_problems(const struct kv_status *s, uint32_t which, const char *
 {
     bool any = false;
     for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
-        any |= (p->bit & which) && put_clause(s, has_problem, p, any ? between : lead, out);
+        any |= (p->bit & which) && put_clause(s, has_problem_alone, p, any ? between : lead, out);
     return any;
 }
 
@@ -245,7 +261,8 @@ static uint32_t fewest(const struct kv_status *s)
 
 uint32_t health_margin(const struct kv_status *s)
 {
-    uint32_t least = fewest(s);
+    uint32_t least = fewest(s), overdue = datacenters_overdue_replicas(s);
+    least = overdue < least ? overdue : least;
     return least && !counts_unconfirmed(s) ? least - 1 : 0;
 }
 
@@ -263,8 +280,13 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
         put_old_releases(s, "; re-replication cannot be confirmed: ", out);
         return;
     }
+    if (datacenters_put_overdue(s, "", out)) {
+        put_down(s, "; ", out);
+        put_margin(s, health_margin(s), out);
+        return;
+    }
     if (put_down(s, "", out))
-        buf_printf(out, "; re-replication is complete, and ");
+        buf_printf(out, "; %s", any_member(s, is_down_alone, 0) ? "re-replication is complete, and " : "");
     else if (put_clause(s, is_evicted, &EVICTED, "", out))
         buf_printf(out, "; ");
     if (health_is_mixed(s)) {
@@ -279,14 +301,17 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
 static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
 {
     size_t start = out->len;
+    uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < least ? overdue : least;
+    uint32_t margin = held ? held - 1 : 0;
     bool down = put_down(s, "", out);
+    down |= datacenters_put_overdue(s, down ? "; " : "", out);
     bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
     /* During an audit the counts are only a lower bound, so they are left out unless they have another cause. */
     bool counted = incomplete || least == 0 || s->copies_made < s->copies_due;
     for (uint32_t i = least + 1; i < s->copy_count; i++)
         counted |= s->copies[i] > 0;
     if (!counted && put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out)) {
-        put_margin(s, least - 1, out);
+        put_margin(s, margin, out);
         return;
     }
     /* The rows of a member that is up are not lost, although the member does not count as a replica. */
@@ -300,7 +325,7 @@ static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
     if (least == 0)
         buf_printf(out, ". Some keys cannot be read until more nodes are back");
     else
-        put_margin(s, least - 1, out);
+        put_margin(s, margin, out);
 }
 
 void health_held(const struct kv_status *s, struct buf *out)
@@ -309,6 +334,27 @@ void health_held(const struct kv_status *s, struct buf *out)
         buf_printf(out, "%s%s", i ? ", " : "no member is evicted until ", s->older[i]);
     if (s->older_count)
         buf_printf(out, " %s upgraded to 0.3.0 or later", s->older_count == 1 ? "is" : "are");
+}
+
+void health_label(const struct kv_status *s, uint32_t index, char out[HEALTH_LABEL_BYTES])
+{
+    if (datacenters_lost_with(s, index))
+        (void)snprintf(out, HEALTH_LABEL_BYTES, "data centre %s",
+                       datacenter_of_member(s->datacenters, index));
+    else
+        (void)snprintf(out, HEALTH_LABEL_BYTES, "%s", s->members[index].name);
+}
+
+void health_list_label(const char *label, struct buf *list)
+{
+    for (size_t at = 0; at < list->len;) {
+        const uint8_t *comma = memchr(list->data + at, ',', list->len - at);
+        size_t end = comma ? (size_t)(comma - list->data) : list->len;
+        if (bytes_eq(bytes_of(list->data + at, end - at), bytes_str(label)))
+            return;
+        at = end + strlen(", ");
+    }
+    buf_printf(list, "%s%s", list->len ? ", " : "", label);
 }
 
 void health_partition(struct bytes names, const char *witness, struct buf *out)
@@ -357,10 +403,11 @@ bool health_text(const struct kv_status *s, struct buf *out)
         buf_printf(out, "; ");
         health_held(s, out);
     }
-    if (s->note && *s->note)
+    /* The line of an unreachable data centre gives the reason why its members are not evicted. */
+    if (s->note && *s->note && (!datacenters_count(s) || any_member(s, is_down_alone, 0)))
         buf_printf(out, ". %s", s->note);
     if (least < full)
         put_failing_requests(s, out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
-    return least == full && !counts_unconfirmed(s);
+    return least == full && !counts_unconfirmed(s) && datacenters_overdue_replicas(s) == UINT32_MAX;
 }

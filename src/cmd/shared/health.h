@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "kv.h"
+#include "model/limits.h"
 
 /* Appends it to `out`. Whether every key has all its copies; false as well when the node did not say. */
 bool health_text(const struct kv_status *s, struct buf *out);
@@ -33,6 +34,14 @@ void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
 
 /* Appends one line for each problem that some member has. */
 void health_problem_lines(const struct kv_status *s, struct buf *out);
+
+#define HEALTH_LABEL_BYTES (NAME_MAX_BYTES + sizeof "data centre ")
+
+/* Writes the name of the member at `index`, or "data centre us" if its whole data centre is unreachable. */
+void health_label(const struct kv_status *s, uint32_t index, char out[HEALTH_LABEL_BYTES]);
+
+/* Appends a label to a list that is separated by commas, unless the list has it already. */
+void health_list_label(const char *label, struct buf *list);
 
 /* Appends the report that replaces health_text when the members `names` answer although `witness` considers them down. */
 void health_partition(struct bytes names, const char *witness, struct buf *out);

@@ -8,6 +8,7 @@
 
 #include "cmd/shared/datacenters.h"
 #include "cmd/shared/health.h"
+#include "cmd/shared/health_datacenters.h"
 #include "cmd/shared/json_text.h"
 #include "cmd/shared/words.h"
 
@@ -221,6 +222,7 @@ json_t *json_health(const struct kv_status *s)
                           (int)health_margin(s), "text", text.data, text.len, "copies", copies, "behind",
                           names_json(s->behind, s->behind_count), "older",
                           names_json(s->older, s->older_count), "problems", problems_json(s));
+    datacenters_add_json(s, o);
     buf_deinit(&text);
     return o;
 }

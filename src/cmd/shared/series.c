@@ -14,7 +14,8 @@ struct definition {
 #define DEFINITION(name, kind, value, help) {#name, STAT_##kind, help},
 static const struct definition DEFINITIONS[] = {ALL_STATS(DEFINITION)};
 
-static const struct definition BY_DATACENTER[] = {DATACENTER_STATS(DEFINITION)};
+static const struct definition BY_DATACENTER[] = {DATACENTER_STATS(DEFINITION)
+                                                      DATACENTER_HEALTH_STATS(DEFINITION)};
 
 #define DATACENTER_PREFIX "datacenter_"
 

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "cmd/shared/datacenters.h"
 #include "cmd/shared/health.h"
+#include "cmd/shared/health_datacenters.h"
 #include "cmd/shared/words.h"
 
 #define FORGET_ROUNDS 3u /* a node that no answer has named for so long is gone */
@@ -136,9 +138,12 @@ static void list_cut_off(const struct watch_view *v, const struct kv_status *s, 
     for (uint32_t i = 0; witness < WATCH_NODES_MAX && i < s->count; i++) {
         const struct kv_member *m = &s->members[i];
         uint32_t slot = watch_find(v, m->id, m->name);
+        char label[HEALTH_LABEL_BYTES];
         if (m->in_ring && health_is_absent(m) && slot < WATCH_NODES_MAX &&
-            fresh(v, v->nodes[slot].heard_round) && v->nodes[slot].sees[witness] == KV_DEAD)
-            buf_printf(names, "%s%s", names->len ? ", " : "", m->name);
+            fresh(v, v->nodes[slot].heard_round) && v->nodes[slot].sees[witness] == KV_DEAD) {
+            health_label(s, i, label);
+            health_list_label(label, names);
+        }
     }
 }
 
@@ -153,6 +158,59 @@ static void take_health(struct watch_view *v, const struct kv_status *s)
     buf_deinit(&cut_off);
     (void)snprintf(v->health, sizeof v->health, "%.*s", (int)text.len, (const char *)text.data);
     buf_deinit(&text);
+}
+
+static void copy_text(struct buf *text, char *out, size_t size)
+{
+    (void)snprintf(out, size, "%.*s", (int)text->len, text->len ? (const char *)text->data : "");
+    buf_deinit(text);
+}
+
+static void take_datacenters(struct watch_view *v, const struct kv_status *s)
+{
+    struct buf text = {0};
+    v->datacenter_count = datacenters_count(s);
+    for (uint32_t i = 0; i < v->datacenter_count; i++) {
+        const struct kv_datacenter *from = &s->datacenters->list[i];
+        struct watch_datacenter *d = &v->datacenters[i];
+        if (strcmp(d->name, from->name) != 0) {
+            *d = (struct watch_datacenter){0};
+            (void)snprintf(d->name, sizeof d->name, "%s", from->name);
+        }
+        d->replicas = from->replicas;
+        d->target = from->target;
+    }
+    if (v->datacenter_count)
+        datacenters_put_global(s, &text);
+    copy_text(&text, v->global_quorums, sizeof v->global_quorums);
+}
+
+static void hear_datacenters(struct watch_view *v, const struct kv_status *s, const char *own)
+{
+    for (uint32_t i = 0; i < datacenters_count(s) && i < v->datacenter_count; i++) {
+        const struct kv_datacenter *from = &s->datacenters->list[i];
+        struct watch_datacenter *d = &v->datacenters[i];
+        if (strcmp(d->name, from->name) != 0)
+            continue;
+        if (d->lag_round != v->round || from->health.lag_ms > d->lag_ms)
+            d->lag_ms = from->health.lag_ms;
+        d->lag_round = v->round;
+        bool is_own = strcmp(own, d->name) == 0;
+        d->own_round = is_own ? v->round : d->own_round;
+        if (is_own || !fresh(v, d->own_round)) {
+            struct buf text = {0};
+            datacenters_put_tolerance(s, from, &text);
+            copy_text(&text, d->tolerance, sizeof d->tolerance);
+        }
+    }
+}
+
+bool watch_lag_is_known(const struct watch_view *v, const struct watch_datacenter *d)
+{
+    for (uint32_t i = 0; i < v->datacenter_count; i++)
+        if (&v->datacenters[i] != d && v->datacenters[i].replicas && !fresh(v, v->datacenters[i].own_round))
+            return false;
+    return true;
 }
 
 /* What the newest ring says of all members. */
@@ -177,6 +235,7 @@ static void take_facts(struct watch_view *v, uint64_t now_us, const struct kv_st
     }
     progress_look(&v->progress, now_us, done, total, bytes);
     take_health(v, s);
+    take_datacenters(v, s);
 }
 
 static void name_member(struct watch_view *v, uint32_t slot, const struct kv_member *m, uint64_t epoch,
@@ -223,10 +282,14 @@ void watch_heard_status(struct watch_view *v, uint64_t now_us, const struct kv_s
             slots[i] = add_node(v, m->id, m->name);
         if (slots[i] < WATCH_NODES_MAX)
             name_member(v, slots[i], m, s->epoch, newest);
+        if (slots[i] < WATCH_NODES_MAX && newest)
+            (void)snprintf(v->nodes[slots[i]].datacenter, sizeof v->nodes[0].datacenter, "%s",
+                           datacenters_count(s) ? datacenter_of_member(s->datacenters, i) : "");
     }
     uint32_t observer = watch_find(v, s->seen_by_id, s->seen_by);
     if (observer == WATCH_NODES_MAX)
         return;
+    hear_datacenters(v, s, v->nodes[observer].datacenter);
     v->nodes[observer].heard_round = v->round;
     memset(v->nodes[observer].sees, WATCH_UNKNOWN, WATCH_NODES_MAX);
     for (uint32_t i = 0; i < count; i++)
@@ -308,15 +371,14 @@ uint8_t watch_word(const struct watch_view *v, uint32_t observer, uint32_t slot)
     return fresh(v, v->nodes[observer].heard_round) ? v->nodes[observer].sees[slot] : WATCH_UNKNOWN;
 }
 
-uint8_t watch_state(const struct watch_view *v, uint32_t slot)
+static uint8_t most_reported(const struct watch_view *v, uint32_t slot, bool own_datacenter)
 {
     uint32_t votes[4] = {0}, most = 0;
     uint8_t state = WATCH_UNKNOWN;
-    if (watch_has_left(v, &v->nodes[slot]))
-        return KV_LEFT;
     for (uint32_t i = 0; i < v->node_count; i++) {
         uint8_t word = watch_word(v, v->order[i], slot);
-        if (word < 4)
+        if (word < 4 &&
+            (!own_datacenter || strcmp(v->nodes[v->order[i]].datacenter, v->nodes[slot].datacenter) == 0))
             votes[word]++;
     }
     for (uint8_t i = 0; i < 4; i++) {
@@ -326,6 +388,15 @@ uint8_t watch_state(const struct watch_view *v, uint32_t slot)
         }
     }
     return state;
+}
+
+/* A node's own data centre decides, so that a broken link does not show running nodes as dead. */
+uint8_t watch_state(const struct watch_view *v, uint32_t slot)
+{
+    if (watch_has_left(v, &v->nodes[slot]))
+        return KV_LEFT;
+    uint8_t state = v->datacenter_count ? most_reported(v, slot, true) : WATCH_UNKNOWN;
+    return state != WATCH_UNKNOWN ? state : most_reported(v, slot, false);
 }
 
 /* An outage has lost as many operations as a second has that is none; where none were made at all, a second

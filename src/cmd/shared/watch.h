@@ -12,6 +12,7 @@
 
 #include "cmd/shared/progress.h"
 #include "kv.h"
+#include "model/datacenter.h"
 
 #define WATCH_NODES_MAX   128u /* shown and asked; of more members the first in order of id */
 #define WATCH_HISTORY_MAX 512u /* columns of the timeline that are kept */
@@ -36,7 +37,8 @@ struct watch_node {
     uint32_t id;
     char name[64];
     char address[80];
-    const char *ring; /* static: "normal", ... */
+    char datacenter[NAME_MAX_BYTES + 1]; /* Empty unless the cluster has several. */
+    const char *ring;                    /* static: "normal", ... */
     uint32_t partitions;
     uint32_t taken, gains; /* while the ring changes: partitions taken over, of those it gains */
     double share;
@@ -49,6 +51,16 @@ struct watch_node {
     bool rated; /* two samples of the same process: the rates below mean something */
     double ok_per_s, failed_per_s, gossip_per_s;
     uint8_t strip[WATCH_HISTORY_MAX]; /* its state in each round, as watch_state says */
+};
+
+/* During a network partition, only a data centre's own nodes know what it tolerates, and only the others know its lag. */
+struct watch_datacenter {
+    char name[NAME_MAX_BYTES + 1];
+    uint32_t replicas, target;
+    char tolerance[WATCH_TEXT_MAX];
+    uint64_t own_round; /* The last round in which one of its nodes answered. */
+    uint64_t lag_ms;    /* The largest report of the round `lag_round`. */
+    uint64_t lag_round;
 };
 
 /* A round of the timeline. */
@@ -78,6 +90,9 @@ struct watch_view {
     char queue[WATCH_QUEUE_MAX][WATCH_TEXT_MAX];
     char health[WATCH_HEALTH_MAX]; /* as kvcli health says it */
     bool health_alarms;            /* Replicas are missing, or there is a warning. */
+    uint32_t datacenter_count;     /* 0 unless there are several. */
+    struct watch_datacenter datacenters[DATACENTERS_MAX];
+    char global_quorums[WATCH_HEALTH_MAX];
     struct progress progress;
     char trouble[WATCH_TEXT_MAX];                   /* why the last try found no node */
     uint64_t ok, failed;                            /* in this round, so far */
@@ -126,6 +141,9 @@ bool watch_hub_is_silent(const struct watch_view *v);
 
 /* A node that the newest ring does not name any more: it has left. */
 bool watch_has_left(const struct watch_view *v, const struct watch_node *n);
+
+/* Whether every other data centre that holds replicas has answered lately, and so has reported this one's lag. */
+bool watch_lag_is_known(const struct watch_view *v, const struct watch_datacenter *d);
 
 /* The view as one object; a new reference. */
 json_t *watch_json(const struct watch_view *v);

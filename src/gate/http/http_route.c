@@ -40,7 +40,7 @@ static const struct http_route ROUTES[] = {
     {"GET", "/copies/", http_copies, "GET /copies/KEY", " key "},
     {"GET", "/vnodes", http_vnodes, "GET /vnodes", NULL},
     {"GET", "/load", http_load, "GET /load", " after "},
-    {"POST", "/load", http_set_load, "POST /load", " rate "},
+    {"POST", "/load", http_set_load, "POST /load", " rate local_quorum "},
     {"GET", "/lab", http_lab, "GET /lab", NULL},
     {"POST", "/beside", http_beside, "POST /beside", " after "},
     {"POST", "/lab", http_order, "POST /lab", " order nodes of "},

@@ -2,7 +2,7 @@
  * as killing its own machine.
  *
  * Only where cluster.sh has started the gate (--lab), only from this machine, only with the token that this gate tells its
- * own page (no other site can read it). Arguments are numbers of nodes alone, and no shell sees them. */
+ * own page (no other site can read it). Arguments are numbers of nodes or names of data centres, and no shell sees them. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,18 +15,35 @@
 #define TEXT_MAX 4096u
 #define ARGS_MAX 128u
 
-/* What may be ordered. `nodes`: numbers of nodes follow, as 2 or 1,3; of a partition, as 1,2/3,4,5. `centre` starts the
- * second cluster, all other orders may be for that as well. */
+enum operand {
+    NO_OPERAND,
+    NODES,      /* "1,3", of which each number becomes one argument. */
+    GROUPS,     /* "1,2/3,4,5" */
+    SITES,      /* "eu/us" */
+    SITE_OPTION /* "eu", which follows --datacenter. */
+};
+
+/* What may be ordered. `centre` starts the second cluster, all other orders may be for that as well. */
 static const struct order {
     const char *name, *command;
-    bool nodes;
+    enum operand operand;
     const char *option;
-} ORDERS[] = {{"kill", "kill", true, NULL},      {"stop", "stop", true, NULL},
-              {"start", "start", true, NULL},    {"pause", "pause", true, NULL},
-              {"resume", "resume", true, NULL},  {"partition", "partition", true, NULL},
-              {"heal", "heal", false, NULL},     {"add", "add", false, "--no-wait"},
-              {"leave", "remove", true, NULL},   {"remove", "remove", true, "--dead"},
-              {"centre", "centre", false, NULL}, {"centre-anyway", "centre", false, "--force"}};
+} ORDERS[] = {
+    {"kill", "kill", NODES, NULL},
+    {"stop", "stop", NODES, NULL},
+    {"start", "start", NODES, NULL},
+    {"pause", "pause", NODES, NULL},
+    {"resume", "resume", NODES, NULL},
+    {"partition", "partition", GROUPS, NULL},
+    {"partition-sites", "partition", SITES, NULL},
+    {"heal", "heal", NO_OPERAND, NULL},
+    {"add", "add", NO_OPERAND, "--no-wait"},
+    {"add-to-site", "add", SITE_OPTION, "--no-wait"},
+    {"leave", "remove", NODES, NULL},
+    {"remove", "remove", NODES, "--dead"},
+    {"centre", "centre", NO_OPERAND, NULL},
+    {"centre-anyway", "centre", NO_OPERAND, "--force"},
+};
 
 /* Of one cluster: an order at a time. */
 struct lab {
@@ -126,6 +143,22 @@ static bool names_nodes(const struct buf *text)
     return text->len > 0 && text->len < 200;
 }
 
+/* The first character is a letter, so the script cannot take the text for an option. */
+static bool names_sites(const struct buf *text)
+{
+    for (size_t i = 0; i < text->len; i++)
+        if (!isalpha(text->data[i]) && (i == 0 || !text->data[i] || !strchr("0123456789_-,/", text->data[i])))
+            return false;
+    return text->len > 0 && text->len < 256;
+}
+
+static bool operand_fits(const struct order *o, const struct buf *text)
+{
+    if (o->operand == SITES || o->operand == SITE_OPTION)
+        return names_sites(text);
+    return (o->operand != NO_OPERAND) == names_nodes(text);
+}
+
 static const struct order *find(const char *name)
 {
     for (size_t i = 0; i < sizeof ORDERS / sizeof *ORDERS; i++)
@@ -134,16 +167,18 @@ static const struct order *find(const char *name)
     return NULL;
 }
 
-/* `nodes` ends in NUL. Each number is a word of its own, but for a partition. */
+/* `nodes` ends in NUL. */
 static void order(struct http_request *q, struct lab *l, const struct order *o, char *nodes)
 {
     char *args[ARGS_MAX] = {(char *)(uintptr_t)q->gate->o->lab, (char *)(uintptr_t)o->command};
     size_t n = 2;
-    if (strcmp(o->name, "partition") == 0)
-        args[n++] = nodes;
-    else
-        for (char *one; o->nodes && n < ARGS_MAX - 4 && (one = strsep(&nodes, ",/")) != NULL;)
+    if (o->operand == SITE_OPTION)
+        args[n++] = (char *)(uintptr_t) "--datacenter";
+    if (o->operand == NODES)
+        for (char *one; n < ARGS_MAX - 4 && (one = strsep(&nodes, ",/")) != NULL;)
             args[n++] = one;
+    else if (o->operand != NO_OPERAND)
+        args[n++] = nodes;
     if (o->option)
         args[n++] = (char *)(uintptr_t)o->option;
     args[n++] = (char *)(uintptr_t) "--dir";
@@ -176,7 +211,7 @@ void http_order(struct http_request *q)
     bool centre = http_argument(q, "of", &of) && bytes_eq(buf_bytes(&of), bytes_str("centre"));
     struct lab *l = http_laboratory(q->http, centre);
     const struct order *o = buf_append_byte(&name, 0) == KV_OK ? find((const char *)name.data) : NULL;
-    if (!o || o->nodes != names_nodes(&nodes) || (of.len && !(centre && l)) || buf_append_byte(&nodes, 0))
+    if (!o || !operand_fits(o, &nodes) || (of.len && !(centre && l)) || buf_append_byte(&nodes, 0))
         http_fail(q, KV_E_INVALID,
                   "expected order=kill|stop|start|pause|resume|partition|heal|add|remove|leave, nodes=2",
                   NULL);

@@ -27,9 +27,11 @@ void http_load(struct http_request *q)
 
 void http_set_load(struct http_request *q)
 {
-    uint64_t rate;
-    if (!http_is_ordered(q) || !http_number(q, "rate", LOAD_RATE_MAX, 0, &rate))
+    uint64_t rate, local;
+    if (!http_is_ordered(q) || !http_number(q, "rate", LOAD_RATE_MAX, 0, &rate) ||
+        !http_number(q, "local_quorum", 1, 0, &local))
         return;
+    load_use_local_quorums(http_loader(q->http), local);
     load_run(http_loader(q->http), (uint32_t)rate, 0);
     answer_load(q, INT64_MAX);
 }

@@ -22,6 +22,7 @@ BUILT_IN(page_carts, "carts.js");
 BUILT_IN(page_placement, "placement.js");
 BUILT_IN(page_beside, "beside.js");
 BUILT_IN(page_network, "network.js");
+BUILT_IN(page_sites, "sites.js");
 BUILT_IN(page_ways, "ways.js");
 
 static const struct {
@@ -41,6 +42,7 @@ static const struct {
     {"placement.js", "text/javascript; charset=utf-8", page_placement, page_placement_end},
     {"beside.js", "text/javascript; charset=utf-8", page_beside, page_beside_end},
     {"network.js", "text/javascript; charset=utf-8", page_network, page_network_end},
+    {"sites.js", "text/javascript; charset=utf-8", page_sites, page_sites_end},
     {"ways.js", "text/javascript; charset=utf-8", page_ways, page_ways_end},
 };
 

@@ -57,9 +57,16 @@ static enum lab_is look(const char *dir, uint32_t number)
     return name_end && strncmp(name_end, ") T", 3) == 0 ? LAB_HANGS : LAB_RUNS;
 }
 
+static void note_site(struct lab_state *s, const char *name)
+{
+    char *slot = !s->sites[0][0] ? s->sites[0] : s->sites[1];
+    if (name && !*slot && strcmp(name, s->sites[0]) != 0)
+        (void)snprintf(slot, sizeof s->sites[0], "%s", name);
+}
+
 void lab_state_read(const char *dir, struct lab_state *out)
 {
-    char path[PATH_MAX], conf[4096], gone[512], word[16];
+    char path[PATH_MAX], conf[8192], sites[4096], gone[512], word[16];
     *out = (struct lab_state){0};
     (void)snprintf(path, sizeof path, "%s/cluster.conf", dir);
     (void)read_file(path, conf, sizeof conf);
@@ -67,14 +74,20 @@ void lab_state_read(const char *dir, struct lab_state *out)
     out->founded = access(path, F_OK) == 0;
     out->base = take_number(conf, "BASE=");
     take(conf, "CUT=", out->cut, sizeof out->cut);
+    take(conf, "CUT_SITES=", out->cut_sites, sizeof out->cut_sites);
+    out->latency_ms = take_number(conf, "LATENCY=");
     gone[0] = ' ';
     take(conf, "GONE=", gone + 1, sizeof gone - 2);
     (void)strcat(gone, " ");
+    take(conf, "SITES=", sites, sizeof sites);
+    char *next_site = sites;
     uint32_t last = take_number(conf, "NODES=");
     for (uint32_t i = 1; i <= last && out->count < LAB_NODES_MAX; i++) {
         (void)snprintf(word, sizeof word, " %u ", i);
+        const char *site = strsep(&next_site, " ");
         if (strstr(gone, word))
             continue;
+        note_site(out, site);
         out->nodes[out->count].number = i;
         out->nodes[out->count++].is = look(dir, i);
     }
@@ -89,5 +102,6 @@ json_t *lab_state_json(const struct lab_state *s)
         (void)snprintf(name, sizeof name, "n%u", s->nodes[i].number);
         json_object_set_new(is, name, json_string(WORDS[s->nodes[i].is]));
     }
-    return json_pack("{s:b, s:s, s:o}", "founded", s->founded, "cut", s->cut, "is", is);
+    return json_pack("{s:b, s:s, s:s, s:i, s:o}", "founded", s->founded, "cut", s->cut, "cut_sites",
+                     s->cut_sites, "latency_ms", (int)s->latency_ms, "is", is);
 }

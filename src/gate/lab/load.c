@@ -7,6 +7,7 @@
 #include "cmd/shared/json.h"
 #include "cmd/shared/keys.h"
 #include "cmd/shared/trace.h"
+#include "kv_locality.h"
 
 #define KEYS          500u
 #define TICK_MS       50u   /* what is due is sent together: it costs a third of the time */
@@ -37,6 +38,7 @@ struct load {
     uint32_t rate; /* a second; 0: it rests */
     uint64_t begun_us, until_us, made, in_flight;
     bool calls, ready; /* the first client asks for the cluster's members, and has them */
+    bool local_quorum;
     uint64_t dice;
     uint64_t number;       /* of the last put: larger ones are newer, also than those of an earlier run */
     uint64_t stored[KEYS]; /* the newest that was acknowledged; 0: none */
@@ -120,12 +122,15 @@ static void on_closed(void *arg)
 static struct kv *client(struct load *l, uint32_t side)
 {
     struct kv_options options = {.nodes = l->nodes, .cluster = l->gate->o->cluster, .timeout_ms = TIMEOUT_MS};
-    if (!l->kv[side]) {
-        if (keys_open(l->gate->loop, &options, &l->kv[side]) == KV_OK)
-            l->gate->clients++;
-        else
-            l->kv[side] = NULL;
+    if (l->kv[side])
+        return l->kv[side];
+    if (keys_open(l->gate->loop, &options, &l->kv[side]) != KV_OK) {
+        l->kv[side] = NULL;
+        return NULL;
     }
+    l->gate->clients++;
+    if (l->lab.sites[1][0])
+        (void)kv_use_datacenter(l->kv[side], &(struct kv_locality){.datacenter = l->lab.sites[side]});
     return l->kv[side];
 }
 
@@ -139,7 +144,9 @@ static uint64_t next_number(struct load *l)
 
 static int ask(struct kv *kv, struct ride *ride, bool explain)
 {
-    const struct kv_request request = {.flags = explain ? KV_EXPLAIN : 0};
+    const struct kv_request request = {.flags =
+                                           (explain ? KV_EXPLAIN : 0u) |
+                                           (ride->load->local_quorum ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM)};
     char key[32], value[32];
     size_t key_len = (size_t)snprintf(key, sizeof key, "load/%u", ride->key);
     if (!ride->puts)
@@ -153,7 +160,7 @@ static void make_one(struct load *l)
     uint32_t every = l->rate / WAYS_A_SECOND | 1u; /* odd: puts and gets in turn */
     uint64_t number = l->made++;
     uint32_t side = throw_dice(l) % SIDES;
-    struct kv *kv = client(l, l->lab.cut[0] ? side : 0);
+    struct kv *kv = client(l, l->lab.cut[0] || l->lab.sites[1][0] ? side : 0);
     struct ride *ride = kv && l->in_flight < IN_FLIGHT_MAX ? malloc(sizeof *ride) : NULL;
     if (ride) {
         *ride = (struct ride){l, throw_dice(l) % KEYS, (uint8_t)side, number % 2 == 0, 0};
@@ -204,7 +211,8 @@ const struct lab_state *load_lab(struct load *l)
         memcpy(before, l->lab.cut, sizeof before);
         lab_state_read(l->dir, &l->lab);
         l->lab_us = now;
-        if (strcmp(before, l->lab.cut) != 0)
+        /* The nodes themselves cut off the clients of another data centre. */
+        if (strcmp(before, l->lab.cut) != 0 && !l->lab.sites[1][0])
             feel_cut(l);
     }
     return &l->lab;
@@ -257,8 +265,14 @@ void load_run(struct load *l, uint32_t rate, uint64_t ms)
         uv_timer_stop(&l->timer);
         return;
     }
+    (void)load_lab(l);
     get_ready(l);
     uv_timer_start(&l->timer, on_tick, TICK_MS, TICK_MS);
+}
+
+void load_use_local_quorums(struct load *l, bool local)
+{
+    l->local_quorum = local;
 }
 
 /* ---- telling ---- */
@@ -274,8 +288,8 @@ json_t *load_json(const struct load *l)
                                   json_pack("[I, i, i, i, i, i]", (json_int_t)at, (int)s->ok, (int)s->failed,
                                             (int)s->slowest_us, (int)s->missed, (int)s->old));
     }
-    return json_pack("{s:i, s:I, s:I, s:o}", "rate", (int)l->rate, "now", (json_int_t)now, "in_flight",
-                     (json_int_t)l->in_flight, "seconds", seconds);
+    return json_pack("{s:i, s:b, s:I, s:I, s:o}", "rate", (int)l->rate, "local_quorum", l->local_quorum,
+                     "now", (json_int_t)now, "in_flight", (json_int_t)l->in_flight, "seconds", seconds);
 }
 
 json_t *load_ways(const struct load *l, uint64_t after)

@@ -2,7 +2,7 @@
  * their requests is kept by the second, and of some of them the way that they took.
  *
  * Where the network of a cluster of cluster.sh is cut, clients are on both sides: half of the requests come from each, and
- * reach nothing beyond. */
+ * reach nothing beyond. If it has data centres, half of the requests always come from each of the first two. */
 #ifndef GATE_LOAD_H
 #define GATE_LOAD_H
 
@@ -21,7 +21,9 @@ struct load *load_make(struct gate *g, const char *nodes, const char *dir);
 /* So many requests a second, for `ms` from now on; 0: until another rate is set. */
 void load_run(struct load *l, uint32_t rate, uint64_t ms);
 
-/* {"rate", "now", "in_flight", "seconds"}: those that are over, the oldest first, each as [since 1970, answered, failed,
+void load_use_local_quorums(struct load *l, bool local);
+
+/* {"rate", "local_quorum", "now", "in_flight", "seconds"}: those that are over, the oldest first, each as [since 1970, answered, failed,
  * slowest us, missed, old]. Missed: a get that did not find what had been put; old: one of the answered, with another value
  * than that of the last put before. */
 json_t *load_json(const struct load *l);

@@ -131,4 +131,6 @@ void datacenters_report(struct node *n, struct msg_status *status)
         n->ring ? arena_alloc(&n->out->arena, DATACENTERS_MAX * sizeof *list) : NULL;
     status->datacenter_count = list ? ring_describe_datacenters(n->ring, list) : 0;
     status->datacenters = list;
+    for (uint32_t i = 0; status->datacenter_count > 1 && i < status->datacenter_count; i++)
+        list[i].health = health_of_datacenter(n, i);
 }

@@ -113,7 +113,7 @@ export function draw(next = view) {
     replaceControls(byId('node-buttons'), ...deeds.map(([id, text]) =>
         button(id, `${text}${id === 'leave' || id === 'remove' ? '' : ` ${name}`}`, () => deed(id, name))));
     replaceControls(byId('cluster-buttons'), ...(allowed ? [
-        button('add', 'Add a node', () => order('add', '', 'a node joins')),
+        ...(view.datacenters ? [] : [button('add', 'Add a node', () => order('add', '', 'a node joins'))]),
         button('heal', 'Heal the network', heal),
     ] : []));
     const ticked = [...byId('cut-nodes').querySelectorAll(':checked')].map((box) => box.value);

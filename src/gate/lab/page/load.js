@@ -90,6 +90,7 @@ export async function refresh() {
     const first = load.seconds[0]?.[0] ?? Infinity;
     seconds = [...seconds.filter(([at]) => at < first && at > load.now - SHOWN_S), ...load.seconds];
     now = load.now;
+    if (load.rate && !rate) byId('local').checked = load.local_quorum;
     rate = load.rate;
     setText(byId('load-button'), rate ? 'Stop' : 'Start');
     drawNumber();
@@ -97,10 +98,19 @@ export async function refresh() {
 }
 
 export async function setRate(to) {
-    await post(`load?rate=${to}`);
+    await post(`load?rate=${to}${byId('local').checked ? '&local_quorum=1' : ''}`);
     if (to || rate) note(to ? `${to} requests per second` : 'requests stopped');
     await refresh();
 }
+
+export function offerLocalQuorums(offered) {
+    byId('local-label').hidden = !offered;
+}
+
+byId('local').addEventListener('change', () => {
+    note(byId('local').checked ? 'local quorums' : 'global quorums');
+    if (rate) setRate(rate);
+});
 
 const wanted = () => byId('rate').valueAsNumber || 500;
 

@@ -6,6 +6,7 @@ import * as lab from './lab.js';
 import * as load from './load.js';
 import * as placement from './placement.js';
 import { drawRing, listen, sidesOf, wordOf } from './ring.js';
+import * as sites from './sites.js';
 import * as tour from './tour.js';
 
 const EVERY_MS = 500;
@@ -41,7 +42,8 @@ function summary() {
     const groups = view.lab?.cut ? sidesOf(view) : groupsOf(view.nodes);
     const parts = [`${view.nodes.length} ${view.nodes.length === 1 ? 'node' : 'nodes'}, ${alive} alive`];
     if (view.hub) parts.push(`the hub is ${view.hub}`);
-    if (groups.length > 1) parts.push(`the network is partitioned: ${groups.map((group) => group.join(' ')).join(' | ')}`, 'states show the majority view');
+    if (view.lab?.cut_sites) parts.push(`the network is partitioned: ${view.lab.cut_sites.replaceAll('/', ' | ')}`, 'states show the view of each node’s own data centre');
+    else if (groups.length > 1) parts.push(`the network is partitioned: ${groups.map((group) => group.join(' ')).join(' | ')}`, 'states show the majority view');
     if (view.phase !== 'stable') parts.push(`ring change in progress: ${view.queue[0] ?? ''}`);
     return parts.join(' · ');
 }
@@ -58,11 +60,14 @@ function draw() {
     noteChanges();
     setText(byId('summary'), summary());
     setText(byId('health'), view.health);
+    sites.draw(view, about.lab);
+    load.offerLocalQuorums(Boolean(view.datacenters));
     drawRing(view, keys.shown.place);
-    placement.drawWalk(keys.shown.place);
+    placement.drawWalk(keys.shown.place, view.datacenters && view.nodes);
     lab.draw(view);
     keys.setNodes(view.nodes.map((node) => node.name));
     tour.observe(view);
+    if (view.datacenters) byId('tour-button').hidden = true; // The tour's steps assume a single data centre.
 }
 
 // ---- another gate ----
@@ -121,7 +126,8 @@ async function beat() {
     try {
         const [next] = await Promise.all([get('view'), load.refresh(), keys.refresh()]);
         if (next.nodes) {
-            next.nodes.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+            const rank = (node) => next.datacenters?.findIndex(({ name }) => name === node.datacenter) ?? 0;
+            next.nodes.sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name, 'en', { numeric: true }));
             await placement.refresh(next.ring_hash);
             view = next;
             draw();

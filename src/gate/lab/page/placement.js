@@ -80,7 +80,7 @@ function abbreviate(stops) {
     const entries = [];
     for (const stop of stops) {
         const last = entries.at(-1);
-        const merges = stops.length > STOPS_MAX && last && !['replica', 'fallback'].includes(last.role);
+        const merges = stops.length > STOPS_MAX && last && !['replica', 'fallback', 'site'].includes(last.role);
         if (merges && (stop.role === 'again' || stop.role === last.role)) last.more++;
         else entries.push({ ...stop, more: 0 });
     }
@@ -89,9 +89,21 @@ function abbreviate(stops) {
 
 let drawn = '';
 
-// Draws the magnified part of the ring. `place` is null while there is no key.
-export function drawWalk(place) {
-    const stops = place && currentRing() ? walkOf(ring, place) : [];
+// Each data centre is placed on its own, so its walk meets only its own virtual nodes.
+function walksBySite(place, nodes) {
+    const siteOf = (name) => nodes.find((node) => node.name === name)?.datacenter;
+    return [...new Set(nodes.map((node) => node.datacenter))].flatMap((site) => {
+        const vnodes = ring.vnodes.filter(([, member]) => siteOf(ring.members[member].name) === site);
+        const homes = place.homes.filter((name) => siteOf(name) === site);
+        const moving = place.moving?.filter((move) => siteOf(move.to || move.from) === site);
+        if (!vnodes.length || !(homes.length || moving?.length)) return [];
+        return [{ site, role: 'site' }, ...walkOf({ ...ring, vnodes }, { ...place, homes, moving })];
+    });
+}
+
+// Draws the magnified part of the ring. `place` is null while there is no key. `nodes` is given if there are data centres.
+export function drawWalk(place, nodes) {
+    const stops = !place || !currentRing() ? [] : nodes ? walksBySite(place, nodes) : walkOf(ring, place);
     const next = JSON.stringify([stops, place?.token, place?.moving, ring?.message]);
     if (next === drawn) return;
     drawn = next;
@@ -105,7 +117,8 @@ export function drawWalk(place) {
     const entries = abbreviate(stops);
     let rank = 0;
     setText(byId('walk-text'), `The key’s hash ${place.token} lies in partition ${place.partition} of ${ring.partitions}. From the start of that partition, a clockwise walk meets these virtual nodes:`);
-    byId('walk-stops').replaceChildren(...entries.map(({ name, token, role, more }) => {
+    byId('walk-stops').replaceChildren(...entries.map(({ name, token, role, more, site }) => {
+        if (site) return html('li', { class: 'walk-site' }, `in ${site}`);
         const disc = html('b', {}, more ? `${name} +${more}` : name);
         disc.style.setProperty('--node', colourOf(name));
         const caption = role === 'replica' ? `replica ${++rank}` : CAPTIONS[role];

@@ -11,6 +11,7 @@ const TICK = 10; // Half the length of a virtual node's tick.
 const HALF = 320; // of the drawing
 
 const element = byId('ring');
+const areas = svg('g');
 const ticks = svg('g', { class: 'vnodes' });
 const keyMark = svg('g');
 const faults = svg('g');
@@ -18,7 +19,7 @@ const steps = svg('g');
 const nodes = svg('g');
 const knife = svg('line', { class: 'knife', hidden: true });
 const middle = svg('text', { class: 'middle' });
-element.append(svg('circle', { class: 'circle', r: ARC }), ticks, keyMark, faults, steps, middle, nodes, knife);
+element.append(svg('circle', { class: 'circle', r: ARC }), areas, ticks, keyMark, faults, steps, middle, nodes, knife);
 const dots = dotsOver(byId('ring-dots'), 2 * HALF);
 
 const drawn = new Map(); // by name: its elements, and where it is
@@ -62,7 +63,7 @@ export function slowLines(view) {
 export function truthOf(name, view) {
     const is = view.lab?.is[name];
     if (is !== 'runs') return { hangs: 'paused', off: 'off' }[is] ?? '';
-    if (sidesOf(view).some((part) => part.join() === name)) return 'cut off';
+    if (!view.lab.cut_sites && sidesOf(view).some((part) => part.join() === name)) return 'cut off';
     return slowLines(view).filter((line) => line.from === name).length >= view.nodes.length - 1 ? 'slow' : 'runs';
 }
 
@@ -117,6 +118,21 @@ function place(list) {
     });
 }
 
+// Shades one sector for each data centre. The list of nodes is sorted by data centre.
+function drawAreas(list) {
+    const sites = [...new Set(list.map((node) => node.datacenter).filter(Boolean))];
+    const span = (2 * Math.PI) / list.length;
+    const [inner, outer, gap] = [62, ARC - TICK - 6, 0.04];
+    areas.replaceChildren(...(sites.length > 1 ? sites : []).flatMap((site) => {
+        const from = list.findIndex((node) => node.datacenter === site) * span + gap;
+        const to = (list.findLastIndex((node) => node.datacenter === site) + 1) * span - gap;
+        const large = Number(to - from > Math.PI);
+        const d = `M${at(from, outer)}A${outer} ${outer} 0 ${large} 1 ${at(to, outer)}L${at(to, inner)}A${inner} ${inner} 0 ${large} 0 ${at(from, inner)}z`;
+        const [x, y] = at((from + to) / 2, inner + 40);
+        return [svg('path', { class: 'site-area', d }), svg('text', { class: 'site-name', x, y }, site)];
+    }));
+}
+
 const pointAt = (position, distance) => at(position * 2 * Math.PI, distance).map((it) => it.toFixed(1)).join(' ');
 
 // One path for each node. The ticks of the chosen node are longer, because colours cannot tell many nodes apart.
@@ -156,8 +172,11 @@ function drawKey(key) {
 // `key` is the answer of GET /copies for the key that is shown, or null.
 export function drawRing(view, key) {
     const { homes, fallbacks } = key ?? { homes: [], fallbacks: [] };
-    const next = view.nodes.map((node) => node.name).join();
-    if (next !== shape) place(view.nodes);
+    const next = view.nodes.map((node) => `${node.name} ${node.datacenter}`).join();
+    if (next !== shape) {
+        place(view.nodes);
+        drawAreas(view.nodes);
+    }
     shape = next;
     drawTicks();
     drawKey(key);
