@@ -360,7 +360,7 @@ cmd_status() {
     [ -z "$change" ] || say "$change"
     [ "$SECURE" != open ] || say "TLS is optional: connections without a certificate are accepted until '$(line secure)' completes"
     [ "$TOPOLOGY" = ring ] || say "topology $TOPOLOGY; the hub is n$HUB$([ -n "$(observers)" ] || echo ", which is down, so failures are not detected")"
-    [ -z "$SITES" ] || say "the delay between data centres is $LATENCY ms each way"
+    [[ $(sites) != *' '* ]] || say "the delay between data centres is $LATENCY ms each way"
     [ -z "$CUT" ] || say "the network is partitioned: $(cut_text)${by:+; states are shown as n$by sees them}"
     [ -n "$(running)" ] || say "no node is running; start them with: $(line up)"
 }

@@ -9,7 +9,10 @@
 . "$(dirname "$0")/pages.sh"
 
 open_home
-mapfile -t pages < <(find "$TOP/docs" -name '*.md' ! -path "$TOP/docs/reference/*" ! -name labs.md ! -name answers.md ! -name deploy.md | sort)
+slow=datacenters.md # Its ring changes across a slow link take two minutes.
+[ -z "${KV_LONG:-}" ] || slow=none
+mapfile -t pages < <(find "$TOP/docs" -name '*.md' ! -path "$TOP/docs/reference/*" ! -name labs.md ! -name answers.md ! -name deploy.md \
+    ! -path "*/operating/$slow" | sort)
 follow_each "$TOP/README.md" "${pages[@]}"
 exceptions_are_needed
 written_in_full "$TOP"/README.md "$TOP"/docs/{operating,course}/*.md

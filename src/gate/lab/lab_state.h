@@ -6,9 +6,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "model/limits.h"
-
-#define LAB_NODES_MAX 99u
+#define LAB_NODES_MAX  99u
+#define LAB_NAME_BYTES 32u
 
 enum lab_is {
     LAB_OFF,
@@ -24,11 +23,10 @@ struct lab_state {
         uint32_t number;
         enum lab_is is;
     } nodes[LAB_NODES_MAX];
-    char cut[512];       /* "1,2/3,4,5"; "": the network is whole */
-    char cut_sites[256]; /* "eu/us" if the links between whole data centres are cut. */
-    char sites[2]
-              [NAME_MAX_BYTES + 1]; /* The first two data centres that have nodes; empty if there are none. */
-    uint32_t latency_ms;            /* The one-way delay between data centres. */
+    char cut[512];                 /* "1,2/3,4,5"; "": the network is whole */
+    char cut_sites[256];           /* "eu/us" if the links between whole data centres are cut. */
+    char sites[2][LAB_NAME_BYTES]; /* The first two data centres that have nodes; empty if there are none. */
+    uint32_t latency_ms;           /* The one-way delay between data centres. */
 };
 
 /* `dir`: where cluster.sh has it. No nodes: there is none. */
