@@ -154,33 +154,24 @@ static void send_stage(struct updates *u, const struct step *at, struct resoluti
         send_request(u, at, job, secondary);
 }
 
-/* Returns false if the resolution was dropped. */
-static bool retry_locally(struct resolver *r, const struct step *at, struct resolution *job)
-{
-    if (job->local) {
-        drop(r, job);
-        return false;
-    }
-    job->local = true;
-    schedule(r, at, job, job->stage);
-    return true;
-}
-
 void resolver_tick(struct updates *u, const struct step *at)
 {
     struct resolver *r = &u->resolver;
     if (r->due_us > at->now.mono_us)
         return;
+    r->due_us = UINT64_MAX;
     list_each_safe (it, &r->resolutions) {
         struct resolution *job = container_of(it, struct resolution, link);
-        if (job->due_us <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2 &&
-            (!job->serial || retry_locally(r, at, job)))
+        if (job->due_us <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
+            bool has_failed = job->serial != 0;
+            if (has_failed && job->local) {
+                drop(r, job);
+                continue;
+            }
+            job->local |= has_failed;
             send_stage(u, at, job);
-    }
-    r->due_us = UINT64_MAX;
-    list_each (it, &r->resolutions) {
-        uint64_t due_us = container_of(it, struct resolution, link)->due_us;
-        r->due_us = due_us < r->due_us ? due_us : r->due_us;
+        }
+        r->due_us = job->due_us < r->due_us ? job->due_us : r->due_us;
     }
 }
 
@@ -260,7 +251,7 @@ void updates_resolver_answer(struct updates *u, const struct step *at, const str
     int status = m->response.status;
     bool is_final = (status == KV_E_CONDITION || status == KV_E_INVALID) && m->response.asked;
     if (status != KV_OK && !is_final) {
-        retry_locally(r, at, job);
+        job->due_us = r->due_us = at->now.mono_us; /* The stage fails as if it had timed out. */
         return;
     }
     job->answered[index] = true;

@@ -199,10 +199,8 @@ static void a_batch_keeps_its_lock_and_version_under_a_new_ballot(void **state)
     while (!c->accepts)
         deliver(c, 0);
     struct stamp first_ballot = stored(A)->stamp;
-    while (c->queued) {
-        struct envelope lost = take_envelope(c, 0);
-        envelope_free(&lost);
-    }
+    while (c->queued)
+        lose(c, 0);
     run_for_ms(c, 1400);
     assert_true(stamp_cmp(stored(A)->stamp, first_ballot) > 0);
     assert_same_stamp(reply_to(write)->row.stamp, row_visible_stamp(stored(A)));
@@ -374,6 +372,27 @@ static void the_resolver_applies_exactly_the_recorded_locks(void **state)
     assert_value(read_key(A), "a1");
 }
 
+static void the_resolver_takes_over_from_a_silent_coordinator(void **state)
+{
+    struct stamp primary = lock_primary(A, 1, "a1");
+    commit(primary, lock_secondary(B, 1, primary, "b1"), 0);
+    run_for_ms(c, 500);
+    uint32_t reader = submit(c, first_home(c, A) % NODES + 1, B, verb(UPDATE_READ), bytes_str("")), lost = 0;
+    for (uint32_t ms = 0; ms < 300; ms++) {
+        while (c->queued) {
+            if (c->queue[0].message.type == MSG_REQUEST && c->queue[0].from) {
+                lose(c, 0);
+                lost++;
+            } else {
+                deliver(c, 0);
+            }
+        }
+        advance(c, MS);
+    }
+    assert_int_equal(lost, 1);
+    assert_value(reply_to(reader), "b1");
+}
+
 static void the_queued_locks_of_a_dead_client_do_not_delay_others(void **state)
 {
     lock_primary(A, 1, "x");
@@ -448,6 +467,7 @@ int main(void)
         TEST(a_waiter_aborts_an_uncommitted_transaction_after_the_grace_period),
         TEST(retries_extend_the_grace_period),
         TEST(the_resolver_applies_exactly_the_recorded_locks),
+        TEST(the_resolver_takes_over_from_a_silent_coordinator),
         TEST(the_queued_locks_of_a_dead_client_do_not_delay_others),
         TEST(the_sweep_resolves_a_lock_that_nobody_needs),
         TEST(the_sweep_replaces_a_lock_that_only_a_minority_has),

@@ -249,6 +249,12 @@ static inline struct envelope take_envelope(struct cluster *c, uint32_t index)
     return e;
 }
 
+static inline void lose(struct cluster *c, uint32_t index)
+{
+    struct envelope e = take_envelope(c, index);
+    envelope_free(&e);
+}
+
 static inline void deliver(struct cluster *c, uint32_t index)
 {
     struct envelope e = take_envelope(c, index);
