@@ -266,7 +266,7 @@ static void lock_rest(struct txn *t, struct txn_key *first)
     enter(t, last ? TXN_LOCK : TXN_TRY_LOCKS);
     for (struct txn_key *key = first; key < t->keys + t->key_count; key++) {
         ask(key, last ? TXN_STEP_LOCK : TXN_STEP_TRY_LOCK);
-        MUTANT(txn_reads_unlocked, if (key->intent == LOCK_INTENT_READ) ask(key, TXN_STEP_READ));
+        MUTANT(txn_reads_unlocked, if (key->intent == LOCK_INTENT_READ) { key->needs_value = true; ask(key, TXN_STEP_READ); });
     }
 }
 

@@ -118,7 +118,7 @@ int kvsim_wake(const char *bug)
     }
     fprintf(stderr, "kvsim: unknown planted bug '%s'; the choices are:\n", bug);
     for (uint32_t i = 1; i < sizeof mutants / sizeof mutants[0]; i++)
-        fprintf(stderr, "  %-24s %s\n", mutants[i].name, mutants[i].text);
+        fprintf(stderr, "  %-31s %s\n", mutants[i].name, mutants[i].text);
     return 2;
 }
 
@@ -129,7 +129,7 @@ int kvsim_mutants(int argc, char **argv)
     uint32_t escaped = 0;
     if (f == MAP_FAILED)
         return 2;
-    printf("%-24s %-10s %5s  %s\n", "bug", "found by", "seeds", "what it does");
+    printf("%-31s %-10s %5s  %s\n", "bug", "found by", "seeds", "what it does");
     for (uint32_t i = 0; i < sizeof mutants / sizeof mutants[0]; i++) {
         if (only && strcmp(only, mutants[i].name) != 0)
             continue;
@@ -137,7 +137,7 @@ int kvsim_mutants(int argc, char **argv)
         try_mutant(i, f, seeds);
         bool found = f->invariant[0];
         escaped += found == (i == 0);
-        printf("%-24s %-10s %5llu  %s%s%s\n", mutants[i].name,
+        printf("%-31s %-10s %5llu  %s%s%s\n", mutants[i].name,
                found ? f->invariant
                : i   ? "ESCAPED"
                      : "-",
