@@ -41,6 +41,7 @@ exits "one more does not" 6 '100' kvcli txn - < <(printf 'del many/%s\n' {0..100
 exits "an error names its line" 2 "line 2: 'put KEY' needs a value" kvcli txn - <<<$'del a\nput b\nput c 1'
 exits "empty input is no transaction" 2 'no clauses' kvcli txn - </dev/null
 exits "an empty key is refused" 2 'a key must have 1 to' kvcli txn put a 1 put '' 2
+exits "so is a value from standard input" 2 'use @FILE' kvcli txn put a -
 exits "so is a TTL of 0" 2 "ttl '0'" kvcli txn put a 1 ttl 0
 exits "and a second write of a key" 6 'invalid' kvcli txn put a 1 del a
 equals "none of them wrote anything" "95 - 1" "$(values a b many/1)"

@@ -48,6 +48,10 @@ static int take_value(struct parser *p, const char *clause)
     buf_clear(&p->value);
     if (p->cli->given & OPT_LITERAL)
         return check_memory(p, buf_append(&p->value, bytes_str(word)));
+    if (strcmp(word, "-") == 0)
+        return txn_draft_fail(
+            &p->draft, KV_E_INVALID,
+            "a value cannot come from standard input; use @FILE, or --literal to store '-'");
     if (word[0] != '@')
         return check_memory(p, key_parse(word, &p->value));
     void *data = NULL;
