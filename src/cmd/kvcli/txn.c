@@ -145,6 +145,7 @@ static int parse_words(struct parser *p, char **words, int count)
     p->count = count;
     while (rc == KV_OK && p->count > 0)
         rc = parse_clause(p);
+    p->words = NULL;
     return rc;
 }
 
