@@ -116,6 +116,7 @@
     X(new_replica_read_early, "an added replica is read before it has copied its partitions") \
     X(factor_in_one_step, "the replication factor jumps to its target in one pass")           \
     X(remote_counts_as_local, "replicas of another data centre count toward a local quorum")  \
+    X(local_waits_for_remote, "a local quorum waits for the other data centres")              \
     X(lower_without_copy, "a replica is removed before the others have read it")
 
 /* Bugs of multi-key transactions. */

@@ -38,6 +38,7 @@ static void add_twins(const struct coord *c, struct request *r, uint32_t partiti
 enum reach request_reach(const struct coord *c, const struct msg_request *q)
 {
     bool wanted = (q->flags & REQ_LOCAL_QUORUM) && !(q->flags & REQ_STRICT) && q->op != OP_STAMP;
+    MUTANT(local_waits_for_remote, wanted = false);
     return wanted && scope_local(c->ring, c->config.self) != SCOPE_GLOBAL ? REACH_LOCAL : REACH_GLOBAL;
 }
 

@@ -16,8 +16,10 @@ uint64_t requests_bytes(const struct node *n)
  * slots and memory to the requests that do not. */
 static bool crowds_out_local_requests(const struct node *n, const struct message *m)
 {
-    if (m->type != MSG_REQUEST || !links_exist(n))
+    if (!links_exist(n) || (m->type != MSG_REQUEST && m->type != MSG_SCAN))
         return false;
+    if (m->type == MSG_SCAN)
+        return !m->scan.local_quorum && scans_active(n->scans) >= SCANS_MAX - SCANS_MAX / 4;
     const struct msg_request *q = &m->request;
     if ((q->flags & (REQ_LOCAL_QUORUM | REQ_LOCAL)) && !(q->flags & REQ_STRICT) && q->op != OP_UPDATE)
         return false;

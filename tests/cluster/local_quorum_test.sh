@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # modes: asan
 # Local quorums in two data centres: what crosses the link, and what works while the link is cut.
-# With KV_LONG=1 the relay's queue also overflows, and anti-entropy has to bring the dropped writes.
+# With KV_LONG=1 one queue of the relay also overflows and another crashes, so anti-entropy has to bring their writes.
 # shellcheck disable=SC2317 # Functions are called by name.
 # shellcheck source=tests/cluster/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -43,31 +43,35 @@ check "the other data centre has the puts that clients coordinated" has_keys us 
 check "and those that nodes coordinated" has_keys us coordinated/ 1000
 
 must cluster partition eu/us
-check "a put succeeds while the link is cut" in_site eu kvcli put both from-eu
+check "a put succeeds while the link is cut" in_site eu kvcli --via n2 put both from-eu
 exits "the other side proves that it lacks the key" 1 "" in_site us kvcli get both
 check "the other side accepts a put of the same key" in_site us kvcli put both from-us
 equals "each side reads its own write" "from-eu from-us" "$(in_site eu kvcli get both) $(in_site us kvcli get both)"
-check "a counter is added to in eu" in_site eu kvcli counter add visits 2
+check "a counter is added to in eu" in_site eu kvcli --via n2 counter add visits 2
 check "and in us" in_site us kvcli counter add visits 3
 check "a scan is complete" has_keys us direct/ 1000
 run in_site eu kvcli --timeout 500 --strict get both
 matches "a strict get fails" '^[34]$' "$status"
-check "the lag is reported" test "$(stat_of 1 datacenter_us_lag_ms)$(total datacenter_us_relay_queued "${EU[@]}")" != 00
+check "the lag is reported" test "$(stat_of 2 datacenter_us_lag_ms)" -gt 0
 
-load eu lost/ 300 --via n1
-[ -z "${KV_LONG:-}" ] || load us dropped/ 400 --via n4 --value-size 200000
+load eu queued/ 300 --via n2
+if [ -n "${KV_LONG:-}" ]; then
+    load eu lost/ 300 --via n1
+    load us dropped/ 400 --via n4 --value-size 200000
+fi
 must cluster kill 1
 must cluster start 1
 soon_exits "a node that restarts behind the cut link serves local requests" 0 from-eu in_site eu kvcli --via n1 get both
 
 must cluster heal
-soon "anti-entropy brings the writes that the crashed queue held" 60 has_keys us lost/ 300
+soon "the relay delivers its backlog" 60 has_keys us queued/ 300
 soon_exits "the later write wins on both sides" 0 from-us in_site eu kvcli get both
 soon_exits "the additions of both sides count" 0 '^5$' in_site us kvcli get visits
 if [ -n "${KV_LONG:-}" ]; then
     check "the queue has overflowed" test "$(total datacenter_eu_relay_dropped "${US[@]}")" -gt 0
     soon "the lag returns to zero" 120 up_to_date
     check "the dropped writes have arrived by then" has_keys eu dropped/ 400
+    check "and so have those of the crashed queue" has_keys us lost/ 300
 fi
 
 done_testing

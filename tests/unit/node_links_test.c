@@ -180,6 +180,50 @@ static void hints_for_other_data_centres_get_half_of_the_room(void **state)
     assert_true(takes_hint_for(2));
 }
 
+/* Returns the status of the reply, or KV_E_AGAIN while the scan waits for other members. */
+static int scan(struct endpoint from, bool local_quorum)
+{
+    struct message m = message_of(&b, MSG_SCAN);
+    m.scan.local_quorum = local_quorum;
+    say(&b, from, &m);
+    return sent(&b, MSG_SCAN_PAGE) ? sent(&b, MSG_SCAN_PAGE)->scan_page.status : KV_E_AGAIN;
+}
+
+static void global_scans_leave_room_for_local_ones(void **state)
+{
+    start(3, 6);
+    struct endpoint from = client(&b);
+    while (scan(from, false) == KV_E_AGAIN)
+        assert_int_equal(count_of(&b, EF_SEND), 5);
+    assert_int_equal(scan(from, true), KV_E_AGAIN);
+    assert_int_equal(count_of(&b, EF_SEND), 2);
+    assert_true(sent_to(&b, MSG_RANGE, to_peer(3))->range.local_quorum);
+}
+
+static int put(struct endpoint from, struct blob *value, uint8_t flags)
+{
+    struct message m = put_of(&b, "k", "v");
+    blob_unref(m.request.row.payload);
+    m.request.row.payload = blob_ref(value);
+    m.request.row.raw_size = (uint32_t)value->len;
+    m.request.flags = flags;
+    say(&b, from, &m);
+    return sent(&b, MSG_RESPONSE) ? sent(&b, MSG_RESPONSE)->response.status : KV_E_AGAIN;
+}
+
+static void global_puts_leave_room_for_local_ones(void **state)
+{
+    start(3, 6);
+    struct endpoint from = client(&b);
+    struct blob *value = blob_create(VALUE_MAX_BYTES);
+    int status;
+    while ((status = put(from, value, 0)) == KV_E_AGAIN)
+        assert_non_null(sent_to(&b, MSG_WRITE, to_peer(4)));
+    assert_int_equal(status, KV_E_OVERLOADED);
+    assert_int_equal(put(from, value, REQ_LOCAL_QUORUM), KV_E_AGAIN);
+    blob_unref(value);
+}
+
 static uint32_t temporary_replicas(void)
 {
     for (uint32_t i = 0; i < b.node->peers.count; i++)
@@ -214,6 +258,8 @@ int main(void)
         cmocka_unit_test_teardown(the_loss_of_a_local_member_puts_its_queue_in_doubt, stop),
         cmocka_unit_test_teardown(another_data_centre_cannot_declare_a_local_member_dead, stop),
         cmocka_unit_test_teardown(hints_for_other_data_centres_get_half_of_the_room, stop),
+        cmocka_unit_test_teardown(global_scans_leave_room_for_local_ones, stop),
+        cmocka_unit_test_teardown(global_puts_leave_room_for_local_ones, stop),
         cmocka_unit_test_teardown(a_dead_site_causes_no_temporary_replicas, stop),
         cmocka_unit_test_teardown(a_dead_local_member_causes_temporary_replicas, stop),
     };
