@@ -86,6 +86,7 @@ bool relay_inbox_due(const struct relay_inbox *in)
 void relay_inbox_tick(struct relay_inbox *in, const struct step *at)
 {
     while (relay_inbox_due(in) && outbox_room(at->out) > ROOM_MIN) {
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyser misses that list_remove relinks the head
         struct received *b = received_of(in->unread.next);
         if (b->status == KV_OK)
             b->status = put_next_row(in, at, b);
