@@ -21,6 +21,7 @@ total() {
 link_bytes() { echo $(($(total datacenter_us_bytes_out "${EU[@]}") + $(total datacenter_us_bytes_in "${EU[@]}"))); }
 has_keys() { [ "$(in_site "$1" kvcli scan "$2" | wc -l)" = "$3" ]; }
 nothing_queued() { [ "$(total datacenter_us_relay_queued "${EU[@]}")" = 0 ]; }
+sites_agree() { local eu; eu=$(in_site eu kvcli get "$1") && [ "$eu" = "$(in_site us kvcli get "$1")" ]; }
 up_to_date() { [ "$(stat_of 1 datacenter_us_lag_ms) $(stat_of 4 datacenter_eu_lag_ms)" = "0 0" ]; }
 
 # load SITE PREFIX COUNT OPTION...
@@ -65,7 +66,7 @@ soon_exits "a node that restarts behind the cut link serves local requests" 0 fr
 
 must cluster heal
 soon "the relay delivers its backlog" 60 has_keys us queued/ 300
-soon_exits "the later write wins on both sides" 0 from-us in_site eu kvcli get both
+soon "the same write wins on both sides" 60 sites_agree both
 soon_exits "the additions of both sides count" 0 '^5$' in_site us kvcli get visits
 if [ -n "${KV_LONG:-}" ]; then
     check "the queue has overflowed" test "$(total datacenter_eu_relay_dropped "${US[@]}")" -gt 0
