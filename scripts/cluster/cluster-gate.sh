@@ -73,24 +73,28 @@ cut_dns() {
     done
 }
 
+# The options that keep the servers beside node I in its data centre, one per line.
+site_options() { [ -z "$SITES" ] || printf '%s\n' --datacenter="$(site_of "$1")" ${LOCAL_QUORUM:+--local-quorum}; }
+
 launch_dns() {
-    local i=$1 dir=$DIR/n$1 others secrets=()
+    local i=$1 dir=$DIR/n$1 others secrets=() site
     has_gates dns && ! find_gate "$i" dns || return 0
     [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i")
     others=$(other_addrs "$i")
     [ -n "$CUT" ] || rm -f "$dir/reach"
-    setsid nohup "$BIN/kvdns" --listen="$(dns_port "$i")" --nodes "$(addr "$i")${others:+,$others}" --lab-reach="$dir/reach" "${secrets[@]}" \
+    mapfile -t site < <(site_options "$i")
+    setsid nohup "$BIN/kvdns" --listen="$(dns_port "$i")" --nodes "$(addr "$i")${others:+,$others}" --lab-reach="$dir/reach" "${site[@]}" "${secrets[@]}" \
         >>"$dir/dns.log" 2>&1 </dev/null 8>&- 9>&- &
     echo $! >"$dir/dns.pid"
 }
 
 launch_gate() {
     launch_dns "$1"
-    local i=$1 dir=$DIR/n$1 others secrets=() cluster_mode=() site=()
+    local i=$1 dir=$DIR/n$1 others secrets=() cluster_mode=() site
     has_gates && ! find_gate "$i" || return 0
     ! has_cluster_mode || cluster_mode=(--redis-cluster="$(redis_cluster_port "$i")")
     [ "$SECURE" != yes ] || secrets=(--keys="$DIR/keys/n$i" --users="$DIR/keys/users")
-    [ -z "$SITES" ] || ! grep -qF local-quorum "$BIN/kvgate" || site=(--datacenter="$(site_of "$i")" ${LOCAL_QUORUM:+--local-quorum})
+    mapfile -t site < <(site_options "$i")
     others=$(other_addrs "$i")
     # shellcheck disable=SC2086 # for experiments, as KVD_ARGS
     setsid nohup "$BIN/kvgate" --redis="$(redis_port "$i")" --http="$(http_port "$i")" "${cluster_mode[@]}" "${site[@]}" \
