@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Exercises 5 to 8, and 10 to 13 of docs/course/labs.md: see labs_test.sh.
+# Exercises 5 to 8, and 10 to 14 of docs/course/labs.md: see labs_test.sh.
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -17,5 +17,5 @@ NOT_TYPED=(
 open_home
 follow "$TOP/docs/course/answers.md" 5 8
 follow "$TOP/docs/course/answers.md" 10 12
-[ -z "${KV_LONG:-}" ] || follow "$TOP/docs/course/answers.md" 13 13
+[ -z "${KV_LONG:-}" ] || follow "$TOP/docs/course/answers.md" 13 14
 done_testing
