@@ -424,6 +424,8 @@ static void identify(struct client *c, struct client_node *p, const struct msg_w
 static void learn_hub(struct client *c, const struct msg_welcome *w)
 {
     struct client_node *hub = NULL;
+    if (!w->hub && !w->member_id)
+        return; /* A node that is still joining does not know the hub. */
     if (w->hub && w->hub == w->member_id)
         hub = client_node_named(c, w->name);
     else if (w->hub && w->hub_addr.port && client_node_add(c, &w->hub_addr, &hub) != KV_OK)

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "kv_locality.h"
 #include "model/majority.h"
 #include "sim/internal.h"
 #include "sim/kv.h"
@@ -177,7 +176,8 @@ static void on_result(const struct kv_result *r, void *arg)
             kv_error_word(r->status), r->us, r->coordinator);
     if (request->puts && r->status == KV_OK && key->state == KEY_UNKNOWN)
         key->state = KEY_ACKNOWLEDGED;
-    if (request->local)
+    if (request->local &&
+        l->sim->config.topology != TOPOLOGY_CENTRAL) /* There the hub coordinates everything. */
         judge_local(l, request, r);
     if (request->was_old && key->state == KEY_OLD && r->status == KV_E_NOT_FOUND && r->proven)
         violated(l, "filled", "a get in %s proved the old key %s absent", sites_name(request->site),
