@@ -180,6 +180,8 @@ const char *aside_obstacle_text(struct node *n, uint32_t member)
     const char *what = ring_value_aside(ring_value_find(&n->ring->value, member)) ? "rejoin" : "be evicted";
     if (v->obstacle.kind == RING_TOO_FEW)
         return arena_printf(arena, "%s cannot be evicted: too few nodes would remain", name);
+    if (v->obstacle.kind == RING_DATACENTER_DOWN)
+        return arena_printf(arena, "%s is not evicted: most of its data centre is unreachable", name);
     if (!v->obstacle.member)
         return arena_printf(arena, "%s cannot be evicted: its other replicas are not a quorum", name);
     const char *role = v->obstacle.kind == RING_NO_QUORUM ? "some partitions have no quorum without both"
@@ -282,6 +284,15 @@ int aside_ring_set(struct node *n)
     return KV_OK;
 }
 
+/* A change of factor may be waiting for the very member that is to be evicted. Other changes come first. */
+static bool may_overtake(const struct ring_value *v)
+{
+    for (uint32_t i = 0; i < v->queue_count; i++)
+        if (v->queue[i].kind != RING_REPLICATION && v->queue[i].kind != RING_RETIRE)
+            return false;
+    return true;
+}
+
 void aside_tick(struct node *n)
 {
     struct aside *a = &n->aside;
@@ -294,7 +305,7 @@ void aside_tick(struct node *n)
         give(n);
     if (n->ring->value.phase != RING_STABLE)
         return;
-    if (n->ring->value.queue_count == 0)
+    if (may_overtake(&n->ring->value))
         judge_next(n);
     change_look(n);
 }
