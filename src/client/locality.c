@@ -177,9 +177,10 @@ bool client_wants_local_quorum(const struct client_request *r)
            !client_is_update(r);
 }
 
+/* A ring change needs a member with a vote, and a data centre without replicas has none. */
 bool client_request_is_confined(const struct client *c, const struct client_request *r)
 {
-    return !r->via && (c->locality.confined || (r->flags & KV_LOCAL_QUORUM));
+    return !r->via && r->done.op != CLIENT_CHANGE && (c->locality.confined || (r->flags & KV_LOCAL_QUORUM));
 }
 
 bool client_request_crosses_link(struct client *c, const struct client_request *r)

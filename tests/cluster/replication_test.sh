@@ -75,10 +75,11 @@ must cluster start 7
 
 must kvbench --load --workload put --records "$FILL_KEYS" --key-prefix fill --ops 1 -w 3
 exits "the default factor is that of the other site" 6 '3 replicas need 3 members, but us has 2' kvcli datacenter add us
-exits "the site is filled" 0 '"status":"ok".*"replication":"eu=3,us=2"' kvcli --json datacenter add us=2
+exits "the site is filled" 0 '"status":"ok".*"replication":"eu=3,us=2"' kvcli --json --datacenter us datacenter add us=2
 soon "with every key" 30 rows_are $((2 * FILL_KEYS)) 6 7
 exits "where names the data centres" 0 'homes +(n. \(eu\) ){3}n. \(us\) n. \(us\)' kvcli where key
 exits "a bare factor is ambiguous now" 6 'name them' kvcli replication set 4
+exits "a site is not retired from within" 2 'uses only the nodes of us' kvcli --datacenter us datacenter retire us
 exits "add does not change a factor" 6 'has a factor of 2 already' kvcli datacenter add us=1
 
 # ---- lower, delete, crash, raise ----
@@ -137,4 +138,23 @@ if [ -n "${KV_LONG:-}" ]; then
 fi
 exits "no deleted key came back" 1 '0 equal, 0 different or failed, 100 missing' kvcli check "$TMP/gone.tsv"
 soon_exits "the cluster is healthy, without a manual repair" 0 'has 3 replicas' kvcli health
+
+# ---- a node that does not return ----
+
+if [ -n "${KV_LONG:-}" ]; then
+    must cluster down
+    KVD_ARGS='--evict-after 5' up lost --nodes 5 --sync none
+    must kvcli load "$TMP/old.tsv"
+    must cluster kill 5
+    must cluster wait dead 5
+    must kvcli replication set 4 --no-wait
+    soon_exits "an eviction overtakes the change that waits for it" 0 '^replication factor 4$' kvcli replication
+    must cluster add --datacenter us
+    must kvcli datacenter add us=1
+    must cluster kill us
+    must cluster wait dead us
+    exits "a site that is down is not retired by accident" 3 'add --dead' kvcli datacenter retire us
+    exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
+    check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
+fi
 done_testing

@@ -306,7 +306,7 @@ const struct cli_command CLI_COMMANDS[] = {
              "  rename  changes a name, such as \"default\"; no data moves",
      .least = 1,
      .most = 3,
-     .options = OPT_PLAN | OPT_NO_WAIT,
+     .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
      .run = cmd_datacenter},
     {.name = "repair",
      .arguments = "[NODE]",

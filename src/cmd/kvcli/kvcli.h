@@ -51,6 +51,7 @@
 #define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
 #define OPT_HOT        OPT_BIT(40)
 #define OPT_INTO       OPT_BIT(45)
+#define OPT_DEAD       OPT_BIT(46)
 #define OPT_CAUSAL     OPT_BIT(31)
 #define OPT_CONTEXT    OPT_BIT(32)
 

@@ -86,6 +86,8 @@ const struct argp_option CLI_OPTIONS[] = {
     {"zone", KEY(OPT_ZONE), "ZONE", 0,
      "With add --plan: the new node's zone. The default is a zone of its own.", 0},
     {"into", KEY(OPT_INTO), "DATACENTER", 0, "With add --plan: the new node's data centre.", 0},
+    {"dead", KEY(OPT_DEAD), 0, 0,
+     "With retire: give up a data centre that is down, and the writes that only it has.", 0},
     {"expires", KEY(OPT_EXPIRES), "SECONDS", 0,
      "With add or set: remove the record after this time unless it is added again.", 0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,
@@ -230,6 +232,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_HOT):
     case KEY(OPT_ONCE):
     case KEY(OPT_OK_TO_STOP):
+    case KEY(OPT_DEAD):
     case KEY(OPT_PLAN):
     case KEY(OPT_REPLACE):
     case KEY(OPT_PARTIAL):

@@ -8,6 +8,7 @@
 #include "cmd/kvcli/change_run.h"
 #include "cmd/shared/datacenters.h"
 #include "cmd/shared/human.h"
+#include "kv_locality.h"
 #include "model/addr.h"
 #include "model/datacenter.h"
 #include "model/majority.h"
@@ -161,19 +162,27 @@ static bool has_factors(const struct replication *actual, const struct replicati
     return true;
 }
 
+static bool is_down(const struct kv_member *m)
+{
+    return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
+}
+
 /* A step waits for the members that it involves, so one that is down is the usual reason for a standstill. */
 static void describe_step(struct factor_run *r, const struct kv_status *s)
 {
     char steps[32] = "", down[48] = "";
     r->run.steps_left = steps_between(&r->last.current, &r->last.target);
-    r->run.steps_left +=
-        s->phase == KV_SWITCH && r->run.before == 0; /* The new factor is in force already. */
+    /* In SWITCH, the factor of the current step is in force already. The pass that dismisses members streams nothing. */
+    bool streams = false;
+    for (uint32_t i = 0; i < s->count; i++)
+        streams = streams || s->members[i].partitions_total > 0;
+    r->run.steps_left += s->phase == KV_SWITCH && r->run.before == 0 && streams;
     if (r->run.steps_left)
         (void)snprintf(steps, sizeof steps, "%u %s left; ", r->run.steps_left,
                        human_word(r->run.steps_left, "step", "steps"));
     for (uint32_t i = 0; i < s->count && !down[0]; i++) {
         const struct kv_member *m = &s->members[i];
-        if (m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT))
+        if (is_down(m))
             (void)snprintf(down, sizeof down, "%s is down; ", m->name);
     }
     (void)snprintf(r->run.detail, sizeof r->run.detail, "%s%s", steps, down);
@@ -374,10 +383,56 @@ static int add(struct cli *cli)
     return request(&r);
 }
 
+/* The nodes give up the members of a retiring data centre that are down. Those may only be cut off, and may hold
+ * writes that a local quorum has acknowledged. */
+static void on_status_before_retiring(const struct kv_status *s, void *arg)
+{
+    struct factor_run *r = arg;
+    char text[256];
+    if (s->status != KV_OK) {
+        r->run.exit = cli_fail_status(r->run.cli, s->status, s->message);
+        return;
+    }
+    const struct kv_datacenter *d = datacenter_named(s->datacenters, r->change.name);
+    uint32_t down = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        down +=
+            is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), r->change.name) == 0;
+    if (!d || d->retiring || d->replicas == 0 || down < majority_of(d->replicas))
+        return;
+    (void)snprintf(
+        text, sizeof text,
+        "%u %s of %s cannot be reached, and may hold writes that no other data centre has. Restore "
+        "them, or add --dead to give up those writes",
+        down, human_word(down, "member", "members"), d->name);
+    r->run.exit = cli_fail_status(r->run.cli, KV_E_UNAVAILABLE, text);
+}
+
+static int check_retirement(struct cli *cli, struct factor_run *r)
+{
+    struct kv_request options = {.timeout_ms = cli->timeout_ms, .via = cli->via};
+    if (cli->given & OPT_PLAN)
+        return EXIT_OK;
+    if (strcmp(kv_own_datacenter(cli->kv), r->change.name) == 0)
+        return cli_usage(cli,
+                         "datacenter retire: this kvcli uses only the nodes of %s; name another data centre "
+                         "with --datacenter",
+                         r->change.name);
+    if (cli->given & OPT_DEAD)
+        return EXIT_OK;
+    int rc = kv_status(cli->kv, &options, on_status_before_retiring, r);
+    if (rc != KV_OK)
+        return cli_fail_status(cli, rc, kv_reason());
+    kv_wait(cli->kv);
+    return r->run.exit;
+}
+
 static int retire(struct cli *cli)
 {
     struct factor_run r = {.change = {.kind = KV_RETIRE_DATACENTER, .name = cli->argv[2]}};
     int exit = name_ok(r.change.name) ? begin(cli, &r) : invalid_name(cli, r.change.name);
+    if (exit == EXIT_OK)
+        exit = check_retirement(cli, &r);
     if (exit != EXIT_OK)
         return exit;
     (void)snprintf(r.run.words, sizeof r.run.words, "retire %s", r.change.name);
@@ -421,6 +476,8 @@ int cmd_datacenter(struct cli *cli)
             continue;
         if (cli->argc != 2 + SUBCOMMANDS[i].count)
             return cli_usage(cli, "datacenter %s takes: %s", cli->argv[1], SUBCOMMANDS[i].arguments);
+        if ((cli->given & OPT_DEAD) && SUBCOMMANDS[i].run != retire)
+            return cli_usage(cli, "datacenter %s does not take --dead", cli->argv[1]);
         return SUBCOMMANDS[i].run(cli);
     }
     return cli_usage(cli, "unknown command 'datacenter %s'", cli->argv[1]);
