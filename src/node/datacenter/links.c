@@ -33,8 +33,10 @@ bool links_is_local(const struct node *n, uint32_t member)
 const char *links_own_name(const struct node *n)
 {
     uint32_t own = n->ring && n->self ? ring_datacenter_of(n->ring, n->self) : DATACENTER_NONE;
-    return own == DATACENTER_NONE ? n->datacenter_settings.name
-                                  : ring_value_datacenter_name(&n->ring->value, own);
+    if (own == DATACENTER_NONE)
+        return n->datacenter_settings.name;
+    /* The name is copied, because the step may replace the ring before its messages are encoded. */
+    return arena_printf(&n->out->arena, "%s", ring_value_datacenter_name(&n->ring->value, own));
 }
 
 static uint64_t now_ms(const struct node *n)
