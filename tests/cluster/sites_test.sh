@@ -79,7 +79,7 @@ if [ -n "${KV_LONG:-}" ]; then
     must cluster kill ap
     must cluster wait dead ap
     must cluster start ap
-    must kvcli datacenter add ap
+    must kvcli datacenter add ap=1
     must kvcli datacenter rename ap asia
     exits "the script follows a renaming" 0 'eu,us \| asia' cluster partition eu,us/asia
     must cluster heal
