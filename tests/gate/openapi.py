@@ -66,7 +66,7 @@ def implemented_routes():
         source = file.read()
     common = re.search(r'#define REQUEST "(.*)"', source)[1]
     for method, path, takes in re.findall(r'{"([A-Z]+)", "(/[^"]*)", \w+,\s*"[^"]*",\s*([^}]*)}', source):
-        yield method, path, " ".join(sorted(re.findall(r"[a-z]+", takes.replace("REQUEST", common))))
+        yield method, path, " ".join(sorted(re.findall(r"[a-z_]+", takes.replace("REQUEST", common))))
 
 
 def conforms(method, target, status, body=None, headers=None):

@@ -137,10 +137,14 @@ static void reads_and_pages(void **state)
     say(&b, at, &m);
     const struct effect *p = effect(&b, EF_STORE_RANGE);
     assert_int_equal(p->range.limit, SCAN_PAGE_MAX);
-    struct page_entry entries[2] = {{.key = bytes_str("p1")}, {.key = bytes_str("p2")}};
+    const struct row header = {.kind = ROW_REGISTER, .stamp = {1, 1}};
+    /* An absent row stands for a lock on an absent key, and is not listed. */
+    struct page_entry entries[] = {{.key = bytes_str("p0")},
+                                   {.key = bytes_str("p1"), .row = header},
+                                   {.key = bytes_str("p2"), .row = header}};
     e = (struct event){.type = EV_STORE_PAGE};
     e.page.op = p->op;
-    e.page.count = 2;
+    e.page.count = 3;
     e.page.entries = entries;
     e.page.done = true;
     step(&b, &e);
