@@ -22,6 +22,8 @@ directions as a ratio to the bytes of those values.
   --seconds S         duration of each measurement (default 10)
   --rounds N          rounds (default 3)
   --through-nodes     let nodes coordinate instead of the clients
+  --sync MODE         kvd's --sync; with none, the sites do not compete for the one disk (default always)
+  --idle-remote       run the nodes of us at idle priority, so that they do not compete with eu for the processors
   --dir DIR           directory for the nodes' data (default build/bench-datacenters)
   --help              print this help
 
@@ -31,10 +33,11 @@ Examples:
 TEXT
 }
 
-BIN='' LATENCY=60 RATE=500 RECORDS=5000 VALUE_SIZE=1024 SECONDS_EACH=10 ROUNDS=3 THROUGH_NODES='' DIR=build/bench-datacenters
+BIN='' LATENCY=60 RATE=500 RECORDS=5000 VALUE_SIZE=1024 SECONDS_EACH=10 ROUNDS=3 THROUGH_NODES=''
+SYNC=always IDLE_REMOTE='' DIR=build/bench-datacenters
 # shellcheck disable=SC2034 # take_options reads them
 declare -A VALUES=([--latency]=LATENCY [--rate]=RATE [--records]=RECORDS [--value-size]=VALUE_SIZE [--seconds]=SECONDS_EACH
-    [--rounds]=ROUNDS [--dir]=DIR) FLAGS=([--through-nodes]=THROUGH_NODES)
+    [--rounds]=ROUNDS [--sync]=SYNC [--dir]=DIR) FLAGS=([--through-nodes]=THROUGH_NODES [--idle-remote]=IDLE_REMOTE)
 take_options "$@"
 [[ $ROUNDS =~ ^[1-9][0-9]*$ ]] || die "--rounds '$ROUNDS': expected a positive number"
 unset KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE KV_CLUSTER
@@ -42,9 +45,14 @@ unset KV_DATACENTER KV_LOCAL_QUORUM KV_ALLOW_REMOTE KV_CLUSTER
 make_ready kvd kvcli kvbench
 trap 'for name in one two; do scripts/cluster.sh clean --dir "$DIR/$name" >/dev/null 2>&1 || true; done; rm -rf "$RESULTS"' EXIT
 
-nodes_up "$BIN" "$DIR/one" --nodes 3
+nodes_up "$BIN" "$DIR/one" --nodes 3 --sync "$SYNC"
 SINGLE=(--nodes "$KV_NODES")
-nodes_up "$BIN" "$DIR/two" --datacenters eu:3,us:3 --latency "$LATENCY"
+nodes_up "$BIN" "$DIR/two" --datacenters eu:3,us:3 --latency "$LATENCY" --sync "$SYNC"
+for node in ${IDLE_REMOTE:+n4 n5 n6}; do
+    pid=$(<"$DIR/two/$node/pid")
+    chrt --all-tasks --idle --pid 0 "$pid"
+    [ ! -e "/proc/$pid/autogroup" ] || { sleep 0.1 && echo 19 >"/proc/$pid/autogroup"; } # The kernel allows ten changes per second.
+done
 LOCAL=(--nodes "$KV_NODES" --datacenter eu --local-quorum)
 
 two_sites() { scripts/cluster.sh "$@" --dir "$DIR/two" >/dev/null || die "cluster.sh $* failed"; }

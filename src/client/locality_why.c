@@ -6,6 +6,8 @@
 #define NAMES_BYTES (DATACENTERS_MAX * (NAME_MAX_BYTES + sizeof " and "))
 
 static const char HOW_TO_LEAVE[] = "--allow-remote (allow_remote in libkv)";
+static const char STAYS_GLOBAL[] =
+    "conditional writes and strict requests need a majority of all replicas, even with local quorums";
 
 /* Writes "eu, us and ap" for the data centres whose bits are in `set`. */
 static const char *list_names(const struct ring_value *ring, uint32_t set, char out[NAMES_BYTES])
@@ -56,6 +58,11 @@ const char *client_locality_why(struct client *c, struct client_request *r, int 
     if (status == KV_E_NO_NODE && client_request_is_confined(c, r) && client_spans_datacenters(c) &&
         !c->locality.allow_remote)
         return arena_printf(&r->arena, "%s", why_unreachable(c, text, sizeof text));
+    bool unexplained =
+        status == KV_E_UNAVAILABLE && r->refusal.status == status && !r->refusal.asked && !r->counted;
+    if (unexplained && client_is_update(r) && ring_value_datacenters(&c->ring_value) > 1)
+        return arena_printf(&r->arena, "too few nodes can be reached, and %s; nothing was tried",
+                            STAYS_GLOBAL);
     if (status != KV_E_INVALID || !client_wants_local_quorum(r))
         return NULL;
     const struct ring *ring = client_ring(c);
@@ -123,11 +130,10 @@ const char *client_locality_counted(struct client *c, struct client_request *r,
     uint32_t silent = silent_datacenters(ring, m) & ~(1u << own);
     if (!silent)
         return counted;
-    const char *advice =
-        client_is_update(r) || (r->flags & KV_STRICT) ? "conditional writes and strict requests need a "
-                                                        "majority of all replicas, even with local quorums"
-        : ring_serves_locally(ring, own) ? "a local quorum (--local-quorum) does not need the link"
-                                         : "it cannot serve local quorums until it has all its replicas";
+    const char *advice = client_is_update(r) || (r->flags & KV_STRICT) ? STAYS_GLOBAL
+                         : ring_serves_locally(ring, own)
+                             ? "a local quorum (--local-quorum) does not need the link"
+                             : "it cannot serve local quorums until it has all its replicas";
     return arena_printf(&r->arena, "%s; the data centre %s is cut off from %s, and %s", counted, own_name,
                         list_names(&ring->value, silent, names), advice);
 }

@@ -229,6 +229,9 @@ void client_request_next_round(struct client *c, uint64_t now_us, struct client_
     r->retry_us = UINT64_MAX;
     r->unavailable = r->overloaded = r->again = r->invalid = r->unanswered = 0;
     r->refusal = (struct refusal){0};
+    if (had_ring &&
+        client_request_is_confined(c, r)) /* Finding the data centre is no attempt of the request. */
+        r->trace_count = r->sent = 0;
     if (had_ring && !is_routable(c, now_us, r))
         return;
     if (had_ring && (r->done.op == CLIENT_RING || r->done.op == CLIENT_WHERE)) {

@@ -48,7 +48,7 @@ start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow split >"$
 soon "a watch becomes ready although its nodes reach no majority" 30 grep -q '"ready"' "$TMP/late"
 exits "Redis SET is local" 0 '^OK$' redis 1 set colour blue
 exits "and GET" 0 '^blue$' redis 2 get colour
-soon_exits "INCR is global" 0 '^UNAVAILABLE.*cut off from us' redis 1 incr visits
+soon_exits "INCR is global" 0 '^UNAVAILABLE.*even with local quorums' redis 1 incr visits
 exits "HTTP is local" 0 '^blue 200$' http 1 /kv/colour
 soon_exits "unless the request says otherwise" 0 'cut off from us.* 503$' http 1 '/kv/colour?local_quorum=0'
 exits "the gateway is ready" 0 '^ready. 200$' http 1 /readyz

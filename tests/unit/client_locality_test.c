@@ -146,6 +146,7 @@ static void a_remote_seed_delays_no_request(void **state)
     struct outcome o = put(&w, NULL);
     assert_int_equal(o.status, KV_OK);
     assert_true(o.us < 5 * MS);
+    assert_int_equal(o.attempts, 1);
     assert_int_equal(seen_in_us(&w), 0);
     assert_int_equal(seen_with(&w, MSG_REQUEST, REQ_LOCAL_QUORUM), 1);
     end(&w);
@@ -409,6 +410,10 @@ static void failures_name_the_datacenters(void **state)
     struct world w;
     begin_warm(&w, &EU);
     world_say(&w, KV_E_UNAVAILABLE, 0);
+    struct outcome o = {0};
+    submit_increment(&w, &o);
+    world_finish(&w, &o);
+    assert_mentions(o.message, "even with local quorums; nothing was tried");
     for (uint32_t i = 1; i <= 3; i++)
         w.nodes[i].say_nodes = "...---";
     assert_mentions(put(&w, &GLOBAL).message,
@@ -431,6 +436,37 @@ static void waiting_conditional_writes_do_not_hold_up_local_requests(void **stat
     struct outcome o = get(&w, NULL);
     assert_int_equal(o.status, KV_OK);
     assert_true(o.us < MS);
+    end(&w);
+}
+
+static void run_in_session(struct world *w, struct kv_session *session, enum client_op op)
+{
+    struct outcome o = {0};
+    struct client_order order = {
+        .op = op, .key = bytes_str("key"), .session = session, .callback.result = on_outcome, .arg = &o};
+    assert_int_equal(world_order(w, &order), KV_OK);
+    world_finish(w, &o);
+    assert_int_equal(o.status, KV_OK);
+}
+
+static void a_session_is_local_but_its_majorities_are_global(void **state)
+{
+    struct world w;
+    struct kv_session *session;
+    begin_warm(&w, &EU);
+    assert_int_equal(session_open(bytes_str(""), &session), KV_OK);
+    run_in_session(&w, session, CLIENT_PUT);
+    run_in_session(&w, session, CLIENT_GET);
+    assert_int_equal(world_seen(&w, MSG_REQUEST), 0);
+    assert_non_null(session_token_unsettled(&session->token, bytes_str("key")));
+
+    session_token_summarize(&session->token, bytes_str("key"));
+    w.seen_count = 0;
+    run_in_session(&w, session, CLIENT_GET);
+    assert_int_equal(w.seen[0].flags, REQ_STRICT);
+    assert_int_equal(w.seen[0].r, 0); /* The coordinator may know of a larger factor. */
+    assert_int_equal(connections_to_us(&w), 0);
+    session_unref(session);
     end(&w);
 }
 
@@ -469,6 +505,7 @@ int main(void)
         cmocka_unit_test(an_idle_handle_notices_a_larger_factor),
         cmocka_unit_test(failures_name_the_datacenters),
         cmocka_unit_test(waiting_conditional_writes_do_not_hold_up_local_requests),
+        cmocka_unit_test(a_session_is_local_but_its_majorities_are_global),
         cmocka_unit_test(bad_settings_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
