@@ -30,6 +30,7 @@ begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
+begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
@@ -56,6 +57,7 @@ declare -A SAYS=(
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
     [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
+    [datacenters]='put link down +[1-9].*across the link: [1-9]'
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 judge() {

@@ -8,16 +8,16 @@
 
 #include "base/buf.h"
 #include "gate/peers/peer.h"
-#include "model/limits.h"
 
 /* Both ends send this first and in the clear. No Redis command and no TLS handshake begins this way. */
 #define LINK_PREAMBLE "\307gureum1"
 
-#define FRAME_HEADER_BYTES 5u
-#define TOKEN_BYTES        16u
-#define NONCE_BYTES        16u
-#define PROOF_BYTES        32u
-#define IP_TEXT_MAX        45u
+#define FRAME_HEADER_BYTES  5u
+#define TOKEN_BYTES         16u
+#define NONCE_BYTES         16u
+#define PROOF_BYTES         32u
+#define IP_TEXT_MAX         45u
+#define DATACENTER_TEXT_MAX 63u
 
 enum frame_type {
     FRAME_CHALLENGE = 1, /* From the dialler: its nonce. */
@@ -53,7 +53,7 @@ struct registration {
     uint16_t listener_port;
     char host[PEER_HOST_MAX + 1];
     char listener_host[IP_TEXT_MAX + 1];
-    char datacenter[NAME_MAX_BYTES + 1]; /* Empty if the gateway belongs to none. */
+    char datacenter[DATACENTER_TEXT_MAX + 1]; /* Empty if the gateway belongs to none. */
 };
 
 int registration_encode(const struct registration *r, struct buf *out);
