@@ -10,13 +10,13 @@ usage() {
 usage: scripts/bench/bench-datacenters.sh [OPTION...] BIN
 
 Starts a single site of three nodes, and a cluster with three nodes in each of the data centres eu and us. Each round runs
-equal shares of gets and puts at a fixed rate: on the single site, in eu with local quorums, and in eu again from the moment
+equal shares of gets and puts: on the single site, in eu with local quorums, and in eu again from the moment
 at which the link is cut. The script prints p50 and p99, and their ratios to the single site as the median, minimum and
 maximum of the rounds. It first loads values that do not compress, and prints the bytes that crossed the link in both
 directions as a ratio to the bytes of those values.
 
   --latency MS        delay of the link in each direction (default 60)
-  --rate N            operations per second (default 500)
+  --rate N            operations per second, timed from their scheduled start; 0 runs one client without pauses (default 500)
   --records N         keys (default 5000)
   --value-size BYTES  size of a value (default 1024)
   --seconds S         duration of each measurement (default 10)
@@ -81,8 +81,9 @@ bench() {
 
 # measure_latency NAME OPTION...: appends p50 and p99 to "$RESULTS/get NAME" and "$RESULTS/put NAME".
 measure_latency() {
-    local out operation figures
-    out=$(bench --workload a --rate "$RATE" --duration "$SECONDS_EACH" --warm-up 0.2 "${@:2}")
+    local out operation figures pace=(--rate "$RATE")
+    [ "$RATE" != 0 ] || pace=(--clients 1)
+    out=$(bench --workload a "${pace[@]}" --duration "$SECONDS_EACH" --warm-up 0.2 "${@:2}")
     for operation in get:read put:update; do
         figures=$(grep -oE "\"${operation#*:}\":\{[^}]*" <<<"$out") || die "too few operations; raise --seconds or --rate"
         echo "0 0 0 $(number_of "$figures" p50_us) $(number_of "$figures" p99_us) 0" >>"$RESULTS/${operation%:*} $1"
