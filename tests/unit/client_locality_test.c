@@ -454,7 +454,7 @@ static void a_session_is_local_but_its_majorities_are_global(void **state)
     struct world w;
     struct kv_session *session;
     begin_warm(&w, &EU);
-    assert_int_equal(session_open(bytes_str(""), &session), KV_OK);
+    assert_int_equal(session_open(bytes_str(KV_SESSION_NEW), &session), KV_OK);
     run_in_session(&w, session, CLIENT_PUT);
     run_in_session(&w, session, CLIENT_GET);
     assert_int_equal(world_seen(&w, MSG_REQUEST), 0);

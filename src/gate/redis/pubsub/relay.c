@@ -34,8 +34,8 @@ struct remote {
     struct map counts; /* struct remote_count, by the address of its entry */
     size_t counted;
     uint64_t sent, acknowledged; /* Sequence numbers. */
-    bool lagging;
-    bool distant;                  /* It is in another data centre, and SUBSCRIBE does not wait for it. */
+    bool
+        lagging; /* SUBSCRIBE does not wait for it. This always holds for a gateway of another data centre. */
     struct interest *next_to_list; /* Referenced; NULL once the gateway has been sent the full list. */
 };
 
@@ -206,13 +206,13 @@ static void send_next_batch(struct remote *remote, const struct peer *peer)
 
 static bool holds_up(const struct remote *remote, const struct relay_wait *w)
 {
-    return !remote->lagging && !remote->distant && remote->acknowledged < remote->sent &&
-           remote->acknowledged < w->sequence;
+    return !remote->lagging && remote->acknowledged < remote->sent && remote->acknowledged < w->sequence;
 }
 
 static bool is_held_up(const struct relay *r, const struct relay_wait *w)
 {
     list_each (it, &r->remotes)
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop_remote unlinks a gateway before it frees it
         if (holds_up(container_of(it, struct remote, link), w))
             return true;
     return false;
@@ -359,7 +359,7 @@ static void on_linked(struct peers_observer *o, const struct peer *peer)
     remote = calloc(1, sizeof *remote);
     if (remote) {
         remote->relay = r;
-        remote->distant = peer->remote;
+        remote->lagging = peer->remote;
         memcpy(remote->id, peer->id, sizeof remote->id);
         list_push_back(&r->remotes, &remote->link);
         set_next_to_list(remote, r->pubsub->directory.all.next);
@@ -393,7 +393,7 @@ static void receive_interest(struct relay *r, const struct peer *from, struct by
         send_interest(r, from, INTEREST_ACK, sequence, bytes_str(""));
     } else if (type == INTEREST_ACK) {
         remote->acknowledged = sequence;
-        remote->lagging &= sequence < remote->sent;
+        remote->lagging &= sequence < remote->sent || from->remote;
         if (remote->next_to_list)
             send_next_batch(remote, from);
         end_waits(r);
