@@ -10,7 +10,10 @@
 #define TIMEOUT_US      UINT64_C(5000000) /* The default, which leaves time to wait for abandoned locks. */
 #define GRACE_MAX_US    UINT64_C(500000)
 #define REPEAT_PAUSE_US UINT64_C(10000)
-#define ROUNDS          4u /* On a slow network, the default timeout grows by the allowance of this many requests. */
+
+/* On a slow network, the default timeout grows by the allowance of this many requests: four rounds of the transaction, and
+ * as many of the transactions ahead of it. */
+#define ROUNDS 8u
 
 struct txn_step {
     struct txn_run *run;

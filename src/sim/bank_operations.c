@@ -329,7 +329,8 @@ static uint32_t draw_keys(const struct bank_client *c, bool accounts)
 static void write_blindly(struct bank_client *c)
 {
     struct draft d;
-    uint32_t keys = draw_keys(c, false) | (draw(c, 4) ? 0 : 1u << draw(c, BANK_ACCOUNTS));
+    uint32_t keys = draw_keys(c, false);
+    keys |= draw(c, 4) ? 0 : 1u << draw(c, BANK_ACCOUNTS);
     draft_begin(&d, c);
     for (uint32_t key = 0; key < BANK_KEYS; key++) {
         uint32_t dice = keys >> key & 1 ? 1 + draw(c, 10) : 0;
