@@ -10,6 +10,7 @@
 #define LONG_KEY         (BANK_FIRST_DUTY + 1)
 #define LONG_VALUE_BYTES 600u /* Long enough to be compressed. */
 #define ITEM_TURN_US     UINT64_C(4000000)
+#define PATIENT_MS       40000u
 
 /* A transaction under construction. */
 struct draft {
@@ -409,8 +410,12 @@ void bank_on_event(const struct kv_event *e, void *bank)
     glimpse(bank, key, e->value, e->value_len);
 }
 
+/* On a slow network, the default timeout of a request for one key does not cover a queue of transactions. */
 static void submit_single(struct bank_client *c, uint32_t key, struct client_order order)
 {
+    struct kv_request request = order.request ? *order.request : (struct kv_request){0};
+    request.timeout_ms = c->bank->faulty ? 0 : PATIENT_MS;
+    order.request = &request;
     c->key = key;
     order.key = bytes_str(order.op == CLIENT_SCAN ? BANK_PREFIX : bank_keys[key]);
     order.arg = c;
