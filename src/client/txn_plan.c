@@ -18,18 +18,18 @@ struct key_set {
     uint32_t count;
 };
 
-static uint32_t item_count(const struct kv_txn *q)
+static uint32_t item_count(const struct kv_txn *request)
 {
-    return q->write_count + q->condition_count + q->read_count;
+    return request->write_count + request->condition_count + request->read_count;
 }
 
 /* The writes come first, so that a key which is already in the set reveals a second write. */
-static struct bytes item_key(const struct kv_txn *q, uint32_t i)
+static struct bytes item_key(const struct kv_txn *request, uint32_t i)
 {
-    uint32_t first_read = q->write_count + q->condition_count;
-    struct kv_key key = i < q->write_count ? q->writes[i].key
-                        : i < first_read   ? q->conditions[i - q->write_count].key
-                                           : q->reads[i - first_read];
+    uint32_t first_read = request->write_count + request->condition_count;
+    struct kv_key key = i < request->write_count ? request->writes[i].key
+                        : i < first_read         ? request->conditions[i - request->write_count].key
+                                                 : request->reads[i - first_read];
     return bytes_of(key.data, key.len);
 }
 
@@ -46,19 +46,19 @@ static uint32_t position(const struct key_set *set, struct bytes key)
     return low;
 }
 
-static int collect_keys(const struct kv_txn *q, struct key_set *set, char *why, size_t why_size)
+static int collect_keys(const struct kv_txn *request, struct key_set *set, char *why, size_t why_size)
 {
     char text[TXN_KEY_TEXT_BYTES];
     set->count = 0;
-    for (uint32_t i = 0; i < item_count(q); i++) {
-        struct bytes key = item_key(q, i);
+    for (uint32_t i = 0; i < item_count(request); i++) {
+        struct bytes key = item_key(request, i);
         if (key.len == 0 || !key.data)
             return REFUSE(KV_E_INVALID, "a key of the transaction is empty; a key needs at least one byte");
         if (key.len > KEY_MAX_BYTES)
             return REFUSE(KV_E_TOO_LARGE, "a key has %zu bytes; the limit is %u", key.len, KEY_MAX_BYTES);
         uint32_t at = position(set, key);
         bool known = at < set->count && bytes_eq(set->keys[at], key);
-        if (known && i < q->write_count)
+        if (known && i < request->write_count)
             return REFUSE(KV_E_INVALID, "the transaction writes the key '%s' twice; keep one of the writes",
                           txn_key_text(key, text));
         if (known)
@@ -82,12 +82,13 @@ static struct bytes written_value(const struct kv_txn_write *w)
     return w->remove ? bytes_of(NULL, 0) : bytes_of(w->value, w->value_len);
 }
 
-static int check_values(const struct kv_txn *q, char *why, size_t why_size)
+static int check_values(const struct kv_txn *request, char *why, size_t why_size)
 {
     uint64_t total = 0;
-    for (uint32_t i = 0; i < q->write_count + q->condition_count; i++) {
-        struct bytes value = i < q->write_count ? written_value(&q->writes[i])
-                                                : compared_value(&q->conditions[i - q->write_count]);
+    for (uint32_t i = 0; i < request->write_count + request->condition_count; i++) {
+        struct bytes value = i < request->write_count
+                                 ? written_value(&request->writes[i])
+                                 : compared_value(&request->conditions[i - request->write_count]);
         if (value.len && !value.data)
             return REFUSE(KV_E_INVALID, "a value of the transaction is NULL, but its length is not 0");
         if (__builtin_add_overflow(total, value.len, &total))
@@ -100,14 +101,14 @@ static int check_values(const struct kv_txn *q, char *why, size_t why_size)
     return KV_OK;
 }
 
-static int check_options(const struct kv_txn *q, char *why, size_t why_size)
+static int check_options(const struct kv_txn *request, char *why, size_t why_size)
 {
-    for (uint32_t i = 0; i < q->condition_count; i++)
-        if (q->conditions[i].test < KV_TXN_ABSENT || q->conditions[i].test > KV_TXN_STILL_ABSENT)
+    for (uint32_t i = 0; i < request->condition_count; i++)
+        if (request->conditions[i].test < KV_TXN_ABSENT || request->conditions[i].test > KV_TXN_STILL_ABSENT)
             return REFUSE(KV_E_INVALID, "conditions[%u] has the test %d, which is not an enum kv_txn_test", i,
-                          (int)q->conditions[i].test);
-    for (uint32_t i = 0; i < q->write_count; i++) {
-        const struct kv_txn_write *w = &q->writes[i];
+                          (int)request->conditions[i].test);
+    for (uint32_t i = 0; i < request->write_count; i++) {
+        const struct kv_txn_write *w = &request->writes[i];
         uint64_t most = w->until ? CLIENT_UNTIL_MAX_MS : CLIENT_TTL_MAX_MS;
         if (!w->remove && w->ttl_ms > most && w->ttl_ms != KV_TTL_KEEP)
             return REFUSE(KV_E_INVALID, "ttl_ms of writes[%u] must be at most %llu", i,
@@ -116,36 +117,37 @@ static int check_options(const struct kv_txn *q, char *why, size_t why_size)
     return KV_OK;
 }
 
-int txn_check(const struct kv_txn *q, char *why, size_t why_size)
+int txn_check(const struct kv_txn *request, char *why, size_t why_size)
 {
     struct key_set set;
-    if (!q)
+    if (!request)
         return REFUSE(KV_E_INVALID, "the transaction is NULL");
-    if (q->condition_count > KV_TXN_ITEMS_MAX || q->read_count > KV_TXN_ITEMS_MAX ||
-        q->write_count > KV_TXN_ITEMS_MAX)
+    if (request->condition_count > KV_TXN_ITEMS_MAX || request->read_count > KV_TXN_ITEMS_MAX ||
+        request->write_count > KV_TXN_ITEMS_MAX)
         return REFUSE(
             KV_E_TOO_LARGE,
             "the transaction has %u conditions, %u reads and %u writes; the limit is %u of each, on %u keys",
-            q->condition_count, q->read_count, q->write_count, KV_TXN_ITEMS_MAX, KV_TXN_KEYS_MAX);
-    if ((q->condition_count && !q->conditions) || (q->read_count && !q->reads) ||
-        (q->write_count && !q->writes))
+            request->condition_count, request->read_count, request->write_count, KV_TXN_ITEMS_MAX,
+            KV_TXN_KEYS_MAX);
+    if ((request->condition_count && !request->conditions) || (request->read_count && !request->reads) ||
+        (request->write_count && !request->writes))
         return REFUSE(KV_E_INVALID, "a list of the transaction is NULL, but its count is not 0");
-    if (item_count(q) == 0)
+    if (item_count(request) == 0)
         return REFUSE(KV_E_INVALID, "the transaction is empty; it needs a condition, a read or a write");
-    int rc = check_options(q, why, why_size);
-    rc = rc ? rc : collect_keys(q, &set, why, why_size);
-    return rc ? rc : check_values(q, why, why_size);
+    int rc = check_options(request, why, why_size);
+    rc = rc ? rc : collect_keys(request, &set, why, why_size);
+    return rc ? rc : check_values(request, why, why_size);
 }
 
-size_t txn_bytes(const struct kv_txn *q)
+size_t txn_bytes(const struct kv_txn *request)
 {
     size_t total = 0;
-    for (uint32_t i = 0; i < item_count(q); i++)
-        total += item_key(q, i).len;
-    for (uint32_t i = 0; i < q->write_count; i++)
-        total += written_value(&q->writes[i]).len;
-    for (uint32_t i = 0; i < q->condition_count; i++)
-        total += compared_value(&q->conditions[i]).len;
+    for (uint32_t i = 0; i < item_count(request); i++)
+        total += item_key(request, i).len;
+    for (uint32_t i = 0; i < request->write_count; i++)
+        total += written_value(&request->writes[i]).len;
+    for (uint32_t i = 0; i < request->condition_count; i++)
+        total += compared_value(&request->conditions[i]).len;
     return total;
 }
 
@@ -201,25 +203,26 @@ static int copy_keys(struct txn *t, const struct key_set *set)
     return KV_OK;
 }
 
-int txn_init(struct txn *t, const struct kv_txn *q)
+int txn_init(struct txn *t, const struct kv_txn *request)
 {
     struct key_set set;
-    *t = (struct txn){
-        .condition_count = q->condition_count, .read_count = q->read_count, .write_count = q->write_count};
+    *t = (struct txn){.condition_count = request->condition_count,
+                      .read_count = request->read_count,
+                      .write_count = request->write_count};
     arena_init(&t->arena, ARENA_MAX_BYTES);
-    int rc = collect_keys(q, &set, t->message, sizeof t->message);
+    int rc = collect_keys(request, &set, t->message, sizeof t->message);
     rc = rc ? rc : copy_keys(t, &set);
     uint32_t item = 0;
-    for (uint32_t i = 0; rc == KV_OK && i < q->write_count; i++) {
-        t->writes[i] = position(&set, item_key(q, item++));
-        rc = copy_write(&t->keys[t->writes[i]], &q->writes[i]);
+    for (uint32_t i = 0; rc == KV_OK && i < request->write_count; i++) {
+        t->writes[i] = position(&set, item_key(request, item++));
+        rc = copy_write(&t->keys[t->writes[i]], &request->writes[i]);
     }
-    for (uint32_t i = 0; rc == KV_OK && i < q->condition_count; i++) {
-        t->conditions[i].key = position(&set, item_key(q, item++));
-        rc = copy_condition(t, &t->conditions[i], &q->conditions[i]);
+    for (uint32_t i = 0; rc == KV_OK && i < request->condition_count; i++) {
+        t->conditions[i].key = position(&set, item_key(request, item++));
+        rc = copy_condition(t, &t->conditions[i], &request->conditions[i]);
     }
-    for (uint32_t i = 0; rc == KV_OK && i < q->read_count; i++) {
-        t->reads[i] = position(&set, item_key(q, item++));
+    for (uint32_t i = 0; rc == KV_OK && i < request->read_count; i++) {
+        t->reads[i] = position(&set, item_key(request, item++));
         t->keys[t->reads[i]].needs_value = true;
     }
     return rc;

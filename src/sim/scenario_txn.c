@@ -9,7 +9,7 @@ struct teller {
     struct message secondary_lock; /* A copy of the first request that locked "b". */
     bool busy;
     int status;
-    char value; /* Of the first key that was read. */
+    int value; /* Of the first key that was read. */
 };
 
 static void copy_secondary_lock(const struct message *m, void *teller)
