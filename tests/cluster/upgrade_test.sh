@@ -43,6 +43,20 @@ must cluster stop 1
 must cluster add --no-wait
 soon "n6 begins to join" 30 phase_is pending
 
+# Today's gateway runs key by key what the release could, and refuses what needs a transaction.
+redis_without_transactions() {
+    local port=$(($(http_port 1) + 50)) gateway
+    command -v redis-cli >/dev/null || return 0
+    start_job kvgate --redis "$port" --strict --timeout "$DEADLINE_MS" 2>"$TMP/gateway.log"
+    gateway=$job
+    within 10 redis-cli -p "$port" ping || die "today's gateway starts" "$(cat "$TMP/gateway.log")"
+    equals "commands on several keys work beside old nodes" 'OK 1 2 1 OK QUEUED QUEUED OK 2 UNSUPPORTED 3' \
+        "$(printf '%s\n' 'mset r1 1 r2 2' 'mget r1 r2' 'bitop or r3 r1 r2' multi 'set r1 5' 'get r2' exec 'rename r1 r4' \
+            'del r1 r2 r3' | redis-cli -p "$port" | awk 'NF { print $1 }' | xargs)"
+    kill -TERM "$gateway"
+    wait "$gateway"
+}
+
 export KVD_ARGS='--replace-after 3600'
 sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
 for i in 1 2 3 4 5 6; do
@@ -59,6 +73,7 @@ for i in 1 2 3 4 5 6; do
     [ "$i" != 1 ] || exits "slowlog names the nodes that are too old for it" 6 'n2 runs a release before 0.4.0' new slowlog n2
     if [ "$RELEASE" = 28698f5 ]; then
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
+        [ "$i" != 4 ] || redis_without_transactions
         [ "$i" != 4 ] || for via in n1 n5; do
             soon_exits "health via $via succeeds, and names the old nodes" 0 \
                 '^every partition has 3 replicas; n5, n6 run a release before 0.4.0' new --via "$via" health

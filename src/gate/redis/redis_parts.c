@@ -213,12 +213,18 @@ static void on_snapshot(const struct kv_txn_result *r, void *arg)
     command_fail_status(c, r->status, false, r->message);
 }
 
+/* A snapshot needs a majority across all data centres, which a gateway with local quorums is meant to avoid. */
+static bool wants_snapshot(const struct command *c)
+{
+    if (c->info->run == run_type_several)
+        return c->conn->strict || !gate_uses_local_quorums(c->gate->o);
+    return c->conn->strict && (c->info->run == run_mget || c->info->run == run_exists);
+}
+
 /* Returns false if the keys are to be read separately. */
 static bool start_snapshot(struct command *c, const struct parts *p)
 {
-    bool wanted = c->info->run == run_type_several ||
-                  (c->conn->strict && (c->info->run == run_mget || c->info->run == run_exists));
-    if (!wanted || c->cell || !c->gate->kv || p->count < 2 || p->count > KV_TXN_KEYS_MAX)
+    if (!wants_snapshot(c) || c->cell || !c->gate->kv || p->count < 2 || p->count > KV_TXN_KEYS_MAX)
         return false;
     const struct bytes *keys = c->argv + c->info->first;
     for (uint32_t i = 0; i < p->count; i++)
