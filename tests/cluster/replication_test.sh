@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# The replication factor goes from 3 to 5 and back, and a data centre is added and retired, under load and with a node
-# killed in each change. With KV_LONG=1 there is more data, Redis clients run too, and tombstones are collected.
+# The replication factor is raised and lowered, and a data centre is added and retired, under load and with a node killed in
+# each change. With KV_LONG=1 each change has two steps, there is more data, Redis clients run too, and tombstones are collected.
 # modes: asan
 # shellcheck disable=SC2154 # lib.sh sets out, err, status and job
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-KEYS=300 FILL_KEYS=500 RATE=40 COUNTERS=4
-[ -z "${KV_LONG:-}" ] || KEYS=10000 FILL_KEYS=50000 RATE=400
+KEYS=300 FILL_KEYS=500 RATE=40 COUNTERS=4 STEPS=1
+[ -z "${KV_LONG:-}" ] || KEYS=10000 FILL_KEYS=50000 RATE=400 STEPS=2
 LEVELS=('-r 1' '' --strict '--local-quorum --datacenter eu')
 
 sum_of() { # METRIC NODE...
@@ -110,9 +110,9 @@ if [ -n "${KV_LONG:-}" ]; then
     redis_clients=$job
 fi
 
-interrupted 4 replication set eu=5
+interrupted 4 replication set eu=$((3 + STEPS))
 interrupted 5 replication set eu=3
-interrupted 6 datacenter add us=2
+interrupted 6 datacenter add "us=$STEPS"
 interrupted 4 datacenter retire us
 for node in 6 7; do
     soon "n$node exits" 30 has_exited "$node"

@@ -1,6 +1,8 @@
 /* A node's data centre and factors: founding, restarts, the gate of 0.4.0, and the ring that each client gets. */
 #include "node_support.h"
 
+#include <stdio.h>
+
 static struct replication factors(const char *text)
 {
     struct replication r;
@@ -20,8 +22,8 @@ static int found(const char *replicas, const char *second, const char *third, st
     c->datacenter = "eu";
     c->replication = &r;
     bench_start(&b, c);
-    strcpy(b.node->form.founders[1].datacenter, second);
-    strcpy(b.node->form.founders[2].datacenter, third);
+    (void)snprintf(b.node->form.founders[1].datacenter, NAME_MAX_BYTES + 1, "%s", second);
+    (void)snprintf(b.node->form.founders[2].datacenter, NAME_MAX_BYTES + 1, "%s", third);
     *v = (struct ring_value){.member_count = 3, .members = members};
     error[0] = '\0';
     int rc = datacenters_found(b.node, v, error);
@@ -65,7 +67,7 @@ static struct node_config *member_config(struct buf *encoded, const char *datace
     struct ring_value v;
     assert_int_equal(ring_value_decode(bench_ring(3), &v), KV_OK);
     ring_value_add_datacenter(&v, "europe", 2);
-    strcpy(v.datacenters[0].former_name, "eu");
+    (void)snprintf(v.datacenters[0].former_name, NAME_MAX_BYTES + 1, "%s", "eu");
     v.members[2].datacenter = (uint8_t)ring_value_add_datacenter(&v, "us", 1);
     ring_value_normalize(&v);
     buf_clear(encoded);

@@ -282,9 +282,10 @@ const struct cli_command CLI_COMMANDS[] = {
      .options = OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE | OPT_INTO,
      .run = cmd_node},
     {.name = "replication",
-     .arguments = "show | set N | set NAME=N,...",
+     .arguments = "show | set FACTORS",
      .summary = "Show or change the replication factor.",
      .help =
+         "FACTORS is a number, or a list of NAME=N for data centres. "
          "The factor changes by one replica at a time, while the cluster serves requests. No repair or "
          "cleanup "
          "is needed afterwards. The nodes make the change; if you interrupt the command, run it again to see "
