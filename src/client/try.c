@@ -135,7 +135,7 @@ static void fill_request(const struct client *c, const struct client_request *r,
     m->update = r->update;
     m->operation = r->causal.operation;
     if (r->step)
-        client_step_fill(r->step, m);
+        client_step_fill(r->step, now_us, m);
     if (client_is_update(r) && r->row.expires_hlc) /* older nodes know only spans */
         m->update.ttl_ms = client_ttl_left_ms(c, r->row.expires_hlc, now_us);
 }

@@ -95,7 +95,7 @@ static void describe_step(const struct txn *t, const struct txn_key *key, struct
     }
 }
 
-void client_step_fill(const struct txn_step *step, struct msg_request *m)
+void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m)
 {
     const struct txn *t = &step->run->txn;
     const struct txn_key *key = step->key;
@@ -104,6 +104,7 @@ void client_step_fill(const struct txn_step *step, struct msg_request *m)
     if (m->update.what != UPDATE_LOCK)
         return;
     m->lock.intent = key->intent;
+    m->lock.age_us = (uint32_t)min_u64(now_us - step->run->carrier->began_us, UINT32_MAX);
     m->lock.retries = t->lost_locks;
     m->lock.waits = key->verb == TXN_STEP_LOCK;
     if (key != t->keys) {

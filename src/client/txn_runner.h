@@ -43,7 +43,7 @@ void client_txns_stood_still(struct client *c, uint64_t for_us);
 
 /* What the other parts of the client do for the request of a step. */
 void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r);
-void client_step_fill(const struct txn_step *step, struct msg_request *m);
+void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m);
 void client_step_answered(struct txn_step *step, const struct msg_response *m);
 
 /* Whether the step is part of a transaction that holds locks, and is answered without waiting for other locks. */

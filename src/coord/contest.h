@@ -147,6 +147,9 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c);
 
 /* ---- waiters.c */
 
+/* Queues a request behind all that began earlier. A LOCK began with its transaction, any other request on arrival. */
+void waiters_enqueue(struct contest *c, struct asker *a);
+
 /* Handles a request that `lock` blocks: it waits, or is refused and freed. An overdue lock goes to the resolver. */
 void waiter_block(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
                   const struct lock *lock);

@@ -380,7 +380,7 @@ void updates_request(struct updates *u, const struct step *at, struct endpoint f
     u->last_hlc = hlc_merge(u->last_hlc, again ? a->least_hlc : a->stamp.hlc);
     c->repeats |= again;
     u->bytes += a->weight_bytes;
-    list_push_back(&c->waiting, &a->link);
+    waiters_enqueue(c, a);
     c->count++;
     if (c->phase == PHASE_PARKED || !heap_contains(&c->timer)) /* A new contest has no timer yet. */
         start(u, at, c);

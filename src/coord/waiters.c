@@ -14,6 +14,21 @@
 
 #define REPLY_MARGIN_US UINT64_C(100000)
 
+static bool began_before(const struct asker *a, const struct asker *b)
+{
+    return a->arrived_us + b->change.lock.age_us < b->arrived_us + a->change.lock.age_us;
+}
+
+/* In the order of arrival, a transaction would hold its first lock while it waits through the whole queue of its second
+ * key. Those in that queue do the same, so the times for which locks are held would multiply from key to key. */
+void waiters_enqueue(struct contest *c, struct asker *a)
+{
+    struct list *before = c->waiting.prev;
+    while (before != &c->waiting && began_before(a, container_of(before, struct asker, link)))
+        before = before->prev;
+    list_push_front(before, &a->link);
+}
+
 /* The refusal has to reach the client before its own deadline, after which it would report an unknown outcome. */
 static uint64_t give_up_us(const struct contest *c, const struct asker *a)
 {

@@ -120,7 +120,7 @@ bool lock_secondaries_valid(struct bytes list);
  * Each is an OP_UPDATE whose row has a fresh stamp, as for any conditional write. Any of them may be repeated with
  * REQ_AGAIN. `state` and `id` below are those of the response's struct lock_reply.
  *
- * UPDATE_LOCK takes `txn`, `intent`, `waits` and `retries`, and for a secondary lock `primary` and the primary's `id`.
+ * UPDATE_LOCK takes `txn`, `intent`, `waits`, `age_us` and `retries`, and for a secondary lock `primary` and the primary's `id`.
  * The value, the TTL and the condition are given as for UPDATE_SET.
  *     KV_OK            LOCK_HELD with the new `id`, and the visible row. A repetition returns the existing lock.
  *     KV_E_CONDITION   No lock was taken. The response has the visible row.
@@ -148,7 +148,8 @@ struct lock_request {
     struct stamp txn;
     struct stamp id;
     struct bytes primary; /* Borrowed, like the key of the request. */
-    uint8_t intent;       /* enum lock_intent */
+    uint32_t age_us; /* The time since the transaction first began. Older transactions get a lock first. */
+    uint8_t intent;  /* enum lock_intent */
     uint8_t retries; /* How often nodes have aborted this transaction. Each time doubles the grace period. */
     bool waits;
     bool applies;

@@ -45,6 +45,7 @@ static Gureum__LockRequest lock_request_encode(struct encoder *e, const struct l
     body.id_origin = lock->id.origin;
     body.primary = wire_key(e, lock->primary);
     body.intent = lock->intent;
+    body.age_us = lock->age_us;
     body.retries = lock->retries;
     body.waits = lock->waits;
     body.applies = lock->applies;
@@ -62,6 +63,7 @@ static struct lock_request lock_request_decode(struct decoder *d, const Gureum__
         .id = {b->id_hlc, b->id_origin},
         .primary = wire_take_prefix(d, b->primary),
         .intent = wire_take_u8(d, b->intent, LOCK_INTENT_DELETE),
+        .age_us = b->age_us,
         .retries = wire_take_u8(d, b->retries, UINT8_MAX),
         .waits = b->waits != 0,
         .applies = b->applies != 0,

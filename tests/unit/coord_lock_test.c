@@ -265,6 +265,23 @@ static void waiters_are_served_in_order_and_share_the_round_of_the_release(void 
     assert_value(reply_to(third), "2");
 }
 
+static void an_older_transaction_passes_younger_waiters(void **state)
+{
+    struct stamp holder = lock_primary(A, 1, "1");
+    uint32_t oldest = ask(A, lock_request(2), "2");
+    run_for_ms(c, 100);
+    uint32_t youngest = ask(A, lock_request(3), "3");
+    run_for_ms(c, 10);
+    struct msg_request request = lock_request(4);
+    request.lock.age_us = 50 * MS;
+    uint32_t older = ask(A, request, "4");
+    release(A, holder, false);
+    release(A, granted(oldest), false);
+    assert_false(c->replied[youngest]);
+    release(A, granted(older), false);
+    granted(youngest);
+}
+
 static void a_waiter_polls_slowly_and_sees_a_release_through_another_node(void **state)
 {
     struct stamp holder = lock_primary(A, 1, "1");
@@ -459,6 +476,7 @@ int main(void)
         TEST(a_release_cannot_contradict_the_primary),
         TEST(a_repeated_commit_learns_the_outcome_after_the_lock_is_gone),
         TEST(waiters_are_served_in_order_and_share_the_round_of_the_release),
+        TEST(an_older_transaction_passes_younger_waiters),
         TEST(a_waiter_polls_slowly_and_sees_a_release_through_another_node),
         TEST(a_write_that_waited_long_is_applied_once_without_the_replicas_memory),
         TEST(two_waiting_copies_of_a_write_are_applied_once),
