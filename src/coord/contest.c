@@ -73,6 +73,7 @@ void contest_remove(struct updates *u, struct contest *c, struct asker *a)
 {
     list_remove(&a->link);
     c->count--;
+    waiter_uncount(u, a);
     u->bytes -= a->weight_bytes;
 }
 

@@ -34,6 +34,7 @@ struct asker {
     struct modify change;
     uint64_t weight_bytes;
     bool omits_value;
+    bool counted; /* It is included in `waiting_by_conn`. */
     bool blocked; /* The latest batch left the key locked against this request. */
     /* recall.c */
     struct stamp stamp;  /* its client's: what tells it from all others */
@@ -112,6 +113,7 @@ struct updates {
     struct streaks streaks;
     struct stragglers stragglers;
     struct resolver resolver;
+    struct map waiting_by_conn; /* The number of requests that wait for locks, as a uint32_t. */
     struct heap timers;
     struct contest *contests[CONTEST_SLOTS];
     struct contest *by_token[CONTEST_SLOTS];
@@ -156,6 +158,9 @@ void waiter_block(struct updates *u, const struct step *at, struct contest *c, s
 
 /* Refuses and frees a blocked request whose deadline is near. Returns whether it did. */
 bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, struct asker *a);
+
+void waiter_uncount(struct updates *u, struct asker *a);
+void waiters_deinit(struct updates *u);
 
 void waiters_unblock(struct contest *c);
 bool waiters_all_blocked(const struct contest *c);

@@ -48,6 +48,7 @@ void updates_destroy(struct updates *u)
         streaks_deinit(&u->streaks);
         stragglers_deinit(&u->stragglers);
         resolver_deinit(&u->resolver);
+        waiters_deinit(u);
     }
     free(u);
 }
@@ -556,4 +557,5 @@ void updates_check(const struct updates *u)
         active += c->phase != PHASE_FREE;
     }
     KV_ASSERT(active == u->active && (active || u->bytes == 0));
+    KV_ASSERT(active || map_count(&u->waiting_by_conn) == 0);
 }

@@ -65,6 +65,9 @@ void updates_sweep(struct updates *u, const struct step *at, struct bytes key);
 /* MSG_RESPONSE with an id of ID_UPDATE, which answers a request of the resolver (coord/resolver.h). */
 void updates_resolver_answer(struct updates *u, const struct step *at, const struct message *m);
 
+/* The number of unanswered requests of this connection that have had to wait for a lock. */
+uint32_t updates_lock_waiters(const struct updates *u, uint64_t conn);
+
 /* Drops the LOCKs that wait on behalf of this connection, since nobody would release their locks. */
 void updates_connection_closed(struct updates *u, uint64_t conn);
 

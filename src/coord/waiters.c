@@ -1,6 +1,8 @@
 /* Requests that wait for a lock. They stay in the queue of their key's contest (contest_batch.c), which is parked while nothing
  * else is to be done. The holder's next request resumes the contest. A parked contest also polls the replicas, because the
  * release may go through another coordinator. */
+#include <stdlib.h>
+
 #include "coord/contest.h"
 #include "kv_error.h"
 
@@ -48,6 +50,47 @@ static bool is_overdue(struct contest *c, const struct step *at, const struct lo
            (at->hlc > lock->acquired_hlc && at->hlc - lock->acquired_hlc >= hlc_from_ms(grace_us / 1000));
 }
 
+uint32_t updates_lock_waiters(const struct updates *u, uint64_t conn)
+{
+    const uint32_t *count = map_get(&u->waiting_by_conn, conn);
+    return count ? *count : 0;
+}
+
+static void count_waiter(struct updates *u, struct asker *a)
+{
+    uint32_t *count = map_get(&u->waiting_by_conn, a->from.conn);
+    if (!count) {
+        count = calloc(1, sizeof *count);
+        if (!count || map_set(&u->waiting_by_conn, a->from.conn, count) != KV_OK) {
+            free(count);
+            return;
+        }
+    }
+    ++*count;
+    a->counted = true;
+}
+
+void waiter_uncount(struct updates *u, struct asker *a)
+{
+    uint32_t *count = a->counted ? map_get(&u->waiting_by_conn, a->from.conn) : NULL;
+    a->counted = false;
+    if (count && --*count == 0)
+        free(map_remove(&u->waiting_by_conn, a->from.conn));
+}
+
+static void free_count(uint64_t conn, void *count, void *arg)
+{
+    (void)conn;
+    (void)arg;
+    free(count);
+}
+
+void waiters_deinit(struct updates *u)
+{
+    map_each(&u->waiting_by_conn, free_count, NULL);
+    map_deinit(&u->waiting_by_conn);
+}
+
 void waiter_block(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
                   const struct lock *lock)
 {
@@ -59,6 +102,8 @@ void waiter_block(struct updates *u, const struct step *at, struct contest *c, s
     }
     u->counters.lock_waits += !a->change.waited;
     a->change.waited = true;
+    if (!a->counted)
+        count_waiter(u, a);
     waiter_expire(u, at, c, a);
 }
 

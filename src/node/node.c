@@ -204,6 +204,16 @@ const struct ring_value *node_ring_value(const struct node *n)
     return n->ring ? &n->ring->value : NULL;
 }
 
+uint32_t node_lock_waiters(const struct node *n, uint64_t conn)
+{
+    return n->updates ? updates_lock_waiters(n->updates, conn) : 0;
+}
+
+uint64_t node_lock_waits(const struct node *n)
+{
+    return n->updates ? updates_counters(n->updates).lock_waits : 0;
+}
+
 bool node_serving(const struct node *n)
 {
     return n->ring && n->self && !snapshot_waiting(n);

@@ -134,6 +134,12 @@ const struct ring *node_ring(const struct node *n);             /* NULL: none ye
 const struct ring_value *node_ring_value(const struct node *n); /* likewise */
 bool node_serving(const struct node *n); /* a member of a formed ring that may take requests */
 
+/* The number of requests of a client's connection that wait for the lock of a transaction. */
+uint32_t node_lock_waiters(const struct node *n, uint64_t conn);
+
+/* How many requests have ever begun such a wait. */
+uint64_t node_lock_waits(const struct node *n);
+
 /* Whether a member is in another data centre. */
 bool node_is_remote(const struct node *n, uint32_t member);
 

@@ -43,6 +43,7 @@ void conn_close(struct conn *c)
     list_remove(&c->dirty);
     list_remove(&c->stranger);
     list_remove(&c->waiting);
+    list_remove(&c->pause);
     list_remove(&c->wan.severed);
     conn_read_reset(c);
     conn_write_count(c);

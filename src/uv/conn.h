@@ -12,7 +12,8 @@
  *
  * Bounds on what is sent:
  *   - a client with CONN_PAUSE_BYTES of answers waiting is not read from until it has taken half of them; nor
- *     is one whose outstanding answers may be more than CONN_WINDOW_BYTES, going by the last ones;
+ *     is one whose outstanding answers may be more than CONN_WINDOW_BYTES, going by the last ones. Requests
+ *     that wait for the lock of a transaction do not count;
  *   - an answer whose value finds no room in the queue is sent without it, as `overloaded`;
  *   - what waits to be written is bounded for each connection, and for all clients together: above
  *     OUTPUT_MAX_BYTES the client with most is closed;
@@ -70,6 +71,7 @@ struct conn {
     struct wan_conn wan;
     /* Reading: one frame at a time. */
     bool paused;         /* for it does not read its answers */
+    struct list pause;   /* In shell->paused. */
     struct list waiting; /* in a pool's line, or in shell->resumed */
     struct buf held;     /* received, but not looked at while it waits or is paused */
     uint64_t stranger_bytes;

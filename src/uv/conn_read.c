@@ -153,6 +153,8 @@ static void consume(struct conn *c, struct bytes in)
            (in.len > 0 || (c->in.header_have == WIRE_HEADER_BYTES && !c->in.begun))) {
         if (c->in.header_have == 0 && conn_crowded(c)) {
             c->paused = true;
+            list_remove(&c->pause);
+            list_push_back(&c->shell->paused, &c->pause);
             hold(c, in);
             return;
         }

@@ -36,14 +36,27 @@ void conn_bound_answer(struct conn *c, struct message *m)
         m->read_reply.status = KV_E_OVERLOADED;
 }
 
+static bool exceeds_window(const struct conn *c, uint32_t requests)
+{
+    return requests > CONN_WINDOW_MIN && (uint64_t)requests * c->answer_bytes > CONN_WINDOW_BYTES;
+}
+
+/* Requests that wait for a lock do not count, because the request that releases the lock may be behind them. */
+static bool owes_too_much(const struct conn *c)
+{
+    if (!exceeds_window(c, c->unanswered))
+        return false;
+    uint32_t waiting = node_lock_waiters(c->shell->node, c->self.conn);
+    return waiting < c->unanswered && exceeds_window(c, c->unanswered - waiting);
+}
+
 /* Clients only: if members did that to each other, both might wait for ever. */
 bool conn_crowded(const struct conn *c)
 {
     if (!c->accepted || c->member)
         return false;
     size_t queued_max = c->paused ? CONN_PAUSE_BYTES / 2 : CONN_PAUSE_BYTES;
-    return conn_queued(c) > queued_max ||
-           (c->unanswered > CONN_WINDOW_MIN && (uint64_t)c->unanswered * c->answer_bytes > CONN_WINDOW_BYTES);
+    return conn_queued(c) > queued_max || owes_too_much(c);
 }
 
 static bool is_refusal(const struct message *m)
@@ -168,6 +181,7 @@ void conn_flush(struct conn *c)
         conn_close(c);
     } else if (c->paused && !conn_crowded(c)) {
         c->paused = false;
+        list_remove(&c->pause);
         list_push_back(&s->resumed, &c->waiting);
         s->feed_wanted = true;
     }

@@ -197,6 +197,19 @@ static void feed(struct shell *s)
         s->feed_wanted = true;
 }
 
+/* A request that begins to wait for a lock makes room on its connection, although no answer is written. */
+static void reconsider_paused(struct shell *s)
+{
+    if (list_empty(&s->paused) || s->lock_waits == node_lock_waits(s->node))
+        return;
+    s->lock_waits = node_lock_waits(s->node);
+    list_each (it, &s->paused) {
+        struct conn *c = container_of(it, struct conn, pause);
+        if (!list_linked(&c->dirty) && !conn_crowded(c))
+            list_push_back(&s->dirty, &c->dirty);
+    }
+}
+
 /* The end of a turn: disk first, since its completions make more output, then one write per connection. */
 static void end_turn(struct shell *s)
 {
@@ -207,6 +220,7 @@ static void end_turn(struct shell *s)
     }
     if (s->feed_wanted)
         feed(s);
+    reconsider_paused(s);
     struct list *node;
     while ((node = list_pop_front(&s->dirty)) != NULL)
         conn_flush(container_of(node, struct conn, dirty));
@@ -381,9 +395,9 @@ int shell_start(struct shell *s, uv_loop_t *loop, const struct shell_options *op
         s->options.stall_us = FRAME_STALL_MAX_US;
     s->pools[0].max_bytes = RECEIVE_CLIENTS;
     s->pools[1].max_bytes = s->pools[2].max_bytes = RECEIVE_MAX_BYTES - RECEIVE_CLIENTS;
-    struct list *const lists[] = {&s->dirty,           &s->resumed,          &s->strangers,
-                                  &s->delayed,         &s->pools[0].waiting, &s->pools[1].waiting,
-                                  &s->pools[2].waiting};
+    struct list *const lists[] = {
+        &s->dirty,   &s->paused,           &s->resumed,          &s->strangers,
+        &s->delayed, &s->pools[0].waiting, &s->pools[1].waiting, &s->pools[2].waiting};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);
     map_init(&s->peers);

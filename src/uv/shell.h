@@ -135,6 +135,8 @@ struct shell {
     struct map peers;      /* member id -> struct dialled */
     struct names names;
     struct list dirty;            /* have output */
+    struct list paused;           /* Connections that are not read from until their answers have left. */
+    uint64_t lock_waits;          /* node_lock_waits, when `paused` was last examined. */
     struct list resumed;          /* read on in this turn: their answers have been taken */
     struct receive_pool pools[3]; /* of clients, of members, of members in other data centres */
     bool feed_wanted;             /* a connection may be able to read on */

@@ -143,6 +143,22 @@ def commit_both(client, value):
     raise Failure("STATUS_CONDITION")
 
 
+def commit_behind_waiters(client):
+    """A node that stopped reading the connection would answer the waiters first, by aborting the transaction."""
+    lock = client.lock(b"t/hot", b"1", client.clock.next(), retries=3)
+    node = Connection(client.addresses[0], client.clock)
+
+    def update(what, **fields):
+        return pb.Request(op=pb.OP_UPDATE, key=b"t/hot", row=client.new_row(b""), update=pb.Update(what=what),
+                          timeout_us=20_000_000, **fields)
+
+    for request_id in range(100, 400):
+        node.send(pb.MSG_REQUEST, request_id, update(pb.UPDATE_READ))
+    reply, _ = node.call(pb.MSG_REQUEST, update(pb.UPDATE_COMMIT, lock=pb.LockRequest(**lock)))
+    client.step(b"t/hot", pb.UPDATE_RELEASE, applies=reply.status == pb.STATUS_OK, **lock)
+    return reply.status
+
+
 def transactions(client):
     def both():
         return [client.get(key, pb.REQ_STRICT) for key in (b"t/b", b"t/a")]
@@ -157,6 +173,7 @@ def transactions(client):
     equals("a strict get aborts a transaction that was abandoned before its commit", [b"2", b"2"], both())
     equals("that transaction cannot commit any more", "STATUS_CONDITION",
            failure_of(client.commit, b"t/a", primary, {b"t/b": secondary}))
+    equals("a commit is not held up by waiters on its own connection", pb.STATUS_OK, commit_behind_waiters(client))
     equals("a malformed commit record is refused", "STATUS_INVALID",
            failure_of(client.step, b"t/a", pb.UPDATE_COMMIT, b"record", **primary))
 
