@@ -238,7 +238,7 @@ exits "JSON of status" 0 '^\{"cluster":"gureum","seen_by":"n2","topology":"ring"
     kvcli --json --via n2 status
 exits "and of the ring's change" 0 '"epoch":1,"phase":"stable","queue":\[\],"health":\{' kvcli --json --via n2 status
 exits "JSON of ring" 0 '^\{"ring_hash":"[0-9a-f]{16}",.*"partitions":4096,"replicas":3,"max_over_mean":1\.0,"members":\[\{"name":"n1"' kvcli --json ring
-exits "JSON of where" 0 '^\{"key":"k","token":"[0-9a-f]{16}","partition":[0-9]+,"homes":\["n[1-3]","n[1-3]","n[1-3]"\],"fallbacks":\[\],"moving":\[\]\}$' kvcli --json where k
+exits "JSON of where" 0 '^\{"key":"k","token":"[0-9a-f]{16}","partition":[0-9]+,"homes":\["n[1-3]","n[1-3]","n[1-3]"\],"fallbacks":\[\],"moving":\[\],"datacenter_of":\{("n[1-3]":"default",?){3}\}\}$' kvcli --json where k
 exits "JSON of stats" 0 '^\{"node":"n3",.*"hints_waiting":0' kvcli --json stats n3
 exits "JSON of explain" 0 '"trace":\[\{"at_us":[0-9]+,"by":"client","node":"n[1-3]","text":"client sends the request to n[1-3]","kind":"send"\},.*"text":"decides: ok"' kvcli --json explain get k
 

@@ -38,9 +38,10 @@ up released --nodes 4 --replicas 2 --sync none
 restart_with "$OLD" 4
 soon_exits "a new node refuses the change" 6 'need Gureum 0.4.0 or later on every member' kvcli --via n1 replication set 3
 exits "the old node is not asked" 6 'need Gureum 0.4.0 or later on every member' kvcli --via n4 replication set 3
-start_job kvd --name early --data "$TMP/early" --listen "127.0.0.1:$(($(redis_port 1) + 50))" --datacenter us \
+is_refused() { cat "$TMP/early.log" && grep -q 'event=join_refused.*status=unsupported' "$TMP/early.log"; }
+start_job kvd --name early --data "$TMP/early" --listen "127.0.0.1:$(($(redis_port 1) - 60))" --datacenter us \
     --join "$(addr_of 4)" 2>"$TMP/early.log"
-soon "a node with a data centre is not let in" 30 grep -q 'event=join_refused.*status=unsupported' "$TMP/early.log"
+soon "a node with a data centre is not let in" 30 is_refused
 kill -TERM "$job"
 wait "$job"
 exits "and no old node has taken it for a member without one" 0 '"epoch":1,' kvcli --json ring

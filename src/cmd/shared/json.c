@@ -163,7 +163,6 @@ static json_t *member_json(const struct kv_member *m, const char *datacenter, bo
     snprintf(id, sizeof id, "%u", m->id);
     json_t *o =
         json_pack("{s:s, s:s, s:s, s:s}", "name", m->name, "id", id, "addr", m->address, "zone", m->zone);
-    json_object_set_new(o, "datacenter", json_string(datacenter));
     if (with_state)
         json_object_set_new(o, "state", json_string(state_word(m->state)));
     json_object_set_new(o, "ring", json_string(ring_word(m)));
@@ -174,6 +173,7 @@ static json_t *member_json(const struct kv_member *m, const char *datacenter, bo
         json_object_update_new(o, json_pack("{s:i, s:i, s:I}", "partitions_done", (int)m->partitions_done,
                                             "partitions_total", (int)m->partitions_total, "moved_bytes",
                                             (json_int_t)m->moved_bytes));
+    json_object_set_new(o, "datacenter", json_string(datacenter));
     return o;
 }
 
