@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers |
-                       --prometheus | --kubernetes | --playground] [--user] [--list]
+                       --prometheus | --kubernetes | --playground | --queues] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -22,6 +22,7 @@ exits with status 0 if nothing is missing.
   --web        install only a browser and, if npm is available, the npm modules of the gateway tests (in build/node)
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
+  --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
@@ -82,6 +83,9 @@ PLAYGROUND_PACKAGES=(
 CONTRAST_PACKAGES=(
     gnuplot-nox # plots
 )
+QUEUE_PACKAGES=(
+    python3-celery python3-redis ruby-sidekiq php-cli php-redis php-laravel-framework
+)
 DNS_SERVER_PACKAGES=(
     bind9 knot # never installed, because that would start them on port 53
 )
@@ -108,6 +112,7 @@ for word; do
     --web) packages=("${WEB_PACKAGES[@]}"); web=yes ;;
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
+    --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages=(prometheus); user=yes private=build/prometheus ;;
     --kubernetes) install_kubernetes; exit ;;
@@ -178,6 +183,8 @@ is_provided() {
     python3-*) has_module "$(tr - _ <<<"${1#python3-}")" ;;
     php-cli) has php ;;
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;
+    php-laravel-framework) php -r 'exit((int)!stream_resolve_include_path("Illuminate/autoload.php"));' 2>/dev/null ;;
+    ruby-sidekiq) has sidekiq ;;
     clang-format-14 | clang-tidy-14) has "$1" || has "${1%-14}" ;;
     libclang-rt-14-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
     wasi-libc | libclang-rt-14-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;

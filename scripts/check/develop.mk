@@ -12,6 +12,7 @@ CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 LONG_TESTS = return cable $(basename $(notdir $(shell grep -lE "KV_LONG|KV_HOSTILE" tests/cluster/*_test.sh)))
 
 test-long: all $(TOOLS) ## run the tests that take hours: malformed input, upgrade from 0.1.0, scaling under load, long simulations and fuzzing
+	@scripts/deps.sh --queues || echo "the test of Celery, Sidekiq and Laravel is skipped"
 	@for t in $(LONG_TESTS); do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
 	@for r in f693ebd 3e7f7cb; do KV_RELEASE=$$r scripts/run-tests.sh --build $(BUILD) --match upgrade cluster || exit; done
 	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
