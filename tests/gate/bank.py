@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Sixteen clients transfer money among ten accounts, and read all accounts, while the caller injects faults. Prints TAP.
+"""Sixteen clients transfer money among ten accounts and audit the total, while the caller injects faults. Prints TAP.
 
 usage: bank.py HISTORY REDIS_PORT:HTTP_PORT...
 
