@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Every assignment's reference solution scores 100, its starting file scores 0, and its typical mistakes are caught.
 # Real nodes run on each reference solution. KV_LONG=1 grades with all seeds, public and secret.
+# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -2,7 +2,7 @@
 # The image of scripts/Containerfile: it is built, five nodes run from it with 256 MiB each and more data than that, and
 # `gureum up` starts a cluster inside one container. Then the Compose and Kubernetes files are started.
 # No registry is asked: the base is made from Debian's packages.
-# modes: release
+# modes: none
 # long
 # shellcheck disable=SC2154 # lib.sh sets out
 # shellcheck source-path=SCRIPTDIR source=lib.sh

@@ -2,6 +2,7 @@
 # The replication factor is raised and lowered, and a data centre is added and retired, under load and with a node killed in
 # each change. With KV_LONG=1 each change has two steps, there is more data, Redis clients run too, and tombstones are collected.
 # modes: asan
+# long
 # shellcheck disable=SC2154 # lib.sh sets out, err, status and job
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -10,6 +10,12 @@ up txn --nodes 3
 URL=http://localhost:$(http_port 1)
 TAB=$'\t'
 post() { curl -sS --max-time $((30 * PATIENCE)) -w '%{http_code}' "$URL/txn" --data-binary "$@"; }
+
+matches "POST /txn refuses If-Match" '400$' "$(post '{"reads":["path"]}' -H 'If-Match: *')"
+printf '%s\n' 'put path "C:\temp\"x"' >"$TMP/quoted"
+soon_exits "a file of clauses is read" 0 '' kvcli txn "@$TMP/quoted"
+equals "double quotes keep a backslash, as in a shell" 'C:\temp"x' "$(kvcli get --strict path)"
+must kvcli txn del path
 stamp_of() { kvcli --json get "$1" | grep -Po '"stamp":"\K[^"]+'; }
 # Prints the values of the keys in one line, with - for an absent key.
 values() {

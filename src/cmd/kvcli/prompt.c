@@ -48,7 +48,7 @@ int cli_split_words(char *line, char **words, int max)
                 p += end - p - 1;
             } else if (quote ? *p == quote : (*p == '\'' || *p == '"')) {
                 quote = quote ? 0 : *p;
-            } else if (*p == '\\' && quote != '\'' && p[1]) {
+            } else if (*p == '\\' && quote != '\'' && p[1] && (!quote || strchr("\"\\$`", p[1]))) {
                 *out++ = *++p;
             } else {
                 *out++ = *p;

@@ -72,6 +72,12 @@ void http_txn(struct http_request *q)
 {
     const struct kv_request request = {
         .via = MHD_lookup_connection_value(q->connection, MHD_GET_ARGUMENT_KIND, "via")};
+    if (MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, "If-Match") ||
+        MHD_lookup_connection_value(q->connection, MHD_HEADER_KIND, "If-None-Match")) {
+        refuse(q, KV_E_INVALID,
+               "a transaction has its conditions in the body, not in If-Match or If-None-Match");
+        return;
+    }
     struct txn_draft draft;
     txn_draft_init(&draft);
     int rc = json_txn_parse(buf_bytes(&q->body), &draft);
