@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "kv_error.h"
 
 static uint32_t min_u32(uint32_t a, uint32_t b)
@@ -13,6 +14,7 @@ static uint32_t min_u32(uint32_t a, uint32_t b)
 
 static int allocate(struct ring_lists *l, uint32_t homes, uint32_t members)
 {
+    KV_ASSERT(members > 0 && l->of.member_count > 0 && l->of.partitions > 0);
     l->homes = homes;
     l->width = min_u32(PREFERENCE_MAX, members);
     l->table = calloc((size_t)l->of.partitions * l->width, sizeof *l->table);
