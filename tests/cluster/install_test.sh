@@ -35,7 +35,7 @@ bash -c '. "$1/share/bash-completion/completions/kvcli"
     COMP_WORDS=(kvcli --via n2 st) COMP_CWORD=3; _kvcli; echo "${COMPREPLY[@]}"
     COMP_WORDS=(kvcli --via = n1 scan --l) COMP_CWORD=5; _kvcli; echo "${COMPREPLY[@]}"
     COMP_WORDS=(kvcli node re) COMP_CWORD=2; _kvcli; echo "${COMPREPLY[@]}"' - "$ROOT" >"$TMP/completed"
-equals "bash completes commands" "status stats --limit remove replace" "$(xargs <"$TMP/completed")"
+equals "bash completes commands" "status stats --local-quorum --limit remove replace" "$(xargs <"$TMP/completed")"
 for file in share/doc/gureum/README.md share/doc/gureum/LICENSE include/kv_error.h; do check "$file is there" test -s "$ROOT/$file"; done
 
 # ---- GNU's names, and back ----

@@ -133,11 +133,14 @@ static void damage_is_refused_or_harmless(void **state)
 static void the_largest_row_fits(void **state)
 {
     static char key[KEY_MAX_BYTES];
+    const uint32_t size =
+        2 * VALUE_MAX_CEILING_BYTES + WRAPPED_EXTRA_MAX_BYTES; /* A locked row has two values. */
     struct page_entry e = {.key = bytes_of(key, sizeof key),
                            .row = {.kind = ROW_REGISTER,
-                                   .raw_size = VALUE_MAX_CEILING_BYTES,
+                                   .flags = ROW_WRAPPED | ROW_LOCKED,
+                                   .raw_size = size,
                                    .stamp = {1, 1},
-                                   .payload = blob_create(VALUE_MAX_CEILING_BYTES)}};
+                                   .payload = blob_create(size)}};
     assert_int_equal(pack_row_bytes(e.key, &e.row), PACK_MAX_BYTES);
     row_release(&e.row);
 }
