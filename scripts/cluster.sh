@@ -98,7 +98,8 @@ Examples:
   $ME up --nodes 7 --replicas 5
   $ME kill 2 n3 && $ME wait dead 2 3
   $ME up --dir /tmp/second --base-port 8600   # a second cluster
-  $ME up --datacenters eu:3,us:3 --latency 60 && $ME partition eu/us
+  $ME up --datacenters eu:3,us:3 --latency 60
+  $ME partition eu/us
   $ME add && $ME remove 2     # replace n2 with n6
 
 Exit status: 0 success, 1 failure, 2 usage error.

@@ -21,7 +21,11 @@ const seen = (page, name, word) => page.getByRole('button', { name: new RegExp(`
 // Of the last 30 s, in which a busy machine may have kept some waiting.
 const allAnswered = (page) => page.waitForFunction(() => document.getElementById('available')?.textContent === '100 %');
 
-const tops = (page) => page.$$eval('main > section:not([hidden])', (list) => list.map((it) => Math.round(it.getBoundingClientRect().top + scrollY)));
+// Sticky panels move when a click scrolls the page, so positions are measured at the top of the page.
+const tops = (page) => page.$$eval('main > section:not([hidden])', (list) => {
+    globalThis.scrollTo(0, 0);
+    return list.map((it) => Math.round(it.getBoundingClientRect().top + scrollY));
+});
 
 async function order(page, name, deed) {
     if (name) await node(page, name).click();
