@@ -77,7 +77,7 @@ Options of up:
   --replicas N         replication factor, 1 to 7 (default: 3); with data
                        centres, the factor of each, or a list: eu=2,us=2,ap=1
   --datacenters LIST   data centres and their numbers of nodes: eu:3,us:3
-  --latency MS         one-way delay between data centres, 0 to $LATENCY_MAX (default: 0)
+  --latency MS         one-way delay between sites, 0 to $LATENCY_MAX (default: 0)
   --local-quorum       the gateways and DNS servers use local quorums
   --topology T         ring (default), or central or directory with n1 as hub
   --sync MODE          when to fsync writes: always (default), interval or none

@@ -45,7 +45,6 @@ static void deliver_frame(struct shell *s, struct delayed *d)
         return;
     m.from = c->member;
     struct event e = {.type = EV_MESSAGE, .message = {.from = c->self, .message = &m}};
-    activity_message(s->activity, c);
     shell_step(s, &e);
     message_release(&m);
 }

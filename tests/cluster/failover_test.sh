@@ -56,7 +56,7 @@ if [ -n "${WRITERS[redis-py-sentinel]:-}" ]; then
     sed -n '/^```python/,/^```$/{/```/!p}' "$TOP/README.md" |
         sed "s/7701, 7702, 7703/${sentinel_ports[0]}, ${sentinel_ports[1]}, ${sentinel_ports[2]}/" >"$TMP/tour.py"
     equals "the README's program has five lines" 5 "$(lines_of "$TMP/tour.py")"
-    ! grep -qw 7701 "$TMP/tour.py" || die "the README's ports are replaced"
+    grep -q "${sentinel_ports[0]}, ${sentinel_ports[1]}" "$TMP/tour.py" || die "the README's ports are replaced"
     start_job "${KV_PYTHON:-/usr/bin/python3}" "$TMP/tour.py" >"$TMP/tour.log" 2>&1
     tour=$job
 fi
