@@ -367,9 +367,12 @@ const struct client_event *client_next_event(struct client *c)
         struct kv_follower *f = container_of(it, struct kv_follower, link);
         if (f->ended)
             continue;
-        bool reset = fill_reset(c, f);
-        struct known_key *e = reset ? NULL : known_next(&f->known);
-        if (!reset && !e && !fill_word(c, f))
+        struct known_key *e = known_next(&f->known);
+        if (e && e->rewound && f->reset == RESET_NONE)
+            f->reset = RESET_DUE;
+        if (fill_reset(c, f))
+            e = NULL;
+        else if (!e && !fill_word(c, f))
             continue;
         c->follow.teller = f;
         c->follow.event.told = f->told;

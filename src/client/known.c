@@ -187,6 +187,7 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
     e->disputed = false;
     if (newer == 0 && !e->absent)
         return KV_OK;
+    e->rewound |= e->told && !stamp_is_zero(r->ballot) && stamp_cmp(r->row.stamp, e->stamp) < 0;
     e->stamp = r->row.stamp;
     e->live = live;
     e->expired = !(r->row.flags & ROW_TOMBSTONE);
@@ -252,7 +253,7 @@ void known_told(struct known *k, struct known_key *e)
     bool put = known_is_put(e);
     e->told |= put || e->missed;
     e->shown = put;
-    e->missed = false;
+    e->missed = e->rewound = false;
     drop_value(e);
     if (put && !e->live)
         return; /* The key stays first in `news`: its end is the next event. */

@@ -9,8 +9,8 @@
  * comes to that node, which tells of it.
  *
  * There are two additions. A key that appears and dies between two events is still reported (`unsent`, `missed`). A key
- * returns to an older version if the cluster has lost the newer one (`rewinds`), or if the newer one was a plain write that
- * lost to a transaction's lock (`ballot`). */
+ * returns to an older version if the cluster has lost the newer one (`rewinds`), or if the newer one was a plain or undecided
+ * write that lost to a transaction's lock (`ballot`). */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H
 
@@ -44,6 +44,7 @@ struct known_key {
     bool absent;         /* no node had it: the same row may yet turn up */
     bool unsent;         /* `row` holds a put that has not been reported. */
     bool missed;         /* The key's end is to be reported although no put was. */
+    bool rewound;        /* A lock has undone a version, so a reset must precede the key's next event. */
     uint32_t key_len;
     uint8_t key[];
 };

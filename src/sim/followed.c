@@ -51,12 +51,25 @@ static void wrong(struct followed *f, const char *what, const struct kv_event *e
     sim_say(f->sim, 0, "%s", f->wrong);
 }
 
+/* A version that only a minority has accepted can lose to a transaction's lock, which shows the previous version again. */
+static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
+{
+    for (uint32_t i = 1; bytes_starts_with(key, bytes_str(BANK_PREFIX)) && i <= s->config.nodes; i++) {
+        const struct row *row = sim_store_row(sim_store(s, i), key);
+        if (row && stamp_cmp(row->stamp, stamp) > 0)
+            return true;
+    }
+    return false;
+}
+
 /* A watch may give up a reported version only if no disk has that version, or after it has waited for
  * unreachable nodes. KV_EVENT_CUT_OFF comes FOLLOW_SAY_US into that wait. */
 static bool may_give_up(const struct follower *f, struct bytes key, struct stamp stamp)
 {
     struct sim *s = f->all->sim;
     if (!f->ready && s->now_us - f->cut_off_us >= FOLLOW_UNREACHABLE_US - FOLLOW_SAY_US)
+        return true;
+    if (is_superseded(s, key, stamp))
         return true;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row =
@@ -90,14 +103,12 @@ static void on_event(const struct kv_event *e, void *arg)
             : e->kind == KV_EVENT_DELETED ? "deleted"
                                           : "expired",
             (unsigned long long)stamp.hlc);
-    /* A write that is not decided yet can lose to a later lock, which shows the version before that write again. */
-    bool lockable = bytes_starts_with(bytes_of(e->key, e->key_len), bytes_str(BANK_PREFIX));
-    if ((order < 0 && !f->rewinds && !lockable) || (put && there && order == 0))
+    if ((order < 0 && !f->rewinds) || (put && there && order == 0))
         wrong(f->all, "of an older version", e, before);
     if (!put && !there && order <= 0)
         wrong(f->all, "twice that a key is gone", e, before);
     bool undone = order < 0 || (e->kind == KV_EVENT_DELETED && order == 0);
-    if (undone && f->rewinds && !lockable && !may_give_up(f, bytes_of(e->key, e->key_len), before))
+    if (undone && f->rewinds && !may_give_up(f, bytes_of(e->key, e->key_len), before))
         wrong(f->all, "that a version is lost which a node still has", e, before);
     r->stamp = stamp;
     row_release(&r->row);

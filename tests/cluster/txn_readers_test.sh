@@ -138,6 +138,7 @@ has_converged() { kvcli -r 3 get late/{10..39} && [ "$(kvcli --via n3 get --loca
 soon "late puts lose to locks that only read the keys" 30 has_converged
 last_events() { grep -Po '"key":"\K[^"]+","value":"[^"]+' "$TMP/late" | tac | sort -s -u -t'"' -k1,1 | sed 's/.*"//' | uniq -c | xargs; }
 soon_exits "the watcher ends with the values that survived" 0 '^30 old$' last_events
+check "it has announced the older versions" grep -q '"cut_off".*older versions' "$TMP/late"
 soon_exits "and the session can still read its key" 0 '^old$' kvcli --session "$TMP/session" get late/10
 
 # ---- crashed clients ----

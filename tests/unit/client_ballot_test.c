@@ -10,15 +10,21 @@
 
 #define NO_EVENT 0
 
-/* Returns the version of the event that the row causes. */
-static uint64_t receive(struct known *k, uint64_t version, uint64_t ballot)
+/* Returns the key if an event is due. */
+static struct known_key *take(struct known *k, uint64_t version, uint64_t ballot)
 {
     struct known_row row = {.key = bytes_str("k"),
                             .row = {.kind = ROW_REGISTER, .stamp = {version, 0}},
                             .news = true,
                             .ballot = {ballot, 0}};
     assert_int_equal(known_take(k, &row, 100), KV_OK);
-    struct known_key *e = known_next(k);
+    return known_next(k);
+}
+
+/* Returns the version of the event that the row causes. */
+static uint64_t receive(struct known *k, uint64_t version, uint64_t ballot)
+{
+    struct known_key *e = take(k, version, ballot);
     if (!e)
         return NO_EVENT;
     known_told(k, e);
@@ -61,12 +67,26 @@ static void a_put_that_a_lock_replaces_is_taken_back(void **state)
     known_deinit(&k);
 }
 
+static void only_a_return_to_an_older_version_calls_for_a_reset(void **state)
+{
+    struct known k;
+    known_init(&k);
+    assert_int_equal(receive(&k, 7, 0), 7);
+    assert_false(take(&k, 9, 10)->rewound);
+    assert_int_equal(receive(&k, 9, 10), 9);
+    assert_true(take(&k, 7, 11)->rewound);
+    assert_int_equal(receive(&k, 7, 11), 7);
+    assert_false(take(&k, 12, 0)->rewound);
+    known_deinit(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_commit_is_an_event),
         cmocka_unit_test(a_put_that_arrives_after_a_later_lock_is_ignored),
         cmocka_unit_test(a_put_that_a_lock_replaces_is_taken_back),
+        cmocka_unit_test(only_a_return_to_an_older_version_calls_for_a_reset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
