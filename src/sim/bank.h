@@ -24,7 +24,8 @@ void bank_destroy(struct bank *b);
 /* No more operations begin. */
 void bank_end(struct bank *b);
 
-/* A disk has lost a row. That can tear any transaction, so the history is judged only up to this moment. */
+/* A rollback or a power cut has destroyed an acknowledged row. That can tear any transaction, so
+ * the history is judged only up to this moment. */
 void bank_lost(struct bank *b, struct bytes key);
 bool bank_is_excused(const struct bank *b, struct bytes key);
 

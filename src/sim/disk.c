@@ -90,9 +90,9 @@ void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
 {
     struct process *p = &s->processes[node];
     KV_ASSERT(!p->node);
+    s->tally.counts[TALLY_RESTORED]++;
     if (s->config.lost)
         sim_store_each(p->store, tell_lost, s);
-    s->tally.counts[TALLY_RESTORED]++;
     sim_store_destroy(p->store);
     p->store = backup;
     sim_store_observe(backup, s, node);

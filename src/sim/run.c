@@ -13,6 +13,8 @@
 /* The causal workload has few keys. With few partitions, damage and ring changes still hit them. */
 #define CAUSAL_PARTITIONS 16u
 
+#define LOSSY_BANK_EVERY 8u /* One bank run in this many may lose acknowledged commits. */
+
 const char *const run_invariants[] = {
     "formed",  "alive",    "members",  "ring",     "converged", "placed",  "settled",  "crossed", "purged",
     "risen",   "stamped",  "bounded",  "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
@@ -198,12 +200,29 @@ static enum sim_sync choose_sync(struct prng *prng)
     return dice < 7 ? SIM_SYNC_ALWAYS : dice < 9 ? SIM_SYNC_INTERVAL : SIM_SYNC_NONE;
 }
 
+/* Transactions survive a wiped or damaged disk, but neither a rollback nor the loss of unsynced writes. */
+static bool may_lose_commits(const struct sim *s)
+{
+    return s->tally.counts[TALLY_RESTORED] ||
+           (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
+}
+
+/* The loss of a commit ends the judged history. A few runs keep such faults, because locks must be removed even then. */
+static void spare_commits(struct run *r, struct sim_config *world)
+{
+    if (r->config->classes != FAULT_ALL || r->config->seed % LOSSY_BANK_EVERY == 0)
+        return;
+    r->result->classes &= ~FAULT_BIT(RESTORE);
+    if (r->result->classes & FAULT_BIT(POWER))
+        world->sync = SIM_SYNC_ALWAYS;
+}
+
 static void lost(struct bytes key, bool wiped, void *arg)
 {
     const struct run *r = arg;
     if (r->workload)
         workload_lost(r->workload, key, wiped);
-    if (r->bank)
+    if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
@@ -326,6 +345,8 @@ static void set_up(struct run *r)
         .ring_changes = ring_changes,
         .ring_changes_arg = r,
     };
+    if (config->workload == WORKLOAD_BANK && !config->scenario)
+        spare_commits(r, &world);
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);
     if (r->calm)

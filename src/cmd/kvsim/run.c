@@ -371,7 +371,8 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
     for (uint32_t c = 0; c < FAULT_CLASSES; c++) {
         bool wanted =
             o->classes >> c & 1u && !o->scenario && !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
-        if (!wanted || sum->tally.counts[fault_shows((enum fault_class)c)])
+        bool rare = c == FAULT_RESTORE && o->workload == WORKLOAD_BANK; /* It ends the judged history. */
+        if (!wanted || rare || sum->tally.counts[fault_shows((enum fault_class)c)])
             continue;
         fprintf(f, "the fault '%s' never fired\n", fault_word((enum fault_class)c));
         fired = false;
