@@ -128,8 +128,8 @@ struct kv_txn_condition kv_txn_unchanged(const struct kv_txn_entry *read);
 /* For tests and exercises: the points at which a transaction can be abandoned, as if its client had crashed there. */
 enum kv_txn_step {
     KV_TXN_STEP_NONE,
-    KV_TXN_STEP_PRIMARY_LOCKED, /* Only the first key in byte order is locked. */
-    KV_TXN_STEP_LOCKED,         /* All keys are locked. */
+    KV_TXN_STEP_PRIMARY_LOCKED, /* Only the first written key in byte order is locked. */
+    KV_TXN_STEP_LOCKED,         /* All written keys are locked. */
     KV_TXN_STEP_COMMITTED,      /* The commit is recorded in the first key, and no write is applied yet. */
     KV_TXN_STEP_APPLIED,        /* All keys but the first are written and unlocked. */
 };

@@ -123,7 +123,7 @@
 #define MUTANT_TXN_TABLE(X)                                                                          \
     X(txn_commit_ignores_id, "a commit succeeds although its primary lock is gone")                  \
     X(txn_primary_released_early, "the primary lock is released together with the other locks")      \
-    X(txn_reads_unlocked, "a key that a transaction only reads is not locked")                       \
+    X(txn_reads_before_locks, "a transaction reads its unlocked keys before it locks the others")    \
     X(txn_single_read, "a read of several keys does not read them a second time")                    \
     X(txn_reader_ignores_lock, "a linearizable read returns the old value of a locked key")          \
     X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list") \

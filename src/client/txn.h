@@ -3,11 +3,13 @@
  * The transaction runs in rounds. A round has at most one step for each key, and the next round begins when all steps
  * have ended. The state machine only chooses steps and interprets their answers; txn_runner.h turns them into requests.
  *
- *     without writes:  READ -> READ [-> READ]; if the keys keep changing, LOCK -> TRY_LOCKS -> VALIDATE
- *     with writes:     LOCK -> TRY_LOCKS -> COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY
- *     a busy key:      TRY_LOCKS -> BACK_OFF -> LOCK
+ *     the keys to lock:  LOCK -> TRY_LOCKS; after a busy key, BACK_OFF -> LOCK
+ *     the other keys:    READ [-> READ -> READ]
+ *     with writes:       COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY
+ *     without writes:    VALIDATE, if any key is locked
  *
- * A failure before the commit leads to DISCARD, and from there to the end or to a new attempt. */
+ * The first attempt locks only the keys that are written. A failure before the commit leads to DISCARD, and from there to
+ * the end or to a new attempt. So does contention on a key that is only read, which the next attempt then locks. */
 #ifndef CLIENT_TXN_H
 #define CLIENT_TXN_H
 
@@ -21,7 +23,8 @@
 enum txn_verb {
     TXN_NO_STEP,
     TXN_STEP_SETTLE, /* A read in the session, which brings the session's version of the key to a majority. */
-    TXN_STEP_READ,
+    TXN_STEP_TRY_READ,
+    TXN_STEP_READ,  /* Waits while another transaction holds the key. */
     TXN_STEP_WRITE, /* The conditional write that is the whole transaction. */
     TXN_STEP_TRY_LOCK,
     TXN_STEP_LOCK, /* Waits while another transaction holds the key. */
@@ -32,6 +35,7 @@ enum txn_verb {
 
 struct txn_version {
     bool found;
+    bool plain; /* No conditional write or transaction made this version. */
     struct stamp stamp;
     uint64_t expires_hlc;
 };
@@ -50,10 +54,19 @@ struct txn_answer {
 
 enum txn_hold { TXN_UNLOCKED, TXN_MAYBE_LOCKED, TXN_LOCKED };
 
+/* What the latest read says about a key that is not locked. The values ascend in severity. */
+enum txn_stability {
+    TXN_STABLE,
+    TXN_UNCONFIRMED, /* The key was read for the first time, or a plain write has changed it. */
+    TXN_CHANGED,
+    TXN_BUSY, /* Another transaction holds the key. */
+};
+
 struct txn_key {
     struct bytes key;
     uint32_t condition_count;
     bool needs_value;     /* The key is read, or has conditions that its node cannot check alone. */
+    bool needs_lock;      /* The key is written, or an earlier attempt has met contention. */
     struct update update; /* The condition that the node checks, and the TTL. */
     uint8_t intent;       /* enum lock_intent */
     struct row row;       /* The value to put. */
@@ -63,6 +76,7 @@ struct txn_key {
     struct txn_answer answer;
 
     enum txn_hold hold;
+    enum txn_stability stability;
     struct stamp lock_id;
     struct txn_version seen;
     bool has_value; /* `value` belongs to the version `seen`. */
@@ -73,11 +87,11 @@ struct txn_key {
 enum txn_phase {
     TXN_NEW,
     TXN_SETTLE,
-    TXN_READ,
     TXN_WRITE,
-    TXN_LOCK,      /* The first key that is not locked yet. */
-    TXN_TRY_LOCKS, /* All keys that are not locked yet. */
+    TXN_LOCK,      /* The first key that still needs its lock. */
+    TXN_TRY_LOCKS, /* All keys that still need their locks. */
     TXN_BACK_OFF,  /* Gives up the locks behind a busy key, so that waiting for that key cannot deadlock. */
+    TXN_READ,      /* All keys that need no lock. */
     TXN_COMMIT,
     TXN_COMMIT_AGAIN, /* An earlier commit may have arrived. */
     TXN_VALIDATE,     /* Discards the locks of a read, and learns whether they were still held. */
@@ -104,7 +118,7 @@ struct txn_moment {
 
 struct txn {
     struct arena arena;
-    struct txn_key *keys; /* In byte order. The first key is the primary. */
+    struct txn_key *keys; /* In byte order. */
     uint32_t key_count;
     struct txn_condition *conditions;
     uint32_t *reads, *writes; /* Indexes into `keys`, in the order of the request. */
@@ -113,8 +127,9 @@ struct txn {
     enum kv_txn_step stop_after;
 
     enum txn_phase phase;
-    uint32_t repeats; /* The number of earlier rounds of this phase. */
-    struct stamp id;  /* Of this attempt. */
+    uint32_t repeats;        /* The number of earlier rounds of this phase. */
+    struct stamp id;         /* Of this attempt. */
+    struct txn_key *primary; /* The first key that this attempt locks, or NULL. */
     uint32_t attempts;
     uint8_t lost_locks; /* Attempts that a node has aborted. Nodes wait longer after each. */
     uint64_t round_began_us, previous_round_began_us;

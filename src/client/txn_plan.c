@@ -154,6 +154,7 @@ size_t txn_bytes(const struct kv_txn *request)
 static int copy_write(struct txn_key *key, const struct kv_txn_write *w)
 {
     key->intent = w->remove ? LOCK_INTENT_DELETE : LOCK_INTENT_PUT;
+    key->needs_lock = true;
     if (w->remove)
         return KV_OK;
     int rc = value_pack(written_value(w), &key->row);
@@ -181,7 +182,7 @@ static int copy_condition(struct txn *t, struct txn_condition *to, const struct 
         key->update.stamp = from->test == KV_TXN_VERSION ? to->stamp : (struct stamp){0};
     }
     key->needs_value |= key->condition_count > 1 || from->test == KV_TXN_VALUE ||
-                        from->test == KV_TXN_STILL_ABSENT || t->write_count == 0;
+                        from->test == KV_TXN_STILL_ABSENT || key->intent == LOCK_INTENT_READ;
     return value.len && !to->value.data ? KV_E_NO_MEMORY : KV_OK;
 }
 

@@ -23,9 +23,9 @@ static void enter(struct txn *t, enum txn_phase phase)
 
 static void ask(struct txn_key *key, enum txn_verb verb)
 {
-    bool reads = verb == TXN_STEP_READ || verb == TXN_STEP_LOCK || verb == TXN_STEP_TRY_LOCK;
+    bool locks = verb == TXN_STEP_LOCK || verb == TXN_STEP_TRY_LOCK;
     key->verb = verb;
-    key->omits_value = !reads || !key->needs_value;
+    key->omits_value = !locks || !key->needs_value;
 }
 
 static void succeed(struct txn *t)
@@ -57,18 +57,27 @@ static void discard_all(struct txn *t)
     discard_locks(t);
 }
 
-static struct txn_key *first_unlocked(struct txn *t)
+/* The first key from `from` on that still needs its lock, or NULL. */
+static struct txn_key *next_to_lock(struct txn *t, struct txn_key *from)
 {
-    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        if (key->hold != TXN_LOCKED)
+    for (struct txn_key *key = from; key < t->keys + t->key_count; key++)
+        if (key->needs_lock && key->hold != TXN_LOCKED)
             return key;
     return NULL;
+}
+
+static uint32_t count_lock_free(const struct txn *t)
+{
+    uint32_t count = 0;
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        count += !key->needs_lock;
+    return count;
 }
 
 static void lock_next(struct txn *t)
 {
     enter(t, TXN_LOCK);
-    ask(first_unlocked(t), TXN_STEP_LOCK);
+    ask(next_to_lock(t, t->keys), TXN_STEP_LOCK);
 }
 
 static void begin_attempt(struct txn *t, const struct txn_moment *moment)
@@ -81,22 +90,33 @@ static void begin_attempt(struct txn *t, const struct txn_moment *moment)
         key->lock_id = (struct stamp){0};
         key->has_value = false;
     }
+    t->primary = next_to_lock(t, t->keys);
 }
 
-static void read_all(struct txn *t)
+static bool is_last_read(const struct txn *t)
+{
+    return t->repeats + 1 == READ_ROUNDS_MAX;
+}
+
+/* A transaction that holds locks must not wait for a read, since the key's holder may be waiting for those locks. */
+static void read_lock_free(struct txn *t)
 {
     enter(t, TXN_READ);
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
-        ask(key, TXN_STEP_READ);
-        key->omits_value = key->has_value && blob_bytes(key->value).len > REFETCH_MAX_BYTES;
+        if (key->needs_lock)
+            continue;
+        ask(key, t->primary ? TXN_STEP_TRY_READ : TXN_STEP_READ);
+        key->omits_value =
+            !is_last_read(t) && key->has_value && blob_bytes(key->value).len > REFETCH_MAX_BYTES;
     }
 }
 
 static void begin(struct txn *t, const struct txn_moment *moment)
 {
     begin_attempt(t, moment);
-    if (t->write_count == 0 && (t->attempts == 1 || t->key_count == 1)) {
-        read_all(t);
+    MUTANT(txn_reads_before_locks, if (count_lock_free(t)) { read_lock_free(t); return; });
+    if (!t->primary) {
+        read_lock_free(t);
     } else if (t->key_count == 1 && !t->keys->needs_value && !t->stop_after) {
         enter(t, TXN_WRITE);
         ask(t->keys, TXN_STEP_WRITE);
@@ -156,41 +176,6 @@ static void after_settle(struct txn *t, const struct txn_moment *moment)
         begin(t, moment);
 }
 
-/* Returns whether the key had this version in the previous round, too. */
-static bool take_read(struct txn *t, struct txn_key *key, const struct txn_moment *moment)
-{
-    const struct txn_answer *a = &key->answer;
-    if (!was_read(a) || a->mergeable) {
-        fail_step(t, key);
-        return false;
-    }
-    bool same = t->repeats > 0 && same_version(&key->seen, &a->version);
-    if (!same || !key->has_value)
-        see(key, !key->omits_value);
-    if (key->has_value)
-        (void)txn_conditions_hold(t, key);
-    return same && (!stamp_is_zero(a->version.stamp) ||
-                    moment->now_us - t->previous_round_began_us < UNVERSIONED_SPAN_US);
-}
-
-/* If no key changed between two rounds, all keys had these versions at the moment between the rounds. */
-static void after_read(struct txn *t, const struct txn_moment *moment)
-{
-    bool stable = true;
-    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        stable = take_read(t, key, moment) && stable;
-    MUTANT(txn_single_read, stable = true);
-    if (t->outcome) {
-        discard_all(t);
-    } else if (stable || t->key_count == 1) {
-        succeed(t);
-    } else if (t->repeats + 1 < READ_ROUNDS_MAX) {
-        read_all(t);
-    } else {
-        begin(t, moment);
-    }
-}
-
 static void after_write(struct txn *t)
 {
     struct txn_key *key = t->keys;
@@ -214,9 +199,9 @@ static int write_commit_record(struct txn *t)
 {
     struct buf list = {0};
     int rc = KV_OK;
-    for (uint32_t i = 1; rc == KV_OK && i < t->key_count; i++)
-        if (!stamp_is_zero(t->keys[i].lock_id))
-            rc = lock_secondary_append(&list, (struct lock_secondary){t->keys[i].key, t->keys[i].lock_id});
+    for (const struct txn_key *key = t->primary + 1; rc == KV_OK && key < t->keys + t->key_count; key++)
+        if (key->hold == TXN_LOCKED)
+            rc = lock_secondary_append(&list, (struct lock_secondary){key->key, key->lock_id});
     blob_unref(t->commit_record);
     t->commit_record = rc == KV_OK ? blob_copy(buf_bytes(&list)) : NULL;
     rc = list.len && !t->commit_record ? KV_E_NO_MEMORY : rc;
@@ -226,6 +211,11 @@ static int write_commit_record(struct txn *t)
 
 static void commit(struct txn *t)
 {
+    MUTANT(txn_reads_before_locks, if (next_to_lock(t, t->keys)) { lock_next(t); return; });
+    if (!t->primary) {
+        succeed(t);
+        return;
+    }
     if (stops_after(t, KV_TXN_STEP_LOCKED))
         return;
     if (t->write_count == 0) {
@@ -234,18 +224,79 @@ static void commit(struct txn *t)
         return;
     }
     if (write_commit_record(t) != KV_OK) {
-        txn_fail(t, t->keys, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+        txn_fail(t, t->primary, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
         discard_all(t);
         return;
     }
     enter(t, TXN_COMMIT);
-    ask(t->keys, TXN_STEP_COMMIT);
+    ask(t->primary, TXN_STEP_COMMIT);
+}
+
+static enum txn_stability compare_reads(const struct txn *t, const struct txn_key *key,
+                                        const struct txn_moment *moment)
+{
+    const struct txn_version *now = &key->answer.version;
+    bool versioned = !stamp_is_zero(now->stamp);
+    MUTANT(txn_single_read, return TXN_STABLE);
+    if (t->repeats == 0)
+        return count_lock_free(t) == 1 ? TXN_STABLE : TXN_UNCONFIRMED;
+    if (stamp_cmp(key->seen.stamp, now->stamp) != 0)
+        return versioned && now->plain ? TXN_UNCONFIRMED : TXN_CHANGED;
+    bool too_slow = !versioned && moment->now_us - t->previous_round_began_us >= UNVERSIONED_SPAN_US;
+    return too_slow || key->seen.found != now->found ? TXN_CHANGED : TXN_STABLE;
+}
+
+static void take_read(struct txn *t, struct txn_key *key, const struct txn_moment *moment)
+{
+    const struct txn_answer *a = &key->answer;
+    key->stability = TXN_BUSY;
+    if (a->status == KV_E_BUSY && key->verb == TXN_STEP_TRY_READ)
+        return;
+    if (!was_read(a) || a->mergeable) {
+        fail_step(t, key);
+        return;
+    }
+    key->stability = compare_reads(t, key, moment);
+    if (!key->has_value || !same_version(&key->seen, &a->version))
+        see(key, !key->omits_value);
+    if (key->has_value)
+        (void)txn_conditions_hold(t, key);
+}
+
+/* The next attempt locks every key that conditional writes use, since it could otherwise fail at one key after the other. A
+ * key with a plain version stays unlocked, because a lock would overwrite concurrent plain writes instead of stopping them. */
+static void restart_with_locks(struct txn *t, const struct txn_key *contended)
+{
+    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        key->needs_lock |= key->stability >= TXN_CHANGED || !key->seen.plain;
+    txn_fail(t, contended, KV_E_BUSY, "other transactions kept changing it until the timeout");
+    discard_all(t);
+}
+
+/* If no key changed between two rounds, all keys had these versions at a moment between the rounds, and the locks were held
+ * at that moment. Nothing isolates a transaction from plain writes, so the last round accepts what they have changed. */
+static void after_read(struct txn *t, const struct txn_moment *moment)
+{
+    const struct txn_key *worst = t->keys;
+    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+        key->stability = TXN_STABLE;
+        if (key->verb)
+            take_read(t, key, moment);
+        worst = key->stability > worst->stability ? key : worst;
+    }
+    if (t->outcome)
+        discard_all(t);
+    else if (worst->stability <= (is_last_read(t) ? TXN_UNCONFIRMED : TXN_STABLE))
+        commit(t);
+    else if (worst->stability == TXN_BUSY || is_last_read(t))
+        restart_with_locks(t, worst);
+    else
+        read_lock_free(t);
 }
 
 static void take_lock(struct txn *t, struct txn_key *key)
 {
     const struct txn_answer *a = &key->answer;
-    MUTANT(txn_reads_unlocked, if (key->verb == TXN_STEP_READ && was_read(a)) key->answer.status = KV_OK);
     if (a->status == KV_OK) {
         key->hold = TXN_LOCKED;
         key->lock_id = a->lock.id;
@@ -262,12 +313,10 @@ static void take_lock(struct txn *t, struct txn_key *key)
 /* A transaction waits only while all its locks are on smaller keys, so no cycle of waiting transactions can form. */
 static void lock_rest(struct txn *t, struct txn_key *first)
 {
-    bool last = first == &t->keys[t->key_count - 1];
+    bool last = !next_to_lock(t, first + 1);
     enter(t, last ? TXN_LOCK : TXN_TRY_LOCKS);
-    for (struct txn_key *key = first; key < t->keys + t->key_count; key++) {
+    for (struct txn_key *key = first; key; key = next_to_lock(t, key + 1))
         ask(key, last ? TXN_STEP_LOCK : TXN_STEP_TRY_LOCK);
-        MUTANT(txn_reads_unlocked, if (key->intent == LOCK_INTENT_READ) { key->needs_value = true; ask(key, TXN_STEP_READ); });
-    }
 }
 
 static void back_off(struct txn *t, struct txn_key *busy)
@@ -283,11 +332,15 @@ static void after_locks(struct txn *t)
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
         if (key->verb)
             take_lock(t, key);
-    struct txn_key *next = first_unlocked(t);
+    struct txn_key *next = next_to_lock(t, t->keys);
+    bool reads = count_lock_free(t) > 0;
+    MUTANT(txn_reads_before_locks, reads = false);
     if (t->outcome)
         discard_all(t);
     else if (stops_after(t, KV_TXN_STEP_PRIMARY_LOCKED))
         return;
+    else if (!next && reads)
+        read_lock_free(t);
     else if (!next)
         commit(t);
     else if (t->phase == TXN_LOCK)
@@ -317,14 +370,14 @@ static void after_back_off(struct txn *t)
 static void apply_rest(struct txn *t)
 {
     bool secondaries = false;
-    for (uint32_t i = 1; i < t->key_count; i++)
-        secondaries |= t->keys[i].hold == TXN_LOCKED;
+    for (const struct txn_key *key = t->primary + 1; key < t->keys + t->key_count; key++)
+        secondaries |= key->hold == TXN_LOCKED;
     if (!secondaries && stops_after(t, KV_TXN_STEP_APPLIED))
         return;
     enter(t, secondaries ? TXN_APPLY_SECONDARIES : TXN_APPLY_PRIMARY);
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
         MUTANT(txn_primary_released_early, if (key->hold == TXN_LOCKED) ask(key, TXN_STEP_APPLY));
-        if (key->hold == TXN_LOCKED && (key != t->keys) == secondaries)
+        if (key->hold == TXN_LOCKED && (key != t->primary) == secondaries)
             ask(key, TXN_STEP_APPLY);
     }
 }
@@ -342,28 +395,28 @@ static void lose_lock(struct txn *t)
 {
     if (t->lost_locks < UINT8_MAX)
         t->lost_locks++;
-    txn_fail(t, t->keys, KV_E_BUSY, "its lock was held for too long, so a node aborted the transaction");
+    txn_fail(t, t->primary, KV_E_BUSY, "its lock was held for too long, so a node aborted the transaction");
 }
 
 static void after_commit(struct txn *t, const struct txn_moment *moment)
 {
-    const struct txn_answer *a = &t->keys->answer;
+    const struct txn_answer *a = &t->primary->answer;
     if (a->status == KV_OK) {
         if (!stops_after(t, KV_TXN_STEP_COMMITTED))
             apply_rest(t);
     } else if (a->status == KV_E_CONDITION) {
-        t->keys->hold = TXN_UNLOCKED;
+        t->primary->hold = TXN_UNLOCKED;
         if (a->lock.state == LOCK_ABORTED)
             lose_lock(t);
         else
             lose_track(t, "the nodes have finished the transaction, and no longer know how");
         discard_all(t);
     } else if (t->phase == TXN_COMMIT && !a->unknown) {
-        fail_step(t, t->keys);
+        fail_step(t, t->primary);
         discard_all(t);
     } else if (t->phase == TXN_COMMIT || moment->may_repeat) {
         enter(t, TXN_COMMIT_AGAIN);
-        ask(t->keys, TXN_STEP_COMMIT);
+        ask(t->primary, TXN_STEP_COMMIT);
     } else {
         lose_track(t, a->message);
         enter(t, TXN_OVER); /* The commit may still arrive, so no lock may be discarded. */
@@ -373,7 +426,7 @@ static void after_commit(struct txn *t, const struct txn_moment *moment)
 /* Nodes remove a secondary lock only after the primary lock. If that was still there, all locks were held at once. */
 static void after_validate(struct txn *t)
 {
-    const struct txn_answer *a = &t->keys->answer;
+    const struct txn_answer *a = &t->primary->answer;
     bool held = a->lock.state == LOCK_HELD;
     MUTANT(txn_read_unvalidated, held = true);
     if (a->status == KV_OK && held) {
@@ -383,7 +436,7 @@ static void after_validate(struct txn *t)
     if (a->status == KV_OK)
         lose_lock(t);
     else
-        fail_step(t, t->keys);
+        fail_step(t, t->primary);
     enter(t, TXN_DISCARD); /* An empty round, since each lock has had its discard. */
 }
 

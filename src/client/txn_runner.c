@@ -91,8 +91,14 @@ static void describe_step(const struct txn *t, const struct txn_key *key, struct
     case TXN_STEP_DISCARD: r->update.what = UPDATE_RELEASE; break;
     case TXN_NO_STEP:
     case TXN_STEP_SETTLE:
+    case TXN_STEP_TRY_READ:
     case TXN_STEP_READ: break;
     }
+}
+
+static bool never_waits(enum txn_verb verb)
+{
+    return verb == TXN_STEP_TRY_READ || verb == TXN_STEP_TRY_LOCK;
 }
 
 void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m)
@@ -101,15 +107,15 @@ void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_r
     const struct txn_key *key = step->key;
     m->omits_value = key->omits_value;
     m->lock = (struct lock_request){.txn = t->id, .id = key->lock_id, .applies = key->verb == TXN_STEP_APPLY};
+    m->lock.waits = !never_waits(key->verb);
     if (m->update.what != UPDATE_LOCK)
         return;
     m->lock.intent = key->intent;
     m->lock.age_us = (uint32_t)min_u64(now_us - step->run->carrier->began_us, UINT32_MAX);
     m->lock.retries = t->lost_locks;
-    m->lock.waits = key->verb == TXN_STEP_LOCK;
-    if (key != t->keys) {
-        m->lock.primary = t->keys->key;
-        m->lock.id = t->keys->lock_id;
+    if (key != t->primary) {
+        m->lock.primary = t->primary->key;
+        m->lock.id = t->primary->lock_id;
     }
 }
 
@@ -118,14 +124,14 @@ void client_step_answered(struct txn_step *step, const struct msg_response *m)
     struct txn_answer *a = &step->key->answer;
     bool found = !row_is_absent(&m->row) && !(m->row.flags & ROW_TOMBSTONE);
     a->lock = m->lock;
-    a->mergeable = found && m->row.flattened_from && step->key->verb == TXN_STEP_READ;
-    a->version = (struct txn_version){found, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp,
-                                      m->row.expires_hlc};
+    a->mergeable = found && m->row.flattened_from && step->run->txn.phase == TXN_READ;
+    a->version = (struct txn_version){
+        found, m->plain_version, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp, m->row.expires_hlc};
 }
 
 bool client_step_is_urgent(const struct txn_step *step)
 {
-    return step && (step->key->verb == TXN_STEP_TRY_LOCK || step->key->verb >= TXN_STEP_COMMIT);
+    return step && (never_waits(step->key->verb) || step->key->verb >= TXN_STEP_COMMIT);
 }
 
 void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r)

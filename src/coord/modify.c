@@ -207,6 +207,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         return;
     }
     c->found_dead = is_dead(base);
+    c->found_plain = base->version == 0 && !(base->row.flags & ROW_UPDATED);
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
     row_release(&c->answer); /* of an attempt that did nothing */

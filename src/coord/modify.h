@@ -31,6 +31,7 @@ struct modify {
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */
     bool found_dead;   /* The answer is absent, but there is a tombstone or an expired row. */
+    bool found_plain;  /* No conditional write made the version that the change found. */
 
     struct lock_request lock; /* Its primary key is in `primary`. */
     struct blob *primary;

@@ -91,12 +91,20 @@ void waiters_deinit(struct updates *u)
     map_deinit(&u->waiting_by_conn);
 }
 
+/* A read outside a transaction has no `waits` field, and always waits. */
+static bool may_wait(const struct modify *change)
+{
+    uint8_t verb = change->update.what;
+    bool chooses = verb == UPDATE_LOCK || (verb == UPDATE_READ && !stamp_is_zero(change->lock.txn));
+    return !chooses || change->lock.waits;
+}
+
 void waiter_block(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
                   const struct lock *lock)
 {
     if (is_overdue(c, at, lock))
         resolver_start(&u->resolver, at, c, lock);
-    if (a->change.update.what == UPDATE_LOCK && !a->change.lock.waits) {
+    if (!may_wait(&a->change)) {
         update_refuse(u, at, c, a, KV_E_BUSY);
         return;
     }

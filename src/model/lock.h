@@ -143,7 +143,7 @@ bool lock_secondaries_valid(struct bytes list);
  *
  * A client that discards a lock must receive the answer before it locks the same key under the same `txn` again.
  * Every other verb waits while the key is locked, and gets KV_E_BUSY shortly before its deadline. If it has a `txn`, it is
- * refused like a LOCK with KV_E_UNSUPPORTED until every member supports transactions. */
+ * refused like a LOCK with KV_E_UNSUPPORTED until every member supports transactions. A read with a `txn` obeys `waits`. */
 struct lock_request {
     struct stamp txn;
     struct stamp id;

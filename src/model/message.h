@@ -193,6 +193,7 @@ struct msg_response {
     struct lock_reply lock;
     struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
+    bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
 };
 
 struct msg_scan {

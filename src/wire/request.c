@@ -206,6 +206,7 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.lock_origin = response->lock.id.origin;
     body.dead_hlc = response->dead_stamp.hlc;
     body.dead_origin = response->dead_stamp.origin;
+    body.plain_version = response->plain_version;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
     if (wire_put_list(e, response->trace_count, TRACE_MAX))
@@ -241,6 +242,7 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .trace = trace,
         .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED), {b->lock_hlc, b->lock_origin}},
         .dead_stamp = {b->dead_hlc, b->dead_origin},
+        .plain_version = b->plain_version != 0,
     };
 }
 

@@ -295,6 +295,76 @@ static void a_transaction_that_a_node_aborted_starts_again(void **state)
     sim_kv_destroy(other.kv);
 }
 
+struct plain_writer {
+    struct user user;
+    uint32_t left;
+    char value[16];
+};
+
+static void write_next(struct plain_writer *w);
+
+static void on_read_back(const struct kv_result *r, void *writer)
+{
+    struct plain_writer *w = writer;
+    w->user.pending--;
+    w->user.failed += r->status != KV_OK || !bytes_eq(bytes_of(r->value, r->value_len), bytes_str(w->value));
+    if (w->left)
+        write_next(w);
+}
+
+static void on_written(const struct kv_result *r, void *writer)
+{
+    on_single(r, writer);
+    submit(writer,
+           (struct client_order){.op = CLIENT_GET, .key = bytes_str("p"), .callback.result = on_read_back});
+}
+
+static void write_next(struct plain_writer *w)
+{
+    (void)snprintf(w->value, sizeof w->value, "%u", --w->left);
+    submit(&w->user, (struct client_order){.op = CLIENT_PUT,
+                                           .key = bytes_str("p"),
+                                           .value = bytes_str(w->value),
+                                           .callback.result = on_written});
+}
+
+static void reading_a_key_does_not_undo_its_plain_puts(void **state)
+{
+    struct user *u = *state, rival = {.sim = u->sim};
+    struct plain_writer writer = {.user = {.sim = u->sim, .request.r = 2}, .left = 2000};
+    connect(&writer.user);
+    connect(&rival);
+    for (write_next(&writer); writer.left;) {
+        begin(&rival, TXN(WRITES(PUT("a", "x"), PUT("b", "x"))));
+        assert_int_equal(run(u, TXN(READS(KEY("p"), KEY("a")), WRITES(PUT("c", "x")))), KV_OK);
+        assert_int_equal(run(u, TXN(READS(KEY("p")), WRITES(PUT("q", "x")))), KV_OK);
+        assert_int_equal(run(u, TXN(READS(KEY("p"), KEY("a")))), KV_OK);
+        assert_int_equal(await(&rival), KV_OK);
+    }
+    await(&writer.user);
+    assert_int_equal(writer.user.failed, 0);
+    sim_kv_destroy(writer.user.kv);
+    sim_kv_destroy(rival.kv);
+}
+
+/* Each transaction reads the key that the other one writes, so neither may wait for the other's lock while it holds its own. */
+static void transactions_that_read_each_others_keys_neither_skew_nor_deadlock(void **state)
+{
+    struct user *u = *state, other = {.sim = u->sim};
+    connect(&other);
+    for (uint64_t lead_us = 0; lead_us < 6000; lead_us += 200) {
+        assert_int_equal(run(u, TXN(WRITES(PUT("a", "on"), PUT("b", "on")))), KV_OK);
+        begin(&other, TXN(READS(KEY("a")), WRITES(PUT("b", "off"))));
+        sim_run(u->sim, lead_us);
+        assert_int_equal(run(u, TXN(READS(KEY("b")), WRITES(PUT("a", "off")))), KV_OK);
+        assert_int_equal(await(&other), KV_OK);
+        assert_string_not_equal(u->values, other.values);
+    }
+    for (uint32_t node = 1; node <= NODES; node++)
+        assert_int_equal(updates_counters(sim_node(u->sim, node)->updates).resolved_aborts, 0);
+    sim_kv_destroy(other.kv);
+}
+
 static void without_a_majority_nothing_is_applied(void **state)
 {
     struct user *u = *state;
@@ -461,6 +531,8 @@ int main(void)
         TXN_TEST(an_abandoned_transaction_is_resolved_within_a_second),
         TXN_TEST(a_timeout_behind_a_lock_leaves_no_lock),
         TXN_TEST(a_transaction_that_a_node_aborted_starts_again),
+        TXN_TEST(reading_a_key_does_not_undo_its_plain_puts),
+        TXN_TEST(transactions_that_read_each_others_keys_neither_skew_nor_deadlock),
         TXN_TEST(without_a_majority_nothing_is_applied),
         TXN_TEST(a_mergeable_key_is_refused),
         TXN_TEST(overlapping_transactions_all_commit_at_the_first_attempt),
