@@ -215,6 +215,23 @@ static void a_put_ends_what_updates_did(void **state)
     bench_destroy(&b);
 }
 
+static void rows_of_transactions_contain_no_other_request(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    struct row locked = {.stamp = {hlc_from_ms(5000), 1}, .flags = ROW_UPDATED | ROW_WRAPPED | ROW_LOCKED};
+    struct row released = {.stamp = {hlc_from_ms(5100), 1}, .flags = ROW_UPDATED};
+    deeds_note(b.node, 1, &(struct msg_write){.row = locked});
+    deeds_note(b.node, 1, &(struct msg_write){.row = released, .base = locked.stamp});
+    assert_int_equal(fate_of(&b, locked.stamp.hlc + 1, &released), DEED_NONE);
+
+    for (uint64_t token = 2; token < 2 + EMPTY_CHAINS_KEPT; token++)
+        deeds_note(b.node, token, &(struct msg_write){.row = locked});
+    assert_int_equal(map_count(&b.node->deeds.keys), EMPTY_CHAINS_KEPT);
+    assert_int_equal(fate_of(&b, locked.stamp.hlc + 1, &released), DEED_UNKNOWN);
+    bench_destroy(&b);
+}
+
 /* What was begun under one ring and is finished under the next is answered WRONG_RING, whatever came of it;
  * what only this node's own copy is asked for does not care. */
 static void what_a_new_ring_overtakes_is_not_acknowledged(void **state)
@@ -338,6 +355,7 @@ int main(void)
         cmocka_unit_test(hints_are_kept_and_counted),
         cmocka_unit_test(reads_and_pages),
         cmocka_unit_test(a_put_ends_what_updates_did),
+        cmocka_unit_test(rows_of_transactions_contain_no_other_request),
         cmocka_unit_test(what_a_new_ring_overtakes_is_not_acknowledged),
         cmocka_unit_test(who_leaves_takes_no_hints),
         cmocka_unit_test(many_at_once),

@@ -2,6 +2,7 @@
  * accepts them one after the other knows every request in the newest. Where a link is missing it begins anew, and
  * vouches only for requests younger than that. */
 #include "base/mutant.h"
+#include "model/lock.h"
 #include "node/internal.h"
 
 #include <stdlib.h>
@@ -12,6 +13,7 @@ struct chain {
     struct stamp row, base; /* the newest row, and what it was made from */
     uint64_t since;         /* every request in the row whose id is above is here */
     struct list deeds;      /* in the order of their rows */
+    struct list by_use;     /* In deeds.empty while the chain is kept without deeds. */
 };
 
 struct kept {
@@ -41,6 +43,30 @@ static void tidy(struct deeds *all, struct chain *c)
         return;
     map_remove(&all->keys, c->token);
     free(c);
+}
+
+static void unlist_empty(struct deeds *all, struct chain *c)
+{
+    list_remove(&c->by_use);
+    all->empty_count--;
+}
+
+static void drop_oldest_empty(struct deeds *all)
+{
+    struct chain *c = container_of(all->empty.next, struct chain, by_use);
+    unlist_empty(all, c);
+    tidy(all, c);
+}
+
+/* LOCK and RELEASE leave no deeds. Without a chain, a conditional write that competes with them could not be shown to be
+ * absent from their rows, and would end with an unknown outcome. */
+static void keep_empty(struct deeds *all, struct chain *c)
+{
+    if (!all->empty.next)
+        list_init(&all->empty);
+    list_push_back(&all->empty, &c->by_use);
+    if (++all->empty_count > EMPTY_CHAINS_KEPT)
+        drop_oldest_empty(all);
 }
 
 /* The oldest is no longer vouched for. */
@@ -107,8 +133,11 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
 {
     struct deeds *all = &n->deeds;
     struct chain *c = map_get(&all->keys, token);
-    if (!(w->row.flags & ROW_UPDATED) || w->flags || (!c && !w->deed_count))
+    bool was_empty = c && c->by_use.next, stays = was_empty || row_is_wrapped(&w->row);
+    if (!(w->row.flags & ROW_UPDATED) || w->flags || (!c && !w->deed_count && !stays))
         return;
+    if (was_empty)
+        unlist_empty(all, c);
     if (!all->by_age.next)
         list_init(&all->by_age);
     if (!c && !(c = new_chain(all, token)))
@@ -122,7 +151,10 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
     c->base = w->base;
     for (uint32_t i = 0; i < w->deed_count; i++)
         keep(all, c, &w->deeds[i]);
-    tidy(all, c);
+    if (stays && list_empty(&c->deeds))
+        keep_empty(all, c);
+    else
+        tidy(all, c);
     while (all->count > DEEDS_KEPT)
         drop_oldest(all);
 }
@@ -149,6 +181,8 @@ void deeds_deinit(struct node *n)
 {
     while (n->deeds.count)
         drop_oldest(&n->deeds);
+    while (n->deeds.empty_count)
+        drop_oldest_empty(&n->deeds);
     map_deinit(&n->deeds.keys);
     map_deinit(&n->deeds.all);
 }

@@ -10,7 +10,8 @@
 #include "base/map.h"
 #include "model/message.h"
 
-#define DEEDS_KEPT 32768u
+#define DEEDS_KEPT        32768u
+#define EMPTY_CHAINS_KEPT 8192u /* Keys whose recent rows contain only steps of transactions. */
 
 struct node;
 
@@ -19,6 +20,8 @@ struct deeds {
     struct map all;     /* by the request's id */
     struct list by_age; /* the same */
     uint32_t count;
+    struct list empty; /* The chains without deeds, least recently written first. */
+    uint32_t empty_count;
 };
 
 /* A row is given to the store. */
