@@ -16,20 +16,16 @@ extern "C" {
 
 /* How one node sees a data centre. Only kv_status fills this in, and only in a cluster with several data centres. */
 struct kv_datacenter_health {
-    uint32_t
-        complete;    /* The fewest complete, reachable replicas that any partition has in this data centre. */
-    uint32_t quorum; /* The size of a default local quorum. */
-    bool
-        dispensable; /* Every partition keeps a global quorum of complete replicas without this data centre. */
-    uint64_t
-        lag_ms; /* The age of the oldest local-quorum write that it is not known to have; 0 if there is none. */
+    uint32_t complete; /* The fewest complete, reachable replicas that any partition has here. */
+    uint32_t quorum;   /* The size of a default local quorum. */
+    bool dispensable;  /* Every partition keeps a global quorum of complete replicas elsewhere. */
+    uint64_t lag_ms;   /* The age of the oldest local-quorum write that it may lack, or 0. */
 };
 
 struct kv_datacenter {
     const char *name;
     uint32_t members;
-    uint32_t
-        replicas; /* The replication factor in force. It moves towards `target` by one replica at a time. */
+    uint32_t replicas;   /* The factor in force. It moves towards `target` by one replica at a time. */
     uint32_t target;     /* Equal to `replicas` unless a change of the factor has been requested. */
     bool serves_locally; /* False while it holds nothing, is being filled or is being drained. */
     bool retiring;       /* Its members leave the cluster once it holds nothing. */
@@ -59,6 +55,9 @@ struct kv_datacenter_change {
     const char *new_name;
     const struct kv_change *join;
     bool plan; /* Changes nothing, and reports what would move. */
+    /* A retirement waits while most of the data centre is unreachable. With `dead` it goes on, and the local-quorum writes
+     * that only this data centre has are lost. */
+    bool dead;
 };
 
 /* Works as kv_change. The result is KV_E_UNSUPPORTED until every member runs 0.4.0 or later. */

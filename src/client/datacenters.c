@@ -72,7 +72,10 @@ bool client_datacenter_change(const struct kv_datacenter_change *change, struct 
     case KV_SET_REPLICATION:
         out->kind = RING_REPLICATION;
         return change->factors && replication_parse(change->factors, &out->replication, error) == 0;
-    case KV_RETIRE_DATACENTER: out->kind = RING_RETIRE; return copy_name(change->name, out->datacenter);
+    case KV_RETIRE_DATACENTER:
+        out->kind = RING_RETIRE;
+        out->dead = change->dead;
+        return copy_name(change->name, out->datacenter);
     case KV_RENAME_DATACENTER:
         out->kind = RING_RENAME;
         return copy_name(change->name, out->datacenter) && copy_name(change->new_name, out->name);

@@ -28,7 +28,7 @@ bool replication_set(struct replication *r, const char *name, uint32_t replicas)
     return true;
 }
 
-static uint32_t total(const struct replication *r)
+uint32_t replication_total(const struct replication *r)
 {
     uint32_t sum = 0;
     for (uint32_t i = 0; i < r->count; i++)
@@ -38,7 +38,7 @@ static uint32_t total(const struct replication *r)
 
 bool replication_ok(const struct replication *r)
 {
-    if (r->count < 1 || r->count > DATACENTERS_MAX || total(r) > REPLICAS_MAX)
+    if (r->count < 1 || r->count > DATACENTERS_MAX || replication_total(r) > REPLICAS_MAX)
         return false;
     if (r->count == 1 && r->factors[0].name[0] == '\0')
         return r->factors[0].replicas >= 1;
@@ -101,7 +101,7 @@ int replication_parse(const char *text, struct replication *out, char error[REPL
             return status;
         item = item[len] ? item + len + 1 : NULL;
     }
-    if (total(out) > REPLICAS_MAX)
+    if (replication_total(out) > REPLICAS_MAX)
         return refuse(error, text, strlen(text), "adds up to more than 7 replicas, which is the limit");
     return KV_OK;
 }

@@ -53,6 +53,8 @@ const char *replication_format(const struct replication *r, char out[REPLICATION
 /* Whether the names are valid and distinct, and the factors add up to at most REPLICAS_MAX. */
 bool replication_ok(const struct replication *r);
 
+uint32_t replication_total(const struct replication *r);
+
 /* Returns NULL if the data centre is not named. */
 const struct replication_factor *replication_find(const struct replication *r, const char *name);
 

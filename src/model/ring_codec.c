@@ -17,6 +17,7 @@
  *              | kind | member | store_id | weight | port | name | zone | host
  *              | data centre's name                          with FLAG_DATACENTERS only
  *              | count | and for each: | factor | name       RING_REPLICATION only
+ *              | dead                                        RING_RETIRE only
  *
  * The plain encoding, for releases that do not know FLAG_ASIDE, leaves out members that are set aside. While the ring
  * changes for that, it shows a removal.
@@ -181,6 +182,8 @@ static size_t encode_change(const struct ring_change *c, struct form form, uint8
     at = put_text(at, factors ? "" : c->addr.host);
     if (form.datacenters)
         at = put_text(at, c->datacenter);
+    if (c->kind == RING_RETIRE)
+        *at++ = c->dead;
     return (size_t)((factors ? put_replication(at, &c->replication) : at) - out);
 }
 
@@ -348,11 +351,17 @@ static int decode_datacenters(struct bytes *in, struct ring_value *v)
     return KV_OK;
 }
 
-static int decode_change_datacenters(struct bytes *in, struct ring_change *c)
+static int decode_retirement(struct bytes *in, struct ring_change *c)
 {
-    int status = take_text(in, NAME_MAX_BYTES, c->datacenter);
-    if (status != KV_OK || c->kind != RING_REPLICATION)
-        return status;
+    uint8_t dead;
+    if (bytes_take_byte(in, &dead) != KV_OK || dead > 1)
+        return KV_E_MALFORMED;
+    c->dead = dead;
+    return KV_OK;
+}
+
+static int decode_factors(struct bytes *in, struct ring_change *c)
+{
     struct replication *r = &c->replication;
     if (c->addr.host[0] != '\0' || c->addr.port != 0 || bytes_take_byte(in, &r->count) != KV_OK ||
         r->count > DATACENTERS_MAX)
@@ -362,6 +371,14 @@ static int decode_change_datacenters(struct bytes *in, struct ring_change *c)
             take_text(in, NAME_MAX_BYTES, r->factors[i].name) != KV_OK)
             return KV_E_MALFORMED;
     return KV_OK;
+}
+
+static int decode_change_datacenters(struct bytes *in, struct ring_change *c)
+{
+    int status = take_text(in, NAME_MAX_BYTES, c->datacenter);
+    if (status == KV_OK && c->kind == RING_REPLICATION)
+        return decode_factors(in, c);
+    return status == KV_OK && c->kind == RING_RETIRE ? decode_retirement(in, c) : status;
 }
 
 int ring_value_decode(struct bytes in, struct ring_value *out)

@@ -49,13 +49,18 @@ uint32_t ring_value_datacenter_size(const struct ring_value *v, uint32_t datacen
     return count;
 }
 
-bool ring_value_retires(const struct ring_value *v, uint32_t datacenter)
+const struct ring_change *ring_value_retirement(const struct ring_value *v, uint32_t datacenter)
 {
     for (uint32_t i = 0; i < v->queue_count; i++)
         if (v->queue[i].kind == RING_RETIRE &&
             strcmp(v->queue[i].datacenter, ring_value_datacenter_name(v, datacenter)) == 0)
-            return true;
-    return false;
+            return &v->queue[i];
+    return NULL;
+}
+
+bool ring_value_retires(const struct ring_value *v, uint32_t datacenter)
+{
+    return ring_value_retirement(v, datacenter) != NULL;
 }
 
 uint32_t ring_value_target(const struct ring_value *v, uint32_t datacenter)

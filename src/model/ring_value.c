@@ -64,6 +64,8 @@ static bool datacenter_change_ok(const struct ring_change *c)
 
 bool ring_change_ok(const struct ring_change *c)
 {
+    if (c->dead && c->kind != RING_RETIRE)
+        return false;
     if (c->kind >= RING_REPLICATION)
         return datacenter_change_ok(c);
     bool weighs = c->weight >= 1 && c->weight <= WEIGHT_MAX;

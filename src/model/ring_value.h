@@ -63,6 +63,7 @@ struct ring_change {
         struct replication replication; /* RING_REPLICATION */
     };
     char datacenter[NAME_MAX_BYTES + 1]; /* RING_JOIN (may be empty), RING_RETIRE, RING_RENAME */
+    bool dead; /* RING_RETIRE: the data centre is lost, so its members are not waited for. */
 };
 
 struct ring_value {
@@ -165,6 +166,9 @@ uint32_t ring_value_factor(const struct ring_value *v, uint32_t datacenter, bool
 /* The factor that the data centre will have when the queue has been worked off. */
 uint32_t ring_value_target(const struct ring_value *v, uint32_t datacenter);
 bool ring_value_retires(const struct ring_value *v, uint32_t datacenter);
+
+/* Returns the RING_RETIRE of the data centre in the queue, or NULL. */
+const struct ring_change *ring_value_retirement(const struct ring_value *v, uint32_t datacenter);
 
 static inline bool ring_change_uses_datacenters(const struct ring_change *c)
 {

@@ -100,14 +100,16 @@ static int check_replication(const struct ring_value *v, const struct replicatio
     return KV_OK;
 }
 
-static int check_retire(const struct ring_value *v, uint32_t datacenter, bool *known, char error[ERROR_BYTES])
+static int check_retire(const struct ring_value *v, uint32_t datacenter, bool dead, bool *known,
+                        char error[ERROR_BYTES])
 {
+    const struct ring_change *queued = ring_value_retirement(v, datacenter);
     const char *name = ring_value_datacenter_name(v, datacenter);
     if (v->hub && ring_value_find(v, v->hub)->datacenter == datacenter)
         return refuse(error, "data centre %s has the hub, which cannot leave", name);
     if (total_target(v) == ring_value_target(v, datacenter))
         return refuse(error, "%s is the only data centre with replicas; add another one first", name);
-    *known = ring_value_retires(v, datacenter);
+    *known = queued && (queued->dead || !dead);
     return KV_OK;
 }
 
@@ -129,17 +131,19 @@ static int check_rename(const struct ring_value *v, const struct ring_change *c,
 int ring_factor_check(const struct ring_value *v, const struct ring_change *c, bool *known,
                       char error[ERROR_BYTES])
 {
+    if (ring_factor_is_target(c) && v->queue_count && v->queue[0].kind == RING_RENAME)
+        return refuse(error, "data centre %s is being renamed; repeat the command", v->queue[0].datacenter);
     if (c->kind == RING_REPLICATION)
         return check_replication(v, &c->replication, known, error);
     uint32_t datacenter = ring_value_find_datacenter(v, c->datacenter);
     if (datacenter == DATACENTER_NONE)
         return refuse(error, "no data centre is called %s", c->datacenter);
-    return c->kind == RING_RETIRE ? check_retire(v, datacenter, known, error)
+    return c->kind == RING_RETIRE ? check_retire(v, datacenter, c->dead, known, error)
                                   : check_rename(v, c, known, error);
 }
 
 /* The entry holds the targets of all data centres that have one, so it always stays within the limits. */
-void ring_factor_ask(struct ring_value *v, const struct ring_change *c)
+static struct ring_change merge_targets(const struct ring_value *v, const struct ring_change *c)
 {
     struct ring_change merged = {.kind = RING_REPLICATION};
     for (uint32_t i = 0; i < ring_value_datacenters(v); i++) {
@@ -149,10 +153,16 @@ void ring_factor_ask(struct ring_value *v, const struct ring_change *c)
                 target = c->replication.factors[k].replicas;
         (void)replication_set(&merged.replication, ring_value_datacenter_name(v, i), target);
     }
+    return merged;
+}
+
+void ring_factor_ask(struct ring_value *v, const struct ring_change *c)
+{
     uint32_t at = 0;
-    while (at < v->queue_count && v->queue[at].kind != RING_REPLICATION)
+    while (at < v->queue_count &&
+           (v->queue[at].kind != c->kind || strcmp(v->queue[at].datacenter, c->datacenter) != 0))
         at++;
-    v->queue[at] = merged;
+    v->queue[at] = c->kind == RING_REPLICATION ? merge_targets(v, c) : *c;
     v->queue_count += at == v->queue_count;
 }
 

@@ -20,7 +20,7 @@ int ring_factor_check(const struct ring_value *v, const struct ring_change *c, b
  * to name one. */
 const char *ring_factor_datacenter_of(const struct ring_value *v, const struct ring_change *join);
 
-/* Adds the factors of a RING_REPLICATION to the queue, which has at most one such entry. */
+/* Queues a target, or updates its entry. The queue has one RING_REPLICATION at most, and one RING_RETIRE for each data centre. */
 void ring_factor_ask(struct ring_value *v, const struct ring_change *c);
 
 /* Whether the target `c` needs another pass. */

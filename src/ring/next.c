@@ -173,6 +173,29 @@ static bool may_undo(const struct view *w)
 
 /* ---- giving up ------------------------------------------------------------------------------- */
 
+/* When most of a data centre is unreachable, the likely cause is its link. Its nodes may then be serving local quorums, and
+ * may hold the only copies of those writes. Members that have been given up do not count. */
+static bool datacenter_is_down(const struct view *w, uint32_t datacenter)
+{
+    uint32_t members = 0, alive = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        if (m->datacenter != datacenter || !m->weight || !m->store_id || m->dead)
+            continue;
+        members++;
+        alive += w->words[i]->alive;
+    }
+    return w->v->datacenter_count > 1 && 2 * alive < members;
+}
+
+/* A retirement does not wait for single members. It waits for a whole data centre, unless that is declared dead. */
+static bool retires_without(const struct view *w, uint32_t member)
+{
+    uint32_t datacenter = w->v->members[member].datacenter;
+    const struct ring_change *retirement = ring_value_retirement(w->v, datacenter);
+    return retirement && (retirement->dead || !datacenter_is_down(w, datacenter));
+}
+
 /* Its removal, or that it is replaced, waits in the queue: an operator has said that it will not come back.
  */
 static bool removal_asked(const struct view *w, uint32_t member)
@@ -184,7 +207,7 @@ static bool removal_asked(const struct view *w, uint32_t member)
             (c->kind == RING_JOIN && strcmp(c->name, m->name) == 0))
             return true;
     }
-    return ring_value_retires(w->v, m->datacenter);
+    return retires_without(w, member);
 }
 
 /* Without `lost`, enough of a partition's homes before are left to take over from and to be past it. */
@@ -208,6 +231,8 @@ static bool sources_left(const struct view *w, uint32_t partition, uint32_t lost
  * else it has to be waited for, unless it will not come back. */
 static bool can_do_without(const struct view *w, uint32_t member)
 {
+    if ((w->movers[member] & RING_LOSES) && datacenter_is_down(w, w->v->members[member].datacenter))
+        return false;
     for (uint32_t p = 0; p < w->v->partitions; p++)
         if (!sources_left(w, p, member))
             return false;
@@ -269,15 +294,6 @@ static bool leaves_enough(const struct ring_value *v, uint32_t datacenter)
            count > RING_LEAST;
 }
 
-/* When most of a data centre is unreachable, the likely cause is its link, and its nodes may be serving local requests. */
-static bool datacenter_is_down(const struct view *w, uint32_t datacenter)
-{
-    uint32_t alive = 0;
-    for (uint32_t i = 0; i < w->v->member_count; i++)
-        alive += w->v->members[i].datacenter == datacenter && w->v->members[i].weight && w->words[i]->alive;
-    return w->v->datacenter_count > 1 && 2 * alive < ring_value_datacenter_size(w->v, datacenter, false);
-}
-
 static bool others_are_down(const struct view *w, uint32_t member)
 {
     for (uint32_t i = 0; i < w->v->member_count; i++)
@@ -292,7 +308,7 @@ static struct ring_obstacle mover_obstacle(const struct view *w)
 {
     MUTANT(aside_loops, return (struct ring_obstacle){0});
     for (uint32_t i = 0; i < w->v->member_count; i++) {
-        if (w->words[i]->alive || ring_value_retires(w->v, w->v->members[i].datacenter))
+        if (w->words[i]->alive || retires_without(w, i))
             continue;
         if (moves(w, i, RING_GAINS))
             return (struct ring_obstacle){RING_NEW_HOME_DOWN, w->v->members[i].id};

@@ -61,7 +61,7 @@ int ring_step_ask(const struct ring_value *v, const struct ring_change *c, struc
 {
     KV_ASSERT(v->queue_count < RING_QUEUE_MAX && ring_change_ok(c));
     int status = next_epoch(v, out);
-    if (status == KV_OK && c->kind == RING_REPLICATION)
+    if (status == KV_OK && ring_factor_is_target(c))
         ring_factor_ask(out, c);
     else if (status == KV_OK)
         out->queue[out->queue_count++] = *c;

@@ -93,6 +93,7 @@ static void change_site(struct sites *sites, const struct ring_value *v, uint32_
     struct ring_change change = {.kind = RING_REPLICATION};
     if (least == 0 && ring_value_target(v, datacenter) && prng_below(&s->prng, 3) == 0) {
         change.kind = RING_RETIRE;
+        change.dead = sites->classes & LOSSY_FAULTS; /* Most of the site may never return. */
         (void)snprintf(change.datacenter, sizeof change.datacenter, "%s", site);
         sim_say(s, 0, "the operator retires %s", site);
     } else if (least <= most) {

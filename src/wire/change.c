@@ -62,6 +62,7 @@ static void change_encode(struct encoder *e, const struct message *m)
         addr = wire_addr(&change->addr);
         body.addr = &addr;
     }
+    body.dead = change->dead;
     body.timeout_us = m->change.timeout_us;
     body.plan = m->change.plan;
     wire_put_body(e, &body);
@@ -76,6 +77,7 @@ static void change_decode(struct decoder *d, const void *body, struct message *m
         .member = b->member,
         .store_id = b->store_id,
         .weight = wire_take_u32(d, b->weight, WEIGHT_MAX),
+        .dead = b->dead != 0,
     };
     char error[REPLICATION_ERROR_BYTES];
     if (change->kind != RING_REPLICATION)

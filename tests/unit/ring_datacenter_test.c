@@ -219,6 +219,19 @@ static void a_retired_site_drains_and_leaves(void **state)
     bench_end(&b);
 }
 
+static void set_dead(struct bench *b, uint32_t first, uint32_t last, uint64_t us)
+{
+    for (uint32_t id = first; id <= last; id++)
+        b->dead_us[id] = us;
+}
+
+static struct ring_change retire_dead(const char *datacenter)
+{
+    struct ring_change c = of_datacenter(RING_RETIRE, datacenter, "");
+    c.dead = true;
+    return c;
+}
+
 static void a_dead_site_is_not_evicted_but_can_be_retired(void **state)
 {
     (void)state;
@@ -233,10 +246,61 @@ static void a_dead_site_is_not_evicted_but_can_be_retired(void **state)
     struct ring_obstacle obstacle;
     assert_int_equal(ring_change_obstacle(b.ring, words, words_of(&b, words), 5, &obstacle), KV_OK);
     assert_int_equal(obstacle.kind, RING_DATACENTER_DOWN);
-    ask(&b, of_datacenter(RING_RETIRE, "us", ""));
+    ask(&b, retire_dead("us"));
+    assert_encodes(&b);
     settle(&b);
     assert_int_equal(value(&b)->member_count, 5);
     assert_int_equal(b.ring->homes, 4);
+    bench_end(&b);
+}
+
+/* The site may only be cut off, and may hold writes that its local quorums have acknowledged. */
+static void a_retirement_waits_for_a_site_that_goes_down(void **state)
+{
+    (void)state;
+    struct bench b = two_sites();
+    ask(&b, factors("eu=4"));
+    run(&b);
+    ask(&b, of_datacenter(RING_RETIRE, "us", ""));
+    assert_step(&b, RING_BEGIN);
+    set_dead(&b, 5, 8, LONG_AGO_US);
+    assert_step(&b, RING_UNDO);
+    assert_step(&b, RING_WAIT);
+    ask(&b, retire_dead("us"));
+    assert_int_equal(value(&b)->queue_count, 1);
+    settle(&b);
+    assert_int_equal(value(&b)->member_count, 4);
+    bench_end(&b);
+}
+
+static void a_retirement_does_not_wait_for_single_members(void **state)
+{
+    (void)state;
+    struct bench b = two_sites();
+    ask(&b, of_datacenter(RING_RETIRE, "us", ""));
+    set_dead(&b, 5, 5, LONG_AGO_US);
+    settle(&b);
+    assert_int_equal(value(&b)->member_count, 4);
+    bench_end(&b);
+}
+
+static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    start_nodes(&b, "ap", 1);
+    ask(&b, factors("ap=1"));
+    run(&b);
+    ask(&b, factors("ap=0"));
+    set_dead(&b, 5, 5, LONG_AGO_US);
+    assert_step(&b, RING_WAIT);
+    set_dead(&b, 5, 5, 0);
+    assert_step(&b, RING_BEGIN);
+    set_dead(&b, 5, 5, LONG_AGO_US);
+    assert_step(&b, RING_WAIT);
+    ask(&b, retire_dead("ap"));
+    settle(&b);
+    assert_int_equal(value(&b)->member_count, 4);
     bench_end(&b);
 }
 
@@ -293,6 +357,8 @@ static void what_cannot_work_is_refused(void **state)
     start_nodes(&b, DATACENTER_DEFAULT, 1);
     assert_int_equal(member(&b, 10)->datacenter, member(&b, 1)->datacenter);
     ask(&b, of_datacenter(RING_RENAME, "eu", "europe"));
+    assert_refused(&b, factors("eu=2"), "being renamed");
+    assert_refused(&b, of_datacenter(RING_RETIRE, "eu", ""), "being renamed");
     run(&b);
     assert_refused(&b, join_in(&b, ""), "--datacenter");
     bench_end(&b);
@@ -308,6 +374,9 @@ int main(void)
         cmocka_unit_test(a_new_site_holds_nothing_and_serves_only_when_full),
         cmocka_unit_test(a_retired_site_drains_and_leaves),
         cmocka_unit_test(a_dead_site_is_not_evicted_but_can_be_retired),
+        cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
+        cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
+        cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
         cmocka_unit_test(replicas_move_between_sites_within_the_limit),
         cmocka_unit_test(what_cannot_work_is_refused),

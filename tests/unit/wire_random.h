@@ -32,6 +32,7 @@ static struct ring_change any_change(struct maker *k)
     strcpy(c.name, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
     strcpy(c.zone, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
     strcpy(c.datacenter, any_text(p, k->arena, 0, NAME_MAX_BYTES, NAME_CHARS));
+    c.dead = c.kind == RING_RETIRE && c.weight % 2;
     if (c.kind != RING_REPLICATION)
         return c;
     c.replication = (struct replication){0};

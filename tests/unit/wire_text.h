@@ -422,6 +422,8 @@ static void say_change(struct buf *out, const struct message *m)
         say_text(out, "name", c->name);
         say_text(out, "zone", c->zone);
         say_datacenter(out, c->datacenter);
+        if (c->dead)
+            say_u64(out, "dead", 1);
         if (c->kind == RING_REPLICATION)
             say_text(out, "replication",
                      replication_format(&c->replication, (char[REPLICATION_TEXT_BYTES]){0}));

@@ -37,14 +37,6 @@ static struct factors factors_of(const struct kv_datacenters *all)
     return f;
 }
 
-static uint32_t total(const struct replication *r)
-{
-    uint32_t sum = 0;
-    for (uint32_t i = 0; i < r->count; i++)
-        sum += r->factors[i].replicas;
-    return sum;
-}
-
 static uint32_t highest(const struct replication *r)
 {
     uint32_t most = 0;
@@ -67,7 +59,7 @@ static const char *format(const struct replication *r, bool named, char out[REPL
 {
     if (named)
         return replication_format(r, out);
-    (void)snprintf(out, REPLICATION_TEXT_BYTES, "%u", total(r));
+    (void)snprintf(out, REPLICATION_TEXT_BYTES, "%u", replication_total(r));
     return out;
 }
 
@@ -155,7 +147,7 @@ static bool has_factors(const struct replication *actual, const struct replicati
 {
     for (uint32_t i = 0; i < wanted->count; i++) {
         const struct replication_factor *f = replication_find(actual, wanted->factors[i].name);
-        uint32_t replicas = !wanted->factors[i].name[0] ? total(actual) : f ? f->replicas : 0;
+        uint32_t replicas = !wanted->factors[i].name[0] ? replication_total(actual) : f ? f->replicas : 0;
         if (replicas != wanted->factors[i].replicas)
             return false;
     }
@@ -263,7 +255,8 @@ static void print_plan(const struct change_run *run, const struct kv_changed *pl
 static void warn_about_quorums(const struct factor_run *r)
 {
     struct replication after = outcome(r);
-    uint32_t from = total(&r->first.current), to = total(&after), largest = highest(&after);
+    uint32_t from = replication_total(&r->first.current), to = replication_total(&after),
+             largest = highest(&after);
     if (steps_between(&r->first.target, &after) == 0)
         return;
     if (to > from)
@@ -323,6 +316,7 @@ static int request(struct factor_run *r)
         (void)snprintf(r->run.words, sizeof r->run.words, "replication %s", factors);
     }
     r->change.plan = cli->given & OPT_PLAN;
+    r->change.dead = cli->given & OPT_DEAD;
     int rc = kv_datacenter_change(r->run.kv, &r->change, &options, on_answer, r);
     r->change.factors = NULL;
     return change_run_finish(&r->run, rc);
@@ -383,8 +377,7 @@ static int add(struct cli *cli)
     return request(&r);
 }
 
-/* The nodes give up the members of a retiring data centre that are down. Those may only be cut off, and may hold
- * writes that a local quorum has acknowledged. */
+/* Members that are down may only be cut off, and may hold writes that a local quorum has acknowledged. */
 static void on_status_before_retiring(const struct kv_status *s, void *arg)
 {
     struct factor_run *r = arg;
