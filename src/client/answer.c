@@ -169,7 +169,10 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
     int status = m->status;
     if (take_row(c, r, m, &status) != KV_OK) {
         client_log(c, "node=%s event=damaged_value", client_node_name(p));
-        refused(c, now_us, r, p, KV_E_CORRUPT, (struct numbers){0});
+        if (client_is_update(r) && r->update.what != UPDATE_READ) /* The node may have applied the write. */
+            refused(c, now_us, r, p, KV_E_TIMEOUT, (struct numbers){.asked = m->asked});
+        else
+            refused(c, now_us, r, p, KV_E_CORRUPT, (struct numbers){0});
         return;
     }
     if (r->step)

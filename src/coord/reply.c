@@ -106,6 +106,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
     a->row = owned;
     a->ballot = ballot;
+    a->changed_nothing = r->op == OP_GET;
     a->row.flags &= (uint8_t)~ROW_UPDATED;
     if (r->trace_count)
         copy_trace(r, &t->out->arena, a);

@@ -43,6 +43,7 @@ static struct msg_response *answer(struct updates *u, const struct step *at, str
         .proven = status == KV_E_NOT_FOUND,
         .us = (uint32_t)(at->now.mono_us - a->arrived_us),
         .row = owned,
+        .changed_nothing = verb == UPDATE_READ || status == KV_E_CONDITION,
     };
     for (uint32_t i = 0; i < c->seat_count && status == KV_E_OVERLOADED; i++)
         if (c->seats[i].full)

@@ -194,6 +194,7 @@ struct msg_response {
     struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
     bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
+    bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (uv/conn.h). */
 };
 
 struct msg_scan {

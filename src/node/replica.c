@@ -312,6 +312,7 @@ static struct msg_response *reply_local(struct node *n, struct endpoint to, uint
         .reachable = 1,
         .coordinator = n->self,
         .us = (uint32_t)us,
+        .changed_nothing = true,
     };
     if (status == KV_OK || (answered && wants_state))
         m->response.row = row_ref(row);

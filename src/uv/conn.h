@@ -14,7 +14,8 @@
  *   - a client with CONN_PAUSE_BYTES of answers waiting is not read from until it has taken half of them; nor
  *     is one whose outstanding answers may be more than CONN_WINDOW_BYTES, going by the last ones. Requests
  *     that wait for the lock of a transaction do not count;
- *   - an answer whose value finds no room in the queue is sent without it, as `overloaded`;
+ *   - an answer whose value finds no room in the queue is sent without it, as `overloaded`. If its request
+ *     may have written something, it is sent as `timeout`, which leaves the outcome unknown;
  *   - what waits to be written is bounded for each connection, and for all clients together: above
  *     OUTPUT_MAX_BYTES the client with most is closed;
  *   - a connection that takes nothing at all for too long is closed.
@@ -146,7 +147,7 @@ void conn_send(struct conn *c, const struct message *m);
 /* Queues a frame that an emulated link has held back. */
 void conn_send_delayed(struct conn *c, struct bytes frame);
 
-/* Takes the value out of an answer for which there is no room, which is then a refusal. */
+/* Takes the value out of an answer for which there is no room, and makes the answer an error. */
 void conn_bound_answer(struct conn *c, struct message *m);
 
 /* Whether a client has to take answers before it may ask for more. */

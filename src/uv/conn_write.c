@@ -25,13 +25,17 @@ void conn_bound_answer(struct conn *c, struct message *m)
     struct row *row = m->type == MSG_RESPONSE ? &m->response.row : &m->read_reply.row;
     if ((m->type != MSG_RESPONSE && m->type != MSG_READ_REPLY) || !row->payload)
         return;
+    /* Dropping the result of a write costs a retry, which a value as short as a counter's is not worth. */
+    bool may_have_written = m->type == MSG_RESPONSE && !m->response.changed_nothing;
+    if (may_have_written && row->payload->len <= DEED_VALUE_BYTES)
+        return;
     /* A wrapped row can exceed the bound by itself, and must still be readable. */
     if (conn_queued(c) + (row_is_wrapped(row) ? 0 : row->payload->len) <= values_max(c))
         return;
     c->shell->counters.answers_refused++;
     row_release(row);
     if (m->type == MSG_RESPONSE)
-        m->response.status = KV_E_OVERLOADED;
+        m->response.status = may_have_written ? KV_E_TIMEOUT : KV_E_OVERLOADED;
     else
         m->read_reply.status = KV_E_OVERLOADED;
 }

@@ -156,7 +156,7 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     if (q->op == OP_GET && dead) {
         r->status = KV_E_NOT_FOUND;
         r->proven = 1;
-    } else if (q->op == OP_GET) {
+    } else if (q->op == OP_GET || (q->op == OP_UPDATE && row)) {
         r->row = row_ref(row);
     } else if (q->op == OP_STAMP && row) {
         r->row.stamp = row->stamp;

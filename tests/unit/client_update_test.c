@@ -143,6 +143,33 @@ static void one_that_still_waits_for_a_connection_goes_elsewhere(void **state)
     world_deinit(&w);
 }
 
+/* The node has applied the update, so a repetition without REQ_AGAIN would apply it twice. */
+static void an_unreadable_response_leaves_the_outcome_unknown(void **state)
+{
+    static const uint8_t zeros[4096];
+    for (int recalls = 0; recalls <= 1; recalls++) {
+        struct world w;
+        struct outcome o;
+        uint32_t homes[PREFERENCE_MAX];
+        begin_with(&w, homes, recalls);
+        assert_int_equal(world_order(&w, &(struct client_order){.op = CLIENT_PUT,
+                                                                .key = bytes_str("key"),
+                                                                .value = bytes_of(zeros, sizeof zeros)}),
+                         KV_OK);
+        world_run(&w, 10 * MS);
+        ((struct row *)world_row(&w, "key"))->raw_size++;
+        uint32_t first = w.seen_count;
+        add(&w, &o);
+        world_finish(&w, &o);
+        assert_int_equal(o.status, KV_E_TIMEOUT);
+        assert_true(o.unknown);
+        assert_int_equal(w.seen_count > first + 1, recalls);
+        for (uint32_t i = first + 1; i < w.seen_count; i++)
+            assert_true(w.seen[i].flags & REQ_AGAIN);
+        world_deinit(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +178,7 @@ int main(void)
         cmocka_unit_test(it_ends_where_nothing_is_recalled),
         cmocka_unit_test(one_that_was_refused_is),
         cmocka_unit_test(an_unknown_outcome_is_the_end),
+        cmocka_unit_test(an_unreadable_response_leaves_the_outcome_unknown),
         cmocka_unit_test(one_that_still_waits_for_a_connection_goes_elsewhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -278,6 +278,51 @@ static void test_what_has_no_room_in_the_queue_is_refused(void **state)
     free((void *)value.data);
 }
 
+static void update_append(struct buf *out, uint64_t id, const char *key, struct update update)
+{
+    struct row row = {.kind = ROW_REGISTER, .stamp = {shell_now(&world.shell).wall_ms << 16 | id, 8}};
+    struct message m = {.type = MSG_REQUEST, .id = id, .cluster = node_cluster_hash(world.node)};
+    m.request = (struct msg_request){
+        .op = OP_UPDATE, .timeout_us = WAIT_MAX_US, .key = bytes_str(key), .row = row, .update = update};
+    frame_append(out, &m);
+}
+
+/* Each update returns 8 MiB. The expected status is that of a response for which the queue has no room. */
+static void expect_without_room(struct update update, int status, int expected)
+{
+    enum { COUNT = 16 };
+    struct raw r;
+    struct buf b = {0};
+    struct message m;
+    uint64_t before = world.shell.counters.answers_refused, dropped = 0;
+    raw_open_small(&world, &r, SOCKET_BYTES);
+    raw_hello(&world, &r);
+    earn_trust(&r);
+    for (uint32_t i = 1; i <= COUNT; i++)
+        update_append(&b, before * COUNT + i, "big", update);
+    raw_send_some(&r, buf_bytes(&b));
+    pump_until(&world, world.shell.counters.answers_refused > before);
+    for (int i = 0; i < COUNT; i++) {
+        assert_true(raw_next(&world, &r, &m));
+        assert_int_equal(m.response.status, m.response.row.payload ? status : expected);
+        dropped += !m.response.row.payload;
+    }
+    assert_int_equal(dropped, world.shell.counters.answers_refused - before);
+    raw_close(&r);
+    buf_deinit(&b);
+}
+
+static void test_a_write_whose_response_has_no_room_is_not_reported_as_refused(void **state)
+{
+    struct bytes value = noise(8 * MIB, 4);
+    raw_put(&world, &other, "big", value);
+    expect_without_room((struct update){.what = UPDATE_EXPIRE, .ttl_ms = 3600000}, KV_OK, KV_E_TIMEOUT);
+    expect_without_room((struct update){.what = UPDATE_READ}, KV_OK, KV_E_OVERLOADED);
+    expect_without_room((struct update){.what = UPDATE_REMOVE, .condition = UPDATE_IF_ABSENT}, KV_E_CONDITION,
+                        KV_E_OVERLOADED);
+    free((void *)value.data);
+}
+
 /* Each may have so much, but not all of them: the slowest is closed. */
 static void test_what_waits_for_all_clients_is_bounded(void **state)
 {
@@ -452,6 +497,7 @@ int main(void)
         test(test_who_hogs_the_memory_delays_large_frames_only),
         test(test_large_puts_all_at_once_stand_in_line),
         test(test_what_has_no_room_in_the_queue_is_refused),
+        test(test_a_write_whose_response_has_no_room_is_not_reported_as_refused),
         test(test_what_waits_for_all_clients_is_bounded),
         test(test_who_reads_late_gets_it_all),
         test(test_who_does_not_read_is_not_read_from),
