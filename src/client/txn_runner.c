@@ -19,6 +19,7 @@ struct txn_step {
     struct txn_run *run;
     struct txn_key *key;
     struct client_request *finished; /* The key's answer borrows from this request until the next round. */
+    size_t value_bytes;              /* The size of the key's latest value that has arrived. */
 };
 
 struct txn_run {
@@ -28,6 +29,7 @@ struct txn_run {
     struct kv_session *session;
     struct txn_step *steps; /* One for each key. */
     uint32_t pending;
+    size_t value_bytes; /* The sum over `steps`. */
     uint64_t phase_deadline_us;
 };
 
@@ -173,6 +175,24 @@ static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
     return rc;
 }
 
+/* A value beyond the limit is freed at once, because the round would otherwise hold the values of all its keys. */
+static void limit_values(struct client_request *r)
+{
+    struct txn_step *step = r->step;
+    struct txn_answer *a = &step->key->answer;
+    size_t total = step->run->value_bytes - step->value_bytes + r->value->len;
+    if (total <= KV_TXN_READ_MAX_BYTES) {
+        step->run->value_bytes = total;
+        step->value_bytes = r->value->len;
+        return;
+    }
+    blob_unref(r->value);
+    r->value = NULL;
+    *a = (struct txn_answer){.status = KV_E_TOO_LARGE,
+                             .unknown = true, /* The step may have taken a lock. */
+                             .message = "the stored values of its keys exceed the limit of 64 MiB"};
+}
+
 static void take_answer(struct client_request *r)
 {
     struct txn_answer *a = &r->step->key->answer;
@@ -183,6 +203,8 @@ static void take_answer(struct client_request *r)
     a->message = result->message;
     a->value = r->value;
     r->step->finished = r;
+    if (r->value)
+        limit_values(r);
 }
 
 /* Rounds. */

@@ -483,6 +483,28 @@ static void the_largest_transaction_commits(void **state)
     assert_int_equal(run(u, TXN(.writes = writes, .write_count = KV_TXN_KEYS_MAX)), KV_OK);
 }
 
+static void reading_too_much_is_refused_and_leaves_no_lock(void **state)
+{
+    enum { FITTING = KV_TXN_READ_MAX_BYTES / VALUE_MAX_BYTES };
+    static const char NAMES[] = "012345678";
+    static char value[VALUE_MAX_BYTES];
+    struct user *u = *state;
+    struct kv_key reads[FITTING + 1];
+    for (uint32_t i = 0; i <= FITTING; i++) {
+        reads[i] = (struct kv_key){&NAMES[i], 1};
+        assert_int_equal(run(u, TXN(WRITES({.key = reads[i], .value = value, .value_len = sizeof value}))),
+                         KV_OK);
+    }
+    assert_int_equal(run(u, TXN(.reads = reads, .read_count = FITTING + 1)), KV_E_TOO_LARGE);
+    assert_non_null(strstr(u->message, "64 MiB"));
+    assert_int_equal(run(u, TXN(.reads = reads, .read_count = FITTING + 1, WRITES(PUT("a", "x")))),
+                     KV_E_TOO_LARGE);
+    assert_int_equal(u->last.outcome, KV_TXN_NOT_APPLIED);
+    u->request.timeout_ms = 400; /* Too short for the nodes to resolve a lock. */
+    assert_int_equal(run(u, TXN(.reads = reads + 1, .read_count = FITTING)), KV_OK);
+    assert_string_equal(snapshot(u), "1,2,-");
+}
+
 static void a_session_sees_its_own_writes_in_both_directions(void **state)
 {
     struct user *u = *state;
@@ -539,6 +561,7 @@ int main(void)
         TXN_TEST(a_lock_holder_overtakes_a_full_window_of_waiters),
         TXN_TEST(transactions_beyond_the_limit_wait_for_their_turn),
         TXN_TEST(the_largest_transaction_commits),
+        TXN_TEST(reading_too_much_is_refused_and_leaves_no_lock),
         TXN_TEST(a_session_sees_its_own_writes_in_both_directions),
         TXN_TEST(a_handle_can_be_closed_at_any_moment),
     };

@@ -205,7 +205,7 @@ static void on_snapshot(const struct kv_txn_result *r, void *arg)
     if (r->status == KV_OK)
         ((struct parts *)c->state)->snapshot = r->reads;
     if (r->status == KV_OK || r->status == KV_E_UNSUPPORTED || r->status == KV_E_WRONG_TYPE ||
-        !c->conn->strict) {
+        r->status == KV_E_TOO_LARGE || !c->conn->strict) {
         go_on(c);
         return;
     }

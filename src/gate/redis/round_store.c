@@ -121,7 +121,8 @@ static void on_snapshot(const struct kv_txn_result *r, void *arg)
 {
     struct round *round = arg;
     if (r->status != KV_OK) {
-        round_fail(round, r->status, false, r->message);
+        /* KV_E_TOO_LARGE would make the commands run one by one, which is meant only for large writes. */
+        round_fail(round, r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status, false, r->message);
         return;
     }
     for (uint32_t i = 0; i < round->step.count; i++) {
