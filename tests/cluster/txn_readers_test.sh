@@ -35,7 +35,8 @@ no_locks() { [ "$(total_of locks_held)" = 0 ]; }
 soon "transactions are available" 30 kvcli txn put a 100 put b 0
 exits "a transaction prints what it read before its writes" 0 "^a${TAB}100\$" \
     kvcli txn if a = 100 if b stamp "$(stamp_of b)" if c absent get a put a 95 put b 105 ttl 1000
-exits "a failed condition is named" 5 'condition 2 does not hold: b is 105 ' kvcli txn if a present if b = 0 del a del b
+exits "a failed condition is named" 5 "the condition 'if b = 0' does not hold: b is 105 " \
+    kvcli txn if a present if b = 0 del a del b
 exits "and nothing was written" 0 "^a${TAB}95.b${TAB}105kvcli: not found: c\$" kvcli txn get a get b get c
 exits "JSON has the TTL" 0 '"outcome":"committed".*"ttl_ms":[0-9]{6}' kvcli --json txn get a get b
 printf '%s\n' '# a comment' 'del b' '' "put 'two words' \$'x\\x00y'" >"$TMP/clauses"
@@ -44,6 +45,9 @@ equals "with any bytes" "x-y" "$(kvcli get 'two words' | tr '\0' -)"
 exits "a value may be negative" 0 '^$' kvcli txn put c -5 put d -6
 exits "a hundred keys fit" 0 '^$' kvcli txn - < <(printf 'put many/%s 1\n' {1..100})
 exits "one more does not" 6 '100' kvcli txn - < <(printf 'del many/%s\n' {0..100})
+# shellcheck disable=SC2046 # Each clause is two words.
+exits "a long command line is pointed to a file" 2 'limit is 62.*kvcli txn @FILE' kvcli txn $(printf 'get %s ' {1..32})
+exits "so is a long line at the prompt" 2 'txn @FILE' kvcli <<<"txn $(printf 'get %s ' {1..32})"
 exits "an error names its line" 2 "line 2: 'put KEY' needs a value" kvcli txn - <<<$'del a\nput b\nput c 1'
 exits "empty input is no transaction" 2 'no clauses' kvcli txn - </dev/null
 exits "an empty key is refused" 2 'a key must have 1 to' kvcli txn put a 1 put '' 2
@@ -67,6 +71,32 @@ for body in '' '{}' '{"condition":[],"reads":["a"]}' '{"reads":["a"],"reads":["b
     exits "HTTP refuses '$body'" 0 '"outcome":"not_applied".*400$' post "$body"
 done
 exits "a body with too many items is refused" 0 'too many items.*413$' post @- < <(printf '[%.0s' {1..30000})
+
+# ---- collections ----
+
+redis() { redis-cli -p "$(redis_port 1)" "$@" | xargs; }
+copies_of() { redis hgetall "$1/hash"; redis lrange "$1/list" 0 -1; redis smembers "$1/set"; redis zrange "$1/zset" 0 -1 withscores; }
+redis >/dev/null <<<$'hset c/hash base64 AA==\nrpush c/list b a\nsadd c/set x y\nzadd c/zset 1.5 m'
+for type in hash list set zset; do
+    run kvcli txn get "c/$type"
+    matches "kvcli reports a $type" "c/$type is a $type" "$err"
+    must kvcli txn if "c/$type" = "${out#*"$TAB"}" put "text/$type" "${out#*"$TAB"}"
+    read=$(post "{\"reads\":[\"c/$type\"]}")
+    matches "HTTP reports a $type" "\"type\":\"$type\"" "$read"
+    value=$(grep -Po '"value":.*(?=,"stamp")' <<<"$read")
+    matches "the value that was read is a condition that holds" '200$' \
+        "$(post "{\"conditions\":[{\"key\":\"c/$type\",$value}],\"writes\":[{\"key\":\"json/$type\",$value}]}")"
+done
+for form in text json; do
+    soon_exits "collections that were read as $form can be written back" 0 '^base64 AA==.b a.x y.m 1.5$' copies_of $form
+done
+exits "a failed condition names the type" 5 'c/list is a list, which is compared by its stored bytes' \
+    kvcli txn if c/list = '["b","a"]' del c/list
+must kvcli txn put c/json '["b","a"]' put c/at "\$'@file'" put c/header "\$'\\x00gureuml12345678'"
+exits "a string that looks like JSON has no type" 0 '"exists":true,"value":"\[\\"b' kvcli --json txn get c/json
+for key in c/{json,at,header}; do
+    exits "the printed value of $key is the stored one" 0 '^$' kvcli txn if $key = "$(kvcli txn get $key 2>/dev/null | cut -f2)"
+done
 
 # ---- readers ----
 

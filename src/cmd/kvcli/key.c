@@ -94,8 +94,11 @@ static bool is_word(struct bytes key, bool whole)
 
 int key_print(struct bytes key, bool whole, struct buf *out)
 {
-    if (is_word(key, whole))
-        return buf_append(out, key);
+    return is_word(key, whole) ? buf_append(out, key) : key_print_quoted(key, out);
+}
+
+int key_print_quoted(struct bytes key, struct buf *out)
+{
     int rc = buf_append(out, bytes_str("$'"));
     while (key.len > 0 && rc == KV_OK) {
         uint8_t c = key.data[0];

@@ -10,6 +10,9 @@
  * what a word cannot say is written in the other form. */
 int key_print(struct bytes key, bool whole, struct buf *out);
 
+/* Appends the form $'...', whatever the bytes are. */
+int key_print_quoted(struct bytes key, struct buf *out);
+
 /* Appends the key that a word means: the word itself, or what is in $'...'. */
 int key_parse(const char *word, struct buf *out);
 

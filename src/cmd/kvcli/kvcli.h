@@ -16,6 +16,8 @@
 
 #define CLI_ARGS_MAX 64
 
+#define CLI_LONG_TXN_HINT ". Put the clauses into a file, one per line, and run: kvcli txn @FILE"
+
 /* Options that only some commands take, as bits of a set. An enum would hold only 31 of them. */
 #define OPT_BIT(n)     (UINT64_C(1) << (n))
 #define OPT_TTL        OPT_BIT(0)

@@ -240,7 +240,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case ARGP_KEY_INIT: state->child_inputs[0] = c; break;
     case ARGP_KEY_ARG:
         if (c->argc == CLI_ARGS_MAX - 1) {
-            argp_error(state, "too many arguments; the limit is %d", CLI_ARGS_MAX - 2);
+            argp_error(state, "too many arguments; the limit is %d%s", CLI_ARGS_MAX - 2,
+                       strcmp(c->argv[0], "txn") == 0 ? CLI_LONG_TXN_HINT : "");
             return EINVAL;
         }
         c->argv[c->argc++] = arg;

@@ -123,9 +123,11 @@ static int run_words(const struct cli *base, struct kv **kv, char **words, int c
 static int run_line(struct cli *cli, char *text)
 {
     char *words[CLI_ARGS_MAX];
+    bool is_txn = strncmp(text + strspn(text, " \t"), "txn ", strlen("txn ")) == 0;
     int count = cli_split_words(text, words, CLI_ARGS_MAX - 2);
     if (count < 0) {
-        fprintf(stderr, "kvcli: the line has an unclosed quote or too many arguments\n");
+        fprintf(stderr, "kvcli: the line has an unclosed quote or too many arguments%s\n",
+                is_txn ? CLI_LONG_TXN_HINT : "");
         return EXIT_USAGE;
     }
     if (count == 0)

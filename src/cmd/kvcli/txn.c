@@ -7,6 +7,7 @@
 #include "cmd/shared/file.h"
 #include "cmd/shared/json_txn.h"
 #include "cmd/shared/text.h"
+#include "collection/collection.h"
 
 struct parser {
     struct cli *cli;
@@ -159,10 +160,13 @@ static int parse_line(struct parser *p, struct bytes line)
     if (!copy)
         return check_memory(p, KV_E_NO_MEMORY);
     int count = copy[strspn(copy, " \t")] == '#' ? 0 : cli_split_words(copy, words, CLI_ARGS_MAX);
-    int rc = count >= 0
-                 ? parse_words(p, words, count)
-                 : txn_draft_fail(&p->draft, KV_E_INVALID,
-                                  "the line has an unclosed quote or more than %d words", CLI_ARGS_MAX);
+    int rc =
+        count >= 0
+            ? parse_words(p, words, count)
+            : txn_draft_fail(
+                  &p->draft, KV_E_INVALID,
+                  "the line has an unclosed quote or more than %d words; put each clause on its own line",
+                  CLI_ARGS_MAX);
     free(copy);
     return rc;
 }
@@ -195,46 +199,110 @@ static int parse_file(struct parser *p, const char *word)
 
 /* ---- The result ---- */
 
-static void print_reads(struct cli *cli, const struct kv_txn_result *result)
-{
-    struct buf text = {0};
-    int unused = EXIT_OK;
-    for (uint32_t i = 0; i < result->read_count; i++) {
-        const struct kv_txn_entry *entry = &result->reads[i];
-        struct kv_result read = {.value = entry->value, .value_len = entry->value_len};
-        buf_clear(&text);
-        if (entry->found)
-            cli_print_value(cli, &entry->key, &read, &text, &unused);
-        else if (key_print(bytes_of(entry->key.data, entry->key.len), false, &text) == KV_OK)
-            (void)fprintf(stderr, "kvcli: not found: %.*s\n", (int)text.len, (const char *)text.data);
-    }
-    buf_deinit(&text);
-}
-
 #define SHOWN_VALUE_MAX_BYTES 60u
 
-static void print_failed_condition(const struct kv_txn_result *result)
+static const char *kind_text(enum collection_kind kind)
 {
-    const struct kv_txn_entry *actual = &result->actual;
-    struct buf text = {0};
-    char stamp[40];
-    (void)key_print(bytes_of(actual->key.data, actual->key.len), false, &text);
-    if (!actual->found) {
-        (void)buf_printf(&text, " is absent");
-    } else if (actual->value_len > 0 && actual->value_len <= SHOWN_VALUE_MAX_BYTES) {
-        (void)buf_printf(&text, " is ");
-        (void)key_print(bytes_of(actual->value, actual->value_len), false, &text);
-    } else {
-        (void)buf_printf(&text, " has %zu bytes", actual->value_len);
+    return kind == COLLECTION_UNKNOWN ? "collection of an unknown type" : collection_name(kind);
+}
+
+static int append_key(struct kv_key key, struct buf *out)
+{
+    return key_print(bytes_of(key.data, key.len), false, out);
+}
+
+/* take_value reads the result back as the same bytes. */
+static int append_value(struct bytes value, struct buf *out)
+{
+    return value.len && value.data[0] == '@' ? key_print_quoted(value, out) : key_print(value, false, out);
+}
+
+static int print_read(const struct kv_txn_entry *entry, struct buf *text)
+{
+    struct bytes value = bytes_of(entry->value, entry->value_len);
+    enum collection_kind kind = collection_kind_of(value);
+    int rc = append_key(entry->key, text);
+    if (rc != KV_OK)
+        return rc;
+    if (!entry->found) {
+        (void)fprintf(stderr, "kvcli: not found: %.*s\n", (int)text->len, (const char *)text->data);
+        return KV_OK;
     }
-    if (actual->found)
-        (void)buf_printf(&text, " (stamp %s)", stamp_text(actual->stamp, stamp));
-    (void)fprintf(stderr, "kvcli: aborted: condition %u does not hold: %.*s\n", result->failed + 1,
-                  (int)text.len, text.len ? (const char *)text.data : "");
+    if (kind != COLLECTION_NONE)
+        (void)fprintf(stderr, "kvcli: %.*s is a %s, printed as its stored bytes; kvcli get shows its items\n",
+                      (int)text->len, (const char *)text->data, kind_text(kind));
+    rc = buf_append_byte(text, '\t');
+    rc = rc ? rc : append_value(value, text);
+    rc = rc ? rc : buf_append_byte(text, '\n');
+    if (rc == KV_OK)
+        (void)fwrite(text->data, 1, text->len, stdout);
+    return rc;
+}
+
+static void print_reads(const struct kv_txn_result *result)
+{
+    struct buf text = {0};
+    for (uint32_t i = 0; i < result->read_count; i++) {
+        buf_clear(&text);
+        if (print_read(&result->reads[i], &text) != KV_OK)
+            (void)fprintf(stderr,
+                          "kvcli: the transaction has committed, but memory is too short to print a read\n");
+    }
     buf_deinit(&text);
 }
 
-static int report(struct cli *cli, const struct kv_txn_result *result)
+static void describe_condition(const struct kv_txn_condition *condition, struct buf *text)
+{
+    char stamp[40];
+    (void)buf_printf(text, "if ");
+    (void)append_key(condition->key, text);
+    if (condition->test == KV_TXN_VERSION) {
+        (void)buf_printf(text, " stamp %s", stamp_text(condition->stamp, stamp));
+    } else if (condition->test != KV_TXN_VALUE) {
+        (void)buf_printf(text, condition->test == KV_TXN_PRESENT ? " present" : " absent");
+    } else if (condition->value_len > SHOWN_VALUE_MAX_BYTES) {
+        (void)buf_printf(text, " = (%zu bytes)", condition->value_len);
+    } else {
+        (void)buf_printf(text, " = ");
+        (void)append_value(bytes_of(condition->value, condition->value_len), text);
+    }
+}
+
+static void describe_entry(const struct kv_txn_entry *entry, enum kv_txn_test test, struct buf *text)
+{
+    struct bytes value = bytes_of(entry->value, entry->value_len);
+    enum collection_kind kind = collection_kind_of(value);
+    char stamp[40];
+    (void)append_key(entry->key, text);
+    if (!entry->found) {
+        (void)buf_printf(text, " is absent");
+        return;
+    }
+    if (kind != COLLECTION_NONE) {
+        (void)buf_printf(text, " is a %s%s", kind_text(kind),
+                         test == KV_TXN_VALUE ? ", which is compared by its stored bytes" : "");
+    } else if (value.len > 0 && value.len <= SHOWN_VALUE_MAX_BYTES) {
+        (void)buf_printf(text, " is ");
+        (void)append_value(value, text);
+    } else {
+        (void)buf_printf(text, " has %zu bytes", value.len);
+    }
+    (void)buf_printf(text, " (stamp %s)", stamp_text(entry->stamp, stamp));
+}
+
+static void print_failed_condition(const struct kv_txn_condition *condition,
+                                   const struct kv_txn_entry *actual)
+{
+    struct buf text = {0};
+    (void)buf_printf(&text, "the condition '");
+    describe_condition(condition, &text);
+    (void)buf_printf(&text, "' does not hold: ");
+    describe_entry(actual, condition->test, &text);
+    (void)fprintf(stderr, "kvcli: aborted: %.*s\n", (int)text.len, text.len ? (const char *)text.data : "");
+    buf_deinit(&text);
+}
+
+static int report(struct cli *cli, const struct kv_txn *txn, const struct kv_txn_result *result)
 {
     if (cli->verbose)
         (void)fprintf(stderr, "kvcli: %s in %u us, %u attempts\n", txn_outcome_word(result->outcome),
@@ -242,9 +310,9 @@ static int report(struct cli *cli, const struct kv_txn_result *result)
     if (cli->json)
         json_print(json_txn_result(result, true));
     else if (result->outcome == KV_TXN_COMMITTED)
-        print_reads(cli, result);
+        print_reads(result);
     else if (result->outcome == KV_TXN_ABORTED)
-        print_failed_condition(result);
+        print_failed_condition(&txn->conditions[result->failed], &result->actual);
     else
         (void)fprintf(stderr, "kvcli: %s: %s\n", kv_error_word(result->status), result->message);
     return result->outcome == KV_TXN_UNKNOWN ? EXIT_TIMEOUT : cli_exit_of(result->status);
@@ -277,7 +345,7 @@ static int run(struct cli *cli, const struct kv_txn *txn)
     struct kv_txn_result result;
     kv_txn_stop_after(kv, step);
     (void)kv_txn_wait(kv, txn, &request, &result);
-    return report(cli, &result);
+    return report(cli, txn, &result);
 }
 
 int cmd_txn(struct cli *cli)

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "collection/collection.h"
+
 #define ITEM_NODES_MAX 8U /* The commas, brackets and braces of the largest item. */
 #define TEXT_NODES_MAX (3 * (KV_TXN_ITEMS_MAX + 1) * ITEM_NODES_MAX)
 
@@ -180,14 +182,18 @@ static json_t *json_stamp(struct kv_stamp stamp)
     return stamp.hlc ? json_string(stamp_text(stamp, text)) : json_null();
 }
 
+/* A collection is returned as its stored bytes, because those are what conditions compare and writes store. */
 static json_t *json_txn_entry(const struct kv_txn_entry *entry, bool with_value)
 {
     json_t *o =
         json_pack("{s:o, s:b}", "key", json_bytes(entry->key.data, entry->key.len), "exists", entry->found);
     if (!entry->found)
         return o;
+    enum collection_kind kind = collection_kind_of(bytes_of(entry->value, entry->value_len));
+    if (kind != COLLECTION_NONE)
+        json_object_set_new(o, "type", json_string(collection_name(kind)));
     if (with_value)
-        json_object_set_new(o, "value", json_value(bytes_of(entry->value, entry->value_len)));
+        json_object_set_new(o, "value", json_bytes(entry->value, entry->value_len));
     json_object_set_new(o, "stamp", json_stamp(entry->stamp));
     if (entry->ttl_ms)
         json_object_set_new(o, "ttl_ms", json_integer((json_int_t)entry->ttl_ms));
