@@ -35,7 +35,7 @@ extern "C" {
 #define KV_TXN_ITEMS_MAX 1000u       /* Length of each of the three lists in struct kv_txn. */
 #define KV_TXN_MAX_BYTES (16u << 20) /* The values in all conditions and writes together. */
 
-/* The stored values that a transaction reads or compares, each key counted once. Beyond this, it ends with KV_E_TOO_LARGE. */
+/* The stored values of the keys in the reads and conditions. A transaction that fetches more ends with KV_E_TOO_LARGE. */
 #define KV_TXN_READ_MAX_BYTES (64u << 20)
 
 enum kv_txn_test {
