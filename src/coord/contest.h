@@ -110,6 +110,7 @@ struct updates {
     bool (*is_last)(void *node, uint64_t token, struct stamp row);
     void (*rival_met)(void *node, uint64_t token, uint64_t round_trip_us);
     void *node;
+    uint64_t isolated_until_us; /* A round has just failed because a majority was down (seats.c). */
     struct streaks streaks;
     struct stragglers stragglers;
     struct resolver resolver;
@@ -177,6 +178,12 @@ bool seats_take(struct updates *u, struct contest *c);
 
 /* Whether a majority has answered or may still answer. A new round would only wait for the same homes again. */
 bool seats_awaited(struct updates *u, const struct step *at, const struct contest *c);
+
+/* How long the round that is being sent waits before its answers are overdue. */
+uint64_t seats_patience_us(const struct updates *u, const struct step *at, const struct contest *c);
+
+/* Notes that a round has failed because a majority is down. */
+void seats_note_isolation(struct updates *u, const struct step *at);
 
 /* A home that refuses has promised a rival more; a new round can win that home back. */
 bool seats_contested(const struct updates *u, const struct contest *c);

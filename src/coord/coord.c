@@ -250,6 +250,20 @@ bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member)
     return !liveness_is_down(l, now.mono_us);
 }
 
+bool coord_peer_is_down(const struct coord *c, struct now now, uint32_t member)
+{
+    uint32_t i = peer_index(c, member);
+    return i == PEERS_MAX || !peer_reachable(&c->peers[i]) ||
+           liveness_is_down(&c->peers[i].liveness, now.mono_us);
+}
+
+void coord_peer_revive(struct coord *c, struct now now, uint32_t member)
+{
+    uint32_t i = peer_index(c, member);
+    if (i < PEERS_MAX && liveness_is_down(&c->peers[i].liveness, now.mono_us))
+        liveness_heard(&c->peers[i].liveness, now.mono_us);
+}
+
 uint32_t coord_rtt_us(const struct coord *c, uint32_t member)
 {
     uint32_t i = member ? peer_index(c, member) : PEERS_MAX;

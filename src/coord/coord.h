@@ -103,6 +103,12 @@ uint32_t coord_peer_round_trip_us(const struct coord *c, uint32_t member);
 /* For a member whose answer is overdue: pings it if that is due, and returns whether it may still answer. */
 bool coord_peer_awaited(struct coord *c, struct now now, uint32_t member);
 
+/* Whether the member is unreachable, or has left a ping unanswered for too long. This sends no ping. */
+bool coord_peer_is_down(const struct coord *c, struct now now, uint32_t member);
+
+/* The member has answered a conditional write's round, so it no longer counts as down. */
+void coord_peer_revive(struct coord *c, struct now now, uint32_t member);
+
 /* MSG_REQUEST with OP_GET, OP_PUT or OP_STAMP. The caller has checked key, row, stamp and limits; `hlc` is
  * now on the cluster's clock: expiry is tested against it and it is sent as began_hlc. The answer is EF_SEND
  * of MSG_RESPONSE with the request's id to `from`, maybe at once. KV_E_OVERLOADED is answered when all slots

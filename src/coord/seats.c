@@ -3,6 +3,8 @@
 #include "coord/coord.h"
 #include "model/majority.h"
 
+#define ISOLATED_PATIENCE_US UINT64_C(2000)
+
 bool seats_take(struct updates *u, struct contest *c)
 {
     struct ring_slot slots[REPLICAS_MAX];
@@ -39,6 +41,27 @@ bool seats_awaited(struct updates *u, const struct step *at, const struct contes
                  (other_ok || coord_peer_awaited(u->coord, at->now, s->other));
     }
     return hoped >= c->needed;
+}
+
+static bool lacks_majority(const struct updates *u, const struct step *at, const struct contest *c)
+{
+    uint32_t up = 0;
+    for (uint32_t i = 0; i < c->seat_count; i++)
+        up += !coord_peer_is_down(u->coord, at->now, c->seats[i].home);
+    return up < c->needed;
+}
+
+/* Until the failure detector notices a partition, clients keep coming to a coordinator on the minority's side. It turns them
+ * away almost at once while its rounds keep failing. The rounds are still sent, since an answer shows that the partition is over. */
+uint64_t seats_patience_us(const struct updates *u, const struct step *at, const struct contest *c)
+{
+    bool isolated = at->now.mono_us < u->isolated_until_us && lacks_majority(u, at, c);
+    return (isolated ? ISOLATED_PATIENCE_US : LIVENESS_OVERDUE_US) + 2 * c->round_trip_us;
+}
+
+void seats_note_isolation(struct updates *u, const struct step *at)
+{
+    u->isolated_until_us = at->now.mono_us + LIVENESS_OVERDUE_US;
 }
 
 bool seats_contested(const struct updates *u, const struct contest *c)

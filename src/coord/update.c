@@ -56,7 +56,7 @@ void updates_destroy(struct updates *u)
 static void await_answers(struct updates *u, const struct step *at, struct contest *c)
 {
     c->sent_us = at->now.mono_us;
-    contest_wake(u, c, c->sent_us + LIVENESS_OVERDUE_US + 2 * c->round_trip_us);
+    contest_wake(u, c, c->sent_us + seats_patience_us(u, at, c));
 }
 
 /* ---- rounds ---- */
@@ -424,6 +424,7 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
 {
     struct contest *c = contest_of(u, m->id);
     bool reading = m->type == MSG_READ_REPLY;
+    coord_peer_revive(u->coord, at->now, member);
     stragglers_answer(&u->stragglers, u->coord, at, member, m);
     if (!c || c->phase != (reading ? PHASE_PREPARE : PHASE_DECIDE))
         return;
@@ -461,8 +462,14 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
         contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
         return;
     }
-    if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || (!awaited && !contested)))
+    bool isolated = !awaited && !contested;
+    if (isolated)
+        seats_note_isolation(u, at);
+    if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || isolated))
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
+    /* A coordinator on the majority's side can find out what became of the batch, so the clients should go there. */
+    if (c->phase == PHASE_PREPARE && isolated && u->recalls)
+        update_fail_all(u, at, c, &c->batch, c->maybe ? KV_E_TIMEOUT : KV_E_UNAVAILABLE);
     if (c->count)
         pause(u, at, c);
     else

@@ -382,6 +382,29 @@ static void without_a_majority_nothing_is_applied(void **state)
     assert_string_equal(snapshot(u), "1,2,-");
 }
 
+/* The client still reaches the key's first replica, and the failure detector needs several seconds to notice the partition. */
+static void a_coordinator_without_a_majority_passes_its_requests_on(void **state)
+{
+    struct user *u = *state;
+    uint32_t at[PREFERENCE_MAX];
+    places(u->sim, "b", at);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        sim_cut(u->sim, at[0], node, node != at[0]);
+        sim_cut(u->sim, node, at[0], node != at[0]);
+    }
+    assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), PUT("b", "x")))), KV_OK);
+    assert_in_range(u->last.us, 1, 2 * SECOND_US);
+    for (uint32_t i = 0; i < 20; i++) {
+        assert_int_equal(run(u, TXN(WRITES(PUT("a", "y"), PUT("b", "y")))), KV_OK);
+        assert_in_range(u->last.us, 1, i ? SECOND_US / 10 : SECOND_US);
+    }
+    sim_heal(u->sim);
+    assert_string_equal(snapshot(u), "y,y,-");
+    sim_run(u->sim, 10 * SECOND_US);
+    for (uint32_t node = 1; node <= NODES; node++)
+        assert_int_equal(lock_sweep_census(sim_node(u->sim, node)).count, 0);
+}
+
 static void on_causal(const struct kv_causal_result *r, void *arg)
 {
     on_single(&r->result, arg);
@@ -556,6 +579,7 @@ int main(void)
         TXN_TEST(reading_a_key_does_not_undo_its_plain_puts),
         TXN_TEST(transactions_that_read_each_others_keys_neither_skew_nor_deadlock),
         TXN_TEST(without_a_majority_nothing_is_applied),
+        TXN_TEST(a_coordinator_without_a_majority_passes_its_requests_on),
         TXN_TEST(a_mergeable_key_is_refused),
         TXN_TEST(overlapping_transactions_all_commit_at_the_first_attempt),
         TXN_TEST(a_lock_holder_overtakes_a_full_window_of_waiters),
