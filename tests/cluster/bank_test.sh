@@ -12,8 +12,7 @@ gateways=()
 for i in 1 2 3 4 5; do gateways+=("$(redis_port $i):$(http_port $i)"); done
 start_job python3 "$TOP/tests/gate/bank.py" "$TMP/history" "${gateways[@]}" >"$TMP/verdicts" 2>&1
 
-# The count is small because only a few transfers per second commit during a partition.
-transfers() { more 20 "$TMP/history"; }
+transfers() { more 100 "$TMP/history"; }
 
 kill_gateway() {
     kill -KILL "$(cat "$DIR/n$1/gate.pid")"

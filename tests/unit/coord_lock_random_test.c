@@ -59,7 +59,7 @@ static account account_of(const struct msg_response *reply)
 static void send_step(struct run *r, struct transfer *t)
 {
     uint32_t i = t->step == READ_1 || t->step == LOCK_1 || t->step == RELEASE_1;
-    struct msg_request q = {.lock.txn = {1, t->number + 1}, .lock.id = t->locks[i]};
+    struct msg_request q = {.lock.txn = {1, t->number + 1}, .lock.id = t->locks[i], .lock.waits = true};
     struct buf payload = {0};
     if (t->step == LOCK_0 || t->step == LOCK_1) {
         bool present = !stamp_is_zero(t->versions[i]);

@@ -382,6 +382,14 @@ static void without_a_majority_nothing_is_applied(void **state)
     assert_string_equal(snapshot(u), "1,2,-");
 }
 
+static uint32_t locks_held(struct sim *s)
+{
+    uint32_t count = 0;
+    for (uint32_t node = 1; node <= NODES; node++)
+        count += lock_sweep_census(sim_node(s, node)).count;
+    return count;
+}
+
 /* The client still reaches the key's first replica, and the failure detector needs several seconds to notice the partition. */
 static void a_coordinator_without_a_majority_passes_its_requests_on(void **state)
 {
@@ -401,8 +409,25 @@ static void a_coordinator_without_a_majority_passes_its_requests_on(void **state
     sim_heal(u->sim);
     assert_string_equal(snapshot(u), "y,y,-");
     sim_run(u->sim, 10 * SECOND_US);
-    for (uint32_t node = 1; node <= NODES; node++)
-        assert_int_equal(lock_sweep_census(sim_node(u->sim, node)).count, 0);
+    assert_int_equal(locks_held(u->sim), 0);
+}
+
+/* A replica holds hints back for a minute after its restart, so the fallback node keeps a copy of the locked row that long. */
+static void a_lock_that_survives_only_as_a_hint_is_not_counted(void **state)
+{
+    struct user *u = *state;
+    uint32_t at[PREFERENCE_MAX];
+    places(u->sim, "b", at);
+    sim_kill(u->sim, at[1]);
+    sim_kv_stop_after(u->kv, KV_TXN_STEP_LOCKED);
+    run(u, TXN(WRITES(PUT("a", "x"), PUT("b", "x"))));
+    sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
+    sim_run(u->sim, SECOND_US);
+    assert_int_equal(sim_start(u->sim, at[1]), KV_OK);
+    sim_run(u->sim, 3 * SECOND_US);
+    assert_string_equal(snapshot(u), "1,2,-");
+    sim_run(u->sim, 15 * SECOND_US);
+    assert_int_equal(locks_held(u->sim), 0);
 }
 
 static void on_causal(const struct kv_causal_result *r, void *arg)
@@ -580,6 +605,7 @@ int main(void)
         TXN_TEST(transactions_that_read_each_others_keys_neither_skew_nor_deadlock),
         TXN_TEST(without_a_majority_nothing_is_applied),
         TXN_TEST(a_coordinator_without_a_majority_passes_its_requests_on),
+        TXN_TEST(a_lock_that_survives_only_as_a_hint_is_not_counted),
         TXN_TEST(a_mergeable_key_is_refused),
         TXN_TEST(overlapping_transactions_all_commit_at_the_first_attempt),
         TXN_TEST(a_lock_holder_overtakes_a_full_window_of_waiters),

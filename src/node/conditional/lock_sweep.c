@@ -86,6 +86,12 @@ static uint32_t rank_among_replicas(const struct node *n, struct bytes key)
     return rank;
 }
 
+/* A fallback node misses the release once the replica is back, and may keep its outdated hint for a minute. */
+static bool is_hint(const struct node *n, const struct stored_lock *lock)
+{
+    return !n->ring || rank_among_replicas(n, key_of(lock)) >= n->ring->homes;
+}
+
 static void schedule(struct node *n, struct stored_lock *lock)
 {
     uint64_t wait_us = LOCK_SWEEP_AFTER_US + rank_among_replicas(n, key_of(lock)) * LOCK_SWEEP_STAGGER_US;
@@ -152,7 +158,7 @@ struct lock_census lock_sweep_census(const struct node *n)
     uint64_t now_hlc = hlc_now(n), oldest_hlc = now_hlc;
     list_each (it, &n->lock_sweep.all) {
         const struct stored_lock *lock = container_of(it, struct stored_lock, link);
-        if (lock->unconfirmed)
+        if (lock->unconfirmed || is_hint(n, lock))
             continue;
         census.count++;
         oldest_hlc = lock->acquired_hlc < oldest_hlc ? lock->acquired_hlc : oldest_hlc;
@@ -200,7 +206,7 @@ static void looked_up(struct node *n, const struct event *in)
         }
         lock->unconfirmed = lock->unconfirmed && !answered;
         schedule(n, lock);
-        if (n->stopping || !node_serving(n) || outbox_room(n->out) < OUT_MAX / 2)
+        if (n->stopping || !node_serving(n) || is_hint(n, lock) || outbox_room(n->out) < OUT_MAX / 2)
             continue;
         sweep->swept++;
         updates_sweep(n->updates, step_of(n), key_of(lock));
