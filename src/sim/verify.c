@@ -57,8 +57,9 @@ static uint32_t straggler(const struct run *r)
     const struct ring *newest = sim_ring(r->sim);
     for (uint32_t i = 1; i <= r->nodes; i++) {
         const struct node *n = sim_node(r->sim, i);
-        if (faults_present(r->faults, i) &&
-            (!n || !sim_member(r->sim, i) || !node_ring(n) || node_ring(n)->hash != newest->hash))
+        /* A blank node of a retired data centre keeps asking to join, and is admitted once the retirement is over. */
+        bool expected = faults_present(r->faults, i) || (n && r->sim->processes[i].retired);
+        if (expected && (!n || !sim_member(r->sim, i) || !node_ring(n) || node_ring(n)->hash != newest->hash))
             return i;
     }
     return 0;
