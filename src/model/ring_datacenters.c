@@ -140,12 +140,15 @@ static uint32_t replicas_placed(const struct ring_value *v, uint32_t datacenter,
     return factor < size ? factor : size;
 }
 
-/* Slots pair replicas within a data centre, so one change cannot add replicas in one and remove replicas in another. */
+/* A data centre with a factor needs a member. Slots pair replicas within a data centre, so one change cannot add replicas in
+ * one and remove replicas in another. */
 static bool placement_ok(const struct ring_value *v)
 {
     uint32_t before = 0, after = 0, grown = 0, shrunk = 0;
     for (uint32_t i = 0; i < v->datacenter_count; i++) {
         uint32_t had = replicas_placed(v, i, true), has = replicas_placed(v, i, false);
+        if ((!had && ring_value_factor(v, i, true)) || (!has && ring_value_factor(v, i, false)))
+            return false;
         before += had;
         after += has;
         grown += has > had;

@@ -91,7 +91,7 @@ static int compose(struct ring_lists *l)
     uint32_t count = 0, homes = 0, members = 0;
     int status = parts ? KV_OK : KV_E_NO_MEMORY;
     for (uint32_t i = 0; status == KV_OK && i < l->of.datacenter_count; i++) {
-        if (l->of.datacenters[i].replicas == 0 || ring_value_datacenter_size(&l->of, i, false) == 0)
+        if (l->of.datacenters[i].replicas == 0)
             continue;
         struct part *part = &parts[count++];
         status = place_part(part, &l->of, i);

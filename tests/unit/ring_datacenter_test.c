@@ -304,6 +304,23 @@ static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
     bench_end(&b);
 }
 
+static void a_site_keeps_its_last_member_when_the_successor_fails_to_join(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    start_nodes(&b, "ap", 1);
+    ask(&b, factors("ap=1"));
+    run(&b);
+    ask(&b, join_in(&b, "ap"));
+    assert_step(&b, RING_BEGIN);
+    ask(&b, of_member(RING_LEAVE, 5));
+    b.dead_us[6] = LONG_AGO_US;
+    assert_step(&b, RING_UNDO);
+    assert_step(&b, RING_DROP);
+    assert_int_equal(b.ring->homes, 4);
+    bench_end(&b);
+}
+
 static void a_pass_waits_for_a_dead_member_and_resumes(void **state)
 {
     (void)state;
@@ -377,6 +394,7 @@ int main(void)
         cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
         cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
+        cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
         cmocka_unit_test(replicas_move_between_sites_within_the_limit),
         cmocka_unit_test(what_cannot_work_is_refused),
