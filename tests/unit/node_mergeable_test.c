@@ -3,31 +3,11 @@
 
 #include "model/pack.h"
 #include "unit/mergeable.h"
+#include "unit/node_reads.h"
 
 static uint64_t now_hlc(const struct bench *b)
 {
     return hlc_from_ms(b->now.wall_ms);
-}
-
-static void read_done(struct bench *b, uint64_t op, struct row owned)
-{
-    step(b, &(struct event){.type = EV_STORE_READ, .read = {.op = op, .row = owned}});
-    row_release(&owned);
-}
-
-static const struct row *read_as(struct bench *b, struct endpoint from, struct msg_read read,
-                                 struct row owned)
-{
-    struct message m = message_of(b, MSG_READ);
-    m.read = read;
-    m.read.key = bytes_str("k");
-    say(b, from, &m);
-    if (read.stamp_only) {
-        blob_unref(owned.payload);
-        owned.payload = NULL;
-    }
-    read_done(b, effect(b, EF_STORE_READ)->op, owned);
-    return &sent(b, MSG_READ_REPLY)->read_reply.row;
 }
 
 static void reads_are_flattened_for_clients_that_do_not_ask_for_the_state(void **state)
@@ -36,17 +16,17 @@ static void reads_are_flattened_for_clients_that_do_not_ask_for_the_state(void *
     bench_member(&b, 3);
     struct endpoint peer = member(&b, 2), user = client(&b);
     const struct msg_read whole = {0}, version = {.stamp_only = true};
-    assert_int_equal(total_of(read_as(&b, peer, whole, counter_of(1, 10, 5))), 5);
+    assert_int_equal(total_of(&read_as(&b, peer, whole, counter_of(1, 10, 5))->row), 5);
     assert_int_equal(
-        total_of(read_as(&b, user, (struct msg_read){.wants_state = true}, counter_of(1, 10, 5))), 5);
-    assert_flat_counter(read_as(&b, user, whole, counter_of(1, 10, 5)), "5");
+        total_of(&read_as(&b, user, (struct msg_read){.wants_state = true}, counter_of(1, 10, 5))->row), 5);
+    assert_flat_counter(&read_as(&b, user, whole, counter_of(1, 10, 5))->row, "5");
     struct row prunable = counter_of(1, 10, 5);
     prunable.flags |= ROW_PRUNABLE;
-    const struct row *header = read_as(&b, user, version, prunable);
+    const struct row *header = &read_as(&b, user, version, prunable)->row;
     assert_int_equal(header->kind, ROW_REGISTER);
     assert_int_equal(header->flags, 0);
     for (int i = 0; i < 2; i++) {
-        const struct row *dead = read_as(&b, user, i ? version : whole, deleted_counter_of(1, 10));
+        const struct row *dead = &read_as(&b, user, i ? version : whole, deleted_counter_of(1, 10))->row;
         assert_flat_counter(dead, "");
         assert_int_equal(dead->flags, ROW_TOMBSTONE);
     }

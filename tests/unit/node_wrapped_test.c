@@ -3,32 +3,11 @@
 
 #include "model/pack.h"
 #include "unit/mergeable.h"
+#include "unit/node_reads.h"
 #include "unit/wrapped.h"
 
 #define NOW_HLC hlc_from_ms(WALL_MS)
 #define VERSION (NOW_HLC - 10)
-
-static void read_done(struct bench *b, struct row owned)
-{
-    step(b,
-         &(struct event){.type = EV_STORE_READ, .read = {.op = effect(b, EF_STORE_READ)->op, .row = owned}});
-    row_release(&owned);
-}
-
-static const struct msg_read_reply *read_as(struct bench *b, struct endpoint from, struct msg_read read,
-                                            struct row owned)
-{
-    struct message m = message_of(b, MSG_READ);
-    m.read = read;
-    m.read.key = bytes_str("k");
-    say(b, from, &m);
-    if (read.stamp_only) {
-        blob_unref(owned.payload);
-        owned.payload = NULL;
-    }
-    read_done(b, owned);
-    return &sent(b, MSG_READ_REPLY)->read_reply;
-}
 
 static void assert_old_value(const struct row *row)
 {
@@ -78,7 +57,7 @@ static const struct msg_response *get(struct bench *b, struct msg_request reques
     m.request.op = OP_GET;
     m.request.key = bytes_str("k");
     say(b, user, &m);
-    read_done(b, owned);
+    read_done(b, effect(b, EF_STORE_READ)->op, owned);
     return &sent(b, MSG_RESPONSE)->response;
 }
 
