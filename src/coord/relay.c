@@ -27,8 +27,7 @@ struct link {
     uint64_t seal_us;   /* When the open rows have lingered long enough. */
     uint64_t expiry_us; /* When the ages of the waiting batches are next checked. */
     enum repair repair;
-    uint64_t
-        repair_us; /* REPAIR_DUE: when the last loss happened. REPAIR_TAKEN: when the repair was taken. */
+    uint64_t repair_us; /* The time of the last loss, or of taking the repair. */
     uint64_t missing_since_ms;
     uint64_t bytes_out, bytes_in;
 };

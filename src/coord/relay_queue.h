@@ -27,8 +27,7 @@ struct relay_queue {
     uint64_t in_flight_bytes;
     uint32_t in_flight_count;
     uint64_t delivered, dropped;
-    uint64_t
-        lost_since_ms; /* The oldest row that was dropped since the owner last cleared this field, or 0. */
+    uint64_t lost_since_ms; /* When the oldest dropped row was queued, or 0. The owner clears it. */
 };
 
 static inline struct relay_batch *relay_batch_of(const struct list *link)

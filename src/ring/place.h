@@ -15,8 +15,8 @@
  * the lists of each, which cost more than all the rest of a ring. */
 struct ring_lists {
     uint32_t users;
-    struct ring_value
-        of;          /* owned: Q, the factors and the members' ids, weights, zones and data centres count */
+    /* Owned. Only Q, the factors, and the members' ids, weights, zones and data centres count. */
+    struct ring_value of;
     uint32_t homes;  /* per partition: min(N, members) */
     uint32_t width;  /* min(PREFERENCE_MAX, members) */
     uint16_t *table; /* partitions x width indexes into of.members: the homes, then the fallbacks */
