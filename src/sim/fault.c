@@ -70,6 +70,8 @@ static bool can_spare_one(const struct faults *f, uint32_t node)
         staying += faults_is_staying(f, i) && strcmp(sim_setup(f->sim, i)->datacenter, site) == 0;
     if (datacenter == DATACENTER_NONE)
         return staying > f->sim->config.replicas;
+    if (staying == 1 && operator_waiting(f->ring_operator))
+        return false; /* A request that the ring does not show yet may give this data centre a factor. */
     return staying > ring_value_target(&ring->value, datacenter) &&
            staying > ring_value_factor(&ring->value, datacenter, true);
 }
