@@ -207,9 +207,19 @@ void bank_lost(struct bank *b, struct bytes key)
     b->excused = true;
 }
 
-bool bank_is_excused(const struct bank *b, struct bytes key)
+bool bank_is_judged(const struct bank *b, struct bytes key)
 {
-    return b && b->excused && bank_key_number(key) < BANK_KEYS;
+    return b && !b->excused && bank_key_number(key) < BANK_KEYS;
+}
+
+uint32_t bank_key_count(void)
+{
+    return BANK_KEYS;
+}
+
+struct bytes bank_key(uint32_t number)
+{
+    return bytes_str(bank_keys[number]);
 }
 
 struct bank_counts bank_counts(const struct bank *b)

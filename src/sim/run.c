@@ -94,13 +94,16 @@ struct mergeable *run_mergeable(struct run *r)
 uint32_t run_key_count(const struct run *r)
 {
     return workload_keys(r->workload) + (r->mergeable ? mergeable_key_count(r->mergeable) : 0) +
-           (r->sites_load ? sites_load_key_count(r->sites_load) : 0);
+           (r->sites_load ? sites_load_key_count(r->sites_load) : 0) + (r->bank ? bank_key_count() : 0);
 }
 
 struct bytes run_key(const struct run *r, uint32_t number)
 {
     uint32_t plain = workload_keys(r->workload);
     uint32_t others = plain + (r->mergeable ? mergeable_key_count(r->mergeable) : 0);
+    uint32_t first_of_bank = others + (r->sites_load ? sites_load_key_count(r->sites_load) : 0);
+    if (number >= first_of_bank)
+        return bank_key(number - first_of_bank);
     if (number >= others)
         return sites_load_key(r->sites_load, number - others);
     return number < plain ? workload_key(r->workload, number)
