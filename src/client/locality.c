@@ -83,7 +83,11 @@ void client_locality_resolve(struct client *c)
         return;
     bool was_found = l->state == LOCALITY_FOUND || l->state == LOCALITY_RETIRED;
     client_follow_look(c);
-    l->index = ring_value_find_datacenter(ring, l->name);
+    /* A program that restarts after a renaming still has the previous name in its configuration. */
+    l->index = was_found ? ring_value_find_datacenter(ring, l->name)
+                         : ring_value_find_datacenter_alias(ring, l->name);
+    if (l->index != DATACENTER_NONE)
+        set_name(l, ring_value_datacenter_name(ring, l->index));
     l->state = l->index != DATACENTER_NONE ? LOCALITY_FOUND : was_found ? LOCALITY_RETIRED : LOCALITY_UNKNOWN;
     client_locality_prefer_clocks(c);
 }

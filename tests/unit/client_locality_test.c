@@ -352,6 +352,17 @@ static void the_handle_follows_a_rename(void **state)
     end(&w);
 }
 
+static void a_new_handle_accepts_the_previous_name(void **state)
+{
+    struct world w;
+    begin(&w, US_FIRST, &EU);
+    strcpy(w.ring.datacenters[0].former_name, "eu");
+    rename_eu(&w, "paris");
+    assert_int_equal(put(&w, NULL).status, KV_OK);
+    assert_string_equal(client_datacenter(w.client), "paris");
+    end(&w);
+}
+
 static void a_retired_datacenter_is_reported_or_left(void **state)
 {
     for (uint32_t allow_remote = 0; allow_remote < 2; allow_remote++) {
@@ -500,6 +511,7 @@ int main(void)
         cmocka_unit_test(a_permitted_request_leaves_only_when_it_must),
         cmocka_unit_test(an_unknown_name_lists_the_known_ones_until_it_appears),
         cmocka_unit_test(the_handle_follows_a_rename),
+        cmocka_unit_test(a_new_handle_accepts_the_previous_name),
         cmocka_unit_test(a_retired_datacenter_is_reported_or_left),
         cmocka_unit_test(quorums_are_checked_against_the_factor_that_they_count),
         cmocka_unit_test(an_idle_handle_notices_a_larger_factor),
