@@ -6,6 +6,9 @@
 
 #include "model/value.h"
 
+/* With a longer round trip, the two rounds of Paxos come close to the 20 ms that a released client waits at least. */
+#define DISTANT_US 5000u
+
 uint64_t requests_bytes(const struct node *n)
 {
     return n->replica.bytes + n->actors.pending_bytes + (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
@@ -114,6 +117,15 @@ static void refuse_request(struct node *n, struct endpoint to, const struct mess
     r->response.coordinator = n->self;
 }
 
+/* A client of 0.3.0 abandons a conditional write if the node sends nothing for 20 to 150 ms, and repeats it at the next node.
+ * Over a slow link the abandoned rounds would preempt each other until the client's deadline. Any message keeps the client
+ * waiting, and the ring is the only one that it accepts without having asked. */
+static void show_life_to_released_client(struct node *n, const struct inbound *c)
+{
+    if (!c->member && !c->reads_datacenters && timing_farthest_us(n) >= DISTANT_US)
+        adopt_send(n, to_conn(c->id), 0);
+}
+
 static void request(struct node *n, struct inbound *c, struct message *m)
 {
     struct endpoint from = to_conn(c->id);
@@ -132,6 +144,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         n->asked.local_gets++;
         replica_local_get(n, from, m);
     } else if (q->op == OP_UPDATE) {
+        show_life_to_released_client(n, c);
         if (q->update.what == UPDATE_LOCK)
             support_use(n);
         if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */

@@ -95,6 +95,9 @@ old_clients_work "while it is filled"
 must kvcli fault clear
 must kvcli datacenter add us=2
 old_clients_work "with two data centres"
+must cluster latency 100
+soon_exits "a conditional write crosses a slow link within the default timeout" 0 '^[0-9]+$' "$OLD/kvcli" add distant 1
+must cluster latency 0
 must kvcli replication set eu=1
 old_clients_work "with unequal factors"
 must kvcli replication set eu=2
