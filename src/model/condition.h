@@ -38,6 +38,8 @@ struct condition {
     uint32_t backlogs; /* A bit for each queue that has a backlog. */
     uint32_t behind_since_s
         [DATACENTERS_MAX]; /* The cluster time of the oldest write that is overdue there, or 0. */
+    uint32_t
+        behind_locally; /* 1 if the sender is catching up for a reason that lies in its own data centre. */
 };
 
 #endif

@@ -25,8 +25,8 @@ static uint32_t own_problems(const struct node *n)
     if (n->damaged.gaps.count)
         problems |= PROBLEM_DAMAGED;
     /* In SWITCH the new replicas already count, and the audit that an earlier failure calls for has not begun. */
-    bool audit_due =
-        n->health.audit.after_change && n->entropy_round_us && n->ring->value.phase == RING_SWITCH;
+    bool audit_due = n->health.audit.after_change && n->entropy_round_us &&
+                     n->ring->value.phase == RING_SWITCH && links_has_replicas(n);
     if (n->health.audit.state != AUDIT_IDLE || audit_due)
         problems |= PROBLEM_VERIFYING;
     if (n->hlc.ahead_ms > CLOCK_SKEW_MS || n->hlc.ahead_ms < -CLOCK_SKEW_MS)
@@ -34,6 +34,11 @@ static uint32_t own_problems(const struct node *n)
     if (n->hlc.begun && n->hlc.cluster_ahead_ms > CLOCK_AHEAD_WARN_MS)
         problems |= PROBLEM_CLOCK_AHEAD;
     return problems;
+}
+
+static bool is_behind_locally(const struct node *n)
+{
+    return links_exist(n) && n->catchup.behind && catchup_behind_for(n, true);
 }
 
 static bool hints_overdue(const struct node *n, const struct peer *p)
@@ -57,6 +62,7 @@ struct condition health_condition(const struct node *n)
         return c;
     c.problems = own_problems(n);
     c.missed_writes = n->health.audit.missed_writes;
+    c.behind_locally = is_behind_locally(n);
     links_report(n, &c);
     /* Dead members come last, because they do not count as replicas in any case. */
     list_owed(n, true, &c);
@@ -137,14 +143,22 @@ void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w)
     p->health.asked_us = 0;
 }
 
-static bool is_owed_hints(const struct node *n, uint32_t member)
+/* The writes that a member must have in order to count as a replica. */
+enum writes { ALL_WRITES, WRITES_OF_ITS_DATACENTER };
+
+static bool hints_matter(const struct node *n, uint32_t keeper, uint32_t member, enum writes which)
+{
+    return which == ALL_WRITES || ring_datacenter_of(n->ring, keeper) == ring_datacenter_of(n->ring, member);
+}
+
+static bool is_owed_hints(const struct node *n, uint32_t member, enum writes which)
 {
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct peer *p = &n->peers.items[i];
-        if (p->id == member && hints_overdue(n, p))
+        if (p->id == member && hints_overdue(n, p) && hints_matter(n, n->self, member, which))
             return true;
         for (uint32_t k = 0; p->reachable && k < p->health.said.owed_count; k++)
-            if (p->health.said.owed[k] == member)
+            if (p->health.said.owed[k] == member && hints_matter(n, p->id, member, which))
                 return true;
     }
     return false;
@@ -163,16 +177,23 @@ static uint32_t peer_problems(const struct node *n, const struct peer *p)
     return p->health.said.problems | (p->behind ? (uint32_t)PROBLEM_CATCHING_UP : 0);
 }
 
-uint32_t health_problems(const struct node *n, uint32_t member)
+static uint32_t problems_with(const struct node *n, uint32_t member, enum writes which)
 {
     const struct peer *p = peers_find(n, member);
     if (!n->self || (member != n->self && (!p || !membership_alive(n, member))))
         return 0;
     uint32_t problems = p ? peer_problems(n, p) : own_problems(n);
+    if (which == WRITES_OF_ITS_DATACENTER && !(p ? p->health.said.behind_locally : is_behind_locally(n)))
+        problems &= ~(uint32_t)PROBLEM_CATCHING_UP;
     /* Any other reason to be incomplete explains the hints, too. */
-    if (!(problems & PROBLEMS_INCOMPLETE) && is_owed_hints(n, member))
+    if (!(problems & PROBLEMS_INCOMPLETE) && is_owed_hints(n, member, which))
         problems |= PROBLEM_HINTS_PENDING;
     return problems;
+}
+
+uint32_t health_problems(const struct node *n, uint32_t member)
+{
+    return problems_with(n, member, ALL_WRITES);
 }
 
 /* ---- counting replicas ---- */
@@ -192,12 +213,12 @@ static bool is_complete(const void *census, uint32_t member)
 }
 
 /* Returns the problems of all members together. */
-static uint32_t take_census(const struct node *n, struct census *census)
+static uint32_t take_census(const struct node *n, enum writes which, struct census *census)
 {
-    uint32_t seen = health_problems(n, n->self);
+    uint32_t seen = problems_with(n, n->self, which);
     *census = (struct census){.node = n, .self_complete = !n->stopping && !(seen & PROBLEMS_INCOMPLETE)};
     for (uint32_t i = 0; i < n->peers.count; i++) {
-        uint32_t problems = health_problems(n, n->peers.items[i].id);
+        uint32_t problems = problems_with(n, n->peers.items[i].id, which);
         census->complete[i] = n->peers.items[i].reachable && !(problems & PROBLEMS_INCOMPLETE);
         seen |= problems;
     }
@@ -207,7 +228,7 @@ static uint32_t take_census(const struct node *n, struct census *census)
 void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
 {
     struct census census;
-    uint32_t seen = take_census(n, &census), homes = n->ring->homes;
+    uint32_t seen = take_census(n, ALL_WRITES, &census), homes = n->ring->homes;
     memset(copies, 0, (REPLICAS_MAX + 1) * sizeof *copies);
     for (uint32_t p = 0; p < n->partitions; p++)
         copies[standin_copies(n, p, is_complete, &census)]++;
@@ -224,11 +245,12 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
 
 /* ---- data centres ---- */
 
-/* Keeps only the members inside the data centre, or only those outside it. */
-static struct census restrict_census(const struct census *all, uint32_t datacenter, bool inside)
+/* Counts only the members inside the data centre, or only those outside it. Inside, a replica counts if local reads trust it,
+ * so writes that it awaits from across a link do not matter. The lag reports those writes. */
+static struct census restricted_census(const struct node *n, uint32_t datacenter, bool inside)
 {
-    const struct node *n = all->node;
-    struct census part = *all;
+    struct census part;
+    (void)take_census(n, inside ? WRITES_OF_ITS_DATACENTER : ALL_WRITES, &part);
     part.self_complete &= (ring_datacenter_of(n->ring, n->self) == datacenter) == inside;
     for (uint32_t i = 0; i < n->peers.count; i++)
         part.complete[i] &= (ring_datacenter_of(n->ring, n->peers.items[i].id) == datacenter) == inside;
@@ -241,13 +263,11 @@ struct datacenter_health health_of_datacenter(const struct node *n, uint32_t dat
     uint8_t homes = n->ring->local_homes[datacenter];
     struct datacenter_health h = {
         .complete = homes, .quorum = (uint8_t)majority_of(homes), .dispensable = true};
-    struct census all;
     if (!n->self)
         return (struct datacenter_health){0};
-    (void)take_census(n, &all);
     h.lag_ms = links_lag_ms(n, datacenter);
-    struct census inside = restrict_census(&all, datacenter, true);
-    struct census outside = restrict_census(&all, datacenter, false);
+    struct census inside = restricted_census(n, datacenter, true);
+    struct census outside = restricted_census(n, datacenter, false);
     for (uint32_t p = 0; p < n->partitions; p++) {
         uint32_t list[PREFERENCE_MAX], elsewhere = 0, here = standin_copies(n, p, is_complete, &inside);
         h.complete = here < h.complete ? (uint8_t)here : h.complete;

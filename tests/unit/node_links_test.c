@@ -6,9 +6,9 @@
 
 static struct bench b;
 
-static void start(uint32_t eu, uint32_t peers)
+static void start_with(const char *factors, uint32_t eu, uint32_t peers)
 {
-    struct ring *ring = sites_ring((struct sites){.epoch = 1, .eu = eu, .us = 3, .factors = "eu=3,us=3"});
+    struct ring *ring = sites_ring((struct sites){.epoch = 1, .eu = eu, .us = 3, .factors = factors});
     struct buf encoded = {0};
     assert_int_equal(ring_value_encode(&ring->value, &encoded), KV_OK);
     struct node_config *c = bench_config(eu + 3);
@@ -23,6 +23,11 @@ static void start(uint32_t eu, uint32_t peers)
         peer_up(&b, id);
     buf_deinit(&encoded);
     ring_destroy(ring);
+}
+
+static void start(uint32_t eu, uint32_t peers)
+{
+    start_with("eu=3,us=3", eu, peers);
 }
 
 static int stop(void **state)
@@ -134,6 +139,98 @@ static void a_dead_link_puts_a_node_behind_only_for_global_reads(void **state)
     lose(3);
     peer_up(&b, 2);
     assert_true(catchup_behind_for(b.node, true));
+}
+
+static void finish_catching_up(void)
+{
+    b.node->catchup.stage = CATCHUP_DONE;
+    for (uint32_t i = 0; i < b.node->peers.count; i++)
+        catchup_told(b.node, &b.node->peers.items[i], 1, true);
+}
+
+static uint32_t complete_in_eu(void)
+{
+    return health_of_datacenter(b.node, EU).complete;
+}
+
+static void health_counts_the_replicas_that_local_reads_trust(void **state)
+{
+    start(3, 6);
+    finish_catching_up();
+    struct peer *local = peers_find(b.node, 2), *remote = peers_find(b.node, 4);
+    assert_int_equal(complete_in_eu(), 3);
+
+    catchup_told(b.node, remote, 10, true);
+    local->behind = true;
+    remote->health.said.owed[remote->health.said.owed_count++] = 3;
+    assert_int_equal(health_problems(b.node, 1) & PROBLEMS_INCOMPLETE, PROBLEM_CATCHING_UP);
+    assert_int_equal(health_problems(b.node, 3) & PROBLEMS_INCOMPLETE, PROBLEM_HINTS_PENDING);
+    assert_int_equal(complete_in_eu(), 3);
+    assert_false(health_condition(b.node).behind_locally);
+
+    local->health.said.owed[local->health.said.owed_count++] = 3;
+    assert_int_equal(complete_in_eu(), 2);
+    local->health.said.behind_locally = 1;
+    assert_int_equal(complete_in_eu(), 1);
+    catchup_told(b.node, local, 10, true);
+    assert_int_equal(complete_in_eu(), 0);
+    assert_true(health_condition(b.node).behind_locally);
+}
+
+static void members_that_leave_put_nobody_behind(void **state)
+{
+    start_with("eu=3,us=0", 3, 6);
+    finish_catching_up();
+    struct ring *next = sites_ring((struct sites){.epoch = 2, .eu = 3, .us = 1, .factors = "eu=3,us=0"});
+    struct buf encoded = {0};
+    assert_int_equal(ring_value_encode(&next->value, &encoded), KV_OK);
+    struct message m = message_of(&b, MSG_RING);
+    m.ring_epoch = 2;
+    m.ring.value = blob_copy(buf_bytes(&encoded));
+    say(&b, to_peer(2), &m);
+    written(&b, meta_write(&b, META_RING)->op, KV_OK);
+    buf_deinit(&encoded);
+    ring_destroy(next);
+    assert_int_equal(b.node->peers.count, 3);
+    assert_false(catchup_behind_for(b.node, false));
+    assert_false(catchup_behind_for(b.node, true));
+}
+
+static bool verifies_after_a_missed_write(void)
+{
+    health_heard(b.node, peers_find(b.node, 4), &(struct msg_welcome){.condition.missed_writes = 1});
+    return health_problems(b.node, 1) & PROBLEM_VERIFYING;
+}
+
+static void only_a_node_with_replicas_verifies_them(void **state)
+{
+    start(3, 6);
+    assert_true(verifies_after_a_missed_write());
+    bench_destroy(&b);
+    start_with("eu=0,us=3", 3, 6);
+    assert_false(verifies_after_a_missed_write());
+}
+
+static bool gets_sign_of_life(bool is_released)
+{
+    struct endpoint from = client(&b);
+    struct message m = put_of(&b, "k", "v");
+    conns_find(b.node, from.conn)->reads_datacenters = !is_released;
+    m.request.op = OP_UPDATE;
+    m.request.update.what = UPDATE_SET;
+    say(&b, from, &m);
+    const struct message *sign = sent_to(&b, MSG_RING, from);
+    assert_null(sent_to(&b, MSG_RESPONSE, from));
+    return sign && sign->id == 0;
+}
+
+static void a_released_client_hears_from_the_node_before_a_distant_round_ends(void **state)
+{
+    start(3, 6);
+    assert_false(gets_sign_of_life(true));
+    peers_find(b.node, 4)->timing.round_trip_us = 120000;
+    assert_true(gets_sign_of_life(true));
+    assert_false(gets_sign_of_life(false));
 }
 
 static void the_loss_of_a_local_member_puts_its_queue_in_doubt(void **state)
@@ -255,6 +352,10 @@ int main(void)
         cmocka_unit_test_teardown(bad_batches_are_refused, stop),
         cmocka_unit_test_teardown(a_backlog_takes_few_slots_of_the_coordinator, stop),
         cmocka_unit_test_teardown(a_dead_link_puts_a_node_behind_only_for_global_reads, stop),
+        cmocka_unit_test_teardown(health_counts_the_replicas_that_local_reads_trust, stop),
+        cmocka_unit_test_teardown(members_that_leave_put_nobody_behind, stop),
+        cmocka_unit_test_teardown(only_a_node_with_replicas_verifies_them, stop),
+        cmocka_unit_test_teardown(a_released_client_hears_from_the_node_before_a_distant_round_ends, stop),
         cmocka_unit_test_teardown(the_loss_of_a_local_member_puts_its_queue_in_doubt, stop),
         cmocka_unit_test_teardown(another_data_centre_cannot_declare_a_local_member_dead, stop),
         cmocka_unit_test_teardown(hints_for_other_data_centres_get_half_of_the_room, stop),

@@ -27,6 +27,8 @@ static void the_handshake_names_data_centres(void **state)
     assert_true(m.hello.reads_datacenters);
     m = (struct message){.type = MSG_WELCOME, .welcome = {.cluster = "c", .name = "n", .datacenter = "us"}};
     assert_string_equal(transmitted(m).welcome.datacenter, "us");
+    m.welcome.condition.behind_locally = 1;
+    assert_int_equal(transmitted(m).welcome.condition.behind_locally, 1);
     m.welcome.datacenter = NULL;
     assert_string_equal(transmitted(m).welcome.datacenter, "");
 }

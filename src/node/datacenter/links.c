@@ -30,6 +30,13 @@ bool links_is_local(const struct node *n, uint32_t member)
     return !links_exist(n) || ring_datacenter_of(n->ring, member) == ring_datacenter_of(n->ring, n->self);
 }
 
+bool links_has_replicas(const struct node *n)
+{
+    uint32_t own = links_exist(n) ? ring_datacenter_of(n->ring, n->self) : DATACENTER_NONE;
+    return own == DATACENTER_NONE || ring_value_factor(&n->ring->value, own, true) > 0 ||
+           ring_value_factor(&n->ring->value, own, false) > 0;
+}
+
 const char *links_own_name(const struct node *n)
 {
     uint32_t own = n->ring && n->self ? ring_datacenter_of(n->ring, n->self) : DATACENTER_NONE;

@@ -23,6 +23,9 @@ bool links_exist(const struct node *n);
 /* Whether a member is in this node's data centre. */
 bool links_is_local(const struct node *n, uint32_t member);
 
+/* Whether this node's data centre holds replicas, before or after the current change of the ring. */
+bool links_has_replicas(const struct node *n);
+
 /* The name of this node's data centre. Before the node is a member, it is the name that the node was started with. */
 const char *links_own_name(const struct node *n);
 

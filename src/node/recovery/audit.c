@@ -12,7 +12,7 @@ static void let_rows_age(struct node *n)
 void audit_schedule(struct node *n)
 {
     struct audit *a = &n->health.audit;
-    if (!n->self || !n->entropy_round_us || n->ring->homes == 1)
+    if (!n->self || !n->entropy_round_us || n->ring->homes == 1 || !links_has_replicas(n))
         return;
     a->state = AUDIT_WAITING;
     a->look_us = n->now.mono_us;
