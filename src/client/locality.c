@@ -82,6 +82,7 @@ void client_locality_resolve(struct client *c)
     if (!*l->name)
         return;
     bool was_found = l->state == LOCALITY_FOUND || l->state == LOCALITY_RETIRED;
+    enum locality_state before = l->state;
     client_follow_look(c);
     /* A program that restarts after a renaming still has the previous name in its configuration. */
     l->index = was_found ? ring_value_find_datacenter(ring, l->name)
@@ -89,6 +90,8 @@ void client_locality_resolve(struct client *c)
     if (l->index != DATACENTER_NONE)
         set_name(l, ring_value_datacenter_name(ring, l->index));
     l->state = l->index != DATACENTER_NONE ? LOCALITY_FOUND : was_found ? LOCALITY_RETIRED : LOCALITY_UNKNOWN;
+    if (l->state != before)
+        client_locality_log_absence(c);
     client_locality_prefer_clocks(c);
 }
 

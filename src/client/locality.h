@@ -64,6 +64,7 @@ bool client_quorum_exceeds_factor(struct client *c, const struct client_request 
 /* ---- locality_why.c: explanations, in the request's arena. NULL means that data centres are not the reason. ---- */
 
 const char *client_locality_why(struct client *c, struct client_request *r, int status);
+void client_locality_log_absence(struct client *c); /* Logs it if the ring lacks the handle's data centre. */
 const char *client_watch_locality_why(struct client *c, char *out, size_t size);
 /* Adds the data centres to `counted`, the sentence that says which replicas have answered. */
 const char *client_locality_counted(struct client *c, struct client_request *r,

@@ -39,6 +39,13 @@ static const char *why_absent(const struct client *c, char *out, size_t size)
     return out;
 }
 
+void client_locality_log_absence(struct client *c)
+{
+    char text[NAMES_BYTES + 256];
+    if (why_absent(c, text, sizeof text))
+        client_log(c, "%s", text);
+}
+
 static const char *why_unreachable(const struct client *c, char *out, size_t size)
 {
     const char *reason = "";
@@ -134,6 +141,6 @@ const char *client_locality_counted(struct client *c, struct client_request *r,
                          : ring_serves_locally(ring, own)
                              ? "a local quorum (--local-quorum) does not need the link"
                              : "it cannot serve local quorums until it has all its replicas";
-    return arena_printf(&r->arena, "%s; the data centre %s is cut off from %s, and %s", counted, own_name,
+    return arena_printf(&r->arena, "%s; the data centre %s cannot reach %s, and %s", counted, own_name,
                         list_names(&ring->value, silent, names), advice);
 }

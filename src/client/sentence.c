@@ -58,6 +58,12 @@ const char *client_counted(struct client *c, struct client_request *r, const str
         return arena_printf(&r->arena, "%u of %u needed %s can be reached%s%s%s%s%s", m->reachable, m->needed,
                             nodes, *there ? ": " : "", there, *away ? "; " : "", away,
                             *away ? " cannot" : "");
+    /* The coordinator of a conditional write sends nothing if too few of the `asked` replicas are reachable, and then names
+     * only the others. */
+    if (client_is_update(r) && !m->acked && !*there && m->trace_count <= m->asked &&
+        m->asked - m->trace_count < m->needed)
+        return arena_printf(&r->arena, "%u of %u needed replicas can be reached; %s cannot",
+                            m->asked - m->trace_count, m->needed, away);
     const char *answered = name_all(c, r, m, TRACE_ANSWER);
     return arena_printf(&r->arena, "%u of %u needed %s answered%s%s%s%s%s%s%s%s", m->acked, m->needed, nodes,
                         *answered ? ": " : "", answered, *there ? "; " : "", there, *there ? " did not" : "",

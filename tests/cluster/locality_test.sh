@@ -13,6 +13,8 @@ US_FIRST=$(addr_of 3),$(addr_of 1)
 
 exits "an unknown name lists the known ones" 6 'no data centre is named ap; the cluster has eu and us' \
     kvcli --datacenter ap get k
+start_job "$KV_BIN/kvgate" --datacenter ap --http "$(($(http_port 1) + 50))" 2>"$TMP/astray.log"
+soon "and a gateway logs them" 30 grep -q 'level=warn.*no data centre is named ap; the cluster has eu and us' "$TMP/astray.log"
 exits "an empty name is refused" 2 "--datacenter '': expected" kvcli --datacenter '' get k
 exits "so is a malformed variable" 2 "KV_LOCAL_QUORUM is 'yes'" env KV_LOCAL_QUORUM=yes kvcli get k
 exits "W counts local replicas" 6 'replication factor of the data centre eu, 2' eu put k v -w 3
@@ -41,7 +43,7 @@ start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow watched/ 
 check "kvbench's clients coordinate locally" kvbench --datacenter eu --local-quorum --load --records 100 --clients 2 \
     --key-prefix watched/ --value-size 8 --quiet
 soon "a watch reports their writes" 30 has_lines "$TMP/watch" 100
-soon_exits "a global put explains its failure" 3 'the data centre eu is cut off from us, and a local quorum' \
+soon_exits "a global put explains its failure" 3 'the data centre eu cannot reach us, and a local quorum' \
     kvcli --datacenter eu --timeout 1000 put global 1
 soon_exits "so does a conditional write" 3 'even with local quorums' eu --timeout 1000 add visits 1
 start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow split >"$TMP/late"
@@ -49,8 +51,9 @@ soon "a watch becomes ready although its nodes reach no majority" 30 grep -q '"r
 exits "Redis SET is local" 0 '^OK$' redis 1 set colour blue
 exits "and GET" 0 '^blue$' redis 2 get colour
 soon_exits "INCR is global" 0 '^UNAVAILABLE.*even with local quorums' redis 1 incr visits
+soon_exits "so is DEL" 0 '^UNAVAILABLE 2 of 3 needed replicas can be reached.*even with local quorums' redis 1 del colour
 exits "HTTP is local" 0 '^blue 200$' http 1 /kv/colour
-soon_exits "unless the request says otherwise" 0 'cut off from us.* 503$' http 1 '/kv/colour?local_quorum=0'
+soon_exits "unless the request says otherwise" 0 'cannot reach us.* 503$' http 1 '/kv/colour?local_quorum=0'
 exits "the gateway is ready" 0 '^ready. 200$' http 1 /readyz
 kill "${JOBS[@]}"
 

@@ -16,8 +16,16 @@ static void on_scan(const struct kv_scan_page *p, void *arg)
 static void ask(struct world *w, enum client_op op, unsigned flags, struct outcome *o)
 {
     const struct kv_request q = {.flags = flags, .timeout_ms = 300};
+    static const struct kv_update ADD = {.what = KV_ADD, .number = 1};
     if (op == CLIENT_PUT)
         world_put(w, "key", "v", &q, o);
+    else if (op == CLIENT_UPDATE)
+        world_order(w, &(struct client_order){.op = op,
+                                              .key = bytes_str("key"),
+                                              .update = &ADD,
+                                              .request = &q,
+                                              .callback.result = on_outcome,
+                                              .arg = o});
     else if (op == CLIENT_GET)
         world_get(w, "key", &q, o);
     else
@@ -89,6 +97,8 @@ static void a_failure_counts_and_names_the_nodes(void **state)
          "1 of 2 needed nodes can be reached: n2; n1, n3, n4 and n5 cannot; nothing was tried"},
         {CLIENT_GET, KV_STRICT, KV_E_UNAVAILABLE, 2, 1, 1, "--+",
          "1 of 2 needed replicas answered: n3; n1 and n2 cannot be reached"},
+        {CLIENT_UPDATE, 0, KV_E_UNAVAILABLE, 3, 0, 3, "--",
+         "1 of 2 needed replicas can be reached; n1 and n2 cannot; nothing was written"},
         {CLIENT_PUT, 0, KV_E_TIMEOUT, 3, 1, 2, "+.-",
          "1 of 2 needed nodes answered: n1; n2 did not; n3 cannot be reached; the outcome is unknown: the "
          "write "

@@ -32,6 +32,19 @@ static void log_node(const char *line, void *arg)
     log_line(&((struct gate *)arg)->log, LOG_WARN, "event=node text=\"%s\"", line);
 }
 
+static void ignore_ring(const struct kv_ring *ring, void *arg)
+{
+    (void)ring;
+    (void)arg;
+}
+
+/* libkv logs an unknown data centre when it receives the ring. Without this request, that could be at the first client. */
+static void look_up_datacenter(struct gate *g)
+{
+    if (g->o->locality && g->o->locality->datacenter)
+        (void)kv_ring(g->kv, NULL, ignore_ring, NULL);
+}
+
 /* ---- stopping: new clients are refused, what is in flight is answered ---- */
 
 struct closing {
@@ -158,6 +171,7 @@ static int run(const struct gate_options *o)
         log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"%s\"", kv_reason());
         return 1;
     }
+    look_up_datacenter(g);
     if (g->peers) {
         sentinel_start(&sentinel, g->redis);
         peers_start(g->peers);

@@ -51,7 +51,9 @@ struct parts {
     /* command_get_all */
     const struct bytes *keys;
     void (*then)(struct command *c, const struct type_value *values);
-    void *state; /* of the command */
+    void *state;             /* of the command */
+    const char *explanation; /* The message of the earliest failure, in the command's arena, or NULL. */
+    int explained_status;
     struct part *all;
 };
 
@@ -62,10 +64,11 @@ static bool is_answer(int status)
 
 static void fail(struct command *c, const struct parts *p, uint32_t first)
 {
-    char text[160];
+    char text[512];
     uint32_t done = 0;
     int status = p->all[first].status;
-    const char *why = kv_error_text(status);
+    const char *why =
+        p->explanation && p->explained_status == status ? p->explanation : kv_error_text(status);
     for (uint32_t i = 0; i < p->count; i++)
         done += is_answer(p->all[i].status);
     if (p->count > 1)
@@ -158,6 +161,15 @@ static void keep_value(struct command *c, struct parts *p, struct part *part, st
                  : !command_charge(c, p->kept_bytes + p->count * sizeof *part));
 }
 
+/* The arena never shrinks, so only one message is kept, however many parts fail. */
+static void keep_explanation(struct command *c, struct parts *p, const struct kv_result *r)
+{
+    if (p->explanation || !r->message || !*r->message)
+        return;
+    p->explanation = (const char *)arena_copy(&c->arena, bytes_of(r->message, strlen(r->message) + 1)).data;
+    p->explained_status = r->status;
+}
+
 static void on_part(const struct kv_result *r, void *arg)
 {
     struct part *part = arg;
@@ -167,6 +179,8 @@ static void on_part(const struct kv_result *r, void *arg)
     if (!c->cell && !p->changes)
         r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
     part->status = r->status;
+    if (!is_answer(r->status))
+        keep_explanation(c, p, r);
     p->answered++;
     p->value_bytes += r->value_len;
     if (p->keep && r->status == KV_OK)
