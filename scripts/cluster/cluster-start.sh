@@ -200,9 +200,49 @@ node_listens() {
     listens $((BASE + $1))
 }
 
+# has_departed I: the node's latest process ended because its data directory is out of the ring. A node whose directory has
+# been emptied since can join again.
+has_departed() {
+    ! launched "$1" && ! blank "$1" &&
+        grep -E 'event\W+(starting|left)\b|is out of the ring since' "$(node_dir "$1")/log" 2>/dev/null | tail -n 1 | grep -qvw starting
+}
+
+# kvcli can remove nodes and retire data centres without this script.
+forget_node() {
+    signal_gates TERM "$1"
+    GONE="${GONE:+$GONE }$1"
+    conf_save
+    say "n$1 has left the cluster, so it is not started again"
+}
+
+# A node that was removed while it was down has no record of that, so the ring decides if a node answers.
+forget_departed() {
+    local i members=''
+    [ -e "$DIR/founded" ] || return 0
+    i=$(observers | sed -n 1p)
+    [ -z "$i" ] || members=$(ask "$i" ring --tsv | cut -f1) || members=''
+    for i in $(nodes); do
+        if find_pid "$i" || blank "$i"; then continue; fi
+        if has_departed "$i" || { [ -n "$members" ] && ! grep -qx "n$i" <<<"$members" && was_member "$i"; }; then
+            forget_node "$i"
+        fi
+    done
+}
+
+was_member() { grep -qE 'event\W+ring\b' "$(node_dir "$1")/log"; }
+
 all_up_or_die() {
     local i
-    for i in $(nodes); do node_listens "$i" && gates_listen "$i" || return 1; done
+    for i in $(nodes); do
+        if launched "$i"; then
+            WHY="n$i does not listen on port $((BASE + i))"
+            listens $((BASE + i)) && gates_listen "$i" || return 1
+        elif has_departed "$i"; then
+            forget_node "$i"
+        else
+            node_listens "$i" || return 1
+        fi
+    done
     all_see_all
 }
 
@@ -303,6 +343,7 @@ cmd_up() {
         conf_load
         DIR=$(readlink -f "$DIR")
         must_fit
+        forget_departed
         had=$(running | wc -l)
         if [ "$had" -gt 0 ]; then
             [ -z "$asked_secure" ] || [ "$SECURE" = yes ] || die "this cluster is running without TLS; '$(line secure)' enables TLS without downtime"
