@@ -113,6 +113,15 @@ static int check_retire(const struct ring_value *v, uint32_t datacenter, bool de
     return KV_OK;
 }
 
+int ring_factor_check_name(const struct ring_value *v, const char *name, char error[ERROR_BYTES])
+{
+    const char *number = name + (name[0] == 'n');
+    bool is_numbered = *number && number[strspn(number, "0123456789")] == '\0';
+    if (is_numbered || (v && ring_value_find_name(v, name)))
+        return refuse(error, "'%s' could be mistaken for a node; give the data centre another name", name);
+    return KV_OK;
+}
+
 /* Entries of the queue refer to data centres by name, so a name changes only while the queue is empty. */
 static int check_rename(const struct ring_value *v, const struct ring_change *c, bool *known,
                         char error[ERROR_BYTES])
@@ -125,6 +134,8 @@ static int check_rename(const struct ring_value *v, const struct ring_change *c,
         return KV_OK;
     if (ring_value_find_datacenter(v, c->name) != DATACENTER_NONE)
         return refuse(error, "data centre %s exists already", c->name);
+    if (ring_factor_check_name(v, c->name, error) != KV_OK)
+        return KV_E_INVALID;
     return v->queue_count ? refuse(error, "the ring is changing; rename the data centre afterwards") : KV_OK;
 }
 

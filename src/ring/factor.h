@@ -35,4 +35,8 @@ void ring_factor_settle(struct ring_value *v, bool before);
 /* Ends the filling or draining of the data centres that have reached their targets. */
 void ring_factor_review(struct ring_value *v);
 
+/* Commands accept nodes, their numbers and data centres in the same place. Returns KV_E_INVALID for a name of a data centre
+ * such as "3" or "n1", or for the name of a member of `v`, which may be NULL. */
+int ring_factor_check_name(const struct ring_value *v, const char *name, char error[128]);
+
 #endif

@@ -55,7 +55,13 @@ exits "an empty factor" 2 "'' is neither" kvcli replication set ''
 exits "a factor above the number of members" 6 '6 replicas need 6 members' kvcli replication set 6
 exits "an unknown data centre" 6 'no member is in data centre mars' kvcli datacenter add mars
 exits "retiring the only data centre" 6 'only data centre' kvcli datacenter retire default
-exits "a plan" 0 'would take 2 steps and copy 8192 replicas' kvcli replication set 5 --plan
+exits "a name that reads as a node's number" 6 "'3' could be mistaken for a node" kvcli datacenter rename default 3
+exits "or as its name" 6 "'n9' could be mistaken for a node" kvcli datacenter rename default n9
+exits "a node refuses such a name too" 1 "'n1' could be mistaken for a node" \
+    kvd --name n9 --data "$TMP/n9" --listen "127.0.0.1:$(($(redis_port 1) - 60))" --join "$(addr_of 1)" --datacenter n1
+exits "a plan for a single replica" 0 'would take 2 steps' kvcli replication set 1 --plan
+matches "warns of data loss" 'warning: every key will have only one replica' "$err"
+exits "a plan" 0 'would take 2 steps and create 8192 partition replicas' kvcli replication set 5 --plan
 matches "warns about explicit quorums" 'R \+ W > 5' "$err"
 exits "and changes nothing" 0 '"replicas":3,"target":3' kvcli --json replication
 
@@ -139,6 +145,7 @@ if [ -n "${KV_LONG:-}" ]; then
 fi
 exits "no deleted key came back" 1 '0 equal, 0 different or failed, 100 missing' kvcli check "$TMP/gone.tsv"
 soon_exits "the cluster is healthy, without a manual repair" 0 'has 3 replicas' kvcli health
+exits "cluster.sh does not start the retired nodes" 0 'n6 has left the cluster.*n7 has left the cluster' cluster up
 
 # ---- a node that does not return ----
 
@@ -157,5 +164,7 @@ if [ -n "${KV_LONG:-}" ]; then
     exits "a site that is down is not retired by accident" 3 'add --dead' kvcli datacenter retire us
     exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
+    must cluster down
+    exits "a node that was down learns at its start that it has left" 0 'n6 has left the cluster' cluster up
 fi
 done_testing

@@ -244,11 +244,12 @@ static void print_plan(const struct change_run *run, const struct kv_changed *pl
                              "steps", (int)steps, "moved", (int)plan->moved, "least", (int)plan->least,
                              "total", (int)plan->total, "max_over_mean", plan->max_over_mean));
     else
-        printf(
-            "%s would take %u %s and copy %u replicas of partitions;\n"
-            "there would be %u, and the busiest member would have %.2f of the mean. Nothing was changed.\n",
-            run->words, steps, human_word(steps, "step", "steps"), plan->moved, plan->total,
-            plan->max_over_mean);
+        printf("%s would take %u %s and create %u partition replicas.\n"
+               "The cluster would then hold %u partition replicas.\n"
+               "The fullest member would hold %.2f times the average.\n"
+               "This is only a plan; nothing was changed.\n",
+               run->words, steps, human_word(steps, "step", "steps"), plan->moved, plan->total,
+               plan->max_over_mean);
 }
 
 /* Default quorums are majorities and follow the factor, but the nodes cannot adjust numbers that clients have set. */
@@ -271,6 +272,10 @@ static void warn_about_quorums(const struct factor_run *r)
             "kvcli: note: the default quorum becomes %u of %u. Requests that set R or W above %u will be "
             "refused.\n",
             majority_of(to), to, to);
+    if (to == 1)
+        (void)fprintf(
+            stderr, "kvcli: warning: every key will have only one replica. A node's keys will be unavailable "
+                    "while that node is down, and lost if its disk fails.\n");
     if (largest < to && to - largest < majority_of(to))
         (void)fprintf(
             stderr,

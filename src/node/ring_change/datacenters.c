@@ -1,6 +1,7 @@
 /* See datacenters.h. */
 #include "node/internal.h"
 #include "ring/describe.h"
+#include "ring/factor.h"
 
 #include <stdio.h>
 
@@ -18,6 +19,8 @@ int datacenters_config(struct node *n, const struct node_config *config, char er
     else
         (void)replication_set(&s->replication, "", config->replicas);
     bool founds = config->ring.len == 0 && config->founder_count > 0;
+    if (ring_factor_check_name(NULL, name, error) != KV_OK)
+        return KV_E_INVALID;
     if (name[0] && !name_ok(name))
         (void)snprintf(error, 256,
                        "the name of a data centre must have 1 to %u characters from A-Z a-z 0-9 . _ -",
