@@ -45,5 +45,11 @@ if [ -n "${KV_LONG:-}" ]; then
     must cluster clean
     up sites --datacenters eu:3,us:3 --latency 60
     tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/sites.up")" link
+    must cluster clean
+    KV_MEMINFO=/proc/meminfo up grown --nodes 2 --replicas 2
+    must cluster add --datacenter us --nodes 2
+    must kvcli datacenter add us=2
+    must cluster partition default/us
+    tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/grown.up")" caption
 fi
 done_testing

@@ -44,4 +44,16 @@ async function link() {
     check('a data centre can be killed and started', await site('us').getByRole('button', { name: 'Kill us' }).isVisible());
 }
 
-await run({ link });
+// A cluster that gains a data centre later still opens on the comparison with a centralised cluster.
+async function caption() {
+    const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
+    page.setDefaultTimeout(PATIENCE_MS);
+    await page.goto(url);
+    await page.getByText(/^The link between the data centres is down, and/).waitFor();
+    check('the first page names the partition between data centres', (await page.textContent('#say')).includes('global quorums'));
+    if (folder) await page.screenshot({ path: `${folder}/sites-caption.png` });
+    await page.getByRole('button', { name: 'Heal the link' }).first().click();
+    await page.getByText(/^All computers are on/).waitFor();
+}
+
+await run({ link, caption });

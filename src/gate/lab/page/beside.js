@@ -82,6 +82,16 @@ function outcome(network, cause, question) {
     return [`${cause}, and ${fate}.`, question];
 }
 
+// The lesson partitions both clusters alike. A partition from the command line or from the view inside affects only one, and
+// with data centres a quorum may be out of reach on both sides.
+function partitionStory() {
+    if (ring.cutSites) return [...outcome(ring, 'The link between the data centres is down', 'The cluster without a centre uses global quorums here, which need a majority of all replicas. Look inside to try local quorums.'), 'Heal the link', allOn];
+    if (centre.cut && ring.cut && !ring.hasSites) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
+    const [network, which] = ring.cut ? [ring, 'without'] : [centre, 'with'];
+    const other = centre.cut && ring.cut ? 'The other cluster is partitioned too.' : 'The network of the other cluster is whole.';
+    return [...outcome(network, `The cluster ${which} a centre is partitioned`, other), 'Heal the network', allOn];
+}
+
 // What is true, most important first: [what happened, what to try, the button, what it does].
 function story() {
     const [left, right] = both.map((network) => network.off());
@@ -93,7 +103,7 @@ function story() {
     if (!centre.founded && trouble.includes('little memory')) return ['Little memory is left on this computer.', 'The cluster with a centre needs about 150 MB more.', 'Start it', () => startCentre(true)];
     if (!centre.founded && trouble) return ['The cluster with a centre did not start.', trouble, 'Try again', () => startCentre(false)];
     if (!centre.founded) return ['The cluster with a centre is starting.', 'This takes a few seconds.'];
-    if (centre.cut || ring.cut) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
+    if (centre.cut || ring.cut) return partitionStory();
     if (right.length > 2) return [...outcome(ring, areOff(right), 'Each key has three replicas. With this many computers off, some keys may have no replica left.'), ...allBack];
     if (left.includes(centre.hub)) {
         tried.centre = true;
