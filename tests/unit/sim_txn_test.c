@@ -1,140 +1,5 @@
 /* libkv's transactions on a simulated cluster. */
-#include "sim_support.h"
-
-#include <stdio.h>
-
-#include "client/session.h"
-#include "client/txn_runner.h"
-#include "sim/kv.h"
-
-enum { NODES = 5, KEPT = 4 };
-
-#define KEY(text)                \
-    {                            \
-        (text), sizeof(text) - 1 \
-    }
-#define PUT(name, text)                                                  \
-    {                                                                    \
-        .key = KEY(name), .value = (text), .value_len = sizeof(text) - 1 \
-    }
-#define REMOVE(name)                     \
-    {                                    \
-        .key = KEY(name), .remove = true \
-    }
-#define LIST(type, field, count, ...) \
-    .field = (const type[]){__VA_ARGS__}, .count = sizeof(const type[]){__VA_ARGS__} / sizeof(type)
-#define IF(...)     LIST(struct kv_txn_condition, conditions, condition_count, __VA_ARGS__)
-#define READS(...)  LIST(struct kv_key, reads, read_count, __VA_ARGS__)
-#define WRITES(...) LIST(struct kv_txn_write, writes, write_count, __VA_ARGS__)
-#define TXN(...)    (&(struct kv_txn){__VA_ARGS__})
-
-struct user {
-    struct sim *sim;
-    struct sim_kv *kv;
-    struct kv_session *session;
-    struct kv_request request;
-    uint32_t pending, failed, steps;
-    struct kv_txn_result last; /* Its pointers are invalid; the next fields are copies. */
-    struct kv_txn_entry reads[KEPT];
-    struct kv_stamp versions[KEPT];
-    char values[100], actual[32], message[600];
-};
-
-static void on_txn(const struct kv_txn_result *r, void *arg)
-{
-    struct user *u = arg;
-    size_t len = 0;
-    u->pending--;
-    u->failed += r->status != KV_OK;
-    u->last = *r;
-    u->values[0] = '\0';
-    for (uint32_t i = 0; i < r->read_count && i < KEPT; i++) {
-        const struct kv_txn_entry *e = &r->reads[i];
-        u->reads[i] = *e;
-        len += (size_t)snprintf(u->values + len, sizeof u->values - len, "%s%.*s%s", i ? "," : "",
-                                (int)(e->value_len < 16 ? e->value_len : 16), (const char *)e->value,
-                                e->found ? "" : "-");
-    }
-    for (uint32_t i = 0; i < r->version_count && i < KEPT; i++)
-        u->versions[i] = r->versions[i];
-    (void)snprintf(u->actual, sizeof u->actual, "%.*s", (int)r->actual.value_len,
-                   (const char *)r->actual.value);
-    (void)snprintf(u->message, sizeof u->message, "%s", r->message);
-}
-
-static void on_single(const struct kv_result *r, void *arg)
-{
-    struct user *u = arg;
-    u->pending--;
-    u->failed += r->status != KV_OK;
-}
-
-static bool is_idle(struct sim *s, void *user)
-{
-    return ((struct user *)user)->pending == 0;
-}
-
-static void submit(struct user *u, struct client_order order)
-{
-    order.session = u->session;
-    order.request = &u->request;
-    order.arg = u;
-    u->pending++;
-    assert_int_equal(sim_kv_submit(u->kv, &order), KV_OK);
-}
-
-static void begin(struct user *u, const struct kv_txn *txn)
-{
-    submit(u, (struct client_order){.op = CLIENT_TXN, .txn = txn, .callback.txn = on_txn});
-}
-
-static int await(struct user *u)
-{
-    expect(u->sim, sim_run_until(u->sim, is_idle, u, 60 * SECOND_US));
-    return u->last.status;
-}
-
-static int run(struct user *u, const struct kv_txn *txn)
-{
-    u->steps = 0;
-    begin(u, txn);
-    return await(u);
-}
-
-static const char *snapshot(struct user *u)
-{
-    assert_int_equal(run(u, TXN(READS(KEY("a"), KEY("b"), KEY("c")))), KV_OK);
-    return u->values;
-}
-
-static void count_step(const struct message *m, void *user)
-{
-    ((struct user *)user)->steps++;
-}
-
-static void connect(struct user *u)
-{
-    u->kv = sim_kv_create(u->sim);
-    sim_kv_tap(u->kv, count_step, u);
-}
-
-static int set_up(void **state)
-{
-    static struct user u;
-    u = (struct user){.sim = cluster(1, NODES)};
-    connect(&u);
-    *state = &u;
-    return run(&u, TXN(WRITES(PUT("a", "1"), PUT("b", "2"))));
-}
-
-static int tear_down(void **state)
-{
-    struct user *u = *state;
-    sim_kv_destroy(u->kv);
-    session_unref(u->session);
-    sim_destroy(u->sim);
-    return 0;
-}
+#include "txn_user.h"
 
 static struct kv_txn_condition unchanged(const struct user *u, uint32_t read, const char *key)
 {
@@ -243,58 +108,6 @@ static void the_number_of_requests_is_as_documented(void **state)
     assert_int_equal(u->steps, 2 * 3 + 1);
 }
 
-static void an_abandoned_transaction_is_resolved_within_a_second(void **state)
-{
-    struct user *u = *state;
-    for (enum kv_txn_step step = KV_TXN_STEP_PRIMARY_LOCKED; step <= KV_TXN_STEP_APPLIED; step++) {
-        assert_int_equal(run(u, TXN(WRITES(PUT("a", "1"), PUT("b", "2"), REMOVE("c")))), KV_OK);
-        sim_kv_stop_after(u->kv, step);
-        assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), REMOVE("b"), PUT("c", "z")))), KV_E_TIMEOUT);
-        assert_int_equal(u->last.outcome, KV_TXN_UNKNOWN);
-        sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
-        get_is(u->sim, sim_client(u->sim), 1, "a", "1", NULL);
-        assert_string_equal(snapshot(u), step >= KV_TXN_STEP_COMMITTED ? "x,-,z" : "1,2,-");
-        assert_in_range(u->last.us, 1, SECOND_US);
-    }
-}
-
-static void a_timeout_behind_a_lock_leaves_no_lock(void **state)
-{
-    struct user *u = *state;
-    sim_kv_stop_after(u->kv, KV_TXN_STEP_LOCKED);
-    run(u, TXN(WRITES(PUT("c", "x"), PUT("d", "x"))));
-    sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
-    u->request.timeout_ms = 100;
-    assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), PUT("c", "x"), PUT("e", "x")))), KV_E_UNAVAILABLE);
-    assert_int_equal(u->last.outcome, KV_TXN_NOT_APPLIED);
-    assert_string_equal(u->message,
-                        "the transaction failed at the key 'c': other transactions kept it locked until "
-                        "the timeout; nothing was changed");
-    assert_int_equal(run(u, TXN(READS(KEY("a"), KEY("e")))), KV_OK);
-    assert_string_equal(u->values, "1,-");
-}
-
-static bool has_sent_second_lock(struct sim *s, void *user)
-{
-    return ((struct user *)user)->steps == 2;
-}
-
-static void a_transaction_that_a_node_aborted_starts_again(void **state)
-{
-    struct user *u = *state, other = {.sim = u->sim};
-    connect(&other);
-    u->steps = 0;
-    begin(u, TXN(READS(KEY("a")), WRITES(PUT("a", "late"), PUT("b", "late"))));
-    expect(u->sim, sim_run_until(u->sim, has_sent_second_lock, u, SECOND_US));
-    sim_kv_pause(u->kv, 2 * SECOND_US);
-    assert_int_equal(run(&other, TXN(WRITES(PUT("a", "early"), PUT("b", "early")))), KV_OK);
-    assert_int_equal(await(u), KV_OK);
-    assert_int_equal(u->last.attempts, 2);
-    assert_string_equal(u->values, "early");
-    assert_string_equal(snapshot(u), "late,late,-");
-    sim_kv_destroy(other.kv);
-}
-
 struct plain_writer {
     struct user user;
     uint32_t left;
@@ -363,71 +176,6 @@ static void transactions_that_read_each_others_keys_neither_skew_nor_deadlock(vo
     for (uint32_t node = 1; node <= NODES; node++)
         assert_int_equal(updates_counters(sim_node(u->sim, node)->updates).resolved_aborts, 0);
     sim_kv_destroy(other.kv);
-}
-
-static void without_a_majority_nothing_is_applied(void **state)
-{
-    struct user *u = *state;
-    uint32_t at[PREFERENCE_MAX];
-    places(u->sim, "b", at);
-    sim_kill(u->sim, at[0]);
-    sim_kill(u->sim, at[1]);
-    expect(u->sim, sim_run_until(u->sim, is_settled, NULL, 60 * SECOND_US));
-    assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), PUT("b", "x")))), KV_E_UNAVAILABLE);
-    assert_int_equal(u->last.outcome, KV_TXN_NOT_APPLIED);
-    assert_int_equal(run(u, TXN(READS(KEY("a"), KEY("b")))), KV_E_UNAVAILABLE);
-    assert_int_equal(u->last.outcome, KV_TXN_NOT_APPLIED);
-    assert_int_equal(sim_start(u->sim, at[0]), KV_OK);
-    sim_run(u->sim, 10 * SECOND_US);
-    assert_string_equal(snapshot(u), "1,2,-");
-}
-
-static uint32_t locks_held(struct sim *s)
-{
-    uint32_t count = 0;
-    for (uint32_t node = 1; node <= NODES; node++)
-        count += lock_sweep_census(sim_node(s, node)).count;
-    return count;
-}
-
-/* The client still reaches the key's first replica, and the failure detector needs several seconds to notice the partition. */
-static void a_coordinator_without_a_majority_passes_its_requests_on(void **state)
-{
-    struct user *u = *state;
-    uint32_t at[PREFERENCE_MAX];
-    places(u->sim, "b", at);
-    for (uint32_t node = 1; node <= NODES; node++) {
-        sim_cut(u->sim, at[0], node, node != at[0]);
-        sim_cut(u->sim, node, at[0], node != at[0]);
-    }
-    assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), PUT("b", "x")))), KV_OK);
-    assert_in_range(u->last.us, 1, 2 * SECOND_US);
-    for (uint32_t i = 0; i < 20; i++) {
-        assert_int_equal(run(u, TXN(WRITES(PUT("a", "y"), PUT("b", "y")))), KV_OK);
-        assert_in_range(u->last.us, 1, i ? SECOND_US / 10 : SECOND_US);
-    }
-    sim_heal(u->sim);
-    assert_string_equal(snapshot(u), "y,y,-");
-    sim_run(u->sim, 10 * SECOND_US);
-    assert_int_equal(locks_held(u->sim), 0);
-}
-
-/* A replica holds hints back for a minute after its restart, so the fallback node keeps a copy of the locked row that long. */
-static void a_lock_that_survives_only_as_a_hint_is_not_counted(void **state)
-{
-    struct user *u = *state;
-    uint32_t at[PREFERENCE_MAX];
-    places(u->sim, "b", at);
-    sim_kill(u->sim, at[1]);
-    sim_kv_stop_after(u->kv, KV_TXN_STEP_LOCKED);
-    run(u, TXN(WRITES(PUT("a", "x"), PUT("b", "x"))));
-    sim_kv_stop_after(u->kv, KV_TXN_STEP_NONE);
-    sim_run(u->sim, SECOND_US);
-    assert_int_equal(sim_start(u->sim, at[1]), KV_OK);
-    sim_run(u->sim, 3 * SECOND_US);
-    assert_string_equal(snapshot(u), "1,2,-");
-    sim_run(u->sim, 15 * SECOND_US);
-    assert_int_equal(locks_held(u->sim), 0);
 }
 
 static void on_causal(const struct kv_causal_result *r, void *arg)
@@ -588,8 +336,6 @@ static void a_handle_can_be_closed_at_any_moment(void **state)
     assert_string_equal(u->values, "x,x,-");
 }
 
-#define TXN_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -598,14 +344,8 @@ int main(void)
         TXN_TEST(a_key_that_came_and_went_has_changed),
         TXN_TEST(a_ttl_is_a_span_a_time_or_kept),
         TXN_TEST(the_number_of_requests_is_as_documented),
-        TXN_TEST(an_abandoned_transaction_is_resolved_within_a_second),
-        TXN_TEST(a_timeout_behind_a_lock_leaves_no_lock),
-        TXN_TEST(a_transaction_that_a_node_aborted_starts_again),
         TXN_TEST(reading_a_key_does_not_undo_its_plain_puts),
         TXN_TEST(transactions_that_read_each_others_keys_neither_skew_nor_deadlock),
-        TXN_TEST(without_a_majority_nothing_is_applied),
-        TXN_TEST(a_coordinator_without_a_majority_passes_its_requests_on),
-        TXN_TEST(a_lock_that_survives_only_as_a_hint_is_not_counted),
         TXN_TEST(a_mergeable_key_is_refused),
         TXN_TEST(overlapping_transactions_all_commit_at_the_first_attempt),
         TXN_TEST(a_lock_holder_overtakes_a_full_window_of_waiters),
