@@ -22,4 +22,11 @@ soon "plain writes in MULTI need no majority" 10 sets_both
 matches "other transactions do" '^(UNAVAILABLE|TIMEOUT) ' "$(ask multi 'incr p' 'incr q' exec)"
 equals "and have written nothing" 2 "$(ask 'get q')"
 
+# Each failed read can take a whole timeout, so the commands in a key's line must not repeat that read one after another.
+failed_reads() { echo $(($(stat_of 1 updates_unavailable) + $(stat_of 1 updates_unknown))); }
+before=$(failed_reads)
+errors=$(printf 'lpush list %s\r\n' {1..100} | redis-cli -p "$port" --pipe 2>&1 | grep -cE '^(UNAVAILABLE|TIMEOUT) ')
+equals "each command that waits for an unavailable key fails" 100 "$errors"
+between "they share the failed reads" 1 $(($(failed_reads) - before)) 50
+
 done_testing

@@ -41,6 +41,20 @@ struct command *line_take(struct line *line, const struct command *first, uint64
     return c;
 }
 
+void line_take_dependents(struct line *line, const struct key_set *keys, uint64_t limit, struct list *out)
+{
+    list_each_safe (it, &line->waiting) {
+        struct command *c = container_of(it, struct command, place.link);
+        bool plain_read = c->place.kind == TURN_RUN && c->info->access == ACCESS_READ;
+        if (plain_read || c->place.ticket >= limit || !key_set_includes(&c->place.keys, keys))
+            continue;
+        if (c->place.turns == 0) /* The command has no turn that its end could release. */
+            c->place.line = NULL;
+        list_remove(it);
+        list_push_back(out, it);
+    }
+}
+
 void line_put_back(struct list *commands)
 {
     while (!list_empty(commands)) {

@@ -26,6 +26,7 @@ struct round_key {
 struct round_reads {
     uint32_t pending;
     int status;
+    uint32_t key; /* The index of the key whose read has failed. */
     char message[256];
 };
 

@@ -67,31 +67,49 @@ static void begin_with_value(struct round *round, const struct kv_result *r, boo
         round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
 }
 
-static void note_failure(struct round_reads *reads, int status, const char *message)
+/* Fails the round, and the commands that were already waiting for these keys when the read was sent. Those commands would
+ * otherwise repeat the read one after another, and each would hold its other keys' turns for a whole timeout. */
+static void fail_read(struct round *round, const struct key_set *keys, int status, const char *message)
+{
+    bool unavailable = status == KV_E_UNAVAILABLE || status == KV_E_BUSY || status == KV_E_TIMEOUT;
+    struct list dependents, *link;
+    list_init(&dependents);
+    for (uint32_t i = 0; unavailable && i < round->step.count; i++)
+        if (round->keys[i].line)
+            line_take_dependents(round->keys[i].line, keys, round->ticket_limit, &dependents);
+    while ((link = list_pop_front(&dependents)))
+        command_fail_status(container_of(link, struct command, place.link), status, false, message);
+    round_fail(round, status, false, message);
+}
+
+static void note_failure(struct round_reads *reads, uint32_t key, int status, const char *message)
 {
     if (reads->status != KV_OK)
         return;
+    reads->key = key;
     reads->status = status;
     (void)snprintf(reads->message, sizeof reads->message, "%s", message);
 }
 
 static void end_reads(struct round *round)
 {
+    const struct key_set failed = {.at = &round->first->place.keys.at[round->reads.key], .count = 1};
     if (round->reads.status == KV_OK)
         round_begin_attempt(round, ROUND_READ);
     else
-        round_fail(round, round->reads.status, false, round->reads.message);
+        fail_read(round, &failed, round->reads.status, round->reads.message);
 }
 
 static void on_read(const struct kv_result *r, void *arg)
 {
     const struct round_key *key = arg;
     struct round *round = key->round;
+    uint32_t i = (uint32_t)(key - round->keys);
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (!is_answer(r->status))
-        note_failure(&round->reads, r->status, r->message);
-    else if (round->reads.status == KV_OK && !fill_cell(round, (uint32_t)(key - round->keys), r, false))
-        note_failure(&round->reads, KV_E_OVERLOADED, ROUND_NO_MEMORY);
+        note_failure(&round->reads, i, r->status, r->message);
+    else if (round->reads.status == KV_OK && !fill_cell(round, i, r, false))
+        note_failure(&round->reads, i, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     if (--round->reads.pending == 0)
         end_reads(round);
 }
@@ -111,7 +129,7 @@ static void read_each_key(struct round *round)
         if (rc == KV_OK)
             round->reads.pending++;
         else
-            note_failure(&round->reads, rc, kv_reason());
+            note_failure(&round->reads, i, rc, kv_reason());
     }
     if (round->reads.pending == 0)
         end_reads(round);
@@ -122,7 +140,8 @@ static void on_snapshot(const struct kv_txn_result *r, void *arg)
     struct round *round = arg;
     if (r->status != KV_OK) {
         /* KV_E_TOO_LARGE would make the commands run one by one, which is meant only for large writes. */
-        round_fail(round, r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status, false, r->message);
+        int status = r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status;
+        fail_read(round, &round->first->place.keys, status, r->message);
         return;
     }
     for (uint32_t i = 0; i < round->step.count; i++) {

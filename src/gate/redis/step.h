@@ -107,6 +107,10 @@ struct command *line_take(struct line *line, const struct command *first, uint64
 void line_put_back(struct list *commands);
 void line_release(struct line *line);
 
+/* For a round that has the line's turn: moves to `out` the commands with a ticket below `limit` that need a majority for all of
+ * `keys`. The caller must end them. */
+void line_take_dependents(struct line *line, const struct key_set *keys, uint64_t limit, struct list *out);
+
 /* ---- redis_round.c ---- */
 void round_start(struct command *first); /* The command has the turn in the lines of all its keys. */
 
