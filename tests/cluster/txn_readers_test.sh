@@ -162,10 +162,11 @@ must cluster partition 3/1,2
 must kvcli --via n3 -w 1 load - < <(printf 'late/%s\tlate\n' {10..39})
 must kvcli --session "$TMP/session" --via n3 -w 1 put late/10 late
 within 30 grep -q '"value":"late"' "$TMP/late" || die "the watcher reports a put on n3"
-must kvcli --via n1 txn - < <(printf 'if late/%s = old\n' {10..39}; echo put other 1)
+exits "a transaction locks the keys, and is then aborted" 5 'if other present' \
+    kvcli --via n1 txn - < <(printf 'del late/%s\n' {10..39}; echo if other present)
 must cluster heal
 has_converged() { kvcli -r 3 get late/{10..39} && [ "$(kvcli --via n3 get --local late/{10..39} | cut -f2 | sort -u)" = old ]; }
-soon "late puts lose to locks that only read the keys" 30 has_converged
+soon "late puts lose to the discarded locks" 30 has_converged
 last_events() { grep -Po '"key":"\K[^"]+","value":"[^"]+' "$TMP/late" | tac | sort -s -u -t'"' -k1,1 | sed 's/.*"//' | uniq -c | xargs; }
 soon_exits "the watcher ends with the values that survived" 0 '^30 old$' last_events
 check "it has announced the older versions" grep -q '"cut_off".*older versions' "$TMP/late"
@@ -217,6 +218,13 @@ crash_after commit put large/1 "@$TMP/large2" put large/2 "@$TMP/large2"
 must cluster start 3
 has_large() { kvcli --via n3 get --local "$1" | cmp - "$TMP/large2"; }
 for key in large/{1,2}; do soon "a lock with two values of 8 MiB is resolved and replicated" 60 has_large "$key"; done
+
+head -c $((8 << 20)) /dev/zero >"$TMP/zeros"
+for key in huge/{1..9}; do must kvcli txn put "$key" "@$TMP/zeros"; done
+exits "a transaction reads at most 64 MiB" 6 'limit of 64 MiB' kvcli txn - < <(printf 'get huge/%s\n' {1..9})
+exits "a larger EXEC is refused, and does not run command by command" 0 'OVERLOADED .*64 MiB' \
+    redis < <(echo multi; printf 'strlen huge/%s\n' {1..9}; echo exec)
+exits "a strict EXISTS still counts such keys" 0 'strict 9$' redis < <(echo gureum.consistency strict; echo exists huge/{1..9})
 
 # ---- a backup under load ----
 
