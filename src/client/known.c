@@ -142,12 +142,14 @@ static void take_overtaken(struct known *k, struct known_key *e, const struct kn
     changed(k, e, hlc);
 }
 
-/* Orders a row by its version, and by the ballots of wrapped rows where these decide what the replicas keep. */
-static int compare(const struct known_key *e, const struct known_row *r)
+/* Orders a row by its version, and by the ballots of wrapped rows where these decide what the replicas keep. A key that
+ * stays deleted keeps its newer version, since its end has already been reported. */
+static int compare(const struct known_key *e, const struct known_row *r, bool live)
 {
     int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
     bool is_latest_ballot = stamp_cmp(r->ballot, e->ballot) > 0 && stamp_cmp(r->ballot, e->stamp) > 0;
-    if (newer < 0 && (is_latest_ballot || (r->merged && r->row.stamp.hlc == e->stamp.hlc)))
+    if (newer < 0 &&
+        ((is_latest_ballot && (live || e->live)) || (r->merged && r->row.stamp.hlc == e->stamp.hlc)))
         return 1;
     return newer;
 }
@@ -169,7 +171,7 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         return KV_E_NO_MEMORY;
     if (has_lost_to_lock(e, r))
         return KV_OK;
-    int newer = compare(e, r);
+    int newer = compare(e, r, live);
     if (r->rewinds || stamp_cmp(r->ballot, e->ballot) > 0)
         e->ballot = r->ballot;
     MUTANT(follower_takes_older, newer = 1);

@@ -80,6 +80,26 @@ static void only_a_return_to_an_older_version_calls_for_a_reset(void **state)
     known_deinit(&k);
 }
 
+static void a_return_to_an_older_tombstone_is_no_event(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = 1;
+    struct known_row row = {.key = bytes_str("k"),
+                            .row = {.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {8, 0}},
+                            .news = true,
+                            .relisted = true};
+    assert_int_equal(known_take(&k, &row, 100), KV_OK);
+    known_told(&k, known_next(&k));
+    row.row.stamp.hlc = 7;
+    row.ballot.hlc = 10;
+    assert_int_equal(known_take(&k, &row, 100), KV_OK);
+    assert_null(known_next(&k));
+    assert_int_equal(receive(&k, 9, 0), NO_EVENT);
+    assert_int_equal(receive(&k, 11, 0), 11);
+    known_deinit(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -87,6 +107,7 @@ int main(void)
         cmocka_unit_test(a_put_that_arrives_after_a_later_lock_is_ignored),
         cmocka_unit_test(a_put_that_a_lock_replaces_is_taken_back),
         cmocka_unit_test(only_a_return_to_an_older_version_calls_for_a_reset),
+        cmocka_unit_test(a_return_to_an_older_tombstone_is_no_event),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
