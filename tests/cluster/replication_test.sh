@@ -165,6 +165,7 @@ if [ -n "${KV_LONG:-}" ]; then
     exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
     must cluster down
+    EXPECTED_ERRORS='lost/n6/log:.*this data directory is out of the ring'
     exits "a node that was down learns at its start that it has left" 0 'n6 has left the cluster' cluster up
 fi
 done_testing
