@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/list.h"
 #include "cmd/kvcli/change_run.h"
@@ -25,6 +26,7 @@ struct factor_run {
     struct replication wanted; /* For KV_SET_REPLICATION. */
     struct factors first;      /* Before the request. */
     struct factors last;       /* At the latest look. */
+    bool explained_wait;
 };
 
 static struct factors factors_of(const struct kv_datacenters *all)
@@ -159,6 +161,30 @@ static bool is_down(const struct kv_member *m)
     return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
 }
 
+/* Returns how many members of the data centre are down if they are enough for a local quorum, and otherwise 0. */
+static uint32_t cut_off_members(const struct kv_status *s, const struct kv_datacenter *d)
+{
+    uint32_t down = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        down += is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), d->name) == 0;
+    return d->replicas && down >= majority_of(d->replicas) ? down : 0;
+}
+
+static void explain_wait(struct factor_run *r, const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->datacenters->count && !r->explained_wait && !r->change.dead; i++) {
+        const struct kv_datacenter *d = &s->datacenters->list[i];
+        if (d->target >= d->replicas || !cut_off_members(s, d))
+            continue;
+        r->explained_wait = true;
+        (void)fprintf(
+            stderr,
+            "%skvcli: note: the change waits until %s can be reached, because it may hold writes that no "
+            "other data centre has. If it is lost, give those up with 'kvcli datacenter retire %s --dead'.\n",
+            isatty(STDERR_FILENO) ? "\r\033[K" : "", d->name, d->name);
+    }
+}
+
 /* A step waits for the members that it involves, so one that is down is the usual reason for a standstill. */
 static void describe_step(struct factor_run *r, const struct kv_status *s)
 {
@@ -185,6 +211,7 @@ static bool is_made(struct change_run *run, const struct kv_status *s)
     struct factor_run *r = container_of(run, struct factor_run, run);
     r->last = factors_of(s->datacenters);
     describe_step(r, s);
+    explain_wait(r, s);
     switch (r->change.kind) {
     case KV_SET_REPLICATION: return has_factors(&r->last.current, &r->wanted);
     case KV_RETIRE_DATACENTER: return !datacenter_named(s->datacenters, r->change.name);
@@ -392,11 +419,8 @@ static void on_status_before_retiring(const struct kv_status *s, void *arg)
         return;
     }
     const struct kv_datacenter *d = datacenter_named(s->datacenters, r->change.name);
-    uint32_t down = 0;
-    for (uint32_t i = 0; i < s->count; i++)
-        down +=
-            is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), r->change.name) == 0;
-    if (!d || d->retiring || d->replicas == 0 || down < majority_of(d->replicas))
+    uint32_t down = d && !d->retiring ? cut_off_members(s, d) : 0;
+    if (!down)
         return;
     (void)snprintf(
         text, sizeof text,
