@@ -77,6 +77,8 @@ struct txn_key {
 
     enum txn_hold hold;
     enum txn_stability stability;
+    uint32_t
+        conflicts; /* Changes by conditional writes that the reads of all attempts have found since the last plain write. */
     struct stamp lock_id;
     struct txn_version seen;
     bool has_value; /* `value` belongs to the version `seen`. */

@@ -4,6 +4,12 @@
 
 #define READ_ROUNDS_MAX 3u
 
+/* A key that is only read gets a lock after this many conflicts. One conflict may be a delete between two plain puts. */
+#define CONFLICTS_BEFORE_LOCK 2u
+
+/* After this many attempts, quiet keys are locked too, since a transaction could otherwise fail at one key after the other. */
+#define SPARING_ATTEMPTS 3u
+
 /* A small value is fetched in every round, so that a round which finds a change can serve as the first read. */
 #define REFETCH_MAX_BYTES 4096u
 
@@ -250,25 +256,31 @@ static void take_read(struct txn *t, struct txn_key *key, const struct txn_momen
 {
     const struct txn_answer *a = &key->answer;
     key->stability = TXN_BUSY;
-    if (a->status == KV_E_BUSY && key->verb == TXN_STEP_TRY_READ)
+    if (a->status == KV_E_BUSY && key->verb == TXN_STEP_TRY_READ) {
+        key->conflicts = CONFLICTS_BEFORE_LOCK;
         return;
+    }
     if (!was_read(a) || a->mergeable) {
         fail_step(t, key);
         return;
     }
     key->stability = compare_reads(t, key, moment);
+    if (key->stability == TXN_CHANGED)
+        key->conflicts++;
+    else if (key->stability == TXN_UNCONFIRMED && t->repeats > 0)
+        key->conflicts = 0;
     if (!key->has_value || !same_version(&key->seen, &a->version))
         see(key, !key->omits_value);
     if (key->has_value)
         (void)txn_conditions_hold(t, key);
 }
 
-/* The next attempt locks every key that conditional writes use, since it could otherwise fail at one key after the other. A
- * key with a plain version stays unlocked, because a lock would overwrite concurrent plain writes instead of stopping them. */
+/* A lock would overwrite concurrent plain writes instead of stopping them, so as few keys as possible get one. */
 static void restart_with_locks(struct txn *t, const struct txn_key *contended)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
-        key->needs_lock |= key->stability >= TXN_CHANGED || !key->seen.plain;
+        key->needs_lock |=
+            key->conflicts >= CONFLICTS_BEFORE_LOCK || (t->attempts >= SPARING_ATTEMPTS && !key->seen.plain);
     txn_fail(t, contended, KV_E_BUSY, "other transactions kept changing it until the timeout");
     discard_all(t);
 }

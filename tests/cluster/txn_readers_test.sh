@@ -97,6 +97,8 @@ exits "a string that looks like JSON has no type" 0 '"exists":true,"value":"\[\\
 for key in c/{json,at,header}; do
     exits "the printed value of $key is the stored one" 0 '^$' kvcli txn if $key = "$(kvcli txn get $key 2>/dev/null | cut -f2)"
 done
+must kvcli txn - <<<"put c/copy \$'@file' put c/dash \$'-'"
+exits "a quoted @ in a clause file is text, not a file" 0 '^@file$' kvcli get c/copy
 
 # ---- readers ----
 

@@ -160,6 +160,41 @@ static void reading_a_key_does_not_undo_its_plain_puts(void **state)
     sim_kv_destroy(rival.kv);
 }
 
+static uint64_t locks_acquired(struct sim *s)
+{
+    uint64_t count = 0;
+    for (uint32_t node = 1; node <= NODES; node++)
+        count += updates_counters(sim_node(s, node)->updates).locks;
+    return count;
+}
+
+static void keep_adding(const struct kv_result *r, void *arg)
+{
+    struct user *adder = arg;
+    if (r)
+        on_single(r, arg);
+    if (adder->steps < 100)
+        submit(adder, (struct client_order){.op = CLIENT_UPDATE,
+                                            .key = bytes_str("a"),
+                                            .update = &(struct kv_update){.what = KV_ADD, .number = 1},
+                                            .callback.result = keep_adding});
+}
+
+/* A Redis client's SET may follow its DEL or EXPIRE, which are conditional writes. A lock on such a key could undo the SET. */
+static void a_reader_locks_only_the_keys_that_keep_changing(void **state)
+{
+    struct user *u = *state, adder = {.sim = u->sim};
+    connect(&adder);
+    keep_adding(NULL, &adder);
+    keep_adding(NULL, &adder);
+    sim_run(u->sim, 20000);
+    uint64_t before = locks_acquired(u->sim);
+    snapshot(u);
+    assert_int_equal(locks_acquired(u->sim) - before, 1);
+    await(&adder);
+    sim_kv_destroy(adder.kv);
+}
+
 /* Each transaction reads the key that the other one writes, so neither may wait for the other's lock while it holds its own. */
 static void transactions_that_read_each_others_keys_neither_skew_nor_deadlock(void **state)
 {
@@ -345,6 +380,7 @@ int main(void)
         TXN_TEST(a_ttl_is_a_span_a_time_or_kept),
         TXN_TEST(the_number_of_requests_is_as_documented),
         TXN_TEST(reading_a_key_does_not_undo_its_plain_puts),
+        TXN_TEST(a_reader_locks_only_the_keys_that_keep_changing),
         TXN_TEST(transactions_that_read_each_others_keys_neither_skew_nor_deadlock),
         TXN_TEST(a_mergeable_key_is_refused),
         TXN_TEST(overlapping_transactions_all_commit_at_the_first_attempt),

@@ -228,7 +228,7 @@ void cli_print_value(struct cli *cli, const struct kv_key *key, const struct kv_
 int cli_prompt(struct cli *cli);
 
 /* Splits a line in place into words, with the quotes and backslashes of a shell. Returns the number of words, or -1 for
- * an unclosed quote or more than `max` words. */
-int cli_split_words(char *line, char **words, int max);
+ * an unclosed quote or more than `max` words. With `quoted_values`, $'@a' and $'-' keep their quotes for key_parse. */
+int cli_split_words(char *line, char **words, int max, bool quoted_values);
 
 #endif

@@ -28,7 +28,13 @@ static char *copy_quoted(char *out, const char *from, const char *end)
     return out;
 }
 
-int cli_split_words(char *line, char **words, int max)
+/* Whether the word is one $'...' that would name a file or standard input if it lost its quotes. */
+static bool quotes_source(const char *from, const char *end)
+{
+    return (!*end || *end == ' ' || *end == '\t') && (from[2] == '@' || strncmp(from, "$'-'", 4) == 0);
+}
+
+int cli_split_words(char *line, char **words, int max, bool quoted_values)
 {
     int n = 0;
     char *out = line;
@@ -43,7 +49,10 @@ int cli_split_words(char *line, char **words, int max)
         char quote = 0;
         for (; *p && (quote || (*p != ' ' && *p != '\t')); p++) {
             const char *end = quote ? NULL : key_quoted_end(p);
-            if (end) {
+            if (end && quoted_values && out == words[n - 1] && quotes_source(p, end)) {
+                out = (char *)memmove(out, p, (size_t)(end - p)) + (end - p);
+                p += end - p - 1;
+            } else if (end) {
                 out = copy_quoted(out, p, end);
                 p += end - p - 1;
             } else if (quote ? *p == quote : (*p == '\'' || *p == '"')) {
@@ -124,7 +133,7 @@ static int run_line(struct cli *cli, char *text)
 {
     char *words[CLI_ARGS_MAX];
     bool is_txn = strncmp(text + strspn(text, " \t"), "txn ", strlen("txn ")) == 0;
-    int count = cli_split_words(text, words, CLI_ARGS_MAX - 2);
+    int count = cli_split_words(text, words, CLI_ARGS_MAX - 2, is_txn);
     if (count < 0) {
         fprintf(stderr, "kvcli: the line has an unclosed quote or too many arguments%s\n",
                 is_txn ? CLI_LONG_TXN_HINT : "");

@@ -159,7 +159,7 @@ static int parse_line(struct parser *p, struct bytes line)
     char *words[CLI_ARGS_MAX], *copy = strndup((const char *)line.data, line.len);
     if (!copy)
         return check_memory(p, KV_E_NO_MEMORY);
-    int count = copy[strspn(copy, " \t")] == '#' ? 0 : cli_split_words(copy, words, CLI_ARGS_MAX);
+    int count = copy[strspn(copy, " \t")] == '#' ? 0 : cli_split_words(copy, words, CLI_ARGS_MAX, true);
     int rc =
         count >= 0
             ? parse_words(p, words, count)
