@@ -12,6 +12,22 @@ rounds=10
 [ -z "${KV_LONG:-}" ] || rounds=300
 tap python3 "$TOP/tests/gate/atomic.py" "$port" "$(redis_port 2)" "$rounds"
 
+# A read of a hot key cannot starve, but it would if it kept sharing its round with a write to its other key.
+locks() { echo $(($(stat_of 1 locks_acquired) + $(stat_of 2 locks_acquired) + $(stat_of 3 locks_acquired))); }
+writers=()
+for i in 1 2 3; do
+    start_job redis-cli -p "$(redis_port 2)" -r -1 incr hot >/dev/null
+    writers+=("$job")
+done
+start_job redis-cli -p "$port" -r -1 hincrby warm n 1 >/dev/null
+both_exist() { [ "$(redis-cli -p "$port" exists hot warm)" = 2 ]; }
+soon "the writers run" 10 both_exist
+before=$(locks)
+slow_read="for _ = 1, 2000000 do end return redis.call('get', KEYS[1]) + redis.call('hget', KEYS[2], 'n')"
+must redis-cli -p "$port" -r 5 eval "$slow_read" 2 hot warm
+between "a read stops sharing its round with writes after a conflict" 0 $(($(locks) - before)) 60
+kill "$job" "${writers[@]}"
+
 counts_little() { [ "$(redis-cli -p "$port" info memory | sed -n 's/^waiting_bytes:\([0-9]*\).*/\1/p')" -lt 100000 ]; }
 soon "the memory of finished transactions is no longer counted" 10 counts_little
 

@@ -93,8 +93,22 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
 
 /* ---- running the members ---- */
 
+/* A read of several keys always succeeds by itself. With another command's write it becomes a commit, which needs all those
+ * keys to stay unchanged, and which a hot key would starve. */
+static bool retries_read_alone(const struct round *round)
+{
+    if (round->conflicts == 0 || round->member_count > 1 || round->step.count == 1)
+        return false;
+    for (uint32_t i = 0; i < round->step.count; i++)
+        if (round->step.cells[i].cell.now.changed)
+            return false;
+    return true;
+}
+
 static struct command *next_member(struct round *round)
 {
+    if (retries_read_alone(round))
+        return NULL;
     if (round->member_count == MEMBERS_MAX || round->reply_bytes >= REPLY_MAX_BYTES ||
         uv_now(round->redis->gate->loop) - round->begun_ms >= GATHER_MAX_MS)
         return NULL;
