@@ -205,6 +205,7 @@ index() {
 HUB=1 # unless the topology is a ring
 FOUNDERS=
 GONE=
+DEPARTED= # Nodes that have left through kvcli and are not in GONE yet. It is found anew by each command.
 CUT= # "1,2/3,4,5": how the network is partitioned
 SITES= # The data centre of each node, in the order of the node numbers; empty in a cluster without data centres.
 CUT_SITES= # "eu/us", if CUT separates whole data centres.
@@ -229,7 +230,7 @@ conf_load() {
 # The numbers of all nodes that have not left.
 nodes() {
     local i
-    for ((i = 1; i <= NODES; i++)); do [[ " $GONE " == *" $i "* ]] || echo "$i"; done
+    for ((i = 1; i <= NODES; i++)); do [[ " $GONE $DEPARTED " == *" $i "* ]] || echo "$i"; done
 }
 node_count() { nodes | wc -l; }
 
@@ -437,6 +438,10 @@ cmd_wait() {
     [ ${#ARGS[@]} -ge 2 ] || wrong "wait $state needs at least one node, such as 2 or n2"
     list=$(named_nodes "${ARGS[@]:1}") || exit 2
     for i in $list; do
+        if [[ " $DEPARTED " == *" $i "* ]]; then
+            [ "$state" = dead ] || die "n$i has left the cluster; '$(line add)' starts a new node"
+            continue
+        fi
         wait_until "all nodes to see n$i as $state" seen_as "$i" "$pattern"
     done
 }
@@ -550,10 +555,10 @@ up | down | clean | status | heal | secure | centre) [ ${#ARGS[@]} -eq 0 ] || wr
 esac
 case $COMMAND in
 up) cmd_up ;;
-status | env) conf_load; DIR=$(readlink -f "$DIR"); refresh_sites; "cmd_$COMMAND" ;;
-down | clean | secure | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
-kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); [[ ${ARGS[*]} =~ ^[n0-9\ ]*$ ]] || refresh_sites; with_nodes "cmd_$COMMAND" ;;
-wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); refresh_sites; "cmd_$COMMAND" ;;
+status | env | secure) conf_load; DIR=$(readlink -f "$DIR"); refresh_members; "cmd_$COMMAND" ;;
+down | clean | centre) conf_load; DIR=$(readlink -f "$DIR"); "cmd_$COMMAND" ;;
+kill | stop | start | pause | resume) conf_load; DIR=$(readlink -f "$DIR"); [[ ${ARGS[*]} =~ ^[n0-9\ ]*$ ]] || refresh_members; with_nodes "cmd_$COMMAND" ;;
+wait | partition | heal | latency | add | remove) conf_load; DIR=$(readlink -f "$DIR"); refresh_members; "cmd_$COMMAND" ;;
 logs)
     conf_load
     [ ${#ARGS[@]} -eq 1 ] || wrong "logs needs one node, such as 2 or n2"

@@ -216,16 +216,32 @@ forget_node() {
 }
 
 # A node that was removed while it was down has no record of that, so the ring decides if a node answers.
-forget_departed() {
-    local i members=''
+departed_nodes() {
+    local i members='' stopped=()
     [ -e "$DIR/founded" ] || return 0
+    for i in $(nodes); do find_pid "$i" || blank "$i" || stopped+=("$i"); done
+    [ ${#stopped[@]} -gt 0 ] || return 0
     i=$(observers | sed -n 1p)
-    [ -z "$i" ] || members=$(ask "$i" ring --tsv | cut -f1) || members=''
-    for i in $(nodes); do
-        if find_pid "$i" || blank "$i"; then continue; fi
+    [ -z "$i" ] || members=$(ask "$i" status --tsv | awk -F'\t' '$6 != "left" { print $1 }') || members=''
+    for i in "${stopped[@]}"; do
         if has_departed "$i" || { [ -n "$members" ] && ! grep -qx "n$i" <<<"$members" && was_member "$i"; }; then
-            forget_node "$i"
+            echo "$i"
         fi
+    done
+}
+
+forget_departed() {
+    local i
+    for i in $(departed_nodes); do forget_node "$i"; done
+}
+
+# Takes the members and their data centres from the cluster, because kvcli can change both. Only `up` and `remove` record a
+# departure, so a report from a node with an old ring has no lasting effect.
+refresh_members() {
+    local i
+    refresh_sites
+    for i in $(departed_nodes); do
+        [[ $COMMAND = remove && ${ARGS[0]:-} = "$(site_of "$i")" ]] || DEPARTED+=" $i"
     done
 }
 

@@ -3,14 +3,14 @@
 
 #include "client/state.h"
 
-#define NAMES_BYTES (DATACENTERS_MAX * (NAME_MAX_BYTES + sizeof " and "))
+#define NAMES_BYTES (DATACENTERS_MAX * (NAME_MAX_BYTES + sizeof " and ''"))
 
 static const char HOW_TO_LEAVE[] = "--allow-remote (allow_remote in libkv)";
-static const char STAYS_GLOBAL[] =
-    "conditional writes and strict requests need a majority of all replicas, even with local quorums";
+#define STAY_GLOBAL "writes and strict requests need a majority of all replicas, even with local quorums"
 
 /* Writes "eu, us and ap" for the data centres whose bits are in `set`. */
-static const char *list_names(const struct ring_value *ring, uint32_t set, char out[NAMES_BYTES])
+static const char *list_names(const struct ring_value *ring, uint32_t set, const char *quote,
+                              char out[NAMES_BYTES])
 {
     size_t len = 0;
     out[0] = 0;
@@ -18,8 +18,8 @@ static const char *list_names(const struct ring_value *ring, uint32_t set, char 
         if (!(set >> i & 1))
             continue;
         const char *separator = len == 0 ? "" : set >> (i + 1) ? ", " : " and ";
-        len += (size_t)snprintf(out + len, NAMES_BYTES - len, "%s%s", separator,
-                                ring_value_datacenter_name(ring, i));
+        len += (size_t)snprintf(out + len, NAMES_BYTES - len, "%s%s%s%s", separator, quote,
+                                ring_value_datacenter_name(ring, i), quote);
     }
     return out;
 }
@@ -30,7 +30,7 @@ static const char *why_absent(const struct client *c, char *out, size_t size)
     char names[NAMES_BYTES];
     if (l->state != LOCALITY_UNKNOWN && (l->state != LOCALITY_RETIRED || l->allow_remote))
         return NULL;
-    list_names(&c->ring_value, (1u << ring_value_datacenters(&c->ring_value)) - 1, names);
+    list_names(&c->ring_value, (1u << ring_value_datacenters(&c->ring_value)) - 1, "", names);
     if (l->state == LOCALITY_RETIRED)
         (void)snprintf(out, size, "the data centre %s has been retired; the cluster now has %s", l->name,
                        names);
@@ -69,7 +69,7 @@ const char *client_locality_why(struct client *c, struct client_request *r, int 
         status == KV_E_UNAVAILABLE && r->refusal.status == status && !r->refusal.asked && !r->counted;
     if (unexplained && client_is_update(r) && ring_value_datacenters(&c->ring_value) > 1)
         return arena_printf(&r->arena, "too few nodes can be reached, and %s; nothing was tried",
-                            STAYS_GLOBAL);
+                            "conditional " STAY_GLOBAL);
     if (status != KV_E_INVALID || !client_wants_local_quorum(r))
         return NULL;
     const struct ring *ring = client_ring(c);
@@ -137,10 +137,12 @@ const char *client_locality_counted(struct client *c, struct client_request *r,
     uint32_t silent = silent_datacenters(ring, m) & ~(1u << own);
     if (!silent)
         return counted;
-    const char *advice = client_is_update(r) || (r->flags & KV_STRICT) ? STAYS_GLOBAL
+    const char *advice = client_is_update(r) || (r->flags & KV_STRICT) ? "Conditional " STAY_GLOBAL
                          : ring_serves_locally(ring, own)
-                             ? "a local quorum (--local-quorum) does not need the link"
-                             : "it cannot serve local quorums until it has all its replicas";
-    return arena_printf(&r->arena, "%s; the data centre %s cannot reach %s, and %s", counted, own_name,
-                        list_names(&ring->value, silent, names), advice);
+                             ? "A local quorum (--local-quorum) does not need the link"
+                             : "Local quorums need all local replicas to be filled first";
+    /* The names of the data centres replace the list of nodes, which follows the count. */
+    return arena_printf(&r->arena, "%.*s, because data centre '%s' cannot reach %s. %s",
+                        (int)strcspn(counted, ":;"), counted, own_name,
+                        list_names(&ring->value, silent, "'", names), advice);
 }

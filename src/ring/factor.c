@@ -134,6 +134,11 @@ static int check_rename(const struct ring_value *v, const struct ring_change *c,
         return KV_OK;
     if (ring_value_find_datacenter(v, c->name) != DATACENTER_NONE)
         return refuse(error, "data centre %s exists already", c->name);
+    /* Nodes, clients and relay queues find a renamed data centre by its previous name, so that name must stay unambiguous. */
+    uint32_t holder = ring_value_find_datacenter_alias(v, c->name);
+    if (holder != DATACENTER_NONE && holder != ring_value_find_datacenter(v, c->datacenter))
+        return refuse(error, "'%s' is the previous name of '%s' and still refers to it; choose another name",
+                      c->name, ring_value_datacenter_name(v, holder));
     if (ring_factor_check_name(v, c->name, error) != KV_OK)
         return KV_E_INVALID;
     return v->queue_count ? refuse(error, "the ring is changing; rename the data centre afterwards") : KV_OK;

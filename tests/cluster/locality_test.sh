@@ -43,7 +43,7 @@ start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow watched/ 
 check "kvbench's clients coordinate locally" kvbench --datacenter eu --local-quorum --load --records 100 --clients 2 \
     --key-prefix watched/ --value-size 8 --quiet
 soon "a watch reports their writes" 30 has_lines "$TMP/watch" 100
-soon_exits "a global put explains its failure" 3 'the data centre eu cannot reach us, and a local quorum' \
+soon_exits "a global put explains its failure" 3 "because data centre 'eu' cannot reach 'us'. A local quorum" \
     kvcli --datacenter eu --timeout 1000 put global 1
 soon_exits "so does a conditional write" 3 'even with local quorums' eu --timeout 1000 add visits 1
 start_job "$KV_BIN/kvcli" --datacenter eu --local-quorum --json follow split >"$TMP/late"
@@ -53,7 +53,7 @@ exits "and GET" 0 '^blue$' redis 2 get colour
 soon_exits "INCR is global" 0 '^UNAVAILABLE.*even with local quorums' redis 1 incr visits
 soon_exits "so is DEL" 0 '^UNAVAILABLE 2 of 3 needed replicas can be reached.*even with local quorums' redis 1 del colour
 exits "HTTP is local" 0 '^blue 200$' http 1 /kv/colour
-soon_exits "unless the request says otherwise" 0 'cannot reach us.* 503$' http 1 '/kv/colour?local_quorum=0'
+soon_exits "unless the request says otherwise" 0 "cannot reach 'us'.* 503\$" http 1 '/kv/colour?local_quorum=0'
 exits "the gateway is ready" 0 '^ready. 200$' http 1 /readyz
 kill "${JOBS[@]}"
 

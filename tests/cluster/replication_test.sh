@@ -145,6 +145,9 @@ if [ -n "${KV_LONG:-}" ]; then
 fi
 exits "no deleted key came back" 1 '0 equal, 0 different or failed, 100 missing' kvcli check "$TMP/gone.tsv"
 soon_exits "the cluster is healthy, without a manual repair" 0 'has 3 replicas' kvcli health
+equals "cluster.sh does not list the retired nodes" '' "$(cluster status | grep '^n[67] ')"
+check "nor wait for them" cluster wait dead 6 7
+exits "nor know their data centre" 2 "'us' is neither a node" cluster wait dead us
 exits "cluster.sh does not start the retired nodes" 0 'n6 has left the cluster.*n7 has left the cluster' cluster up
 
 # ---- a node that does not return ----
@@ -165,6 +168,7 @@ if [ -n "${KV_LONG:-}" ]; then
     start_job kvcli replication set us=0 2>"$TMP/stalled"
     soon "a change that waits for the site says how to go on" 10 grep -q "retire us --dead" "$TMP/stalled"
     exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
+    matches "which says what it waits for" "waits 20 s for the dead nodes of 'us' \(about [24]0 s left\)" "$err"
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
     must cluster down
     EXPECTED_ERRORS='lost/n6/log:.*this data directory is out of the ring'

@@ -71,7 +71,7 @@ for ((i = 0; i < 150; i++)); do echo "put large$i @$TMP/large"; done | kvcli || 
 must kvcli fault slow-disk 500 --to n5 # which holds it up
 exits "a change is queued" 0 '^weight n5 4: queued in epoch [0-9]+' kvcli node weight n5 4 --no-wait
 start_job env - PATH="$PATH" KV_NODES="$KV_NODES" kvcli node weight n4 2 2>"$TMP/interrupted"
-soon "the next one waits for it" 10 grep -q 'weight n4 2: waits for 1 other change' "$TMP/interrupted"
+soon "the next one waits for it" 10 grep -q 'weight n4 2: waits for 1 other change (.* n[0-9].*)' "$TMP/interrupted"
 soon "status tells of both" 10 eval 'tr "\n" " " < <(kvcli status) | grep -E "the ring changes \((pending|switch)\): weight n5 4 .*waits: weight n4 2"'
 soon_exits "watch too" 0 'changes: weight n5 4, 1 more waits' kvcli watch --once
 kill -INT "$job"

@@ -55,8 +55,14 @@ check "each side accepts local writes" in_eu --local-quorum put key eu
 check "also through its gateway" curl -fsS -X PUT -d us "http://localhost:$(http_port 4)/kv/key"
 soon_exits "health reports the lost data centre as one fact" 5 '^data centre us is unreachable.*
 eu: 3 of 3 nodes up, 3 replicas; local quorums tolerate 1 failure; lag unknown
-us: 0 of 1 node up, 1 replica; unreachable from n[123]; [0-9]+ m?s behind. Its nodes are not evicted' in_eu health
+us: 1 node, 1 replica; unreachable from n[123]; [0-9]+ m?s behind. Its nodes are not evicted' in_eu health
 soon_exits "the minority knows that global quorums fail" 5 'are unavailable: conditional writes' in_us health
+soon_exits "a plan to retire an unreachable data centre warns" 0 "cannot begin now: 1 member of data centre 'us' .* add --dead" \
+    in_eu datacenter retire us --plan
+for dead in '' --dead; do
+    soon_exits "without a majority, retire $dead points to the manual" 3 'only 1 of 4 members .* even with --dead.* lost for good' \
+        in_us datacenter retire eu $dead
+done
 soon_exits "the gateway's status has the same facts" 0 '"name":"us","nodes":1,"nodes_up":0,"unreachable":true' \
     curl -fsS "http://localhost:$(http_port 1)/status"
 soon "and so have the metrics" 30 metric nodes_up us 0

@@ -44,16 +44,17 @@ async function link() {
     check('a data centre can be killed and started', await site('us').getByRole('button', { name: 'Kill us' }).isVisible());
 }
 
-// A cluster that gains a data centre later still opens on the comparison with a centralised cluster.
-async function caption() {
+// The data centres default and us are cut off from each other. `url` is the page of a cluster that gained us later, or that of a
+// gateway in us that cannot see the files of cluster.sh.
+async function cut() {
     const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
     page.setDefaultTimeout(PATIENCE_MS);
     await page.goto(url);
-    await page.getByText(/^The link between the data centres is down, and/).waitFor();
-    check('the first page names the partition between data centres', (await page.textContent('#say')).includes('global quorums'));
-    if (folder) await page.screenshot({ path: `${folder}/sites-caption.png` });
-    await page.getByRole('button', { name: 'Heal the link' }).first().click();
-    await page.getByText(/^All computers are on/).waitFor();
+    await page.getByText(/^global quorums .* are unavailable/).waitFor();
+    check('the page opens on the data centres, without the comparison', await page.locator('#beside').isHidden());
+    for (const name of ['default', 'us']) await page.waitForSelector(`.isolated[data-site=${name}]`);
+    check('the links are drawn as down', await page.locator('.site.isolated').count(), 2);
+    if (folder) await page.screenshot({ path: `${folder}/sites-cut-${new URL(url).port}.png` });
 }
 
-await run({ link, caption });
+await run({ link, cut });

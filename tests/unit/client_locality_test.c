@@ -428,7 +428,7 @@ static void failures_name_the_datacenters(void **state)
     for (uint32_t i = 1; i <= 3; i++)
         w.nodes[i].say_nodes = "...---";
     assert_mentions(put(&w, &GLOBAL).message,
-                    "the data centre eu cannot reach us, and a local quorum (--local-quorum) does not");
+                    ", because data centre 'eu' cannot reach 'us'. A local quorum (--local-quorum) does not");
     assert_mentions(get(&w, &(struct kv_request){.flags = KV_STRICT}).message, "even with local quorums");
     for (uint32_t i = 1; i <= 3; i++)
         w.nodes[i].say_nodes = ".--";

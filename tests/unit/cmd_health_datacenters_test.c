@@ -93,11 +93,12 @@ static void a_lost_data_centre_is_one_fact(void **state)
     members[3].state = KV_SUSPECT;
     problems[3] = KV_PROBLEM_SUSPECTED;
     list[US].health.lag_ms = 12345;
-    reports(false,
-            "data centre us is unreachable: 64 of 64 partitions have 3 replicas. 2 more nodes may die");
-    reports(false,
-            "1 failure; lag unknown\nus: 0 of 3 nodes up, 3 replicas; unreachable from n1; 12 s behind.");
+    reports(false, "data centre us is unreachable: 64 of 64 partitions have 3 replicas. The stored data "
+                   "survives the loss of 2 more nodes");
+    reports(false, "1 failure; lag unknown\nus: 3 nodes, 3 replicas; unreachable from n1; 12 s behind.");
     reports(false, "are unavailable: conditional writes");
+    members[3].state = KV_DEAD;
+    reports(false, "Requests with global quorums fail: reads need 4 nodes");
 }
 
 static void a_long_lag_lowers_the_margin(void **state)
@@ -106,8 +107,19 @@ static void a_long_lag_lowers_the_margin(void **state)
     reports(true, "; 4999 ms behind");
     assert_int_equal(health_margin(&status), 5);
     list[US].health.lag_ms = 5000;
-    reports(false, "data centre us is behind on local-quorum writes. 2 more nodes may die\n");
+    reports(false, "data centre us is behind on local-quorum writes. The stored data survives the loss of 2 "
+                   "more nodes\n");
     assert_int_equal(health_margin(&status), 2);
+}
+
+static void an_audit_is_not_blamed_on_a_failure(void **state)
+{
+    problems[0] = KV_PROBLEM_VERIFYING;
+    copies[NODES] = 0;
+    copies[NODES - 2] = 64;
+    reports(false, "n1 is verifying replicas. The stored data");
+    datacenters.count = 1;
+    reports(false, "n1 is verifying replicas. 3 more nodes may die");
 }
 
 static void a_change_of_the_factor_is_shown(void **state)
@@ -145,6 +157,7 @@ int main(void)
         cmocka_unit_test_setup(failures_use_up_the_margin, setup),
         cmocka_unit_test_setup(a_lost_data_centre_is_one_fact, setup),
         cmocka_unit_test_setup(a_long_lag_lowers_the_margin, setup),
+        cmocka_unit_test_setup(an_audit_is_not_blamed_on_a_failure, setup),
         cmocka_unit_test_setup(a_change_of_the_factor_is_shown, setup),
         cmocka_unit_test_setup(a_single_data_centre_adds_nothing, setup),
     };

@@ -366,6 +366,7 @@ static void what_cannot_work_is_refused(void **state)
     assert_refused(&b, factors("eu=5,us=1"), "eu has 4");
     assert_refused(&b, factors("eu=0,us=0"), "no replica");
     assert_refused(&b, of_datacenter(RING_RENAME, "eu", "us"), "exists already");
+    assert_refused(&b, of_datacenter(RING_RENAME, "us", DATACENTER_DEFAULT), "previous name of 'eu'");
     start_nodes(&b, "ap", 1);
     ask(&b, factors("ap=1"));
     assert_refused(&b, factors("eu=4"), "limit is 7");
@@ -378,6 +379,9 @@ static void what_cannot_work_is_refused(void **state)
     assert_refused(&b, of_datacenter(RING_RETIRE, "eu", ""), "being renamed");
     run(&b);
     assert_refused(&b, join_in(&b, ""), "--datacenter");
+    ask(&b, of_datacenter(RING_RENAME, "europe", "eu"));
+    run(&b);
+    assert_int_equal(ring_value_find_datacenter(value(&b), "eu"), member(&b, 1)->datacenter);
     bench_end(&b);
 }
 

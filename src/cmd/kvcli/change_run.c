@@ -44,6 +44,7 @@ static void on_look(const struct kv_status *s, void *arg)
         if (is_entry(r, s->queue[r->before]))
             break;
     r->over = r->before == s->queue_count;
+    (void)snprintf(r->first, sizeof r->first, "%s", s->queue_count ? s->queue[0] : "");
     r->made = r->judge(r, s) && r->over;
     for (uint32_t i = 0; r->before == 0 && i < s->count; i++) {
         done += s->members[i].partitions_done;
@@ -63,8 +64,8 @@ static void describe(const struct change_run *r, char *out, size_t size)
     if (!r->heard) {
         (void)snprintf(out, size, "%s: no node answers", r->words);
     } else if (r->before > 0) {
-        (void)snprintf(out, size, "%s: waits for %u other %s", r->words, r->before,
-                       human_word(r->before, "change", "changes"));
+        (void)snprintf(out, size, "%s: %swaits for %u other %s (%s%s)", r->words, r->detail, r->before,
+                       human_word(r->before, "change", "changes"), r->before > 1 ? "first: " : "", r->first);
     } else if (p->total == 0) {
         (void)snprintf(out, size, "%s: %s%s", r->words, r->detail,
                        r->phase == KV_STABLE ? "queued" : phase_word(r->phase));
@@ -72,8 +73,8 @@ static void describe(const struct change_run *r, char *out, size_t size)
         if (progress_left_s(p) > 0)
             (void)snprintf(pace, sizeof pace, ", %s/s, %s left", human_bytes(p->bytes_per_s, bytes),
                            human_seconds(progress_left_s(p), left));
-        (void)snprintf(out, size, "%s: %s%s, %" PRIu64 " of %" PRIu64 " partitions (%s), %s%s", r->words,
-                       r->detail, phase_word(r->phase), p->done, p->total,
+        (void)snprintf(out, size, "%s: %s%s, %" PRIu64 " of %" PRIu64 " %s (%s), %s%s", r->words, r->detail,
+                       phase_word(r->phase), p->done, p->total, r->unit ? r->unit : "partitions",
                        human_percent(p->done, p->total, percent), human_bytes((double)p->bytes, bytes), pace);
     }
 }

@@ -12,6 +12,7 @@ struct change_run {
     struct kv *kv;
     char words[288];   /* The change as the user sees it, such as "weight n3 2". */
     const char *entry; /* How its entry in the queue begins; NULL means `words`. */
+    const char *unit;  /* What the progress counts; NULL means "partitions". */
     /* Returns whether the cluster is as the change wants it. It may set `detail` and `steps_left`. */
     bool (*judge)(struct change_run *r, const struct kv_status *s);
     /* Prints the outcome once the change is over, and returns the exit status. */
@@ -25,13 +26,14 @@ struct change_run {
     bool over;
     bool made;
     uint32_t before; /* Changes that come first. */
+    char first[288]; /* The entry at the head of the queue. */
     uint32_t steps_left;
-    char detail[96]; /* Printed before the phase. */
+    char detail[128]; /* Printed before the phase. */
     uint8_t phase;
     struct progress progress;
     uint64_t moved_bytes; /* Kept here because the nodes stop reporting it when the change is over. */
     uint64_t heard_us, line_us;
-    char line[576]; /* The last line that was shown. */
+    char line[768]; /* The last line that was shown. */
 };
 
 /* The callback for kv_change and kv_datacenter_change; `arg` is the run. */

@@ -13,6 +13,7 @@
 #include "model/addr.h"
 #include "model/datacenter.h"
 #include "model/majority.h"
+#include "ring/change.h"
 
 /* The factors of a cluster at one moment. */
 struct factors {
@@ -27,6 +28,8 @@ struct factor_run {
     struct factors first;      /* Before the request. */
     struct factors last;       /* At the latest look. */
     bool explained_wait;
+    char no_majority
+        [384]; /* The advice if too few members could be reached for a retirement; otherwise empty. */
 };
 
 static struct factors factors_of(const struct kv_datacenters *all)
@@ -161,12 +164,18 @@ static bool is_down(const struct kv_member *m)
     return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
 }
 
-/* Returns how many members of the data centre are down if they are enough for a local quorum, and otherwise 0. */
-static uint32_t cut_off_members(const struct kv_status *s, const struct kv_datacenter *d)
+static uint32_t down_members(const struct kv_status *s, const struct kv_datacenter *d)
 {
     uint32_t down = 0;
     for (uint32_t i = 0; i < s->count; i++)
         down += is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), d->name) == 0;
+    return down;
+}
+
+/* Returns how many members of the data centre are down if they are enough for a local quorum, and otherwise 0. */
+static uint32_t cut_off_members(const struct kv_status *s, const struct kv_datacenter *d)
+{
+    uint32_t down = down_members(s, d);
     return d->replicas && down >= majority_of(d->replicas) ? down : 0;
 }
 
@@ -179,10 +188,21 @@ static void explain_wait(struct factor_run *r, const struct kv_status *s)
         r->explained_wait = true;
         (void)fprintf(
             stderr,
-            "%skvcli: note: the change waits until %s can be reached, because it may hold writes that no "
+            "%skvcli: note: the change waits until '%s' can be reached, because it may hold writes that no "
             "other data centre has. If it is lost, give those up with 'kvcli datacenter retire %s --dead'.\n",
             isatty(STDERR_FILENO) ? "\r\033[K" : "", d->name, d->name);
     }
+}
+
+/* The nodes give up the dead members anew in each step: once for each replica, and once more to remove the members. */
+static void describe_dead_members(struct factor_run *r, const struct kv_status *s)
+{
+    const struct kv_datacenter *d = datacenter_named(s->datacenters, r->change.name);
+    unsigned step_s = (unsigned)(RING_GIVE_UP_US / 1000000);
+    if (d && down_members(s, d) && (r->change.dead || !cut_off_members(s, d)))
+        (void)snprintf(r->run.detail, sizeof r->run.detail,
+                       "each step waits %u s for the dead nodes of '%s' (about %u s left); ", step_s, d->name,
+                       (d->replicas + 1) * step_s);
 }
 
 /* A step waits for the members that it involves, so one that is down is the usual reason for a standstill. */
@@ -204,6 +224,8 @@ static void describe_step(struct factor_run *r, const struct kv_status *s)
             (void)snprintf(down, sizeof down, "%s is down; ", m->name);
     }
     (void)snprintf(r->run.detail, sizeof r->run.detail, "%s%s", steps, down);
+    if (r->change.kind == KV_RETIRE_DATACENTER)
+        describe_dead_members(r, s);
 }
 
 static bool is_made(struct change_run *run, const struct kv_status *s)
@@ -314,6 +336,10 @@ static void warn_about_quorums(const struct factor_run *r)
 static void on_answer(const struct kv_changed *changed, void *arg)
 {
     struct factor_run *r = arg;
+    if (changed->status == KV_E_UNAVAILABLE && r->no_majority[0]) {
+        r->run.exit = cli_fail_status(r->run.cli, changed->status, r->no_majority);
+        return;
+    }
     if (changed->status == KV_OK && !r->run.cli->json)
         warn_about_quorums(r);
     change_run_answered(changed, &r->run);
@@ -331,7 +357,11 @@ static void on_first_ring(const struct kv_ring *ring, void *arg)
 /* Reads the present factors. */
 static int begin(struct cli *cli, struct factor_run *r)
 {
-    r->run = (struct change_run){.cli = cli, .judge = is_made, .report = report, .print_plan = print_plan};
+    r->run = (struct change_run){.cli = cli,
+                                 .unit = "partition replicas",
+                                 .judge = is_made,
+                                 .report = report,
+                                 .print_plan = print_plan};
     int exit = fetch_ring(cli, on_first_ring, r);
     r->run.kv = cli->kv;
     return exit != EXIT_OK ? exit : r->run.exit;
@@ -409,39 +439,63 @@ static int add(struct cli *cli)
     return request(&r);
 }
 
+/* This count follows ring_value_votes. It only chooses the advice, because the nodes may see more than this status does. */
+static void check_majority(struct factor_run *r, const struct kv_status *s)
+{
+    uint32_t voters = 0, reached = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct kv_member *m = &s->members[i];
+        const struct kv_datacenter *d =
+            datacenter_named(s->datacenters, datacenter_of_member(s->datacenters, i));
+        bool votes =
+            m->in_ring && (m->ring == KV_RING_NORMAL || m->ring == KV_RING_LEAVING) && d && d->replicas;
+        voters += votes;
+        reached += votes && !is_down(m);
+    }
+    if (!s->hub[0] && voters && reached < majority_of(voters))
+        (void)snprintf(
+            r->no_majority, sizeof r->no_majority,
+            "only %u of %u members can be reached, and a retirement needs a majority, even with --dead. "
+            "Restore the nodes or the link. If that is impossible, move the data to a new cluster: see "
+            "\"When a data centre is lost for good\" in docs/operating/datacenters.md",
+            reached, voters);
+}
+
 /* Members that are down may only be cut off, and may hold writes that a local quorum has acknowledged. */
 static void on_status_before_retiring(const struct kv_status *s, void *arg)
 {
     struct factor_run *r = arg;
+    struct cli *cli = r->run.cli;
     char text[256];
     if (s->status != KV_OK) {
-        r->run.exit = cli_fail_status(r->run.cli, s->status, s->message);
+        r->run.exit = cli_fail_status(cli, s->status, s->message);
         return;
     }
     const struct kv_datacenter *d = datacenter_named(s->datacenters, r->change.name);
-    uint32_t down = d && !d->retiring ? cut_off_members(s, d) : 0;
-    if (!down)
+    if (!d)
         return;
+    uint32_t down = d->retiring || (cli->given & OPT_DEAD) ? 0 : cut_off_members(s, d);
+    check_majority(r, s);
     (void)snprintf(
         text, sizeof text,
-        "%u %s of %s cannot be reached, and may hold writes that no other data centre has. Restore "
-        "them, or add --dead to give up those writes",
+        "%u %s of data centre '%s' cannot be reached, and may hold writes that no other data centre has. "
+        "Restore them, or add --dead to give up those writes",
         down, human_word(down, "member", "members"), d->name);
-    r->run.exit = cli_fail_status(r->run.cli, KV_E_UNAVAILABLE, text);
+    const char *obstacle = r->no_majority[0] ? r->no_majority : down ? text : NULL;
+    if ((cli->given & OPT_PLAN) && obstacle)
+        (void)fprintf(stderr, "kvcli: warning: the retirement cannot begin now: %s.\n", obstacle);
+    else if (down)
+        r->run.exit = cli_fail_status(cli, KV_E_UNAVAILABLE, obstacle);
 }
 
 static int check_retirement(struct cli *cli, struct factor_run *r)
 {
     struct kv_request options = {.timeout_ms = cli->timeout_ms, .via = cli->via};
-    if (cli->given & OPT_PLAN)
-        return EXIT_OK;
-    if (strcmp(kv_own_datacenter(cli->kv), r->change.name) == 0)
+    if (!(cli->given & OPT_PLAN) && strcmp(kv_own_datacenter(cli->kv), r->change.name) == 0)
         return cli_usage(cli,
                          "datacenter retire: this kvcli uses only the nodes of %s; name another data centre "
                          "with --datacenter",
                          r->change.name);
-    if (cli->given & OPT_DEAD)
-        return EXIT_OK;
     int rc = kv_status(cli->kv, &options, on_status_before_retiring, r);
     if (rc != KV_OK)
         return cli_fail_status(cli, rc, kv_reason());

@@ -160,12 +160,20 @@ static bool put_down(const struct kv_status *s, const char *lead, struct buf *ou
     return put_clause(s, is_down_alone, &DOWN, lost ? "; " : lead, out) || lost;
 }
 
+/* Retiring a data centre or repairing a link also starts an audit, although no node has failed. */
+static const struct health_problem *wording(const struct kv_status *s, const struct health_problem *p)
+{
+    static const struct health_problem COMPARING = {
+        .bit = KV_PROBLEM_VERIFYING, .one = "is verifying replicas", .many = "are verifying replicas"};
+    return p->bit == COMPARING.bit && datacenters_are_named(s->datacenters) ? &COMPARING : p;
+}
+
 static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,
                          struct buf *out)
 {
     bool any = false;
     for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
-        any |= (p->bit & which) && put_clause(s, has_problem_alone, p, any ? between : lead, out);
+        any |= (p->bit & which) && put_clause(s, has_problem_alone, wording(s, p), any ? between : lead, out);
     return any;
 }
 
@@ -244,7 +252,11 @@ static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *o
         put_old_releases(s, margin ? ". " : ". No more nodes may die; ", out);
         return;
     }
-    if (margin > 1)
+    /* With data centres, the next lines count the failures that requests tolerate, so this one must name its subject. */
+    if (margin && datacenters_count(s))
+        buf_printf(out, ". The stored data survives the loss of %u more %s", margin,
+                   human_word(margin, "node", "nodes"));
+    else if (margin > 1)
         buf_printf(out, ". %u more nodes may die", margin);
     else
         buf_printf(out, ". %s", margin ? "One more node may die" : "No more nodes may die");
@@ -377,8 +389,8 @@ static void put_failing_requests(const struct kv_status *s, struct buf *out)
 {
     struct buf why = {0};
     if (s->seen_by_id && !quorums_sloppy(s, 0, 0, &why) && why.len)
-        buf_printf(out, ". Requests with the default quorums fail: %.*s", (int)why.len,
-                   (const char *)why.data);
+        buf_printf(out, ". Requests with %s quorums fail: %.*s",
+                   datacenters_count(s) ? "global" : "the default", (int)why.len, (const char *)why.data);
     buf_deinit(&why);
 }
 

@@ -180,9 +180,13 @@ static bool holds_eviction(struct attendance a)
 static void put_line(const struct kv_status *s, const struct kv_datacenter *d, struct buf *out)
 {
     struct attendance a = attendance_of(s, d->name);
-    buf_printf(out, "%s: %u of %u %s up, %u %s; ", d->name, a.up, a.members,
-               human_word(a.members, "node", "nodes"), d->replicas,
-               human_word(d->replicas, "replica", "replicas"));
+    const char *nodes = human_word(a.members, "node", "nodes");
+    /* The nodes of an unreachable data centre may well be up. */
+    if (is_lost(s, d))
+        buf_printf(out, "%s: %u %s", d->name, a.members, nodes);
+    else
+        buf_printf(out, "%s: %u of %u %s up", d->name, a.up, a.members, nodes);
+    buf_printf(out, ", %u %s; ", d->replicas, human_word(d->replicas, "replica", "replicas"));
     datacenters_put_tolerance(s, d, out);
     put_lag(s, d, out);
     if (holds_eviction(a) || is_lost(s, d))

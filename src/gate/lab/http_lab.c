@@ -11,6 +11,7 @@
 #include "cmd/shared/json.h"
 #include "gate/http/http.h"
 #include "gate/lab/http_playground.h"
+#include "gate/lab/lab_state.h"
 
 #define TEXT_MAX 4096u
 #define ARGS_MAX 128u
@@ -291,6 +292,16 @@ static int quote(const char *word, struct buf *out)
     return rc ? rc : buf_append_byte(out, '\'');
 }
 
+/* A cluster can gain a second data centre after its page has started. The centralised cluster is no counterpart to it then. */
+static bool shows_comparison(const struct gate_options *o)
+{
+    struct lab_state state;
+    if (!o->lab_centre)
+        return false;
+    lab_state_read(o->lab_dir, &state);
+    return !lab_has_datacenters(&state);
+}
+
 /* What the page needs to know of the gate it came from. `up` starts the cluster again when all of it is gone. */
 void http_lab(struct http_request *q)
 {
@@ -302,7 +313,7 @@ void http_lab(struct http_request *q)
     json_t *about =
         json_pack("{s:s, s:b, s:s, s:i, s:b, s:b}", "token", http_token(q->http), "lab", lab, "node",
                   q->gate->own_node, "port", ntohs(((struct sockaddr_in *)&at)->sin_port), "busy",
-                  http_laboratory(q->http, false)->busy, "beside", lab && o->lab_centre != NULL);
+                  http_laboratory(q->http, false)->busy, "beside", lab && shows_comparison(o));
     json_object_set_new(about, "playground", json_boolean(playground_is_built(q->gate)));
     if (lab && quote(o->lab, &up) == KV_OK && buf_append(&up, bytes_str(" up --dir")) == KV_OK &&
         quote(o->lab_dir, &up) == KV_OK)

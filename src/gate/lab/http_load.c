@@ -44,7 +44,7 @@ static json_t *network(struct load *l, uint64_t after)
     json_t *o = load_json(l);
     json_object_set_new(o, "ways", load_ways(l, after));
     json_object_set_new(o, "lab", lab_state_json(lab));
-    json_object_set_new(o, "has_datacenters", json_boolean(lab->sites[1][0] != '\0'));
+    json_object_set_new(o, "has_datacenters", json_boolean(lab_has_datacenters(lab)));
     return o;
 }
 

@@ -32,6 +32,11 @@ struct lab_state {
 /* `dir`: where cluster.sh has it. No nodes: there is none. */
 void lab_state_read(const char *dir, struct lab_state *out);
 
+static inline bool lab_has_datacenters(const struct lab_state *s)
+{
+    return s->sites[1][0] != '\0';
+}
+
 /* {"founded", "cut", "cut_sites", "latency_ms", "is": {"n1": "runs", ...}} */
 json_t *lab_state_json(const struct lab_state *s);
 

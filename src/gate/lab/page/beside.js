@@ -82,11 +82,9 @@ function outcome(network, cause, question) {
     return [`${cause}, and ${fate}.`, question];
 }
 
-// The lesson partitions both clusters alike. A partition from the command line or from the view inside affects only one, and
-// with data centres a quorum may be out of reach on both sides.
+// The lesson partitions both clusters alike. A partition from the command line or from the view inside affects only one.
 function partitionStory() {
-    if (ring.cutSites) return [...outcome(ring, 'The link between the data centres is down', 'The cluster without a centre uses global quorums here, which need a majority of all replicas. Look inside to try local quorums.'), 'Heal the link', allOn];
-    if (centre.cut && ring.cut && !ring.hasSites) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
+    if (centre.cut && ring.cut) return ['The network is cut in two.', 'With a centre, one half gets no answers. Without a centre, both halves keep working, but some reads are stale.', 'Join the halves', allOn];
     const [network, which] = ring.cut ? [ring, 'without'] : [centre, 'with'];
     const other = centre.cut && ring.cut ? 'The other cluster is partitioned too.' : 'The network of the other cluster is whole.';
     return [...outcome(network, `The cluster ${which} a centre is partitioned`, other), 'Heal the network', allOn];
@@ -144,6 +142,7 @@ function tell() {
 
 async function look() {
     const news = await post(`beside?after=${clock}`);
+    if (news.ring.has_datacenters) location.reload(); // The gateway now offers the view of the data centres instead.
     clock = news.clock;
     centre.draw(news.centre);
     ring.draw(news.ring);

@@ -64,7 +64,7 @@ export function makeNetwork(title, hub, flip) {
     let places = new Map();
     let shape = '';
     let shown = '';
-    const network = { element, hub, is: {}, cut: '', cutSites: '', hasSites: false, answered: null, changed: 0, switching: new Set() };
+    const network = { element, hub, is: {}, cut: '', answered: null, changed: 0, switching: new Set() };
 
     function arrange(names) {
         places = placesOf(names, hub);
@@ -147,8 +147,6 @@ export function makeNetwork(title, hub, flip) {
         shown = truth;
         network.is = news.lab.is;
         network.cut = news.lab.cut;
-        network.cutSites = news.lab.cut_sites;
-        network.hasSites = news.has_datacenters;
         network.founded = news.lab.founded;
         element.classList.toggle('waits', !news.lab.founded);
         drawComputers();

@@ -12,6 +12,10 @@ const names = () => view.datacenters.map(({ name }) => name);
 const nodesIn = (site) => view.nodes.filter((node) => node.datacenter === site);
 const groups = () => (view.lab?.cut_sites ? view.lab.cut_sites.split('/').map((group) => group.split(',')) : []);
 const isIsolated = (site) => groups().some((group) => group.join() === site);
+const isSilent = (site) => nodesIn(site).every(({ state }) => state === 'dead');
+
+// Only the page of cluster.sh knows which links are cut. Any other gateway infers it from the data centres that it cannot reach.
+const linkIsDown = (site) => (view.lab ? isIsolated(site) : isSilent(site) || names().every((name) => name === site || isSilent(name)));
 
 // Cutting or healing one link leaves the other isolated data centres as they are. Two data centres share a single link.
 function toggle(site) {
@@ -74,7 +78,7 @@ function drawCard(site, allowed) {
     card.lag.classList.toggle('word-dead', site.lag_ms >= 1000);
     setText(card.cut, isolated ? 'Heal the link' : 'Cut the link');
     setText(card.power, `${off ? 'Start' : 'Kill'} ${site.name}`);
-    card.element.classList.toggle('isolated', isolated);
+    card.element.classList.toggle('isolated', linkIsDown(site.name));
     for (const button of [card.cut, card.power, card.add]) {
         button.hidden = !allowed;
         waits(button, !mayOrder());
