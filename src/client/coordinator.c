@@ -127,7 +127,7 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
         nearest_first(c, homes, fits, quorum);
     if (!writes(r) && quorum > 1 && c->pending == 1 && client_node_crowded(homes[0]))
         return false;
-    d->ring_homes = (uint8_t)count;
+    d->cover = (uint8_t)(d->local ? quorum_cover(count) : ring_cover(ring, DATACENTER_NONE));
     d->needed = (uint8_t)quorum;
     d->asked.count = (uint8_t)(writes(r) ? count : quorum);
     return true;
@@ -272,7 +272,7 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
 {
     const struct coordination *d = &r->coordination;
     const struct row *row = &d->found;
-    if (row_is_absent(row) && !quorum_proves_absence(d->ring_homes, d->acked)) {
+    if (row_is_absent(row) && d->acked < d->cover) {
         give_up(c, now_us, r); /* the other homes have to be asked */
         return;
     }
@@ -287,8 +287,7 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
         give_up(c, now_us, r);
         return;
     }
-    finish(c, now_us, r, d->asked.homes[0], status,
-           dead && quorum_proves_deletion(d->ring_homes, d->acked, d->acked));
+    finish(c, now_us, r, d->asked.homes[0], status, dead && d->acked >= d->cover);
 }
 
 static void read_answered(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,

@@ -106,7 +106,7 @@ struct asked_homes {
 /* A request that is coordinated here (coordinator.c). */
 struct coordination {
     struct asked_homes asked; /* a get: the first one for the value */
-    uint8_t ring_homes;       /* that there are */
+    uint8_t cover;            /* The number of homes that prove an absence. */
     bool local;               /* They are the replicas of one of several data centres. */
     uint8_t needed, acked;
     uint64_t epoch;

@@ -208,7 +208,7 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
         if (row_is_dead(&visible, t->hlc)) {
             row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
-            proven = quorum_proves_deletion(r->shape.homes, sure_count(r), homes_answered(r));
+            proven = quorum_proves_deletion(r->shape.homes, r->cover, sure_count(r), homes_answered(r));
         } else {
             row = row_ref(&r->row);
         }
@@ -374,13 +374,13 @@ static bool refused_for_now(const struct target *g)
            (g->status == KV_E_OVERLOADED || g->status == KV_E_NO_MEMORY);
 }
 
-/* R answers, and no row: absence is proven by the answers of N - M + 1 homes; without them the rest of the N
+/* R answers, and no row: absence is proven by the answers of `cover` homes; without them the rest of the N
  * is asked. A home that is only slow may be the one that has the row, so all answers are awaited, however
  * long it takes: a sloppy answer comes unproven only when homes cannot be reached. */
 static void prove_absence(struct coord *c, const struct step *t, struct request *r)
 {
     position_set awaited = 0, busy = 0;
-    if (quorum_proves_absence(r->shape.homes, homes_answered(r))) {
+    if (homes_answered(r) >= r->cover) {
         finish(c, t, r, KV_E_NOT_FOUND, true, row_absent());
         return;
     }

@@ -115,6 +115,7 @@ struct request {
     uint8_t flags;       /* enum request_flag */
     uint8_t quorum;      /* R or W as the client said; 0: a majority */
     uint8_t needed;      /* R or W */
+    uint8_t cover;       /* The number of homes whose answers prove that a key is absent. */
     struct plan_shape shape;
     uint8_t asked_before; /* members asked that a newer ring took off the list */
     uint8_t retries;      /* of those that were behind with the ring */
@@ -214,7 +215,11 @@ uint32_t request_reachable(const struct request *r);
 /* Distinct members that were sent anything. */
 uint32_t request_asked(const struct request *r);
 
-/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow. */
+/* The holders of the slots that have acknowledged a put. */
+position_set request_counted_holders(const struct request *r);
+
+/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow, or whose
+ * copy of a put will move to a home that counts already. */
 uint32_t request_quorum(const struct request *r, uint64_t now_us);
 
 /* Pings the members whose answers are overdue. Returns when to look at them again; UINT64_MAX: there are none. */

@@ -104,6 +104,7 @@ void request_place(struct coord *c, struct request *r)
     if (ring->twin_width)
         add_twins(c, r, partition, scope);
     r->needed = quorum_of(r);
+    r->cover = (uint8_t)ring_cover(ring, scope);
     MUTANT(remote_counts_as_local, if (r->reach == REACH_LOCAL && !r->quorum) r->needed = (uint8_t)majority_of(scope_homes(ring, scope_local(ring, c->config.self))));
 }
 
@@ -282,6 +283,28 @@ uint32_t request_acked(const struct request *r)
     return position_count(request_done(r, request_ok(r)) & request_counted(r));
 }
 
+position_set request_counted_holders(const struct request *r)
+{
+    position_set holders = 0, slots = request_done(r, request_ok(r));
+    for (uint32_t p = 0; p < r->shape.homes; p++)
+        holders |= slots & position_bit(p) ? plan_unit(&r->shape, p) : 0;
+    return holders;
+}
+
+/* A fallback drops its copy once it has delivered its hints, so the copy counts only as that of a holder which has
+ * not been counted yet. */
+static uint32_t lasting_copies(const struct request *r)
+{
+    position_set counted = request_counted_holders(r), hinted = 0;
+    uint32_t fallbacks = 0;
+    for (uint32_t p = r->shape.homes; p < r->shape.listed; p++) {
+        position_set hints = r->targets[p].hints_kept & ~counted;
+        fallbacks += hints != 0;
+        hinted |= hints;
+    }
+    return fallbacks < position_count(hinted) ? fallbacks : position_count(hinted);
+}
+
 uint32_t request_quorum(const struct request *r, uint64_t now_us)
 {
     position_set homes = positions_below(r->shape.homes), ok = request_ok(r), alive = ok;
@@ -296,6 +319,8 @@ uint32_t request_quorum(const struct request *r, uint64_t now_us)
             alive |= position_bit(p);
     }
     uint32_t vacant = r->shape.homes - position_count(request_done(r, alive) & homes);
+    uint32_t lasting = r->op == OP_PUT ? lasting_copies(r) : vacant;
+    vacant = lasting < vacant ? lasting : vacant;
     return acked < by_homes + vacant ? acked : by_homes + vacant;
 }
 

@@ -38,6 +38,13 @@ static position_set vacant(const struct request *r)
     return plan_heirs(&r->shape, gone);
 }
 
+/* Whether a fallback keeps hints only for holders that count by now. It counts again when it takes another hint. */
+static bool is_redundant(const struct request *r, uint32_t position)
+{
+    return position >= r->shape.homes && position < r->shape.listed &&
+           !(r->targets[position].hints_kept & ~request_counted_holders(r));
+}
+
 static struct plan_view view_of(const struct coord *c, const struct request *r, uint64_t now_us)
 {
     struct plan_view v = {.self = request_position(r, c->config.self), .holders = plan_holders(&r->shape)};
@@ -45,7 +52,7 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
         bool coming = on_its_way(r, g, now_us);
-        if (target_open(r, g) && !g->ok)
+        if (target_open(r, g) && (!g->ok || is_redundant(r, p)))
             v.idle |= position_bit(p);
         if (target_open(r, g) && g->ok)
             v.carriers |= position_bit(p);

@@ -1,7 +1,6 @@
 #include "coord/scope.h"
 
 #include "base/mutant.h"
-#include "model/quorum.h"
 
 uint32_t scope_local(const struct ring *ring, uint32_t self)
 {
@@ -12,10 +11,7 @@ uint32_t scope_local(const struct ring *ring, uint32_t self)
 bool scope_covered(const struct ring *ring, uint32_t scope, const bool *answered, uint32_t first,
                    uint32_t last)
 {
-    /* While a factor changes, another coordinator's majority may be one of a replica more or fewer. */
-    bool factor_may_change = ring->value.phase != RING_STABLE && ring->value.datacenter_count > 0;
-    uint32_t replicas = scope_homes(ring, scope);
-    uint32_t needed = factor_may_change ? majority_of(replicas) : quorum_cover(replicas);
+    uint32_t needed = ring_cover(ring, scope);
     for (uint32_t p = first; p <= last; p++) {
         const uint16_t *list = &ring->table[(size_t)p * ring->width];
         uint32_t homes = 0;

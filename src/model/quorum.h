@@ -14,16 +14,12 @@ static inline uint32_t quorum_cover(uint32_t homes)
     return homes - majority_of(homes) + 1;
 }
 
-/* Whether `answered` replicas that have no row prove that no majority holds one. */
-static inline bool quorum_proves_absence(uint32_t homes, uint32_t answered)
+/* Whether a tombstone or an expired row is proven to be the newest. `answered` counts the fallbacks too, and `cover`
+ * is the number of homes that prove an absence. */
+static inline bool quorum_proves_deletion(uint32_t homes, uint32_t cover, uint32_t answered,
+                                          uint32_t homes_answered)
 {
-    return answered >= quorum_cover(homes);
-}
-
-/* Whether a tombstone or an expired row is proven to be the newest. `answered` counts the fallbacks too. */
-static inline bool quorum_proves_deletion(uint32_t homes, uint32_t answered, uint32_t homes_answered)
-{
-    return answered >= majority_of(homes) || quorum_proves_absence(homes, homes_answered);
+    return answered >= majority_of(homes) || homes_answered >= cover;
 }
 
 /* The rank of a replica by the cost of asking it; the lowest is asked first. Ranks double, so that replicas of

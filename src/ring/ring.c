@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "model/quorum.h"
 #include "kv_error.h"
 #include "ring/side.h"
 #include "ring/slots.h"
@@ -161,6 +162,16 @@ uint32_t ring_datacenter_of(const struct ring *r, uint32_t member)
 {
     const struct member *m = ring_value_find(&r->value, member);
     return m ? m->datacenter : DATACENTER_NONE;
+}
+
+/* A majority under another factor can be just half of the present replicas: 3 of 5 become 3 of 6. The other half then
+ * proves nothing, also after the change. Strict writes are global, so a local request needs this rule only during one. */
+uint32_t ring_cover(const struct ring *r, uint32_t datacenter)
+{
+    bool global = datacenter == DATACENTER_NONE;
+    uint32_t replicas = global ? r->homes : r->local_homes[datacenter];
+    bool factor_varies = r->value.datacenter_count > 0 && (global || r->value.phase != RING_STABLE);
+    return factor_varies ? majority_of(replicas) : quorum_cover(replicas);
 }
 
 bool ring_serves_locally(const struct ring *r, uint32_t datacenter)

@@ -126,6 +126,10 @@ uint32_t ring_datacenter_of(const struct ring *r, uint32_t member);
  * it is the only data centre, it has no replicas, or it is being filled or drained. */
 bool ring_serves_locally(const struct ring *r, uint32_t datacenter);
 
+/* How many replicas of a partition include one that has each acknowledged strict write. `datacenter` is that of a local
+ * request, or DATACENTER_NONE. */
+uint32_t ring_cover(const struct ring *r, uint32_t datacenter);
+
 /* Partitions a member is a home of; 0 for a stranger. */
 uint32_t ring_owned(const struct ring *r, uint32_t member);
 

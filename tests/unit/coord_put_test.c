@@ -217,7 +217,6 @@ static void a_slow_home_gets_a_hint_after_the_answer(void **state)
     world_destroy(w);
 }
 
-/* Two disks have the row, the slow home's and its stand-in's: both count. */
 static void a_fallback_counts_only_for_a_home_that_is_down(void **state)
 {
     struct world *w = world_create(5, 3, 0);
@@ -226,7 +225,7 @@ static void a_fallback_counts_only_for_a_home_that_is_down(void **state)
     world_wait(w, COORD_WRITE_PATIENCE_US); /* for both others */
     assert_true(letter_hints(world_letter(w, AT(w, 3)), AT(w, 1)));
     assert_true(letter_hints(world_letter(w, AT(w, 4)), AT(w, 2)));
-    world_ack(w, AT(w, 3), KV_OK);
+    world_ack(w, AT(w, 4), KV_OK);
     assert_int_equal(w->answer_count, 0);
     world_ack(w, AT(w, 1), KV_OK);
     world_wait(w, LIVENESS_PING_US / 2);
@@ -235,6 +234,37 @@ static void a_fallback_counts_only_for_a_home_that_is_down(void **state)
     assert_int_equal(w->answer_count, 0);
     world_wait(w, 2 * LIVENESS_LOOK_US); /* the next ping has stayed unanswered */
     check_numbers(world_answer(w), KV_OK, 5, 3, 3, 1);
+    world_destroy(w);
+}
+
+/* The fallback hands its copy over to the replica that has returned, which leaves one copy of the two. */
+static void a_fallback_and_its_replica_count_once(void **state)
+{
+    struct world *w = world_create(4, 3, 0);
+    world_peer(w, AT(w, 1), false);
+    world_put(w, 0, 2, 5, "value");
+    world_ack(w, AT(w, 3), KV_OK);
+    world_peer(w, AT(w, 1), true);
+    world_ack(w, AT(w, 1), KV_OK);
+    world_peer(w, AT(w, 2), false);
+    assert_int_equal(w->answer_count, 0);
+    assert_true(letter_hints(world_letter(w, AT(w, 3)), AT(w, 2)));
+    world_ack(w, AT(w, 3), KV_OK);
+    assert_int_equal(world_answer(w)->status, KV_OK);
+    world_destroy(w);
+}
+
+static void two_fallbacks_for_one_replica_count_once(void **state)
+{
+    struct world *w = world_create(5, 3, 0);
+    world_peer(w, AT(w, 1), false);
+    world_put(w, 0, 2, 5, "value");
+    world_peer(w, AT(w, 3), false);
+    world_ack(w, AT(w, 4), KV_OK);
+    world_ack(w, AT(w, 3), KV_OK);
+    world_peer(w, AT(w, 2), false);
+    world_ack(w, AT(w, 0), KV_E_IO);
+    assert_int_equal(w->answer_count, 0);
     world_destroy(w);
 }
 
@@ -547,6 +577,8 @@ int main(void)
         cmocka_unit_test(w_beyond_the_homes_is_invalid),
         cmocka_unit_test(a_slow_home_gets_a_hint_after_the_answer),
         cmocka_unit_test(a_fallback_counts_only_for_a_home_that_is_down),
+        cmocka_unit_test(a_fallback_and_its_replica_count_once),
+        cmocka_unit_test(two_fallbacks_for_one_replica_count_once),
         cmocka_unit_test(a_silent_fallback_is_replaced_too),
         cmocka_unit_test(a_lost_home_is_replaced_at_once),
         cmocka_unit_test(a_home_that_is_back_is_sent_the_row_again),

@@ -166,7 +166,7 @@ static void answer_read(struct coord *c, const struct step *t, struct request *r
         row.payload = NULL;
         request_reply(c, t, r, KV_OK, false, row);
     } else if (row_is_dead(&row, t->hlc)) {
-        bool proven = quorum_proves_absence(r->shape.homes, request_acked(r));
+        bool proven = request_acked(r) >= r->cover;
         request_reply(c, t, r, KV_E_NOT_FOUND, proven, row_absent());
     } else {
         request_reply(c, t, r, KV_OK, false, row_ref(&row));
