@@ -122,13 +122,19 @@ static bool is_only_default(const struct ring_value *v)
            strcmp(v->datacenters[0].name, DATACENTER_DEFAULT) == 0;
 }
 
-void ring_value_normalize(struct ring_value *v)
+void ring_value_unlist_default(struct ring_value *v)
 {
-    v->replicas = total_factor(v, v->phase == RING_PENDING);
     if (is_only_default(v)) {
         v->datacenters[0] = (struct datacenter){0};
         v->datacenter_count = 0;
     }
+}
+
+void ring_value_normalize(struct ring_value *v)
+{
+    v->replicas = total_factor(v, v->phase == RING_PENDING);
+    if (v->replicas % 2)
+        ring_value_unlist_default(v);
 }
 
 /* ---- checking ---- */
@@ -159,7 +165,7 @@ static bool placement_ok(const struct ring_value *v)
 
 bool ring_value_datacenters_ok(const struct ring_value *v)
 {
-    if (v->datacenter_count > DATACENTERS_MAX || is_only_default(v))
+    if (v->datacenter_count > DATACENTERS_MAX || (is_only_default(v) && v->replicas % 2))
         return false;
     for (uint32_t i = 0; i < v->member_count; i++)
         if (v->members[i].datacenter >= ring_value_datacenters(v))

@@ -186,7 +186,11 @@ uint32_t ring_value_add_datacenter(struct ring_value *v, const char *name, uint3
 /* Gives the implicit default data centre an entry. */
 void ring_value_list_datacenters(struct ring_value *v);
 
-/* Computes `replicas` from the factors, and makes a lone default data centre of a stable ring implicit again. */
+/* Makes a lone default data centre of a stable ring implicit. */
+void ring_value_unlist_default(struct ring_value *v);
+
+/* Computes `replicas` from the factors, and unlists a lone default data centre with an odd factor. With an even factor the
+ * entry stays, because it tells ring_cover that the factor may have changed. */
 void ring_value_normalize(struct ring_value *v);
 
 /* The part of ring_value_check that concerns data centres. */

@@ -153,6 +153,20 @@ static void the_factor_returns_to_the_released_format_and_placement(void **state
     bench_end(&b);
 }
 
+static void half_of_a_changed_factor_proves_nothing(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(6);
+    ask(&b, factors("4"));
+    assert_int_equal(run(&b), 1);
+    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    ask(&b, join_in(&b, ""));
+    run(&b);
+    assert_encodes(&b);
+    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    bench_end(&b);
+}
+
 static void a_plan_adds_up_the_passes(void **state)
 {
     (void)state;
@@ -390,6 +404,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(factors_are_parsed_and_printed),
         cmocka_unit_test(the_factor_returns_to_the_released_format_and_placement),
+        cmocka_unit_test(half_of_a_changed_factor_proves_nothing),
         cmocka_unit_test(a_plan_adds_up_the_passes),
         cmocka_unit_test(a_later_command_replaces_the_target),
         cmocka_unit_test(a_new_site_holds_nothing_and_serves_only_when_full),

@@ -73,6 +73,7 @@ int datacenters_found(const struct node *n, struct ring_value *v, char error[256
         if (add_founder(r, &n->form.founders[i], v, &v->members[i], error) != KV_OK)
             return KV_E_INVALID;
     ring_value_normalize(v);
+    ring_value_unlist_default(v);
     for (uint32_t i = 0; is_named(r) && i < r->count; i++)
         if (ring_value_find_datacenter(v, r->factors[i].name) == DATACENTER_NONE)
             (void)snprintf(error, 256, "--replicas names the data centre %s, which no founder is in",
