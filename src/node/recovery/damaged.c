@@ -6,6 +6,7 @@
  * ENTROPY_YOUNG_MS, so it begins that long after the loss. */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "ring/slots.h"
 
 #define LOOK_US  UINT64_C(200000)
 #define FULL_US  UINT64_C(30000000) /* a disk that is too full to close a gap is tried again */
@@ -22,6 +23,13 @@ int damaged_ring_set(struct node *n)
 {
     look_again(&n->damaged, n->damaged.gaps.count ? n->now.mono_us : UINT64_MAX);
     return KV_OK;
+}
+
+/* The repair must not wait for the end of the change, because other replicas may have to stream from this one first. */
+void damaged_taken_over(struct node *n)
+{
+    if (n->damaged.gaps.count && ring_stay_takes_over(n->ring))
+        look_again(&n->damaged, n->now.mono_us);
 }
 
 static struct token_run run_of(const struct node *n, uint32_t first, uint32_t last)
@@ -65,8 +73,8 @@ static int see_to_gap(struct node *n, uint32_t partition)
     bool stable = n->ring->value.phase == RING_STABLE;
     MUTANT(gap_closed_early, close_gap(n, partition, partition); return KV_OK);
     if (is_read_home(n, partition, &t.from)) {
-        bool waits =
-            n->ring->value.phase == RING_PENDING && ring_takes_over(n->ring, partition, n->self, &gains);
+        bool waits = n->ring->value.phase == RING_PENDING && !n->gains.whole &&
+                     ring_takes_over(n->ring, partition, n->self, &gains);
         return waits ? KV_OK : takeover_want(n->entropy, n->now, partition, &t);
     }
     if (stable || adopt_leaving(n))

@@ -171,6 +171,7 @@ void gains_noted(struct node *n, const struct event *in)
     outbox_log(n->out, LOG_INFO, "event=takeover_whole source_epoch=%llu partitions=%u bytes=%llu ms=%llu",
                (unsigned long long)g->source_epoch, g->total, (unsigned long long)gains_progress(n).bytes,
                (unsigned long long)(n->now.mono_us - g->began_us) / 1000);
+    damaged_taken_over(n);
     change_look(n);
 }
 
