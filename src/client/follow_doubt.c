@@ -4,7 +4,7 @@
  * A quorum read cannot prove that a version is lost: a sloppy quorum may have left the version on fallbacks only, and a
  * failed write on a single replica. The watcher therefore searches every node of the key's preference list before it gives
  * a version up. Hints move from fallbacks to replicas, so the search runs from the end of the list to its start, and cannot
- * miss a row that is handed over meanwhile. */
+ * miss a row that is handed over meanwhile. Members that a ring change has taken off the list, or not yet put on it, come first. */
 #include <stdlib.h>
 
 #include "client/state.h"
@@ -19,7 +19,7 @@ enum doubt_step {
 struct search {
     bool older;           /* The read returned an older value, as opposed to none. */
     bool incomplete;      /* A node did not answer. */
-    uint32_t asked;       /* Positions of the preference list that are done, counted from its end. */
+    uint32_t asked;       /* The positions of search_position that are done. */
     uint64_t epoch;       /* The epoch of the ring that `asked` refers to. */
     uint64_t due_us;      /* When the search starts, while the doubt is in `suspects` or `held`. */
     uint64_t patience_us; /* Until then, an incomplete search is repeated; 0 before the first search. */
@@ -146,6 +146,24 @@ static void search_later(struct client *c, struct doubt *d, struct list *waiting
     client_follow_due(c, d->search.due_us);
 }
 
+/* Whether a member may hold rows, although it is on no preference list on one side of a ring change. */
+static bool may_be_unlisted(const struct ring *ring, const struct member *m)
+{
+    bool joins_or_leaves = ring->value.phase != RING_STABLE && !m->weight != !m->old_weight;
+    return !m->dead && (joins_or_leaves || ring->local_homes[m->datacenter] == 0);
+}
+
+/* Returns the member at a position of the search, or 0 if that position is skipped. The positions are the ring's members,
+ * and then the preference list `listed` from its end. */
+static uint32_t search_position(const struct ring *ring, const uint32_t *listed, uint32_t count,
+                                uint32_t position)
+{
+    const struct ring_value *v = &ring->value;
+    if (position >= v->member_count)
+        return listed[count - 1 - (position - v->member_count)];
+    return may_be_unlisted(ring, &v->members[position]) ? v->members[position].id : 0;
+}
+
 /* Returns the next reachable node to search, or NULL at the end of the search. */
 static const struct client_node *next_to_search(struct client *c, struct doubt *d)
 {
@@ -160,8 +178,10 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
     s->epoch = ring->value.epoch;
     uint32_t members[PREFERENCE_MAX];
     uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(d->key))), members);
-    for (; s->asked < count; s->asked++) {
-        uint32_t member = members[count - 1 - s->asked];
+    for (; s->asked < ring->value.member_count + count; s->asked++) {
+        uint32_t member = search_position(ring, members, count, s->asked);
+        if (!member)
+            continue;
         const struct client_node *p = map_get(&c->members, member);
         if (p && !client_watch_may_use(c, p))
             continue; /* The global read of STEP_CONFIRM covers the other data centres. */

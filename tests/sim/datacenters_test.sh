@@ -10,7 +10,7 @@ scale=1
 [ -z "${KV_LONG:-}" ] || scale=50
 sites() { "$KVSIM" --datacenters --quiet "$@"; }
 
-echo 1..9
+echo 1..12
 case_of "every class of faults" sites --seeds $((25 * scale))
 case_of "the same seeds give the same runs" sites --seed 20000 --seeds 3 --twice
 case_of "changes without faults" sites --seed 21000 --seeds $((4 * scale)) --faults none
@@ -18,5 +18,8 @@ case_of "transactions" sites --seed 22000 --seeds $((4 * scale)) --workload bank
 case_of "mergeable keys" sites --seed 23000 --seeds $((4 * scale)) --workload causal
 case_of "a watcher that meets joining nodes still finds the hub" sites --seed 6018 --topology directory
 case_of "a scan during a change of factor misses no key" sites --seed 13301
+case_of "nor does a scan of half the replicas after one" sites --seed 7802
+case_of "a fallback node and its replica are not two copies" sites --seed 3699
+case_of "a watcher searches the nodes of a retiring site" sites --seed 6926
 case_of "a blank node joins after its data centre was retired" sites --seed 91 --faults restore --ops 10
 case_of "a scenario has its own cluster" test "$(sites --scenario all >/dev/null 2>&1; echo $?)" = 2
