@@ -5,26 +5,15 @@
 # shellcheck disable=SC2154 # lib.sh sets job
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=release.sh
+. "$(dirname "$0")/release.sh"
 
 RELEASE=28698f5
 if [ -z "${KV_LONG:-}" ]; then
     skip "DNS servers of two releases" "it builds the release; set KV_LONG=1"
     done_testing
 fi
-if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-    skip "DNS servers of two releases" "the commit $RELEASE is not in this clone's history"
-    done_testing
-fi
-
-# upgrade_test.sh may be building the same release at this moment, so this test has its own directory.
-OLD=${KV_BIN%/*}/$RELEASE-dns
-if ! [ -x "$OLD/build/release/kvcli" ] || ! [ -x "$OLD/build/release/kvdns" ]; then
-    mkdir -p "$OLD"
-    git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
-    [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" build/release/kvdns build/release/kvcli
-fi
-OLD=$OLD/build/release
+use_release "DNS servers of two releases" "$RELEASE" kvdns kvcli
 
 up mixed --nodes 3 --sync none
 OLD_PORT=$((KV_DNS + 50)) NEW_PORT=$((KV_DNS + 51))

@@ -4,21 +4,11 @@
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=release.sh
+. "$(dirname "$0")/release.sh"
 
 RELEASE=28698f5
-if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-    skip "the feature gate" "the commit $RELEASE is not in this clone's history"
-    done_testing
-fi
-
-OLD=${KV_BIN%/*}/$RELEASE
-if ! [ -x "$OLD/build/release/kvcli" ] || ! [ -x "$OLD/build/release/kvd" ]; then
-    mkdir -p "$OLD"
-    git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
-    [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" build/release/kvd build/release/kvcli
-fi
-OLD=$OLD/build/release
+use_release "the feature gate" "$RELEASE" kvd kvcli
 
 add_one() { kvbench --workload counter --records 1 --key-prefix '' --clients 1 --ops 1 "$@"; }
 support_is() { [ "$(stat_of "$1" causal_support)" = "$2" ]; }

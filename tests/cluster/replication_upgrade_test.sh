@@ -5,24 +5,11 @@
 # shellcheck disable=SC2154 # lib.sh sets out, err, status and job
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=release.sh
+. "$(dirname "$0")/release.sh"
 
 RELEASE=28698f5 KEYS=200
-if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-    skip "released clients" "the commit $RELEASE is not in this clone's history"
-    done_testing
-fi
-
-OLD=${KV_BIN%/*}/$RELEASE-all
-for program in kvd kvcli kvbench kvgate kvdns; do
-    [ ! -x "$OLD/build/release/$program" ] || continue
-    if [ ! -f "$OLD/Makefile" ]; then
-        mkdir -p "$OLD"
-        git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
-        [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    fi
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" CFLAGS=-Og WERROR=0 CI= "build/release/$program"
-done
-OLD=$OLD/build/release
+use_release "released clients" "$RELEASE" kvd kvcli kvbench kvgate kvdns
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 
 restart_with() { # BIN NODE

@@ -5,6 +5,8 @@
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=release.sh
+. "$(dirname "$0")/release.sh"
 
 up txn --nodes 3
 URL=http://localhost:$(http_port 1)
@@ -248,20 +250,10 @@ done
 # ---- a released client ----
 
 RELEASE=28698f5
-if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-    skip "a released client" "the commit $RELEASE is not in this clone's history"
-    done_testing
-fi
-OLD=${KV_BIN%/*}/$RELEASE
-if ! [ -x "$OLD/build/release/kvcli" ]; then
-    mkdir -p "$OLD"
-    git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
-    [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" build/release/kvcli
-fi
-old_kvcli() { "$OLD/build/release/kvcli" --timeout "$DEADLINE_MS" "$@"; }
+use_release "a released client" "$RELEASE" kvcli
+old_kvcli() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 must kvcli txn put r/1 old put r/2 old
-start_job "$OLD/build/release/kvcli" follow r/ >"$TMP/old_events"
+start_job "$OLD/kvcli" follow r/ >"$TMP/old_events"
 within 30 has_lines "$TMP/old_events" 2 || die "the watcher of 0.3.0 starts"
 crash_after locks put r/1 new del r/2 put r/3 new
 for state in locked unlocked; do

@@ -6,22 +6,11 @@
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=release.sh
+. "$(dirname "$0")/release.sh"
 
 RELEASE=${KV_RELEASE:-28698f5} # make test-long also upgrades from 0.2.0 and 0.1.0
-if ! git -C "$TOP" cat-file -e "$RELEASE^{commit}" 2>/dev/null; then
-    skip "from the release to today" "its commit $RELEASE is not in this clone's history"
-    done_testing
-fi
-
-# Built once, beside our own build.
-OLD=${KV_BIN%/*}/$RELEASE
-if ! [ -x "$OLD/build/release/kvcli" ] || ! [ -x "$OLD/build/release/kvd" ]; then
-    mkdir -p "$OLD"
-    git -C "$TOP" archive "$RELEASE" | tar -x -C "$OLD" || die "the release unpacks"
-    [ ! -e "$TOP/.deps" ] || ln -sfn "$TOP/.deps" "$OLD/.deps"
-    must env -u MAKEFLAGS -u MAKELEVEL make -s -j2 -C "$OLD" CFLAGS=-Og WERROR=0 CI= build/release/kvd build/release/kvcli
-fi
-OLD=$OLD/build/release
+use_release "from the release to today" "$RELEASE" kvd kvcli
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 new() { kvcli --timeout "$DEADLINE_MS" "$@"; }
 
