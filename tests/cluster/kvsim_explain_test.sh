@@ -40,7 +40,10 @@ matches "a second acknowledgement is labelled" 'second reply to the same write' 
 explains no_stamp_round $MAYBE 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
 matches "a skewed timestamp has its source" 'client [0-9]+ has the time [0-9]+ ' "$(cat "$PAGE")"
 explains resurrect_tombstone $MAYBE 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
-explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash
+# This bug more often makes a conditional write apply twice, which has another explanation.
+run "$KVSIM" --bug timeout_is_failure "${SMALL[@]}" --faults pause,crash --seeds 150 --quiet
+seed=$(sed -n '/VIOLATED linear/ { s/^seed \([0-9]*\).*/\1/p; q; }' <<<"$out")
+explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash --seed "$seed"
 explains no_refutation $MAYBE 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
 
 run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --seeds 5

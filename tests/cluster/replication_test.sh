@@ -41,7 +41,8 @@ interrupted() {
     exits "$*: the change waits for n$node" 0 'changing to' kvcli --via n1 replication
     more "${#LEVELS[@]}" "$TMP/reads"
     must cluster start "$node"
-    exits "$*: the command follows it to the end" 0 ': done; the replication factor is' kvcli "$@"
+    run kvcli "$@" # A retirement can end before this command, and then takes the data centre's name with it.
+    matches "$*: the command follows it to the end" ': done; the replication factor is|no data centre is called' "$out$err"
 }
 
 export KVD_ARGS='--purge-interval 1'

@@ -39,7 +39,7 @@ struct random_run {
     struct truth keys[KEYS];
     uint64_t next_hlc;
     uint64_t next_op;
-    uint64_t hits, whole;
+    uint64_t hits;
 };
 
 static void submit_put(struct random_run *r, uint64_t key)
@@ -149,10 +149,18 @@ static void restart(struct random_run *r)
 {
     struct storage_counters c = storage_counters(t.storage);
     r->hits += c.row_cache_hits;
-    r->whole += c.rows_whole == 100;
     close_storage();
     open_storage(SYNC_ALWAYS);
     storage_use_memory(t.storage, 8 << 20);
+}
+
+/* Random steps alone may never meet a cache that has loaded the whole store, since that depends on the machine's speed. */
+static void restart_and_load(struct random_run *r, uint32_t *asked)
+{
+    settle(r, asked);
+    restart(r);
+    while (storage_counters(t.storage).rows_whole < 100)
+        storage_turn();
 }
 
 static void random_step(struct random_run *r, uint32_t *asked)
@@ -195,22 +203,24 @@ static void random_step(struct random_run *r, uint32_t *asked)
 
 static void test_reads_are_what_the_store_holds(void **state)
 {
-    uint64_t hits = 0, whole = 0;
+    uint64_t hits = 0;
     for (seed = first_seed; seed < first_seed + runs; seed++) {
         struct random_run r = {.next_hlc = 1, .next_op = 1};
         prng_init(&r.prng, seed);
         uint32_t asked = 0;
         storage_setup(NULL);
         storage_slow_disk(t.storage, seed % 2);
-        for (uint32_t i = 0; i < STEPS / 8; i++)
+        for (uint32_t i = 0; i < STEPS / 8; i++) {
+            if (i == STEPS / 16)
+                restart_and_load(&r, &asked);
             random_step(&r, &asked);
+        }
         settle(&r, &asked);
         restart(&r);
         hits += r.hits;
-        whole += r.whole;
         storage_teardown(NULL);
     }
-    assert_true(hits > 20 * runs && whole > runs / 2);
+    assert_true(hits > 20 * runs);
 }
 
 /* ---- pages of scans ---- */
