@@ -93,7 +93,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(locks_resolved_aborted, COUNTER, u.resolved_aborts, \
       "Transactions that this node aborted because their client was dead or slow.") \
     X(locks_held, GAUGE, locks.count, \
-      "Keys whose row on this node is locked by a transaction.") \
+      "Keys whose replica on this node is locked by a transaction. Hints do not count.") \
     X(lock_oldest_age_ms, GAUGE, locks.oldest_age_ms, \
       "Age of the oldest lock on this node, or 0.") \
     X(locks_swept, COUNTER, n->lock_sweep.swept, \
@@ -340,7 +340,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(slow_readers_closed, COUNTER, c->slow_readers, \
       "Connections closed because the other side read too slowly.") \
     X(answers_refused, COUNTER, c->answers_refused, \
-      "Responses replaced by an overload error because too much output was queued.") \
+      "Responses replaced by an error because too much output was queued.") \
     X(stalled_closed, COUNTER, c->stalled, "Connections closed because they had stalled.") \
     X(receive_bytes, GAUGE, s->pools[0].used_bytes + s->pools[1].used_bytes + s->pools[2].used_bytes, \
       "Bytes in receive buffers.") \
