@@ -215,11 +215,15 @@ uint32_t request_reachable(const struct request *r);
 /* Distinct members that were sent anything. */
 uint32_t request_asked(const struct request *r);
 
-/* The holders of the slots that have acknowledged a put. */
-position_set request_counted_holders(const struct request *r);
+/* A fallback drops its copy of a put once it has delivered its hints. The copy therefore counts as that of one holder, and
+ * not at all if every holder that it is meant for counts already. Both sets are empty until a fallback or twin has answered. */
+struct copies {
+    position_set counted;   /* Holders that count, by themselves or through a fallback. */
+    position_set redundant; /* Fallbacks that have acknowledged the put, but do not count. */
+};
+struct copies request_copies(const struct request *r);
 
-/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow, or whose
- * copy of a put will move to a home that counts already. */
+/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow. */
 uint32_t request_quorum(const struct request *r, uint64_t now_us);
 
 /* Pings the members whose answers are overdue. Returns when to look at them again; UINT64_MAX: there are none. */

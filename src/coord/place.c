@@ -65,6 +65,16 @@ static bool is_all_given_up(const struct coord *c, uint32_t partition, uint32_t 
     return true;
 }
 
+/* A successor drops its rows if the change is undone, so it must not be the only node that a local write is entrusted to. */
+static bool has_home_left(const struct coord *c, uint32_t partition, uint32_t scope)
+{
+    const uint16_t *list = &c->ring->table[(size_t)partition * c->ring->width];
+    for (uint32_t i = 0; i < c->ring->homes; i++)
+        if (scope_includes(c->ring, scope, list[i]) && !c->by_index[list[i]]->given_up)
+            return true;
+    return false;
+}
+
 /* Begins the shape, and returns the scope of the request under the ring in force. */
 static uint32_t begin_shape(const struct coord *c, struct request *r, uint32_t partition)
 {
@@ -73,7 +83,9 @@ static uint32_t begin_shape(const struct coord *c, struct request *r, uint32_t p
         scope = scope_local(c->ring, c->config.self);
     else if (r->reach == REACH_RELAYED)
         scope = ring_datacenter_of(c->ring, c->config.self);
-    if (scope != SCOPE_GLOBAL && c->ring->twin_width && is_all_given_up(c, partition, scope))
+    if (scope != SCOPE_GLOBAL && c->ring->twin_width &&
+        (r->reach == REACH_LOCAL ? !has_home_left(c, partition, scope)
+                                 : is_all_given_up(c, partition, scope)))
         scope = SCOPE_GLOBAL;
     r->shape = (struct plan_shape){.homes = (uint8_t)scope_homes(c->ring, scope)};
     if (r->shape.homes == 0 && add_extra_as_home(c, r, partition, scope)) {
@@ -277,32 +289,37 @@ position_set request_ok(const struct request *r)
     return ok;
 }
 
+/* The holders of the slot that `position` belongs to. */
+static position_set slot_of(const struct plan_shape *s, uint32_t position)
+{
+    for (uint32_t home = 0; home < s->homes; home++)
+        if (plan_unit(s, home) & position_bit(position))
+            return plan_unit(s, home);
+    return position_bit(position);
+}
+
+struct copies request_copies(const struct request *r)
+{
+    struct copies copies = {0};
+    position_set ok = request_ok(r), whole = request_done(r, ok);
+    if (r->op != OP_PUT || ok == (ok & positions_below(r->shape.homes)))
+        return copies;
+    for (uint32_t p = 0; p < r->shape.homes; p++)
+        copies.counted |= whole & position_bit(p) ? plan_unit(&r->shape, p) : 0;
+    for (uint32_t p = r->shape.homes; p < r->shape.listed; p++) {
+        position_set hints = r->targets[p].hints_kept & ~copies.counted;
+        if (hints)
+            copies.counted |= slot_of(&r->shape, (uint32_t)__builtin_ctz(hints));
+        else
+            copies.redundant |= ok & position_bit(p);
+    }
+    return copies;
+}
+
 uint32_t request_acked(const struct request *r)
 {
     MUTANT(two_as_two, return position_count(request_ok(r)));
-    return position_count(request_done(r, request_ok(r)) & request_counted(r));
-}
-
-position_set request_counted_holders(const struct request *r)
-{
-    position_set holders = 0, slots = request_done(r, request_ok(r));
-    for (uint32_t p = 0; p < r->shape.homes; p++)
-        holders |= slots & position_bit(p) ? plan_unit(&r->shape, p) : 0;
-    return holders;
-}
-
-/* A fallback drops its copy once it has delivered its hints, so the copy counts only as that of a holder which has
- * not been counted yet. */
-static uint32_t lasting_copies(const struct request *r)
-{
-    position_set counted = request_counted_holders(r), hinted = 0;
-    uint32_t fallbacks = 0;
-    for (uint32_t p = r->shape.homes; p < r->shape.listed; p++) {
-        position_set hints = r->targets[p].hints_kept & ~counted;
-        fallbacks += hints != 0;
-        hinted |= hints;
-    }
-    return fallbacks < position_count(hinted) ? fallbacks : position_count(hinted);
+    return position_count(request_done(r, request_ok(r) & ~request_copies(r).redundant) & request_counted(r));
 }
 
 uint32_t request_quorum(const struct request *r, uint64_t now_us)
@@ -319,8 +336,6 @@ uint32_t request_quorum(const struct request *r, uint64_t now_us)
             alive |= position_bit(p);
     }
     uint32_t vacant = r->shape.homes - position_count(request_done(r, alive) & homes);
-    uint32_t lasting = r->op == OP_PUT ? lasting_copies(r) : vacant;
-    vacant = lasting < vacant ? lasting : vacant;
     return acked < by_homes + vacant ? acked : by_homes + vacant;
 }
 

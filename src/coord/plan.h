@@ -76,7 +76,7 @@ struct plan_view {
     uint32_t self;          /* position of this node; PLAN_NONE: none */
     position_set holders;   /* plan_holders */
     position_set fallbacks; /* the others of the list */
-    position_set idle;      /* can be sent the row, which they lack or hold for nobody */
+    position_set idle;      /* can be sent the row, which they lack; or are redundant fallbacks */
     position_set carriers;  /* have the row, and can be sent it again with a hint */
     position_set no_hints;  /* have refused hints */
     position_set covered;   /* holders */

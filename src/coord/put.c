@@ -38,11 +38,22 @@ static position_set vacant(const struct request *r)
     return plan_heirs(&r->shape, gone);
 }
 
-/* Whether a fallback keeps hints only for holders that count by now. It counts again when it takes another hint. */
-static bool is_redundant(const struct request *r, uint32_t position)
+/* A redundant fallback counts again if it takes a hint for a holder that nobody counts for, even if that holder is covered. */
+static void reuse_fallbacks(const struct request *r, uint64_t now_us, struct plan_view *v)
 {
-    return position >= r->shape.homes && position < r->shape.listed &&
-           !(r->targets[position].hints_kept & ~request_counted_holders(r));
+    struct copies copies = request_copies(r);
+    position_set spare = copies.redundant & v->carriers, unserved = v->holders & ~copies.counted;
+    if (!spare || r->phase != PHASE_PUT || request_strict(r))
+        return;
+    for (uint32_t p = 0; p < r->shape.width; p++) {
+        const struct target *g = &r->targets[p];
+        if (g->ok || on_its_way(r, g, now_us) || (v->idle & position_bit(p)))
+            unserved &= ~position_bit(p);
+        if ((v->fallbacks & position_bit(p)) && on_its_way(r, g, now_us))
+            unserved &= ~g->hints_sent;
+    }
+    v->idle |= spare;
+    v->vacant |= unserved;
 }
 
 static struct plan_view view_of(const struct coord *c, const struct request *r, uint64_t now_us)
@@ -52,7 +63,7 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
         bool coming = on_its_way(r, g, now_us);
-        if (target_open(r, g) && (!g->ok || is_redundant(r, p)))
+        if (target_open(r, g) && !g->ok)
             v.idle |= position_bit(p);
         if (target_open(r, g) && g->ok)
             v.carriers |= position_bit(p);
@@ -65,6 +76,7 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
     v.fallbacks = positions_below(r->shape.listed) & ~positions_below(r->shape.homes);
     v.covered = (has & v.holders) | hinted;
     v.vacant = vacant(r) & ~hinted;
+    reuse_fallbacks(r, now_us, &v);
     return v;
 }
 

@@ -126,7 +126,7 @@ uint32_t ring_datacenter_of(const struct ring *r, uint32_t member);
  * it is the only data centre, it has no replicas, or it is being filled or drained. */
 bool ring_serves_locally(const struct ring *r, uint32_t datacenter);
 
-/* How many replicas of a partition include one that has each acknowledged strict write. `datacenter` is that of a local
+/* The number of replicas that must answer so that no acknowledged strict write can be missed. `datacenter` is that of a local
  * request, or DATACENTER_NONE. */
 uint32_t ring_cover(const struct ring *r, uint32_t datacenter);
 

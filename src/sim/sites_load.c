@@ -127,6 +127,16 @@ void sites_load_lost(struct sites_load *l, struct bytes key)
 
 /* ---- results ---- */
 
+/* Whether so many members are given up that some partition may have no replica left in the data centre. */
+static bool may_lack_replicas(const struct ring *ring, uint32_t datacenter)
+{
+    uint32_t given_up = 0;
+    for (uint32_t i = 0; i < ring->value.member_count; i++)
+        given_up += ring->value.members[i].datacenter == datacenter && ring->value.members[i].dead &&
+                    ring->value.members[i].old_weight;
+    return given_up >= ring->local_homes[datacenter];
+}
+
 /* The smallest local quorum under the rings that the site's nodes have, or 0 if one of them does not serve locally. */
 static uint32_t local_quorum(struct sim *s, const char *site)
 {
@@ -136,8 +146,9 @@ static uint32_t local_quorum(struct sim *s, const char *site)
         if (!ring || strcmp(sim_setup(s, i)->datacenter, site) != 0)
             continue;
         uint32_t datacenter = ring_value_find_datacenter(&ring->value, site);
-        uint32_t quorum =
-            ring_serves_locally(ring, datacenter) ? majority_of(ring->local_homes[datacenter]) : 0;
+        uint32_t quorum = ring_serves_locally(ring, datacenter) && !may_lack_replicas(ring, datacenter)
+                              ? majority_of(ring->local_homes[datacenter])
+                              : 0;
         least = quorum < least ? quorum : least;
     }
     return least == REPLICAS_MAX ? 0 : least;
