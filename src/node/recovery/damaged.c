@@ -6,7 +6,6 @@
  * ENTROPY_YOUNG_MS, so it begins that long after the loss. */
 #include "base/mutant.h"
 #include "node/internal.h"
-#include "ring/slots.h"
 
 #define LOOK_US  UINT64_C(200000)
 #define FULL_US  UINT64_C(30000000) /* a disk that is too full to close a gap is tried again */
@@ -23,13 +22,6 @@ int damaged_ring_set(struct node *n)
 {
     look_again(&n->damaged, n->damaged.gaps.count ? n->now.mono_us : UINT64_MAX);
     return KV_OK;
-}
-
-/* The repair must not wait for the end of the change, because other replicas may have to stream from this one first. */
-void damaged_taken_over(struct node *n)
-{
-    if (n->damaged.gaps.count && ring_stay_takes_over(n->ring))
-        look_again(&n->damaged, n->now.mono_us);
 }
 
 static struct token_run run_of(const struct node *n, uint32_t first, uint32_t last)
@@ -63,20 +55,23 @@ static void close_gap(struct node *n, uint32_t first, uint32_t last)
     e->whole.run = run_of(n, first, last);
 }
 
-/* Only a home that is read compares. A future home waits until it is read, and so does one that still takes the
- * partition over; a node that is no home has lost nothing that would be asked of it. One that leaves will be none:
+bool damaged_repairs(const struct node *n, uint32_t partition)
+{
+    struct ring_sources others;
+    return gaps_in(&n->damaged.gaps, run_of(n, partition, partition)) && is_read_home(n, partition, &others);
+}
+
+/* Only a home that is read compares. It does so before it streams the partition for a ring change, because the other homes
+ * may have to stream from it too. A future home waits until it is read;
+ * a node that is no home has lost nothing that would be asked of it. One that leaves will be none:
  * it must not wait for the change to end, which waits until no hint of this node is in doubt. */
 static int see_to_gap(struct node *n, uint32_t partition)
 {
     struct takeover t = {.urgency = URGENCY, .filled = true, .mends = true};
-    struct ring_sources gains;
     bool stable = n->ring->value.phase == RING_STABLE;
     MUTANT(gap_closed_early, close_gap(n, partition, partition); return KV_OK);
-    if (is_read_home(n, partition, &t.from)) {
-        bool waits = n->ring->value.phase == RING_PENDING && !n->gains.whole &&
-                     ring_takes_over(n->ring, partition, n->self, &gains);
-        return waits ? KV_OK : takeover_want(n->entropy, n->now, partition, &t);
-    }
+    if (is_read_home(n, partition, &t.from))
+        return takeover_want(n->entropy, n->now, partition, &t);
     if (stable || adopt_leaving(n))
         close_gap(n, partition, partition);
     return KV_OK;
@@ -152,6 +147,7 @@ void damaged_whole_written(struct node *n, const struct event *in)
     }
     gaps_remove(&d->gaps, run_of(n, (uint32_t)(partitions & 0xffffff), (uint32_t)(partitions >> 24)));
     hints_mended(n->hints, n->now);
+    gains_repaired(n);
     if (d->gaps.count == 0 && n->ring && n->ring->homes == 1)
         outbox_log(
             n->out, LOG_WARN,

@@ -16,8 +16,9 @@ struct damaged {
 void damaged_gaps(struct node *n, const struct event *in);
 void damaged_whole_written(struct node *n, const struct event *in);
 uint32_t damaged_partitions(const struct node *n); /* partitions that have gaps */
+bool damaged_repairs(const struct node *n,
+                     uint32_t partition); /* Whether it is damaged, and repaired under this ring. */
 int damaged_ring_set(struct node *n);
-void damaged_taken_over(struct node *n); /* This node has streamed all that the ring change asks of it. */
 void damaged_tick(struct node *n);
 uint64_t damaged_deadline_us(const struct node *n);
 

@@ -13,6 +13,8 @@
 
 #include <stdlib.h>
 
+#include "ring/slots.h"
+
 #define NOTE_VERSION  2u /* 1: of 0.2.0, which kept how far it was */
 #define NOTE_BYTES    10u
 #define FIRST_LOOK_US UINT64_C(5000000) /* when it is first asked whether anything moves */
@@ -144,13 +146,20 @@ static void want_all(struct node *n)
     bool frugal = ring_value_has_datacenters(&n->ring->value);
     for (uint32_t p = 0; p < n->partitions; p++) {
         struct takeover t = {.urgency = URGENCY, .filled = g->begun_before, .frugal = frugal};
-        if (!is_done(g, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
+        if (!is_done(g, p) && !damaged_repairs(n, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
             takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
             g->note_us = n->now.mono_us + META_RETRY_US; /* all over again */
             return;
         }
     }
     g->begun_before = true;
+}
+
+void gains_repaired(struct node *n)
+{
+    struct gains *g = &n->gains;
+    if (g->done_count < g->total && (n->ring->value.phase != RING_PENDING || ring_stay_takes_over(n->ring)))
+        g->note_us = n->now.mono_us;
 }
 
 void gains_noted(struct node *n, const struct event *in)
@@ -171,7 +180,6 @@ void gains_noted(struct node *n, const struct event *in)
     outbox_log(n->out, LOG_INFO, "event=takeover_whole source_epoch=%llu partitions=%u bytes=%llu ms=%llu",
                (unsigned long long)g->source_epoch, g->total, (unsigned long long)gains_progress(n).bytes,
                (unsigned long long)(n->now.mono_us - g->began_us) / 1000);
-    damaged_taken_over(n);
     change_look(n);
 }
 

@@ -21,6 +21,7 @@ struct gains {
 
 int gains_config(struct node *n, struct bytes noted); /* KV_E_NO_MEMORY */
 int gains_ring_set(struct node *n);                   /* after comparing_ring_set */
+void gains_repaired(struct node *n); /* Resumes streaming for partitions that waited for their repair. */
 void gains_noted(struct node *n, const struct event *in);
 void gains_tick(struct node *n);
 uint64_t gains_deadline_us(const struct node *n);
