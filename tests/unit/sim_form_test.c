@@ -250,6 +250,19 @@ static uint64_t trace_of(uint64_t seed)
     return trace;
 }
 
+static void a_pause_right_after_the_bootstrap_is_noticed(void **state)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct sim *s = cluster(seed, 3);
+        sim_pause(s, 1);
+        sim_run(s, 2 * SECOND_US);
+        sim_resume(s, 1);
+        sim_run(s, 1);
+        expect(s, sim_node(s, 1)->catchup.behind);
+        sim_destroy(s);
+    }
+}
+
 static void same_seed_same_run(void **state)
 {
     assert_true(trace_of(7) == trace_of(7));
@@ -268,6 +281,7 @@ int main(void)
         cmocka_unit_test(different_lists_found_nothing),
         cmocka_unit_test(zones_and_weights_are_told),
         cmocka_unit_test(address_may_change),
+        cmocka_unit_test(a_pause_right_after_the_bootstrap_is_noticed),
         cmocka_unit_test(same_seed_same_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,12 +12,14 @@ static void let_rows_age(struct node *n)
 void audit_schedule(struct node *n)
 {
     struct audit *a = &n->health.audit;
-    if (!n->self || !n->entropy_round_us || n->ring->homes == 1 || !links_has_replicas(n))
+    if (!n->self || !n->entropy_round_us)
+        return;
+    /* A new replica may have streamed a partition before the audit completed its source, or before there was a pair to audit. */
+    a->after_change |= n->ring->value.phase != RING_STABLE;
+    if (n->ring->homes == 1 || !links_has_replicas(n))
         return;
     a->state = AUDIT_WAITING;
     a->look_us = n->now.mono_us;
-    /* A new replica may have streamed a partition before the audit completed its source. */
-    a->after_change |= n->ring->value.phase != RING_STABLE;
 }
 
 /* Requests that keep coming postpone the audit, so it adds no load to a cluster that is overloaded. */
