@@ -77,7 +77,11 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
     bool last;
     note_refusal(r, p, status, n);
     switch (status) {
-    case KV_E_UNAVAILABLE: elsewhere(c, now_us, r, ++r->unavailable >= CLIENT_UNAVAILABLE_MAX); break;
+    case KV_E_UNAVAILABLE:
+        /* A second opinion on an unproven absence must not turn the answer into a failure, so the nodes are asked again. */
+        r->unavailable += !r->doubted;
+        elsewhere(c, now_us, r, r->unavailable >= CLIENT_UNAVAILABLE_MAX);
+        break;
     case KV_E_TIMEOUT:
         last = client_is_causal_write(r) ? !n.asked : client_is_update(r) && (!p->recalls || !n.asked);
         elsewhere(c, now_us, r, last);

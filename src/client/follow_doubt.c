@@ -4,7 +4,8 @@
  * A quorum read cannot prove that a version is lost: a sloppy quorum may have left the version on fallbacks only, and a
  * failed write on a single replica. The watcher therefore searches every node of the key's preference list before it gives
  * a version up. Hints move from fallbacks to replicas, so the search runs from the end of the list to its start, and cannot
- * miss a row that is handed over meanwhile. Members that a ring change has taken off the list, or not yet put on it, come first. */
+ * miss a row that is handed over meanwhile. Members that a ring change keeps off the list both deliver and receive hints, so they are
+ * searched before and after it. */
 #include <stdlib.h>
 
 #include "client/state.h"
@@ -154,11 +155,13 @@ static bool may_be_unlisted(const struct ring *ring, const struct member *m)
 }
 
 /* Returns the member at a position of the search, or 0 if that position is skipped. The positions are the ring's members,
- * and then the preference list `listed` from its end. */
+ * the preference list `listed` from its end, and the ring's members again. */
 static uint32_t search_position(const struct ring *ring, const uint32_t *listed, uint32_t count,
                                 uint32_t position)
 {
     const struct ring_value *v = &ring->value;
+    if (position >= v->member_count + count)
+        position -= v->member_count + count;
     if (position >= v->member_count)
         return listed[count - 1 - (position - v->member_count)];
     return may_be_unlisted(ring, &v->members[position]) ? v->members[position].id : 0;
@@ -178,7 +181,7 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
     s->epoch = ring->value.epoch;
     uint32_t members[PREFERENCE_MAX];
     uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(d->key))), members);
-    for (; s->asked < ring->value.member_count + count; s->asked++) {
+    for (; s->asked < 2 * ring->value.member_count + count; s->asked++) {
         uint32_t member = search_position(ring, members, count, s->asked);
         if (!member)
             continue;
