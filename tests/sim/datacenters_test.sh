@@ -10,7 +10,7 @@ scale=1
 [ -z "${KV_LONG:-}" ] || scale=50
 sites() { "$KVSIM" --datacenters --quiet "$@"; }
 
-echo 1..12
+echo 1..16
 case_of "every class of faults" sites --seeds $((25 * scale))
 case_of "the same seeds give the same runs" sites --seed 20000 --seeds 3 --twice
 case_of "changes without faults" sites --seed 21000 --seeds $((4 * scale)) --faults none
@@ -21,5 +21,9 @@ case_of "a scan during a change of factor misses no key" sites --seed 13301
 case_of "nor does a scan of half the replicas after one" sites --seed 7802
 case_of "a fallback node and its replica are not two copies" sites --seed 3699
 case_of "a watcher searches the nodes of a retiring site" sites --seed 6926
+case_of "a local write survives an eviction that is undone" sites --seed 39495
+case_of "a joining node does not turn an absence into a failure" sites --seed 31885
+case_of "a write that a second replica missed is audited" sites --seed 37966
+case_of "a dead node whose join arrives late can be removed" sites --seed 39544
 case_of "a blank node joins after its data centre was retired" sites --seed 91 --faults restore --ops 10
 case_of "a scenario has its own cluster" test "$(sites --scenario all >/dev/null 2>&1; echo $?)" = 2
