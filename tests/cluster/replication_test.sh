@@ -62,6 +62,8 @@ exits "a node refuses such a name too" 1 "'n1' could be mistaken for a node" \
     kvd --name n9 --data "$TMP/n9" --listen "127.0.0.1:$(($(redis_port 1) - 60))" --join "$(addr_of 1)" --datacenter n1
 exits "a plan for a single replica" 0 'would take 2 steps' kvcli replication set 1 --plan
 matches "warns of data loss" 'warning: every key will have only one replica' "$err"
+exits "a plan for an even factor" 0 'would take 1 step' kvcli replication set 4 --plan
+matches "says what it tolerates" "scans fail while 2 of a key's 4 replicas are down" "$err"
 exits "a plan" 0 'would take 2 steps and create 8192 partition replicas' kvcli replication set 5 --plan
 matches "warns about explicit quorums" 'R \+ W > 5' "$err"
 exits "and changes nothing" 0 '"replicas":3,"target":3' kvcli --json replication

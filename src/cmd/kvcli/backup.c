@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cmd/shared/locality.h"
 #include "cmd/shared/human.h"
 #include "cmd/shared/stop.h"
 #include "cmd/kvcli/archive.h"
@@ -128,6 +129,17 @@ static int write_part(struct backup *b)
     return rc;
 }
 
+/* The environment may have asked for local quorums, so the user may not expect this limit. */
+static void note_local_scope(const struct backup *b, const struct kv *kv)
+{
+    const struct kv_locality *locality = locality_settings();
+    if (b->cli->local_quorum || (locality && locality->local_quorum))
+        fprintf(stderr,
+                "kvcli: note: with local quorums, the backup lacks any writes that have not reached the data "
+                "centre %s\n",
+                kv_own_datacenter(kv));
+}
+
 static int report_coverage(const struct backup *b, const struct sweep *s)
 {
     if (s->coverage == COVERAGE_LIVE_NODES)
@@ -196,6 +208,7 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
                 (unsigned long long)b->part.keys, human_word(b->part.keys, "key is", "keys are"));
         return cli_exit_of(rc);
     }
+    note_local_scope(b, kv);
     return report_coverage(b, s);
 }
 

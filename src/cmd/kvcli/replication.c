@@ -325,6 +325,12 @@ static void warn_about_quorums(const struct factor_run *r)
         (void)fprintf(
             stderr, "kvcli: warning: every key will have only one replica. A node's keys will be unavailable "
                     "while that node is down, and lost if its disk fails.\n");
+    if (to != from && to % 2 == 0 && largest == to)
+        (void)fprintf(stderr,
+                      "kvcli: note: with an even factor, strict requests and scans fail while %u of a key's "
+                      "%u replicas "
+                      "%s down. A factor of %u tolerates as many failures.\n",
+                      to / 2, to, to == 2 ? "is" : "are", to - 1);
     if (largest < to && to - largest < majority_of(to))
         (void)fprintf(
             stderr,
