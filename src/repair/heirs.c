@@ -16,6 +16,8 @@ uint32_t heirs_of(const struct ring *ring, uint32_t partition, uint32_t member, 
     for (uint32_t i = 0; i < count; i++) {
         if (slots[i].from != member && slots[i].to != member)
             continue;
+        if (slots[i].to == 0)
+            break;
         uint32_t heirs = add(ring, slots[i].from, out, 0);
         return slots[i].to == slots[i].from ? heirs : add(ring, slots[i].to, out, heirs);
     }
