@@ -241,6 +241,11 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
         copies[k - 1] = copies[k];
         copies[k] = 0;
     }
+    /* With a larger factor, several replicas may lack such a row: only a write quorum is sure to have it. */
+    for (uint32_t k = majority_of(homes) + 1; homes > 3 && k <= homes && (seen & PROBLEM_VERIFYING); k++) {
+        copies[majority_of(homes)] += copies[k];
+        copies[k] = 0;
+    }
 }
 
 /* ---- data centres ---- */
