@@ -126,7 +126,13 @@ void catchup_idled(struct node *n, uint64_t idle_us)
 
 int catchup_ring_set(struct node *n)
 {
-    if (n->catchup.cut_off || links_exist(n)) /* those that were set aside are not missed any more */
+    bool left_alone = n->peers.count == 0 && n->catchup.behind;
+    if (left_alone) { /* The last member has nobody to catch up from. */
+        n->catchup.stage = CATCHUP_DONE;
+        n->catchup.cut_off = false;
+    }
+    if (left_alone || n->catchup.cut_off ||
+        links_exist(n)) /* those that were set aside are not missed any more */
         look(n);
     return KV_OK;
 }
