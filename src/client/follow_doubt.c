@@ -4,8 +4,8 @@
  * A quorum read cannot prove that a version is lost: a sloppy quorum may have left the version on fallbacks only, and a
  * failed write on a single replica. The watcher therefore searches every node of the key's preference list before it gives
  * a version up. Hints move from fallbacks to replicas, so the search runs from the end of the list to its start, and cannot
- * miss a row that is handed over meanwhile. Members that a ring change keeps off the list both deliver and receive hints, so they are
- * searched before and after it. */
+ * miss a row that is handed over meanwhile. Members that are not on the list come first, because they may have
+ * been on an earlier one. */
 #include <stdlib.h>
 
 #include "client/state.h"
@@ -147,11 +147,13 @@ static void search_later(struct client *c, struct doubt *d, struct list *waiting
     client_follow_due(c, d->search.due_us);
 }
 
-/* Whether a member may hold rows, although it is on no preference list on one side of a ring change. */
-static bool may_be_unlisted(const struct ring *ring, const struct member *m)
+/* Whether to ask a member that is not on the preference list. Any member can keep a hint from an earlier ring, but a large
+ * cluster is searched only where that is likely. After the list, only members that receive hints are asked again. */
+static bool may_hold_rows(const struct ring *ring, const struct member *m, bool after_list)
 {
     bool joins_or_leaves = ring->value.phase != RING_STABLE && !m->weight != !m->old_weight;
-    return !m->dead && (joins_or_leaves || ring->local_homes[m->datacenter] == 0);
+    bool may_keep_hints = ring->value.member_count <= PREFERENCE_MAX || ring->local_homes[m->datacenter] == 0;
+    return !m->dead && (joins_or_leaves || (may_keep_hints && !after_list));
 }
 
 /* Returns the member at a position of the search, or 0 if that position is skipped. The positions are the ring's members,
@@ -160,11 +162,14 @@ static uint32_t search_position(const struct ring *ring, const uint32_t *listed,
                                 uint32_t position)
 {
     const struct ring_value *v = &ring->value;
-    if (position >= v->member_count + count)
-        position -= v->member_count + count;
-    if (position >= v->member_count)
+    bool after_list = position >= v->member_count + count;
+    if (!after_list && position >= v->member_count)
         return listed[count - 1 - (position - v->member_count)];
-    return may_be_unlisted(ring, &v->members[position]) ? v->members[position].id : 0;
+    const struct member *m = &v->members[after_list ? position - v->member_count - count : position];
+    for (uint32_t i = 0; i < count; i++)
+        if (listed[i] == m->id)
+            return 0;
+    return may_hold_rows(ring, m, after_list) ? m->id : 0;
 }
 
 /* Returns the next reachable node to search, or NULL at the end of the search. */
