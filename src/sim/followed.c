@@ -62,6 +62,13 @@ static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
     return false;
 }
 
+/* Clients receive the ring without its evicted members. */
+static bool is_known_to_clients(const struct sim *s, uint32_t node)
+{
+    uint32_t member = sim_member(s, node);
+    return member && !ring_value_aside(ring_value_find(&sim_ring(s)->value, member));
+}
+
 /* A watch may give up a reported version only if no disk has that version, or after it has waited for
  * unreachable nodes. KV_EVENT_CUT_OFF comes FOLLOW_SAY_US into that wait. */
 static bool may_give_up(const struct follower *f, struct bytes key, struct stamp stamp)
@@ -73,7 +80,7 @@ static bool may_give_up(const struct follower *f, struct bytes key, struct stamp
         return true;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row =
-            sim_node(s, i) && sim_member(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
+            sim_node(s, i) && is_known_to_clients(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
         if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
             return table_find(&f->all->lost, 0, key) != NULL;
     }

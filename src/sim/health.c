@@ -21,10 +21,11 @@ struct young_write {
 struct health_judge {
     struct sim *sim;
     struct sim_timer timer;
-    struct list young;    /* Writes that are not yet five seconds old, oldest first. */
-    struct table vouched; /* By key: the newest timestamp among the older writes. */
-    struct table lost;    /* By key: when a disk last lost the row, in `bytes`. */
-    uint64_t torn_us;     /* When blocks of a disk last became unreadable. */
+    struct list young;                      /* Writes that are not yet five seconds old, oldest first. */
+    struct table vouched;                   /* By key: the newest timestamp among the older writes. */
+    struct table lost;                      /* By key: when a disk last lost the row, in `bytes`. */
+    uint64_t stopped_us[SIM_NODES_MAX + 1]; /* When a process was last seen not to run. */
+    uint64_t torn_us;                       /* When blocks of a disk last became unreadable. */
     uint64_t
         informed_us[SIM_NODES_MAX + 1]; /* When a node last reached all the members that it takes to be up. */
     char verdict[400];
@@ -97,6 +98,13 @@ static bool is_on_a_living_home(struct sim *s, const struct report *r, struct by
     return false;
 }
 
+/* A temporary replica hands its rows back to a node that has returned before a distant member hears of the return. */
+static bool has_just_returned(const struct health_judge *j, uint32_t node)
+{
+    struct sim *s = j->sim;
+    return s->config.site_delay_us && sim_node(s, node) && s->now_us <= j->stopped_us[node] + 2 * LOOK_US;
+}
+
 static void judge_write(struct health_judge *j, const struct record *write, const struct report *reports,
                         uint32_t count)
 {
@@ -110,7 +118,7 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
     for (const struct report *r = reports; r < reports + count; r++) {
         uint32_t disks = 0;
         for (uint32_t i = 1; i <= s->config.nodes; i++)
-            disks += holds[i] && !r->down[i];
+            disks += holds[i] && (!r->down[i] || has_just_returned(j, i));
         /* While health fails, the audit is still to come, and a node that died may have taken a hint with it. */
         uint32_t excused = r->wiped + (r->least < r->replicas);
         /* A data centre fails as a whole, with the replicas and the hints that it has. */
@@ -152,6 +160,8 @@ static void look(struct sim *s, struct sim_timer *t)
     struct report *reports = sim_must(calloc(s->config.nodes, sizeof *reports));
     uint32_t count = 0;
     let_writes_age(j);
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        j->stopped_us[i] = sim_node(s, i) ? j->stopped_us[i] : s->now_us;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         count += take_report(s, i, &reports[count]) && !is_outdated(j, &reports[count]);
     for (size_t i = 0; i < j->vouched.count && !j->verdict[0]; i++)

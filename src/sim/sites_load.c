@@ -33,6 +33,7 @@ struct near_request {
     struct near_key *key;
     uint32_t site;
     bool puts, local, was_old;
+    uint32_t quorum; /* The site's local quorum when the request began, or 0. */
     uint64_t began_us;
 };
 
@@ -159,7 +160,8 @@ static void judge_local(struct sites_load *l, const struct near_request *request
     struct sim *s = l->sim;
     const char *site = sites_name(request->site);
     uint32_t needed = local_quorum(s, site), disks = 0;
-    if (!needed || request->began_us < l->changed_us + SETTLED_US || request->key->state == KEY_LOST)
+    if (!needed || !request->quorum || request->began_us < l->changed_us + SETTLED_US ||
+        request->key->state == KEY_LOST)
         return;
     l->verdict.judged++;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
@@ -213,6 +215,7 @@ static void submit(struct sites_load *l, uint32_t site)
                                      .puts = puts,
                                      .local = puts || prng_below(&s->prng, 4),
                                      .was_old = key->state == KEY_OLD,
+                                     .quorum = local_quorum(s, sites_name(site)),
                                      .began_us = s->now_us};
     struct kv_request options = {.flags = request->local ? KV_LOCAL_QUORUM : 0,
                                  .r = !puts && prng_below(&s->prng, 3) == 0};
