@@ -4,6 +4,8 @@
 #include "base/assert.h"
 #include "client/state.h"
 
+#define REROUTE_US UINT64_C(1000)
+
 #define ID_SLOT_SHIFT       8
 #define ID_GENERATION_SHIFT 24
 
@@ -200,6 +202,12 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     struct client_request *r = t->request;
     struct client_node *p = t->node;
     KV_ASSERT(t->state == TRY_QUEUED && p->state == NODE_READY);
+    if (client_route_excludes(c, r, p) && !client_needs_hub(c, r)) {
+        client_try_end(
+            t); /* While the try waited, a member of another data centre answered at this address. */
+        client_request_retry(c, now_us, r, REROUTE_US, 0);
+        return;
+    }
     if (r->step && p->old_release && r->round == ROUND_FINAL) { /* That node would close the connection. */
         r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
         client_request_fail(c, now_us, r);
