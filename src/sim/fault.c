@@ -502,7 +502,5 @@ void faults_heal(struct faults *f)
         sim_spare(f->sim, i);
         sim_resume(f->sim, i);
         faults_revive(f, i);
-        if (f->lost[i])
-            operator_remove_again(f->ring_operator, i);
     }
 }

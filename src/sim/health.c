@@ -67,6 +67,8 @@ static bool take_report(struct sim *s, uint32_t node, struct report *out)
     if (s->config.topology != TOPOLOGY_RING && node != SIM_HUB)
         return false;
     const struct ring *ring = node_ring(n);
+    if (ring->homes != sim_ring(s)->homes && s->config.site_delay_us)
+        return false; /* The node has not heard of the new replication factor yet. */
     *out = (struct report){.node = node, .replicas = ring->homes, .least = sim_look_least_copies(n)};
     for (uint32_t i = 0; i < ring->value.member_count; i++) {
         uint32_t member = ring->value.members[i].id, process = sim_ring_process(s, ring, member);

@@ -20,7 +20,6 @@ struct ring_operator {
     uint32_t client;
     struct wish wishes[WISHES_MAX];
     uint64_t dismissed[SIM_NODES_MAX + 1]; /* the store that was told to go; 0: none */
-    uint32_t removed[SIM_NODES_MAX + 1];   /* The member that this store was at that time. */
 };
 
 static uint32_t anybody(struct sim *s)
@@ -93,10 +92,8 @@ bool operator_ask(struct ring_operator *o, enum ring_change_kind kind, uint32_t 
     struct ring_change change = {.kind = (uint8_t)kind, .member = member, .weight = weight};
     if (!member || !operator_ask_for(o, &change))
         return false;
-    if (kind == RING_LEAVE || kind == RING_REMOVE) {
+    if (kind == RING_LEAVE || kind == RING_REMOVE)
         o->dismissed[node] = sim_store_id(sim_store(s, node));
-        o->removed[node] = member;
-    }
     sim_say(s, node, "the operator asks for change %d of member %u", (int)kind, member);
     return true;
 }
@@ -111,16 +108,6 @@ bool operator_ask_for(struct ring_operator *o, const struct ring_change *change)
     o->wishes[i] = (struct wish){.change = *change};
     sim_schedule(o->sim, &o->timer, o->sim->now_us + 1);
     return true;
-}
-
-void operator_remove_again(struct ring_operator *o, uint32_t node)
-{
-    const struct ring *ring = sim_ring(o->sim);
-    for (uint32_t i = 0; ring && i < ring->value.member_count; i++) {
-        const struct member *m = &ring->value.members[i];
-        if (m->store_id == o->dismissed[node] && m->id != o->removed[node])
-            (void)operator_ask_for(o, &(struct ring_change){.kind = RING_REMOVE, .member = m->id});
-    }
 }
 
 uint32_t operator_waiting(const struct ring_operator *o)

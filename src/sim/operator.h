@@ -18,9 +18,6 @@ bool operator_ask(struct ring_operator *o, enum ring_change_kind kind, uint32_t 
 /* The same for a change that concerns a data centre. */
 bool operator_ask_for(struct ring_operator *o, const struct ring_change *change);
 
-/* Asks again for the removal of a lost process, if its delayed request to join has made it a member once more. */
-void operator_remove_again(struct ring_operator *o, uint32_t node);
-
 /* Changes that no node has accepted yet. */
 uint32_t operator_waiting(const struct ring_operator *o);
 

@@ -71,6 +71,20 @@ static void guests_may_ask_for_their_own_place(void **state)
     bench_destroy(&b);
 }
 
+static void a_join_from_before_two_whole_changes_is_refused(void **state)
+{
+    struct bench b;
+    bench_member(&b, 1);
+    struct endpoint at = guest(&b, "n9", 99);
+    struct message m = join_of(&b, "n9", 99);
+    m.ring_epoch = 1;
+    b.node->ring->value.epoch = 7;
+    say(&b, at, &m);
+    assert_int_equal(reply_to(&b, at), KV_E_WRONG_RING);
+    assert_null(meta_write(&b, META_PAXOS));
+    bench_destroy(&b);
+}
+
 static void guests_are_few(void **state)
 {
     struct bench b;
@@ -453,6 +467,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(guests_may_ask_for_their_own_place),
+        cmocka_unit_test(a_join_from_before_two_whole_changes_is_refused),
         cmocka_unit_test(guests_are_few),
         cmocka_unit_test(a_guest_becomes_a_member),
         cmocka_unit_test(plans_change_nothing),

@@ -221,6 +221,18 @@ static int keep(struct node *n, const struct inbound *c, const struct message *m
     return KV_OK;
 }
 
+/* A request to join can be delayed until its sender has joined through another member and left again. Those two changes take
+ * at least six epochs. A node that still wants to join asks again, under the ring that it has learned by then. */
+static int check_age(const struct node *n, const struct inbound *c, const struct message *m,
+                     char error[TEXT_MAX])
+{
+    if (!c->guest || m->ring_epoch == 0 || m->ring_epoch + 6 > adopt_epoch(n))
+        return KV_OK;
+    (void)snprintf(error, TEXT_MAX, "the request was made under the outdated ring of epoch %llu",
+                   (unsigned long long)m->ring_epoch);
+    return KV_E_WRONG_RING;
+}
+
 void ask_message(struct node *n, const struct inbound *c, const struct message *m)
 {
     struct ring_change change = {0};
@@ -241,6 +253,8 @@ void ask_message(struct node *n, const struct inbound *c, const struct message *
         known = is_renamed(&n->ring->value, &change);
     if (rc == KV_OK && !known)
         rc = ring_change_check(&n->ring->value, &change, &known, error);
+    if (rc == KV_OK && !known)
+        rc = check_age(n, c, m, error);
     if (rc == KV_OK && !known)
         rc = check_support(n, &change, error);
     if (rc == KV_OK && !known)

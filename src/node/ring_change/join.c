@@ -121,7 +121,7 @@ void join_refused(struct node *n, struct peer *p)
 void join_message(struct node *n, struct peer *p, const struct message *m)
 {
     const struct msg_change_reply *r = &m->change_reply;
-    if (r->status == KV_OK || n->self)
+    if (r->status == KV_OK || r->status == KV_E_WRONG_RING || n->self)
         return;
     if (r->hub_addr.port)
         n->join.hub_addr = r->hub_addr;
