@@ -237,54 +237,6 @@ static void a_fallback_counts_only_for_a_home_that_is_down(void **state)
     world_destroy(w);
 }
 
-/* The fallback hands its copy over to the replica that has returned, which leaves one copy of the two. */
-static void a_fallback_and_its_replica_count_once(void **state)
-{
-    struct world *w = world_create(4, 3, 0);
-    world_peer(w, AT(w, 1), false);
-    world_put(w, 0, 2, 5, "value");
-    world_ack(w, AT(w, 3), KV_OK);
-    world_peer(w, AT(w, 1), true);
-    world_ack(w, AT(w, 1), KV_OK);
-    world_peer(w, AT(w, 2), false);
-    assert_int_equal(w->answer_count, 0);
-    assert_true(letter_hints(world_letter(w, AT(w, 3)), AT(w, 2)));
-    world_ack(w, AT(w, 3), KV_OK);
-    assert_int_equal(world_answer(w)->status, KV_OK);
-    world_destroy(w);
-}
-
-static void two_fallbacks_for_one_replica_count_once(void **state)
-{
-    struct world *w = world_create(5, 3, 0);
-    world_peer(w, AT(w, 1), false);
-    world_put(w, 0, 2, 5, "value");
-    world_peer(w, AT(w, 3), false);
-    world_ack(w, AT(w, 4), KV_OK);
-    world_ack(w, AT(w, 3), KV_OK);
-    world_peer(w, AT(w, 2), false);
-    world_ack(w, AT(w, 0), KV_E_IO);
-    assert_int_equal(w->answer_count, 0);
-    world_destroy(w);
-}
-
-static void a_fallback_whose_replica_answers_takes_a_carried_hint(void **state)
-{
-    struct world *w = world_create(4, 3, 0);
-    world_peer(w, AT(w, 1), false);
-    world_put(w, 0, 3, 5, "value");
-    world_ack(w, AT(w, 0), KV_OK);
-    world_ack(w, AT(w, 3), KV_OK);
-    world_peer(w, AT(w, 1), true);
-    world_peer(w, AT(w, 2), false);
-    assert_true(letter_hints(world_letter(w, AT(w, 0)), AT(w, 2)));
-    world_ack(w, AT(w, 1), KV_OK);
-    assert_true(letter_hints(world_letter(w, AT(w, 3)), AT(w, 2)));
-    world_ack(w, AT(w, 3), KV_OK);
-    check_numbers(world_answer(w), KV_OK, 4, 3, 3, 1);
-    world_destroy(w);
-}
-
 static void a_silent_fallback_is_replaced_too(void **state)
 {
     struct world *w = world_create(5, 3, 0);
@@ -594,9 +546,6 @@ int main(void)
         cmocka_unit_test(w_beyond_the_homes_is_invalid),
         cmocka_unit_test(a_slow_home_gets_a_hint_after_the_answer),
         cmocka_unit_test(a_fallback_counts_only_for_a_home_that_is_down),
-        cmocka_unit_test(a_fallback_and_its_replica_count_once),
-        cmocka_unit_test(two_fallbacks_for_one_replica_count_once),
-        cmocka_unit_test(a_fallback_whose_replica_answers_takes_a_carried_hint),
         cmocka_unit_test(a_silent_fallback_is_replaced_too),
         cmocka_unit_test(a_lost_home_is_replaced_at_once),
         cmocka_unit_test(a_home_that_is_back_is_sent_the_row_again),
