@@ -62,11 +62,16 @@ static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
     return false;
 }
 
-/* Clients receive the ring without its evicted members. */
-static bool is_known_to_clients(const struct sim *s, uint32_t node)
+/* Clients receive the ring without its evicted members, so a search cannot find a version that one of those is yet to hand back. */
+static bool is_on_evicted_member(struct sim *s, struct bytes key, struct stamp stamp)
 {
-    uint32_t member = sim_member(s, node);
-    return member && !ring_value_aside(ring_value_find(&sim_ring(s)->value, member));
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct member *m = ring_value_find(&sim_ring(s)->value, sim_member(s, i));
+        const struct row *row = m && ring_value_aside(m) ? sim_store_row(sim_store(s, i), key) : NULL;
+        if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* A watch may give up a reported version only if no disk has that version, or after it has waited for
@@ -76,11 +81,11 @@ static bool may_give_up(const struct follower *f, struct bytes key, struct stamp
     struct sim *s = f->all->sim;
     if (!f->ready && s->now_us - f->cut_off_us >= FOLLOW_UNREACHABLE_US - FOLLOW_SAY_US)
         return true;
-    if (is_superseded(s, key, stamp))
+    if (is_superseded(s, key, stamp) || is_on_evicted_member(s, key, stamp))
         return true;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row =
-            sim_node(s, i) && is_known_to_clients(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
+            sim_node(s, i) && sim_member(s, i) ? sim_store_row(sim_store(s, i), key) : NULL;
         if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
             return table_find(&f->all->lost, 0, key) != NULL;
     }
