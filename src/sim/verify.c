@@ -380,6 +380,9 @@ static void verify_equal(struct run *r)
     for (uint64_t us = 0; us < EQUAL_LIMIT_US && key != HISTORY_NO_NAME; us += EQUAL_LOOK_US) {
         sim_run(r->sim, EQUAL_LOOK_US);
         key = unequal(r, &one, &other);
+        /* A replica that has restarted holds the rows of conditional writes back for a minute. */
+        if (key != HISTORY_NO_NAME && !r->repairs && us == EQUAL_LIMIT_US / EQUAL_LOOK_US / 2 * EQUAL_LOOK_US)
+            order_repairs(r);
     }
     if (key == HISTORY_NO_NAME)
         return;
