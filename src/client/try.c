@@ -203,8 +203,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
     struct client_node *p = t->node;
     KV_ASSERT(t->state == TRY_QUEUED && p->state == NODE_READY);
     if (client_route_excludes(c, r, p) && !client_needs_hub(c, r)) {
-        client_try_end(
-            t); /* While the try waited, a member of another data centre answered at this address. */
+        /* While the try waited, a member of another data centre answered at this address. */
+        client_try_end(t);
         client_request_retry(c, now_us, r, REROUTE_US, 0);
         return;
     }

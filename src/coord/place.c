@@ -301,9 +301,10 @@ static position_set slot_of(const struct plan_shape *s, uint32_t position)
 struct copies request_copies(const struct request *r)
 {
     struct copies copies = {0};
-    position_set ok = request_ok(r), whole = request_done(r, ok);
-    if (r->op != OP_PUT || ok == (ok & positions_below(r->shape.homes)))
+    position_set ok = r->op == OP_PUT ? request_ok(r) : 0;
+    if (!(ok & ~positions_below(r->shape.homes)))
         return copies;
+    position_set whole = request_done(r, ok);
     for (uint32_t p = 0; p < r->shape.homes; p++)
         copies.counted |= whole & position_bit(p) ? plan_unit(&r->shape, p) : 0;
     for (uint32_t p = r->shape.homes; p < r->shape.listed; p++) {

@@ -131,8 +131,8 @@ int catchup_ring_set(struct node *n)
         n->catchup.stage = CATCHUP_DONE;
         n->catchup.cut_off = false;
     }
-    if (left_alone || n->catchup.cut_off ||
-        links_exist(n)) /* those that were set aside are not missed any more */
+    /* Evicted members are not missed any more. */
+    if (left_alone || n->catchup.cut_off || links_exist(n))
         look(n);
     return KV_OK;
 }
