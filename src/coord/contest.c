@@ -40,7 +40,9 @@ struct contest *contest_begin(struct updates *u, uint64_t token, struct bytes ke
     c->token = token;
     c->tried_count = c->failures = c->seat_count = 0;
     c->ballot = (struct stamp){0, 0};
-    c->maybe = c->repeats = c->goes_on = c->restores = false;
+    c->open_accepts = 0;
+    c->accept = ACCEPT_NONE;
+    c->repeats = false;
     c->blocker = (struct blocker){0};
     c->poll_us = 0;
     c->phase = PHASE_PAUSE;

@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/prng.h"
 #include "coord/modify.h"
+#include "coord/prepared.h"
 #include "coord/resolver.h"
 #include "coord/stragglers.h"
 #include "coord/streak.h"
@@ -23,7 +24,30 @@ enum phase {
     PHASE_PARKED, /* Every request waits for a lock (waiters.c). */
     PHASE_PAUSE,
     PHASE_PREPARE,
+    PHASE_LINGER, /* A majority has promised, and the remaining replies may still save a write. */
     PHASE_DECIDE,
+};
+
+/* How the batch was last sent to the acceptors. */
+enum accept_kind {
+    ACCEPT_NONE,
+    ACCEPT_PREPARED,
+    ACCEPT_SINGLE,  /* Without a prepare (streak.h). */
+    ACCEPT_RESTORE, /* The newest row under its own stamp. */
+};
+
+/* A request that has left WAIT_NEVER is counted in `waiting_by_conn`. */
+enum lock_wait {
+    WAIT_NEVER,
+    WAIT_BLOCKED, /* The latest batch left the key locked against this request. */
+    WAIT_RESUMED,
+};
+
+/* What the coordinator knows about earlier attempts of a request. */
+enum history {
+    HISTORY_UNKNOWN,
+    HISTORY_UNAPPLIED, /* The request is not part of the row `unapplied_in`. */
+    HISTORY_APPLIED,   /* `change` has the answer that the replicas recalled. */
 };
 
 struct asker {
@@ -34,28 +58,37 @@ struct asker {
     struct modify change;
     uint64_t weight_bytes;
     bool omits_value;
-    bool counted; /* It is included in `waiting_by_conn`. */
-    bool blocked; /* The latest batch left the key locked against this request. */
+    enum lock_wait wait;
     /* recall.c */
-    struct stamp stamp;  /* its client's: what tells it from all others */
-    bool again;          /* it may have been made before, by this node or another */
-    bool recalled;       /* it was: `change` has its answer */
+    struct stamp stamp; /* its client's: what tells it from all others */
+    bool again;         /* it may have been made before, by this node or another */
+    enum history history;
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
     struct stamp of_row; /* ... of this row */
     uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
-    bool unapplied;      /* A waiter that is known not to be part of the row `unapplied_in`. */
     struct stamp unapplied_in;
+};
+
+enum vote {
+    VOTE_PENDING,
+    VOTE_YES,
+    VOTE_FAILED, /* The acceptor is unreachable or has refused, but it may have the row all the same. */
+    VOTE_DENIED, /* The acceptor will never accept this row. */
 };
 
 /* One slot of the key's partition: `other` is 0 unless the slot moves. */
 struct seat {
     uint32_t home, other;
-    bool home_ok, other_ok, refused;
-    bool denied; /* it will never accept this row */
-    bool full;   /* it has no room for one */
+    enum vote home_vote, other_vote; /* `other_vote` is VOTE_YES when that vote is not needed. */
+    bool full;                       /* it has no room for a row */
     struct stamp held;
 };
+
+static inline bool seat_refused(const struct seat *s)
+{
+    return s->home_vote > VOTE_YES || s->other_vote > VOTE_YES;
+}
 
 /* The lock that requests last had to wait for. */
 struct blocker {
@@ -89,11 +122,9 @@ struct contest {
     bool base_put;                 /* ... it is of no update */
     struct stamp tried[TRIES_MAX]; /* stamps under which the result was sent */
     uint32_t tried_count, failures;
-    bool maybe;    /* one of them may have been accepted; */
-    bool before;   /* ... before the latest */
-    bool lag;      /* enough have promised */
-    bool goes_on;  /* the round is one alone */
-    bool restores; /* the newest row was sent as it is */
+    uint32_t
+        open_accepts; /* The attempts that an acceptor may have taken. With none, the batch has had no effect. */
+    enum accept_kind accept;
     struct blocker blocker;
     uint64_t poll_us; /* When a parked contest reads the key again; 0 if that is not set yet. */
 };
@@ -171,6 +202,12 @@ void waiters_park(struct updates *u, const struct step *at, struct contest *c);
 void waiters_dismiss_client(struct updates *u, const struct step *at, struct contest *c, uint64_t origin);
 
 /* ---- seats.c */
+
+void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r);
+void seats_hear_ack(struct contest *c, uint32_t member, int status);
+struct prepared seats_summarize(const struct updates *u, const struct contest *c, uint32_t awaited);
+uint32_t seats_granted(const struct contest *c);
+uint32_t seats_refused(const struct contest *c);
 
 /* The homes that are read, and beside them the other ones of slots that move. False: too few can be
  * reached. */

@@ -18,19 +18,6 @@ static void apply(struct asker *a, struct modify_base *base)
         modify_leave_trace(&a->change, base);
 }
 
-/* Decides what happens to one request. RECALL_WAIT ends the batch, unless the request has been marked as blocked. */
-static enum recall admit(struct updates *u, struct contest *c, struct asker *a,
-                         const struct modify_base *base)
-{
-    enum recall recall = recall_judge(c, a, base, !u->forgets);
-    a->blocked = (recall == RECALL_MAKE || recall == RECALL_WAIT) && modify_is_blocked(&a->change, base);
-    if (!a->blocked)
-        return recall;
-    if (recall == RECALL_MAKE)
-        recall_note_unapplied(c, a);
-    return RECALL_WAIT;
-}
-
 static void fill(struct updates *u, const struct step *at, struct contest *c, struct modify_base *base)
 {
     uint64_t made = 0;
@@ -39,8 +26,10 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
     while (next != &c->waiting && made < BATCH_MAX_BYTES && count < DEEDS_MAX) {
         struct asker *a = container_of(next, struct asker, link);
         next = next->next;
-        enum recall recall = admit(u, c, a, base);
-        if (a->blocked) {
+        enum recall recall = recall_judge(c, a, base, !u->forgets);
+        if ((recall == RECALL_MAKE || recall == RECALL_WAIT) && modify_is_blocked(&a->change, base)) {
+            if (recall == RECALL_MAKE)
+                recall_note_unapplied(c, a);
             waiter_block(u, at, c, a, &base->lock);
             continue;
         }

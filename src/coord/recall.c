@@ -102,7 +102,7 @@ static bool has_copy(const struct list *askers, struct stamp id)
 
 void recall_note_unapplied(const struct contest *c, struct asker *a)
 {
-    a->unapplied = !reads(a) && !is_lock_verb(a);
+    a->history = reads(a) || is_lock_verb(a) ? HISTORY_UNKNOWN : HISTORY_UNAPPLIED;
     a->unapplied_in = c->newest.stamp;
 }
 
@@ -110,8 +110,11 @@ void recall_carry_over(struct contest *c, struct stamp decided)
 {
     list_each (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
-        a->unapplied = a->unapplied && stamp_cmp(a->unapplied_in, c->base) == 0 &&
-                       !has_copy(&c->batch, a->stamp) && !has_copy(&c->gone, a->stamp);
+        if (a->history != HISTORY_UNAPPLIED)
+            continue;
+        if (stamp_cmp(a->unapplied_in, c->base) != 0 || has_copy(&c->batch, a->stamp) ||
+            has_copy(&c->gone, a->stamp))
+            a->history = HISTORY_UNKNOWN;
         a->unapplied_in = decided;
     }
 }
@@ -136,7 +139,8 @@ static enum recall judge_commit(const struct contest *c, struct asker *a, const 
 enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base,
                          bool all_recall)
 {
-    a->recalled = false; /* in a round that failed it may have been */
+    if (a->history == HISTORY_APPLIED) /* That was in a round that has failed. */
+        a->history = HISTORY_UNKNOWN;
     if (a->change.update.what == UPDATE_COMMIT)
         return judge_commit(c, a, base);
     if (reads(a) || is_lock_verb(a))
@@ -146,7 +150,8 @@ enum recall recall_judge(const struct contest *c, struct asker *a, const struct 
         return RECALL_WAIT;
     if (!is_late(a, c->newest.stamp))
         return RECALL_MAKE;
-    if (a->unapplied && stamp_cmp(a->unapplied_in, c->newest.stamp) == 0 && c->ballot.hlc >= a->least_hlc)
+    if (a->history == HISTORY_UNAPPLIED && stamp_cmp(a->unapplied_in, c->newest.stamp) == 0 &&
+        c->ballot.hlc >= a->least_hlc)
         return RECALL_MAKE;
     if (a->asked != c->serial)
         return RECALL_WAIT;
@@ -155,8 +160,10 @@ enum recall recall_judge(const struct contest *c, struct asker *a, const struct 
         return a->again || all_recall ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
     if (a->found.fate == DEED_NONE)
         return RECALL_MAKE;
-    a->recalled = modify_recall(&a->change, &a->found, &c->newest);
-    return a->recalled ? RECALL_DONE : RECALL_LOST;
+    if (!modify_recall(&a->change, &a->found, &c->newest))
+        return RECALL_LOST;
+    a->history = HISTORY_APPLIED;
+    return RECALL_DONE;
 }
 
 static void tell(const struct contest *c, const struct asker *a, struct deed *deeds, uint32_t *count)
@@ -164,7 +171,7 @@ static void tell(const struct contest *c, const struct asker *a, struct deed *de
     bool changed = a->change.status == KV_OK && !reads(a);
     if (is_lock_verb(a)) {
         *count += modify_outcome_deed(&a->change, &deeds[*count]);
-    } else if (a->recalled) {
+    } else if (a->history == HISTORY_APPLIED) {
         deeds[*count] = a->found;
         deeds[(*count)++].flags &= c->changes ? (uint8_t)~DEED_LAST : UINT8_MAX;
     } else if (changed || a->again) {

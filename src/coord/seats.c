@@ -1,6 +1,8 @@
 /* The acceptors of a Paxos round: which homes take part, and whether enough of them can still answer. */
 #include "coord/contest.h"
 #include "coord/coord.h"
+#include "kv_error.h"
+#include "model/causal.h"
 #include "model/majority.h"
 
 #define ISOLATED_PATIENCE_US UINT64_C(2000)
@@ -21,7 +23,8 @@ bool seats_take(struct updates *u, struct contest *c)
             c->extra = other;
             continue;
         }
-        c->seats[c->seat_count++] = (struct seat){.home = home, .other = other == home ? 0 : other};
+        c->seats[c->seat_count++] =
+            (struct seat){.home = home, .other = other == home ? 0 : other, .other_vote = VOTE_YES};
         if (!coord_peer_reachable(u->coord, home))
             continue;
         there++;
@@ -31,14 +34,92 @@ bool seats_take(struct updates *u, struct contest *c)
     return there >= c->needed;
 }
 
+uint32_t seats_granted(const struct contest *c)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->seat_count; i++)
+        count += c->seats[i].home_vote == VOTE_YES && c->seats[i].other_vote == VOTE_YES;
+    return count;
+}
+
+uint32_t seats_refused(const struct contest *c)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < c->seat_count; i++)
+        count += seat_refused(&c->seats[i]);
+    return count;
+}
+
+void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r)
+{
+    for (struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
+        if (s->home != member || s->home_vote == VOTE_YES)
+            continue;
+        recall_heard(c, r);
+        bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
+        s->home_vote = promised ? VOTE_YES : VOTE_FAILED;
+        s->held = r->row.stamp;
+        s->full = r->full;
+    }
+}
+
+static enum vote vote_of(int status)
+{
+    switch (status) {
+    case KV_OK: return VOTE_YES;
+    case KV_E_AGAIN:
+    case KV_E_OVERLOADED:
+    case KV_E_FULL: return VOTE_DENIED;
+    default: return VOTE_FAILED;
+    }
+}
+
+void seats_hear_ack(struct contest *c, uint32_t member, int status)
+{
+    for (struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
+        enum vote *vote = s->home == member ? &s->home_vote : &s->other_vote;
+        if ((s->home == member || s->other == member) && *vote != VOTE_YES)
+            *vote = vote_of(status);
+    }
+}
+
+static enum batch_effect effect_of(const struct contest *c)
+{
+    if (list_empty(&c->batch))
+        return EFFECT_EMPTY;
+    if (c->writes)
+        return EFFECT_WRITES;
+    if (row_is_absent(&c->result))
+        return EFFECT_READS_ABSENT;
+    return row_is_mergeable(&c->result) ? EFFECT_READS_STATE : EFFECT_READS;
+}
+
+struct prepared seats_summarize(const struct updates *u, const struct contest *c, uint32_t awaited)
+{
+    struct prepared p = {
+        .effect = effect_of(c),
+        .seats = c->seat_count,
+        .needed = c->needed,
+        .promised = seats_granted(c),
+        .awaited = awaited,
+        .stable = u->ring->value.phase == RING_STABLE,
+        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE,
+    };
+    for (const struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
+        p.agreeing += s->home_vote == VOTE_YES && stamp_cmp(s->held, c->newest.stamp) == 0;
+        p.full += s->full && !(c->result.flags & ROW_TOMBSTONE);
+    }
+    return p;
+}
+
 bool seats_awaited(struct updates *u, const struct step *at, const struct contest *c)
 {
     uint32_t hoped = 0;
     for (uint32_t i = 0; i < c->seat_count; i++) {
         const struct seat *s = &c->seats[i];
-        bool other_ok = c->phase == PHASE_PREPARE || s->other_ok;
-        hoped += !s->refused && (s->home_ok || coord_peer_awaited(u->coord, at->now, s->home)) &&
-                 (other_ok || coord_peer_awaited(u->coord, at->now, s->other));
+        hoped += !seat_refused(s) &&
+                 (s->home_vote == VOTE_YES || coord_peer_awaited(u->coord, at->now, s->home)) &&
+                 (s->other_vote == VOTE_YES || coord_peer_awaited(u->coord, at->now, s->other));
     }
     return hoped >= c->needed;
 }
@@ -67,7 +148,7 @@ void seats_note_isolation(struct updates *u, const struct step *at)
 bool seats_contested(const struct updates *u, const struct contest *c)
 {
     for (uint32_t i = 0; i < c->seat_count; i++)
-        if (c->seats[i].refused && coord_peer_reachable(u->coord, c->seats[i].home))
+        if (seat_refused(&c->seats[i]) && coord_peer_reachable(u->coord, c->seats[i].home))
             return true;
     return false;
 }

@@ -83,9 +83,9 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
     };
     for (uint32_t i = 0; i < c->seat_count; i++) {
         const struct seat *s = &c->seats[i];
-        classify(&round, s->home, s->home_ok && (wrote || stamp_cmp(s->held, row->stamp) == 0));
-        classify(&round, s->other, wrote && s->other_ok);
-        hopeless |= s->refused;
+        classify(&round, s->home, s->home_vote == VOTE_YES && (wrote || stamp_cmp(s->held, row->stamp) == 0));
+        classify(&round, s->other, wrote && s->other_vote == VOTE_YES);
+        hopeless |= seat_refused(s);
     }
     classify(&round, c->extra, false);
     hopeless |= c->extra != 0; /* The round has sent it nothing. */

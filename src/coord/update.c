@@ -8,7 +8,6 @@
 #include "coord/contest.h"
 #include "coord/coord.h"
 #include "kv_error.h"
-#include "model/causal.h"
 #include "model/id.h"
 
 /* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
@@ -75,14 +74,14 @@ static struct message *send(const struct contest *c, const struct step *at, uint
 
 static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
-    uint64_t us = c->goes_on ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
+    bool skipped_prepare = c->phase == PHASE_DECIDE && c->accept == ACCEPT_SINGLE;
+    uint64_t us = skipped_prepare ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
     if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
         us += (c->failures ? 4 : 2) *
               c->round_trip_us; /* a rival needs two round trips, and there may be several */
         if (u->rival_met)
             u->rival_met(u->node, c->token, c->round_trip_us);
     }
-    c->goes_on = false;
     c->failures++;
     u->counters.again++;
     c->phase = PHASE_PAUSE;
@@ -105,7 +104,6 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
     u->last_hlc = (at->hlc > u->last_hlc ? at->hlc : u->last_hlc) + 1;
     c->ballot = (struct stamp){u->last_hlc, u->origin};
     c->phase = PHASE_PREPARE;
-    c->lag = c->goes_on = false;
     u->counters.rounds++;
     row_release(&c->newest);
     c->newest = row_absent();
@@ -117,32 +115,32 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
         if (m)
             m->read =
                 (struct msg_read){.key = key, .promise = c->ballot, .deed_count = deed_count, .deeds = deeds};
-        c->seats[i].refused = !m;
+        c->seats[i].home_vote = m ? VOTE_PENDING : VOTE_FAILED;
     }
     await_answers(u, at, c);
 }
 
-/* False: it cannot be reached. What is sent all the same may come to another node, at an address that was this one's. */
-static bool write_to(const struct updates *u, const struct contest *c, const struct step *at, uint32_t member,
-                     const struct msg_write *w)
+/* An unreachable member is sent nothing, because another node may have taken over its address. */
+static enum vote write_to(const struct updates *u, const struct contest *c, const struct step *at,
+                          uint32_t member, const struct msg_write *w)
 {
     struct bytes key;
     struct message *m = coord_peer_reachable(u->coord, member) ? send(c, at, member, MSG_WRITE, &key) : NULL;
     if (!m)
-        return false;
+        return VOTE_FAILED;
     m->write = *w;
     m->write.key = key;
     m->write.row = row_ref(&c->result);
-    return true;
+    return VOTE_PENDING;
 }
 
-static void decide(struct updates *u, const struct step *at, struct contest *c)
+static void decide(struct updates *u, const struct step *at, struct contest *c, enum accept_kind kind)
 {
     c->result.stamp = c->ballot;
     c->result.flags |= ROW_UPDATED;
     c->tried[c->tried_count++ % TRIES_MAX] = c->ballot;
-    c->before = c->maybe;
-    c->maybe = true;
+    c->open_accepts++;
+    c->accept = kind;
     c->phase = PHASE_DECIDE;
     struct msg_write w = {.began_hlc = c->ballot.hlc};
     if (!u->forgets) {
@@ -152,10 +150,8 @@ static void decide(struct updates *u, const struct step *at, struct contest *c)
     }
     for (uint32_t i = 0; i < c->seat_count; i++) {
         struct seat *s = &c->seats[i];
-        s->home_ok = s->denied = false;
-        s->other_ok = s->other == 0;
-        s->refused = !write_to(u, c, at, s->home, &w);
-        s->refused |= s->other && !write_to(u, c, at, s->other, &w);
+        s->home_vote = write_to(u, c, at, s->home, &w);
+        s->other_vote = s->other ? write_to(u, c, at, s->other, &w) : VOTE_YES;
     }
     await_answers(u, at, c);
 }
@@ -165,15 +161,11 @@ static void decide(struct updates *u, const struct step *at, struct contest *c)
 static void restore(struct updates *u, const struct step *at, struct contest *c)
 {
     struct msg_write w = {.flags = WRITE_BACK, .began_hlc = c->ballot.hlc, .base = c->ballot};
-    c->restores = true;
-    c->before = c->maybe;
+    c->accept = ACCEPT_RESTORE;
     c->phase = PHASE_DECIDE;
     for (uint32_t i = 0; i < c->seat_count; i++) {
         struct seat *s = &c->seats[i];
-        s->home_ok = stamp_cmp(s->held, c->newest.stamp) == 0;
-        s->other_ok = true;
-        s->denied = false;
-        s->refused = !s->home_ok && !write_to(u, c, at, s->home, &w);
+        s->home_vote = stamp_cmp(s->held, c->newest.stamp) == 0 ? VOTE_YES : write_to(u, c, at, s->home, &w);
     }
     await_answers(u, at, c);
 }
@@ -224,9 +216,8 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
         contest_take_back(c);
         return false;
     }
-    c->goes_on = true;
     u->counters.single++;
-    decide(u, at, c);
+    decide(u, at, c, ACCEPT_SINGLE);
     return true;
 }
 
@@ -266,58 +257,51 @@ static void doubt(struct updates *u, const struct step *at, struct contest *c)
     list_each (it, &c->batch)
         container_of(it, struct asker, link)->again = true;
     c->repeats = true;
-    c->maybe = false;
+    c->open_accepts = 0;
 }
 
-/* A majority has promised. A row that changes gets a new stamp, and is another version to clients: so one that is there,
- * but not at enough of those that have answered, waits for the others, unless this is the `last` chance. If they lack it,
- * too, it is brought to them as it is. */
-static void prepared(struct updates *u, const struct step *at, struct contest *c, bool last)
+/* A batch that may have been accepted is proposed again as it is, unless another row has come between. */
+static void renew_batch(struct updates *u, const struct step *at, struct contest *c)
 {
-    uint32_t promised = 0, agree = 0, silent = 0, full = 0;
+    bool overtaken =
+        c->open_accepts && !contest_tried(c, c->newest.stamp) && stamp_cmp(c->newest.stamp, c->base) != 0;
+    MUTANT(update_blind, overtaken = false);
+    if (overtaken)
+        doubt(u, at, c);
+    if (!c->open_accepts)
+        contest_take_back(c);
+    if (list_empty(&c->batch)) {
+        c->open_accepts = c->tried_count = 0;
+        contest_apply(u, at, c);
+    }
+}
+
+/* A majority has promised. `awaited` is the number of acceptors whose replies are still worth waiting for. */
+static void prepared(struct updates *u, const struct step *at, struct contest *c, uint32_t awaited)
+{
     if (stamp_cmp(c->newest.stamp, c->ballot) >= 0) { /* a put whose clock was ahead */
         u->last_hlc = c->newest.stamp.hlc;
         pause(u, at, c);
         return;
     }
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        agree += c->seats[i].home_ok && stamp_cmp(c->seats[i].held, c->newest.stamp) == 0;
-        silent += !c->seats[i].home_ok && !c->seats[i].refused;
-        promised += c->seats[i].home_ok;
-        full += c->seats[i].full;
-    }
-    bool settled = agree >= c->needed && u->ring->value.phase == RING_STABLE;
-    bool overtaken =
-        c->maybe && !contest_tried(c, c->newest.stamp) && stamp_cmp(c->newest.stamp, c->base) != 0;
-    MUTANT(update_blind, overtaken = false);
-    if (overtaken)
-        doubt(u, at, c);
-    if (!c->maybe)
-        contest_take_back(c);
-    if (list_empty(&c->batch)) {
-        c->maybe = false;
-        c->tried_count = 0;
-        contest_apply(u, at, c);
-    }
-    if (list_empty(&c->batch)) {
+    renew_batch(u, at, c);
+    struct prepared replies = seats_summarize(u, c, awaited);
+    switch (prepared_next_step(&replies)) {
+    case NEXT_SKIP:
         keep_streak_for_holder(u, c, c->ballot);
         over(u, at, c, c->newest.stamp);
-    } else if (!c->writes && (settled || row_is_absent(&c->result))) {
-        succeed(u, at, c, &c->newest);
-    } else if (!c->writes && !last && agree < c->needed && agree + silent >= c->needed) {
-        c->lag = true;
+        break;
+    case NEXT_ANSWER: succeed(u, at, c, &c->newest); break;
+    case NEXT_LINGER:
+        c->phase = PHASE_LINGER;
         contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
-    } else if (!c->writes && !c->maybe && !c->restores && promised == c->seat_count &&
-               u->ring->value.phase == RING_STABLE) {
-        restore(u, at, c);
-    } else if (row_is_mergeable(&c->result)) {
-        succeed(u, at, c,
-                &c->newest); /* Nothing has changed, and a state cannot be written under the ballot. */
-    } else if (full > c->seat_count - c->needed && !(c->result.flags & ROW_TOMBSTONE)) {
-        update_fail_all(u, at, c, &c->batch, c->maybe ? KV_E_TIMEOUT : KV_E_OVERLOADED);
+        break;
+    case NEXT_RESTORE: restore(u, at, c); break;
+    case NEXT_REFUSE:
+        update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_OVERLOADED);
         over(u, at, c, c->ballot);
-    } else {
-        decide(u, at, c);
+        break;
+    case NEXT_ACCEPT: decide(u, at, c, ACCEPT_PREPARED); break;
     }
 }
 
@@ -394,26 +378,16 @@ static struct contest *contest_of(const struct updates *u, uint64_t id)
     return c && c->phase != PHASE_FREE && contest_id(c) == id ? c : NULL;
 }
 
-static void promised(struct contest *c, struct seat *s, const struct message *m)
-{
-    const struct msg_read_reply *r = &m->read_reply;
-    recall_heard(c, r);
-    s->refused = r->status != KV_OK || !r->promised || row_merge(&c->newest, &r->row, NULL) != KV_OK;
-    s->home_ok = !s->refused;
-    s->held = r->row.stamp;
-    s->full = r->full;
-}
-
 /* Too many have refused. When all have, and there is but one home a slot, nothing was accepted anywhere. */
 static void lose(struct updates *u, const struct step *at, struct contest *c)
 {
     uint32_t denied = 0, answered = 0;
     for (uint32_t i = 0; i < c->seat_count; i++) {
-        denied += c->seats[i].denied && !c->seats[i].other;
-        answered += c->seats[i].home_ok || c->seats[i].refused;
+        denied += c->seats[i].home_vote == VOTE_DENIED && !c->seats[i].other;
+        answered += c->seats[i].home_vote == VOTE_YES || seat_refused(&c->seats[i]);
     }
-    if (c->phase == PHASE_DECIDE && denied == c->seat_count)
-        c->maybe = c->before;
+    if (c->phase == PHASE_DECIDE && c->accept != ACCEPT_RESTORE && denied == c->seat_count)
+        c->open_accepts--;
     if (c->phase == PHASE_PREPARE || answered == c->seat_count)
         pause(u, at, c);
     else
@@ -426,31 +400,20 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
     bool reading = m->type == MSG_READ_REPLY;
     coord_peer_revive(u->coord, at->now, member);
     stragglers_answer(&u->stragglers, u->coord, at, member, m);
-    if (!c || c->phase != (reading ? PHASE_PREPARE : PHASE_DECIDE))
+    if (!c || c->phase <= PHASE_PAUSE || reading == (c->phase == PHASE_DECIDE))
         return;
-    uint32_t ok = 0, hopeless = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        struct seat *s = &c->seats[i];
-        if (reading && s->home == member && !s->home_ok)
-            promised(c, s, m);
-        else if (!reading && (s->home == member || s->other == member) && m->write_ack.status != KV_OK) {
-            s->refused = true;
-            s->denied = m->write_ack.status == KV_E_AGAIN || m->write_ack.status == KV_E_OVERLOADED ||
-                        m->write_ack.status == KV_E_FULL;
-        } else if (!reading && s->home == member)
-            s->home_ok = true;
-        else if (!reading && s->other == member)
-            s->other_ok = true;
-        ok += s->home_ok && (reading || s->other_ok) && !s->refused;
-        hopeless += s->refused;
-    }
-    MUTANT(update_minority, ok *= c->needed);
-    if (ok >= c->needed) {
-        if (reading)
-            prepared(u, at, c, false);
-        else
-            succeed(u, at, c, &c->result);
-    } else if (hopeless > c->seat_count - c->needed)
+    if (reading)
+        seats_hear_promise(c, member, &m->read_reply);
+    else
+        seats_hear_ack(c, member, m->write_ack.status);
+    uint32_t granted = seats_granted(c), refused = seats_refused(c),
+             silent = c->seat_count - granted - refused;
+    MUTANT(update_minority, granted *= c->needed);
+    if (granted >= c->needed && reading)
+        prepared(u, at, c, silent);
+    else if (granted >= c->needed)
+        succeed(u, at, c, &c->result);
+    else if (refused > c->seat_count - c->needed)
         lose(u, at, c);
 }
 
@@ -469,7 +432,7 @@ static void silence(struct updates *u, const struct step *at, struct contest *c)
         update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
     /* A coordinator on the majority's side can find out what became of the batch, so the clients should go there. */
     if (c->phase == PHASE_PREPARE && isolated && u->recalls)
-        update_fail_all(u, at, c, &c->batch, c->maybe ? KV_E_TIMEOUT : KV_E_UNAVAILABLE);
+        update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_UNAVAILABLE);
     if (c->count)
         pause(u, at, c);
     else
@@ -489,8 +452,8 @@ void updates_tick(struct updates *u, const struct step *at)
             waiters_park(u, at, c);
         else if (c->phase <= PHASE_PAUSE)
             prepare(u, at, c);
-        else if (c->phase == PHASE_PREPARE && c->lag)
-            prepared(u, at, c, true);
+        else if (c->phase == PHASE_LINGER)
+            prepared(u, at, c, 0);
         else
             silence(u, at, c);
     }

@@ -12,11 +12,12 @@ static void name_homes(const struct updates *u, const struct contest *c, struct 
     for (uint32_t i = 0; lines && i < c->seat_count; i++) {
         const struct seat *s = &c->seats[i];
         bool reachable = coord_peer_reachable(u->coord, s->home);
-        if (s->home_ok || !reachable || (c->phase > PHASE_PAUSE && !s->refused))
-            lines[out->trace_count++] = (struct trace_line){.kind = (uint8_t)(s->home_ok  ? TRACE_ANSWER
-                                                                              : reachable ? TRACE_ASK
-                                                                                          : TRACE_SKIP),
-                                                            .member = s->home};
+        if (s->home_vote == VOTE_YES || !reachable || (c->phase > PHASE_PAUSE && !seat_refused(s)))
+            lines[out->trace_count++] =
+                (struct trace_line){.kind = (uint8_t)(s->home_vote == VOTE_YES ? TRACE_ANSWER
+                                                      : reachable              ? TRACE_ASK
+                                                                               : TRACE_SKIP),
+                                    .member = s->home};
     }
     out->trace = lines;
 }
@@ -33,7 +34,7 @@ static struct msg_response *answer(struct updates *u, const struct step *at, str
         status = KV_E_TIMEOUT; /* this time nothing was done */
     owned.flags &= (uint8_t)~ROW_UPDATED;
     for (uint32_t i = 0; i < c->seat_count; i++)
-        acked += c->seats[i].home_ok;
+        acked += c->seats[i].home_vote == VOTE_YES;
     m->response = (struct msg_response){
         .status = status,
         .asked = (uint8_t)c->seat_count,
@@ -102,7 +103,8 @@ void update_answer_batch(struct updates *u, const struct step *at, struct contes
         reply_result(u, at, c, container_of(c->batch.next, struct asker, link), stamp);
     contest_forget_gone(c);
     c->tried_count = c->failures = 0;
-    c->maybe = c->restores = false;
+    c->open_accepts = 0;
+    c->accept = ACCEPT_NONE;
     row_release(&c->result);
     c->result = row_absent();
 }
@@ -122,7 +124,7 @@ void update_expire(struct updates *u, const struct step *at, struct contest *c)
             struct asker *a = container_of(it, struct asker, link);
             if (waiter_expire(u, at, c, a) || a->deadline_us > at->now.mono_us)
                 continue;
-            if (!i || !c->maybe) {
+            if (!i || !c->open_accepts) {
                 update_refuse(u, at, c, a, KV_E_UNAVAILABLE);
                 continue;
             }

@@ -67,13 +67,12 @@ static void count_waiter(struct updates *u, struct asker *a)
         }
     }
     ++*count;
-    a->counted = true;
 }
 
 void waiter_uncount(struct updates *u, struct asker *a)
 {
-    uint32_t *count = a->counted ? map_get(&u->waiting_by_conn, a->from.conn) : NULL;
-    a->counted = false;
+    uint32_t *count = a->wait != WAIT_NEVER ? map_get(&u->waiting_by_conn, a->from.conn) : NULL;
+    a->wait = WAIT_NEVER;
     if (count && --*count == 0)
         free(map_remove(&u->waiting_by_conn, a->from.conn));
 }
@@ -108,16 +107,18 @@ void waiter_block(struct updates *u, const struct step *at, struct contest *c, s
         update_refuse(u, at, c, a, KV_E_BUSY);
         return;
     }
-    u->counters.lock_waits += !a->change.waited;
-    a->change.waited = true;
-    if (!a->counted)
+    if (a->wait == WAIT_NEVER) {
+        u->counters.lock_waits++;
         count_waiter(u, a);
+    }
+    a->wait = WAIT_BLOCKED;
+    a->change.waited = true;
     waiter_expire(u, at, c, a);
 }
 
 bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
 {
-    if (!a->blocked || at->now.mono_us < give_up_us(c, a))
+    if (a->wait != WAIT_BLOCKED || at->now.mono_us < give_up_us(c, a))
         return false;
     u->counters.lock_wait_timeouts++;
     update_refuse(u, at, c, a, KV_E_BUSY);
@@ -126,14 +127,17 @@ bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, 
 
 void waiters_unblock(struct contest *c)
 {
-    list_each (it, &c->waiting)
-        container_of(it, struct asker, link)->blocked = false;
+    list_each (it, &c->waiting) {
+        struct asker *a = container_of(it, struct asker, link);
+        if (a->wait == WAIT_BLOCKED)
+            a->wait = WAIT_RESUMED;
+    }
 }
 
 bool waiters_all_blocked(const struct contest *c)
 {
     list_each (it, &c->waiting)
-        if (!container_of(it, struct asker, link)->blocked)
+        if (container_of(it, struct asker, link)->wait != WAIT_BLOCKED)
             return false;
     return true;
 }
@@ -155,7 +159,8 @@ void waiters_dismiss_client(struct updates *u, const struct step *at, struct con
 {
     list_each_safe (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
-        if (a->blocked && a->change.update.what == UPDATE_LOCK && a->change.lock.txn.origin == origin)
+        if (a->wait == WAIT_BLOCKED && a->change.update.what == UPDATE_LOCK &&
+            a->change.lock.txn.origin == origin)
             update_turn_away(u, at, c, a, KV_E_AGAIN);
     }
 }

@@ -1,0 +1,39 @@
+/* What a proposer does once a majority has promised and the batch has been applied to the newest row. The decision is a
+ * pure function of the replies and the result. */
+#ifndef COORD_PREPARED_H
+#define COORD_PREPARED_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum batch_effect {
+    EFFECT_EMPTY,        /* No request could proceed. */
+    EFFECT_READS_ABSENT, /* No replica has a row, and the batch creates none. */
+    EFFECT_READS_STATE,  /* The batch only reads a mergeable row, which cannot be written under a ballot. */
+    EFFECT_READS,
+    EFFECT_WRITES,
+};
+
+struct prepared {
+    enum batch_effect effect;
+    uint32_t seats, needed;
+    uint32_t promised;
+    uint32_t agreeing; /* The acceptors that have promised and hold the newest row. */
+    uint32_t awaited;  /* The silent acceptors that are still worth waiting for. */
+    uint32_t full;     /* The acceptors that have no room for the result. */
+    bool stable;       /* The ring is not changing. */
+    bool restorable;   /* The newest row may be sent again under its own stamp. */
+};
+
+enum next_step {
+    NEXT_SKIP,
+    NEXT_ANSWER, /* The newest row is decided already. */
+    NEXT_LINGER,
+    NEXT_RESTORE,
+    NEXT_REFUSE, /* Too many disks are full. */
+    NEXT_ACCEPT,
+};
+
+enum next_step prepared_next_step(const struct prepared *p);
+
+#endif
