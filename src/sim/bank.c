@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "sim/bank_state.h"
+#include "sim/ordering.h"
 
 #define MISHAP_EVERY    10u /* operations */
 #define DUPLICATE_EVERY 12u /* requests */
@@ -105,6 +106,7 @@ void bank_reconnect(struct bank_client *c)
 {
     sim_kv_destroy(c->kv);
     c->kv = sim_kv_create(c->bank->sim);
+    sim_kv_place(c->kv, c->place);
     sim_kv_tap(c->kv, on_request_sent, c);
 }
 
@@ -121,8 +123,14 @@ void bank_operation_ended(struct bank_client *c, bool ok)
     b->counts.ok += ok;
     if (!ok)
         c->plan = BANK_NO_PLAN;
+    sim_schedule(s, &c->timer, s->now_us + b->mix->pause_us(c));
+}
+
+static uint64_t pause_us(struct bank_client *c)
+{
+    struct sim *s = c->bank->sim;
     bool at_once = c->plan && sim_between(s, 0, 3) > 0;
-    sim_schedule(s, &c->timer, s->now_us + sim_between(s, 1, at_once ? 1 : 2 * b->gap_us + 1));
+    return sim_between(s, 1, at_once ? 1 : 2 * c->bank->gap_us + 1);
 }
 
 static void fire_mishap(struct sim *s, struct sim_timer *t)
@@ -152,14 +160,13 @@ static void fire_client(struct sim *s, struct sim_timer *t)
         c->mishap = sim_between(s, 0, 1) ? BANK_CRASH : BANK_PAUSE;
         c->mishap_after = (uint32_t)sim_between(s, 1, 7);
     }
-    bank_begin_any(c);
+    b->mix->begin_any(c);
 }
 
-struct bank *bank_create(struct sim *s, uint32_t ops, uint64_t us, bool calm)
+struct bank *bank_create_clients(struct sim *s, const struct bank_mix *mix, uint32_t ops, bool calm)
 {
     struct bank *b = sim_must(calloc(1, sizeof *b));
-    *b = (struct bank){
-        .sim = s, .faulty = !calm, .left = ops, .gap_us = ops ? us * BANK_CLIENTS / ops / 2 : 0};
+    *b = (struct bank){.sim = s, .faulty = !calm, .left = ops, .mix = mix};
     list_init(&b->duplicates);
     for (struct bank_client *c = b->clients; c < b->clients + BANK_CLIENTS; c++) {
         *c = (struct bank_client){.bank = b,
@@ -168,6 +175,15 @@ struct bank *bank_create(struct sim *s, uint32_t ops, uint64_t us, bool calm)
         bank_reconnect(c);
         sim_schedule(s, &c->timer, s->now_us + 1);
     }
+    return b;
+}
+
+struct bank *bank_create(struct sim *s, uint32_t ops, uint64_t us, bool calm)
+{
+    static const struct bank_mix MIX = {bank_begin_any, bank_begin_audit, bank_begin_hot_write, pause_us,
+                                        bank_judge};
+    struct bank *b = bank_create_clients(s, &MIX, ops, calm);
+    b->gap_us = ops ? us * BANK_CLIENTS / ops / 2 : 0;
     if (s->config.topology != TOPOLOGY_CENTRAL) {
         b->watcher = sim_kv_create(s);
         sim_kv_follow(b->watcher, &(struct client_following){bytes_str(BANK_PREFIX), 0, bank_on_event, b});
@@ -187,6 +203,7 @@ void bank_destroy(struct bank *b)
     sim_kv_destroy(b->watcher);
     list_each_safe (it, &b->duplicates)
         free_duplicate(b->sim, container_of(it, struct duplicate, link));
+    ordering_destroy(b->ordering);
     free(b->ops);
     free(b->atomic);
     free(b);

@@ -10,7 +10,6 @@
 #define LONG_KEY         (BANK_FIRST_DUTY + 1)
 #define LONG_VALUE_BYTES 600u /* Long enough to be compressed. */
 #define ITEM_TURN_US     UINT64_C(4000000)
-#define PATIENT_MS       40000u
 
 /* A transaction under construction. */
 struct draft {
@@ -414,7 +413,7 @@ void bank_on_event(const struct kv_event *e, void *bank)
 static void submit_single(struct bank_client *c, uint32_t key, struct client_order order)
 {
     struct kv_request request = order.request ? *order.request : (struct kv_request){0};
-    request.timeout_ms = c->bank->faulty ? 0 : PATIENT_MS;
+    request.timeout_ms = c->bank->faulty ? 0 : BANK_PATIENT_MS;
     order.request = &request;
     c->key = key;
     order.key = bytes_str(order.op == CLIENT_SCAN ? BANK_PREFIX : bank_keys[key]);

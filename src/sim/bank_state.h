@@ -12,6 +12,7 @@
 #define BANK_FIRST_DUTY BANK_ACCOUNTS
 #define BANK_FIRST_ITEM (BANK_FIRST_DUTY + 2)
 #define BANK_KEYS       SERIAL_KEYS_MAX
+#define BANK_PATIENT_MS 40000u
 
 enum bank_plan { BANK_NO_PLAN, BANK_TRANSFER, BANK_GUARDED_WRITE };
 enum bank_mishap { BANK_NO_MISHAP, BANK_CRASH, BANK_PAUSE };
@@ -25,6 +26,7 @@ struct bank_value {
 struct bank_client {
     struct bank *bank;
     struct sim_kv *kv;
+    uint32_t place; /* See sim_kv_place. */
     struct sim_timer timer;
     bool busy, committed;
     uint32_t op; /* The number of the pending operation, or 0 if it is a plain read. */
@@ -39,7 +41,18 @@ struct bank_client {
     struct sim_timer mishap_timer;
 };
 
+/* What the clients do, and how their history is judged. */
+struct bank_mix {
+    void (*begin_any)(struct bank_client *c);
+    void (*begin_audit)(struct bank_client *c);
+    void (*begin_hot_write)(struct bank_client *c);
+    uint64_t (*pause_us)(struct bank_client *c); /* Between two operations. */
+    void (*judge)(struct run *r, uint64_t expiry_error_us);
+};
+
 struct bank {
+    const struct bank_mix *mix;
+    struct ordering *ordering; /* NULL unless the clients run the workload of sim/ordering.h. */
     struct sim *sim;
     struct bank_client clients[BANK_CLIENTS];
     struct sim_kv *watcher;
@@ -62,6 +75,7 @@ struct bank {
 extern const char *const bank_keys[BANK_KEYS];
 
 /* bank.c */
+struct bank *bank_create_clients(struct sim *s, const struct bank_mix *mix, uint32_t ops, bool calm);
 uint32_t bank_key_number(struct bytes key); /* BANK_KEYS for a key of another workload. */
 void bank_operation_ended(struct bank_client *c, bool ok);
 void bank_reconnect(struct bank_client *c);
@@ -73,5 +87,8 @@ void bank_begin_any(struct bank_client *c);
 void bank_begin_audit(struct bank_client *c);     /* A consistent read of all keys. */
 void bank_begin_hot_write(struct bank_client *c); /* A transaction that no condition can abort. */
 void bank_on_event(const struct kv_event *event, void *bank);
+
+/* bank_verdict.c */
+void bank_judge(struct run *r, uint64_t expiry_error_us);
 
 #endif

@@ -1,4 +1,5 @@
 /* The invariants of the bank workload that are checked after all faults have ended. */
+#include "model/causal.h"
 #include "sim/bank_state.h"
 #include "sim/run_internal.h"
 
@@ -20,18 +21,22 @@ static void await_operations(struct run *r)
         run_violated(r, "bounded", "%u operations of the bank have not ended", r->bank->counts.pending);
 }
 
-/* Only the newest row of a key counts. An older lock on one replica has lost to that row, and blocks nobody. */
+/* Only the merge of a key's rows counts. An older lock on one replica loses in the merge, and blocks nobody. */
 static uint32_t locked_key(const struct run *r)
 {
     for (uint32_t key = 0; key < BANK_KEYS; key++) {
-        const struct row *newest = NULL;
+        struct row merged = row_absent();
         for (uint32_t i = 1; i <= r->nodes; i++) {
             bool member = sim_node(r->sim, i) && sim_member(r->sim, i);
             const struct row *row =
                 member ? sim_store_row(sim_store(r->sim, i), bytes_str(bank_keys[key])) : NULL;
-            newest = row && (!newest || row_wins(row, newest)) ? row : newest;
+            enum merge_result result;
+            if (row)
+                KV_ASSERT(row_merge(&merged, row, &result) == KV_OK);
         }
-        if (newest && row_is_locked(newest))
+        bool locked = row_is_locked(&merged);
+        row_release(&merged);
+        if (locked)
             return key;
     }
     return BANK_KEYS;
@@ -76,12 +81,11 @@ static void verify_progress(struct run *r, void (*begin)(struct bank_client *c),
                      failing);
 }
 
-static void verify_history(struct run *r)
+void bank_judge(struct run *r, uint64_t expiry_error_us)
 {
     const struct bank *b = r->bank;
-    uint64_t skew_us = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000;
     struct serial_verdict v =
-        serial_check(&(struct serial_history){b->ops, b->judged_count, skew_us + CLOCK_SLACK_US});
+        serial_check(&(struct serial_history){b->ops, b->judged_count, expiry_error_us});
     r->result->judged += v.judged;
     if (b->invariant) {
         observe_violation(r->sim, b->invariant, bytes_str(bank_keys[b->violated_key]), 0, 0);
@@ -102,8 +106,9 @@ void run_verify_bank(struct run *r)
     if (!run_failed(r))
         verify_unlocked(r);
     if (!run_failed(r))
-        verify_progress(r, bank_begin_audit, 1);
+        verify_progress(r, r->bank->mix->begin_audit, 1);
     if (!run_failed(r))
-        verify_progress(r, bank_begin_hot_write, BANK_CLIENTS);
-    verify_history(r);
+        verify_progress(r, r->bank->mix->begin_hot_write, BANK_CLIENTS);
+    uint64_t skew_us = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000;
+    r->bank->mix->judge(r, skew_us + CLOCK_SLACK_US);
 }

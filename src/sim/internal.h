@@ -43,6 +43,7 @@ struct end {
     uint32_t node;   /* 0: a client's */
     uint64_t serial; /* of the process */
     uint32_t client;
+    uint32_t place;    /* of a client, as for sim_kv_place */
     uint32_t party;    /* of a client, as sim/observer.h numbers it */
     struct sim_kv *kv; /* libkv's; NULL: a caller's */
     uint32_t member;   /* dialler only: how its core calls the other end */
@@ -52,6 +53,12 @@ struct end {
     struct list held;                 /* packets towards this end that a cut link keeps back */
     uint64_t held_since_us;
 };
+
+/* The node whose links decide whether this end is cut off. */
+static inline uint32_t end_place(const struct end *e)
+{
+    return e->node ? e->node : e->place;
+}
 
 struct sim_conn {
     struct list link;

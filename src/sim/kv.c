@@ -11,7 +11,7 @@
 struct sim_kv {
     struct sim *sim;
     struct client *core;
-    uint32_t party;
+    uint32_t party, place;
     struct sim_timer tick;
     uint64_t steps;
     struct core_pool cores; /* of its own machine */
@@ -45,11 +45,11 @@ static void fire_dial(struct sim *s, struct sim_timer *t)
     if (kv->dials[d.slot] != d.dial)
         return;
     struct process *to = process_at(s, &d.addr);
-    if (!to || net_stalls(s, 0, to->index) || net_stalls(s, to->index, 0)) {
+    if (!to || net_stalls(s, kv->place, to->index) || net_stalls(s, to->index, kv->place)) {
         client_lost(kv->core, s->now_us, d.slot, "refused");
     } else {
-        kv->conns[d.slot] =
-            net_connect(s, (struct end){.kv = kv, .party = kv->party, .member = d.slot}, to->index);
+        kv->conns[d.slot] = net_connect(
+            s, (struct end){.kv = kv, .party = kv->party, .place = kv->place, .member = d.slot}, to->index);
         client_connected(kv->core, s->now_us, d.slot);
     }
     pump(kv);
@@ -288,6 +288,11 @@ bool sim_kv_inject(struct sim_kv *kv, const struct message *m)
     if (count > 0)
         net_send(kv->sim, kv->conns[slots[sim_between(kv->sim, 0, count - 1)]], 0, m);
     return count > 0;
+}
+
+void sim_kv_place(struct sim_kv *kv, uint32_t node)
+{
+    kv->place = node;
 }
 
 void sim_kv_pause(struct sim_kv *kv, uint64_t us)

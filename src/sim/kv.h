@@ -33,6 +33,9 @@ bool sim_kv_inject(struct sim_kv *kv, const struct message *m);
 /* For `us`, the handle receives nothing and its timers do not fire, as after SIGSTOP. */
 void sim_kv_pause(struct sim_kv *kv, uint64_t us);
 
+/* The handle is cut off wherever `node` is; 0 stands for the links of all other clients. It must not have been used yet. */
+void sim_kv_place(struct sim_kv *kv, uint32_t node);
+
 /* Confines the handle to a data centre. It must not have been used yet. */
 void sim_kv_set_datacenter(struct sim_kv *kv, const char *name);
 void sim_kv_stop_after(struct sim_kv *kv, enum kv_txn_step step); /* See kv_txn_stop_after. */

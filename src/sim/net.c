@@ -315,9 +315,9 @@ static void fire_look(struct sim *s, struct sim_timer *t)
     if (process_defers(s, e->node, t, 0))
         return;
     free(l);
-    uint32_t from = c->ends[1 - to].node;
-    if (net_stalls(s, from, e->node)) {
-        if (s->now_us - e->held_since_us > SIM_HOLD_LIMIT_US && !sim_link(s, from, e->node)->patient)
+    uint32_t from = end_place(&c->ends[1 - to]);
+    if (net_stalls(s, from, end_place(e))) {
+        if (s->now_us - e->held_since_us > SIM_HOLD_LIMIT_US && !sim_link(s, from, end_place(e))->patient)
             break_off(s, c);
         if (end_lives(s, e))
             look_again(s, c, to);
@@ -356,14 +356,14 @@ static void fire_packet(struct sim *s, struct sim_timer *t)
 {
     struct packet *p = (struct packet *)t;
     struct end *e = &p->conn->ends[p->to];
-    uint32_t from = p->conn->ends[1 - p->to].node;
+    uint32_t from = end_place(&p->conn->ends[1 - p->to]);
     if (process_defers(s, e->node, t, arrival_cost_ns(s, e)) || client_defers(s, e, p))
         return;
-    if (list_empty(&e->held) && !net_stalls(s, from, e->node)) {
+    if (list_empty(&e->held) && !net_stalls(s, from, end_place(e))) {
         arrive(s, p);
         return;
     }
-    s->tally.counts[net_is_cut(s, from, e->node) ? TALLY_CUT_STREAM : TALLY_CLOGGED]++;
+    s->tally.counts[net_is_cut(s, from, end_place(e)) ? TALLY_CUT_STREAM : TALLY_CLOGGED]++;
     if (list_empty(&e->held)) {
         e->held_since_us = s->now_us;
         look_again(s, p->conn, p->to);

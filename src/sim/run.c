@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "sim/ordering.h"
 #include "sim/run_internal.h"
 
 #define FORM_LIMIT_US UINT64_C(60000000)
@@ -14,12 +15,14 @@
 #define CAUSAL_PARTITIONS 16u
 
 #define LOSSY_BANK_EVERY 8u /* One bank run in this many may lose acknowledged commits. */
+#define WATCHED_EVERY    5u /* Watchers are costly, so only one ordering run in this many has them. */
 
 const char *const run_invariants[] = {
-    "formed",  "alive",    "members",  "ring",     "converged", "placed",  "settled",  "crossed", "purged",
-    "risen",   "stamped",  "bounded",  "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
-    "updated", "followed", "served",   "health",   "siblings",  "counted", "add_wins", "dots",    "pruned",
-    "session", "serial",   "isolated", "unlocked", "local",     "filled",  "scenario", NULL};
+    "formed",   "alive",   "members", "ring",     "converged", "placed",   "settled",  "crossed",
+    "purged",   "risen",   "stamped", "bounded",  "clock",     "durable",  "own",      "linear",
+    "absent",   "scanned", "updated", "followed", "served",    "health",   "siblings", "counted",
+    "add_wins", "dots",    "pruned",  "session",  "serial",    "isolated", "unlocked", "fresh",
+    "marked",   "merged",  "kept",    "local",    "filled",    "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -53,9 +56,13 @@ const char *const run_invariant_texts[] = {
     "no dot names two operations, and no causal put has two dots",
     "after all faults have ended, long version vectors are pruned, in runs with a short grace period",
     "a session never gets an older version than it has read or written, and can read again after all faults",
-    "transactions, conditional writes and strict gets are strictly serializable",
+    "transactions, conditional writes, ordered puts and strict gets are strictly serializable",
     "a plain get, a scan or a watcher never sees a lock, or a write of a transaction that has not committed",
     "after all faults have ended, the nodes remove all locks, and every client can commit a transaction",
+    "a plain read that can reach a majority returns the latest ordered write or a newer one",
+    "an ordered put is on a majority of the replicas, and a put is unordered only for a reason",
+    "an unordered put never replaces an ordered write or delete that has a later timestamp",
+    "only a write with a later timestamp discards a put; a lock or an aborted transaction never does",
     "a local quorum counts only replicas in its own data centre, and never waits for another one",
     "while replicas are added and removed, none is read that lacks a key which all replicas had",
     "the expectations of a scenario hold",
@@ -79,6 +86,8 @@ void run_violated(struct run *r, const char *invariant, const char *format, ...)
 
 struct run_size run_default_size(enum run_workload workload)
 {
+    if (workload == WORKLOAD_ORDERING)
+        return (struct run_size){400, 16};
     if (workload == WORKLOAD_SESSION || workload == WORKLOAD_BANK)
         return (struct run_size){600, 25};
     return workload == WORKLOAD_CAUSAL ? (struct run_size){300, 25} : (struct run_size){1200, 45};
@@ -170,13 +179,17 @@ static void suffer(struct run *r)
         r->sessions = sessions_create(r->sim, r->config->ops, us);
     else if (!plan && r->config->workload == WORKLOAD_BANK)
         r->bank = bank_create(r->sim, r->config->ops, us, r->calm);
+    else if (!plan && r->config->workload == WORKLOAD_ORDERING)
+        r->bank = ordering_create(r->sim, r->config->ops, us, r->calm);
     else if (!plan && !plain)
         mergeable_begin(run_mergeable(r), r->config->ops, us);
     else if (!plan)
         workload_begin(r->workload);
     if (r->repairs && plain) /* Without anti-entropy, health promises nothing. */
         r->sim->health = health_judge_create(r->sim);
-    if (!plan && (plain || r->bank) && r->config->topology != TOPOLOGY_CENTRAL) {
+    bool watched =
+        r->config->workload == WORKLOAD_ORDERING ? r->config->seed % WATCHED_EVERY == 0 : plain || r->bank;
+    if (!plan && watched && r->config->topology != TOPOLOGY_CENTRAL) {
         r->followed = followed_create(r->sim, us);
         plan_append(r->config->record, (struct plan_step){.at_us = sim_now_us(r->sim), .action = PLAN_WATCH});
     }
@@ -220,6 +233,19 @@ static void spare_commits(struct run *r, struct sim_config *world)
         world->sync = SIM_SYNC_ALWAYS;
 }
 
+/* Wrong clocks and network partitions are what reorders writes, so the ordering workload gets more of them. */
+static void vary_ordering(struct run *r, struct sim_config *world, struct prng *prng)
+{
+    static const uint32_t FACTORS[] = {3, 3, 3, 3, 4, 5};
+    uint32_t factor = FACTORS[prng_below(prng, sizeof FACTORS / sizeof *FACTORS)];
+    if (factor <= r->founders && !r->config->datacenters)
+        world->replicas = factor;
+    if (r->result->classes)
+        r->result->classes |=
+            r->config->classes & (FAULT_BIT(OFFSET) | FAULT_BIT(PARTITION)) & (uint32_t)prng_u64(prng);
+    spare_commits(r, world);
+}
+
 static void lost(struct bytes key, bool wiped, void *arg)
 {
     const struct run *r = arg;
@@ -227,6 +253,7 @@ static void lost(struct bytes key, bool wiped, void *arg)
         workload_lost(r->workload, key, wiped);
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
+    ordering_lost(r->bank, key);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
     if (r->sessions)
@@ -239,10 +266,11 @@ static void lost(struct bytes key, bool wiped, void *arg)
         health_judge_lost(r->sim->health, key);
 }
 
-/* Repair refills a damaged store, so only the checkers of mergeable keys, sessions and sites count damage as a loss. */
+/* Repair refills a damaged store, so only the checkers of unordered puts, mergeable keys, sessions and sites count damage as a loss. */
 static void torn(struct bytes key, void *arg)
 {
     const struct run *r = arg;
+    ordering_lost(r->bank, key);
     if (r->mergeable)
         mergeable_lost(r->mergeable, key);
     if (r->sessions)
@@ -350,6 +378,8 @@ static void set_up(struct run *r)
     };
     if (config->workload == WORKLOAD_BANK && !config->scenario)
         spare_commits(r, &world);
+    if (config->workload == WORKLOAD_ORDERING && !config->scenario)
+        vary_ordering(r, &world, &prng);
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);
     if (r->calm)

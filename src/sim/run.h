@@ -16,6 +16,7 @@
  *     followed   who follows is told what there is          served     without faults no request fails
  *     durable, own, linear, absent: of what clients saw, in check_history.h
  *     serial, isolated, unlocked: of transactions, in bank.h
+ *     fresh, marked, merged, kept: of plain writes among the others, in ordering.h
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     local, filled: of data centres, in sites_load.h
@@ -30,10 +31,11 @@
 struct scenario;
 
 enum run_workload {
-    WORKLOAD_PLAIN,   /* sim/workload.h */
-    WORKLOAD_CAUSAL,  /* sim/mergeable.h */
-    WORKLOAD_SESSION, /* sim/sessions.h */
-    WORKLOAD_BANK,    /* sim/bank.h */
+    WORKLOAD_PLAIN,    /* sim/workload.h */
+    WORKLOAD_CAUSAL,   /* sim/mergeable.h */
+    WORKLOAD_SESSION,  /* sim/sessions.h */
+    WORKLOAD_BANK,     /* sim/bank.h */
+    WORKLOAD_ORDERING, /* sim/ordering.h */
 };
 
 /* The size of a run unless the user chooses another. */

@@ -196,6 +196,12 @@ static uint32_t most_urgent(const struct search *s, const struct level *level)
     return best;
 }
 
+static bool must_wait(const struct search *s, uint32_t number)
+{
+    uint32_t after = op_of(s, number)->after;
+    return after && op_of(s, after)->outcome == SERIAL_DONE && s->marks[after].open;
+}
+
 static uint32_t next_runnable(const struct search *s, const struct level *level, uint32_t after,
                               struct state *out)
 {
@@ -203,7 +209,7 @@ static uint32_t next_runnable(const struct search *s, const struct level *level,
     for (uint32_t n = after ? after + 1 : level->first_open;
          n <= s->history->count && op_of(s, n)->start_us <= by_us; n++) {
         *out = level->state;
-        if (s->marks[n].open && run(s, n, out) == SERIAL_KEYS_MAX)
+        if (s->marks[n].open && !must_wait(s, n) && run(s, n, out) == SERIAL_KEYS_MAX)
             return n;
     }
     return 0;
@@ -278,6 +284,8 @@ static void find_order(struct search *s, uint32_t length)
             }
             if (depth == 0 || map_count(&s->visited) > STATES_MAX) {
                 s->verdict = dead_end;
+                if (depth > 0)
+                    s->verdict.what = "fits into no serial order that was tried before the search gave up";
                 return;
             }
             set_open(s, s->levels[--depth].op, true);

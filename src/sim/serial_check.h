@@ -25,6 +25,7 @@ struct serial_op {
     uint64_t start_us, end_us;
     uint64_t glimpsed_us; /* When a plain read or a watcher first saw one of its values; 0: never. */
     uint64_t ttl_us;
+    uint32_t after; /* An overlapping operation that comes first if it is SERIAL_DONE; 0: none. */
     uint32_t
         reads[SERIAL_KEYS_MAX]; /* The writer that was seen, SERIAL_ABSENT, or 0 if the key was not read. */
     uint8_t writes[SERIAL_KEYS_MAX]; /* enum serial_write */

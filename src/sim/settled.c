@@ -21,7 +21,7 @@ const struct row *settled_row(struct sim *s, struct bytes key, struct bytes valu
 static bool misses(struct sim *s, uint32_t node, struct bytes key, struct stamp stamp)
 {
     const struct row *row = sim_store_row(sim_store(s, node), key);
-    return (!row || stamp_cmp(row->stamp, stamp) < 0) && !sim_torn(s, node, key);
+    return (!row || stamp_cmp(row_visible_stamp(row), stamp) < 0) && !sim_torn(s, node, key);
 }
 
 /* Of the homes before a change, or those after it, a majority misses it, and could answer without it. One whose disk

@@ -360,6 +360,10 @@ static void merge_row(struct sim_store *st, struct bytes key, const struct row *
                 result == MERGE_NEW ? &merged : row, NULL);
     if (st->witness && result == MERGE_NEW)
         witness_written(st->witness, key, &merged);
+    if (st->witness) {
+        witness_merged(st->witness, key, &r->row, &merged);
+        witness_merged(st->witness, key, row, &merged);
+    }
     row_release(&r->row);
     r->row = merged;
 }

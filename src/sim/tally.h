@@ -5,68 +5,76 @@
 #include <stdint.h>
 
 /* name, word, text. First what the faults did, then the rare branches of the product. */
-#define TALLY_TABLE(X)                                                                   \
-    X(DELAYED, "delayed", "messages far later than usual")                               \
-    X(LOST, "lost", "datagrams lost")                                                    \
-    X(DUPLICATED, "duplicated", "datagrams delivered twice")                             \
-    X(REORDERED, "reordered", "datagrams that overtook an earlier one")                  \
-    X(CUT_DATAGRAM, "cut_datagrams", "datagrams that met a cut link")                    \
-    X(CUT_STREAM, "cut_streams", "packets of streams that met a cut link")               \
-    X(CLOGGED, "clogged", "packets of streams that met a clogged link")                  \
-    X(STREAM_BROKEN, "streams_broken", "streams that broke after being held back")       \
-    X(DISK_SLOW, "disk_slow", "storage operations on a slow disk")                       \
-    X(DISK_FULL, "disk_full", "writes refused by a full disk")                           \
-    X(DISK_REFUSED, "disk_refused", "starts refused because the store did not open")     \
-    X(WRITE_TORN, "writes_torn", "writes cut short by a crash")                          \
-    X(WRITE_LOST, "writes_lost", "acknowledged writes lost because they were unsynced")  \
-    X(STORE_WIPED, "stores_wiped", "stores lost")                                        \
-    X(ROWS_TORN, "rows_torn", "rows lost with blocks that could not be read")            \
-    X(CLOCK_OFFSET, "clock_offsets", "wall clocks set apart")                            \
-    X(CLOCK_DRIFT, "clock_drifts", "wall clocks that ran too fast or slow")              \
-    X(CLOCK_JUMP, "clock_jumps", "wall clocks that jumped, also backwards")              \
-    X(CRASH, "crashes", "processes killed")                                              \
-    X(POWER_CUT, "power_cuts", "machines that lost power")                               \
-    X(ZONE_OUTAGE, "zone_outages", "processes killed together with their zone")          \
-    X(STOP, "stops", "processes stopped gracefully")                                     \
-    X(PAUSE, "pauses", "processes paused")                                               \
-    X(RESTART, "restarts", "processes started again")                                    \
-    X(MOVED, "moved", "processes started at another address")                            \
-    X(HEDGE, "hedges", "reads hedged")                                                   \
-    X(WRITE_BACK, "write_backs", "newest rows written back by a get")                    \
-    X(UPDATE_PAIR, "update_pairs", "pairs of rounds for updates")                        \
-    X(UPDATE_AGAIN, "update_again", "... after some that failed")                        \
-    X(UPDATE_SINGLE, "update_singles", "rounds alone for updates")                       \
-    X(HINT, "hints", "hints given")                                                      \
-    X(HANDED_OVER, "handed_over", "hinted rows handed over")                             \
-    X(LATE_ANSWER, "late_answers", "answers that came after the request was over")       \
-    X(PUT_UNAVAILABLE, "unavailable", "requests answered unavailable")                   \
-    X(TIMEOUT, "timeouts", "requests answered timeout")                                  \
-    X(OVERLOADED, "overloaded", "requests refused as too much")                          \
-    X(RETRY, "retries", "client's requests sent to more than one node")                  \
-    X(STAMP_REFUSED, "stamps_refused", "stamps too far ahead")                           \
-    X(CLOCK_REFUSED, "clocks_refused", "clocks too far ahead, not followed")             \
-    X(SUSPICION, "suspicions", "members suspected")                                      \
-    X(DEATH, "deaths", "members called dead")                                            \
-    X(REFUTATION, "refutations", "suspicions refuted")                                   \
-    X(INDIRECT, "indirect_probes", "indirect probes")                                    \
-    X(SYNC, "syncs", "push-pulls of the member table")                                   \
-    X(RING, "rings", "epochs of the ring")                                               \
-    X(JOIN, "joins", "nodes that were started to join")                                  \
-    X(LEAVE, "leaves", "members told to leave")                                          \
-    X(REMOVE, "removals", "dead members told to be removed")                             \
-    X(WEIGHT, "weights", "members given another weight")                                 \
-    X(ASIDE, "set_aside", "members set aside since they were away for long")             \
-    X(TAKEN_BACK, "taken_back", "... that are members again")                            \
-    X(TOO_LATE, "too_late", "... that were away for too long")                           \
-    X(RESTORED, "restores", "stores put back to an older copy")                          \
-    X(PURGED, "purged", "dead rows purged")                                              \
-    X(PURGE_SPARED, "purges_spared", "dead rows that stayed since a member had another") \
-    X(PRUNED, "pruned", "version vectors pruned")                                        \
-    X(TXN_COMMIT, "txn_commits", "transactions committed")                               \
-    X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")         \
-    X(TXN_DUPLICATE, "txn_duplicates", "steps of transactions delivered again later")    \
-    X(CLIENT_CRASH, "client_crashes", "clients killed during an operation")              \
-    X(CLIENT_PAUSE, "client_pauses", "clients paused during an operation")               \
+#define TALLY_TABLE(X)                                                                         \
+    X(DELAYED, "delayed", "messages far later than usual")                                     \
+    X(LOST, "lost", "datagrams lost")                                                          \
+    X(DUPLICATED, "duplicated", "datagrams delivered twice")                                   \
+    X(REORDERED, "reordered", "datagrams that overtook an earlier one")                        \
+    X(CUT_DATAGRAM, "cut_datagrams", "datagrams that met a cut link")                          \
+    X(CUT_STREAM, "cut_streams", "packets of streams that met a cut link")                     \
+    X(CLOGGED, "clogged", "packets of streams that met a clogged link")                        \
+    X(STREAM_BROKEN, "streams_broken", "streams that broke after being held back")             \
+    X(DISK_SLOW, "disk_slow", "storage operations on a slow disk")                             \
+    X(DISK_FULL, "disk_full", "writes refused by a full disk")                                 \
+    X(DISK_REFUSED, "disk_refused", "starts refused because the store did not open")           \
+    X(WRITE_TORN, "writes_torn", "writes cut short by a crash")                                \
+    X(WRITE_LOST, "writes_lost", "acknowledged writes lost because they were unsynced")        \
+    X(STORE_WIPED, "stores_wiped", "stores lost")                                              \
+    X(ROWS_TORN, "rows_torn", "rows lost with blocks that could not be read")                  \
+    X(CLOCK_OFFSET, "clock_offsets", "wall clocks set apart")                                  \
+    X(CLOCK_DRIFT, "clock_drifts", "wall clocks that ran too fast or slow")                    \
+    X(CLOCK_JUMP, "clock_jumps", "wall clocks that jumped, also backwards")                    \
+    X(CRASH, "crashes", "processes killed")                                                    \
+    X(POWER_CUT, "power_cuts", "machines that lost power")                                     \
+    X(ZONE_OUTAGE, "zone_outages", "processes killed together with their zone")                \
+    X(STOP, "stops", "processes stopped gracefully")                                           \
+    X(PAUSE, "pauses", "processes paused")                                                     \
+    X(RESTART, "restarts", "processes started again")                                          \
+    X(MOVED, "moved", "processes started at another address")                                  \
+    X(HEDGE, "hedges", "reads hedged")                                                         \
+    X(WRITE_BACK, "write_backs", "newest rows written back by a get")                          \
+    X(UPDATE_PAIR, "update_pairs", "pairs of rounds for updates")                              \
+    X(UPDATE_AGAIN, "update_again", "... after some that failed")                              \
+    X(UPDATE_SINGLE, "update_singles", "rounds alone for updates")                             \
+    X(HINT, "hints", "hints given")                                                            \
+    X(HANDED_OVER, "handed_over", "hinted rows handed over")                                   \
+    X(LATE_ANSWER, "late_answers", "answers that came after the request was over")             \
+    X(PUT_UNAVAILABLE, "unavailable", "requests answered unavailable")                         \
+    X(TIMEOUT, "timeouts", "requests answered timeout")                                        \
+    X(OVERLOADED, "overloaded", "requests refused as too much")                                \
+    X(RETRY, "retries", "client's requests sent to more than one node")                        \
+    X(STAMP_REFUSED, "stamps_refused", "stamps too far ahead")                                 \
+    X(CLOCK_REFUSED, "clocks_refused", "clocks too far ahead, not followed")                   \
+    X(SUSPICION, "suspicions", "members suspected")                                            \
+    X(DEATH, "deaths", "members called dead")                                                  \
+    X(REFUTATION, "refutations", "suspicions refuted")                                         \
+    X(INDIRECT, "indirect_probes", "indirect probes")                                          \
+    X(SYNC, "syncs", "push-pulls of the member table")                                         \
+    X(RING, "rings", "epochs of the ring")                                                     \
+    X(JOIN, "joins", "nodes that were started to join")                                        \
+    X(LEAVE, "leaves", "members told to leave")                                                \
+    X(REMOVE, "removals", "dead members told to be removed")                                   \
+    X(WEIGHT, "weights", "members given another weight")                                       \
+    X(ASIDE, "set_aside", "members set aside since they were away for long")                   \
+    X(TAKEN_BACK, "taken_back", "... that are members again")                                  \
+    X(TOO_LATE, "too_late", "... that were away for too long")                                 \
+    X(RESTORED, "restores", "stores put back to an older copy")                                \
+    X(PURGED, "purged", "dead rows purged")                                                    \
+    X(PURGE_SPARED, "purges_spared", "dead rows that stayed since a member had another")       \
+    X(PRUNED, "pruned", "version vectors pruned")                                              \
+    X(TXN_COMMIT, "txn_commits", "transactions committed")                                     \
+    X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")               \
+    X(TXN_DUPLICATE, "txn_duplicates", "steps of transactions delivered again later")          \
+    X(CLIENT_CRASH, "client_crashes", "clients killed during an operation")                    \
+    X(CLIENT_PAUSE, "client_pauses", "clients paused during an operation")                     \
+    X(OP, "ordering_ops", "operations of the ordering workload")                               \
+    X(OP_ORDERED, "ordered", "... that were ordered")                                          \
+    X(OP_UNORDERED, "unordered", "... that were unordered writes")                             \
+    X(OP_UNKNOWN, "unknown", "... whose outcome is unknown")                                   \
+    X(OP_FAILED, "not_applied", "... that failed without an effect")                           \
+    X(MAJORITY_READ, "majority_reads", "... that were plain reads within reach of a majority") \
+    X(SLOPPY_READ, "sloppy_reads", "... that were other plain reads")                          \
+    X(OP_JUDGED, "judged", "... whose place in the order was checked")                         \
     X(RECREATED, "recreated", "mergeable keys written under faults after their collection")
 
 enum tally_item {

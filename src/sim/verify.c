@@ -396,16 +396,19 @@ static void verify_equal(struct run *r)
 
 /* ---- what is dead is forgotten ---- */
 
+#define LONG_TTL_MS UINT64_C(3600000)
+
 /* Dead rows, or rows that will be. */
 struct mortal {
     uint32_t rows, node; /* the last of them */
     struct bytes key;
+    uint64_t horizon_hlc; /* A row that expires later outlives the run. */
 };
 
 static void note_mortal(struct bytes key, const struct row *row, void *arg)
 {
     struct mortal *m = arg;
-    if (!(row->flags & ROW_TOMBSTONE) && !row->expires_hlc)
+    if (!(row->flags & ROW_TOMBSTONE) && (!row->expires_hlc || row->expires_hlc > m->horizon_hlc))
         return;
     m->rows++;
     m->key = key;
@@ -413,7 +416,7 @@ static void note_mortal(struct bytes key, const struct row *row, void *arg)
 
 static struct mortal mortal_rows(const struct run *r)
 {
-    struct mortal m = {0};
+    struct mortal m = {.horizon_hlc = hlc_from_ms(SIM_WALL_MS + r->sim->now_us / 1000 + LONG_TTL_MS)};
     for (uint32_t i = 1; i <= r->nodes; i++) {
         uint32_t before = m.rows;
         if (is_member(r, i))
@@ -424,7 +427,7 @@ static struct mortal mortal_rows(const struct run *r)
     return m;
 }
 
-/* Clients let nothing live for long, so all that will expire has. Where nothing is compared, a home that
+/* Every short TTL has run out by now. Where nothing is compared, a home that
  * missed the end of a purge is not told. */
 static void verify_purged(struct run *r)
 {

@@ -93,6 +93,7 @@ static void verify_witness(struct run *r)
     verify_never(r, &r->witness.risen, "risen",
                  "a node stored a version that is older than a collected tombstone");
     verify_never(r, &r->witness.twins, "stamped", "one put has two timestamps");
+    verify_never(r, &r->witness.undone, "kept", "a store discarded a put in favour of an older version");
 }
 
 void run_verify_safety(struct run *r)

@@ -1,11 +1,14 @@
 #include "sim/witness.h"
 
+#include "model/lock.h"
+
 void witness_deinit(struct witness *w)
 {
     table_deinit(&w->purged);
     table_deinit(&w->risen);
     table_deinit(&w->stamped);
     table_deinit(&w->twins);
+    table_deinit(&w->undone);
     dots_deinit(&w->dots);
 }
 
@@ -31,6 +34,18 @@ void witness_written(struct witness *w, struct bytes key, const struct row *row)
     if (grave && stamp_cmp(row->stamp, grave->stamp) < 0 && !table_find(&w->risen, 0, key))
         table_find_or_add(&w->risen, 0, key)->stamp = row->stamp;
     look_for_twin(w, key, row);
+}
+
+void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged)
+{
+    struct row visible = *input;
+    if (!row_is_wrapped(merged) ||
+        (row_is_wrapped(input) && wrapped_visible_header(blob_bytes(input->payload), &visible)))
+        return;
+    bool is_put = visible.kind == ROW_REGISTER && !(visible.flags & ROW_UPDATED);
+    if (is_put && stamp_cmp(row_visible_stamp(merged), visible.stamp) < 0 &&
+        !witness_may_be_purged(w, key, visible.stamp) && !table_find(&w->undone, 0, key))
+        table_find_or_add(&w->undone, 0, key)->stamp = visible.stamp;
 }
 
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp)

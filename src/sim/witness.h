@@ -5,8 +5,9 @@
  *             any more, and none on its way (repair/purge.h)
  *     twin    two rows of one put: however often it is tried, its stamp stays what it was. Updates get a new
  *             one with each round
+ *     undone  a merge that hides a put behind an older version, as a lock could
  *
- * Keys of which a disk has lost rows promise neither: the reader of the record leaves them out. */
+ * Keys of which a disk has lost rows promise none of these: the reader of the record leaves them out. */
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H
 
@@ -19,12 +20,14 @@ struct witness {
     struct table risen;   /* by key: the first row that came later and is older */
     struct table stamped; /* by value: its first row's stamp */
     struct table twins;   /* by key: the second stamp of a value */
+    struct table undone;  /* by key: the stamp of the put */
     struct dots dots;
 };
 
 void witness_deinit(struct witness *w);
 
 void witness_written(struct witness *w, struct bytes key, const struct row *row);
+void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged);
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp);
 
 /* Whether a row of this key as old as `stamp` may have been purged. */

@@ -48,18 +48,17 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal|session|bank", 0,
-     "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; or "
-     "transactions (default: "
-     "plain)",
+    {"workload", LONG('W'), "plain|causal|session|bank|ordering", 0,
+     "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; "
+     "transactions; or all kinds of write on the same keys (default: plain)",
      0},
     {"ops", LONG('o'), "N", 0,
-     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank; 240 with "
-     "--datacenters)",
+     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank, 400 with "
+     "ordering; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
-     "Virtual seconds during which faults are injected (default: 45; 25 with the other workloads or "
-     "--datacenters)",
+     "Virtual seconds during which faults are injected (default: 45; 16 with --workload ordering; 25 "
+     "with the other workloads or --datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,
      "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
@@ -168,7 +167,8 @@ static void take_plan(const char *text, struct plan *plan)
 static const char *const WORKLOADS[] = {[WORKLOAD_PLAIN] = "plain",
                                         [WORKLOAD_CAUSAL] = "causal",
                                         [WORKLOAD_SESSION] = "session",
-                                        [WORKLOAD_BANK] = "bank"};
+                                        [WORKLOAD_BANK] = "bank",
+                                        [WORKLOAD_ORDERING] = "ordering"};
 
 static bool take_workload(const char *name, enum run_workload *out)
 {
@@ -353,6 +353,13 @@ static double now_s(void)
 /* Enough runs for every enabled class of faults to have had its chance. */
 #define RUNS_FOR_ALL_FAULTS 100u
 
+static void print_ordering_shares(FILE *f, const struct tally *tally)
+{
+    for (uint32_t i = TALLY_OP_ORDERED; i <= TALLY_OP_JUDGED && tally->counts[TALLY_OP]; i++)
+        fprintf(f, "%.1f %% %s%s", 100.0 * (double)tally->counts[i] / (double)tally->counts[TALLY_OP],
+                tally_word((enum tally_item)i), i < TALLY_OP_JUDGED ? ", " : "\n");
+}
+
 static bool print_sum(const struct options *o, const struct sum *sum, double took_s)
 {
     bool fired = true;
@@ -365,13 +372,15 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
         (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"), (unsigned long long)sum->failed,
         (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops, (unsigned long long)sum->judged,
         (double)sum->virtual_us / 1e6 / took_s);
+    print_ordering_shares(f, &sum->tally);
     for (uint32_t i = 0; i < TALLY_COUNT; i++)
         fprintf(f, "%12llu %-16s %s\n", (unsigned long long)sum->tally.counts[i],
                 tally_word((enum tally_item)i), tally_text((enum tally_item)i));
     for (uint32_t c = 0; c < FAULT_CLASSES; c++) {
         bool wanted =
             o->classes >> c & 1u && !o->scenario && !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
-        bool rare = c == FAULT_RESTORE && o->workload == WORKLOAD_BANK; /* It ends the judged history. */
+        /* A restore ends the judged history of transactions, so few of their runs have one. */
+        bool rare = c == FAULT_RESTORE && (o->workload == WORKLOAD_BANK || o->workload == WORKLOAD_ORDERING);
         if (!wanted || rare || sum->tally.counts[fault_shows((enum fault_class)c)])
             continue;
         fprintf(f, "the fault '%s' never fired\n", fault_word((enum fault_class)c));

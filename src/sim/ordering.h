@@ -1,0 +1,17 @@
+/* The ordering workload, which races every kind of write on a few keys. It gives the clients of a bank (sim/bank.h) other
+ * operations and another checker (sim/ordering_check.h). */
+#ifndef SIM_ORDERING_H
+#define SIM_ORDERING_H
+
+#include "sim/bank.h"
+
+struct ordering;
+
+/* As bank_create. */
+struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm);
+void ordering_destroy(struct ordering *o);
+
+/* A disk has lost a row, which may have been the only one of an unordered write. `b` may be NULL, or any bank. */
+void ordering_lost(struct bank *b, struct bytes key);
+
+#endif
