@@ -123,6 +123,12 @@ static void judge(struct run *r, uint64_t expiry_error_us)
     buf_deinit(&text);
 }
 
+void ordering_report_violation(struct run *r)
+{
+    if (r->bank && r->bank->ordering && r->bank->ordering->verdict.invariant)
+        judge(r, 0);
+}
+
 static void fire_look(struct sim *s, struct sim_timer *t)
 {
     struct ordering *o = container_of(t, struct ordering, look);

@@ -14,4 +14,7 @@ void ordering_destroy(struct ordering *o);
 /* A disk has lost a row, which may have been the only one of an unordered write. `b` may be NULL, or any bank. */
 void ordering_lost(struct bank *b, struct bytes key);
 
+/* For a run of any workload that ends early: reports a violation that is already known, with the operations involved. */
+void ordering_report_violation(struct run *r);
+
 #endif

@@ -204,8 +204,10 @@ static void suffer(struct run *r)
     r->sim->served.watching = false;
     if (r->sites)
         sites_end(r->sites);
-    if (r->sim->served.failure[0])
+    if (r->sim->served.failure[0]) {
+        ordering_report_violation(r);
         run_violated(r, "served", "%s", r->sim->served.failure);
+    }
 }
 
 /* ---- one run ---- */
