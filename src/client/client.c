@@ -270,6 +270,10 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
         client_node_refused(c, now_us, p, &m->refused);
         return;
     }
+    if (m->id == CLIENT_TIME_ID && p->state == NODE_READY && !foreign(c, m)) {
+        client_time_answer(c, now_us, p, m);
+        return;
+    }
     if (m->type == MSG_WELCOME) {
         client_node_welcome(c, now_us, p, m);
         return;
@@ -296,6 +300,7 @@ void client_message(struct client *c, uint64_t now_us, uint32_t node, const stru
     }
     client_ring_heard(c, now_us, p, m->ring_epoch);
     client_address_look(c, now_us);
+    client_time_refresh(c, now_us);
     client_txns_continue(c, now_us);
 }
 

@@ -1,7 +1,11 @@
 /* See clock.h; Kulkarni et al. 2014, with the nodes' wall clocks in the place of one's own. */
 #include "client/clock.h"
 
+#include <stddef.h>
+
 #include "base/assert.h"
+
+#define DRIFT_ONE_IN 5000u /* Two clocks are assumed to drift apart by at most 200 ppm. */
 
 static void insert_sorted(uint64_t *values, uint32_t count, uint64_t value)
 {
@@ -11,14 +15,18 @@ static void insert_sorted(uint64_t *values, uint32_t count, uint64_t value)
     values[i] = value;
 }
 
+/* The earliest time that the source can show now. */
+static uint64_t carried_ms(const struct time_source *s, uint64_t now_us)
+{
+    return clock_carry_ms(s->sample.ms, s->ahead_ms, now_us > s->sample.at_us ? now_us - s->sample.at_us : 0);
+}
+
 /* The lower median of the nodes' times, each carried forward. */
 static uint64_t wall_ms(const struct client_clock *c, uint64_t now_us)
 {
     uint64_t sorted[CLIENT_CLOCK_SOURCES];
-    for (uint32_t i = 0; i < c->count; i++) {
-        uint64_t passed_us = now_us > c->offsets[i].at_us ? now_us - c->offsets[i].at_us : 0;
-        insert_sorted(sorted, i, clock_carry_ms(c->offsets[i].ms, c->offsets[i].ahead_ms, passed_us));
-    }
+    for (uint32_t i = 0; i < c->count; i++)
+        insert_sorted(sorted, i, carried_ms(&c->sources[i], now_us + c->sources[i].sample.transit_us));
     return c->count ? sorted[(c->count - 1) / 2] : 0;
 }
 
@@ -30,33 +38,85 @@ void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms,
 void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
                          const struct clock_report *report, uint64_t now_us)
 {
+    client_clock_sample(c, source, (struct clock_sample){.ms = wall_ms, .at_us = now_us}, report);
+}
+
+static struct time_source *find_source(struct client_clock *c, uint32_t node)
+{
+    for (uint32_t i = 0; i < c->count; i++)
+        if (c->sources[i].node == node)
+            return &c->sources[i];
+    return NULL;
+}
+
+static struct time_source *add_source(struct client_clock *c)
+{
+    if (c->count < CLIENT_CLOCK_SOURCES)
+        return &c->sources[c->count++];
+    struct time_source *oldest = &c->sources[c->next];
+    c->next = (c->next + 1) % CLIENT_CLOCK_SOURCES;
+    return oldest;
+}
+
+static uint64_t drift_us(const struct time_source *s, uint64_t now_us)
+{
+    return (now_us - s->checked_us) / DRIFT_ONE_IN;
+}
+
+/* By how much the source's time can be later than carried_ms. */
+static uint64_t uncertainty_us(const struct time_source *s, uint64_t now_us)
+{
+    return s->sample.round_trip_us + drift_us(s, now_us);
+}
+
+static bool supersedes(struct clock_sample sample, const struct time_source *s)
+{
+    uint64_t expected_ms = carried_ms(s, sample.at_us);
+    bool contradicts = expected_ms < sample.ms || expected_ms > sample.ms + sample.round_trip_us / 1000 + 1;
+    return contradicts || sample.round_trip_us == CLOCK_UNTIMED_US ||
+           sample.round_trip_us <= uncertainty_us(s, sample.at_us);
+}
+
+void client_clock_sample(struct client_clock *c, uint32_t source, struct clock_sample sample,
+                         const struct clock_report *report)
+{
     if (report->unconfirmed && c->count && !c->unconfirmed)
         return;
     if (c->unconfirmed && !report->unconfirmed)
         c->count = 0;
     c->unconfirmed = report->unconfirmed;
-    uint32_t i = 0;
-    while (i < c->count && c->offsets[i].source != source)
-        i++;
-    if (i == c->count) {
-        if (c->count < CLIENT_CLOCK_SOURCES) {
-            c->count++;
-        } else {
-            i = c->next;
-            c->next = (c->next + 1) % CLIENT_CLOCK_SOURCES;
-        }
-    }
-    c->offsets[i].source = source;
-    c->offsets[i].ms = wall_ms;
-    c->offsets[i].at_us = now_us;
-    c->offsets[i].ahead_ms = report->unconfirmed ? UINT64_MAX : report->ahead_ms;
+    struct time_source *s = find_source(c, source);
+    if (s && !supersedes(sample, s))
+        return;
+    s = s ? s : add_source(c);
+    *s = (struct time_source){.node = source,
+                              .sample = sample,
+                              .ahead_ms = report->unconfirmed ? UINT64_MAX : report->ahead_ms,
+                              .checked_us = sample.at_us};
+}
+
+void client_clock_adjust(struct client_clock *c, uint32_t source, struct clock_sample sample)
+{
+    struct time_source *s = find_source(c, source);
+    if (!s || c->unconfirmed || sample.round_trip_us > uncertainty_us(s, sample.at_us))
+        return;
+    uint64_t expected_ms = carried_ms(s, sample.at_us);
+    uint64_t least_ms = expected_ms - drift_us(s, sample.at_us) / 1000;
+    uint64_t most_ms = expected_ms + (uncertainty_us(s, sample.at_us) - sample.round_trip_us + 999) / 1000;
+    if (sample.ms + CLOCK_DRIFT_MAX_MS < least_ms)
+        return; /* The hybrid clock is held back, because the node cannot persist its bound. */
+    uint64_t ms = sample.ms < least_ms ? least_ms : sample.ms;
+    s->sample.ms += (ms < most_ms ? ms : most_ms) - expected_ms;
+    s->sample.round_trip_us = sample.round_trip_us;
+    s->sample.transit_us = sample.transit_us;
+    s->checked_us = sample.at_us;
 }
 
 void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg)
 {
     for (uint32_t i = c->count; i-- > 0;)
-        if (!keep(c->offsets[i].source, arg))
-            c->offsets[i] = c->offsets[--c->count];
+        if (!keep(c->sources[i].node, arg))
+            c->sources[i] = c->sources[--c->count];
 }
 
 void client_clock_receive(struct client_clock *c, uint64_t hlc)
@@ -68,7 +128,7 @@ void client_clock_start_over(struct client_clock *c)
 {
     uint64_t latest_us = 0;
     for (uint32_t i = 0; i < c->count; i++)
-        latest_us = c->offsets[i].at_us > latest_us ? c->offsets[i].at_us : latest_us;
+        latest_us = c->sources[i].sample.at_us > latest_us ? c->sources[i].sample.at_us : latest_us;
     if (client_clock_lead_ms(c, c->hlc, latest_us) > ROW_AGE_MAX_MS)
         c->hlc = 0;
 }

@@ -4,7 +4,7 @@
  *
  *     mint = max(largest hlc seen or minted + 1, the cluster's wall clock carried forward << 16)
  *
- * Several nodes' wall clocks are known, one offset to the monotonic clock for each connection made. The lower
+ * Several nodes' wall clocks are known, each from the best recent sample (time_sync.h). The lower
  * median of them is taken: a node whose clock is off does not carry the client's stamps to where the others
  * refuse them, and of two, the lower one is the safe one (a stamp that is too low is raised by what was
  * seen).
@@ -18,17 +18,29 @@
 
 #define CLIENT_CLOCK_SOURCES 16u /* the newest ones are kept */
 
+#define CLOCK_UNTIMED_US UINT32_MAX /* The round trip of a sample that the client has not asked for. */
+
+/* At `at_us` on the client's monotonic clock, the node's time was between `ms` and `ms` plus the round trip. */
+struct clock_sample {
+    uint64_t ms;
+    uint64_t at_us;
+    uint32_t round_trip_us;
+    uint32_t transit_us; /* The part of the round trip that is added to `ms` for the way back. */
+};
+
+struct time_source {
+    uint32_t node;
+    struct clock_sample sample;
+    uint64_t ahead_ms;   /* How much time the node will lose (clock_carry_ms). */
+    uint64_t checked_us; /* When the sample was taken or last adjusted. */
+};
+
 struct client_clock {
     uint64_t hlc; /* largest minted or seen */
     uint32_t count;
     uint32_t next;    /* the source to be replaced next */
     bool unconfirmed; /* all sources had just started, and their time may be late */
-    struct {
-        uint32_t source;   /* the node it came from: at most one offset each */
-        uint64_t ms;       /* the cluster time as that node reported it, */
-        uint64_t at_us;    /* ... when, by our monotonic clock, */
-        uint64_t ahead_ms; /* ... and how much time it will lose (clock_carry_ms) */
-    } offsets[CLIENT_CLOCK_SOURCES];
+    struct time_source sources[CLIENT_CLOCK_SOURCES];
 };
 
 /* Node `source` says that its wall clock shows `wall_ms` now. */
@@ -37,6 +49,14 @@ void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms,
 /* The same with the details of a node's report. An unconfirmed time is used only until a confirmed one is known. */
 void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
                          const struct clock_report *report, uint64_t now_us);
+
+/* The same for a sample with a round trip. The source's previous sample stays if it is more exact and agrees. */
+void client_clock_sample(struct client_clock *c, uint32_t source, struct clock_sample sample,
+                         const struct clock_report *report);
+
+/* Takes a sample of a source's hybrid clock. That clock may be ahead of the cluster time, so it moves the source's
+ * time only as far as the previous sample can be wrong. */
+void client_clock_adjust(struct client_clock *c, uint32_t source, struct clock_sample sample);
 
 /* Forgets the sources for which `keep` returns false. A node that is not connected cannot report a step of its time. */
 void client_clock_keep(struct client_clock *c, bool (*keep)(uint32_t source, void *arg), void *arg);

@@ -125,6 +125,16 @@ void client_node_want(struct client *c, uint64_t now_us, struct client_node *p)
         dial(c, now_us, p);
 }
 
+void client_node_hello(struct client *c, const struct client_node *p, uint64_t id)
+{
+    struct message *m = client_send(c, p, MSG_HELLO, id);
+    m->hello.role = ROLE_CLIENT;
+    m->hello.cluster = c->cluster;
+    m->hello.name = "";
+    m->hello.datacenter = c->locality.confined ? c->locality.name : "";
+    m->hello.reads_datacenters = true;
+}
+
 void client_connected(struct client *c, uint64_t now_us, uint32_t node)
 {
     KV_ASSERT(node < c->node_count);
@@ -136,12 +146,8 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node)
     /* The TCP handshake took a round trip. TLS and the WELCOME take two more. */
     p->round_trip_us = (uint32_t)min_u64(now_us - p->dialled_us, CLIENT_CONNECT_US);
     set_timer(c, p, p->dialled_us + c->connect_us + 3 * (uint64_t)p->round_trip_us);
-    struct message *m = client_send(c, p, MSG_HELLO, 0);
-    m->hello.role = ROLE_CLIENT;
-    m->hello.cluster = c->cluster;
-    m->hello.name = "";
-    m->hello.datacenter = c->locality.confined ? c->locality.name : "";
-    m->hello.reads_datacenters = true;
+    client_time_connected(p, now_us);
+    client_node_hello(c, p, 0);
 }
 
 static uint64_t backoff_us(struct client *c, const struct client_node *p)
@@ -436,28 +442,11 @@ static void learn_hub(struct client *c, const struct msg_welcome *w)
         (void)snprintf(hub->name, sizeof hub->name, "%s", w->hub_name);
 }
 
-static bool is_ready(uint32_t slot, void *client)
-{
-    const struct client *c = client;
-    return slot < c->node_count && c->nodes[slot]->state == NODE_READY;
-}
-
-static void learn_time(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
-{
-    const struct msg_welcome *w = &m->welcome;
-    if (!w->clock.unconfirmed)
-        client_clock_keep(&c->clock, is_ready, c);
-    client_clock_report(&c->clock, p->slot, w->wall_ms, &w->clock, now_us);
-    client_locality_prefer_clocks(c);
-    client_clock_receive(&c->clock, m->hlc);
-    p->farthest_us = (uint32_t)min_u64(w->farthest_us, CLIENT_CONNECT_US);
-}
-
 void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
     if (p->state == NODE_READY && w->clock.system_ms && m->cluster == c->cluster_hash) {
-        learn_time(c, now_us, p, m); /* the cluster time has stepped (node/hlc.c) */
+        client_time_stepped(c, now_us, p, m);
         return;
     }
     if (p->state != NODE_GREETED) {
@@ -488,7 +477,7 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->refusal = KV_OK;
     p->ever_ready = c->ever_ready = true;
     heap_remove(&c->node_timers, &p->timer);
-    learn_time(c, now_us, p, m);
+    client_time_welcome(c, now_us, p, m);
     for (uint32_t i = 0; i < c->node_count; i++)
         if (c->nodes[i]->state == NODE_DIALLING && !c->nodes[i]->round_trip_us)
             c->nodes[i]->round_trip_us = guess_round_trip_us(c, c->nodes[i]);

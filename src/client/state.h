@@ -32,6 +32,7 @@
 #include "client/lineage.h"
 #include "client/locality.h"
 #include "client/session.h"
+#include "client/time_sync.h"
 #include "client/txn_runner.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
@@ -63,6 +64,7 @@ struct client_node {
     bool seed;                           /* named in the options or as `via` */
     enum node_state state;
     struct node_lineage lineage;
+    struct time_sync time;
     bool ever_ready;
     bool in_ring;           /* a member of the ring we know */
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
@@ -271,6 +273,7 @@ struct client {
     enum topology topology;  /* as the last WELCOME said */
     struct client_node *hub; /* where there is one; NULL: none, or not known yet */
     struct client_clock clock;
+    uint64_t time_look_us;        /* When client_time_refresh next looks for old samples. */
     struct ring_value ring_value; /* epoch 0: none yet */
     uint64_t ring_hash;
     struct ring *ring; /* its placement, or that of an earlier one: client_ring makes it anew when needed */
@@ -376,6 +379,7 @@ int client_node_add(struct client *c, const struct addr *addr,
                     struct client_node **out); /* or the one that is there */
 struct client_node *client_node_named(const struct client *c, const char *name);
 struct client_node *client_node_at(const struct client *c, const struct addr *addr); /* NULL: unknown */
+void client_node_hello(struct client *c, const struct client_node *p, uint64_t id);
 void client_node_destroy(struct client_node *p);
 void client_node_want(struct client *c, uint64_t now_us,
                       struct client_node *p); /* dial it, if it is not connected */

@@ -366,6 +366,7 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
         return rc;
     take_slot(c, r);
     c->last_submit_us = now_us;
+    client_time_refresh(c, now_us);
     if (c->ring_stale)
         client_ring_want(c, now_us, NULL);
     if (client_request_is_confined(c, r) && !client_locality_seek(c, now_us))

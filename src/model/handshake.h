@@ -36,6 +36,7 @@ struct msg_welcome {
     uint64_t wall_ms; /* the node's wall clock: what a client carries forward (client/clock.h) */
     struct clock_report clock;
     uint32_t farthest_us; /* the round trip to the sender's farthest peer; 0: not said */
+    bool repeats_welcome; /* A client may repeat its HELLO to sample the time. */
     uint64_t ring_hash;
     uint32_t value_max_bytes;
     uint64_t sequence;  /* as in HELLO */

@@ -229,6 +229,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .wall_ms = client ? n->now.wall_ms : n->hlc.own_ms,
         .clock = hlc_report(n),
         .farthest_us = timing_farthest_us(n),
+        .repeats_welcome = true,
         .ring_hash = n->ring ? n->ring->hash : 0,
         .value_max_bytes = n->value_max_bytes,
         .sequence = n->sequence,

@@ -7,6 +7,7 @@
 static bool common_message(struct node *n, struct endpoint from, const struct message *m)
 {
     switch (m->type) {
+    case MSG_HELLO: conns_tell_time(n, from.conn, m->id); return true;
     case MSG_RING_GET: adopt_send(n, from, m->id); return true;
     case MSG_STATUS_GET: status_send(n, from, m); return true;
     case MSG_STATS_GET: stats_send(n, from, m->id); return true;
@@ -58,7 +59,6 @@ static void member_message(struct node *n, struct endpoint from, struct message 
     if (common_message(n, from, m))
         return;
     switch (m->type) {
-    case MSG_HELLO: conns_tell_time(n, from.conn, m->id); break;
     case MSG_WRITE:
     case MSG_READ:
     case MSG_RANGE: replica_message(n, from, m, false); break;
@@ -182,10 +182,10 @@ void message_inbound(struct node *n, struct endpoint from, struct message *m)
         guest_message(n, c, m);
         return;
     }
-    if (!c || (m->type == MSG_HELLO && !c->member)) {
+    if (!c || (m->type == MSG_HELLO && !c->member && m->hello.role != ROLE_CLIENT)) {
         n->misplaced++;
         conns_refuse(n, from, KV_E_INVALID,
-                     "a connection must begin with HELLO, and a client may send it only once");
+                     "a connection must begin with HELLO, and a client cannot change its role");
         return;
     }
     /* Only a client may not know yet which cluster it talks to. */

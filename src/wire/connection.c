@@ -73,6 +73,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.ahead_ms = welcome->clock.ahead_ms;
     body.unconfirmed = welcome->clock.unconfirmed;
     body.farthest_us = welcome->farthest_us;
+    body.repeats_welcome = welcome->repeats_welcome;
     body.ring_hash = welcome->ring_hash;
     body.value_max_bytes = welcome->value_max_bytes;
     body.sequence = welcome->sequence;
@@ -118,6 +119,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .wall_ms = b->wall_ms,
         .clock = {b->system_ms, b->cluster_ms, b->ahead_ms, b->unconfirmed != 0},
         .farthest_us = b->farthest_us,
+        .repeats_welcome = b->repeats_welcome != 0,
         .ring_hash = b->ring_hash,
         .value_max_bytes = wire_take_u32(d, b->value_max_bytes, VALUE_MAX_CEILING_BYTES),
         .sequence = b->sequence,

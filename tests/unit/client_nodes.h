@@ -32,12 +32,12 @@ static struct message *answer(struct world *w, uint32_t node, enum message_type 
     struct fake_node *n = &w->nodes[node];
     n->free_us = (n->free_us > w->now_us ? n->free_us : w->now_us) + n->service_us;
     uint64_t delay_us = n->delay_us + n->free_us - w->now_us;
-    struct message *m = &new_event(w, TO_CLIENT, node, LINK_US + delay_us)->message;
+    struct message *m = &new_event(w, TO_CLIENT, node, LINK_US + w->distance_us + delay_us)->message;
     m->type = type;
     m->id = id;
     m->cluster = hash64(bytes_str(n->cluster));
     m->ring_epoch = n->no_ring ? 0 : w->ring.epoch - n->overtaken;
-    m->hlc = n->hlc;
+    m->hlc = w->headers_show_time ? hlc_read(n->hlc, wall_ms(w, n)) : n->hlc;
     return m;
 }
 
@@ -217,9 +217,10 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
 {
     struct fake_node *n = &w->nodes[node];
     struct message *m;
-    n->others += q->type != MSG_HELLO && q->id != CLIENT_PING_ID; /* that is of the client's own */
+    n->others += q->type != MSG_HELLO && q->id != CLIENT_PING_ID && q->id != CLIENT_TIME_ID;
     switch (q->type) {
     case MSG_HELLO:
+        n->hellos++;
         m = answer(w, node, MSG_WELCOME, q->id);
         m->welcome = (struct msg_welcome){.cluster = n->cluster,
                                           .name = name_of(node),
@@ -230,6 +231,7 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .takes_rows = w->takes_rows,
                                           .recalls = w->recalls,
                                           .process = n->process,
+                                          .repeats_welcome = w->repeats_welcome,
                                           .topology = (uint8_t)w->topology,
                                           .hub = w->hub,
                                           .hub_name = w->hub ? name_of(w->hub) : "",

@@ -144,7 +144,8 @@ static void dial(struct world *w, uint32_t slot, const struct addr *addr)
     n->conn = ++w->next_conn;
     n->connections++;
     if (n->mode != NODE_HOLE)
-        new_event(w, n->mode == NODE_AWAY ? REFUSED_CONNECTION : CONNECTED, node, LINK_US);
+        new_event(w, n->mode == NODE_AWAY ? REFUSED_CONNECTION : CONNECTED, node,
+                  LINK_US + 2 * w->distance_us);
 }
 
 static uint32_t node_of(const struct world *w, uint32_t slot)
@@ -159,7 +160,7 @@ static void carry(struct world *w, uint32_t slot, const struct message *m)
 {
     uint32_t node = node_of(w, slot);
     assert_int_not_equal(node, 0);
-    struct fake_event *e = new_event(w, TO_NODE, node, LINK_US);
+    struct fake_event *e = new_event(w, TO_NODE, node, LINK_US + w->distance_us);
     e->message = *m;
     if (m->type == MSG_REQUEST) {
         memcpy(e->key, m->request.key.data, m->request.key.len);

@@ -68,6 +68,7 @@ struct fake_node {
     uint32_t slot;        /* the client's name for it */
     struct list held;     /* what came while it was stopped */
     uint32_t requests;
+    uint32_t hellos;
     uint32_t others;          /* scans, status, stats, faults, changes */
     struct msg_change change; /* the last one */
 };
@@ -81,6 +82,9 @@ struct world {
     bool recalls;           /* ... and updates that come again */
     enum topology topology; /* with a hub: */
     uint32_t hub;
+    bool repeats_welcome;   /* The nodes offer to answer further HELLOs. */
+    bool headers_show_time; /* Their hybrid clocks follow their wall clocks. */
+    uint64_t distance_us;   /* It is added to each way between the client and a node. */
     struct fake_node nodes[NODES_MAX + 1];
     struct heap events;
     uint64_t next_conn;

@@ -53,6 +53,10 @@ static void clients_need_not_know_the_cluster(void **state)
     struct message again = {.type = MSG_HELLO};
     again.hello = (struct msg_hello){.role = ROLE_CLIENT, .cluster = "", .name = ""};
     say(&b, at, &again);
+    assert_true(sent_to(&b, MSG_WELCOME, at)->welcome.repeats_welcome);
+    assert_null(effect(&b, EF_ACCEPT));
+    again.hello = (struct msg_hello){.role = ROLE_MEMBER, .cluster = "test", .name = "n2", .member_id = 2};
+    say(&b, at, &again);
     assert_non_null(sent_to(&b, MSG_REFUSED, at));
 
     struct message other = {.type = MSG_HELLO};

@@ -312,6 +312,7 @@ static void random_connection(struct maker *k, struct message *m)
             .wall_ms = any_u64(p),
             .clock = {any_u64(p), any_u64(p), any_u64(p), any_u32(p) % 2},
             .farthest_us = any_u32(p),
+            .repeats_welcome = prng_below(p, 2) != 0,
             .ring_hash = any_u64(p),
             .value_max_bytes = up_to(p, VALUE_MAX_CEILING_BYTES),
             .sequence = any_u64(p),

@@ -131,6 +131,8 @@ static void say_connection(struct buf *out, const struct message *m)
             say_u64(out, "unconfirmed", m->welcome.clock.unconfirmed);
             say_u64(out, "farthest_us", m->welcome.farthest_us);
         }
+        if (m->welcome.repeats_welcome)
+            say_u64(out, "repeats_welcome", 1);
         say_u64(out, "ring_hash", m->welcome.ring_hash);
         say_u64(out, "value_max_bytes", m->welcome.value_max_bytes);
         say_u64(out, "sequence", m->welcome.sequence);

@@ -1,0 +1,47 @@
+/* When and how the client samples the time of its nodes (docs/internals/clocks.md). clock.h weighs the samples.
+ *
+ * The handshake gives the first sample. Further samples go along with the handle's traffic and need no timer, so an
+ * idle handle sends nothing, and a program that blocks in its calls is listening when the answers arrive.
+ *
+ * Invariant: a connection has at most one unanswered question for the time. */
+#ifndef CLIENT_TIME_SYNC_H
+#define CLIENT_TIME_SYNC_H
+
+#include "model/message.h"
+
+#define CLIENT_TIME_ID UINT64_MAX /* The id of a question for the time. No request or watch reaches it. */
+
+struct client;
+struct client_node;
+
+enum time_question {
+    TIME_BY_HEADER, /* A node before 0.5.0 refuses a second HELLO, so it is asked for the ring. */
+    TIME_BY_HELLO,
+};
+
+/* The state of one connection. */
+struct time_sync {
+    enum time_question question;
+    bool awaited;
+    uint32_t retries;     /* The number of slow samples that may still be repeated at once. */
+    uint32_t shortest_us; /* The shortest round trip, including that of the TCP handshake. */
+    uint64_t asked_us;
+    uint64_t sampled_us;
+};
+
+/* The TCP connection is made, and the first HELLO is being sent. */
+void client_time_connected(struct client_node *p, uint64_t now_us);
+
+/* Takes the time from a WELCOME that answers a HELLO. */
+void client_time_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
+
+/* Takes the time from a WELCOME that a node has sent because the cluster time has stepped (node/hlc.c). */
+void client_time_stepped(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
+
+/* Takes a message with the id CLIENT_TIME_ID. */
+void client_time_answer(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
+
+/* Asks the nodes whose samples are old. */
+void client_time_refresh(struct client *c, uint64_t now_us);
+
+#endif
