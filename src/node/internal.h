@@ -146,6 +146,7 @@ struct peer {
     bool gives_rows;              /* to us, when we take over */
     bool sets_aside;              /* it understands rings with members that are set aside */
     bool takes_forwards;          /* it coordinates conditional writes for other members, as 0.4.0 does */
+    uint64_t forward_after_us;    /* Nothing is forwarded to it before this time. */
     bool recalls, forgets;        /* updates that come again; neither: it has not said yet */
     bool knows_datacenters;       /* As its refusal of this guest said. */
     bool guest;                   /* it refused us because we are no member, and hears us all the same */

@@ -62,7 +62,9 @@ static int ring_paxos(struct node *n)
 
 static void settle(void *node, const struct step *at, struct endpoint client, const struct message *m)
 {
-    updates_request(((struct node *)node)->updates, at, client, m);
+    struct node *n = node;
+    if (!forward_request(n, client, m))
+        updates_request(n->updates, at, client, m);
 }
 
 static int create_coord(struct node *n)
@@ -95,7 +97,6 @@ static int create_updates(struct node *n)
         return rc;
     updates_self(n->updates, n->self);
     updates_last(n->updates, promise_is_last, n);
-    updates_on_rival(n->updates, forward_rival_met);
     return KV_OK;
 }
 

@@ -11,7 +11,8 @@
 
 uint64_t requests_bytes(const struct node *n)
 {
-    return n->replica.bytes + n->actors.pending_bytes + (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
+    return n->replica.bytes + n->actors.pending_bytes + n->forwarding.bytes +
+           (n->coord ? coord_bytes_in_flight(n->coord) : 0) +
            (n->updates ? updates_bytes_in_flight(n->updates) : 0);
 }
 

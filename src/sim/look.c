@@ -115,6 +115,12 @@ const char *sim_look_leftover(const struct node *n, uint64_t *amount)
     return NULL;
 }
 
+uint64_t sim_look_rounds(const struct node *n)
+{
+    struct update_counters u = updates_counters(n->updates);
+    return u.rounds + u.single;
+}
+
 uint64_t sim_look_cluster_ms(const struct node *n)
 {
     return n->now.wall_ms;

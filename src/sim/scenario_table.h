@@ -76,6 +76,7 @@
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
     X(rival_coordinators)            \
+    X(forwarded_requests)            \
     X(late_lock_after_commit)        \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \

@@ -136,16 +136,19 @@ static void rival_add(struct rival *rival)
     KV_ASSERT(sim_kv_submit(rival->kv, &order) == KV_OK);
 }
 
-/* The first collision may cost the requests that take part in it. After it the nodes forward to one coordinator. */
-static void rival_coordinators(struct run *r)
+static void slow_down(struct run *r, uint64_t one_way_ms)
 {
-    struct rival rivals[NODES];
-    uint32_t added = 0, failed = 0;
-    uint64_t one_way_ms = 30 + prng_below(sim_prng(r->sim), 171);
     for (uint32_t from = 1; from <= NODES; from++)
         for (uint32_t to = 1; to <= NODES; to++)
             delay(r, from, to, one_way_ms);
     rest(r, 10000);
+}
+
+static void rival_coordinators(struct run *r)
+{
+    struct rival rivals[NODES];
+    uint32_t added = 0, failed = 0;
+    slow_down(r, 30 + prng_below(sim_prng(r->sim), 171));
     for (uint32_t i = 0; i < NODES; i++) {
         rivals[i].kv = sim_kv_create(r->sim);
         (void)snprintf(rivals[i].via, sizeof rivals[i].via, "n%u", i + 1);
@@ -166,11 +169,50 @@ static void rival_coordinators(struct run *r)
         sim_kv_destroy(rivals[i].kv);
     }
     say(r, "%u conditional writes succeeded and %u failed", added, failed);
-    expect(r, failed <= 2 * NODES && added >= 200, "rival coordinators make progress");
+    expect(r, failed == 0 && added >= 200, "no write fails, even in the first collision");
 }
 const struct scenario scenario_rival_coordinators = {
     "rival_coordinators", "five clients change one key through five different nodes, on a slow network",
     NODES, rival_coordinators};
+
+static void expect_added(struct run *r, struct rival *rival, const char *what)
+{
+    KV_ASSERT(sim_run_until(r->sim, is_added, &rival->addition, SETTLE_LIMIT_US));
+    expect(r, rival->addition.status == KV_OK, what);
+}
+
+static void forwarded_requests(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX], reader = sim_client(r->sim);
+    places_of(r, "count", at);
+    slow_down(r, 30);
+    struct rival rival = {.kv = sim_kv_create(r->sim)};
+    (void)snprintf(rival.via, sizeof rival.via, "n%u", at[3]);
+    rival_add(&rival);
+    expect_added(r, &rival, "a forwarded write succeeds");
+    say(r, "strict reads through n%u meet writes that only some replicas have accepted", at[3]);
+    delay(r, at[0], at[1], 60);
+    delay(r, at[0], at[2], 60);
+    for (uint32_t ms = 0; ms < 200; ms += 10) {
+        rival_add(&rival);
+        rest(r, ms);
+        const struct sim_options strict = {.strict = true};
+        const struct sim_reply *reply = sim_wait(r->sim, sim_get(r->sim, reader, at[3], "count", &strict));
+        expect(r, reply->status == KV_OK, "a strict read succeeds beside a write");
+        expect_added(r, &rival, "a write succeeds beside a strict read");
+    }
+    expect(r, sim_look_rounds(sim_node(r->sim, at[3])) == 0, "only the first replica proposes");
+    cut(r, at[0], at[1]);
+    cut(r, at[0], at[2]);
+    rest(r, 3000);
+    rival_add(&rival);
+    expect_added(r, &rival, "a write succeeds although the first replica reaches no majority");
+    sim_kv_destroy(rival.kv);
+    heal(r);
+}
+const struct scenario scenario_forwarded_requests = {
+    "forwarded_requests", "on a slow network only the first replica proposes, unless it reaches no majority",
+    NODES, forwarded_requests};
 
 static int64_t clock_error_ms(struct run *r, uint32_t node)
 {
