@@ -32,6 +32,7 @@ struct bulk {
     bool failed_begun;
     uint64_t size;                        /* of the file; 0: unknown */
     uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
+    uint64_t unordered;                   /* The puts that no majority has ordered. */
     int refused;                          /* why the rest of the file was not read; KV_OK */
     uint32_t in_flight;
     uint64_t in_flight_bytes;
@@ -125,6 +126,7 @@ static void on_put(const struct kv_result *r, void *arg)
 {
     struct item *it = arg;
     struct bulk *b = it->bulk;
+    b->unordered += r->unordered;
     if (r->status == KV_OK)
         b->done++;
     else
@@ -276,11 +278,13 @@ static void summary(struct bulk *b)
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
         bool truncated = b->records.exports.truncated;
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*}", "status",
+        json_t *unordered = bulk_is_load(b) ? json_integer((json_int_t)b->unordered) : NULL;
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*, s:o*}", "status",
                              b->bad + b->missing || b->refused || truncated ? "failed" : "ok", b->verb,
                              (json_int_t)(b->done - b->bad - b->missing - b->expired), "failed",
                              (json_int_t)b->bad, "missing", (json_int_t)b->missing, "seconds", took,
-                             "expired", (json_int_t)b->expired, "complete", truncated ? json_false() : NULL));
+                             "expired", (json_int_t)b->expired, "unordered", unordered, "complete",
+                             truncated ? json_false() : NULL));
     } else if (bulk_is_load(b)) {
         printf("%llu loaded, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)(b->done - b->bad - b->expired), (unsigned long long)b->bad, took, rate);

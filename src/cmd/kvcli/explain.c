@@ -68,6 +68,9 @@ static void print_story(const char *what, const char *key, const struct kv_resul
                r->hinted);
     if (r->stamp.hlc)
         printf("  version %s\n", stamp_text(r->stamp, stamp));
+    if (r->unordered)
+        printf(
+            "  unordered: no majority of the replicas has ordered the write, so it is merged by timestamp\n");
     if (r->status != KV_OK)
         printf("  %s\n", r->message);
 }

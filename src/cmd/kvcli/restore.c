@@ -36,6 +36,7 @@ struct restore {
     int dir;
     struct archive_part part;
     uint64_t count[FATES]; /* FATE_OPEN: given up */
+    uint64_t unordered;    /* The puts that no majority has ordered. */
     int why;               /* the last request that failed did */
     char message[200];
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
@@ -70,6 +71,7 @@ static void failed(struct item *it, int status, const char *message)
 static void on_put(const struct kv_result *result, void *arg)
 {
     struct item *it = arg;
+    it->restore->unordered += result->unordered;
     if (result->status == KV_OK)
         it->fate = FATE_RESTORED;
     else
@@ -349,11 +351,11 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
         status = EXIT_NOT_FOUND;
     }
     if (r->cli->json)
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I}", "status",
-                             status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
-                             "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
-                             "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
-                             seconds, "skipped", (json_int_t)n[FATE_OPEN]));
+        json_print(json_pack(
+            "{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I}", "status", status == EXIT_OK ? "ok" : "failed",
+            "restored", (json_int_t)n[FATE_RESTORED], "kept", (json_int_t)n[FATE_KEPT], "expired",
+            (json_int_t)n[FATE_EXPIRED], "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost,
+            "seconds", seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered", (json_int_t)r->unordered));
     else
         printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],

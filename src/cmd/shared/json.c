@@ -147,6 +147,8 @@ json_t *json_result(struct bytes key, const struct kv_result *r, bool with_value
     json_object_set_new(o, "hinted", json_integer(r->hinted));
     if (r->status == KV_E_NOT_FOUND)
         json_object_set_new(o, "proven", json_boolean(r->proven));
+    if (r->unordered)
+        json_object_set_new(o, "unordered", json_true());
     if (r->stamp.hlc)
         json_object_set_new(o, "stamp", json_string(stamp_text(r->stamp, stamp)));
     if (r->ttl_ms)

@@ -31,7 +31,7 @@ struct import {
     bool field_ttls;
     struct buf pattern; /* For SCAN's MATCH. */
     struct buf text;
-    uint64_t imported, failed, vanished;
+    uint64_t imported, failed, vanished, unordered;
     uint64_t begun_ms;
     struct cli_progress progress;
 };
@@ -73,6 +73,7 @@ static void on_put(const struct kv_result *r, void *arg)
     struct put put = *(struct put *)arg;
     free(arg);
     put.writer->in_flight--;
+    put.writer->import->unordered += r->unordered;
     note_result(put.writer, put.key, r->status, r->message);
     send_puts(put.writer);
 }
@@ -192,10 +193,11 @@ static int summarize(struct import *im)
     else if (im->cli->prefix && im->imported + im->failed + im->vanished == 0)
         warn_of_no_match(im);
     if (im->cli->json) {
-        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:b}", "status",
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:b}", "status",
                              complete && !im->failed ? "ok" : "failed", "imported", (json_int_t)im->imported,
                              "failed", (json_int_t)im->failed, "vanished", (json_int_t)im->vanished,
-                             "seconds", seconds, "complete", complete));
+                             "seconds", seconds, "unordered", (json_int_t)im->unordered, "complete",
+                             complete));
     } else {
         if (im->vanished)
             fprintf(stderr, "kvcli: %" PRIu64 " %s deleted or expired during the import\n", im->vanished,
