@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Changes of hashes, lists and locks by 50 Redis clients at once, and keyspace notifications, for bench-peers.sh.
+"""Loads of 50 Redis clients that kvbench cannot generate, and keyspace notifications, for the benchmark scripts.
 
 usage: steps-load.py PORT WHAT KEYS SECONDS [wait]
 
@@ -7,6 +7,7 @@ usage: steps-load.py PORT WHAT KEYS SECONDS [wait]
   hset-SIZE  the same, of SIZE fields of 100 bytes
   queue      LPUSH and RPOP in turn, on one of KEYS lists
   lock       SET NX PX and the script that gives it back, in turn, of one of KEYS locks
+  mset, mget ten of the KEYS keys that `kvbench --load` has written
   told-RATE  so many SETs a second, of which KEYS connections are told; an op is one that one of them is told of, and
              its latency counts from the answer to the SET
   told-RATE-PREFIXES  the same where keys have so many prefixes, and each connection follows one
@@ -22,6 +23,7 @@ import sys
 import time
 
 CLIENTS = 50
+BATCH_KEYS = 10
 UNANSWERED = 1000  # SETs in flight; more could block the send, and notifications are not read while it blocks
 FIELD = "v" * 100
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
@@ -31,6 +33,27 @@ def command(*words):
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in (str(w).encode() for w in words))
 
 
+def batch(what, keys):
+    """Bypasses command(), which would take much of the processor time that the servers need."""
+    head, value = b"*%d\r\n$4\r\nMGET\r\n" % (1 + BATCH_KEYS), b""
+    if what == "mset":
+        head, value = b"*%d\r\n$4\r\nMSET\r\n" % (1 + 2 * BATCH_KEYS), b"$%d\r\n%s\r\n" % (len(FIELD), FIELD.encode())
+    names = [b"user%d" % i for i in random.choices(range(keys), k=BATCH_KEYS)]
+    return head + b"".join([b"$%d\r\n%s\r\n%s" % (len(name), name, value) for name in names])
+
+
+def is_whole_array(reply):
+    """The values may contain line ends, so their lengths have to be followed."""
+    at = reply.index(b"\n") + 1
+    for _ in range(int(reply[1:at])):
+        end = reply.find(b"\n", at) + 1
+        if not end:
+            return False
+        size = int(reply[at + 1:end]) if reply.startswith(b"$", at) else -1
+        at = end + size + 2 if size >= 0 else end
+    return at <= len(reply)
+
+
 class Client:
     def __init__(self, port, number):
         self.socket = socket.create_connection(("127.0.0.1", port))
@@ -38,6 +61,8 @@ class Client:
         self.name, self.turn, self.key = "client%d" % number, 0, 0
 
     def next(self, what, keys, fields):
+        if what in ("mset", "mget"):
+            return batch(what, keys)
         self.turn += 1
         self.key = self.key if self.turn % 2 == 0 else random.randrange(keys)
         if what == "hset":
@@ -124,6 +149,8 @@ def main():
             # An answer is one line, or of RPOP two.
             lines = c.came.count(b"\r\n")
             if not c.came.endswith(b"\r\n") or lines < answers + (c.came[:1] == b"$" and c.came[1:2] != b"-"):
+                continue
+            if c.came[:1] == b"*" and not is_whole_array(c.came):
                 continue
             failed += c.came[:1] == b"-"
             times.append(now - c.sent)

@@ -31,6 +31,7 @@ cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
+begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
@@ -58,6 +59,7 @@ declare -A SAYS=(
     [peers]='ours: put 50 handles vs redis .*ratio .*ours: set 50 by the gate vs redis .*ratio '
     [latency]='redis batch .*ratio .*5000 puts .*p99.9 +ours [0-9.]+ ms .*theirs .*YCSB A .*p99.9 +ours [0-9.]+ ms '
     [datacenters]='put link down +[1-9].*across the link: [1-9]'
+    [ordering]='Paxos rounds per request.*put +[1-9].*set +[1-9].*hot +[1-9].*mset +[1-9].*mget +[1-9]'
     [growth]='3 put x16 +[1-9].*3 get x1 +[1-9]'
 )
 judge() {
@@ -97,7 +99,7 @@ else
         $'missing:\n +protobuf-c-compiler\n +bind9-dnsutils\nInstall' env PATH="$TMP/no-apt" scripts/deps.sh --test
 fi
 exits "table.sh wants a run of the contrast" 1 'no run of the contrast' scripts/bench/contrast/table.sh "$TMP"
-for script in scripts/{bench,bench-peers,growth-check,contrast,keys,cluster,packaging/install,run-tests,deps}.sh; do
+for script in scripts/{bench,bench-peers,bench/bench-ordering,growth-check,contrast,keys,cluster,packaging/install,run-tests,deps}.sh; do
     exits "$script --help" 0 '[Uu]sage: ' "$script" --help
 done
 
