@@ -17,6 +17,7 @@
 #define AGAIN_US      UINT64_C(5000)
 #define OVERLOADED_US UINT64_C(10000)
 #define INVALID_MAX   2u
+#define RECALLS_MAX   4u /* Another majority may remember what became of a put. */
 #define DOUBTS_MAX    2u /* of five nodes, two may have been cut off */
 
 struct numbers {
@@ -56,7 +57,13 @@ static void elsewhere(struct client *c, uint64_t now_us, struct client_request *
  * answer brought their clock. As long as nothing can have been applied, there may be another stamp. */
 static void stale(struct client *c, uint64_t now_us, struct client_request *r)
 {
-    bool out = r->fate != FATE_UNDONE || r->coordination.asked.waiting;
+    if (r->put_stage == PUT_CONFIRMING && r->again >= RECALLS_MAX) {
+        client_request_fail(c, now_us, r);
+        return;
+    }
+    if (r->put_stage == PUT_CONFIRMING)
+        r->tried_count = 0; /* Another proposer would compete with this one. */
+    bool out = r->put_stage != PUT_STORING || r->fate != FATE_UNDONE || r->coordination.asked.waiting;
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         out = out || r->tries[i].state == TRY_SENT;
     if (!out)
@@ -165,6 +172,19 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
         client_request_go(c, now_us, r);
         return;
     }
+    if (!detour_begin(c, now_us, r, t, m))
+        client_answer_take(c, now_us, r, t, m);
+}
+
+void client_answer_take(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
+                        const struct msg_response *m)
+{
+    struct client_node *p = t->node;
+    detour_end(r);
+    if (r->put_stage == PUT_CONFIRMING) {
+        client_put_confirmed(c, now_us, r, m);
+        return;
+    }
     if (r->round == ROUND_STAMP) {
         client_trace_coordinator(c, r, t, m);
         client_request_next_round(c, now_us, r);
@@ -182,7 +202,10 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
     if (r->step)
         client_step_answered(r->step, m);
     client_result_response(c, r, t, p, m, now_us);
-    client_request_finish(c, now_us, r, status);
+    if (client_is_put(r) && status == KV_OK)
+        client_put_judged(c, now_us, r, client_offers(r) ? m->verdict : PUT_UNJUDGED);
+    else
+        client_request_finish(c, now_us, r, status);
 }
 
 static void on_ring(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,

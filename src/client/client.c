@@ -138,11 +138,12 @@ void client_destroy(struct client *c)
 {
     if (!c)
         return;
-    for (uint32_t i = 0; i < c->slot_count; i++)
-        if (c->slots[i].request) {
+    for (uint32_t i = 0; i < c->slot_count; i++) /* A put may be on a list of another request. */
+        if (c->slots[i].request)
             list_remove(&c->slots[i].request->link);
+    for (uint32_t i = 0; i < c->slot_count; i++)
+        if (c->slots[i].request)
             client_request_destroy(c->slots[i].request);
-        }
     client_sessions_deinit(c);
     client_txns_deinit(c);
     client_late_destroy(&c->late);

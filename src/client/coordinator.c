@@ -158,6 +158,7 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
     if (writes(r)) {
         client_try_mint(c, now_us, r);
         struct msg_write write = {.key = key, .row = r->row, .began_hlc = r->row.stamp.hlc};
+        write.offer = client_offers(r) && r->coordination.needed >= majority_of(count);
         uint32_t relays = local;
         if (relays < count)
             ask(c, now_us, r, relays, count, MSG_WRITE)->write = write;
@@ -239,6 +240,27 @@ static void finish(struct client *c, uint64_t now_us, struct client_request *r, 
     client_request_finish(c, now_us, r, status);
 }
 
+/* A round takes care of the late replicas of a put that it confirms. */
+static void put_stored(struct client *c, uint64_t now_us, struct client_request *r,
+                       const struct client_node *p)
+{
+    const struct coordination *d = &r->coordination;
+    enum put_verdict verdict = verdict_of_quorum(d->verdicts, d->asked.count);
+    if (r->put_stage == PUT_STORING)
+        client_result_coordinated(c, r, p, KV_OK, false, now_us);
+    r->put_stage = PUT_STORED;
+    if (d->verdicts.judged &&
+        verdict_is_open(d->verdicts, d->asked.count, (uint32_t)__builtin_popcount(d->asked.waiting)))
+        return;
+    /* A node may reach the replica whose verdict is missing, or have the memory to care for late replicas. */
+    bool complete = verdict == PUT_UNKNOWN ? d->acked == d->asked.count
+                                           : verdict == PUT_REJECTED || client_late_begin(c, now_us, r);
+    if (complete)
+        client_put_judged(c, now_us, r, verdict);
+    else
+        give_up(c, now_us, r);
+}
+
 static void judge_put(struct client *c, uint64_t now_us, struct client_request *r,
                       const struct client_node *p)
 {
@@ -247,17 +269,17 @@ static void judge_put(struct client *c, uint64_t now_us, struct client_request *
     bool open = d->acked == 0 && d->asked.waiting; /* if the others refuse too, nothing was applied */
     if ((hopeless && !open) || !same_ring(c, d))
         give_up(c, now_us, r);
-    else if (d->acked >= d->needed && client_late_begin(c, now_us, r))
-        finish(c, now_us, r, p, KV_OK, false);
     else if (d->acked >= d->needed)
-        give_up(c, now_us, r); /* there is no memory to care for the others: a node does */
+        put_stored(c, now_us, r, p);
 }
 
 /* A home that has another ring may have written the row all the same. */
 static void put_answered(struct client *c, uint64_t now_us, struct client_request *r,
-                         const struct client_node *p, int status)
+                         const struct client_node *p, const struct msg_write_ack *ack)
 {
     struct coordination *d = &r->coordination;
+    int status = ack->status;
+    verdict_count_add(&d->verdicts, status == KV_OK && client_offers(r) ? ack->verdict : PUT_UNJUDGED);
     MUTANT(direct_counts_twice, if (status == KV_OK) d->acked++);
     if (status == KV_OK)
         d->acked++;
@@ -350,7 +372,7 @@ static void answered(struct client *c, uint64_t now_us, struct client_request *r
     if (write || r->round == ROUND_STAMP || stamp_is_zero(m->read_reply.ballot))
         client_trace_answer(r, now_us, p, status, write ? r->row.stamp : m->read_reply.row.stamp);
     if (write)
-        put_answered(c, now_us, r, p, status);
+        put_answered(c, now_us, r, p, &m->write_ack);
     else
         read_answered(c, now_us, r, p, &m->read_reply);
 }

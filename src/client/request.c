@@ -403,7 +403,14 @@ void client_request_fail(struct client *c, uint64_t now_us, struct client_reques
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++)
         client_try_unanswered(&r->tries[i]);
     client_homes_unanswered(r);
-    client_request_finish(c, now_us, r, verdict(c, r));
+    if (r->detour) {
+        detour_give_up(c, now_us, r);
+    } else if (r->put_stage != PUT_STORING) {
+        end_tries(r);
+        client_put_give_up(c, now_us, r);
+    } else {
+        client_request_finish(c, now_us, r, verdict(c, r));
+    }
 }
 
 /* Tries that lost to a hedge took at least this long; without them a slow node would look as fast as its
@@ -438,6 +445,7 @@ void client_request_finish(struct client *c, uint64_t now_us, struct client_requ
         client_request_recycle(c, r);
     } else {
         client_result_end(c, r, status, now_us);
+        put_queue_ended(c, now_us, r);
         list_push_back(r->waiter ? &c->sessions.answered : r->step ? &c->txns.answered : &c->done, &r->link);
     }
     client_window_fill(c, now_us);

@@ -112,6 +112,21 @@ static void choose(struct client *c, const struct client_request *r, enum scope 
     }
 }
 
+bool client_route_reaches_majority(struct client *c, uint64_t now_us, const struct client_request *r)
+{
+    const struct ring *ring = client_ring(c);
+    uint32_t ids[REPLICAS_MAX], reachable = 0, untried = 0;
+    uint32_t count = ring ? ring_homes(ring, ring_partition(ring, key_token(blob_bytes(r->key))), ids) : 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct client_node *p = map_get(&c->members, ids[i]);
+        if (!p || fitness(p, now_us) > FIT_NEW || (stays_local(c, r) && client_node_is_remote(c, p)))
+            continue;
+        reachable++;
+        untried += !client_route_tried(r, p);
+    }
+    return untried && reachable >= majority_of(count);
+}
+
 /* The better of two homes drawn at random from those that can be asked. */
 static struct client_node *near_home(struct client *c, uint64_t now_us, const struct choice *choice)
 {

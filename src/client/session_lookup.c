@@ -87,7 +87,7 @@ static bool may_be_collected(const struct session_entry *need, const struct row 
     return row_is_absent(row) || row->stamp.hlc > need->stamp.hlc;
 }
 
-/* A write with an earlier version than a transaction's lock is lost, so no replica will ever return it. */
+/* A round supersedes the undecided rounds below its ballot, so no replica will return their versions. */
 static bool has_lost_to_lock(const struct lookup *l, const struct session_entry *need)
 {
     struct row stored = {.kind = ROW_REGISTER, .stamp = l->result.ballot};
@@ -102,8 +102,8 @@ static bool meets_all(const struct lookup *l, enum evidence evidence)
         const struct session_entry *need = &l->needs[i];
         bool conclusive = evidence == EVIDENCE_ALL_MEMBERS || (need->settled && l->has_majority);
         MUTANT(session_believes_absence, conclusive = true);
-        if (!session_entry_met_by(need, &l->result.row) && !has_lost_to_lock(l, need) &&
-            !(conclusive && may_be_collected(need, &l->result.row)))
+        if (!session_entry_met_by(need, &l->result.row) &&
+            !(conclusive && (has_lost_to_lock(l, need) || may_be_collected(need, &l->result.row))))
             return false;
     }
     return true;

@@ -11,6 +11,8 @@
  *     request.c  its states and rounds, its timers, its end
  *     coordinator.c  coordinated here, if it is a plain case
  *     late.c     homes that have not acknowledged a put when the program has its answer
+ *     ordering.h, put_queue.h  how a put is ordered among all writes, and among those of the handle
+ *     detour.h   a second opinion when a node has reached only a minority
  *     try.c      sent to a node that coordinates
  *     answer.c   what an answer of such a node does to it
  *     result.c   the result for the caller
@@ -28,9 +30,12 @@
 #include "client/causal.h"
 #include "client/client.h"
 #include "client/clock.h"
+#include "client/detour.h"
 #include "client/follow.h"
 #include "client/lineage.h"
 #include "client/locality.h"
+#include "client/ordering.h"
+#include "client/put_queue.h"
 #include "client/session.h"
 #include "client/time_sync.h"
 #include "client/txn_runner.h"
@@ -111,6 +116,7 @@ struct coordination {
     uint8_t cover;            /* The number of homes that prove an absence. */
     bool local;               /* They are the replicas of one of several data centres. */
     uint8_t needed, acked;
+    struct verdict_count verdicts;
     uint64_t epoch;
     struct stamp seen; /* a get: what the last one holds */
     struct row found;
@@ -222,7 +228,10 @@ struct client_request {
     uint32_t unavailable, overloaded, again, invalid; /* answers of the kind in this round */
     uint32_t unanswered;                              /* sent in this round, and then lost */
     enum write_fate fate;
-    uint8_t doubted; /* nodes that found no row, which proved nothing */
+    enum put_stage put_stage;
+    struct put_queue queue;
+    struct detour *detour; /* In the arena, or NULL. */
+    uint8_t doubted;       /* nodes that found no row, which proved nothing */
     struct refusal refusal;
     const char
         *counted;     /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
@@ -318,6 +327,7 @@ struct client {
     struct client_follow follow;
     struct client_sessions sessions;
     struct client_txns txns;
+    struct put_queues put_queues;
     bool closed;
     uint64_t origin;
     struct prng prng;
@@ -337,7 +347,7 @@ static inline uint64_t min_u64(uint64_t a, uint64_t b)
 /* Sent a second time only to nodes that recall it, else it could be made twice. */
 static inline bool client_is_update(const struct client_request *r)
 {
-    return r->done.op == CLIENT_UPDATE;
+    return r->done.op == CLIENT_UPDATE || r->put_stage == PUT_CONFIRMING;
 }
 
 static inline bool client_is_causal_write(const struct client_request *r)
@@ -429,6 +439,8 @@ bool client_route_excludes(const struct client *c, const struct client_request *
 /* Whether a node that the request may use has been connected before, or is being dialled for the first time. */
 bool client_route_ever_ready(const struct client *c, const struct client_request *r);
 bool client_route_connecting(const struct client *c, const struct client_request *r);
+/* Whether a majority of the key's replicas seems reachable, and one of them has not been tried. */
+bool client_route_reaches_majority(struct client *c, uint64_t now_us, const struct client_request *r);
 bool client_needs_hub(const struct client *c, const struct client_request *r);
 bool client_route_tried(const struct client_request *r, const struct client_node *p);
 
@@ -514,6 +526,9 @@ void client_try_unanswered(struct try *t); /* and will not be: what that means f
 void client_try_lost(struct client *c, uint64_t now_us, struct try *t);
 
 /* answer.c */
+/* Ends the request, or its round, with a good response. */
+void client_answer_take(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
+                        const struct msg_response *m);
 void client_answer(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 
 /* sentence.c */

@@ -163,6 +163,7 @@ static void release_content(struct client_request *r)
     blob_unref(r->value);
     row_release(&r->row);
     row_release(&r->coordination.found);
+    detour_end(r);
     if (r->done.is_causal)
         client_causal_release(&r->causal);
     client_txn_free(r->txn);
@@ -382,7 +383,7 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     r->window = client_window_of(c, client_is_update(r) || (r->flags & KV_STRICT));
     if (r->step)
         client_step_begin(c, now_us, r);
-    else
+    else if (!client_is_put(r) || !put_queue_holds(c, r))
         client_window_wait(c, now_us, r);
     return KV_OK;
 }

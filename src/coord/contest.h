@@ -12,6 +12,7 @@
 #include "coord/stragglers.h"
 #include "coord/streak.h"
 #include "coord/update.h"
+#include "model/guarded.h"
 
 #define TRIES_MAX 32u
 
@@ -32,6 +33,7 @@ enum phase {
 enum accept_kind {
     ACCEPT_NONE,
     ACCEPT_PREPARED,
+    ACCEPT_FINAL,   /* After a prepare. It ends the reservation of the key, and with it the streak. */
     ACCEPT_SINGLE,  /* Without a prepare (streak.h). */
     ACCEPT_RESTORE, /* The newest row under its own stamp. */
 };
@@ -82,7 +84,7 @@ struct seat {
     uint32_t home, other;
     enum vote home_vote, other_vote; /* `other_vote` is VOTE_YES when that vote is not needed. */
     bool full;                       /* it has no room for a row */
-    struct stamp held;
+    struct stamp held;               /* Zero if the acceptor has rejected the put that it holds. */
 };
 
 static inline bool seat_refused(const struct seat *s)
@@ -94,6 +96,14 @@ static inline bool seat_refused(const struct seat *s)
 struct blocker {
     struct stamp id;
     uint64_t seen_us;
+};
+
+/* The row that the batch was applied to. */
+struct basis {
+    struct stamp stamp;
+    struct stamp ballot;   /* See contest_ballot_of. */
+    struct stamp absorbed; /* The put that takes effect with the batch, or zero. */
+    bool put;              /* No round has made the row. */
 };
 
 struct contest {
@@ -112,14 +122,13 @@ struct contest {
     uint32_t
         extra; /* A replica that is being added or removed. It needs the row, but has no vote. 0: none. */
     struct stamp ballot;
-    uint64_t sent_us;              /* when the round at hand was sent */
-    uint64_t round_trip_us;        /* to the farthest home of its seats */
-    struct row newest;             /* of the round at hand */
-    struct row result;             /* what the batch makes of its base */
-    uint32_t changes;              /* of the batch, to the visible row */
-    bool writes;                   /* The result differs from the newest row. */
-    struct stamp base;             /* what the batch was applied to; */
-    bool base_put;                 /* ... it is of no update */
+    uint64_t sent_us;       /* when the round at hand was sent */
+    uint64_t round_trip_us; /* to the farthest home of its seats */
+    struct row newest;      /* of the round at hand */
+    struct row result;      /* what the batch makes of its base */
+    uint32_t changes;       /* of the batch, to the visible row */
+    bool writes;            /* The result differs from the newest row. */
+    struct basis base;
     struct stamp tried[TRIES_MAX]; /* stamps under which the result was sent */
     uint32_t tried_count, failures;
     uint32_t
@@ -138,8 +147,8 @@ struct updates {
     uint32_t value_max_bytes;
     bool recalls; /* every member does, */
     bool forgets; /* ... or one is known not to */
+    bool guarded; /* See updates_guard. */
     bool (*is_last)(void *node, uint64_t token, struct stamp row);
-    void (*rival_met)(void *node, uint64_t token, uint64_t round_trip_us);
     void *node;
     uint64_t isolated_until_us; /* A round has just failed because a majority was down (seats.c). */
     struct streaks streaks;
@@ -154,6 +163,12 @@ struct updates {
     uint64_t bytes; /* that requests keep alive */
     struct update_counters counters;
 };
+
+/* The stamp under which the deduplication tables know a row. A put erases that history unless rows are guarded. */
+static inline struct stamp contest_ballot_of(const struct updates *u, const struct row *row)
+{
+    return u->guarded ? row_ballot(row_view_of(row)) : row->stamp;
+}
 
 /* ---- contest.c */
 
@@ -203,7 +218,8 @@ void waiters_dismiss_client(struct updates *u, const struct step *at, struct con
 
 /* ---- seats.c */
 
-void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r);
+void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member,
+                        const struct msg_read_reply *r);
 void seats_hear_ack(struct contest *c, uint32_t member, int status);
 struct prepared seats_summarize(const struct updates *u, const struct contest *c, uint32_t awaited);
 uint32_t seats_granted(const struct contest *c);
@@ -255,11 +271,11 @@ enum recall {
 
 /* For PREPARE: the requests that homes are asked for. Their count. */
 uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out);
-void recall_heard(struct contest *c, const struct msg_read_reply *r);
+void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot);
 
-/* Of one that waits. `all_recall`: no member is known not to. */
-enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base,
-                         bool all_recall);
+/* Of one that waits. */
+enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
+                         const struct modify_base *base);
 
 /* A request that waits for a lock grows old, and the replicas could no longer vouch for it. So the coordinator notes that
  * the request is not in the newest row, and carries that fact over to each row that it decides from there. */

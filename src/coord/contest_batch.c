@@ -9,6 +9,7 @@
 
 /* The values that one batch may produce; each request has its own answer. */
 #define BATCH_MAX_BYTES (16u << 20)
+#define BATCH_MAX       (DEEDS_MAX - 1) /* An absorbed put takes one deed. */
 
 static void apply(struct asker *a, struct modify_base *base)
 {
@@ -18,22 +19,41 @@ static void apply(struct asker *a, struct modify_base *base)
         modify_leave_trace(&a->change, base);
 }
 
+/* A put or a delete needs a ballot above its own timestamp, in order to replace the unordered puts that preceded it. */
+static bool needs_later_ballot(const struct contest *c, const struct asker *a)
+{
+    uint8_t verb = a->change.update.what;
+    bool replaces = verb == UPDATE_PUT || verb == UPDATE_REMOVE ||
+                    (verb == UPDATE_LOCK && a->change.lock.intent == LOCK_INTENT_DELETE);
+    return (replaces && a->stamp.hlc >= c->ballot.hlc) || a->arrived_us > c->sent_us + RESERVATION_USABLE_US;
+}
+
+/* Once its client has reported the put as unordered, a confirmation could overtake that client's next write. */
+static bool has_expired(const struct asker *a, uint64_t hlc)
+{
+    return a->change.update.what == UPDATE_PUT && hlc >= (uint64_t)a->change.update.number;
+}
+
 static void fill(struct updates *u, const struct step *at, struct contest *c, struct modify_base *base)
 {
     uint64_t made = 0;
     uint32_t count = 0;
     struct list *next = c->waiting.next;
-    while (next != &c->waiting && made < BATCH_MAX_BYTES && count < DEEDS_MAX) {
+    while (next != &c->waiting && made < BATCH_MAX_BYTES && count < BATCH_MAX) {
         struct asker *a = container_of(next, struct asker, link);
         next = next->next;
-        enum recall recall = recall_judge(c, a, base, !u->forgets);
+        if (has_expired(a, at->hlc)) {
+            update_turn_away(u, at, c, a, KV_E_AGAIN);
+            continue;
+        }
+        enum recall recall = recall_judge(u, c, a, base);
         if ((recall == RECALL_MAKE || recall == RECALL_WAIT) && modify_is_blocked(&a->change, base)) {
             if (recall == RECALL_MAKE)
                 recall_note_unapplied(c, a);
             waiter_block(u, at, c, a, &base->lock);
             continue;
         }
-        if (recall == RECALL_WAIT)
+        if (recall == RECALL_WAIT || (u->guarded && needs_later_ballot(c, a)))
             return;
         count++;
         if (recall == RECALL_LOST) {
@@ -44,6 +64,8 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
         uint64_t holder = base->lock.txn.origin;
         if (recall == RECALL_MAKE)
             apply(a, base);
+        /* Repair spreads the ballot beneath a put regardless of promises, so only a new ballot proves what it contains. */
+        base->rewrites |= row_is_overlaid(&c->newest) && a->change.update.what != UPDATE_READ;
         list_remove(&a->link);
         list_push_back(&c->batch, &a->link);
         made += blob_bytes(base->row.payload).len;
@@ -56,18 +78,34 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
     }
 }
 
+/* A batch that writes nothing takes effect at the prepare, which is too early for the requests that arrived after it. */
+static void postpone_latecomers(struct contest *c)
+{
+    for (struct list *it = c->batch.prev, *before = it->prev; it != &c->batch;
+         it = before, before = it->prev) {
+        if (container_of(it, struct asker, link)->arrived_us > c->sent_us) {
+            list_remove(it);
+            list_push_front(&c->waiting, it);
+        }
+    }
+}
+
 void contest_apply(struct updates *u, const struct step *at, struct contest *c)
 {
     struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
     base.ballot = c->ballot;
+    base.guarded = u->guarded;
+    c->base = (struct basis){.stamp = c->newest.stamp,
+                             .ballot = contest_ballot_of(u, &c->newest),
+                             .put = !(c->newest.flags & ROW_ROUND_FLAGS)};
     contest_forget_gone(c);
     waiters_unblock(c);
     if (base.status == KV_OK)
         fill(u, at, c, &base);
     else
         update_fail_all(u, at, c, &c->waiting, base.status == KV_E_CORRUPT ? KV_E_CORRUPT : KV_E_OVERLOADED);
-    c->base = c->newest.stamp;
-    c->base_put = !(c->newest.flags & ROW_UPDATED);
+    if (u->guarded)
+        c->base.absorbed = base.absorbed;
     c->changes = base.version;
     c->writes = base.version || base.rewrites;
     row_release(&c->result);
@@ -76,4 +114,6 @@ void contest_apply(struct updates *u, const struct step *at, struct contest *c)
         update_fail_all(u, at, c, &c->batch, KV_E_OVERLOADED);
         c->writes = false;
     }
+    if (!c->writes)
+        postpone_latecomers(c);
 }

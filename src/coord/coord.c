@@ -491,7 +491,7 @@ static void request_check(const struct coord *c, const struct request *r)
         const struct target *g = &r->targets[p];
         KV_ASSERT(g->state != TARGET_SENT || (g->asked && peer_reachable(g->peer)));
         KV_ASSERT(!g->ok || g->asked);
-        KV_ASSERT(row_is_mergeable(&r->row) || stamp_cmp(g->held, r->row.stamp) <= 0);
+        KV_ASSERT(row_has_parts(&r->row) || stamp_cmp(g->held, r->row.stamp) <= 0);
         KV_ASSERT(g->peer >= c->peers && g->peer < c->peers + PEERS_MAX && g->peer->member != 0);
         for (uint32_t q = 0; q < p; q++)
             KV_ASSERT(r->targets[q].peer != g->peer); /* so that no member counts twice */

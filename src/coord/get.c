@@ -22,7 +22,7 @@
  * read next, and may have missed a put that was never finished. */
 #include "base/mutant.h"
 #include "coord/internal.h"
-#include "model/causal.h"
+#include "model/guarded.h"
 #include "model/flatten.h"
 #include "model/quorum.h"
 
@@ -286,6 +286,17 @@ static void hand_over(struct coord *c, const struct step *t, struct request *r)
     request_end(c, r);
 }
 
+/* Only a round can wait for a lock, whose transaction may have committed, or order a put that a replica has rejected. */
+static bool needs_round(const struct coord *c, const struct request *r)
+{
+    bool rejected = false;
+    if (r->op != OP_GET || !request_strict(r) || !c->config.settle)
+        return false;
+    for (uint32_t p = 0; p < r->shape.width; p++)
+        rejected |= r->targets[p].verdict > PUT_IN_ORDER && holds_newest(r, &r->targets[p]);
+    return rejected || row_is_locked(&r->row);
+}
+
 /* A sloppy get that finds no member to take the row answers all the same: it promises no more. */
 static void write_back(struct coord *c, const struct step *t, struct request *r)
 {
@@ -294,12 +305,13 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
     for (uint32_t p = 0; p < r->shape.width; p++)
         has |= holds_newest(r, &r->targets[p]) ? position_bit(p) : 0;
     repair_stale(c, t, r);
-    if (covers(r, has)) {
-        answer_row(c, t, r);
+    bool covered = covers(r, has), from_round = r->row.flags & ROW_ROUND_FLAGS;
+    if (needs_round(c, r) || (!covered && from_round && request_strict(r) && c->config.settle)) {
+        hand_over(c, t, r);
         return;
     }
-    if (request_strict(r) && r->row.flags & ROW_UPDATED && c->config.settle) {
-        hand_over(c, t, r);
+    if (covered) {
+        answer_row(c, t, r);
         return;
     }
     spread(c, t, r);
@@ -405,9 +417,13 @@ static void prove_absence(struct coord *c, const struct step *t, struct request 
         finish(c, t, r, KV_E_NOT_FOUND, false, row_absent());
 }
 
-/* Those that were away have answered, and another that was not still may. */
+/* The replicas that are awaited would complete a majority, which has every ordered write. Or those that were away have
+ * answered, and another that was not still may. */
 static bool another_may_answer(const struct request *r, uint64_t now_us)
 {
+    uint32_t lacking = request_homes_lacking(r);
+    if (lacking && request_homes_awaited(r, now_us) >= lacking)
+        return true;
     for (uint32_t p = 0; p < r->shape.listed && sure_count(r) < r->needed; p++) {
         const struct target *g = &r->targets[p];
         if (g->state == TARGET_HELD || (reading(g) && !silent(g, now_us)))
@@ -429,8 +445,8 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
         return;
     } else if (row_is_absent(&r->row) && r->op == OP_GET) {
         prove_absence(c, t, r);
-    } else if (r->op == OP_GET && request_strict(r) && row_is_locked(&r->row) && c->config.settle) {
-        hand_over(c, t, r); /* The transaction may have committed, so the get waits for the lock. */
+    } else if (needs_round(c, r)) {
+        hand_over(c, t, r);
     } else if (!writes_back(r)) {
         answer_row(c, t, r);
     } else {
@@ -473,10 +489,10 @@ void get_run(struct coord *c, const struct step *t, struct request *r)
     request_wake(c, r, look < next ? look : next);
 }
 
-/* Stamps do not order mergeable rows. All that matters is whether the member is known to hold the merge of all answers. */
+/* Stamps do not order rows with parts. All that matters is whether the member is known to hold the merge of all answers. */
 static void note_held(const struct request *r, struct target *g, struct stamp stamp)
 {
-    if (row_is_mergeable(&r->row) ? !holds_newest(r, g) : stamp_cmp(stamp, g->held) > 0)
+    if (row_has_parts(&r->row) ? !holds_newest(r, g) : stamp_cmp(stamp, g->held) > 0)
         g->held = stamp;
 }
 
@@ -495,7 +511,7 @@ static int row_came(struct coord *c, struct request *r, struct target *g, const 
 {
     MUTANT(resurrect_tombstone, if (row->flags & ROW_TOMBSTONE) return KV_OK);
     MUTANT(expiry_before_winner, if (row_is_dead(row, c->hlc)) return KV_OK);
-    if (r->op == OP_GET && (row_is_mergeable(row) || row_is_mergeable(&r->row)))
+    if (r->op == OP_GET && !rows_merge_by_stamp(row, &r->row))
         return merge_answer(c, r, g, row);
     if (stamp_cmp(row->stamp, g->held) > 0)
         g->held = row->stamp;
@@ -530,6 +546,8 @@ static void read_answered(struct coord *c, const struct step *t, struct request 
     if (status == KV_OK) {
         g->ok = true;
         g->was_away = a->behind || damaged;
+        if (a->rejected)
+            g->verdict = PUT_REJECTED;
         target_done(g, latest);
     } else if (latest && status == KV_E_WRONG_RING) {
         target_wrong_ring(c, t, r, g, m->ring_epoch);
@@ -554,6 +572,8 @@ void get_answered(struct coord *c, const struct step *t, struct request *r, uint
         if (m->write_ack.status != KV_OK)
             return;
         note_held(r, g, g->written);
+        if (m->write_ack.verdict > PUT_IN_ORDER)
+            g->verdict = m->write_ack.verdict;
         target_done(g, true);
     }
 }

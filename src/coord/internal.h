@@ -81,6 +81,7 @@ struct target {
     uint16_t attempt;        /* of the latest message */
     uint16_t first_attempt;  /* what an earlier one did says nothing any more */
     uint8_t state;           /* enum target_state */
+    uint8_t verdict;         /* enum put_verdict, on the put that it has acknowledged or shown */
     bool asked;              /* it was ever sent anything */
     bool ok;                 /* put: it acknowledged the row; get: it answered the read */
     bool unsure;             /* what it was sent may have been applied, though it is not ok */
@@ -176,6 +177,17 @@ static inline bool request_strict(const struct request *r)
     return r->flags & REQ_STRICT;
 }
 
+static inline bool request_needs_majority(const struct request *r)
+{
+    return r->reach == REACH_GLOBAL && r->needed >= majority_of(r->shape.homes);
+}
+
+/* Whether the replicas judge the rows that the request writes. */
+static inline bool request_offers(const struct request *r)
+{
+    return request_needs_majority(r) && (r->flags & (r->op == OP_PUT ? REQ_OFFER : REQ_STRICT));
+}
+
 static inline bool request_answered(const struct request *r)
 {
     return r->phase == PHASE_SETTLE || r->phase == PHASE_FREE;
@@ -225,6 +237,15 @@ struct copies request_copies(const struct request *r);
 
 /* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow. */
 uint32_t request_quorum(const struct request *r, uint64_t now_us);
+
+/* The replicas that have not answered, and are not known to be down. */
+uint32_t request_homes_awaited(const struct request *r, uint64_t now_us);
+
+/* How many more replicas make a majority. It is 0 if the request's quorum is local or smaller than a majority. */
+uint32_t request_homes_lacking(const struct request *r);
+
+/* The verdicts on an offer. A slot that moves has a verdict only if both its homes agree. */
+struct verdict_count request_verdicts(const struct request *r);
 
 /* Pings the members whose answers are overdue. Returns when to look at them again; UINT64_MAX: there are none. */
 uint64_t request_watch_overdue(struct coord *c, const struct step *t, const struct request *r);

@@ -3,9 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "coord/modify_lock.h"
 #include "kv_error.h"
 #include "model/flatten.h"
+#include "model/guarded.h"
 #include "model/limits.h"
 #include "model/value.h"
 
@@ -40,6 +42,8 @@ struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t
     }
     /* Under a lock, the value stays as the holder found it. */
     base.there = !row_is_dead(&base.row, row_lock(&base.wrapped, &base.lock) ? base.lock.acquired_hlc : hlc);
+    if (!row_is_locked(newest))
+        base.absorbed = row_unabsorbed_put(row_view_of(newest));
     return base;
 }
 
@@ -187,11 +191,13 @@ static bool is_dead(const struct modify_base *base)
 static void apply_lock_verb(struct modify *c, struct modify_base *base)
 {
     uint8_t verb = c->update.what;
+    bool displaced = base->lock.displaced;
     row_release(&c->answer);
     c->status = modify_lock_verb(c, base);
     c->version = base->version;
     c->found_dead = false;
-    if (verb != UPDATE_LOCK && verb != UPDATE_RELEASE)
+    /* The client would take the version of a put beside its lock for that of its own write. */
+    if (displaced || (verb != UPDATE_LOCK && verb != UPDATE_RELEASE))
         return;
     c->found_dead = is_dead(base);
     c->answer = base->there ? row_ref(&base->row) : row_absent();
@@ -200,8 +206,45 @@ static void apply_lock_verb(struct modify *c, struct modify_base *base)
         drop_payload(&c->answer);
 }
 
+bool modify_includes_put(const struct modify_base *base, struct stamp put)
+{
+    return stamp_cmp(put, base->absorbed) == 0 ||
+           (!base->version && !base->lock.displaced && stamp_cmp(put, base->row.stamp) == 0);
+}
+
+/* The answer has a row, without a value, only if the put gets a new version. */
+static void confirm_put(struct modify *c, struct modify_base *base)
+{
+    row_release(&c->answer);
+    c->status = KV_OK;
+    if (modify_includes_put(base, c->row.stamp))
+        return;
+    if (c->update.condition != UPDATE_ALWAYS) {
+        c->status = KV_E_CONDITION;
+        return;
+    }
+    row_release(&base->row);
+    base->row = row_ref(&c->row);
+    base->there = !row_is_dead(&c->row, base->hlc);
+    c->version = ++base->version;
+    c->answer = (struct row){.kind = ROW_REGISTER};
+}
+
+/* An unordered put may be on its way, and must lose against a later delete. A client that has created and removed the key
+ * in one step asks for a tombstone with UPDATE_IF_ABSENT. */
+static bool buries_absent_key(const struct modify_base *base, const struct update *u)
+{
+    bool always = base->guarded && u->condition == UPDATE_ALWAYS;
+    MUTANT(order_delete_leaves_nothing, always = false);
+    return u->what == UPDATE_REMOVE && (always || u->condition == UPDATE_IF_ABSENT);
+}
+
 void modify_apply(struct modify *c, struct modify_base *base)
 {
+    if (c->update.what == UPDATE_PUT) {
+        confirm_put(c, base);
+        return;
+    }
     if (update_is_lock_verb(c->update.what)) {
         apply_lock_verb(c, base);
         return;
@@ -219,9 +262,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
     }
-    /* A client that created and removed the key in one step asks for a tombstone in this way. */
-    if (c->status == KV_E_NOT_FOUND && c->update.what == UPDATE_REMOVE &&
-        c->update.condition == UPDATE_IF_ABSENT)
+    if (c->status == KV_E_NOT_FOUND && buries_absent_key(base, &c->update))
         base->version++;
     if (c->update.before) {
         c->answer = before;
@@ -242,7 +283,7 @@ void modify_leave_trace(struct modify *c, struct modify_base *base)
 {
     if (row_is_mergeable(&base->row))
         return; /* A state cannot be written under another stamp. */
-    if (row_is_wrapped(&base->wrapped) || base->rewrites) {
+    if (base->guarded || row_is_wrapped(&base->wrapped) || base->rewrites) {
         base->rewrites = true; /* The visible row keeps its version. */
         return;
     }
@@ -269,12 +310,12 @@ bool modify_recall(struct modify *c, const struct deed *deed, const struct row *
     c->found_dead = false;
     if (!(deed->flags & DEED_VALUE))
         return true;
-    if (deed->flags & DEED_LAST) {
+    if ((deed->flags & DEED_LAST) && !row_is_overlaid(newest)) {
         c->version = 0;
         c->answer = row_ref(newest);
         if (row_unwrap(&c->answer) != KV_OK)
             return false;
-        if (c->status == KV_OK && c->update.what == UPDATE_SET)
+        if (c->status == KV_OK && (c->update.what == UPDATE_SET || c->update.what == UPDATE_PUT))
             drop_payload(&c->answer);
         flatten_answer(c);
         return true;
@@ -320,7 +361,11 @@ struct row modify_end(struct modify_base *base)
 
 static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
 {
-    return c->version == last ? stamp : (struct stamp){stamp.hlc, stamp.origin + 1 + c->version};
+    if (c->version == last)
+        return stamp;
+    if (c->update.what == UPDATE_PUT) /* Sessions expect the key to have at least the version of a put. */
+        return (struct stamp){stamp.hlc, stamp.origin - 1};
+    return (struct stamp){stamp.hlc, stamp.origin + 1 + c->version};
 }
 
 struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last)

@@ -14,6 +14,9 @@ struct modify_base {
     uint32_t value_max_bytes;
     int status; /* Not KV_OK if the row could not be unwrapped or wrapped. */
 
+    bool guarded;          /* The caller sets it if the result will be a guarded row. */
+    struct stamp absorbed; /* The put that takes effect with this round, or zero. */
+
     /* For transactions (modify_lock.h). */
     struct row wrapped; /* The newest row, if it is wrapped. */
     struct lock lock;   /* It borrows from `wrapped` and from the changes that were applied. */
@@ -47,6 +50,8 @@ void modify_deinit(struct modify *c);
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes);
 void modify_apply(struct modify *c, struct modify_base *base);
 
+/* Whether this put has taken effect under its own timestamp, as far as the row shows. */
+bool modify_includes_put(const struct modify_base *base, struct stamp put);
 bool modify_condition_holds(const struct modify_base *base, const struct update *u);
 
 /* When the value that `c` writes will expire; 0: never. */

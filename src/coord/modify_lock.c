@@ -2,15 +2,18 @@
 
 #include "base/mutant.h"
 #include "kv_error.h"
+#include "model/clock.h"
+#include "model/verdict.h"
 
 bool modify_has_lock(const struct modify_base *base, struct stamp id)
 {
     return base->lock.state != LOCK_NONE && stamp_cmp(base->lock.id, id) == 0;
 }
 
+/* A displaced lock no longer has the row that it was granted on, and it may never have had a majority. */
 static bool is_repetition(const struct lock_request *request, const struct lock *lock)
 {
-    return lock->state != LOCK_NONE && stamp_cmp(lock->txn, request->txn) == 0 &&
+    return lock->state != LOCK_NONE && !lock->displaced && stamp_cmp(lock->txn, request->txn) == 0 &&
            stamp_cmp(lock->primary_id, request->id) == 0;
 }
 
@@ -19,6 +22,8 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
     if (base->lock.state == LOCK_NONE)
         return false;
     MUTANT(txn_reader_ignores_lock, if (c->update.what == UPDATE_READ) return false);
+    if (c->update.what == UPDATE_PUT)
+        return !modify_includes_put(base, c->row.stamp);
     if (c->update.what == UPDATE_LOCK)
         return !is_repetition(&c->lock, &base->lock);
     return !update_ends_lock(c->update.what);
@@ -54,6 +59,23 @@ static int acquire(struct modify *c, struct modify_base *base)
     return KV_OK;
 }
 
+/* The value may have expired while it was locked. */
+static void unlock(struct modify_base *base)
+{
+    if (base->lock.displaced)
+        base->absorbed = base->row.stamp;
+    base->lock = (struct lock){0};
+    base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
+    base->rewrites = true;
+}
+
+/* An abort that only a minority has accepted can let a put be chosen once the reservation is over. */
+static bool put_may_be_chosen(const struct modify_base *base)
+{
+    return base->lock.displaced &&
+           hlc_is_older(base->lock.acquired_hlc, base->row.stamp.hlc, RESERVATION_USABLE_US / 1000);
+}
+
 static int commit(struct modify *c, struct modify_base *base)
 {
     if (!modify_has_lock(base, c->lock.id)) {
@@ -62,6 +84,11 @@ static int commit(struct modify *c, struct modify_base *base)
     }
     if (!lock_is_primary(&base->lock))
         return KV_E_INVALID;
+    if (base->lock.state == LOCK_HELD && put_may_be_chosen(base)) {
+        unlock(base);
+        c->reply.state = LOCK_ABORTED;
+        return KV_E_CONDITION;
+    }
     if (base->lock.state == LOCK_HELD) {
         base->lock.state = LOCK_COMMITTED;
         base->lock.secondaries = blob_bytes(c->row.payload);
@@ -69,14 +96,6 @@ static int commit(struct modify *c, struct modify_base *base)
     }
     c->reply.state = LOCK_COMMITTED;
     return KV_OK;
-}
-
-/* The value may have expired while it was locked. */
-static void unlock(struct modify_base *base)
-{
-    base->lock = (struct lock){0};
-    base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
-    base->rewrites = true;
 }
 
 static int abort_unless_committed(struct modify *c, struct modify_base *base)
@@ -102,7 +121,9 @@ static int abort_unless_committed(struct modify *c, struct modify_base *base)
 static int apply_intent(struct modify_base *base)
 {
     const struct lock *lock = &base->lock;
-    if (lock->intent == LOCK_INTENT_READ)
+    bool superseded = lock->displaced && stamp_cmp(base->row.stamp, lock->id) > 0;
+    MUTANT(order_release_discards_put, superseded = false);
+    if (lock->intent == LOCK_INTENT_READ || superseded)
         return KV_OK;
     if (lock->intent == LOCK_INTENT_PUT) {
         struct blob *payload = blob_copy(lock->value);
@@ -116,6 +137,7 @@ static int apply_intent(struct modify_base *base)
                                  .payload = payload};
     }
     base->there = lock->intent == LOCK_INTENT_PUT;
+    base->lock.displaced = false;
     base->version++;
     return KV_OK;
 }

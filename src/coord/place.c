@@ -323,21 +323,50 @@ uint32_t request_acked(const struct request *r)
     return position_count(request_done(r, request_ok(r) & ~request_copies(r).redundant) & request_counted(r));
 }
 
-uint32_t request_quorum(const struct request *r, uint64_t now_us)
+static uint32_t homes_among(const struct request *r, position_set members)
 {
-    position_set homes = positions_below(r->shape.homes), ok = request_ok(r), alive = ok;
-    uint32_t acked = request_acked(r), by_homes = position_count(request_done(r, ok) & homes);
-    MUTANT(fallback_for_slow_home, return acked);
-    if (acked == by_homes || request_strict(r))
-        return acked;
+    return position_count(request_done(r, members) & positions_below(r->shape.homes));
+}
+
+uint32_t request_homes_awaited(const struct request *r, uint64_t now_us)
+{
+    position_set ok = request_ok(r), alive = ok;
     for (uint32_t p = 0; p < r->shape.width; p++) {
         const struct target *g = &r->targets[p];
         if ((g->state == TARGET_SENT && !liveness_is_down(&g->peer->liveness, now_us)) ||
             g->state == TARGET_HELD)
             alive |= position_bit(p);
     }
-    uint32_t vacant = r->shape.homes - position_count(request_done(r, alive) & homes);
-    return acked < by_homes + vacant ? acked : by_homes + vacant;
+    return homes_among(r, alive) - homes_among(r, ok);
+}
+
+uint32_t request_homes_lacking(const struct request *r)
+{
+    uint32_t majority = majority_of(r->shape.homes), answered = homes_among(r, request_ok(r));
+    return request_needs_majority(r) && answered < majority ? majority - answered : 0;
+}
+
+struct verdict_count request_verdicts(const struct request *r)
+{
+    position_set with[PUT_UNKNOWN + 1] = {0};
+    for (uint32_t p = 0; p < r->shape.width; p++)
+        with[r->targets[p].verdict] |= position_bit(p);
+    MUTANT(order_counts_fallbacks, if (request_homes_lacking(r)) return (struct verdict_count){.in_order = r->needed});
+    return (struct verdict_count){
+        .judged = homes_among(r, request_ok(r) & ~with[PUT_UNJUDGED]),
+        .in_order = homes_among(r, with[PUT_IN_ORDER]),
+        .rejected = homes_among(r, with[PUT_REJECTED]),
+    };
+}
+
+uint32_t request_quorum(const struct request *r, uint64_t now_us)
+{
+    uint32_t acked = request_acked(r);
+    MUTANT(fallback_for_slow_home, return acked);
+    if (acked == homes_among(r, request_ok(r)) || request_strict(r))
+        return acked;
+    uint32_t most = r->shape.homes - request_homes_awaited(r, now_us);
+    return acked < most ? acked : most;
 }
 
 uint64_t request_watch_overdue(struct coord *c, const struct step *t, const struct request *r)

@@ -128,6 +128,12 @@ static void answer(struct coord *c, const struct step *t, struct request *r, int
     r->phase = PHASE_SETTLE;
 }
 
+static bool awaits_verdicts(const struct request *r, uint64_t now_us)
+{
+    return request_offers(r) && now_us < r->deadline_us &&
+           verdict_is_open(request_verdicts(r), r->shape.homes, request_homes_awaited(r, now_us));
+}
+
 /* W is reached, or cannot be any more, or the time is up. When it cannot, the answers that are on their way
  * are awaited all the same: if they are refusals too, nothing was applied, and the client learns more than
  * from "timeout". It is certain: nothing is on its way then, so the request ends, and nothing is applied
@@ -138,6 +144,8 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
     position_set hoped = request_done(r, request_ok(r) | pending(r)) & request_counted(r);
     bool hopeless = position_count(hoped) < r->needed && !request_expects(r, t->now.mono_us);
     MUTANT(quorum_off_by_one, acked++);
+    if (acked >= r->needed && awaits_verdicts(r, t->now.mono_us))
+        return;
     if (acked >= r->needed)
         answer(c, t, r, KV_OK);
     else if (hopeless || t->now.mono_us >= r->deadline_us)
@@ -189,6 +197,8 @@ void put_answered(struct coord *c, const struct step *t, struct request *r, uint
     /* Also an acknowledgement of a former attempt says that the row is there; only the latest can say it of
      * the hints. */
     g->ok = true;
+    if (g->verdict == PUT_UNJUDGED)
+        g->verdict = m->write_ack.verdict;
     /* Not earlier, because a put that every replica refuses must have no effect. */
     if (r->reach == REACH_LOCAL && !r->relayed && c->config.relay) {
         r->relayed = true;

@@ -7,6 +7,8 @@
  *
  * Of one that comes again a trace stays in any case, also when it changed nothing: else its first copy, late, might.
  *
+ * The confirmation of a put is looked up whenever a round above its timestamp exists, since any round may have absorbed it.
+ *
  * The verbs of transactions are idempotent, and need none of this. Only a COMMIT that no longer finds its lock has to ask
  * what happened, so the homes remember each commit and abort under the id of the primary lock. */
 #include "coord/contest.h"
@@ -16,8 +18,15 @@
 #include "coord/modify_lock.h"
 #include "kv_error.h"
 
+static bool is_put(const struct asker *a)
+{
+    return a->change.update.what == UPDATE_PUT;
+}
+
 static bool is_late(const struct asker *a, struct stamp row)
 {
+    if (is_put(a))
+        return a->stamp.hlc <= row.hlc;
     return a->again || a->stamp.hlc + DEED_SLACK_HLC <= row.hlc;
 }
 
@@ -40,7 +49,7 @@ static bool needs_asking(const struct contest *c, const struct asker *a)
 {
     if (is_lock_verb(a))
         return a->change.update.what == UPDATE_COMMIT;
-    return !reads(a) && is_late(a, c->ballot);
+    return is_put(a) || (!reads(a) && is_late(a, c->ballot));
 }
 
 /* `ballot` is still that of the last round: no row of this node is newer. */
@@ -57,7 +66,7 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
             return 0;
         a->asked = c->serial;
         a->of_row = (struct stamp){0, 0};
-        a->found = deeds[count++] = (struct deed){.id = deed_id(a)};
+        a->found = deeds[count++] = (struct deed){.id = deed_id(a), .flags = is_put(a) ? DEED_PUT : 0};
     }
     *out = deeds;
     return count;
@@ -79,17 +88,17 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         if (a->asked != c->serial || stamp_cmp(deed_id(a), deed->id) != 0)
             continue;
         hear(a, deed, row);
-        if (!is_lock_verb(a))
+        if (!is_lock_verb(a) && !is_put(a))
             return;
     }
 }
 
 /* What counts is what is said of the newest row, by any home that knows. */
-void recall_heard(struct contest *c, const struct msg_read_reply *r)
+void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot)
 {
     for (uint32_t i = 0; i < r->deed_count; i++)
         if (r->deeds[i].fate != DEED_UNKNOWN)
-            hear_deed(c, &r->deeds[i], r->row.stamp);
+            hear_deed(c, &r->deeds[i], ballot);
 }
 
 static bool has_copy(const struct list *askers, struct stamp id)
@@ -103,7 +112,7 @@ static bool has_copy(const struct list *askers, struct stamp id)
 void recall_note_unapplied(const struct contest *c, struct asker *a)
 {
     a->history = reads(a) || is_lock_verb(a) ? HISTORY_UNKNOWN : HISTORY_UNAPPLIED;
-    a->unapplied_in = c->newest.stamp;
+    a->unapplied_in = c->base.ballot;
 }
 
 void recall_carry_over(struct contest *c, struct stamp decided)
@@ -112,8 +121,8 @@ void recall_carry_over(struct contest *c, struct stamp decided)
         struct asker *a = container_of(it, struct asker, link);
         if (a->history != HISTORY_UNAPPLIED)
             continue;
-        if (stamp_cmp(a->unapplied_in, c->base) != 0 || has_copy(&c->batch, a->stamp) ||
-            has_copy(&c->gone, a->stamp))
+        if (stamp_cmp(a->unapplied_in, c->base.ballot) != 0 || stamp_cmp(a->stamp, c->base.absorbed) == 0 ||
+            has_copy(&c->batch, a->stamp) || has_copy(&c->gone, a->stamp))
             a->history = HISTORY_UNKNOWN;
         a->unapplied_in = decided;
     }
@@ -129,15 +138,15 @@ static enum recall judge_commit(const struct contest *c, struct asker *a, const 
     if (a->asked != c->serial ||
         (row_lock(&c->newest, &before) && stamp_cmp(before.id, a->change.lock.id) == 0))
         return RECALL_WAIT;
-    if (a->found.fate != DEED_DONE || stamp_cmp(a->of_row, c->newest.stamp) != 0)
-        return is_late(a, c->newest.stamp) ? RECALL_LOST : RECALL_MAKE;
+    if (a->found.fate != DEED_DONE || stamp_cmp(a->of_row, c->base.ballot) != 0)
+        return is_late(a, c->base.ballot) ? RECALL_LOST : RECALL_MAKE;
     MUTANT(txn_commit_ignores_id, return RECALL_MAKE);
     modify_outcome_recall(&a->change, &a->found);
     return RECALL_DONE;
 }
 
-enum recall recall_judge(const struct contest *c, struct asker *a, const struct modify_base *base,
-                         bool all_recall)
+enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,
+                         const struct modify_base *base)
 {
     if (a->history == HISTORY_APPLIED) /* That was in a round that has failed. */
         a->history = HISTORY_UNKNOWN;
@@ -146,18 +155,19 @@ enum recall recall_judge(const struct contest *c, struct asker *a, const struct 
     if (reads(a) || is_lock_verb(a))
         return RECALL_MAKE;
     /* Two copies of one request do not go into one row. */
-    if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC || (c->repeats && has_copy(&c->batch, a->stamp)))
+    if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC ||
+        ((c->repeats || is_put(a)) && has_copy(&c->batch, a->stamp)))
         return RECALL_WAIT;
-    if (!is_late(a, c->newest.stamp))
+    if (!is_late(a, c->base.ballot) || (is_put(a) && modify_includes_put(base, a->stamp)))
         return RECALL_MAKE;
-    if (a->history == HISTORY_UNAPPLIED && stamp_cmp(a->unapplied_in, c->newest.stamp) == 0 &&
+    if (a->history == HISTORY_UNAPPLIED && stamp_cmp(a->unapplied_in, c->base.ballot) == 0 &&
         c->ballot.hlc >= a->least_hlc)
         return RECALL_MAKE;
     if (a->asked != c->serial)
         return RECALL_WAIT;
-    bool known = a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, c->newest.stamp) == 0;
+    bool known = a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, c->base.ballot) == 0;
     if (!known)
-        return a->again || all_recall ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
+        return a->again || !u->forgets ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
     if (a->found.fate == DEED_NONE)
         return RECALL_MAKE;
     if (!modify_recall(&a->change, &a->found, &c->newest))
@@ -173,7 +183,8 @@ static void tell(const struct contest *c, const struct asker *a, struct deed *de
         *count += modify_outcome_deed(&a->change, &deeds[*count]);
     } else if (a->history == HISTORY_APPLIED) {
         deeds[*count] = a->found;
-        deeds[(*count)++].flags &= c->changes ? (uint8_t)~DEED_LAST : UINT8_MAX;
+        deeds[(*count)++].flags &=
+            c->changes || !stamp_is_zero(c->base.absorbed) ? (uint8_t)~DEED_LAST : UINT8_MAX;
     } else if (changed || a->again) {
         deeds[(*count)++] = modify_deed(&a->change, a->stamp, c->changes);
     }
@@ -190,5 +201,8 @@ uint32_t recall_tell(const struct contest *c, struct arena *arena, const struct 
         tell(c, container_of(it, struct asker, link), deeds, &count);
     list_each (it, &c->gone)
         tell(c, container_of(it, struct asker, link), deeds, &count);
+    MUTANT(order_put_applied_twice, return count);
+    if (!stamp_is_zero(c->base.absorbed))
+        deeds[count++] = (struct deed){.id = c->base.absorbed, .fate = DEED_DONE};
     return count;
 }

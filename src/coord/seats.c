@@ -50,15 +50,16 @@ uint32_t seats_refused(const struct contest *c)
     return count;
 }
 
-void seats_hear_promise(struct contest *c, uint32_t member, const struct msg_read_reply *r)
+void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, const struct msg_read_reply *r)
 {
     for (struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
         if (s->home != member || s->home_vote == VOTE_YES)
             continue;
-        recall_heard(c, r);
+        u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
+        recall_heard(c, r, contest_ballot_of(u, &r->row));
         bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
         s->home_vote = promised ? VOTE_YES : VOTE_FAILED;
-        s->held = r->row.stamp;
+        s->held = r->rejected ? (struct stamp){0} : r->row.stamp;
         s->full = r->full;
     }
 }
@@ -103,7 +104,8 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
         .promised = seats_granted(c),
         .awaited = awaited,
         .stable = u->ring->value.phase == RING_STABLE,
-        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE,
+        .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE &&
+                      (!u->guarded || stamp_is_zero(row_unabsorbed_put(row_view_of(&c->newest)))),
     };
     for (const struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
         p.agreeing += s->home_vote == VOTE_YES && stamp_cmp(s->held, c->newest.stamp) == 0;

@@ -115,6 +115,7 @@ void target_write(struct coord *c, const struct step *t, struct request *r, uint
     m->write.key = key;
     m->write.row = row_ref(&r->row);
     m->write.began_hlc = r->began_hlc;
+    m->write.offer = request_offers(r) && (plan_holders(&r->shape) & position_bit(position));
     m->write.flags = why == TRACE_WRITE_BACK || (r->row.flags & ROW_UPDATED) ? WRITE_BACK : 0;
     for (uint32_t h = 0; hints >> h; h++) {
         if (hints & position_bit(h))

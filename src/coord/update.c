@@ -79,8 +79,6 @@ static void pause(struct updates *u, const struct step *at, struct contest *c)
     if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
         us += (c->failures ? 4 : 2) *
               c->round_trip_us; /* a rival needs two round trips, and there may be several */
-        if (u->rival_met)
-            u->rival_met(u->node, c->token, c->round_trip_us);
     }
     c->failures++;
     u->counters.again++;
@@ -101,7 +99,7 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
     }
     c->serial++;
     uint32_t deed_count = recall_ask(c, &at->out->arena, &deeds);
-    u->last_hlc = (at->hlc > u->last_hlc ? at->hlc : u->last_hlc) + 1;
+    u->last_hlc = hlc_merge(u->last_hlc, at->hlc) + 2; /* An overlaid row is one above the clock. */
     c->ballot = (struct stamp){u->last_hlc, u->origin};
     c->phase = PHASE_PREPARE;
     u->counters.rounds++;
@@ -134,18 +132,23 @@ static enum vote write_to(const struct updates *u, const struct contest *c, cons
     return VOTE_PENDING;
 }
 
+static bool is_lone_put(const struct contest *c)
+{
+    return c->count == 1 && container_of(c->batch.next, struct asker, link)->change.update.what == UPDATE_PUT;
+}
+
 static void decide(struct updates *u, const struct step *at, struct contest *c, enum accept_kind kind)
 {
     c->result.stamp = c->ballot;
-    c->result.flags |= ROW_UPDATED;
+    c->result.flags |= u->guarded ? ROW_ROUND_FLAGS : ROW_UPDATED;
     c->tried[c->tried_count++ % TRIES_MAX] = c->ballot;
     c->open_accepts++;
     c->accept = kind;
     c->phase = PHASE_DECIDE;
-    struct msg_write w = {.began_hlc = c->ballot.hlc};
+    struct msg_write w = {.began_hlc = c->ballot.hlc, .ends_reservation = kind == ACCEPT_FINAL};
     if (!u->forgets) {
-        w.base = c->base;
-        w.base_put = c->base_put;
+        w.base = c->base.ballot;
+        w.base_put = c->base.put;
         w.deed_count = recall_tell(c, &at->out->arena, &w.deeds);
     }
     for (uint32_t i = 0; i < c->seat_count; i++) {
@@ -205,6 +208,7 @@ static bool go_on(struct updates *u, const struct step *at, struct contest *c)
     row_release(&c->newest);
     c->newest = row;
     c->ballot = streak_next(last);
+    c->sent_us = at->now.mono_us;
     c->serial++;
     contest_apply(u, at, c);
     if (!has_work(c)) {
@@ -242,9 +246,9 @@ static void over(struct updates *u, const struct step *at, struct contest *c, st
 static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
 {
     struct stamp stamp = row_visible_stamp(row);
-    recall_carry_over(c, row->stamp);
+    recall_carry_over(c, contest_ballot_of(u, row));
     stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
-    if (u->recalls)
+    if (u->recalls && c->accept != ACCEPT_FINAL)
         streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
     over(u, at, c, stamp);
 }
@@ -263,8 +267,8 @@ static void doubt(struct updates *u, const struct step *at, struct contest *c)
 /* A batch that may have been accepted is proposed again as it is, unless another row has come between. */
 static void renew_batch(struct updates *u, const struct step *at, struct contest *c)
 {
-    bool overtaken =
-        c->open_accepts && !contest_tried(c, c->newest.stamp) && stamp_cmp(c->newest.stamp, c->base) != 0;
+    bool overtaken = c->open_accepts && !contest_tried(c, c->newest.stamp) &&
+                     stamp_cmp(c->newest.stamp, c->base.stamp) != 0;
     MUTANT(update_blind, overtaken = false);
     if (overtaken)
         doubt(u, at, c);
@@ -280,7 +284,12 @@ static void renew_batch(struct updates *u, const struct step *at, struct contest
 static void prepared(struct updates *u, const struct step *at, struct contest *c, uint32_t awaited)
 {
     if (stamp_cmp(c->newest.stamp, c->ballot) >= 0) { /* a put whose clock was ahead */
-        u->last_hlc = c->newest.stamp.hlc;
+        /* The next ballot must also exceed the puts that arrive before it does. */
+        uint64_t lead_ms = c->failures ? c->round_trip_us / 1000 +
+                                             (1u << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX))
+                                       : 0;
+        u->last_hlc = hlc_merge(
+            u->last_hlc, hlc_add_ms(c->newest.stamp.hlc, lead_ms < CLOCK_WARN_MS ? lead_ms : CLOCK_WARN_MS));
         pause(u, at, c);
         return;
     }
@@ -301,7 +310,13 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_OVERLOADED);
         over(u, at, c, c->ballot);
         break;
-    case NEXT_ACCEPT: decide(u, at, c, ACCEPT_PREPARED); break;
+    case NEXT_ACCEPT:
+        /* A value that has not changed keeps its version. */
+        if (u->guarded && !c->writes && row_rewrap(&c->result) != KV_OK)
+            pause(u, at, c);
+        else
+            decide(u, at, c, is_lone_put(c) ? ACCEPT_FINAL : ACCEPT_PREPARED);
+        break;
     }
 }
 
@@ -403,7 +418,7 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
     if (!c || c->phase <= PHASE_PAUSE || reading == (c->phase == PHASE_DECIDE))
         return;
     if (reading)
-        seats_hear_promise(c, member, &m->read_reply);
+        seats_hear_promise(u, c, member, &m->read_reply);
     else
         seats_hear_ack(c, member, m->write_ack.status);
     uint32_t granted = seats_granted(c), refused = seats_refused(c),
@@ -478,16 +493,16 @@ void updates_recall(struct updates *u, bool all, bool some_forget)
     u->forgets = some_forget;
 }
 
+void updates_guard(struct updates *u, bool guarded)
+{
+    u->guarded = guarded;
+}
+
 void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),
                   void *node)
 {
     u->is_last = is_last;
     u->node = node;
-}
-
-void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token, uint64_t round_trip_us))
-{
-    u->rival_met = met;
 }
 
 uint64_t updates_deadline_us(const struct updates *u)

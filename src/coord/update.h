@@ -47,13 +47,13 @@ void updates_self(struct updates *u, uint32_t member);
  * whether one does not: then all goes on as in its release. */
 void updates_recall(struct updates *u, bool all, bool some_forget);
 
+/* Whether every member supports ordered writes, so that rounds write guarded rows (model/guarded.h). */
+void updates_guard(struct updates *u, bool guarded);
+
 /* Tells whether this row is the last that has happened to its key on this node itself: without it no update is made in one
  * round (coord/streak.h). */
 void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),
                   void *node);
-
-/* Reports each round that a rival coordinator has preempted, to the `node` of updates_last. */
-void updates_on_rival(struct updates *u, void (*met)(void *node, uint64_t token, uint64_t round_trip_us));
 
 /* MSG_REQUEST with OP_UPDATE; answered with MSG_RESPONSE, maybe at once. */
 void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m);
@@ -82,7 +82,7 @@ struct update_counters {
     uint64_t ok, refused, unknown, unavailable; /* requests; refused: by their condition, too */
     uint64_t rounds, again;                     /* pairs of rounds; those that followed one that failed */
     uint64_t single;                            /* rounds alone */
-    uint64_t locks, commits;
+    uint64_t puts, locks, commits;
     uint64_t lock_waits, lock_wait_timeouts;
     uint64_t resolved_commits, resolved_aborts;
 };

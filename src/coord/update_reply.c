@@ -32,7 +32,7 @@ static struct msg_response *answer(struct updates *u, const struct step *at, str
     bool busy_write = status == KV_E_BUSY && verb != UPDATE_READ && verb != UPDATE_LOCK;
     if (a->again && (status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED || busy_write))
         status = KV_E_TIMEOUT; /* this time nothing was done */
-    owned.flags &= (uint8_t)~ROW_UPDATED;
+    owned.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     for (uint32_t i = 0; i < c->seat_count; i++)
         acked += c->seats[i].home_vote == VOTE_YES;
     m->response = (struct msg_response){
@@ -84,7 +84,8 @@ static void reply_result(struct updates *u, const struct step *at, struct contes
     struct msg_response *response = answer(u, at, c, a, change->status, row);
     response->lock = change->reply;
     response->dead_stamp = modify_dead_stamp(change, stamp, c->changes);
-    response->plain_version = change->found_plain && !stamp_is_zero(change->lock.txn);
+    response->plain_version = !u->guarded && change->found_plain && !stamp_is_zero(change->lock.txn);
+    u->counters.puts += change->update.what == UPDATE_PUT && change->status == KV_OK;
     u->counters.locks += change->update.what == UPDATE_LOCK && change->status == KV_OK;
     u->counters.commits += change->update.what == UPDATE_COMMIT && change->status == KV_OK;
     asker_free(a);

@@ -2,7 +2,7 @@
 #include "model/causal_internal.h"
 
 #include "kv_error.h"
-#include "model/lock.h"
+#include "model/guarded.h"
 #include "model/value.h"
 
 /* Writes of different kinds are ordered by time. At the same time, a plain write is the latest, and otherwise the kind
@@ -96,8 +96,10 @@ int causal_merge(struct row_view a, struct row_view b, enum merge_result *result
     bool second;
     if (row_is_absent(&a.head) || row_is_absent(&b.head)) {
         second = !row_is_absent(&b.head);
-    } else if (!row_is_mergeable(&a.head) && !row_is_mergeable(&b.head)) {
+    } else if (rows_merge_by_stamp(&a.head, &b.head)) {
         second = row_wins(&b.head, &a.head);
+    } else if (!row_is_mergeable(&a.head) && !row_is_mergeable(&b.head)) {
+        return guarded_merge(a, b, result, merged);
     } else if (stamp_cmp(a.head.stamp, b.head.stamp) == 0) {
         second = b.head.kind > a.head.kind; /* a state outranks its own flattened copy */
     } else {

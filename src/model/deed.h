@@ -18,12 +18,15 @@ enum update_what {
     UPDATE_COMMIT,
     UPDATE_ABORT,
     UPDATE_RELEASE,
+    /* Confirms the put whose row the request carries. With UPDATE_IF_PRESENT, the put is not applied again if another write
+ * has replaced it. `number` is the clock value at which the request expires. */
+    UPDATE_PUT,
     UPDATE_SWEEP, /* Only within a node: see updates_sweep. */
 };
 
 static inline bool update_is_lock_verb(uint8_t what)
 {
-    return what >= UPDATE_LOCK;
+    return what >= UPDATE_LOCK && what != UPDATE_PUT;
 }
 
 /* These verbs never wait for a lock. */
@@ -56,7 +59,8 @@ enum deed_flag {
     DEED_VALUE = 1 << 0, /* the answer has a value, */
     DEED_LARGE = 1 << 1, /* ... too large to be kept, */
     DEED_LAST = 1 << 2,  /* ... and is the row itself */
-    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST,
+    DEED_PUT = 1 << 3,   /* In a question: the id is that of a put, which only higher ballots can contain. */
+    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT,
 };
 
 struct deed {

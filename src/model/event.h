@@ -46,6 +46,7 @@ static inline struct endpoint to_conn(uint64_t conn)
 struct store_has {
     struct stamp row; /* of its row, dead or alive; {0, 0}: there is none */
     bool hinted;      /* there is a hint for it, for any member */
+    bool locked;
 };
 
 /* What there is of a member's hints (EV_STORE_TOTALS). */

@@ -22,19 +22,19 @@ static inline enum handoff_role handoff_role_of(bool drop_row, bool fallback)
     return drop_row ? HANDOFF_FALLBACK : fallback ? HANDOFF_SPARE : HANDOFF_REPLICA;
 }
 
-/* `row` is the header of the stored row. A write with a smaller stamp can add operations to a mergeable row without raising
+/* `row` is the header of the stored row. A write with a smaller stamp can add to a mergeable or guarded row without raising
  * the stamp of its hint, so only an equal stamp proves that they were delivered. A replica need not insist on that, and
  * would never get rid of the hint of a busy key. */
 static inline enum handoff_verdict handoff_judge(const struct row *row, struct stamp hint,
                                                  struct stamp delivered, enum handoff_role role)
 {
     int order = stamp_cmp(row->stamp, delivered);
-    if (row_is_mergeable(row) && order == 0)
+    if (row_has_parts(row) && order == 0)
         return HANDOFF_DONE;
     if (stamp_cmp(hint, delivered) > 0)
         return HANDOFF_NEWER;
-    bool changed = row_is_mergeable(row) ? role != HANDOFF_REPLICA : role == HANDOFF_FALLBACK && order > 0;
-    MUTANT(handoff_trusts_timestamp, changed = changed && !row_is_mergeable(row));
+    bool changed = row_has_parts(row) ? role != HANDOFF_REPLICA : role == HANDOFF_FALLBACK && order > 0;
+    MUTANT(handoff_trusts_timestamp, changed = changed && !row_has_parts(row));
     return changed ? HANDOFF_CHANGED : HANDOFF_DONE;
 }
 

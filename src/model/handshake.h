@@ -22,7 +22,8 @@ struct msg_hello {
     uint8_t topology;       /* enum topology, of a member */
     const char *hub;        /* its name, where there is one; "": none */
     uint8_t sets_aside;     /* it understands rings with members that are set aside; 0.2.0 and older do not */
-    uint8_t support;        /* enum support_level */
+    uint8_t support;        /* enum support_level, for the features of 0.4.0 */
+    uint8_t ordering;       /* enum support_level, for ordered writes */
     const char *datacenter; /* The data centre that a client has named; NULL or empty if it has named none. */
     bool reads_datacenters; /* The sender decodes rings that have data centres. */
 };
@@ -57,7 +58,8 @@ struct msg_welcome {
     uint64_t keeps;          /* rows for the member that is welcomed, which was away, and one; 0: not said */
     uint8_t behind;          /* the sender was away, and has not got yet what it missed */
     struct condition condition;
-    uint8_t support;        /* enum support_level */
+    uint8_t support;        /* enum support_level, for the features of 0.4.0 */
+    uint8_t ordering;       /* enum support_level, for ordered writes */
     uint64_t process;       /* A random id of the sender's process; 0 before 0.4.0. */
     const char *datacenter; /* The sender's data centre; NULL or empty before 0.4.0. */
 };

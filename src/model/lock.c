@@ -1,7 +1,7 @@
 /* The encoding of wrapped rows. A lock is stored as follows, with big-endian numbers:
  *
  *     0       1        2            3         4    20    36           52         60        68         72
- *     | state | intent | compressed | retries | id | txn | primary id | acquired | expires | raw size |
+ *     | state | intent | flags      | retries | id | txn | primary id | acquired | expires | raw size |
  *
  *     72             76                 80           84
  *     | primary size | secondaries size | value size | primary | secondaries | value | */
@@ -9,6 +9,8 @@
 
 #include "kv_error.h"
 #include "model/deed.h"
+
+enum lock_flag { LOCK_COMPRESSED = 1 << 0, LOCK_DISPLACED = 1 << 1 };
 
 static void stamp_put(uint8_t *at, struct stamp stamp)
 {
@@ -71,7 +73,7 @@ static uint8_t *lock_encode(const struct lock *lock, uint8_t *at)
 {
     at[0] = lock->state;
     at[1] = lock->intent;
-    at[2] = lock->compressed;
+    at[2] = (uint8_t)((lock->compressed ? LOCK_COMPRESSED : 0) | (lock->displaced ? LOCK_DISPLACED : 0));
     at[3] = lock->retries;
     stamp_put(at + 4, lock->id);
     stamp_put(at + 20, lock->txn);
@@ -115,7 +117,8 @@ static bool lock_take(struct bytes *in, struct lock *out)
     *out = (struct lock){
         .state = at[0],
         .intent = at[1],
-        .compressed = at[2] != 0,
+        .compressed = at[2] & LOCK_COMPRESSED,
+        .displaced = at[2] & LOCK_DISPLACED,
         .retries = at[3],
         .id = stamp_get(at + 4),
         .txn = stamp_get(at + 20),
@@ -127,6 +130,15 @@ static bool lock_take(struct bytes *in, struct lock *out)
     return bytes_take(in, be32_get(at + 72), &out->primary) == KV_OK &&
            bytes_take(in, be32_get(at + 76), &out->secondaries) == KV_OK &&
            bytes_take(in, be32_get(at + 80), &out->value) == KV_OK && lock_valid(out);
+}
+
+static bool ballot_take(struct bytes *in, struct stamp *out)
+{
+    struct bytes encoded;
+    if (bytes_take(in, BALLOT_BYTES, &encoded) != KV_OK)
+        return false;
+    *out = stamp_get(encoded.data);
+    return !stamp_is_zero(*out);
 }
 
 int wrapped_visible_header(struct bytes payload, struct row *out)
@@ -147,7 +159,8 @@ int wrapped_decode(const struct row *outer, struct bytes payload, struct wrapped
     if (!row_is_wrapped(outer) || wrapped_visible_header(payload, &out->visible) != KV_OK)
         return KV_E_CORRUPT;
     struct bytes rest = bytes_of(payload.data + ROW_HEADER_BYTES, payload.len - ROW_HEADER_BYTES);
-    if ((row_is_locked(outer) && !lock_take(&rest, &out->lock)) ||
+    if ((row_is_overlaid(outer) && !ballot_take(&rest, &out->ballot)) ||
+        (row_is_locked(outer) && !lock_take(&rest, &out->lock)) ||
         out->visible.raw_size > VALUE_MAX_CEILING_BYTES || !row_sizes_agree(&out->visible, rest.len)) {
         *out = (struct wrapped){0};
         return KV_E_CORRUPT;
@@ -156,26 +169,41 @@ int wrapped_decode(const struct row *outer, struct bytes payload, struct wrapped
     return KV_OK;
 }
 
-int row_wrap(const struct row *visible, const struct lock *lock, struct row *out)
+int wrapped_encode(const struct wrapped *parts, struct row *out)
 {
-    struct bytes value = blob_bytes(visible->payload);
-    struct blob *payload = blob_create(ROW_HEADER_BYTES + (lock ? lock_size(lock) : 0) + value.len);
+    struct row visible = parts->visible;
+    bool locked = parts->lock.state != LOCK_NONE, overlaid = !stamp_is_zero(parts->ballot);
+    struct blob *payload = blob_create(ROW_HEADER_BYTES + (overlaid ? BALLOT_BYTES : 0) +
+                                       (locked ? lock_size(&parts->lock) : 0) + parts->visible_payload.len);
     *out = row_absent();
     if (!payload)
         return KV_E_NO_MEMORY;
-    row_encode_header(visible, payload->data);
-    uint8_t *at = payload->data + ROW_HEADER_BYTES;
-    bytes_put(lock ? lock_encode(lock, at) : at, value);
-
     *out = (struct row){
         .kind = ROW_REGISTER, .flags = ROW_WRAPPED, .raw_size = payload->len, .payload = payload};
-    if (lock)
+    visible.flags &= (uint8_t)~ROW_GUARDED;
+    row_encode_header(&visible, payload->data);
+    uint8_t *at = payload->data + ROW_HEADER_BYTES;
+    if (overlaid) {
+        out->flags |= ROW_GUARDED | ROW_OVERLAID;
+        stamp_put(at, parts->ballot);
+        at += BALLOT_BYTES;
+    }
+    bytes_put(locked ? lock_encode(&parts->lock, at) : at, parts->visible_payload);
+    if (locked)
         out->flags |= ROW_LOCKED;
-    else if (row_is_absent(visible) || (visible->flags & ROW_TOMBSTONE))
+    else if (row_is_absent(&visible) || (visible.flags & ROW_TOMBSTONE))
         out->flags |= ROW_TOMBSTONE;
     else
-        out->expires_hlc = visible->expires_hlc;
+        out->expires_hlc = visible.expires_hlc;
     return KV_OK;
+}
+
+int row_wrap(const struct row *visible, const struct lock *lock, struct row *out)
+{
+    struct wrapped parts = {.visible = *visible, .visible_payload = blob_bytes(visible->payload)};
+    if (lock)
+        parts.lock = *lock;
+    return wrapped_encode(&parts, out);
 }
 
 int row_unwrap(struct row *row)

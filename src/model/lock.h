@@ -6,6 +6,8 @@
  *
  *     | header of the visible row, all zeros if it is absent | the lock, if ROW_LOCKED | payload of the visible row |
  *
+ * An overlaid row (model/guarded.h) has another stamp, and stores its ballot after the header of the visible row.
+ *
  * The outer header of a locked row has neither a tombstone nor an expiry, so the row is never collected. Without a lock,
  * the outer header has the expiry of the visible row, and ROW_TOMBSTONE if the visible row is a tombstone or absent. */
 #ifndef MODEL_LOCK_H
@@ -17,12 +19,14 @@
 
 #define LOCK_KEYS_MAX     100u /* The keys of one transaction, including the primary. */
 #define LOCK_HEADER_BYTES 84u
+#define BALLOT_BYTES      16u
 
 #define LOCK_SECONDARY_HEADER_BYTES 20u
 #define LOCK_SECONDARIES_MAX_BYTES  ((LOCK_KEYS_MAX - 1) * (LOCK_SECONDARY_HEADER_BYTES + KEY_MAX_BYTES))
 
 /* The most that a wrapped row's payload holds besides the visible and the intended value. */
-#define WRAPPED_EXTRA_MAX_BYTES (ROW_HEADER_BYTES + LOCK_HEADER_BYTES + LOCK_SECONDARIES_MAX_BYTES)
+#define WRAPPED_EXTRA_MAX_BYTES \
+    (ROW_HEADER_BYTES + BALLOT_BYTES + LOCK_HEADER_BYTES + LOCK_SECONDARIES_MAX_BYTES)
 
 /* What a transaction does to a key if it commits. */
 enum lock_intent { LOCK_INTENT_READ, LOCK_INTENT_PUT, LOCK_INTENT_DELETE };
@@ -40,6 +44,8 @@ struct lock {
     struct stamp txn; /* The client chooses this id for each attempt of a transaction. */
     uint8_t state;    /* LOCK_HELD or LOCK_COMMITTED */
     uint8_t retries;  /* As in struct lock_request. */
+    bool
+        displaced; /* The visible row is a put that has arrived beside the lock, not the row that the holder saw. */
     uint64_t acquired_hlc;
 
     struct bytes primary;     /* The primary key of a secondary lock. It is empty in a primary lock. */
@@ -70,6 +76,11 @@ static inline bool row_is_locked(const struct row *row)
     return row->flags & ROW_LOCKED;
 }
 
+static inline bool row_is_overlaid(const struct row *row)
+{
+    return row->flags & ROW_OVERLAID;
+}
+
 static inline uint32_t wrapped_max_bytes(uint32_t value_max_bytes)
 {
     return 2 * value_max_bytes + WRAPPED_EXTRA_MAX_BYTES;
@@ -79,7 +90,8 @@ static inline uint32_t wrapped_max_bytes(uint32_t value_max_bytes)
 struct wrapped {
     struct row visible; /* The header only. */
     struct bytes visible_payload;
-    struct lock lock; /* Its state is LOCK_NONE if the row has no lock. */
+    struct lock lock;    /* Its state is LOCK_NONE if the row has no lock. */
+    struct stamp ballot; /* It is zero unless the row is overlaid. */
 };
 
 /* Decodes and validates the payload of a wrapped row with the header `outer`. Returns KV_E_CORRUPT if it is invalid. */
@@ -90,6 +102,7 @@ int wrapped_visible_header(struct bytes payload, struct row *out);
 
 /* Builds a wrapped row without a stamp, which the caller owns. `lock` may be NULL. Returns KV_E_NO_MEMORY. */
 int row_wrap(const struct row *visible, const struct lock *lock, struct row *out);
+int wrapped_encode(const struct wrapped *parts, struct row *out);
 
 /* Replaces a wrapped row, which must have its payload, by its visible row. Other rows stay as they are. The result may be
  * absent, and must never be stored. KV_E_CORRUPT and KV_E_NO_MEMORY leave the row absent. */

@@ -21,6 +21,7 @@
 #include "model/row.h"
 #include "model/status.h"
 #include "model/topology.h"
+#include "model/verdict.h"
 
 #define PROTOCOL_VERSION 1u
 
@@ -129,12 +130,13 @@ enum op {
 };
 
 enum request_flag {
-    REQ_STRICT = 1 << 0,       /* only homes count */
-    REQ_EXPLAIN = 1 << 1,      /* tell the story */
-    REQ_LOCAL = 1 << 2,        /* this node's own copy, no other node is asked (get) */
-    REQ_AGAIN = 1 << 3,        /* update, causal: an earlier attempt may have been applied */
+    REQ_STRICT = 1 << 0,  /* only homes count */
+    REQ_EXPLAIN = 1 << 1, /* tell the story */
+    REQ_LOCAL = 1 << 2,   /* this node's own copy, no other node is asked (get) */
+    REQ_AGAIN = 1 << 3,   /* update, causal: an earlier attempt may have been applied */
+    REQ_OFFER = 1 << 6,   /* The replicas judge whether the put is in order. A separate field on the wire. */
     REQ_LOCAL_QUORUM = 1 << 7, /* Only the coordinator's data centre counts. A separate field on the wire. */
-    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN | REQ_LOCAL_QUORUM,
+    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN | REQ_OFFER | REQ_LOCAL_QUORUM,
 };
 
 /* A delete is a put of a tombstone row. r, w: 0 means a majority of N. */
@@ -194,6 +196,8 @@ struct msg_response {
     struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
     bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
+    uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
+    bool minority;           /* The request aimed at a majority of the replicas, but needed fallback nodes. */
     bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (uv/conn.h). */
 };
 
@@ -257,7 +261,9 @@ struct msg_write {
     struct bytes key;
     struct row row;
     uint64_t began_hlc;
-    uint8_t flags; /* enum write_flag */
+    uint8_t flags;         /* enum write_flag */
+    bool offer;            /* The acknowledgement has a verdict. */
+    bool ends_reservation; /* No round will follow this one without a prepare. */
     uint8_t hint_count;
     uint32_t hints[HOLDERS_MAX];
     struct stamp base; /* of an update: of the row that it was made from, */
@@ -274,6 +280,7 @@ enum write_flag {
 
 struct msg_write_ack {
     int32_t status;
+    uint8_t verdict;   /* enum put_verdict */
     uint64_t sequence; /* the store's durable sequence: tells a restored backup (node/recovery/stores.c) */
     struct replica_time time;
 };
@@ -297,7 +304,9 @@ struct msg_read_reply {
     uint32_t deed_count;
     const struct deed *deeds; /* that were asked for */
     struct replica_time time;
-    bool locked;         /* To a client: `row` is the visible part of a locked row. */
+    bool rejected; /* To a member: the row shows a put that is not in order here. */
+    bool
+        locked; /* To a client: the row is locked or its put is rejected, so a node must coordinate the read. */
     struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */
 };
 

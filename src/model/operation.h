@@ -23,9 +23,9 @@ struct operation {
     int64_t amount;
 };
 
-/* What a node knows about the support for the features of 0.4.0 (node/support.h). */
+/* What a node knows about the support for the features of a release (node/support.h). */
 enum support_level {
-    SUPPORT_NONE,   /* The node runs a release before 0.4.0. */
+    SUPPORT_NONE,   /* The node runs an older release. */
     SUPPORT_OWN,    /* The node supports them. */
     SUPPORT_ALL,    /* Every member supports them. */
     SUPPORT_IN_USE, /* Such data may exist, so older releases are refused. */

@@ -65,7 +65,7 @@ struct effect {
         } merge;
         struct {
             struct bytes key;
-            bool stamp_only; /* no payload wanted */
+            bool stamp_only; /* no payload wanted, except that of an overlaid row */
         } read;
         struct {
             const char *name; /* static: META_... of node.h */

@@ -5,7 +5,7 @@
 #include "model/limits.h"
 #include "model/lock.h"
 
-#define ROW_FLAGS (ROW_TOMBSTONE | ROW_LZ4 | ROW_UPDATED)
+#define ROW_FLAGS (ROW_TOMBSTONE | ROW_LZ4 | ROW_ROUND_FLAGS)
 
 /* One byte of an lz4 block never yields more; what claims to is a bomb or damaged. */
 #define LZ4_EXPANSION_MAX 255u
@@ -13,11 +13,15 @@
 /* A locked row must never be collected, so it is neither a tombstone nor does it expire. */
 static bool register_flags_ok(const struct row *r)
 {
+    unsigned source = r->flags & (ROW_ROUND_FLAGS | ROW_OVERLAID), rest = r->flags & ~source;
+    if ((source & ~(unsigned)ROW_UPDATED) && source != ROW_ROUND_FLAGS &&
+        source != (ROW_GUARDED | ROW_OVERLAID))
+        return false;
     if (!(r->flags & ROW_WRAPPED))
         return (r->flags & ~ROW_FLAGS) == 0;
     if (r->flags & ROW_LOCKED)
-        return (r->flags & ~(ROW_WRAPPED | ROW_LOCKED | ROW_UPDATED)) == 0 && r->expires_hlc == 0;
-    return (r->flags & ~(ROW_WRAPPED | ROW_TOMBSTONE | ROW_UPDATED)) == 0;
+        return rest == (ROW_WRAPPED | ROW_LOCKED) && r->expires_hlc == 0;
+    return !(rest & ~(unsigned)(ROW_WRAPPED | ROW_TOMBSTONE));
 }
 
 /* The very last hlc is refused because no clock could mint above it. */

@@ -1,6 +1,6 @@
 /* A row: one version of one key. And the merge law, which is the heart of the store: of two plain rows of one key,
- * the one with the larger stamp is the row (row_wins). If either row is mergeable, only equal stamps prove anything, and
- * model/causal.h merges the payloads. Both laws are commutative, associative and idempotent. Replication, write-back,
+ * the one with the larger stamp is the row (row_wins). If either row is mergeable or guarded, only equal stamps prove
+ * anything, and model/causal.h merges the payloads. The laws are commutative, associative and idempotent. Replication, write-back,
  * hints, anti-entropy and the engine's merge operator all apply them.
  *
  * Encoded (disk and hash; big-endian), ROW_HEADER_BYTES then the payload:
@@ -49,7 +49,12 @@ enum row_flag {
     ROW_PRUNABLE = 1 << 3,  /* a mergeable row whose version vectors have grown (repair/prune.h) */
     ROW_WRAPPED = 1 << 4,   /* The payload contains the row that clients see (model/lock.h). */
     ROW_LOCKED = 1 << 5,    /* A wrapped row that also contains the lock of a transaction. */
+    ROW_GUARDED = 1 << 6,   /* A put does not replace the row's ballot or lock (model/guarded.h). */
+    ROW_OVERLAID = 1 << 7,  /* A wrapped, guarded row that shows a put which its ballot has not absorbed. */
 };
+
+/* Clients are not told how a row was written. */
+#define ROW_ROUND_FLAGS (ROW_UPDATED | ROW_GUARDED)
 
 struct row {
     uint8_t kind;
@@ -89,6 +94,17 @@ static inline bool row_is_absent(const struct row *r)
 static inline bool row_is_mergeable(const struct row *r)
 {
     return r->kind > ROW_REGISTER;
+}
+
+static inline bool row_is_guarded(const struct row *r)
+{
+    return r->flags & ROW_GUARDED;
+}
+
+/* Whether a row with a lower stamp can add something to this row, or this row to one with a higher stamp. */
+static inline bool row_has_parts(const struct row *r)
+{
+    return row_is_mergeable(r) || row_is_guarded(r);
 }
 
 /* The merge law of plain rows: whether `a` replaces `b`. False for equal stamps (same write). */

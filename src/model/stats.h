@@ -79,6 +79,7 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
     X(updates_unknown, COUNTER, u.unknown, "Conditional writes that ended with an unknown outcome.") \
     X(update_rounds, COUNTER, u.rounds, "Two-phase CASPaxos rounds that this node began.") \
     X(update_single_rounds, COUNTER, u.single, "CASPaxos rounds that skipped the prepare phase.") \
+    X(puts_confirmed, COUNTER, u.puts, "Puts and deletes that needed a CASPaxos round to be ordered.") \
     X(update_rounds_again, COUNTER, u.again, "CASPaxos rounds that had to be retried.") \
     X(locks_acquired, COUNTER, u.locks, \
       "Locks that this node granted to transactions.") \
@@ -111,8 +112,10 @@ enum stat_kind { STAT_COUNTER, STAT_GAUGE, STAT_GAUGE_ONCE_COUNTER, STAT_COUNTER
       "Writes to mergeable keys that arrived again, and were not applied again.") \
     X(causal_sibling_warnings, COUNTER, n->actors.counters.sibling_warnings, \
       "Causal puts that left a key with 25 siblings or more.") \
-    X(causal_support, GAUGE, n->support.level, \
+    X(causal_support, GAUGE, n->support.level[FEATURES_MERGEABLE], \
       "1 until all members are known to support mergeable keys, then 2, and 3 once such keys exist.") \
+    X(ordering_support, GAUGE, n->support.level[FEATURES_ORDERING], \
+      "1 until all members are known to support ordered writes, then 2, and 3 once older releases are refused.") \
     X(requests_in_flight, GAUGE, n->coord ? coord_in_flight(n->coord) : 0, \
       "Gets and puts being coordinated, including answered puts that are still replicating.") \
     X(requests_unanswered, GAUGE, n->coord ? coord_unanswered(n->coord) : 0, \

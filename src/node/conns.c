@@ -154,8 +154,9 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                                              "this is cluster %s of %u partitions; %s of %s has %s",
                                              n->cluster, n->partitions, h->name, h->cluster, what)};
     }
-    if (support_excludes(n, h->support))
-        return (struct verdict){KV_E_VERSION, SUPPORT_REFUSAL_TEXT};
+    const char *too_old = support_excludes(n, h->support, h->ordering);
+    if (too_old)
+        return (struct verdict){KV_E_VERSION, too_old};
     if (!name_ok(h->name) || h->addr.port == 0)
         return (struct verdict){KV_E_INVALID, "a member's HELLO needs a name and an address"};
     if (strcmp(h->name, n->name) == 0 && h->store_id == n->store_id) {
@@ -183,7 +184,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
     struct peer *p = peers_find(n, member);
     if (!p)
         return;
-    support_heard(n, p, h->support);
+    support_heard(n, p, h->support, h->ordering);
     p->advertised = h->addr;
     p->advertised_generation = h->generation;
     membership_heard(n, member, h->generation, &h->addr);
@@ -237,7 +238,8 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .takes_rows = n->topology != TOPOLOGY_CENTRAL,
         .gives_rows = true,
         .recalls = 1,
-        .support = (uint8_t)n->support.level,
+        .support = n->support.level[FEATURES_MERGEABLE],
+        .ordering = n->support.level[FEATURES_ORDERING],
         .process = n->actors.process,
         .datacenter = links_own_name(n),
         .sets_aside = true,

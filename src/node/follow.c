@@ -203,7 +203,7 @@ int follow_flatten(struct row *row)
     /* A pack cannot hold an absent row. A tombstone that is older than every write has the same meaning. */
     if (status == KV_OK && row_is_absent(row))
         *row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {.hlc = 1}};
-    row->flags &= (uint8_t)~ROW_UPDATED;
+    row->flags &= (uint8_t)~ROW_ROUND_FLAGS;
     return status;
 }
 
@@ -219,13 +219,13 @@ static int flatten_listed(struct node *n, const struct feed *f, struct page_entr
 {
     struct follow_merged *merged = &n->follow.merged;
     int status = KV_OK;
-    if (!row_is_mergeable(&entry->row))
+    if (!row_merges_payload(&entry->row))
         return follow_flatten(&entry->row);
     if (f->told != f->told_at_list && !follow_merged_has(merged, entry->key))
         status = follow_merged_reread(n, entry->key, entry->row.stamp);
     if (status == KV_OK)
         status = follow_merged_note(merged, entry->key);
-    return status == KV_OK ? row_flatten(&entry->row) : status;
+    return status == KV_OK ? follow_flatten(&entry->row) : status;
 }
 
 static void say_page(struct node *n, struct feed *f, const struct event *in)
@@ -240,7 +240,8 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
         if (!has_bit(&f->lists, ring_partition(n->ring, key_token(entry->key))))
             continue;
         unwrapped |= row_is_wrapped(&entry->row);
-        put_ballot(ballots, count, row_is_wrapped(&entry->row) ? entry->row.stamp : (struct stamp){0});
+        put_ballot(ballots, count,
+                   row_is_wrapped(&entry->row) ? row_ballot(row_view_of(&entry->row)) : (struct stamp){0});
         kept[count] = (struct page_entry){.key = entry->key, .row = row_ref(&entry->row)};
         status = flatten_listed(n, f, &kept[count++]);
     }
@@ -326,7 +327,8 @@ void follow_write(struct node *n, uint64_t op, struct bytes key, const struct ro
     if (!n->follow.count || !follow_wanted(n, key))
         return;
     struct page_entry entry = {.key = key, .row = *row};
-    entry.row.flags &= (uint8_t)~ROW_UPDATED;
+    if (!row_is_wrapped(row))
+        entry.row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     remember(n, op, pack_rows(&entry, 1));
 }
 

@@ -60,7 +60,7 @@ int follow_merged_reread(struct node *n, struct bytes key, struct stamp listed)
 
 static bool may_be_merged(const struct follow_merged *m, const struct packed_row *p)
 {
-    return row_is_mergeable(&p->row) || (m->filter && follow_merged_has(m, p->key));
+    return row_merges_payload(&p->row) || (m->filter && follow_merged_has(m, p->key));
 }
 
 static int notify_row(struct node *n, struct bytes key, const struct row *row)
@@ -73,7 +73,8 @@ static int notify_row(struct node *n, struct bytes key, const struct row *row)
     row_release(&entry.row);
     if (!pack)
         return KV_E_NO_MEMORY;
-    follow_notify(n, pack, row_is_mergeable(row), row_is_wrapped(row) ? row->stamp : (struct stamp){0});
+    follow_notify(n, pack, row_is_mergeable(row),
+                  row_is_wrapped(row) ? row_ballot(row_view_of(row)) : (struct stamp){0});
     blob_unref(pack);
     return KV_OK;
 }
@@ -84,7 +85,7 @@ static int notify_wrapped(struct node *n, const struct packed_row *p)
 {
     struct row row = p->row;
     row.payload = blob_copy(p->payload);
-    int status = row.payload ? notify_row(n, p->key, &row) : KV_E_NO_MEMORY;
+    int status = row.payload || !p->payload.len ? notify_row(n, p->key, &row) : KV_E_NO_MEMORY;
     row_release(&row);
     return status;
 }
@@ -94,7 +95,7 @@ static bool is_all_plain(const struct follow_merged *m, const struct blob *pack)
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     while (rest.len && pack_take(&rest, &p) == KV_OK)
-        if (may_be_merged(m, &p) || row_is_wrapped(&p.row))
+        if (may_be_merged(m, &p) || (p.row.flags & (ROW_WRAPPED | ROW_GUARDED)))
             return false;
     return true;
 }
@@ -115,7 +116,7 @@ void follow_merged_written(struct node *n, struct blob *pack)
             continue;
         if (may_be_merged(&n->follow.merged, &p))
             status = follow_merged_reread(n, p.key, (struct stamp){0, 0});
-        else if (row_is_wrapped(&p.row))
+        else if (p.row.flags & (ROW_WRAPPED | ROW_GUARDED))
             status = notify_wrapped(n, &p);
         else
             status = buf_append(&plain, bytes_of(from, (size_t)(rest.data - from)));

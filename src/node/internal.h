@@ -69,6 +69,8 @@
 #include "node/recovery/standin.h"
 #include "node/conditional/lock_sweep.h"
 #include "node/conditional/promises.h"
+#include "node/conditional/reservations.h"
+#include "node/conditional/verdicts.h"
 #include "node/roster.h"
 #include "node/hlc.h"
 #include "node/node.h"
@@ -154,7 +156,7 @@ struct peer {
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
     struct msg_progress progress; /* the last it sent */
     struct peer_health health;
-    enum peer_support support;
+    enum peer_support support[FEATURES_COUNT];
     struct peer_timing timing;
     struct log_limit refused; /* it refused this node, or is another than expected */
 };
@@ -398,6 +400,8 @@ struct replica_op {
     bool promised;      /* it does; READ: one was given */
     struct deed *asked; /* READ: what is to be recalled; NULL: nothing */
     uint32_t asked_count;
+    struct offer offer;
+    bool stamp_only;
     bool deletes;     /* may go well on a full disk */
     bool counts;      /* as a client's request */
     bool wants_state; /* A client's read is not flattened. */
@@ -494,6 +498,8 @@ struct node {
     struct held held;
     struct forwarding forwarding;
     struct deeds deeds;
+    struct reservations reservations;
+    struct verdicts verdicts;
     struct lock_sweep lock_sweep;
     struct actors actors;
     struct support support;

@@ -223,6 +223,7 @@ bool node_serving(const struct node *n)
 
 static void start(struct node *n)
 {
+    verdicts_start(n);
     KV_ASSERT(!n->started);
     n->started = true;
     char text[ADDR_TEXT_MAX];

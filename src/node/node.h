@@ -28,7 +28,7 @@
 #define META_ADDRESSES  "addresses"  /* where members live that have moved (addresses.c) */
 #define META_RETURNS    "returns"    /* which members came back after a long absence (aside.c) */
 #define META_SNAPSHOT   "snapshot"   /* 1 byte: enum snapshot_stage (recovery/snapshot.h) */
-#define META_SUPPORT    "support"    /* 1 byte: enum support_level (support.h) */
+#define META_SUPPORT    "support"    /* 1 byte for each gate: enum support_level (support.h) */
 #define META_LOCKS      "locks" /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
 #define META_LABEL      "label" /* the last label of --from-snapshots that was applied (shell) */
 

@@ -196,6 +196,8 @@ static const struct part parts[] = {
     {NULL, NULL, NULL, NULL, NULL, NULL, promises_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, deeds_deinit},
+    {NULL, NULL, NULL, NULL, NULL, NULL, reservations_deinit},
+    {NULL, verdicts_ring_set, NULL, NULL, NULL, NULL, verdicts_deinit},
     {NULL, NULL, NULL, NULL, NULL, follow_check, follow_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, conns_deinit},
     {NULL, NULL, NULL, form_tick, form_deadline_us, NULL, form_deinit},

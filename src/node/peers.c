@@ -287,7 +287,8 @@ void peers_say_hello(struct node *n, struct peer *p)
         .topology = (uint8_t)n->topology,
         .hub = n->hub,
         .sets_aside = true,
-        .support = (uint8_t)n->support.level,
+        .support = n->support.level[FEATURES_MERGEABLE],
+        .ordering = n->support.level[FEATURES_ORDERING],
         .datacenter = links_own_name(n),
     };
 }
@@ -361,7 +362,7 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
-    support_heard(n, p, w->support);
+    support_heard(n, p, w->support, w->ordering);
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)
@@ -388,7 +389,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
         peers_not_there(n, p, REFUSED_RETRY_US);
         return;
     }
-    if (support_excludes(n, w->support)) {
+    if (support_excludes(n, w->support, w->ordering)) {
         support_disconnect(n, p);
         return;
     }
@@ -474,7 +475,7 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME)
             return;
-        if (support_excludes(n, m->welcome.support)) {
+        if (support_excludes(n, m->welcome.support, m->welcome.ordering)) {
             support_disconnect(n, p);
             return;
         }

@@ -6,7 +6,7 @@
  * coordinator has done that, and a row that was acknowledged elsewhere must not be refused for its stamp.
  *
  * Invariants (replica_check): an operation is either free and on the free list, or waits for exactly one
- * completion; `bytes` is the sum of what active ones have booked. */
+ * completion, an offer for two; `bytes` is the sum of what active ones have booked. */
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -79,7 +79,7 @@ static void end(struct replica *r, struct replica_op *op)
     r->first_free = (uint32_t)(op - r->ops) + 1;
 }
 
-/* The operation a completion is for: each has exactly one. */
+/* The operation a completion is for. */
 static struct replica_op *completed(struct replica *r, uint64_t id)
 {
     KV_ASSERT(OP_SLOT(id) < r->cap);
@@ -102,11 +102,9 @@ static int status_now(struct node *n, const struct replica_op *op, int status)
 
 /* ---- WRITE ---- */
 
-static void ack(struct node *n, struct endpoint to, uint64_t id, int status, uint64_t sequence)
+static void ack(struct node *n, struct endpoint to, uint64_t id, int status)
 {
-    struct message *m = outbox_send(n->out, to, MSG_WRITE_ACK, id);
-    m->write_ack.status = status;
-    m->write_ack.sequence = sequence;
+    outbox_send(n->out, to, MSG_WRITE_ACK, id)->write_ack.status = status;
 }
 
 /* Purging relies on it that nothing older than this is ever applied (repair/purge.h). */
@@ -151,6 +149,47 @@ static bool takes_hints(const struct node *n, uint64_t bytes)
     return adopt_stays(n) && hints_room(n->hints, n->now, bytes);
 }
 
+/* Tells the acceptor about a row that is on its way to the store. */
+static void note_write(struct node *n, const struct msg_write *w, struct replica_op *op)
+{
+    op->token = key_token(w->key);
+    op->stamp = w->row.stamp;
+    deeds_note(n, op->token, w);
+    if ((w->row.flags & ROW_UPDATED) && !w->flags)
+        (w->ends_reservation ? reservation_end : reservation_begin)(n, op->token, op->stamp);
+    op->promised = !verdicts_arrive(n, op->token, row_view_of(&w->row)) && n->promises.table;
+    if (op->promised)
+        promise_writing(n, op->token, &w->row);
+}
+
+static void read_store(struct node *n, const struct replica_op *op, struct bytes key, bool stamp_only)
+{
+    struct effect *e = outbox_add(n->out, EF_STORE_READ);
+    e->op = op_id(&n->replica, op);
+    e->read.key = key;
+    e->read.stamp_only = stamp_only;
+}
+
+static void acknowledge(struct node *n, struct replica_op *op)
+{
+    struct msg_write_ack result = op->offer.ack;
+    bool judged = op->offer.phase != OFFER_NONE && result.status == KV_OK;
+    result.verdict = judged ? (uint8_t)verdicts_conclude(n, op->token, op->stamp, &op->offer) : PUT_UNJUDGED;
+    result.status = status_now(n, op, result.status);
+    n->asked.puts_ok += op->counts && result.status == KV_OK;
+    outbox_send(n->out, op->from, MSG_WRITE_ACK, op->id)->write_ack = result;
+    end(&n->replica, op);
+}
+
+/* One of the write's storage operations has completed. */
+static void advance(struct node *n, struct replica_op *op, enum offer_phase reached)
+{
+    if (op->offer.phase == OFFER_BEGUN)
+        op->offer.phase = reached;
+    else
+        acknowledge(n, op);
+}
+
 static int write(struct node *n, struct endpoint from, struct message *m, bool counts)
 {
     struct msg_write *w = &m->write;
@@ -165,14 +204,13 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
         rc = begin(n, from, m, &op);
     if (rc != KV_OK)
         return rc;
-    MUTANT(ack_before_sync, ack(n, from, m->id, KV_OK, 0));
+    MUTANT(ack_before_sync, ack(n, from, m->id, KV_OK));
     take_hints(n, w, op);
     op->counts = counts;
-    deeds_note(n, key_token(w->key), w);
-    op->promised = n->promises.table != NULL;
-    if (op->promised) {
-        op->token = key_token(w->key);
-        op->stamp = w->row.stamp;
+    note_write(n, w, op);
+    if (w->offer && row_is_put(&w->row) && support_allows(&n->support, FEATURES_ORDERING)) {
+        op->offer = (struct offer){.phase = OFFER_BEGUN, .repairs = w->flags & WRITE_BACK};
+        read_store(n, op, w->key, true);
     }
     op->deletes = (w->row.flags & ROW_TOMBSTONE) != 0;
     n->replica.hinting += op->hint_count > 0;
@@ -215,10 +253,9 @@ void replica_written(struct node *n, const struct event *in)
         for (uint8_t i = 0; i < op->hint_count; i++)
             (void)hints_added(n->hints, n->now, op->hints[i], op->bytes);
     }
-    status = status_now(n, op, in->written.unsure ? KV_E_TIMEOUT : status);
-    n->asked.puts_ok += op->counts && status == KV_OK;
-    ack(n, op->from, op->id, status, in->written.sequence);
-    end(r, op);
+    op->offer.ack.status = in->written.unsure ? KV_E_TIMEOUT : status;
+    op->offer.ack.sequence = in->written.sequence;
+    advance(n, op, OFFER_WRITTEN);
 }
 
 /* ---- READ, and a client's get --local ---- */
@@ -232,10 +269,8 @@ static int read_row(struct node *n, struct endpoint from, const struct message *
         return rc;
     *out = op;
     op->wants_state = m->type == MSG_READ ? m->read.wants_state : m->request.wants_state;
-    struct effect *e = outbox_add(n->out, EF_STORE_READ);
-    e->op = op_id(&n->replica, op);
-    e->read.key = key;
-    e->read.stamp_only = stamp_only;
+    op->stamp_only = stamp_only;
+    read_store(n, op, key, stamp_only);
     return KV_OK;
 }
 
@@ -243,6 +278,8 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
 {
     struct replica_op *op;
     bool promise = !stamp_is_zero(m->read.promise);
+    if (promise) /* This comes first, because a stream of puts would keep the promise waiting. */
+        reservation_begin(n, key_token(m->read.key), m->read.promise);
     if (promise && promise_waits(n, key_token(m->read.key), m->read.promise))
         return held_keep(n, from, m, counts);
     int rc = promise ? promise_give(n, key_token(m->read.key), m->read.promise) : KV_OK;
@@ -293,7 +330,7 @@ static struct msg_read_reply *reply_read(struct node *n, struct endpoint to, uin
         (status == KV_OK || status == KV_E_CORRUPT)) /* all that a damaged store has; see coord/get.c */
         m->read_reply.row = row_ref(row);
     if (m->read_reply.row.flags & ROW_UPDATED && is_client(n, to))
-        m->read_reply.row.flags &= (uint8_t)~ROW_UPDATED;
+        m->read_reply.row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     return &m->read_reply;
 }
 
@@ -321,7 +358,7 @@ static struct msg_response *reply_local(struct node *n, struct endpoint to, uint
                                        .flattened_from = row->flattened_from,
                                        .flags = ROW_TOMBSTONE,
                                        .stamp = row->stamp};
-    m->response.row.flags &= (uint8_t)~ROW_UPDATED;
+    m->response.row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     return &m->response;
 }
 
@@ -349,15 +386,19 @@ static int prepare_for_client(const struct replica_op *op, struct row *row)
     return op->wants_state ? row_unwrap(row) : row_flatten(row);
 }
 
-void replica_read(struct node *n, const struct event *in)
+static void answer_read(struct node *n, struct replica_op *op, const struct event *in)
 {
     struct replica *r = &n->replica;
-    struct replica_op *op = completed(r, in->read.op);
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    bool converts =
-        (row_is_mergeable(&row) || row_is_wrapped(&row)) && (op->type != MSG_READ || is_client(n, op->from));
-    bool locked = converts && row_is_locked(&row);
+    bool rejected = op->type == MSG_READ && status == KV_OK && verdicts_reject_read(n, op->token, &row);
+    if (op->stamp_only) { /* The store returns an overlaid row whole. */
+        blob_unref(row.payload);
+        row.payload = NULL;
+    }
+    bool converts = (rejected || row_is_mergeable(&row) || row_is_wrapped(&row)) &&
+                    (op->type != MSG_READ || is_client(n, op->from));
+    bool locked = converts && (rejected || row_is_locked(&row));
     struct stamp ballot = converts && row_is_wrapped(&row) ? row.stamp : (struct stamp){0};
     if (converts && prepare_for_client(op, &row) != KV_OK)
         status = KV_E_UNAVAILABLE;
@@ -369,6 +410,7 @@ void replica_read(struct node *n, const struct event *in)
             reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
         reply->ballot = ballot;
         reply->locked = locked;
+        reply->rejected = rejected;
         /* With a locked row, released clients then ask a coordinator, which knows about locks. */
         reply->behind = locked || catchup_behind_for(n, op->local);
         recall(n, op);
@@ -378,6 +420,18 @@ void replica_read(struct node *n, const struct event *in)
     }
     row_release(&row);
     end(r, op);
+}
+
+void replica_read(struct node *n, const struct event *in)
+{
+    struct replica_op *op = completed(&n->replica, in->read.op);
+    if (op->type == MSG_WRITE) {
+        op->offer.ack.verdict =
+            in->read.status == KV_OK ? (uint8_t)verdict_by_row(&in->read.row, op->stamp) : PUT_UNKNOWN;
+        advance(n, op, OFFER_READ);
+    } else {
+        answer_read(n, op, in);
+    }
 }
 
 /* ---- RANGE ---- */
@@ -423,6 +477,7 @@ void replica_page(struct node *n, const struct event *in)
         if (row_is_absent(&entry->row)) /* The stored row wraps an absent key. */
             continue;
         entries[count] = (struct scan_entry){entry->key, entry->row};
+        entries[count].row.flags &= (uint8_t)~ROW_GUARDED;
         entries[count++].row.payload = NULL; /* a page of keys: values are fetched one by one */
     }
     struct message *m = outbox_send(n->out, op->from, MSG_RANGE_PAGE, op->id);
@@ -459,7 +514,7 @@ void replica_message(struct node *n, struct endpoint from, struct message *m, bo
         if (rc == KV_OK)
             rc = write(n, from, m, counts);
         if (rc != KV_OK)
-            ack(n, from, m->id, rc, 0);
+            ack(n, from, m->id, rc);
         break;
     case MSG_READ:
         if (rc == KV_OK)

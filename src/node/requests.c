@@ -78,13 +78,15 @@ static int check_compressed(const struct node *n, const struct row *row)
 }
 
 /* A request that ends a lock is never refused for the feature gate, because the lock exists already. */
-static int check_transaction_step(const struct node *n, const struct msg_request *q)
+static int check_verb(const struct node *n, const struct msg_request *q)
 {
     uint8_t verb = q->update.what;
+    if (verb == UPDATE_PUT)
+        return support_allows(&n->support, FEATURES_ORDERING) ? KV_OK : KV_E_UNSUPPORTED;
     if (update_is_lock_verb(verb) && !lock_request_valid(&q->lock, verb, q->key, &q->row))
         return KV_E_INVALID;
     bool gated = !stamp_is_zero(q->lock.txn) && !update_ends_lock(verb);
-    return gated && n->support.level < SUPPORT_ALL ? KV_E_UNSUPPORTED : KV_OK;
+    return gated && !support_allows(&n->support, FEATURES_MERGEABLE) ? KV_E_UNSUPPORTED : KV_OK;
 }
 
 static int check_request(struct node *n, const struct msg_request *q)
@@ -101,7 +103,7 @@ static int check_request(struct node *n, const struct msg_request *q)
         return KV_OK;
     int rc = check_row(n, &q->row);
     if (rc == KV_OK && q->op == OP_UPDATE)
-        rc = check_transaction_step(n, q);
+        rc = check_verb(n, q);
     return rc == KV_OK ? check_compressed(n, &q->row) : rc;
 }
 
@@ -147,7 +149,7 @@ static void request(struct node *n, struct inbound *c, struct message *m)
     } else if (q->op == OP_UPDATE) {
         show_life_to_released_client(n, c);
         if (q->update.what == UPDATE_LOCK)
-            support_use(n);
+            support_use(n, FEATURES_MERGEABLE);
         if (c->member || !forward_request(n, from, m)) /* a request is forwarded only once */
             updates_request(n->updates, step_of(n), from, m);
     } else if (q->op == OP_CAUSAL) {

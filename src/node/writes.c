@@ -9,11 +9,8 @@
 struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, const struct row *row)
 {
     hlc_heard(n, row->stamp.hlc);
-    if (row_is_mergeable(row) || row_is_wrapped(row))
-        support_use(n);
+    support_use_row(n, row);
     purge_wrote(n->purge, step_of(n), key, row);
-    if (n->promises.table)
-        promise_writing(n, key_token(key), row);
     follow_write(n, op, key, row);
     lock_sweep_note(n, key, row, blob_bytes(row->payload));
     struct effect *e = outbox_add(n->out, EF_STORE_WRITE);
@@ -31,8 +28,8 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
     uint64_t newest = 0;
     while (rest.len && pack_take(&rest, &p) == KV_OK) {
         uint64_t hlc = p.row.stamp.hlc;
-        if (row_is_mergeable(&p.row) || row_is_wrapped(&p.row))
-            support_use(n);
+        support_use_row(n, &p.row);
+        (void)verdicts_arrive(n, key_token(p.key), (struct row_view){p.row, p.payload});
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
         lock_sweep_note(n, p.key, &p.row, p.payload);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))

@@ -195,7 +195,7 @@ static int take_conflicts(struct entropy *e, struct session *s, const struct msg
         struct row row = header_of(own);
         int c = stamp_cmp(own->stamp, m->conflicts[i].stamp);
         MUTANT(repair_skips_conflicts, if (m->conflicts[i].mergeable) continue);
-        if (m->conflicts[i].mergeable || row_is_mergeable(&row))
+        if (m->conflicts[i].mergeable || row_has_parts(&row))
             own->fate = FATE_BOTH;
         else if (c < 0)
             own->fate = FATE_FETCH;

@@ -261,8 +261,8 @@ static int take_entries(struct serve *v, const struct page_entry *entries, uint3
         if (verdicts[i] == DIGEST_MISSING)
             rc = parcel_add(&v->parcel, &entries[i]);
         else if (verdicts[i] == DIGEST_CONFLICT)
-            v->conflicts[v->conflict_count++] = (struct compare_conflict){indexes[i], entries[i].row.stamp,
-                                                                          row_is_mergeable(&entries[i].row)};
+            v->conflicts[v->conflict_count++] =
+                (struct compare_conflict){indexes[i], entries[i].row.stamp, row_has_parts(&entries[i].row)};
     }
     *taken = i;
     return rc;

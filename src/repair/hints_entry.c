@@ -166,7 +166,7 @@ void hints_entry_begin(const struct hints *h, struct keeper *k, uint32_t i, cons
         return;
     }
     uint32_t partition = ring_partition(h->ring, key_token(p->key));
-    bool current = row_is_mergeable(&p->row) || stamp_cmp(p->row.stamp, p->hint) >= 0;
+    bool current = row_has_parts(&p->row) || stamp_cmp(p->row.stamp, p->hint) >= 0;
     if (buf_set(&e->key, p->key)) {
         k->failed = true;
         return;

@@ -78,7 +78,7 @@ size_t held_bytes(struct blob *b, uint32_t marks)
 size_t held_value_bytes(struct blob *b, uint32_t marks)
 {
     struct row head = held_head(b);
-    if ((!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES) || row_is_mergeable(&head))
+    if ((!(marks & MARK_APART) && b->len < HELD_STRIP_MIN_BYTES) || row_merges_payload(&head))
         return 0;
     return held_bytes(b, marks) - allocated(sizeof *b + sizeof(struct held) + held_of(b)->key_len);
 }

@@ -9,6 +9,7 @@
 #define ROWS_HELD_H
 
 #include "model/row.h"
+#include "model/guarded.h"
 
 #define HELD_COPY_MAX_BYTES  4096u /* longer payloads are not copied */
 #define HELD_STRIP_MIN_BYTES 64u   /* shorter ones take less than the rest of their row, and stay with it */
@@ -61,10 +62,10 @@ static inline bool keyed_row_is_bare(const struct keyed_row *v)
     return v->payload.len == 0 && v->row->raw_size > 0;
 }
 
-/* Leaves the payload out, if that is worth a read from disk. The next write of a mergeable row needs its payload. */
+/* Leaves the payload out, if that is worth a read from disk. */
 static inline void keyed_row_strip(struct keyed_row *v)
 {
-    if (v->payload.len >= HELD_STRIP_MIN_BYTES && !row_is_mergeable(v->row))
+    if (v->payload.len >= HELD_STRIP_MIN_BYTES && !row_merges_payload(v->row))
         v->payload = (struct bytes){NULL, 0};
 }
 

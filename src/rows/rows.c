@@ -147,7 +147,8 @@ static int merge(struct keyed_row a, struct keyed_row b, enum merge_result *resu
     *result = MERGE_FIRST;
     if (a.row->kind == b.row->kind && stamp_cmp(a.row->stamp, b.row->stamp) == 0)
         return KV_OK;
-    if (keyed_row_is_bare(&a) || keyed_row_is_bare(&b))
+    if ((row_is_mergeable(a.row) || row_is_mergeable(b.row)) &&
+        (keyed_row_is_bare(&a) || keyed_row_is_bare(&b)))
         return KV_E_AGAIN;
     return causal_merge((struct row_view){*a.row, a.payload}, (struct row_view){*b.row, b.payload}, result,
                         merged);
@@ -188,7 +189,7 @@ void rows_written(struct rows *t, struct keyed_row v)
     g->changes++;
     if (at != SEGMENT_NONE) {
         struct row there = held_head(g->rows[at]);
-        if (row_is_mergeable(&there) || row_is_mergeable(v.row)) {
+        if (!rows_merge_by_stamp(&there, v.row)) {
             merge_written(t, g, at, v);
             return;
         }
@@ -371,7 +372,7 @@ static int join(struct segment *read, struct segment *g)
             other = held_head(read->rows[at]);
             *segment_marks(read, at) |= marks & MARK_USED;
         }
-        if (at != SEGMENT_NONE && (row_is_mergeable(&mine) || row_is_mergeable(&other))) {
+        if (at != SEGMENT_NONE && !rows_merge_by_stamp(&mine, &other)) {
             status = join_mergeable(read, at, g, i);
             continue;
         }

@@ -2,6 +2,7 @@
 #include "kv_error.h"
 #include "model/flatten.h"
 #include "model/key.h"
+#include "model/lock.h"
 #include "sim/store_state.h"
 
 #define PASSED_MAX 30u /* rows without the prefix: so few that scans here end pages for it, too */
@@ -16,7 +17,7 @@ static void read_row(const struct sim_store *st, const struct effect *e, struct 
     if (gaps_has(&st->gaps, key_token(e->read.key)))
         out->read.status = KV_E_CORRUPT;
     out->read.row = row ? row_ref(row) : row_absent();
-    if (e->read.stamp_only) {
+    if (e->read.stamp_only && !row_is_overlaid(&out->read.row)) {
         blob_unref(out->read.row.payload);
         out->read.row.payload = NULL;
     }
@@ -140,7 +141,8 @@ static void read_has(const struct sim_store *st, const struct effect *e, struct 
             out->has.status = KV_E_CORRUPT;
         const struct row *row = sim_store_row(st, e->has.keys[i]);
         has[i] = (struct store_has){.row = row ? row->stamp : (struct stamp){0, 0},
-                                    .hinted = is_hinted(st, e->has.keys[i])};
+                                    .hinted = is_hinted(st, e->has.keys[i]),
+                                    .locked = row && row_is_locked(row)};
     }
     out->has.op = e->op;
     out->has.count = e->has.count;

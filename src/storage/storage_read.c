@@ -10,6 +10,7 @@
  * pool again. */
 #include "base/assert.h"
 #include "kv_error.h"
+#include "model/lock.h"
 #include "storage/storage_state.h"
 
 static void set_read(struct storage_job *job, int status, struct row *row)
@@ -200,7 +201,8 @@ static int read_from_store(struct storage *s, struct storage_job *job, struct ro
 static int read_here(struct storage *s, struct storage_job *job, struct row *row)
 {
     struct bytes key = job->put.key;
-    if (rows_get(&s->rows, key, job->flag, row)) {
+    if (rows_get(&s->rows, key, job->flag, row) &&
+        (row->payload || !row_is_overlaid(row) || rows_get(&s->rows, key, false, row))) {
         s->reads.row_cache_hits++;
         s->reads.cached_reads++;
         return KV_OK;

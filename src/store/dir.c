@@ -122,7 +122,7 @@ static int check_law(const char *dir, const char *there, const char *ours, char 
     return KV_E_VERSION;
 }
 
-static int check_options(const char *dir, uint64_t number, char engine[ENGINE_NAME_MAX], bool *fenced,
+static int check_options(const char *dir, uint64_t number, char engine[ENGINE_NAME_MAX], enum fence *fence,
                          char error[STORE_ERROR_MAX])
 {
     char path[PATH_MAX], family[32] = "", *line = NULL, *there;
@@ -138,8 +138,8 @@ static int check_options(const char *dir, uint64_t number, char engine[ENGINE_NA
     while (status == KV_OK && getline(&line, &cap, f) > 0) {
         (void)sscanf(line, "[CFOptions \"%31[^\"]", family);
         there = option(line, "merge_operator");
-        if (there && strcmp(there, FENCED_ROW_LAW) == 0)
-            *fenced = true;
+        if (there && fence_of_law(there) != FENCE_NONE)
+            *fence = fence_of_law(there);
         else if (there)
             status = check_law(dir, there, family_law(family_named(family)), error);
         else if ((there = option(line, "rocksdb_version")) != NULL)
@@ -156,17 +156,17 @@ void dir_engine(const char *dir, char engine[ENGINE_NAME_MAX])
     char error[STORE_ERROR_MAX];
     engine[0] = '\0';
     if (list_content(dir, &has, error) == KV_OK)
-        (void)check_options(dir, has.options_number, engine, &(bool){false}, error);
+        (void)check_options(dir, has.options_number, engine, &(enum fence){FENCE_NONE}, error);
 }
 
-bool dir_is_fenced(const char *dir)
+enum fence dir_fence(const char *dir)
 {
     struct content has;
     char engine[ENGINE_NAME_MAX], error[STORE_ERROR_MAX];
-    bool fenced = false;
+    enum fence fence = FENCE_NONE;
     if (list_content(dir, &has, error) == KV_OK)
-        (void)check_options(dir, has.options_number, engine, &fenced, error);
-    return fenced;
+        (void)check_options(dir, has.options_number, engine, &fence, error);
+    return fence;
 }
 
 /* What the engine would not miss: without CURRENT it founds a new store in the midst of the old one's rows,
@@ -186,7 +186,7 @@ int dir_check(const char *dir, bool create, char error[STORE_ERROR_MAX])
         return KV_E_NOT_FOUND;
     }
     char engine[ENGINE_NAME_MAX];
-    status = check_options(dir, has.options_number, engine, &(bool){false}, error);
+    status = check_options(dir, has.options_number, engine, &(enum fence){FENCE_NONE}, error);
     return status == KV_OK ? format_check(dir, engine, error) : status;
 }
 

@@ -13,6 +13,7 @@
 
 #include "kv_error.h"
 #include "model/gaps.h"
+#include "model/guarded.h"
 #include "store/garbage.h"
 #include "store/hot.h"
 #include "store/layout.h"
@@ -104,6 +105,8 @@ struct reclaim {
     uint32_t rest, resting; /* rounds without a question: after the last ones, and of them still to come */
 };
 
+enum fence { FENCE_NONE, FENCE_MERGEABLE, FENCE_GUARDED };
+
 struct store {
     rocksdb_t *db; /* NULL: closed in order to be opened anew, which failed; then `refused` is set too */
     rocksdb_column_family_handle_t *families[FAMILY_COUNT];
@@ -120,7 +123,7 @@ struct store {
     char *dir;
     int owner;                   /* the file whose lock protects the directory from other processes */
     uint8_t names[FAMILY_COUNT]; /* which of its names each family has (families.c) */
-    atomic_bool fenced;          /* The store may hold mergeable rows (fence.c). */
+    _Atomic enum fence fence;    /* The oldest release that may open the store (fence.c). */
     atomic_uint damaged;         /* bit f: a table of family f could not be read */
     struct gaps gaps;            /* of the data; written under the gate */
     uint32_t mendings;           /* that left gaps, since the start; likewise */
@@ -321,9 +324,10 @@ const char *family_law(enum family family);
 
 /* ---- fence.c: keeps older releases away from mergeable rows */
 
-#define FENCED_ROW_LAW "gureum.row.needs-release-0.4.0"
+const char *fence_law(enum fence fence);
+enum fence fence_of_law(const char *law);
 
-bool dir_is_fenced(const char *dir);                                             /* in dir.c */
+enum fence dir_fence(const char *dir);                                           /* in dir.c */
 int fence_for_rows(struct store *s, const struct store_put *puts, size_t count); /* KV_E_FULL, KV_E_IO */
 
 /* ---- read.c */

@@ -52,11 +52,10 @@ static void batch_done(struct store *s, uint64_t hand)
 /* A chain of the sorter points to one row of a key, so it has no place for the result of a merge. */
 static bool needs_merge(const struct store *s, const struct store_put *put, size_t i)
 {
-    if (!atomic_load(&s->fenced))
+    if (atomic_load(&s->fence) == FENCE_NONE)
         return false;
     struct row waiting = sorter_peek(&s->sorter, s->once.tokens[i], put->key);
-    return s->once.follows[i] || row_is_mergeable(&waiting) ||
-           (row_is_mergeable(&put->row) && !row_is_absent(&waiting));
+    return s->once.follows[i] || (!row_is_absent(&waiting) && !rows_merge_by_stamp(&waiting, &put->row));
 }
 
 /* The row of a hint is dropped again soon, and on a disk that is nearly full deletes have to reach the tables. */

@@ -1,5 +1,5 @@
 /* The merge laws as the engine calls them: for rows that of model/causal.h, which is the larger stamp unless a row is
- * mergeable; for hints the larger stamp, so that an older write that comes late cannot replace the stamp of a hint.
+ * mergeable or guarded; for hints the larger stamp, so that an older write that comes late cannot replace the stamp of a hint.
  *
  * Two rules of the engine's C interface shape this file. A callback that fails makes every later write of
  * the key fail, or the process abort: so these cannot fail, bytes that are no row just lose. And the engine
@@ -26,7 +26,7 @@ static struct row_view view_of_encoded(struct bytes encoded)
 int merge_encoded_rows(struct bytes *row, struct bytes other, struct buf *storage)
 {
     struct row_view a = view_of_encoded(*row), b = view_of_encoded(other);
-    if (!row_is_mergeable(&a.head) && !row_is_mergeable(&b.head)) {
+    if (rows_merge_by_stamp(&a.head, &b.head)) {
         *row = row_wins(&b.head, &a.head) ? other : *row;
         return KV_OK;
     }
@@ -142,7 +142,7 @@ const char *family_law(enum family family)
 static const char *row_name(void *state)
 {
     const struct store *s = state;
-    return atomic_load(&s->fenced) ? FENCED_ROW_LAW : row_law;
+    return fence_law(atomic_load(&s->fence));
 }
 
 static const char *hint_name(void *state)

@@ -163,7 +163,7 @@ int store_open(const char *dir, const struct store_options *options, struct stor
     sorter_init(&s->sorter);
     gate_init(&s->gate);
     pthread_mutex_init(&s->tree.lock, NULL);
-    atomic_init(&s->fenced, dir_is_fenced(dir));
+    atomic_init(&s->fence, dir_fence(dir));
     engine_options_create(s, options);
     status = store_start(s, error);
     if (status == KV_OK)

@@ -68,7 +68,7 @@ static int get_row(struct store *s, uint64_t token, struct bytes key, const rock
     int status = get_both(s, token, key, options, stamp_only, out, &waiting);
     if (row_is_absent(&waiting))
         return status;
-    if (status == KV_OK && stamp_only && (row_is_mergeable(out) || row_is_mergeable(&waiting)))
+    if (status == KV_OK && stamp_only && !rows_merge_by_stamp(out, &waiting))
         status = get_both(s, token, key, options, false, out, &waiting);
     if (status == KV_OK)
         status = row_merge(out, &waiting, NULL);
@@ -103,8 +103,10 @@ int store_read(struct store *s, struct bytes key, enum store_tier tier, bool sta
         pthread_rwlock_rdlock(&s->gate);
     }
     uint64_t token = key_token(key);
-    int status =
-        get_row(s, token, key, tier == STORE_CACHED ? s->read_cached : s->read_once, stamp_only, out);
+    const rocksdb_readoptions_t *options = tier == STORE_CACHED ? s->read_cached : s->read_once;
+    int status = get_row(s, token, key, options, stamp_only, out);
+    if (status == KV_OK && stamp_only && row_is_overlaid(out)) /* Its two stamps are in the payload. */
+        status = get_row(s, token, key, options, false, out);
     if (status == KV_OK && gaps_has(&s->gaps, token))
         status = KV_E_CORRUPT;
     pthread_rwlock_unlock(&s->gate);

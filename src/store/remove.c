@@ -75,6 +75,7 @@ int store_has(struct store *s, const struct bytes *keys, size_t count, struct st
         if (status != KV_OK)
             return status;
         has[i].row = row.stamp;
+        has[i].locked = row_is_locked(&row);
     }
     return KV_OK;
 }

@@ -85,13 +85,12 @@ static void batch_row(struct store *s, const struct engine_key *key, const struc
 }
 
 /* A key that is written often: the winner replaces all that is there. What cannot be read is left to the
- * merge. So is a mergeable row: the folded row replaces the operands, and the put follows it. */
+ * merge. So is a row with parts: the folded row replaces the operands, and the put follows it. */
 static void batch_hot_row(struct store *s, const struct engine_key *key, const struct store_put *put)
 {
     struct row there;
     int status = engine_get_row(s, put->key, s->read_any, false, &there);
-    if (status == KV_OK && !row_is_absent(&there) &&
-        (row_is_mergeable(&there) || row_is_mergeable(&put->row))) {
+    if (status == KV_OK && !row_is_absent(&there) && !rows_merge_by_stamp(&there, &put->row)) {
         batch_row(s, key, &there, true);
         batch_row(s, key, &put->row, false);
     } else {
@@ -145,7 +144,7 @@ static uint16_t *once_cell(struct once *o, const struct store_put *puts, size_t 
     return cell;
 }
 
-/* Finds puts that lose to another put of the same key. No put loses to a mergeable row, or wins over it. */
+/* Finds puts that lose to another put of the same key. Rows whose payloads must be merged are all kept. */
 static void once_find(struct once *o, const struct store_put *puts, size_t count)
 {
     memset(o->cells, 0, count > 1 ? sizeof o->cells : 0);
@@ -155,8 +154,7 @@ static void once_find(struct once *o, const struct store_put *puts, size_t count
         if (count == 1)
             return;
         uint16_t *cell = once_cell(o, puts, i);
-        if (*cell && (o->follows[*cell - 1] || row_is_mergeable(&puts[i].row) ||
-                      row_is_mergeable(&puts[*cell - 1].row))) {
+        if (*cell && (o->follows[*cell - 1] || !rows_merge_by_stamp(&puts[i].row, &puts[*cell - 1].row))) {
             o->follows[i] = true;
             *cell = (uint16_t)(i + 1);
             continue;

@@ -26,6 +26,7 @@ static void hello_encode(struct encoder *e, const struct message *m)
     body.hub = wire_text(hello->hub);
     body.sets_aside = hello->sets_aside;
     body.support = hello->support;
+    body.ordering = hello->ordering;
     body.datacenter = wire_text(hello->datacenter);
     body.reads_datacenters = hello->reads_datacenters;
     wire_put_body(e, &body);
@@ -49,6 +50,7 @@ static void hello_decode(struct decoder *d, const void *body, struct message *m)
         .topology = wire_take_u8(d, b->topology, TOPOLOGY_DIRECTORY),
         .hub = wire_take_name(d, b->hub, WIRE_NAME_OR_EMPTY),
         .support = support_decode(b->support),
+        .ordering = support_decode(b->ordering),
         .sets_aside = b->sets_aside != 0,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .reads_datacenters = b->reads_datacenters != 0,
@@ -92,6 +94,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.follows = welcome->follows;
     body.sets_aside = welcome->sets_aside;
     body.support = welcome->support;
+    body.ordering = welcome->ordering;
     body.process = welcome->process;
     body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
@@ -132,6 +135,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
         .recalls = b->recalls != 0,
         .follows = b->follows != 0,
         .support = support_decode(b->support),
+        .ordering = support_decode(b->ordering),
         .process = b->process,
         .datacenter = wire_take_name(d, b->datacenter, WIRE_NAME_OR_EMPTY),
         .sets_aside = b->sets_aside != 0,

@@ -58,6 +58,8 @@ static void write_encode(struct encoder *e, const struct message *m)
     body.base_hlc = write->base.hlc;
     body.base_origin = write->base.origin;
     body.base_put = write->base_put;
+    body.offer = write->offer;
+    body.ends_reservation = write->ends_reservation;
     wire_put_body(e, &body);
     put_deeds(e, write->deeds, write->deed_count);
     wire_put_payload(e, write->row.payload);
@@ -78,6 +80,8 @@ static void write_decode(struct decoder *d, const void *body, struct message *m)
         .hint_count = (uint8_t)b->n_hints,
         .base = {b->base_hlc, b->base_origin},
         .base_put = b->base_put != 0,
+        .offer = b->offer != 0,
+        .ends_reservation = b->ends_reservation != 0,
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),
     };
@@ -90,6 +94,7 @@ static void write_ack_encode(struct encoder *e, const struct message *m)
     Gureum__WriteAck body = GUREUM__WRITE_ACK__INIT;
     body.status = m->write_ack.status;
     body.sequence = m->write_ack.sequence;
+    body.verdict = m->write_ack.verdict;
     body.queue_us = m->write_ack.time.queue_us;
     body.disk_us = m->write_ack.time.disk_us;
     wire_put_body(e, &body);
@@ -101,6 +106,7 @@ static void write_ack_decode(struct decoder *d, const void *body, struct message
     m->write_ack = (struct msg_write_ack){
         .status = wire_take_status(d, b->status),
         .sequence = b->sequence,
+        .verdict = wire_take_u8(d, b->verdict, PUT_UNKNOWN),
     };
     m->write_ack.time = (struct replica_time){b->queue_us, b->disk_us};
 }
@@ -144,6 +150,7 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.ballot_hlc = m->read_reply.ballot.hlc;
     body.ballot_origin = m->read_reply.ballot.origin;
     body.locked = m->read_reply.locked;
+    body.rejected = m->read_reply.rejected;
     body.queue_us = m->read_reply.time.queue_us;
     body.disk_us = m->read_reply.time.disk_us;
     wire_put_body(e, &body);
@@ -162,6 +169,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .full = b->full != 0,
         .ballot = {b->ballot_hlc, b->ballot_origin},
         .locked = b->locked != 0,
+        .rejected = b->rejected != 0,
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),
     };

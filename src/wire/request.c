@@ -4,8 +4,8 @@
 #include "kv_error.h"
 #include "model/causal.h"
 
-/* A node of 0.3.0 refuses an unknown flag but ignores an unknown field, so REQ_LOCAL_QUORUM travels as a field. */
-#define WIRE_FLAGS (REQ_FLAGS & ~REQ_LOCAL_QUORUM)
+/* A node of 0.3.0 refuses an unknown flag but ignores an unknown field, so the later flags travel as fields. */
+#define WIRE_FLAGS (REQ_FLAGS & ~(REQ_OFFER | REQ_LOCAL_QUORUM))
 
 static Gureum__Update update_encode(const struct update *u)
 {
@@ -28,7 +28,7 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
     }
     return (struct update){
         .condition = wire_take_u8(d, b->condition, UPDATE_IF_STAMP),
-        .what = wire_take_u8(d, b->what, UPDATE_RELEASE),
+        .what = wire_take_u8(d, b->what, UPDATE_PUT),
         .before = b->before != 0,
         .stamp = {b->hlc, b->origin},
         .number = b->number,
@@ -104,6 +104,7 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.op = request->op;
     body.flags = request->flags & WIRE_FLAGS;
     body.local_quorum = (request->flags & REQ_LOCAL_QUORUM) != 0;
+    body.offer = (request->flags & REQ_OFFER) != 0;
     body.r = request->r;
     body.w = request->w;
     body.wants_state = request->wants_state;
@@ -136,7 +137,8 @@ static void request_decode(struct decoder *d, const void *body, struct message *
     }
     m->request = (struct msg_request){
         .op = op,
-        .flags = (uint8_t)(wire_take_u8(d, b->flags, WIRE_FLAGS) | (b->local_quorum ? REQ_LOCAL_QUORUM : 0)),
+        .flags = (uint8_t)(wire_take_u8(d, b->flags, WIRE_FLAGS) | (b->local_quorum ? REQ_LOCAL_QUORUM : 0) |
+                           (b->offer ? REQ_OFFER : 0)),
         .r = wire_take_u8(d, b->r, UINT8_MAX),
         .w = wire_take_u8(d, b->w, UINT8_MAX),
         .wants_state = b->wants_state != 0,
@@ -207,6 +209,8 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.dead_hlc = response->dead_stamp.hlc;
     body.dead_origin = response->dead_stamp.origin;
     body.plain_version = response->plain_version;
+    body.verdict = response->verdict;
+    body.minority = response->minority;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
     if (wire_put_list(e, response->trace_count, TRACE_MAX))
@@ -243,6 +247,8 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .lock = {wire_take_u8(d, b->lock_state, LOCK_ABORTED), {b->lock_hlc, b->lock_origin}},
         .dead_stamp = {b->dead_hlc, b->dead_origin},
         .plain_version = b->plain_version != 0,
+        .verdict = wire_take_u8(d, b->verdict, PUT_UNKNOWN),
+        .minority = b->minority != 0,
     };
 }
 

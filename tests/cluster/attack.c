@@ -104,7 +104,7 @@ static void some_frame(struct buf *out)
     case MSG_HELLO: {
         struct addr a = {.host = "127.0.0.1", .port = 9};
         m.hello = (struct msg_hello){
-            ROLE_MEMBER, cluster_name, "n2", 2, prng_u64(&prng), 1, a, 1, TOPOLOGY_RING, "", true,
+            ROLE_MEMBER, cluster_name, "n2", 2, prng_u64(&prng), 1, a, 1, TOPOLOGY_RING, "", true, 0,
             0,           "",           false};
         break;
     }

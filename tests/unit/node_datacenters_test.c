@@ -131,13 +131,13 @@ static void a_change_of_factor_needs_the_release_on_all_members(void **state)
     struct endpoint at = client(&b);
     struct message m = message_of(&b, MSG_CHANGE);
     m.change.change = (struct ring_change){.kind = RING_REPLICATION, .replication = factors("2")};
-    b.node->support.level = SUPPORT_OWN;
+    b.node->support.level[FEATURES_MERGEABLE] = SUPPORT_OWN;
     say(&b, at, &m);
     assert_int_equal(sent_to(&b, MSG_CHANGE_REPLY, at)->change_reply.status, KV_E_UNSUPPORTED);
-    b.node->support.level = SUPPORT_ALL;
+    b.node->support.level[FEATURES_MERGEABLE] = SUPPORT_ALL;
     say(&b, at, &m);
     assert_null(sent_to(&b, MSG_CHANGE_REPLY, at));
-    assert_int_equal(b.node->support.level, SUPPORT_IN_USE);
+    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
     bench_destroy(&b);
 }
 

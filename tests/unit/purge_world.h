@@ -152,7 +152,7 @@ static inline void serve_has(struct world *w, const struct asked *op, struct eve
     in->has.keys = keys;
     for (uint32_t i = 0; i < op->e.has.count; i++) {
         const struct cell *c = &w->places[op->member].cells[op->keys[i]];
-        keys[i] = (struct store_has){c->row.stamp, c->hinted};
+        keys[i] = (struct store_has){c->row.stamp, c->hinted, false};
     }
 }
 

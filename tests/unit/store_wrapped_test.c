@@ -24,9 +24,9 @@ static struct row scanned(struct store *s)
 static void a_locked_row_fences_the_store_and_scans_as_its_visible_row(void **state)
 {
     struct store *s = open_ok(*state);
-    assert_false(dir_is_fenced(s->dir));
+    assert_int_equal(dir_fence(s->dir), FENCE_NONE);
     assert_int_equal(put(s, bytes_str("k"), locked_row("old", 5, 10), true), KV_OK);
-    assert_true(dir_is_fenced(s->dir));
+    assert_int_equal(dir_fence(s->dir), FENCE_MERGEABLE);
     assert_int_equal(put(s, bytes_str("k"), row_text(7, "late"), true), KV_OK);
     flush_rows(s);
     struct row header = scanned(s);

@@ -463,7 +463,9 @@ static void random_replica(struct maker *k, struct message *m)
         for (uint8_t i = 0; i < m->write.hint_count; i++)
             m->write.hints[i] = any_u32(p);
         break;
-    case MSG_WRITE_ACK: m->write_ack = (struct msg_write_ack){any_status(p), any_u64(p), {0}}; break;
+    case MSG_WRITE_ACK:
+        m->write_ack = (struct msg_write_ack){.status = any_status(p), .sequence = any_u64(p)};
+        break;
     case MSG_READ:
         m->read = (struct msg_read){.key = any_bytes(p, k->arena, 1, k->key_max),
                                     .stamp_only = any_u8(p, 1),

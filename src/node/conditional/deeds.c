@@ -12,6 +12,7 @@ struct chain {
     uint64_t token;
     struct stamp row, base; /* the newest row, and what it was made from */
     uint64_t since;         /* every request in the row whose id is above is here */
+    uint64_t puts_since;    /* The same for puts. */
     struct list deeds;      /* in the order of their rows */
     struct list by_use;     /* In deeds.empty while the chain is kept without deeds. */
 };
@@ -74,7 +75,8 @@ static void drop_oldest(struct deeds *all)
 {
     struct kept *k = container_of(all->by_age.next, struct kept, by_age);
     struct chain *c = k->chain;
-    c->since = k->deed.id.hlc > c->since ? k->deed.id.hlc : c->since;
+    c->since = hlc_merge(c->since, k->deed.id.hlc);
+    c->puts_since = hlc_merge(c->puts_since, k->deed.id.hlc);
     forget(all, k);
     tidy(all, c);
 }
@@ -118,7 +120,7 @@ static void keep(struct deeds *all, struct chain *c, const struct deed *deed)
     k = calloc(1, sizeof *k);
     if (!k || map_set(&all->all, key_of(deed->id), k) != KV_OK) {
         free(k);
-        c->since = UINT64_MAX;
+        c->since = c->puts_since = UINT64_MAX;
         return;
     }
     k->chain = c;
@@ -133,7 +135,8 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
 {
     struct deeds *all = &n->deeds;
     struct chain *c = map_get(&all->keys, token);
-    bool was_empty = c && c->by_use.next, stays = was_empty || row_is_wrapped(&w->row);
+    bool was_empty = c && c->by_use.next,
+         stays = was_empty || row_is_wrapped(&w->row) || row_is_guarded(&w->row);
     if (!(w->row.flags & ROW_UPDATED) || w->flags || (!c && !w->deed_count && !stays))
         return;
     if (was_empty)
@@ -146,6 +149,7 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
         bool again = stamp_cmp(c->base, w->base) == 0 && !stamp_is_zero(c->row);
         cut(all, c, again ? w->base : (struct stamp){0, 0});
         c->since = again ? c->since : slack_above(w->base, w->base_put);
+        c->puts_since = again ? c->puts_since : w->base.hlc;
     }
     c->row = w->row.stamp;
     c->base = w->base;
@@ -163,13 +167,17 @@ void deeds_recall(const struct node *n, uint64_t token, const struct row *row, s
                   uint32_t count)
 {
     const struct chain *c = map_get(&n->deeds.keys, token);
-    bool known = c && stamp_cmp(c->row, row->stamp) == 0;
+    bool guarded = support_allows(&n->support, FEATURES_ORDERING);
+    struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
+    bool known = c && stamp_cmp(c->row, ballot) == 0;
+    uint64_t since = known ? c->since : slack_above(ballot, !(row->flags & ROW_ROUND_FLAGS));
+    uint64_t puts_since = known ? c->puts_since : ballot.hlc;
     for (uint32_t i = 0; i < count; i++) {
         struct stamp id = asked[i].id;
         const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
         bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0;
         MUTANT(update_unrecalled, done = false);
-        bool none = id.hlc > (known ? c->since : slack_above(row->stamp, !(row->flags & ROW_UPDATED)));
+        bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since);
         asked[i] = done ? k->deed : (struct deed){.id = id};
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
         if (done && stamp_cmp(k->row, row->stamp) != 0)

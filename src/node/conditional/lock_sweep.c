@@ -12,7 +12,7 @@ struct stored_lock {
     struct list link;
     struct heap_node timer;
     uint32_t batch_index;
-    struct stamp stamp; /* The outer stamp of the row. */
+    struct stamp stamp; /* The ballot of the row. */
     uint64_t acquired_hlc;
     bool unconfirmed; /* The row was old when it arrived, so the store may well have a newer one. */
     size_t key_len;
@@ -123,7 +123,8 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
 {
     struct lock_sweep *sweep = &n->lock_sweep;
     struct stored_lock *lock = sweep->count ? find(sweep, key) : NULL;
-    if (lock && stamp_cmp(row->stamp, lock->stamp) <= 0)
+    struct stamp ballot = row_ballot((struct row_view){*row, payload});
+    if (lock && stamp_cmp(ballot, lock->stamp) <= 0)
         return;
     if (!row_is_locked(row)) {
         if (lock)
@@ -140,7 +141,7 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
     /* The search reads only headers. The ballot is then the best estimate of the lock's age. */
     struct wrapped wrapped;
     bool decoded = payload.len && wrapped_decode(row, payload, &wrapped) == KV_OK;
-    lock->stamp = row->stamp;
+    lock->stamp = ballot;
     lock->acquired_hlc = decoded ? wrapped.lock.acquired_hlc : row->stamp.hlc;
     lock->unconfirmed = decoded && hlc_is_older(row->stamp.hlc, hlc_now(n), LOCK_SWEEP_AFTER_US / 1000);
     schedule(n, lock);
@@ -200,7 +201,7 @@ static void looked_up(struct node *n, const struct event *in)
         struct stored_lock *lock = sweep->batch[i];
         if (!lock)
             continue;
-        if (answered && stamp_cmp(in->has.keys[i].row, lock->stamp) != 0) {
+        if (answered && !in->has.keys[i].locked) {
             forget(sweep, lock);
             continue;
         }

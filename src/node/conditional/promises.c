@@ -170,7 +170,14 @@ bool promise_is_last(void *node, uint64_t token, struct stamp stamp)
 {
     const struct node *n = node;
     const struct promise *p = n->promises.table ? slot(n, token) : NULL;
-    return p && p->token == token && stamp_cmp(p->own, stamp) == 0;
+    return p && p->token == token && stamp_cmp(p->own, stamp) == 0 &&
+           (!support_allows(&n->support, FEATURES_ORDERING) || reservation_allows_streak(n, token));
+}
+
+bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put)
+{
+    const struct bare *b = map_get(&n->promises.bare, token);
+    return (b && stamp_cmp(put, b->stamp) < 0) || stamp_cmp(put, n->promises.before) <= 0;
 }
 
 bool promise_allows(const struct node *n, const struct msg_write *w)

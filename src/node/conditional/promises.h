@@ -46,6 +46,9 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp);
 bool promise_allows(const struct node *n, const struct msg_write *w);
 bool promise_allows_repair(const struct node *n, uint64_t token, const struct row *row);
 
+/* Whether a round may have been promised that it need not see this put. */
+bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put);
+
 /* Whether nothing has happened to the key since this was promised or written (coord/streak.h). */
 bool promise_is_last(void *node, uint64_t token, struct stamp stamp);
 

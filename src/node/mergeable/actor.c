@@ -140,7 +140,7 @@ static void apply_and_put(struct node *n, struct actor_key *k, const struct row 
         end_batch(n, k);
         return;
     }
-    support_use(n);
+    support_use(n, FEATURES_MERGEABLE);
     hlc_heard(n, k->own.stamp.hlc);
     if (actor_op_of(k->batch.next)->flags & REQ_EXPLAIN)
         batch_trace(k, (struct trace_line){.at_us = (uint32_t)(n->now.mono_us - k->trace_us),
@@ -273,7 +273,7 @@ static int admit(struct node *n, const struct msg_request *q)
     /* A birth time must lie above every pruned floor, which a clock that no peer has confirmed cannot ensure. */
     if (hlc_report(n).unconfirmed)
         return KV_E_UNAVAILABLE;
-    if (n->support.level < SUPPORT_ALL)
+    if (!support_allows(&n->support, FEATURES_MERGEABLE))
         return KV_E_UNSUPPORTED;
     return allocate_tables(&n->actors) == KV_OK ? KV_OK : KV_E_OVERLOADED;
 }

@@ -112,7 +112,7 @@ static int check_life(const struct node *n, const struct ring_change *c, char er
 
 static int check_support(const struct node *n, const struct ring_change *c, char error[TEXT_MAX])
 {
-    if (n->support.level >= SUPPORT_ALL || !ring_change_uses_datacenters(c))
+    if (support_allows(&n->support, FEATURES_MERGEABLE) || !ring_change_uses_datacenters(c))
         return KV_OK;
     snprintf(error, TEXT_MAX, DATACENTERS_UNSUPPORTED_TEXT);
     return KV_E_UNSUPPORTED;

@@ -91,7 +91,7 @@ int datacenters_found(const struct node *n, struct ring_value *v, char error[256
 void datacenters_use(struct node *n, const struct ring_value *v)
 {
     if (ring_value_has_datacenters(v))
-        support_use(n);
+        support_use(n, FEATURES_MERGEABLE);
 }
 
 static bool factors_are(const struct replication *r, const struct ring_value *v, uint32_t own)

@@ -1,0 +1,39 @@
+/* The puts of one key take effect in the order in which a handle issued them. A confirmation can give a put a new version
+ * (ordering.h), so only one put of a key is in flight: the leader. The others wait behind it.
+ *
+ * Of consecutive waiting puts with the same options, only the last is sent. The others are its passengers: they take effect
+ * just before it, where no read can see them, and share its result. */
+#ifndef CLIENT_PUT_QUEUE_H
+#define CLIENT_PUT_QUEUE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/list.h"
+
+#define PUT_QUEUE_BUCKETS 4096u
+
+struct client;
+struct client_request;
+
+struct put_queues {
+    struct client_request *leaders[PUT_QUEUE_BUCKETS];
+};
+
+/* The lists are initialised only in a leader. */
+struct put_queue {
+    uint64_t token;
+    struct client_request *next_leader;
+    struct list passengers, waiting;
+};
+
+/* Returns true if the put has to wait. It enters its window when it becomes the leader. */
+bool put_queue_holds(struct client *c, struct client_request *r);
+
+/* The leader for which this request waits, or NULL. */
+const struct client_request *put_queue_leader(struct client *c, const struct client_request *r);
+
+/* The request has its result. If it is a leader, its passengers end too, and the next put takes over. */
+void put_queue_ended(struct client *c, uint64_t now_us, struct client_request *r);
+
+#endif

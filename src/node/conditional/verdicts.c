@@ -1,0 +1,106 @@
+/* See verdicts.h. */
+#include "base/mutant.h"
+#include "node/internal.h"
+
+static bool may_be_forgotten(const struct verdicts *all, struct stamp put)
+{
+    return put.hlc <= all->in_order.forgotten_hlc;
+}
+
+/* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
+ * can no longer be offered or confirmed, so only its row matters. */
+static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put, enum put_verdict verdict)
+{
+    struct verdicts *all = &n->verdicts;
+    if (replica_too_old(n, put.hlc))
+        return verdict;
+    if (put.hlc <= all->restart_hlc || recent_has(&all->rejected, token, put))
+        return PUT_REJECTED;
+    if (verdict == PUT_IN_ORDER && may_be_forgotten(all, put))
+        return verdict;
+    if (recent_has(&all->in_order, token, put))
+        return PUT_IN_ORDER;
+    if (verdict == PUT_IN_ORDER)
+        recent_add(&all->in_order, token, put);
+    else if (verdict == PUT_REJECTED)
+        recent_add(&all->rejected, token, put);
+    return verdict;
+}
+
+static bool is_overtaken(struct verdicts *all, uint64_t token, struct stamp put)
+{
+    struct arrival *latest = &all->arrivals[token % VERDICT_ARRIVALS];
+    MUTANT(order_ignores_newer, return false);
+    if (latest->token == token && stamp_cmp(latest->put, put) > 0)
+        return true;
+    *latest = (struct arrival){token, put};
+    return false;
+}
+
+bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
+{
+    struct stamp put = row_unabsorbed_put(row);
+    if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    bool reserved = reservation_meets_put(n, token);
+    MUTANT(order_unreserved, reserved = false);
+    bool promised = reserved || promise_covers_put(n, token, put);
+    MUTANT(order_ignores_promise, promised = false);
+    if (is_overtaken(&n->verdicts, token, put) || promised)
+        (void)settle(n, token, put, PUT_REJECTED);
+    return reserved;
+}
+
+enum put_verdict verdict_by_row(const struct row *stored, struct stamp put)
+{
+    if (row_is_mergeable(stored)) /* Writes to a mergeable key have no order that a round could establish. */
+        return put.hlc >= stored->stamp.hlc ? PUT_IN_ORDER : PUT_UNJUDGED;
+    struct row_view row = row_view_of(stored);
+    bool locked = row_is_locked(stored);
+    bool newer = stamp_cmp(row_ballot(row), put) > 0 || stamp_cmp(row_unabsorbed_put(row), put) > 0;
+    MUTANT(order_ignores_lock, locked = false);
+    MUTANT(order_ignores_newer, newer = false);
+    return locked || newer ? PUT_REJECTED : PUT_IN_ORDER;
+}
+
+enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp put,
+                                   const struct offer *offer)
+{
+    enum put_verdict verdict = settle(n, token, put, offer->ack.verdict);
+    if (offer->repairs || verdict == PUT_UNJUDGED ||
+        (!may_be_forgotten(&n->verdicts, put) && !replica_too_old(n, put.hlc)))
+        return verdict;
+    return recent_has(&n->verdicts.in_order, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
+}
+
+bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
+{
+    struct stamp put = row_unabsorbed_put(row_view_of(row));
+    MUTANT(order_read_ignores_verdict, return false);
+    if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    enum put_verdict verdict = verdict_by_row(row, put);
+    return settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED;
+}
+
+void verdicts_start(struct node *n)
+{
+    if (stamp_is_zero(n->promises.before))
+        return;
+    n->verdicts.restart_hlc = n->clock.floor;
+    reservations_cover_all(n);
+}
+
+/* Earlier puts may have been judged by this node's previous process, or by the replica whose place this node takes. */
+int verdicts_ring_set(struct node *n)
+{
+    struct recent *in_order = &n->verdicts.in_order;
+    in_order->forgotten_hlc = hlc_merge(in_order->forgotten_hlc, hlc_now(n));
+    return KV_OK;
+}
+
+void verdicts_deinit(struct node *n)
+{
+    recent_deinit(&n->verdicts.in_order);
+    recent_deinit(&n->verdicts.rejected);
+}
