@@ -169,11 +169,14 @@ static void drop_payload(struct row *row)
 }
 
 /* A value that is derived from the flattened row would silently replace all siblings, or the additions of other replicas. */
-static bool is_wrong_type(const struct modify_base *base, const struct update *u)
+static bool is_wrong_type(const struct modify_base *base, const struct modify *c)
 {
-    if (!base->there || !row_is_mergeable(&base->row) || u->what == UPDATE_READ || u->what == UPDATE_REMOVE)
+    const struct update *u = &c->update;
+    if (!base->there || !row_is_mergeable(&base->row) || u->what == UPDATE_READ)
         return false;
-    return u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP;
+    if (!stamp_is_zero(c->lock.txn)) /* A transaction on one key refuses what a LOCK would refuse. */
+        return true;
+    return u->what != UPDATE_REMOVE && (u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP);
 }
 
 static void flatten_answer(struct modify *c)
@@ -254,7 +257,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
     struct row before = base->there ? row_ref(&base->row) : row_absent();
     uint32_t version = base->version;
     row_release(&c->answer); /* of an attempt that did nothing */
-    if (is_wrong_type(base, &c->update))
+    if (is_wrong_type(base, c))
         c->status = KV_E_WRONG_TYPE;
     else
         c->status = modify_condition_holds(base, &c->update) ? change(base, c) : KV_E_CONDITION;

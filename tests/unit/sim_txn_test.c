@@ -224,6 +224,8 @@ static void a_mergeable_key_is_refused(void **state)
     struct kv_causal_op add = {.action = KV_COUNTER_ADD, .amount = 1};
     submit(u, client_causal_order(bytes_str("c"), &add, NULL, on_causal, NULL));
     await(u);
+    assert_int_equal(run(u, TXN(WRITES(PUT("c", "x")))), KV_E_WRONG_TYPE);
+    assert_int_equal(run(u, TXN(WRITES({.key = KEY("c"), .remove = true}))), KV_E_WRONG_TYPE);
     assert_int_equal(run(u, TXN(WRITES(PUT("a", "x"), PUT("c", "x")))), KV_E_WRONG_TYPE);
     assert_int_equal(run(u, TXN(READS(KEY("a"), KEY("c")))), KV_E_WRONG_TYPE);
     assert_int_equal(u->last.outcome, KV_TXN_NOT_APPLIED);
