@@ -1,4 +1,4 @@
-/* The directory through which gateways (kvgate) find each other. Applications do not need this header. Since 0.4.0. */
+/* What only gateways (kvgate) need, such as the directory through which they find each other. Since 0.4.0. */
 #ifndef KV_GATEWAY_H
 #define KV_GATEWAY_H
 
@@ -10,6 +10,17 @@ extern "C" {
 #ifdef __GNUC__
 #pragma GCC visibility push(default)
 #endif
+
+/* Further flags of struct kv_request. Since 0.5.0. */
+enum kv_gateway_flag {
+    /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
+    KV_ABSENT_VERSION = 1 << 16,
+    /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
+     * other writers wait. The nodes end a reservation like any abandoned lock, so its reads guarantee nothing by themselves. */
+    KV_TXN_RESERVE = 1 << 17,
+    /* The transaction takes over this handle's reservation of its keys. It still needs a condition on each version. */
+    KV_TXN_CLAIM = 1 << 18,
+};
 
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
 struct kv_registration {

@@ -140,6 +140,8 @@ void client_result_response(struct client *c, struct client_request *r, const st
     out->value_len = blob_bytes(r->value).len;
     out->stamp = public_stamp(own ? r->row.stamp : m->row.stamp);
     out->ttl_ms = own ? r->ttl_ms : told_ttl_ms(c, r, m->row.expires_hlc, now_us);
+    if (m->status == KV_E_NOT_FOUND && (r->flags & KV_ABSENT_VERSION))
+        out->stamp = public_stamp(m->dead_stamp);
     out->asked = m->asked;
     out->acked = m->acked;
     out->needed = m->needed;
@@ -164,7 +166,7 @@ void client_result_coordinated(struct client *c, struct client_request *r, const
     client_trace(r, now_us, KV_TRACE_DECIDE, p, status);
     out->value = blob_bytes(r->value).data;
     out->value_len = blob_bytes(r->value).len;
-    if (live || client_is_write(r) || r->done.is_causal)
+    if (live || client_is_write(r) || r->done.is_causal || (r->flags & KV_ABSENT_VERSION))
         out->stamp = public_stamp(row->stamp);
     out->ttl_ms = live ? told_ttl_ms(c, r, row->expires_hlc, now_us) : r->ttl_ms;
     out->asked = out->reachable = d->asked.count;

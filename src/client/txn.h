@@ -35,7 +35,7 @@ enum txn_verb {
 
 struct txn_version {
     bool found;
-    bool plain; /* No conditional write or transaction made this version. */
+    bool plain; /* A plain write made this version, and a member is too old to order such writes. */
     struct stamp stamp;
     uint64_t expires_hlc;
 };
@@ -103,6 +103,9 @@ enum txn_phase {
     TXN_OVER,
 };
 
+/* See KV_TXN_RESERVE and KV_TXN_CLAIM in kv_gateway.h. */
+enum txn_role { TXN_STANDALONE, TXN_RESERVES, TXN_CLAIMS };
+
 struct txn_condition {
     uint32_t key; /* An index into `keys`. */
     enum kv_txn_test test;
@@ -126,6 +129,7 @@ struct txn {
     uint32_t *reads, *writes; /* Indexes into `keys`, in the order of the request. */
     uint32_t condition_count, read_count, write_count;
     bool in_session;
+    enum txn_role role;
     enum kv_txn_step stop_after;
 
     enum txn_phase phase;

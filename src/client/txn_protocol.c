@@ -89,10 +89,12 @@ static void lock_next(struct txn *t)
 static void begin_attempt(struct txn *t, const struct txn_moment *moment)
 {
     t->id = moment->unused_id;
+    t->id.hlc |= t->role == TXN_RESERVES ? LOCK_TXN_RESERVES : 0;
     t->attempts++;
     t->outcome = 0;
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
-        key->hold = TXN_UNLOCKED;
+        key->needs_lock |= t->role != TXN_STANDALONE;
+        key->hold = t->role == TXN_CLAIMS ? TXN_MAYBE_LOCKED : TXN_UNLOCKED;
         key->lock_id = (struct stamp){0};
         key->has_value = false;
     }
@@ -123,7 +125,7 @@ static void begin(struct txn *t, const struct txn_moment *moment)
     MUTANT(txn_reads_before_locks, if (count_lock_free(t)) { read_lock_free(t); return; });
     if (!t->primary) {
         read_lock_free(t);
-    } else if (t->key_count == 1 && !t->keys->needs_value && !t->stop_after) {
+    } else if (t->key_count == 1 && !t->keys->needs_value && !t->stop_after && t->role == TXN_STANDALONE) {
         enter(t, TXN_WRITE);
         ask(t->keys, TXN_STEP_WRITE);
     } else {
@@ -218,7 +220,7 @@ static int write_commit_record(struct txn *t)
 static void commit(struct txn *t)
 {
     MUTANT(txn_reads_before_locks, if (next_to_lock(t, t->keys)) { lock_next(t); return; });
-    if (!t->primary) {
+    if (!t->primary || t->role == TXN_RESERVES) {
         succeed(t);
         return;
     }
@@ -275,7 +277,7 @@ static void take_read(struct txn *t, struct txn_key *key, const struct txn_momen
         (void)txn_conditions_hold(t, key);
 }
 
-/* A lock would overwrite concurrent plain writes instead of stopping them, so as few keys as possible get one. */
+/* A lock costs two writes and delays the key's other writers, so as few keys as possible get one. */
 static void restart_with_locks(struct txn *t, const struct txn_key *contended)
 {
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
@@ -286,7 +288,7 @@ static void restart_with_locks(struct txn *t, const struct txn_key *contended)
 }
 
 /* If no key changed between two rounds, all keys had these versions at a moment between the rounds, and the locks were held
- * at that moment. Nothing isolates a transaction from plain writes, so the last round accepts what they have changed. */
+ * at that moment. While a member is older than 0.5.0, a lock does not stop plain writes, so the last round accepts their changes. */
 static void after_read(struct txn *t, const struct txn_moment *moment)
 {
     const struct txn_key *worst = t->keys;

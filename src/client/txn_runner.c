@@ -6,6 +6,7 @@
 #include "client/session_lookup.h"
 #include "client/state.h"
 #include "client/txn.h"
+#include "kv_gateway.h"
 
 #define TIMEOUT_US      UINT64_C(5000000) /* The default, which leaves time to wait for abandoned locks. */
 #define GRACE_MAX_US    UINT64_C(500000)
@@ -353,6 +354,8 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
     for (uint32_t i = 0; i < run->txn.key_count; i++)
         run->steps[i] = (struct txn_step){.run = run, .key = &run->txn.keys[i]};
     run->carrier = request;
+    if (request->flags & (KV_TXN_RESERVE | KV_TXN_CLAIM))
+        run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_RESERVES;
     run->txn.stop_after = txns->stop_after;
     run->txn.in_session = order->session != NULL;
     run->session = session_ref(order->session);

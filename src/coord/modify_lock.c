@@ -17,6 +17,12 @@ static bool is_repetition(const struct lock_request *request, const struct lock 
            stamp_cmp(lock->primary_id, request->id) == 0;
 }
 
+static bool yields_to(const struct lock *lock, const struct lock_request *request)
+{
+    return lock->state == LOCK_HELD && (lock->txn.hlc & LOCK_TXN_RESERVES) &&
+           lock->txn.origin == request->txn.origin && lock->txn.hlc != request->txn.hlc;
+}
+
 bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
 {
     if (base->lock.state == LOCK_NONE)
@@ -25,12 +31,16 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
     if (c->update.what == UPDATE_PUT)
         return !modify_includes_put(base, c->row.stamp);
     if (c->update.what == UPDATE_LOCK)
-        return !is_repetition(&c->lock, &base->lock);
+        return !is_repetition(&c->lock, &base->lock) && !yields_to(&base->lock, &c->lock);
     return !update_ends_lock(c->update.what);
 }
 
+static void unlock(struct modify_base *base);
+
 static int acquire(struct modify *c, struct modify_base *base)
 {
+    if (yields_to(&base->lock, &c->lock))
+        unlock(base);
     if (!is_repetition(&c->lock, &base->lock)) {
         if (base->there && row_is_mergeable(&base->row))
             return KV_E_WRONG_TYPE;
@@ -146,6 +156,8 @@ static int release(struct modify *c, struct modify_base *base)
 {
     const struct lock *lock = &base->lock;
     bool by_txn = stamp_is_zero(c->lock.id);
+    if (by_txn && yields_to(lock, &c->lock))
+        unlock(base);
     if (lock->state == LOCK_NONE ||
         (by_txn ? stamp_cmp(lock->txn, c->lock.txn) : stamp_cmp(lock->id, c->lock.id)) != 0)
         return KV_OK;

@@ -106,6 +106,8 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
     a->row = owned;
     a->ballot = ballot;
+    if (r->op == OP_GET && status == KV_E_NOT_FOUND)
+        a->dead_stamp = row_visible_stamp(&r->row);
     a->changed_nothing = r->op == OP_GET;
     a->minority = request_homes_lacking(r) > 0;
     if (r->op == OP_PUT && request_offers(r))

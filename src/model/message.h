@@ -193,7 +193,7 @@ struct msg_response {
     uint8_t trace_count;
     const struct trace_line *trace;
     struct lock_reply lock;
-    struct stamp dead_stamp; /* OP_UPDATE: the version of the tombstone or expired row that it found. */
+    struct stamp dead_stamp; /* The version of the tombstone or expired row that was found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
     bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
     uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
