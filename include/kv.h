@@ -420,6 +420,7 @@ struct kv_status {
     const char *note;          /* Since 0.4.0. Why a member that is down is not evicted, or "". */
     const struct kv_gateways *gateways;       /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
     const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
+    bool orders_writes;                       /* Since 0.5.0. Every member runs 0.5.0 or later. */
 };
 
 struct kv_ring {

@@ -16,9 +16,9 @@ enum kv_gateway_flag {
     /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
     KV_ABSENT_VERSION = 1 << 16,
     /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
-     * other writers wait. The nodes end a reservation like any abandoned lock, so its reads guarantee nothing by themselves. */
-    KV_TXN_RESERVE = 1 << 17,
-    /* The transaction takes over this handle's reservation of its keys. It still needs a condition on each version. */
+     * other writers wait. The nodes end a prelock like any abandoned lock, so its reads guarantee nothing by themselves. */
+    KV_TXN_PRELOCK = 1 << 17,
+    /* The transaction takes over this handle's prelock of its keys. It still needs a condition on each version. */
     KV_TXN_CLAIM = 1 << 18,
 };
 

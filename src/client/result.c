@@ -246,6 +246,7 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     out->copies_due = m->copies_due;
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;
+    out->orders_writes = m->orders_writes;
     return KV_OK;
 }
 

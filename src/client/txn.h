@@ -103,8 +103,8 @@ enum txn_phase {
     TXN_OVER,
 };
 
-/* See KV_TXN_RESERVE and KV_TXN_CLAIM in kv_gateway.h. */
-enum txn_role { TXN_STANDALONE, TXN_RESERVES, TXN_CLAIMS };
+/* See KV_TXN_PRELOCK and KV_TXN_CLAIM in kv_gateway.h. */
+enum txn_role { TXN_STANDALONE, TXN_PRELOCKS, TXN_CLAIMS };
 
 struct txn_condition {
     uint32_t key; /* An index into `keys`. */

@@ -89,7 +89,7 @@ static void lock_next(struct txn *t)
 static void begin_attempt(struct txn *t, const struct txn_moment *moment)
 {
     t->id = moment->unused_id;
-    t->id.hlc |= t->role == TXN_RESERVES ? LOCK_TXN_RESERVES : 0;
+    t->id.hlc |= t->role == TXN_PRELOCKS ? LOCK_TXN_PRELOCKS : 0;
     t->attempts++;
     t->outcome = 0;
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
@@ -220,7 +220,7 @@ static int write_commit_record(struct txn *t)
 static void commit(struct txn *t)
 {
     MUTANT(txn_reads_before_locks, if (next_to_lock(t, t->keys)) { lock_next(t); return; });
-    if (!t->primary || t->role == TXN_RESERVES) {
+    if (!t->primary || t->role == TXN_PRELOCKS) {
         succeed(t);
         return;
     }

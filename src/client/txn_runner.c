@@ -354,8 +354,8 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
     for (uint32_t i = 0; i < run->txn.key_count; i++)
         run->steps[i] = (struct txn_step){.run = run, .key = &run->txn.keys[i]};
     run->carrier = request;
-    if (request->flags & (KV_TXN_RESERVE | KV_TXN_CLAIM))
-        run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_RESERVES;
+    if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
+        run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_PRELOCKS;
     run->txn.stop_after = txns->stop_after;
     run->txn.in_session = order->session != NULL;
     run->session = session_ref(order->session);

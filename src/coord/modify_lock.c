@@ -19,7 +19,7 @@ static bool is_repetition(const struct lock_request *request, const struct lock 
 
 static bool yields_to(const struct lock *lock, const struct lock_request *request)
 {
-    return lock->state == LOCK_HELD && (lock->txn.hlc & LOCK_TXN_RESERVES) &&
+    return lock->state == LOCK_HELD && (lock->txn.hlc & LOCK_TXN_PRELOCKS) &&
            lock->txn.origin == request->txn.origin && lock->txn.hlc != request->txn.hlc;
 }
 
@@ -35,7 +35,15 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
     return !update_ends_lock(c->update.what);
 }
 
-static void unlock(struct modify_base *base);
+/* The value may have expired while it was locked. */
+static void unlock(struct modify_base *base)
+{
+    if (base->lock.displaced)
+        base->absorbed = base->row.stamp;
+    base->lock = (struct lock){0};
+    base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
+    base->rewrites = true;
+}
 
 static int acquire(struct modify *c, struct modify_base *base)
 {
@@ -67,16 +75,6 @@ static int acquire(struct modify *c, struct modify_base *base)
     }
     c->reply = (struct lock_reply){base->lock.state, base->lock.id};
     return KV_OK;
-}
-
-/* The value may have expired while it was locked. */
-static void unlock(struct modify_base *base)
-{
-    if (base->lock.displaced)
-        base->absorbed = base->row.stamp;
-    base->lock = (struct lock){0};
-    base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
-    base->rewrites = true;
 }
 
 /* An abort that only a minority has accepted can let a put be chosen once the reservation is over. */

@@ -10,6 +10,7 @@
 #include "gate/access.h"
 #include "gate/metrics.h"
 #include "gate/reads.h"
+#include "gate/stall.h"
 #include "kv.h"
 #include "kv_locality.h"
 #include "tls/tls.h"
@@ -23,6 +24,8 @@ struct gate_announce {
     uint16_t redis_port, cluster_port;
 };
 
+enum gate_atomicity { ATOMICITY_PREFER, ATOMICITY_REQUIRE, ATOMICITY_OFF }; /* See redis/atomicity.h. */
+
 struct gate_options {
     const char *nodes; /* the first is the one whose counters /metrics has */
     const char *cluster;
@@ -35,6 +38,7 @@ struct gate_options {
     uint32_t crdt_prefix_count;
     uint8_t r, w;
     bool strict;
+    enum gate_atomicity atomicity;
     const struct kv_locality *locality; /* NULL if the gateway belongs to no data centre. */
     uint32_t timeout_ms;                /* 0: libkv's */
     bool trust_network;
@@ -66,6 +70,9 @@ struct gate {
     struct gate_access access;
     struct metrics metrics;
     struct reads reads;
+    struct stall stall;
+    uint32_t majority; /* Of a key's replicas, by the latest status of a node; 0: not known yet. */
+    bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
     struct redis *redis;
     struct http *http;
     struct peers *peers; /* NULL without a Redis listener. */

@@ -6,6 +6,7 @@
 #include "gate/gate.h"
 #include "gate/peers/metrics.h"
 #include "gate/redis/pubsub/pubsub.h"
+#include "gate/redis/redis.h"
 #include "kv_error.h"
 
 /* Upper ends of the buckets, the last has none: from a cached read to a disk that stands still. */
@@ -91,6 +92,12 @@ int metrics_write(const struct gate *g, struct buf *out)
     rc = rc ? rc
             : write_one(out, "waiting_bytes", "gauge", "Bytes of incomplete requests and unread responses.",
                         (double)g->waiting_bytes);
+    rc = rc ? rc
+            : write_one(out, "unordered_writes_total", "counter",
+                        "Puts and deletes that no majority of their replicas has ordered.",
+                        (double)m->unordered_writes);
+    if (g->redis)
+        rc = rc ? rc : atomicity_write_metrics(&g->redis->fallbacks, out);
     if (g->peers)
         rc = rc ? rc : peers_write_metrics(g->peers, out);
     if (g->redis)

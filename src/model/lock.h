@@ -168,9 +168,9 @@ struct lock_request {
     bool applies;
 };
 
-/* This bit in `txn.hlc` marks a reservation: a read lock that is never committed. It only holds off other clients, and yields
+/* This bit in `txn.hlc` marks a prelock: a read lock that is never committed. It only holds off other clients, and yields
  * to any LOCK, or RELEASE without an id, of another transaction of its own client. */
-#define LOCK_TXN_RESERVES (UINT64_C(1) << 62)
+#define LOCK_TXN_PRELOCKS (UINT64_C(1) << 62)
 
 /* Whether the fields suit the verb. `key` and `row` are those of the request. */
 bool lock_request_valid(const struct lock_request *request, uint8_t verb, struct bytes key,

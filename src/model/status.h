@@ -81,7 +81,8 @@ struct msg_status {
      * been at it. */
     uint32_t copies_due, copies_made;
     uint64_t copies_ms;
-    const char *note; /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
+    bool orders_writes; /* Every member runs 0.5.0 or later. */
+    const char *note;   /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
     uint32_t count;
     const struct status_member *members;
     uint32_t gateway_count;

@@ -203,6 +203,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
         .members = members,
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
+    m->status.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
     count_copies(n, &m->status);
     datacenters_report(n, &m->status);
     if (request->status_get.gateway.len)
@@ -272,6 +273,7 @@ static void add_copies(const struct node *n, struct table *t)
 {
     struct msg_status s = {0};
     uint32_t least = 0;
+    s.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
     count_copies(n, &s);
     while (least + 1 < s.copy_count && s.copies[least] == 0)
         least++;

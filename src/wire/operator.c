@@ -154,6 +154,7 @@ static void status_encode(struct encoder *e, const struct message *m)
     body.copies_due = status->copies_due;
     body.copies_made = status->copies_made;
     body.copies_ms = status->copies_ms;
+    body.orders_writes = status->orders_writes;
     body.note = wire_text(status->note ? status->note : "");
     body.copies = (uint32_t *)status->copies; /* only read */
     wire_put_body(e, &body);
@@ -193,6 +194,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .copies_due = b->copies_due,
         .copies_made = b->copies_made,
         .copies_ms = b->copies_ms,
+        .orders_writes = b->orders_writes != 0,
         .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
     };
     struct bytes *gateways = wire_take_list(d, b->n_gateways, GATEWAYS_MAX, sizeof *gateways);

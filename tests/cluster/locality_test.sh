@@ -53,7 +53,9 @@ soon "a watch becomes ready although its nodes reach no majority" 30 grep -q '"r
 exits "Redis SET is local" 0 '^OK$' redis 1 set colour blue
 exits "and GET" 0 '^blue$' redis 2 get colour
 soon_exits "INCR is global" 0 '^UNAVAILABLE.*even with local quorums' redis 1 incr visits
-soon_exits "so is DEL" 0 '^UNAVAILABLE 2 of 3 needed replicas can be reached.*even with local quorums' redis 1 del colour
+must redis 1 set doomed 1
+soon_exits "DEL makes do with the local quorum" 0 '^1$' redis 1 del doomed
+equals "and has deleted the key" 0 "$(redis 1 exists doomed)"
 exits "HTTP is local" 0 '^blue 200$' http 1 /kv/colour
 soon_exits "unless the request says otherwise" 0 "cannot reach 'us'.* 503\$" http 1 '/kv/colour?local_quorum=0'
 exits "the gateway is ready" 0 '^ready. 200$' http 1 /readyz

@@ -46,21 +46,14 @@ def word(reply):
     return reply.split()[0] if isinstance(reply, str) else reply
 
 
-def persist(attempt):
-    """Repeats an operation that has lost too many conflicts, and so has changed nothing."""
-    while word(reply := attempt()) == "OVERLOADED":
-        pass
-    return reply
-
-
 def together(writers, readers=()):
     """Runs the writers once and the readers until the writers have ended. Returns the results of both."""
     stop = threading.Event()
 
     def repeat(read):
-        results = [persist(read)]
+        results = [read()]
         while not stop.is_set():
-            results.append(persist(read))
+            results.append(read())
         return results
 
     with ThreadPoolExecutor(len(writers) + len(readers)) as pool:
@@ -91,7 +84,7 @@ def bank(ports, rounds):
 
     def transfer(form, port, seed):
         client, moves = Client(port), [random.Random(seed * rounds + i).sample(ACCOUNTS, 2) for i in range(rounds)]
-        replies = [persist(lambda: form(client, *move)) for move in moves]
+        replies = [form(client, *move) for move in moves]
         return moves, [reply for reply in replies if isinstance(reply, str)]
 
     def total(values):
@@ -116,7 +109,7 @@ def set_moves(ports, rounds):
 
     def shuttle(port, member):
         client = Client(port)
-        return {persist(lambda: client("SMOVE", keys, member)) for keys in ["left right", "right left"] * rounds}
+        return {client("SMOVE", keys, member) for keys in ["left right", "right left"] * rounds}
 
     moved, seen = together([lambda: shuttle(ports[0], "a"), lambda: shuttle(ports[1], "b")],
                            [lambda: tuple(reader("SUNION left right"))])
@@ -129,12 +122,12 @@ def queues(ports, rounds):
     def produce(port, some):
         client = Client(port)
         for job in some:
-            persist(lambda: client.multi(("RPUSH", "ready", job), ("INCR", "produced")))
+            client.multi(("RPUSH", "ready", job), ("INCR", "produced"))
 
     def consume(port, take):
         client, taken = Client(port), []
         while len(taken) < len(jobs) // 4:
-            job = persist(lambda: take(client))
+            job = take(client)
             taken += [job] if job else []
         return taken
 
@@ -196,9 +189,36 @@ def watches(client, other):
     equals("or was created and renamed", ([], 0), attempt("w2", "INCR w2:absent", "RENAME w2:absent w2:gone"))
     equals("or was created and deleted by a transaction", ([], 0),
            attempt("w3", "MULTI", "INCR w3:absent", "DEL w3:absent", "INCR w3:x", "EXEC"))
-    # A slow replica can make EXEC abort, so clients retry.
-    equals("a transaction that only reads the watched keys does not abort EXEC", True, any(
-        attempt("w4", "MULTI", "GET w4:present", "GET w4:absent", "INCR w4:x", "EXEC") == ([1], 1) for _ in range(10)))
+    equals("a transaction that only reads the watched keys does not abort EXEC", ([1], 1),
+           attempt("w4", "MULTI", "GET w4:present", "GET w4:absent", "INCR w4:x", "EXEC"))
+    other.all("INCR w5:absent", "DEL w5:absent")
+    equals("nor does an old tombstone", ([1], 1), attempt("w5", "MGET w5:present w5:absent"))
+
+
+def hot_key(ports):
+    """The script takes many times longer than an INCR, so it never wins a compare-and-set."""
+    slow = "for _ = 1, 2000000 do end redis.call('INCR', KEYS[1]) return redis.call('INCRBY', KEYS[#KEYS], 0) * 0"
+    client = Client(ports[0])
+    written, counted = together(
+        [lambda: [client.eval(slow, keys) for keys in (["h1"], ["h1", "h2"])]],
+        [lambda rival=Client(ports[1]): rival("INCR h1") for _ in range(3)])
+    equals("slow scripts commit on a hot key, and lose no increment",
+           ([[0, 0]], str(len(counted) + 2)), (written, client("GET h1")))
+
+
+def selects(client):
+    reply = client.multi("INCR s", "SELECT 1", "INCRBY s 5", "SELECT 99", "INCR s", "INFO keyspace")
+    equals("an atomic transaction may contain SELECT and INFO", [1, "OK", 5, "ERR", 6, "#"], list(map(word, reply)))
+    equals("its last SELECT remains in effect", "6", client("GET s"))
+    client.all("WATCH s", "INCR s")
+    equals("unless it is aborted", [[], "7"], [client.multi("SELECT 0", "INCR s"), client("GET s")])
+    client("SELECT 0")
+
+
+def absent_deletes(client, subscriber):
+    subscriber("PSUBSCRIBE __keyspace@0__:quiet*")
+    client.all("DEL quiet1", "DEL quiet1 quiet2", "MULTI", "DEL quiet1", "EXEC", "SET quiet1 1")
+    equals("DEL of an absent key sends no notification", "set", subscriber()[-1])
 
 
 def refusals(client):
@@ -213,8 +233,8 @@ def refusals(client):
     equals("except on a strict connection or after WATCH", ["EXECABORT"] * 2,
            [word(client.all(before, "MULTI", *sets, "EXEC", "GUREUM.CONSISTENCY SLOPPY")[-2])
             for before in ("GUREUM.CONSISTENCY STRICT", "WATCH w")])
-    equals("SELECT is refused in an atomic transaction", ["UNSUPPORTED", "EXECABORT"],
-           [word(reply) for reply in client.all("MULTI", "INCR r0", "SELECT 1", "EXEC")[2:]])
+    equals("DBSIZE is refused in an atomic transaction", ["UNSUPPORTED", "EXECABORT"],
+           [word(reply) for reply in client.all("MULTI", "INCR r0", "DBSIZE", "EXEC")[2:]])
 
     client.all(("RPUSH", "r1", large), ("RPUSH", "r2", large), ("SADD", "r3", large), ("SADD", "r4", "y" + large))
     equals("a destination that would be too large changes nothing", ["OVERLOADED"] * 3 + [[1, 1, 0]],
@@ -239,6 +259,9 @@ def databases_and_ttls(client):
     (field,) = client("HTTL d3 FIELDS 1 f")
     equals("RENAME, MOVE and COPY keep the TTLs of a key and of its fields", [5, 5, 3],
            [round(ttl / 1000) for ttl in (moved, copied, field)])
+    deadline = client.all("SET e1 x EX 5000", "PEXPIRETIME e1")[1]
+    client.all(*["RENAME e1 e2", ("EVAL", "redis.call('COPY', KEYS[1], KEYS[2])", 2, "e2", "e1")] * 10)
+    equals("they keep the exact expiry time", deadline, client("PEXPIRETIME e1"))
     equals("and cannot reach a database through its prefix", ["UNSUPPORTED"] * 2, [word(reply) for reply in client.all(
         "SELECT 1", "MOVE @db2/d 0", "COPY d @db2/d DB 0", "SELECT 0")[1:3]])
 
@@ -263,6 +286,9 @@ def main():
     *ports, rounds = map(int, sys.argv[1:])
     client = Client(ports[0])
     refusals(client)
+    selects(client)
+    absent_deletes(client, Client(ports[1]))
+    hot_key(ports)
     databases_and_ttls(client)
     watches(client, Client(ports[1]))
     blocking(client, Client(ports[1]), ports[0])

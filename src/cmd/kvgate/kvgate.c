@@ -163,6 +163,7 @@ static int run(const struct gate_options *o)
     if (access_start(g) != KV_OK)
         return 1;
     uv_idle_init(g->loop, &g->awake);
+    stall_start(&g->stall, g->loop);
     if (o->redis && !(g->peers = peers_create(g)))
         return 1;
     if (open_doors(g) != 0)

@@ -36,6 +36,7 @@ enum {
     KEY_ANNOUNCE_PORT,
     KEY_ANNOUNCE_CLUSTER_PORT,
     KEY_CRDT_PREFIX,
+    KEY_ATOMICITY,
 };
 
 static const struct argp_option OPTIONS[] = {
@@ -69,6 +70,10 @@ static const struct argp_option OPTIONS[] = {
     {"replicas-write", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"strict", KEY_STRICT, NULL, 0,
      "Use strict instead of sloppy quorums, so that requests for a key are linearizable", 0},
+    {"atomicity", KEY_ATOMICITY, "prefer|require|off", 0,
+     "If MSET, MGET, DEL or a MULTI of such writes cannot be atomic, work key by key (prefer) or fail "
+     "(require). With off, they always work key by key, which is faster (default: prefer)",
+     0},
     LOCALITY_OPTIONS,
     {"timeout", KEY_TIMEOUT, "MS", 0,
      "Timeout of a request to the cluster (default: 2000, plus 1000 per MiB of value)", 0},
@@ -149,6 +154,17 @@ static void add_crdt_prefixes(struct argp_state *state, const char *arg, struct 
     }
 }
 
+static enum gate_atomicity atomicity(struct argp_state *state, const char *arg)
+{
+    if (strcmp(arg, "require") == 0)
+        return ATOMICITY_REQUIRE;
+    if (strcmp(arg, "off") == 0)
+        return ATOMICITY_OFF;
+    if (strcmp(arg, "prefer") != 0)
+        argp_error(state, "--atomicity '%s': expected prefer, require or off", arg);
+    return ATOMICITY_PREFER;
+}
+
 static _Noreturn void print_user(struct argp_state *state, const char *arg)
 {
     char *name = flag_keep(arg), *role = strchr(name, ':'), *prefix = role ? strchr(role + 1, ':') : NULL;
@@ -179,6 +195,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case 'r': o->r = (uint8_t)flag_number(state, "--read-quorum", arg, 0, 7); break;
     case 'w': o->w = (uint8_t)flag_number(state, "--write-quorum", arg, 0, 7); break;
     case KEY_STRICT: o->strict = true; break;
+    case KEY_ATOMICITY: o->atomicity = atomicity(state, arg); break;
     case KEY_HOST: add_hosts(state, arg, o); break;
     case KEY_CRDT_PREFIX: add_crdt_prefixes(state, arg, o); break;
     case KEY_TRUST: o->trust_network = true; break;

@@ -125,6 +125,7 @@ static void on_written(const struct kv_result *r, void *arg)
 {
     struct http_request *q = arg;
     bool deletes = q->route->run == http_delete;
+    q->gate->metrics.unordered_writes += r->unordered;
     if (q->explain) {
         tell(q, r, json_result(buf_bytes(&q->rest), r, false));
         return;
@@ -135,6 +136,8 @@ static void on_written(const struct kv_result *r, void *arg)
         return;
     }
     http_answer(q, MHD_HTTP_NO_CONTENT, NULL, (struct bytes){NULL, 0});
+    if (r->unordered)
+        http_header(q, "Gureum-Unordered", "1");
     if (!deletes)
         add_etag(q, r->stamp);
 }
@@ -195,6 +198,13 @@ static void write_causal_key(struct http_request *q, const struct kv_update *u,
         http_sent(q, kv_causal(q->gate->kv, q->rest.data, q->rest.len, &op, request, on_causal_write, q));
 }
 
+static bool is_abandoned(struct http_request *q)
+{
+    const union MHD_ConnectionInfo *info =
+        MHD_get_connection_info(q->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+    return info && stall_outlasted_client(&q->gate->stall, info->connect_fd);
+}
+
 static void write_key(struct http_request *q, struct kv_update u)
 {
     struct kv_request request;
@@ -206,7 +216,10 @@ static void write_key(struct http_request *q, struct kv_update u)
         !http_number(q, "causal", 1, context != NULL, &causal))
         return;
     reads_note_size(q->gate, key, u.value_len);
-    if (causal) {
+    if (is_abandoned(q)) {
+        http_fail(q, KV_E_UNAVAILABLE, "the client hung up while the gateway was paused; nothing was written",
+                  NULL);
+    } else if (causal) {
         write_causal_key(q, &u, &request, context);
     } else if (context) {
         http_fail(q, KV_E_INVALID, "causal=0 contradicts the header " HTTP_HEADER_CONTEXT, NULL);

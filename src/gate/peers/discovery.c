@@ -210,7 +210,11 @@ static void on_probed(const struct kv_status *status, void *arg)
         return;
     }
     learn_datacenter(d);
+    if (status->copy_count)
+        d->gate->majority = (status->copy_count - 1) / 2 + 1;
     enum readiness readiness = gate_readiness(d->gate, status, NULL);
+    if (readiness == READY_FOR_BOTH) /* A cluster that is still forming does not know its releases. */
+        d->gate->upgrading = !status->orders_writes;
     end_probe(d, readiness == READY_FOR_BOTH, readiness != READY_FOR_NEITHER);
     d->calls->answered(d->arg, status);
     if (awaits_datacenter(d))

@@ -185,6 +185,11 @@ int cell_copy(struct cell *to, struct cell *from)
     to->now.ttl_ms = from->now.ttl_ms;
     to->now.until = from->now.until;
     to->now.same_ttl = false;
+    if (from->now.same_ttl && from->now.ttl_ms &&
+        from->stored_until_ms) { /* A span would begin anew at the write. */
+        to->now.ttl_ms = from->stored_until_ms;
+        to->now.until = true;
+    }
     return KV_OK;
 }
 

@@ -31,6 +31,8 @@ struct cell {
     uint64_t version;
     uint64_t now_ms; /* When the value was read. No hash field expires while commands run on the cell. */
     struct key_expiry stored_expiry;
+    uint64_t
+        stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never, or not known. */
 };
 
 /* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */

@@ -9,6 +9,8 @@
  *     redis_string.c   values
  *     redis_key.c      keys: are they there, how long do they live
  *     redis_parts.c    commands on several keys
+ *     atomicity.c      whether those are atomic or work key by key
+ *     delete.c         the removal of one key for DEL
  *     redis_types.c    hashes, lists, sets and sorted sets: types/
  *     crdt.c           counters and sets under --crdt-prefix
  *     redis_wait.c     BLPOP and its kin, which wait for an element
@@ -41,6 +43,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "gate/redis/atomicity.h"
 #include "gate/redis/backlog.h"
 #include "gate/redis/broadcast.h"
 #include "gate/redis/cell.h"
@@ -56,6 +59,7 @@
 #include "gate/redis/types/type.h"
 #include "gate/redis/walk.h"
 #include "kv_follow.h"
+#include "kv_gateway.h"
 #include "kv_update.h"
 #include "stream/stream.h"
 
@@ -202,8 +206,8 @@ struct command {
     struct task *resume; /* of a part that ends later: step.h */
     struct in_line place;
     struct charge charge;
-    bool follows;             /* It is pipelined behind another command on its key. */
-    bool key_by_key;          /* Its keys cannot be changed atomically: see step_fall_back. */
+    bool follows; /* It is pipelined behind another command on its key. */
+    enum command_form form;
     bool released;            /* It is a member of a transaction on several keys, which EXEC has released. */
     kv_result_fn on_read;     /* The callback of command_get, when its argument is the command. */
     struct waiter *waiter;    /* it waits until a key has something */
@@ -242,6 +246,7 @@ struct redis {
     struct prng random;
     struct cluster *cluster; /* NULL without --redis-cluster. */
     struct key_counts counts;
+    struct fallbacks fallbacks;
     struct list waited; /* keys that commands wait for */
     struct map waited_by_key;
     struct list changed_keys;
@@ -304,6 +309,13 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
                    void *arg);
 
+/* Deletes a key of any kind, and leaves a tombstone even if the result is KV_E_NOT_FOUND (delete.c). */
+int command_delete(struct command *c, struct bytes key, kv_result_fn done, void *arg);
+
+bool command_only_reads(const struct command *c);
+bool command_overwrites(
+    const struct command *c); /* Neither its effect nor its reply depends on the old values. */
+
 /* For a conditional write that the nodes have applied or refused by themselves. If its result has an empty hash
  * (key_expiry.h), this runs the command again on a cell, where the key is absent, and returns true. The command must have
  * kept its arguments. */
@@ -323,7 +335,7 @@ void command_integer(struct command *c, int64_t number);
 /* Word `i` as a number; false after an answer. */
 bool command_number(struct command *c, uint32_t i, int64_t *out);
 
-/* Remembers how many copies a write has. */
+/* Remembers how many replicas have a write, and counts the write if it is unordered. */
 void command_wrote(struct command *c, const struct kv_result *r);
 
 /* ---- redis_table.c ---- */
@@ -452,10 +464,8 @@ bool own_is_later(const struct redis_conn *conn, struct bytes key, const struct 
 
 /* ---- redis_multi.c ---- */
 bool multi_waits(struct command *c); /* the command waits for EXEC, or has been refused */
-bool multi_goes(
-    struct redis_conn *conn); /* after EXEC, lets those that have waited go first; false: no memory */
-/* Lets the queued commands of the EXEC `c` run one by one, if they can do without atomicity. */
-bool multi_release(struct command *c);
+void multi_advance(struct multi *m); /* After EXEC, frees the queue or provides its next released commands. */
+void multi_release(struct command *c); /* Lets the queued commands of the EXEC `c` run one by one. */
 void multi_reset(struct redis_conn *conn);
 void multi_deinit(struct multi *m);
 

@@ -108,7 +108,7 @@ static bool is_asked_for(const struct command *c, const char *section)
 /* Who asks for the keyspace alone wants to know how it is now, and waits for that. */
 void run_info(struct command *c)
 {
-    if (c->argc == 2 && word_is(c->argv[1], "keyspace") && command_may_count(c))
+    if (!c->cell && c->argc == 2 && word_is(c->argv[1], "keyspace") && command_may_count(c))
         run_dbsize(c);
     else
         command_tell(c);

@@ -463,6 +463,8 @@ static void on_timer(uv_timer_t *timer)
     uint64_t now = uv_now(redis->gate->loop), idle_ms = redis->gate->o->idle_s * UINT64_C(1000);
     waits_tick(redis);
     track_tick(redis);
+    list_each (it, &redis->conns)
+        watch_refresh(container_of(it, struct redis_conn, link));
     list_each_safe (it, &redis->conns) {
         struct redis_conn *conn = container_of(it, struct redis_conn, link);
         if (idle_ms == 0 || now - conn->heard_ms < idle_ms)

@@ -86,7 +86,8 @@ void run_select(struct command *c)
         command_error(c, "ERR DB index is out of range");
         return;
     }
-    c->conn->database = (uint32_t)number;
+    /* In an atomic transaction, the choice reaches the connection only with the commit. */
+    *(c->cell ? &c->conn->multi.database : &c->conn->database) = (uint32_t)number;
     command_ok(c);
 }
 
@@ -124,6 +125,7 @@ static void on_deleted(const struct kv_result *r, void *arg)
     struct flush *f = arg;
     f->in_flight--;
     f->deleted += r->status == KV_OK;
+    f->command->gate->metrics.unordered_writes += r->unordered;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND && f->status == KV_OK)
         f->status = r->status;
     delete_page(f);

@@ -65,17 +65,6 @@ static void succeed(struct exec *e)
     command_done(c);
 }
 
-static void on_watches_confirmed(int status, void *arg)
-{
-    struct exec *e = arg;
-    if (status == KV_OK)
-        succeed(e);
-    else if (status == KV_E_CONDITION)
-        abort_for_watch(discard(e));
-    else
-        command_fail_status(discard(e), status, false, "cannot check the watched key; nothing was done");
-}
-
 /* The queue holds only whole commands, so parsing can fail only for lack of memory. */
 static bool parse_next(struct exec *e)
 {
@@ -119,8 +108,8 @@ static void run_commands_in_slice(struct task *task)
             e->next = e->next->next;
         }
         if (e->left.len == 0) {
-            watch_confirm(c, on_watches_confirmed,
-                          e); /* This comes last, as close to the write as possible. */
+            watch_guard_commit(c);
+            succeed(e);
             return;
         }
         if (task_slice_over(tasks)) {
@@ -133,6 +122,7 @@ static void run_commands_in_slice(struct task *task)
         }
         e->begun++;
         part_init(&e->part, c, c->cell, e->argv, e->parser.count);
+        e->part.database = c->conn->multi.database;
         if (e->part.info->run == run_eval) /* A script that fails undoes only its own changes. */
             step_save(step_of(c->cell));
         if (!part_run(&e->part, run_command, task))
@@ -142,7 +132,8 @@ static void run_commands_in_slice(struct task *task)
 
 void exec_on_cell(struct command *c)
 {
-    const struct multi *m = &c->conn->multi;
+    struct multi *m = &c->conn->multi;
+    m->database = c->database;
     if (watch_is_broken(c)) {
         abort_for_watch(c);
         return;

@@ -57,6 +57,11 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!c->cell)
         now.ttl_ms = expiry.ttl_ms;
     struct kv_update to = {.what = KV_SET};
+    if (m->tries == STEP_CONFLICTS_ONE_KEY &&
+        c->access == ACCESS_CHANGE) { /* Only a round can prelock the key. */
+        round_start(c);
+        return;
+    }
     if (!command_may_retry(c, m->tries++)) {
         command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
         return;

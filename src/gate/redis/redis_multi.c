@@ -1,12 +1,14 @@
 /* MULTI: commands wait for EXEC, and nothing is done that it does not answer for.
  *
- * EXEC runs them as one step (redis_exec.c). Plain writes to several keys are released instead: they run as if they had come
- * without MULTI, and so need no majority. Other idempotent commands are released if no step can run them. */
+ * EXEC runs them as one step (redis_exec.c). If no step can run them (atomicity.h), repeatable commands are released instead:
+ * they run as if they had come without MULTI. */
 #include <stdlib.h>
 
+#include "collection/database.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
+#include "gate/word.h"
 #include "kv_txn.h"
 
 #define QUEUE_MEMORY_SHARE   2u  /* One transaction may take half of --memory. */
@@ -51,6 +53,7 @@ void run_multi(struct command *c)
     }
     forget(m);
     m->on = true;
+    m->database = c->database;
     arena_init(&m->arena, COMMAND_ARENA_BYTES);
     for (uint32_t i = 0; i < m->watches.count; i++)
         m->watches.failed |= !key_set_add(&m->keys, &m->arena, buf_bytes(&m->watches.at[i].key));
@@ -80,11 +83,8 @@ bool multi_is_pinned(const struct multi *m)
 static bool is_plain_write(const struct command *c)
 {
     void (*run)(struct command *) = c->info->run;
-    for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
-        if (ttl_unit_of(c->argv[i]) == TTL_UNITS)
-            return false;
-    return run == run_set || run == run_setex || run == run_mset || run == run_del || run == run_persist ||
-           run == run_flush || (run == run_expire && c->argc == 3);
+    return command_overwrites(c) || run == run_del || run == run_persist || run == run_flush ||
+           (run == run_expire && c->argc == 3);
 }
 
 static void note_command(struct multi *m, const struct command *c)
@@ -98,12 +98,28 @@ static void note_command(struct multi *m, const struct command *c)
     m->need = need > m->need ? need : m->need;
     m->writes |= writes;
     m->has_script |= c->info->run == run_eval;
-    m->outside |= !step_admits(c);
+    enum multi_scope scope = concerns_connection(c->info) ? MULTI_CONNECTION
+                             : step_admits(c)             ? MULTI_KEYS
+                                                          : MULTI_CLUSTER;
+    m->scope = scope > m->scope ? scope : m->scope;
+    int64_t number;
+    if (c->info->run == run_select && word_integer(c->argv[1], &number) && number >= 0 && number < DATABASES)
+        m->database = (uint32_t)number;
 }
 
 static bool must_be_atomic(const struct multi *m)
 {
     return m->need == MULTI_ATOMICITY || m->watches.count > 0;
+}
+
+bool multi_can_split(const struct multi *m)
+{
+    return !must_be_atomic(m) && (m->keys.count > 1 || m->scope != MULTI_KEYS);
+}
+
+bool multi_prefers_availability(const struct multi *m)
+{
+    return multi_can_split(m) && (m->need == MULTI_PLAIN_WRITES || m->scope != MULTI_KEYS);
 }
 
 static struct multi_chunk *chunk_with_room(struct multi *m)
@@ -159,6 +175,7 @@ bool multi_waits(struct command *c)
                       c->gate->o->memory_mib);
         return true;
     }
+    c->database = m->database;
     if (!command_place_keys(c) || !command_allowed(c) || !step_add_keys(c, &m->keys, &m->arena) ||
         !precheck_command(c))
         return true;
@@ -169,12 +186,11 @@ bool multi_waits(struct command *c)
             "UNSUPPORTED %s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
             "pipeline(transaction=False) if you need no atomicity",
             c->info->name, KV_TXN_KEYS_MAX);
-    } else if (m->outside && must_be_atomic(m)) {
-        command_error(
-            c,
-            "UNSUPPORTED %s: an atomic transaction cannot contain SELECT, INFO, SCRIPT, WAIT or a command on "
-            "all keys, such as DBSIZE; send that command outside MULTI",
-            c->info->name);
+    } else if (m->scope == MULTI_CLUSTER && must_be_atomic(m)) {
+        command_error(c,
+                      "UNSUPPORTED %s: an atomic transaction cannot contain SCRIPT or a command on "
+                      "all keys, such as DBSIZE; send that command outside MULTI",
+                      c->info->name);
     } else {
         m->count++;
         reply_simple(command_reply(c), "QUEUED");
@@ -186,56 +202,34 @@ bool multi_waits(struct command *c)
 /* ---- EXEC ---- */
 
 /* The commands are the next that the connection has to do, and their answers the members of this array. */
-static void let_go(struct command *c)
+void multi_release(struct command *c)
 {
     struct redis_conn *conn = c->conn;
     reply_array(command_reply(c), conn->multi.count);
     c->members = conn->multi.count;
     conn->track.span += conn->track.span ? c->members : 0;
-    conn->multi.on = false;
     conn->multi.next = MULTI_RELEASE;
-    conn->multi.unstarted = conn->multi.unreleased = c->members;
+    conn->multi.unstarted = c->members;
     command_done(c);
 }
 
-bool multi_release(struct command *c)
+void multi_advance(struct multi *m)
 {
-    if (must_be_atomic(&c->conn->multi))
-        return false;
-    let_go(c);
-    return true;
-}
-
-bool multi_goes(struct redis_conn *conn)
-{
-    struct multi *m = &conn->multi;
     if (m->next == MULTI_FORGET)
         multi_deinit(m);
-    if (m->next != MULTI_RELEASE || m->unstarted > m->unreleased)
-        return true;
-    if (m->first) { /* The chunk goes in front of the client's further input. */
-        struct buf *commands = &m->first->commands;
-        if (buf_append(commands, conn->rest) != KV_OK)
-            return false;
-        buf_deinit(&conn->in);
-        conn->in = *commands;
-        conn->in_at = 0;
-        conn->rest = buf_bytes(&conn->in);
-        *commands = (struct buf){0};
-        m->unreleased -= m->first->count;
+    if (m->next != MULTI_RELEASE || m->released.len)
+        return;
+    if (m->released.data)
         free_first_chunk(m);
-    }
-    if (!m->first)
+    if (m->first)
+        m->released = buf_bytes(&m->first->commands);
+    else
         forget(m);
-    return true;
 }
 
-/* The queue and the watch stay until EXEC has ended. No other command of the connection begins before that. */
 static void run_as_step(struct command *c)
 {
     struct multi *m = &c->conn->multi;
-    m->on = false;
-    m->next = MULTI_FORGET;
     /* A watch must not see the uncommitted changes of others, and a script replaces the round's only savepoint. */
     bool combines = m->watches.count == 0 && !m->has_script && m->count <= SHARING_COMMANDS_MAX;
     if (command_keep(c))
@@ -248,28 +242,32 @@ static void abort_as_redis_does(struct command *c)
     command_error(c, "EXECABORT Transaction discarded because of previous errors.");
 }
 
-/* The queue stays until EXEC has ended, because exec_adapt_error needs its length. */
-static void abort_for_failed_watch(struct command *c)
+static enum atomicity_choice choose_form(struct command *c)
+{
+    const struct multi *m = &c->conn->multi;
+    if (must_be_atomic(m))
+        return CHOICE_ATOMIC;
+    if (m->keys.count == 0 && (!m->writes || m->count == 1)) /* No client could tell the forms apart. */
+        return CHOICE_KEY_BY_KEY;
+    return atomicity_choose(c,
+                            m->scope == MULTI_CLUSTER || m->keys.overflowed ? FALLBACK_LIMIT : FALLBACK_NONE);
+}
+
+/* The queue and the watches stay until EXEC has ended. No other command of the connection begins before that. */
+static void execute(struct command *c)
 {
     struct multi *m = &c->conn->multi;
     m->on = false;
     m->next = MULTI_FORGET;
-    command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
-}
-
-static bool needs_step(const struct redis_conn *conn)
-{
-    const struct multi *m = &conn->multi;
-    if (must_be_atomic(m))
-        return true;
-    if (m->outside || m->keys.overflowed || m->keys.count == 0)
-        return false;
-    return m->keys.count == 1 || m->need == MULTI_SNAPSHOT || conn->strict;
-}
-
-bool exec_only_reads(const struct command *c)
-{
-    return c->info->run == run_exec && !c->conn->multi.writes && !c->conn->multi.watches.count;
+    if (m->watches.failed) {
+        command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
+        return;
+    }
+    switch (choose_form(c)) {
+    case CHOICE_ATOMIC: run_as_step(c); break;
+    case CHOICE_KEY_BY_KEY: multi_release(c); break;
+    case CHOICE_REFUSED: break;
+    }
 }
 
 void run_exec(struct command *c)
@@ -281,10 +279,6 @@ void run_exec(struct command *c)
         command_error(c, "ERR EXEC without MULTI");
     else if (m->broken)
         abort_as_redis_does(c);
-    else if (m->watches.failed)
-        abort_for_failed_watch(c);
-    else if (needs_step(c->conn))
-        run_as_step(c);
     else
-        let_go(c);
+        execute(c);
 }

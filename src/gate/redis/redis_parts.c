@@ -1,5 +1,7 @@
-/* Commands on several keys: a request for each, some at a time. They are no single step; when some fail, the
- * answer says how many were done. The same code is atomic when it runs on the cells of a step, or reads from a snapshot. */
+/* Commands on several keys: a request for each key, some at a time. If some fail, the reply says how many were done.
+ *
+ * The same code is atomic when it runs on the cells of a step. A read is also atomic if two passes of strict gets find the same
+ * versions, because all keys then had those versions between the passes. Only a read that finds a change needs a step. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,9 +9,9 @@
 #include "gate/redis/crdt.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/snapshot.h"
 #include "gate/redis/step.h"
 #include "gate/word.h"
+#include "kv_txn.h"
 
 #define FIRST_READS      32u /* Reads in flight before any value's size is known. */
 #define READS_MAX        1024u
@@ -30,9 +32,13 @@ struct part {
     int status;
     uint32_t weight;    /* Its share of parts.in_flight_bytes. */
     struct bytes value; /* In the command's arena. */
+    struct kv_stamp stamp;
 };
 
+enum pass { PASS_FIRST, PASS_VALIDATING, PASS_CONFLICT };
+
 struct parts {
+    enum pass pass;
     uint32_t count, next, in_flight;
     int (*start)(struct command *c, struct part *p, uint32_t i);
     bool (*assemble)(struct command *c,
@@ -47,7 +53,6 @@ struct parts {
     uint64_t value_bytes; /* of those */
     size_t in_flight_bytes, kept_bytes;
     struct task resume;
-    const struct kv_txn_entry *snapshot; /* The values of all keys, during the callback of snapshot_read. */
     /* command_get_all */
     const struct bytes *keys;
     void (*then)(struct command *c, const struct type_value *values);
@@ -71,12 +76,21 @@ static void fail(struct command *c, const struct parts *p, uint32_t first)
         p->explanation && p->explained_status == status ? p->explanation : kv_error_text(status);
     for (uint32_t i = 0; i < p->count; i++)
         done += is_answer(p->all[i].status);
-    if (p->count > 1)
+    if (p->count > 1 && p->changes)
         (void)snprintf(text, sizeof text, "%.*s (key %u; %u of %u were done)", failure_cause_len(why), why,
                        first + 1, done, p->count);
     else
         (void)snprintf(text, sizeof text, "%s", why);
     command_fail_status(c, status, false, text);
+}
+
+/* Returns `count` if no part has failed. */
+static uint32_t first_failure(const struct parts *p)
+{
+    uint32_t first = 0;
+    while (first < p->count && is_answer(p->all[first].status))
+        first++;
+    return first;
 }
 
 /* Ends the command, and frees what is not in its arena. */
@@ -85,16 +99,18 @@ static void finish(struct command *c)
     struct parts *running = c->state;
     list_remove(&running->resume.link);
     struct parts p = *running;
-    uint32_t first = 0;
-    while (first < p.count && is_answer(p.all[first].status))
-        first++;
+    uint32_t first = first_failure(&p);
     c->state = p.state;
+    bool validated = c->form == FORM_VALIDATED;
+    c->form = FORM_DEFAULT;
     if (p.too_much)
         command_error(c, TOO_MUCH);
-    else if (first < p.count)
-        fail(c, &p, first);
-    else
+    else if (first == p.count && p.pass == PASS_CONFLICT)
+        step_change_all(c);
+    else if (first == p.count)
         p.end(c, &p);
+    else if (!validated || !atomicity_fall_back(c, p.all[first].status))
+        fail(c, &p, first);
     free(p.all);
 }
 
@@ -108,12 +124,22 @@ static bool has_room(const struct parts *p)
     return p->in_flight < READS_MAX && p->in_flight * (p->value_bytes / p->answered) < IN_FLIGHT_BYTES;
 }
 
+static bool is_due_for_validation(const struct command *c, const struct parts *p)
+{
+    return c->form == FORM_VALIDATED && p->pass == PASS_FIRST && p->next == p->count && !p->in_flight &&
+           first_failure(p) == p->count;
+}
+
 static void go_on(struct command *c)
 {
     struct parts *p = c->state;
     uint32_t started = 0, most = part_in_script(c) ? UINT32_MAX : STARTS_PER_TURN;
     if (p->starting)
         return;
+    if (is_due_for_validation(c, p)) {
+        p->pass = PASS_VALIDATING;
+        p->next = 0;
+    }
     p->starting = true;
     for (; p->next < p->count && !p->too_much && has_room(p) && started < most; started++) {
         struct part *part = &p->all[p->next];
@@ -130,7 +156,8 @@ static void go_on(struct command *c)
     p->starting = false;
     if (p->in_flight)
         return;
-    if (p->too_much || (p->next == p->count && (!p->assemble || p->assemble(c, p))))
+    if (p->too_much || p->pass == PASS_CONFLICT ||
+        (p->next == p->count && (!p->assemble || p->assemble(c, p))))
         finish(c);
     else
         task_defer(&c->conn->redis->tasks, &p->resume);
@@ -176,16 +203,23 @@ static void on_part(const struct kv_result *r, void *arg)
     struct command *c = part->command;
     struct parts *p = c->state;
     struct kv_result absent;
+    struct kv_stamp stamp = r->stamp;
     if (!c->cell && !p->changes)
         r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
+    if (p->pass == PASS_VALIDATING &&
+        (r->status != part->status || stamp.hlc != part->stamp.hlc || stamp.origin != part->stamp.origin))
+        p->pass = PASS_CONFLICT;
+    if (!is_answer(r->status) && c->form == FORM_VALIDATED)
+        p->next = p->count; /* Further reads would only delay the fallback. */
+    part->stamp = stamp;
     part->status = r->status;
     if (!is_answer(r->status))
         keep_explanation(c, p, r);
     p->answered++;
     p->value_bytes += r->value_len;
-    if (p->keep && r->status == KV_OK)
+    if (p->keep && r->status == KV_OK && p->pass == PASS_FIRST)
         keep_value(c, p, part, bytes_of(r->value, r->value_len < p->keep ? r->value_len : p->keep));
-    if (!p->keep && r->status == KV_OK)
+    if (p->changes)
         command_wrote(c, r);
     p->in_flight--;
     p->in_flight_bytes -= part->weight;
@@ -200,56 +234,30 @@ static void weigh(struct command *c, struct part *part, size_t bytes)
 
 static int start_read(struct command *c, struct part *part, struct bytes key)
 {
-    const struct parts *p = c->state;
-    if (p->snapshot) {
-        struct kv_result read = snapshot_result(&p->snapshot[part - p->all]);
-        if (c->reads)
-            track_got(c, key, &read);
-        on_part(&read, part);
-        return KV_OK;
-    }
     weigh(c, part, reads_expected_size(c->gate, key));
     return command_get(c, key, on_part, part);
 }
 
-/* Separate reads remain for the keys and clusters that have no transactions, and keep a sloppy connection available. */
-static void on_snapshot(const struct kv_txn_result *r, void *arg)
+/* Chooses the form of a command that reads `count` of its arguments. Returns false after an answer. */
+static bool prepare_reads(struct command *c, uint32_t count)
 {
-    struct command *c = arg;
-    if (r->status == KV_OK)
-        ((struct parts *)c->state)->snapshot = r->reads;
-    if (r->status == KV_OK || r->status == KV_E_UNSUPPORTED || r->status == KV_E_WRONG_TYPE ||
-        r->status == KV_E_TOO_LARGE || !c->conn->strict) {
-        go_on(c);
-        return;
-    }
-    free(((struct parts *)c->state)->all);
-    command_fail_status(c, r->status, false, r->message);
-}
-
-/* A snapshot needs a majority across all data centres, which a gateway with local quorums is meant to avoid. */
-static bool wants_snapshot(const struct command *c)
-{
-    if (c->info->run == run_type_several)
-        return c->conn->strict || !gate_uses_local_quorums(c->gate->o);
-    return c->conn->strict && (c->info->run == run_mget || c->info->run == run_exists);
-}
-
-/* Returns false if the keys are to be read separately. */
-static bool start_snapshot(struct command *c, const struct parts *p)
-{
-    if (!wants_snapshot(c) || c->cell || !c->gate->kv || p->count < 2 || p->count > KV_TXN_KEYS_MAX)
-        return false;
-    const struct bytes *keys = c->argv + c->info->first;
-    for (uint32_t i = 0; i < p->count; i++)
-        if (crdt_covers(c->gate, keys[i]))
-            return false;
-    return snapshot_read(c, keys, p->count, on_snapshot, c) == KV_OK;
+    if (c->cell || count < 2 || !command_only_reads(c))
+        return true;
+    enum fallback_reason obstacle = count > KV_TXN_KEYS_MAX ? FALLBACK_LIMIT : FALLBACK_NONE;
+    for (uint32_t i = 0; i < count && obstacle == FALLBACK_NONE; i++)
+        if (crdt_covers(c->gate, c->argv[(uint32_t)c->info->first + i]))
+            obstacle = FALLBACK_MERGEABLE;
+    enum atomicity_choice choice = atomicity_choose(c, obstacle);
+    if (choice == CHOICE_ATOMIC)
+        c->form = FORM_VALIDATED;
+    return choice != CHOICE_REFUSED;
 }
 
 static void run_parts(struct command *c, struct parts parts)
 {
     void *state = c->state;
+    if (!prepare_reads(c, parts.count))
+        return;
     struct parts *p = parts.keys || command_keep(c) ? command_state(c, sizeof *p) : NULL;
     if (!p)
         return;
@@ -261,8 +269,7 @@ static void run_parts(struct command *c, struct parts parts)
         command_error(c, "OVERLOADED out of memory");
         return;
     }
-    if (!start_snapshot(c, p))
-        go_on(c);
+    go_on(c);
 }
 
 /* ---- the commands ---- */
@@ -315,13 +322,9 @@ static int start_get(struct command *c, struct part *p, uint32_t i)
     return start_read(c, p, c->argv[1 + i]);
 }
 
-/* An update, because it tells whether the key was there. */
 static int start_del(struct command *c, struct part *p, uint32_t i)
 {
-    static const struct kv_update remove = {.what = KV_REMOVE};
-    if (crdt_covers(c->gate, c->argv[1 + i]))
-        return crdt_delete(c, c->argv[1 + i], on_part, p);
-    return command_update(c, c->argv[1 + i], &remove, on_part, p);
+    return command_delete(c, c->argv[1 + i], on_part, p);
 }
 
 static int start_set(struct command *c, struct part *p, uint32_t i)
@@ -333,7 +336,7 @@ static int start_set(struct command *c, struct part *p, uint32_t i)
 /* Returns true if the caller is to write the keys, and false after an answer or if a step has taken over. */
 static bool prepare_writes(struct command *c)
 {
-    return c->cell || (precheck_command(c) && !(c->conn->strict && step_try_change_all(c)));
+    return c->cell || (precheck_command(c) && !step_try_change_all(c));
 }
 
 void run_del(struct command *c)

@@ -150,6 +150,9 @@ void command_done(struct command *c)
 struct kv_request command_request(const struct command *c)
 {
     const struct redis_conn *conn = c->conn;
+    if (c->form == FORM_VALIDATED)
+        return (struct kv_request){.r = conn->r > c->gate->majority ? conn->r : (uint8_t)c->gate->majority,
+                                   .flags = (uint32_t)KV_STRICT | KV_ABSENT_VERSION};
     uint32_t flags = (conn->strict ? KV_STRICT : KV_SLOPPY) | (c->until ? KV_UNTIL : 0);
     return (struct kv_request){.r = conn->r, .w = conn->w, .flags = flags};
 }
@@ -215,6 +218,7 @@ bool command_number(struct command *c, uint32_t i, int64_t *out)
 void command_wrote(struct command *c, const struct kv_result *r)
 {
     struct redis_conn *conn = c->conn;
+    c->gate->metrics.unordered_writes += r->unordered;
     if (r->status != KV_OK || c->cell)
         return;
     if (conn->waited || conn->copies == 0 || r->acked < conn->copies)
@@ -311,9 +315,16 @@ static enum start when_to_start(struct redis_conn *conn, enum access access, uin
     return start;
 }
 
+/* The commands of a released transaction come before the client's further input. */
+static struct bytes *input_of(struct redis_conn *conn)
+{
+    return conn->multi.released.len ? &conn->multi.released : &conn->rest;
+}
+
 static void drop(struct redis_conn *conn, size_t used)
 {
-    conn->rest = bytes_of(conn->rest.data + used, conn->rest.len - used);
+    struct bytes *input = input_of(conn);
+    *input = bytes_of(input->data + used, input->len - used);
     conn->taken = 0;
 }
 
@@ -327,7 +338,7 @@ static bool point_at_words(struct redis_conn *conn)
         conn->argv_cap = conn->resp.count;
     }
     for (uint32_t i = 0; i < conn->resp.count; i++)
-        conn->argv[i] = resp_word(&conn->resp, conn->rest, i);
+        conn->argv[i] = resp_word(&conn->resp, *input_of(conn), i);
     return true;
 }
 
@@ -337,7 +348,7 @@ static void adopt_input(struct command *c)
 {
     struct redis_conn *conn = c->conn;
     struct buf following = {0};
-    if (conn->taken < ADOPT_MIN_BYTES || conn->rest.len - conn->taken > conn->taken ||
+    if (c->released || conn->taken < ADOPT_MIN_BYTES || conn->rest.len - conn->taken > conn->taken ||
         buf_set(&following, bytes_of(conn->rest.data + conn->taken, conn->rest.len - conn->taken)) != KV_OK)
         return;
     c->input = conn->in;
@@ -349,8 +360,7 @@ static void adopt_input(struct command *c)
     conn->argv_cap = 0;
 }
 
-/* What a strict connection puts goes the way of updates, so that all its requests of a key mix; and so does a SET that
- * depends on what is there, or may. */
+/* A SET is a conditional write on a strict connection, and if it may depend on the current value. */
 static enum access access_of(const struct redis_conn *conn, const struct command_info *info)
 {
     enum access access = info ? info->access : ACCESS_NONE;
@@ -443,16 +453,13 @@ static bool go_on(struct redis_conn *conn)
         return begin(conn);
     if (is_asked_who(conn))
         return false;
-    if (!multi_goes(conn)) {
-        conn->closed = true;
-        return false;
-    }
-    if (conn->rest.len == 0) {
+    multi_advance(&conn->multi);
+    if (input_of(conn)->len == 0) {
         conn->closing = conn->ended;
         return false;
     }
     conn->resp.stranger = gate_asks_who(conn->gate) && conn->who.role == IDENTITY_NONE;
-    switch (resp_next(&conn->resp, conn->rest, limit, &used)) {
+    switch (resp_next(&conn->resp, *input_of(conn), conn->multi.unstarted ? SIZE_MAX : limit, &used)) {
     case RESP_MORE: conn->closing = conn->ended; return false;
     case RESP_SKIP:
         drop(conn, used);
@@ -515,11 +522,22 @@ static void take_turn(struct redis_conn *conn)
     }
 }
 
+static void drop_if_abandoned(struct redis_conn *conn)
+{
+    uv_os_fd_t fd;
+    if (conn->rest.len && !conn->closed && !conn->multi.unstarted &&
+        uv_fileno((uv_handle_t *)&conn->stream.tcp, &fd) == 0 &&
+        stall_outlasted_client(&conn->gate->stall, fd))
+        redis_disconnect(
+            conn, "the client hung up while the gateway was paused; its waiting commands were dropped");
+}
+
 void redis_advance(struct redis_conn *conn)
 {
     if (conn->turning)
         return;
     conn->turning = true;
+    drop_if_abandoned(conn);
     send_answers(conn);
     bool joined =
         peers_joined(conn->gate->peers); /* sentinel.c resumes the connections that wait for this. */

@@ -55,10 +55,16 @@ void round_succeed(struct round *round)
             wait_for_more(c);
             continue;
         }
+        /* A command that was refused has been rolled back, so the round has stored nothing of it. */
+        if (bytes_starts_with(buf_bytes(&c->scratch), bytes_str("-OVERLOADED ")) &&
+            atomicity_fall_back(c, KV_E_OVERLOADED))
+            continue;
         struct reply *reply = command_reply(c);
         if (round->acked)
             command_wrote(c, &(struct kv_result){.acked = round->acked});
         c->failed = c->scratch.len && c->scratch.data[0] == '-';
+        if (c->info->run == run_exec && !c->failed)
+            c->conn->database = c->conn->multi.database;
         reply->failed |= !step_move_reply(reply->to, &c->scratch);
         command_done(c);
     }
@@ -85,7 +91,7 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
     }
     for (struct command *c; (c = take_member(round)) != NULL;) {
         drop_reply(c);
-        if (unknown || round->step.count == 1 || !step_fall_back(c, status))
+        if (unknown || !atomicity_fall_back(c, status))
             command_fail_status(c, status, unknown, message);
     }
     free_round(round);

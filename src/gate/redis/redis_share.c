@@ -103,6 +103,15 @@ static struct line *create_line(struct redis *redis, struct bytes key, uint64_t 
     return line;
 }
 
+/* At the back of each further line, a command would hold its turns for ever longer, and the delays would multiply. */
+static void wait_by_age(struct line *line, struct in_line *place)
+{
+    struct list *before = line->waiting.prev;
+    while (before != &line->waiting && container_of(before, struct in_line, link)->ticket > place->ticket)
+        before = before->prev;
+    list_push_front(before, &place->link);
+}
+
 /* Called when the command has got a turn. Returns true if it has all its turns, and false if it waits again or has ended. */
 static bool take_further_turns(struct command *c)
 {
@@ -113,7 +122,7 @@ static bool take_further_turns(struct command *c)
             continue;
         struct line *busy = map_get(&c->conn->redis->lines, next->hash);
         if (busy) {
-            list_push_back(&busy->waiting, &place->link);
+            wait_by_age(busy, place);
             return false;
         }
         if (!create_line(c->conn->redis, next->key, next->hash)) {

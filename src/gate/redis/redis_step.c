@@ -109,12 +109,33 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 
 /* ---- parts ---- */
 
+bool command_only_reads(const struct command *c)
+{
+    if (c->info->run == run_exec)
+        return !c->conn->multi.writes && !c->conn->multi.watches.count;
+    return c->info->first && strstr(c->info->flags, "readonly");
+}
+
+bool command_overwrites(const struct command *c)
+{
+    void (*run)(struct command *) = c->info->run;
+    for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
+        if (ttl_unit_of(c->argv[i]) == TTL_UNITS)
+            return false;
+    return run == run_set || run == run_setex || run == run_mset;
+}
+
+bool concerns_connection(const struct command_info *info)
+{
+    return info->run == run_select || info->run == run_info || info->run == run_wait;
+}
+
 /* The other commands need the whole cluster, or change the connection. */
 bool step_admits(const struct command *c)
 {
-    static void (*const NOT[])(struct command *) = {run_select, run_where, run_info,    run_quit,  run_reset,
-                                                    run_multi,  run_watch, run_discard, run_script};
-    if (c->info->run == run_eval || c->info->run == run_unwatch)
+    static void (*const NOT[])(struct command *) = {run_where, run_quit,    run_reset, run_multi,
+                                                    run_watch, run_discard, run_script};
+    if (c->info->run == run_eval || c->info->run == run_unwatch || concerns_connection(c->info))
         return !part_in_script(c);
     if (c->info->run == run_publish)
         return true;
@@ -140,6 +161,9 @@ bool part_select_cell(struct command *part)
         if (!cell || !cell->visible)
             return false;
     }
+    step->dependency = part->info->run == run_del ? DEPENDS_ON_PRESENCE
+                       : command_overwrites(part) ? DEPENDS_ON_NOTHING
+                                                  : DEPENDS_ON_VALUE;
     if (end)
         part->cell = step_use(step, part->argv[first]);
     return true;
@@ -203,34 +227,24 @@ void step_change_all(struct command *c)
 bool step_try_change_all(struct command *c)
 {
     struct key_set keys = {0};
-    if (c->cell || c->key_by_key)
+    if (c->cell || c->argc == 2)
         return false;
     if (!step_add_keys(c, &keys, &c->arena))
         return true;
-    if (keys.overflowed || (keys.count == 1 && c->info->run != run_bitop))
+    if (keys.count == 1 &&
+        c->info->run != run_bitop) { /* One write has the effect of all repetitions of the key. */
+        c->argv[2] = c->argv[c->argc - 1];
+        c->argc = 1 + (uint32_t)c->info->step;
         return false;
+    }
+    enum fallback_reason obstacle = keys.overflowed ? FALLBACK_LIMIT : FALLBACK_NONE;
     for (uint32_t i = 0; i < keys.count; i++)
         if (crdt_covers(c->gate, keys.at[i].key))
-            return false;
-    if (command_keep(c))
+            obstacle = FALLBACK_MERGEABLE;
+    enum atomicity_choice choice = atomicity_choose(c, obstacle);
+    if (choice == CHOICE_ATOMIC && command_keep(c))
         step_run(c, &keys, true);
-    return true;
-}
-
-/* These statuses say that no transaction can do the job: a member is older than 0.4.0, a key is mergeable, or the values are
- * too large. */
-bool step_fall_back(struct command *c, int status)
-{
-    void (*run)(struct command *) = c->info->run;
-    if (status != KV_E_UNSUPPORTED && status != KV_E_WRONG_TYPE && status != KV_E_TOO_LARGE)
-        return false;
-    if (run == run_exec)
-        return (status == KV_E_UNSUPPORTED || !c->conn->strict) && multi_release(c);
-    if (run != run_mset && run != run_del && run != run_bitop)
-        return false;
-    c->key_by_key = true;
-    run(c);
-    return true;
+    return choice != CHOICE_KEY_BY_KEY;
 }
 
 void step_change(struct command *c)

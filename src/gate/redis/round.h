@@ -10,7 +10,8 @@
 enum round_source {
     ROUND_CACHED, /* redis_known.c. Only a later request can confirm the value. */
     ROUND_READ,   /* One linearizable read for each key. The keys may never have had these values together. */
-    ROUND_SNAPSHOT, /* A consistent read of all keys. */
+    ROUND_SNAPSHOT,  /* A consistent read of all keys. */
+    ROUND_PRELOCKED, /* The keys are prelocked, and only a transaction on all of them ends the prelock. */
 };
 
 /* The round's state for the cell with the same index. */
@@ -35,6 +36,7 @@ struct round {
     struct command *first; /* The round has the keys of this command. */
     struct list members;   /* struct command, by place.link. Each has its reply in `scratch`. */
     uint32_t conflicts;
+    bool lock_free; /* The nodes have refused to lock these keys. */
     struct task task;
 
     /* The requests in flight. */

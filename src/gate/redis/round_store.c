@@ -1,9 +1,9 @@
 /* A round's requests to the cluster. Only the keys that the commands have used need to be validated. One such key takes a
- * compare-and-set, and several take a transaction (kv_txn.h) with a condition on each version. */
+ * compare-and-set, and several take a transaction (kv_txn.h) with a condition on each. A round that keeps
+ * losing conflicts prelocks its keys before it reads them. */
 #include <stdio.h>
 
 #include "gate/redis/round.h"
-#include "gate/redis/snapshot.h"
 #include "kv_txn.h"
 
 static struct bytes key_at(const struct round *round, uint32_t i)
@@ -52,9 +52,21 @@ static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r
         ttl_ms = ttl_ms > now_ms ? ttl_ms - now_ms : 1;
     round->keys[i].stable_ms = key_expiry_next(bytes_of(r->value, r->value_len), ttl_ms, now_ms);
     cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
-    cell->used = false;
+    cell->absent_stamp = r->status == KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
+    cell->dependency = DEPENDS_UNUSED;
     return charge_set(&step->charge, round->first->conn, step->charge.bytes + r->value_len) &&
            cell_init(&cell->cell, key_at(round, i), r, until, now_ms) == KV_OK;
+}
+
+/* The TTL of a read is a time on the cluster's clock, which may differ from the gateway's. */
+static bool fill_from_read(struct round *round, uint32_t i, struct kv_result read)
+{
+    uint64_t until_ms = read.ttl_ms, now_ms = kv_time_ms(round->redis->gate->kv);
+    read.ttl_ms = until_ms > now_ms ? until_ms - now_ms : until_ms != 0;
+    bool filled = fill_cell(round, i, &read, false);
+    struct cell *cell = &round->step.cells[i].cell;
+    cell->stored_until_ms = cell->stored_expiry.row_is_short ? cell->stored_expiry.at_ms : until_ms;
+    return filled;
 }
 
 static void begin_with_value(struct round *round, const struct kv_result *r, bool until,
@@ -77,8 +89,11 @@ static void fail_read(struct round *round, const struct key_set *keys, int statu
     for (uint32_t i = 0; unavailable && i < round->step.count; i++)
         if (round->keys[i].line)
             line_take_dependents(round->keys[i].line, keys, round->ticket_limit, &dependents);
-    while ((link = list_pop_front(&dependents)))
-        command_fail_status(container_of(link, struct command, place.link), status, false, message);
+    while ((link = list_pop_front(&dependents))) {
+        struct command *c = container_of(link, struct command, place.link);
+        if (!atomicity_fall_back(c, status))
+            command_fail_status(c, status, false, message);
+    }
     round_fail(round, status, false, message);
 }
 
@@ -108,7 +123,7 @@ static void on_read(const struct kv_result *r, void *arg)
     round->acked = r->status == KV_OK ? r->acked : 0;
     if (!is_answer(r->status))
         note_failure(&round->reads, i, r->status, r->message);
-    else if (round->reads.status == KV_OK && !fill_cell(round, i, r, false))
+    else if (round->reads.status == KV_OK && !fill_from_read(round, i, *r))
         note_failure(&round->reads, i, KV_E_OVERLOADED, ROUND_NO_MEMORY);
     if (--round->reads.pending == 0)
         end_reads(round);
@@ -118,7 +133,8 @@ static void on_read(const struct kv_result *r, void *arg)
 static void read_each_key(struct round *round)
 {
     static const struct kv_update read = {.what = KV_READ};
-    struct kv_request request = request_of(round, false);
+    struct kv_request request = request_of(round, true);
+    request.flags |= KV_ABSENT_VERSION;
     if (!begin_requests(round))
         return;
     empty_cells(round);
@@ -135,9 +151,8 @@ static void read_each_key(struct round *round)
         end_reads(round);
 }
 
-static void on_snapshot(const struct kv_txn_result *r, void *arg)
+static void begin_with_entries(struct round *round, const struct kv_txn_result *r, enum round_source source)
 {
-    struct round *round = arg;
     if (r->status != KV_OK) {
         /* KV_E_TOO_LARGE would make the commands run one by one, which is meant only for large writes. */
         int status = r->status == KV_E_TOO_LARGE ? KV_E_OVERLOADED : r->status;
@@ -145,26 +160,77 @@ static void on_snapshot(const struct kv_txn_result *r, void *arg)
         return;
     }
     for (uint32_t i = 0; i < round->step.count; i++) {
-        struct kv_result read = snapshot_result(&r->reads[i]);
-        if (!fill_cell(round, i, &read, false)) {
+        const struct kv_txn_entry *entry = &r->reads[i];
+        struct kv_result read = {.status = entry->found ? KV_OK : KV_E_NOT_FOUND,
+                                 .value = entry->value,
+                                 .value_len = entry->value_len,
+                                 .stamp = entry->stamp,
+                                 .ttl_ms = entry->expires_ms};
+        if (!fill_from_read(round, i, read)) {
             round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
             return;
         }
     }
-    round_begin_attempt(round, ROUND_SNAPSHOT);
+    round_begin_attempt(round, source);
 }
 
-static void read_snapshot(struct round *round)
+static void on_snapshot(const struct kv_txn_result *r, void *arg)
 {
-    struct bytes keys[KV_TXN_KEYS_MAX];
+    begin_with_entries(arg, r, ROUND_SNAPSHOT);
+}
+
+/* Locks are refused for mergeable keys and by old members, but the round may get by with a compare-and-set. */
+static bool retry_without_locks(struct round *round, int status)
+{
+    if (round->lock_free || (status != KV_E_UNSUPPORTED && status != KV_E_WRONG_TYPE))
+        return false;
+    round->lock_free = true;
+    read_each_key(round);
+    return true;
+}
+
+static void on_prelocked(const struct kv_txn_result *r, void *arg)
+{
+    if (!retry_without_locks(arg, r->status))
+        begin_with_entries(arg, r, ROUND_PRELOCKED);
+}
+
+/* `source` is ROUND_SNAPSHOT or ROUND_PRELOCKED. */
+static void read_together(struct round *round, enum round_source source)
+{
+    struct kv_key keys[KV_TXN_KEYS_MAX];
+    struct kv_txn txn = {.reads = keys, .read_count = round->step.count};
+    struct kv_request request = {.flags = source == ROUND_PRELOCKED ? KV_TXN_PRELOCK : 0};
     if (!begin_requests(round))
         return;
     empty_cells(round);
     for (uint32_t i = 0; i < round->step.count; i++)
-        keys[i] = key_at(round, i);
-    int rc = snapshot_read(round->first, keys, round->step.count, on_snapshot, round);
+        keys[i] = (struct kv_key){key_at(round, i).data, key_at(round, i).len};
+    int rc = kv_txn(round->redis->gate->kv, &txn, &request,
+                    source == ROUND_PRELOCKED ? on_prelocked : on_snapshot, round);
     if (rc != KV_OK)
         round_fail(round, rc, false, kv_reason());
+}
+
+/* A round that is too slow to keep a prelock only delays others with it, so it prelocks ever more rarely. */
+static bool should_prelock(const struct round *round)
+{
+    uint32_t least = round->step.count == 1 ? STEP_CONFLICTS_ONE_KEY : STEP_CONFLICTS_SEVERAL_KEYS;
+    return !round->lock_free && !round->redis->gate->upgrading && round->conflicts >= least &&
+           __builtin_popcount(round->conflicts) == 1;
+}
+
+/* `current` is the result of a failed compare-and-set, or NULL. */
+static void retry_after_conflict(struct round *round, const struct kv_result *current)
+{
+    if (!round_may_retry(round))
+        return;
+    if (should_prelock(round))
+        read_together(round, ROUND_PRELOCKED);
+    else if (current && round->step.count == 1)
+        begin_with_value(round, current, round->until, ROUND_READ);
+    else
+        read_each_key(round);
 }
 
 void round_load(struct round *round)
@@ -174,8 +240,8 @@ void round_load(struct round *round)
     bool several = round->step.count > 1;
     if (!key_at(round, 0).data)
         begin_with_value(round, &known, false, ROUND_SNAPSHOT);
-    else if (several && exec_only_reads(first))
-        read_snapshot(round);
+    else if (several && command_only_reads(first))
+        read_together(round, ROUND_SNAPSHOT);
     else if (!several && first->place.combines &&
              known_value(round->redis, key_at(round, 0), false, &first->arena, &known))
         begin_with_value(round, &known, false, ROUND_CACHED);
@@ -206,12 +272,8 @@ static void on_written(const struct kv_result *r, void *arg)
         round_succeed(round);
     else if (r->status != KV_E_CONDITION)
         round_fail(round, r->status, r->unknown, r->message);
-    else if (!round_may_retry(round))
-        return;
-    else if (round->step.count == 1)
-        begin_with_value(round, r, round->until, ROUND_READ);
     else
-        read_each_key(round);
+        retry_after_conflict(round, r);
 }
 
 /* A key that the round has created and deleted again gets a tombstone, so that WATCH notices the change. */
@@ -240,7 +302,7 @@ static void write_one(struct round *round, struct step_cell *cell)
         round_fail(round, rc, false, kv_reason());
 }
 
-/* ---- writing several keys ---- */
+/* ---- writing with a transaction ---- */
 
 static void ignore_result(const struct kv_result *r, void *arg)
 {
@@ -280,17 +342,23 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
     round->acked = r->acked;
     if (r->outcome == KV_TXN_COMMITTED)
         round_succeed(round);
-    else if (r->outcome != KV_TXN_ABORTED)
+    else if (r->outcome == KV_TXN_ABORTED)
+        retry_after_conflict(round, NULL);
+    else if (round->step.count > 1 || !retry_without_locks(round, r->status))
         round_fail(round, r->status, r->outcome == KV_TXN_UNKNOWN, r->message);
-    else if (round_may_retry(round))
-        read_each_key(round);
 }
 
 static struct kv_txn_condition condition_of(const struct step_cell *cell)
 {
-    return (struct kv_txn_condition){.key = {cell->cell.key.data, cell->cell.key.len},
-                                     .test = cell->stamp.hlc ? KV_TXN_VERSION : KV_TXN_ABSENT,
-                                     .stamp = cell->stamp};
+    struct kv_key key = {cell->cell.key.data, cell->cell.key.len};
+    if (cell->stamp.hlc && cell->dependency <= DEPENDS_ON_PRESENCE)
+        return (struct kv_txn_condition){.key = key, .test = KV_TXN_PRESENT};
+    if (cell->stamp.hlc)
+        return (struct kv_txn_condition){.key = key, .test = KV_TXN_VERSION, .stamp = cell->stamp};
+    return (struct kv_txn_condition){.key = key,
+                                     .test = cell->dependency == DEPENDS_ON_HISTORY ? KV_TXN_STILL_ABSENT
+                                                                                    : KV_TXN_ABSENT,
+                                     .stamp = cell->absent_stamp};
 }
 
 static bool write_of(struct cell *cell, struct kv_txn_write *out)
@@ -306,7 +374,7 @@ static bool write_of(struct cell *cell, struct kv_txn_write *out)
     return rc == KV_OK;
 }
 
-static void write_several(struct round *round)
+static void write_transaction(struct round *round)
 {
     struct step *step = &round->step;
     struct kv_txn_condition conditions[KV_TXN_KEYS_MAX];
@@ -316,7 +384,8 @@ static void write_several(struct round *round)
     bool encoded = true;
     for (uint32_t i = 0; i < step->count; i++) {
         struct step_cell *cell = &step->cells[i];
-        if (cell->used)
+        bool overwritten = cell->cell.now.changed && cell->dependency == DEPENDS_ON_NOTHING;
+        if ((cell->dependency != DEPENDS_UNUSED || round->source == ROUND_PRELOCKED) && !overwritten)
             conditions[txn.condition_count++] = condition_of(cell);
         if (cell->cell.now.changed) {
             encoded &= write_of(&cell->cell, &writes[txn.write_count]);
@@ -329,7 +398,7 @@ static void write_several(struct round *round)
     }
     if (!begin_requests(round))
         return;
-    struct kv_request request = request_of(round, false);
+    struct kv_request request = {.flags = round->source == ROUND_PRELOCKED ? KV_TXN_CLAIM : 0};
     int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_committed, round);
     if (rc != KV_OK) {
         round_fail(round, rc, false, kv_reason());
@@ -345,17 +414,20 @@ void round_commit(struct round *round)
     uint32_t used = 0;
     for (uint32_t i = 0; i < round->step.count; i++) {
         struct step_cell *cell = &round->step.cells[i];
-        used += cell->used;
+        used += cell->dependency != DEPENDS_UNUSED;
         changed = cell->cell.now.changed ? cell : changed;
     }
-    if (changed && used > 1)
-        write_several(round);
+    /* A compare-and-set cannot require the version of a tombstone. */
+    bool guards_absence =
+        changed && changed->dependency == DEPENDS_ON_HISTORY && !changed->stamp.hlc && !round->lock_free;
+    if (round->source == ROUND_PRELOCKED || guards_absence || (changed && used > 1))
+        write_transaction(round);
     else if (changed)
         write_one(round, changed);
     else if (round->source == ROUND_CACHED)
         read_each_key(round);
     else if (round->source == ROUND_READ && used > 1)
-        read_snapshot(round);
+        read_together(round, ROUND_SNAPSHOT);
     else
         round_succeed(round);
 }

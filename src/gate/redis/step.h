@@ -14,8 +14,14 @@
 #include "gate/redis/step_state.h"
 
 struct command;
+struct command_info;
 struct line;
 struct redis;
+
+/* After this many conflicts, a change prelocks its keys, so that faster writers have to wait. A retry on one key is much
+ * cheaper than a prelock, and a retry on several keys is not. */
+#define STEP_CONFLICTS_ONE_KEY      16u
+#define STEP_CONFLICTS_SEVERAL_KEYS 2u
 
 /* What a command does if it has the key's turn to itself. */
 enum turn_kind {
@@ -50,10 +56,6 @@ void step_change_all(struct command *c);
 /* For MSET, DEL and BITOP, which can also work key by key. Returns false if the command is to do so. */
 bool step_try_change_all(struct command *c);
 
-/* Called when a step on several keys has failed with `status` and has written nothing. If the command can do without a
- * transaction, this runs it key by key and returns true. */
-bool step_fall_back(struct command *c, int status);
-
 /* Adds the stored keys that a command or a script names. Returns false after an answer. */
 bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena);
 
@@ -70,6 +72,8 @@ bool command_may_retry(const struct command *c, uint32_t conflicts);
 
 /* Whether a command can run on cells. */
 bool step_admits(const struct command *c);
+bool concerns_connection(
+    const struct command_info *info); /* SELECT, INFO or WAIT, which scripts cannot call. */
 
 /* Points a part at the cell of its first key. Returns false if one of its keys is not visible. */
 bool part_select_cell(struct command *part);

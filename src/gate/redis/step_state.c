@@ -13,7 +13,9 @@ struct cell *step_use(struct step *step, struct bytes key)
     struct step_cell *found = step_find(step, key);
     if (!found || !found->visible)
         return NULL;
-    found->used = true;
+    /* An empty hash is stored and yet absent, so the nodes cannot check its presence. */
+    bool hidden = found->stamp.hlc && !found->cell.now.there && !found->cell.now.changed;
+    step_cell_depend(found, hidden ? DEPENDS_ON_VALUE : step->dependency);
     return &found->cell;
 }
 

@@ -7,20 +7,32 @@
 
 #define STEP_VALUES_MAX_MIB 64u /* The values of all cells together, if there are several. */
 
+/* What the commit has to check about a key. Each level includes the ones before it. */
+enum dependency {
+    DEPENDS_UNUSED,
+    DEPENDS_ON_NOTHING, /* The key is only overwritten. */
+    DEPENDS_ON_PRESENCE,
+    DEPENDS_ON_VALUE,
+    DEPENDS_ON_HISTORY, /* The key is watched, so it must not even be created and deleted again. */
+};
+
 /* Every cell that commands see is part of this. */
 struct step_cell {
     struct cell cell;
     struct step *step;
-    struct kv_stamp stamp; /* The version that was read; zero if no value is stored. */
-    bool visible;          /* The running member of the round has named the key. */
-    bool used;             /* A reply may depend on the value, even if its command was rolled back. */
+    struct kv_stamp stamp;        /* The version that was read; zero if no value is stored. */
+    struct kv_stamp absent_stamp; /* The version of the tombstone or the expired value, or zero. */
+    enum dependency
+        dependency; /* It remains if a command is rolled back, since the reply may depend on the key. */
+    bool visible;   /* The running member of the round has named the key. */
 };
 
 struct step {
     struct step_cell *cells;
-    uint32_t count; /* At least 1. A script without keys has a cell without a key. */
-    bool script;    /* A script has called the current command, */
-    bool resp2;     /* and wants the reply in RESP2. */
+    uint32_t count;             /* At least 1. A script without keys has a cell without a key. */
+    bool script;                /* A script has called the current command, */
+    bool resp2;                 /* and wants the reply in RESP2. */
+    enum dependency dependency; /* Of the current command, on each key that it uses. */
     struct charge charge;
     struct buf outbox; /* The messages to publish if the step succeeds; see pubsub/publish.h. */
     size_t saved_outbox_len;
@@ -35,6 +47,12 @@ static inline struct step_cell *step_cell_of(struct cell *cell)
 static inline struct step *step_of(struct cell *cell)
 {
     return step_cell_of(cell)->step;
+}
+
+static inline void step_cell_depend(struct step_cell *cell, enum dependency dependency)
+{
+    if (cell->dependency < dependency)
+        cell->dependency = dependency;
 }
 
 struct step_cell *step_find(const struct step *step, struct bytes key); /* NULL: the step lacks the key. */

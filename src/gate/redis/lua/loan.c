@@ -11,7 +11,7 @@ struct loan_header {
 
 /* The bytes of the value follow. */
 struct value_header {
-    uint64_t ttl_ms;
+    uint64_t ttl_ms, stored_until_ms;
     uint32_t len;
     uint8_t there, until;
     uint16_t same_ttl;
@@ -34,8 +34,8 @@ static bool put_value(struct buf *body, struct cell *cell)
     const struct cell_state *now = &cell->now;
     if (cell_encode(cell) != KV_OK)
         return false;
-    struct value_header header = {now->ttl_ms, (uint32_t)now->value.len, now->there, now->until,
-                                  now->same_ttl};
+    struct value_header header = {now->ttl_ms, cell->stored_until_ms, (uint32_t)now->value.len, now->there,
+                                  now->until,  now->same_ttl};
     return buf_append(body, bytes_of(&header, sizeof header)) == KV_OK &&
            buf_append(body, now->value) == KV_OK;
 }
@@ -59,6 +59,7 @@ static bool take_value(struct bytes *from, struct cell *cell)
         return false;
     cell->now.changed = true; /* The script may have created and deleted the key. */
     cell->now.ttl_ms = header.ttl_ms;
+    cell->stored_until_ms = header.stored_until_ms;
     cell->now.until = header.until;
     cell->now.same_ttl = header.same_ttl;
     return true;
@@ -106,7 +107,9 @@ bool loan_put_changes(struct buf *body, struct step *step)
 {
     for (uint32_t i = 0; i < step->count && step->cells[i].cell.key.data; i++) {
         struct step_cell *lent = &step->cells[i];
-        uint8_t report = lent->cell.now.changed ? CELL_CHANGED : lent->used ? CELL_USED : CELL_UNUSED;
+        uint8_t report = lent->cell.now.changed               ? CELL_CHANGED
+                         : lent->dependency != DEPENDS_UNUSED ? CELL_USED
+                                                              : CELL_UNUSED;
         if (buf_append(body, bytes_of(&report, sizeof report)) != KV_OK ||
             (report == CELL_CHANGED && !put_value(body, &lent->cell)))
             return false;
@@ -121,7 +124,8 @@ bool loan_take_changes(struct bytes changes, struct step *step)
         uint8_t report = CELL_UNUSED;
         if (lent->visible && !take_struct(&changes, &report, sizeof report))
             return false;
-        lent->used |= report != CELL_UNUSED;
+        if (report != CELL_UNUSED)
+            step_cell_depend(lent, DEPENDS_ON_VALUE);
         if (report == CELL_CHANGED && !take_value(&changes, &lent->cell))
             return false;
     }
@@ -132,5 +136,6 @@ void loan_abandon(struct step *step)
 {
     step_rollback(step);
     for (uint32_t i = 0; i < step->count; i++)
-        step->cells[i].used |= step->cells[i].visible;
+        if (step->cells[i].visible)
+            step_cell_depend(&step->cells[i], DEPENDS_ON_VALUE);
 }

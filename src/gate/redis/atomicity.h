@@ -1,0 +1,53 @@
+/* Decides whether a command on several keys is atomic or works key by key.
+ *
+ * MSET, DEL, MGET, their variants and a MULTI of repeatable writes have both forms. They fall back to the second form only
+ * if no transaction of theirs can have committed. Each fallback is counted and logged, unless --atomicity off asks for it. */
+#ifndef GATE_REDIS_ATOMICITY_H
+#define GATE_REDIS_ATOMICITY_H
+
+#include "base/buf.h"
+#include "base/log.h"
+
+struct command;
+
+enum command_form {
+    FORM_DEFAULT,
+    FORM_VALIDATED, /* The command reads its keys twice with strict gets, and compares the versions. */
+    FORM_KEY_BY_KEY,
+};
+
+enum fallback_reason {
+    FALLBACK_NONE,
+    FALLBACK_QUORUM,
+    FALLBACK_UNAVAILABLE,
+    FALLBACK_OVERLOADED,
+    FALLBACK_LIMIT,
+    FALLBACK_MERGEABLE,
+    FALLBACK_UPGRADE,
+    FALLBACK_REASONS,
+};
+
+struct fallbacks {
+    uint64_t counts[FALLBACK_REASONS];
+    struct log_limit logs[FALLBACK_REASONS];
+};
+
+enum atomicity_choice {
+    CHOICE_ATOMIC,
+    CHOICE_KEY_BY_KEY,
+    CHOICE_REFUSED, /* The command has been answered. */
+};
+
+/* Chooses the form before any request is sent. `obstacle` is what the caller knows to rule out a transaction. */
+enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle);
+
+/* Call it when the atomic form has failed with `status` and has certainly written nothing. If the command may do without
+ * atomicity, this runs it again key by key and returns true. */
+bool atomicity_fall_back(struct command *c, int status);
+
+/* Whether the connection has chosen to write without a majority of all replicas, by W or by local quorums. */
+bool atomicity_waives_majority(const struct command *c);
+
+int atomicity_write_metrics(const struct fallbacks *fallbacks, struct buf *out);
+
+#endif
