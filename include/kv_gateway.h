@@ -16,9 +16,10 @@ enum kv_gateway_flag {
     /* If a get or a KV_READ finds no value, `stamp` is the version of the tombstone or the expired value, or zero. */
     KV_ABSENT_VERSION = 1 << 16,
     /* A transaction without writes locks its keys and leaves them locked, so that the caller can compute new values while
-     * other writers wait. The nodes end a prelock like any abandoned lock, so its reads guarantee nothing by themselves. */
+     * other writers wait. `versions` has the id of each read's lock. The reads are validated only by the claim. */
     KV_TXN_PRELOCK = 1 << 17,
-    /* The transaction takes over this handle's prelock of its keys. It still needs a condition on each version. */
+    /* The transaction takes over all locks of a prelock of this handle. Each key has one condition, KV_TXN_VERSION with the
+     * id of its lock. The transaction is aborted if the nodes have removed a lock as abandoned. */
     KV_TXN_CLAIM = 1 << 18,
 };
 

@@ -117,14 +117,15 @@ void txn_result(struct txn *t, uint64_t now_hlc, struct kv_txn_result *out)
         return;
     for (uint32_t i = 0; i < t->read_count; i++)
         t->entries[i] = entry_of(&t->keys[t->reads[i]], now_hlc);
-    for (uint32_t i = 0; i < t->write_count; i++) {
-        struct stamp written = t->keys[t->writes[i]].written;
+    bool prelocks = t->role == TXN_PRELOCKS;
+    out->version_count = prelocks ? t->read_count : t->write_count;
+    for (uint32_t i = 0; i < out->version_count; i++) {
+        struct stamp written = prelocks ? t->keys[t->reads[i]].lock_id : t->keys[t->writes[i]].written;
         t->versions[i] = (struct kv_stamp){written.hlc, written.origin};
     }
     out->reads = t->entries;
     out->read_count = t->read_count;
     out->versions = t->versions;
-    out->version_count = t->write_count;
     out->acked = t->acked;
 }
 

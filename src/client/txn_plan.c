@@ -192,7 +192,7 @@ static int copy_keys(struct txn *t, const struct key_set *set)
     t->conditions = arena_alloc(&t->arena, (t->condition_count + 1) * sizeof *t->conditions);
     t->writes = arena_alloc(&t->arena, (t->write_count + t->read_count + 1) * sizeof *t->writes);
     t->entries = arena_alloc(&t->arena, (t->read_count + 1) * sizeof *t->entries);
-    t->versions = arena_alloc(&t->arena, (t->write_count + 1) * sizeof *t->versions);
+    t->versions = arena_alloc(&t->arena, (t->write_count + t->read_count + 1) * sizeof *t->versions);
     if (!t->keys || !t->conditions || !t->writes || !t->entries || !t->versions)
         return KV_E_NO_MEMORY;
     t->reads = t->writes + t->write_count;

@@ -315,7 +315,8 @@ static void take_lock(struct txn *t, struct txn_key *key)
         key->hold = TXN_LOCKED;
         key->lock_id = a->lock.id;
         see(key, !key->omits_value);
-        (void)txn_conditions_hold(t, key);
+        if (t->role != TXN_CLAIMS) /* The node has compared the id of the lock. */
+            (void)txn_conditions_hold(t, key);
     } else if (a->status == KV_E_CONDITION) {
         condition_failed(t, key);
     } else if (a->status != KV_E_BUSY || key->verb != TXN_STEP_TRY_LOCK) {

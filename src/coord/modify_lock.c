@@ -20,7 +20,16 @@ static bool is_repetition(const struct lock_request *request, const struct lock 
 static bool yields_to(const struct lock *lock, const struct lock_request *request)
 {
     return lock->state == LOCK_HELD && (lock->txn.hlc & LOCK_TXN_PRELOCKS) &&
-           lock->txn.origin == request->txn.origin && lock->txn.hlc != request->txn.hlc;
+           lock->txn.origin == request->txn.origin &&
+           (lock->txn.hlc & ~LOCK_TXN_PRELOCKS) < (request->txn.hlc & ~LOCK_TXN_PRELOCKS);
+}
+
+static bool is_claim(const struct modify *c, const struct modify_base *base)
+{
+    const struct lock *lock = &base->lock;
+    return c->update.condition == UPDATE_IF_STAMP && modify_has_lock(base, c->update.stamp) &&
+           stamp_cmp(lock->primary_id, c->lock.id) == 0 &&
+           (yields_to(lock, &c->lock) || stamp_cmp(lock->txn, c->lock.txn) == 0);
 }
 
 bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
@@ -31,7 +40,8 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
     if (c->update.what == UPDATE_PUT)
         return !modify_includes_put(base, c->row.stamp);
     if (c->update.what == UPDATE_LOCK)
-        return !is_repetition(&c->lock, &base->lock) && !yields_to(&base->lock, &c->lock);
+        return !is_repetition(&c->lock, &base->lock) && !yields_to(&base->lock, &c->lock) &&
+               !is_claim(c, base);
     return !update_ends_lock(c->update.what);
 }
 
@@ -43,6 +53,29 @@ static void unlock(struct modify_base *base)
     base->lock = (struct lock){0};
     base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
     base->rewrites = true;
+}
+
+static void set_intent(const struct modify *c, struct modify_base *base)
+{
+    base->lock.intent = c->lock.intent;
+    if (c->lock.intent == LOCK_INTENT_PUT) {
+        base->lock.compressed = c->row.flags & ROW_LZ4;
+        base->lock.raw_size = c->row.raw_size;
+        base->lock.expires_hlc = modify_expiry(base, c);
+        base->lock.value = blob_bytes(c->row.payload);
+    }
+    base->rewrites = true;
+}
+
+/* The lock keeps its id and its time, so a put that has arrived beside it stays behind the transaction. */
+static int claim(struct modify *c, struct modify_base *base)
+{
+    if (yields_to(&base->lock, &c->lock)) {
+        base->lock.txn = c->lock.txn;
+        set_intent(c, base);
+    }
+    c->reply = (struct lock_reply){base->lock.state, base->lock.id};
+    return KV_OK;
 }
 
 static int acquire(struct modify *c, struct modify_base *base)
@@ -63,15 +96,8 @@ static int acquire(struct modify *c, struct modify_base *base)
             .acquired_hlc = base->hlc,
             .primary = c->lock.primary,
             .primary_id = c->lock.id,
-            .intent = c->lock.intent,
         };
-        if (c->lock.intent == LOCK_INTENT_PUT) {
-            base->lock.compressed = c->row.flags & ROW_LZ4;
-            base->lock.raw_size = c->row.raw_size;
-            base->lock.expires_hlc = modify_expiry(base, c);
-            base->lock.value = blob_bytes(c->row.payload);
-        }
-        base->rewrites = true;
+        set_intent(c, base);
     }
     c->reply = (struct lock_reply){base->lock.state, base->lock.id};
     return KV_OK;
@@ -172,7 +198,7 @@ int modify_lock_verb(struct modify *c, struct modify_base *base)
 {
     c->reply = (struct lock_reply){.state = LOCK_NONE};
     switch ((enum update_what)c->update.what) {
-    case UPDATE_LOCK: return acquire(c, base);
+    case UPDATE_LOCK: return is_claim(c, base) ? claim(c, base) : acquire(c, base);
     case UPDATE_COMMIT: return commit(c, base);
     case UPDATE_ABORT: return abort_unless_committed(c, base);
     case UPDATE_RELEASE: return release(c, base);

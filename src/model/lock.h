@@ -168,8 +168,9 @@ struct lock_request {
     bool applies;
 };
 
-/* This bit in `txn.hlc` marks a prelock: a read lock that is never committed. It only holds off other clients, and yields
- * to any LOCK, or RELEASE without an id, of another transaction of its own client. */
+/* This bit in `txn.hlc` marks a prelock: a read lock whose client has yet to compute its write. A later transaction of that
+ * client claims the lock with a LOCK whose UPDATE_IF_STAMP names the lock's id. Any other LOCK of such a transaction, and its
+ * RELEASE without an id, removes the prelock. */
 #define LOCK_TXN_PRELOCKS (UINT64_C(1) << 62)
 
 /* Whether the fields suit the verb. `key` and `row` are those of the request. */

@@ -273,7 +273,6 @@ static void add_copies(const struct node *n, struct table *t)
 {
     struct msg_status s = {0};
     uint32_t least = 0;
-    s.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
     count_copies(n, &s);
     while (least + 1 < s.copy_count && s.copies[least] == 0)
         least++;

@@ -199,11 +199,13 @@ def hot_key(ports):
     """The script takes many times longer than an INCR, so it never wins a compare-and-set."""
     slow = "for _ = 1, 2000000 do end redis.call('INCR', KEYS[1]) return redis.call('INCRBY', KEYS[#KEYS], 0) * 0"
     client = Client(ports[0])
+    deadline = client.all("SET h1 0 EX 5000", "PEXPIRETIME h1")[1]
     written, counted = together(
         [lambda: [client.eval(slow, keys) for keys in (["h1"], ["h1", "h2"])]],
         [lambda rival=Client(ports[1]): rival("INCR h1") for _ in range(3)])
     equals("slow scripts commit on a hot key, and lose no increment",
            ([[0, 0]], str(len(counted) + 2)), (written, client("GET h1")))
+    equals("the key keeps its expiry time", deadline, client("PEXPIRETIME h1"))
 
 
 def selects(client):

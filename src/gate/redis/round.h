@@ -21,6 +21,7 @@ struct round_key {
     uint64_t stable_ms;    /* The time until the value or one of its fields expires; 0: never. */
     kv_result_fn own_done; /* Reports a transaction's write to redis_own.c; usually NULL. */
     void *own_arg;
+    struct kv_stamp prelock; /* The id of the lock, if the source is ROUND_PRELOCKED. */
 };
 
 /* The first error among the reads that are in flight. */

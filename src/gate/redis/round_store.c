@@ -166,6 +166,8 @@ static void begin_with_entries(struct round *round, const struct kv_txn_result *
                                  .value_len = entry->value_len,
                                  .stamp = entry->stamp,
                                  .ttl_ms = entry->expires_ms};
+        if (source == ROUND_PRELOCKED)
+            round->keys[i].prelock = r->versions[i];
         if (!fill_from_read(round, i, read)) {
             round_fail(round, KV_E_OVERLOADED, false, ROUND_NO_MEMORY);
             return;
@@ -348,9 +350,12 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
         round_fail(round, r->status, r->outcome == KV_TXN_UNKNOWN, r->message);
 }
 
-static struct kv_txn_condition condition_of(const struct step_cell *cell)
+static struct kv_txn_condition condition_of(const struct round *round, uint32_t i)
 {
+    const struct step_cell *cell = &round->step.cells[i];
     struct kv_key key = {cell->cell.key.data, cell->cell.key.len};
+    if (round->source == ROUND_PRELOCKED)
+        return (struct kv_txn_condition){.key = key, .test = KV_TXN_VERSION, .stamp = round->keys[i].prelock};
     if (cell->stamp.hlc && cell->dependency <= DEPENDS_ON_PRESENCE)
         return (struct kv_txn_condition){.key = key, .test = KV_TXN_PRESENT};
     if (cell->stamp.hlc)
@@ -361,7 +366,7 @@ static struct kv_txn_condition condition_of(const struct step_cell *cell)
                                      .stamp = cell->absent_stamp};
 }
 
-static bool write_of(struct cell *cell, struct kv_txn_write *out)
+static bool write_of(const struct round *round, struct cell *cell, struct kv_txn_write *out)
 {
     struct kv_update u;
     *out = (struct kv_txn_write){.key = {cell->key.data, cell->key.len}, .remove = !cell->now.there};
@@ -371,6 +376,11 @@ static bool write_of(struct cell *cell, struct kv_txn_write *out)
     out->value = u.value;
     out->value_len = u.value_len;
     out->ttl_ms = u.ttl_ms;
+    /* The node would keep the TTL of a put that has arrived beside the prelock. */
+    if (round->source == ROUND_PRELOCKED && u.ttl_ms == KV_TTL_KEEP) {
+        out->ttl_ms = cell->stored_until_ms;
+        out->until = true;
+    }
     return rc == KV_OK;
 }
 
@@ -385,10 +395,10 @@ static void write_transaction(struct round *round)
     for (uint32_t i = 0; i < step->count; i++) {
         struct step_cell *cell = &step->cells[i];
         bool overwritten = cell->cell.now.changed && cell->dependency == DEPENDS_ON_NOTHING;
-        if ((cell->dependency != DEPENDS_UNUSED || round->source == ROUND_PRELOCKED) && !overwritten)
-            conditions[txn.condition_count++] = condition_of(cell);
+        if (round->source == ROUND_PRELOCKED || (cell->dependency != DEPENDS_UNUSED && !overwritten))
+            conditions[txn.condition_count++] = condition_of(round, i);
         if (cell->cell.now.changed) {
-            encoded &= write_of(&cell->cell, &writes[txn.write_count]);
+            encoded &= write_of(round, &cell->cell, &writes[txn.write_count]);
             bytes += writes[txn.write_count++].value_len;
         }
     }
