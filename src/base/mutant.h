@@ -129,12 +129,29 @@
     X(txn_resolver_applies_unrecorded, "a node applies a lock that the commit record does not list") \
     X(txn_read_unvalidated, "a read that takes locks does not check that it kept them")
 
+/* Bugs in the ordering of puts, which `--workload ordering` finds. */
+#define MUTANT_ORDER_TABLE(X)                                                             \
+    X(order_ignores_newer, "a put is in order below a version that the replica holds")    \
+    X(order_ignores_promise, "a put is in order below a promise and under a reservation") \
+    X(order_ignores_lock, "a put is in order beside a lock")                              \
+    X(order_unreserved, "a put preempts a round")                                         \
+    X(order_put_replaces_lock, "a put replaces a lock or a ballot")                       \
+    X(order_abort_discards_put, "a round that changes nothing discards an older put")     \
+    X(order_release_discards_put, "a release overwrites the put beside its lock")         \
+    X(order_put_applied_twice, "a round does not record the put that it absorbs")         \
+    X(order_unknown_applied, "a put that may have been chosen is applied again")          \
+    X(order_read_ignores_verdict, "a strict read returns a put that was rejected")        \
+    X(order_counts_fallbacks, "a put that needed fallback nodes counts as ordered")       \
+    X(order_delete_leaves_nothing, "a delete of an absent key writes no tombstone")       \
+    X(order_puts_overtake, "a client sends a put before its previous put of the key has ended")
+
 #ifdef MUTANTS
 enum mutant {
     MUTANT_none,
 #define MUTANT_ENUM(name, text) MUTANT_##name,
     MUTANT_TABLE(MUTANT_ENUM) MUTANT_HUB_TABLE(MUTANT_ENUM) MUTANT_CAUSAL_TABLE(MUTANT_ENUM)
         MUTANT_SESSION_TABLE(MUTANT_ENUM) MUTANT_DATACENTER_TABLE(MUTANT_ENUM) MUTANT_TXN_TABLE(MUTANT_ENUM)
+            MUTANT_ORDER_TABLE(MUTANT_ENUM)
 #undef MUTANT_ENUM
 };
 extern enum mutant mutant_awake;

@@ -169,6 +169,8 @@ static void on_response(struct client *c, uint64_t now_us, struct client_request
     client_clock_receive(&c->clock, m->row.stamp.hlc);
     if (may_lack(r, m)) {
         r->doubted++;
+        if (stamp_cmp(m->dead_stamp, r->deleted) > 0)
+            r->deleted = m->dead_stamp;
         client_request_go(c, now_us, r);
         return;
     }
@@ -181,6 +183,14 @@ void client_answer_take(struct client *c, uint64_t now_us, struct client_request
 {
     struct client_node *p = t->node;
     detour_end(r);
+    struct msg_response absence;
+    if (m->status == KV_OK &&
+        stamp_cmp(m->row.stamp, r->deleted) < 0) { /* This node has missed the delete. */
+        absence = *m;
+        absence.status = KV_E_NOT_FOUND;
+        absence.row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = r->deleted};
+        m = &absence;
+    }
     if (r->put_stage == PUT_CONFIRMING) {
         client_put_confirmed(c, now_us, r, m);
         return;

@@ -1,7 +1,7 @@
 /* See detour.h. */
 #include "client/state.h"
 
-#define DETOUR_US UINT64_C(500000)
+#define DETOUR_US UINT64_C(1200000) /* A node needs about a second to find that a replica is down. */
 
 struct detour {
     struct try attempt;

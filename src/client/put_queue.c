@@ -53,7 +53,8 @@ static bool can_carry(const struct client *c, const struct client_request *later
     const struct client_node *p = client_any_ready(c);
     return p && later->row.raw_size <= p->value_max_bytes && client_clock_known(&c->clock) &&
            later->flags == r->flags && later->w == r->w && later->timeout_us == r->timeout_us &&
-           !later->via && !r->via && !r->waiter && !(r->flags & KV_EXPLAIN);
+           later->via_node == r->via_node && later->via == r->via && (!r->via || r->via_node) && !r->waiter &&
+           !(r->flags & KV_EXPLAIN);
 }
 
 static void promote(struct client *c, uint64_t now_us, struct list *waiting)

@@ -36,6 +36,12 @@ static enum fitness fitness(const struct client_node *p, uint64_t now_us)
     return FIT_FAILED;
 }
 
+static bool is_alive(const struct client_node *p, uint64_t now_us)
+{
+    enum fitness fit = fitness(p, now_us);
+    return fit <= FIT_NEW || (fit == FIT_POOR && now_us < client_node_down_us(p));
+}
+
 bool client_route_tried(const struct client_request *r, const struct client_node *p)
 {
     for (uint32_t i = 0; i < r->tried_count; i++)
@@ -119,12 +125,12 @@ bool client_route_reaches_majority(struct client *c, uint64_t now_us, const stru
     uint32_t count = ring ? ring_homes(ring, ring_partition(ring, key_token(blob_bytes(r->key))), ids) : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct client_node *p = map_get(&c->members, ids[i]);
-        if (!p || fitness(p, now_us) > FIT_NEW || (stays_local(c, r) && client_node_is_remote(c, p)))
+        if (!p || !is_alive(p, now_us) || (stays_local(c, r) && client_node_is_remote(c, p)))
             continue;
         reachable++;
         untried += !client_route_tried(r, p);
     }
-    return untried && reachable >= majority_of(count);
+    return (untried || client_request_tried(r)) && reachable >= majority_of(count);
 }
 
 /* The better of two homes drawn at random from those that can be asked. */
@@ -157,8 +163,7 @@ static struct client_node *first_alive(const struct choice *choice, uint64_t now
 {
     for (uint32_t i = 0; i < choice->count; i++) {
         struct client_node *p = choice->nodes[i];
-        enum fitness fit = fitness(p, now_us);
-        if (fit <= FIT_NEW || (fit == FIT_POOR && now_us < client_node_down_us(p)))
+        if (is_alive(p, now_us))
             return p;
     }
     return NULL;

@@ -232,6 +232,7 @@ struct client_request {
     struct put_queue queue;
     struct detour *detour; /* In the arena, or NULL. */
     uint8_t doubted;       /* nodes that found no row, which proved nothing */
+    struct stamp deleted;  /* The newest tombstone that those nodes found. */
     struct refusal refusal;
     const char
         *counted;     /* how many nodes the last coordinator found, and which, in the arena; NULL: unsaid */
@@ -439,7 +440,7 @@ bool client_route_excludes(const struct client *c, const struct client_request *
 /* Whether a node that the request may use has been connected before, or is being dialled for the first time. */
 bool client_route_ever_ready(const struct client *c, const struct client_request *r);
 bool client_route_connecting(const struct client *c, const struct client_request *r);
-/* Whether a majority of the key's replicas seems reachable, and one of them has not been tried. */
+/* Whether a majority of the key's replicas seems reachable, and one of them may still answer. */
 bool client_route_reaches_majority(struct client *c, uint64_t now_us, const struct client_request *r);
 bool client_needs_hub(const struct client *c, const struct client_request *r);
 bool client_route_tried(const struct client_request *r, const struct client_node *p);

@@ -13,14 +13,6 @@ use_release "the feature gate" "$RELEASE" kvd kvcli
 add_one() { kvbench --workload counter --records 1 --key-prefix '' --clients 1 --ops 1 "$@"; }
 support_is() { [ "$(stat_of "$1" causal_support)" = "$2" ]; }
 
-# restart_with BIN NODE
-restart_with() {
-    must cluster stop "$2"
-    sed -i "s|^BIN=.*|BIN=$(printf %q "$1")|" "$DIR/cluster.conf"
-    must cluster start "$2"
-    sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
-}
-
 up gate --nodes 3
 soon "a new cluster supports the keys" 30 support_is 1 2
 

@@ -23,3 +23,11 @@ use_release() {
     # shellcheck disable=SC2034 # The test reads it.
     OLD=$tree/build/release
 }
+
+# restart_with BIN NODE
+restart_with() {
+    must cluster stop "$2"
+    sed -i "s|^BIN=.*|BIN=$(printf %q "$1")|" "$DIR/cluster.conf"
+    must cluster start "$2"
+    sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
+}

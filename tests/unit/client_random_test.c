@@ -19,6 +19,8 @@
 
 struct request {
     bool put;
+    uint32_t key;
+    uint32_t ahead; /* The puts of the key that were pending when this put was issued. */
     struct outcome outcome;
 };
 
@@ -58,10 +60,23 @@ static bool applied(const struct world *w, uint64_t hlc)
     return false;
 }
 
-static void check_put(const struct world *w, const struct outcome *o)
+/* A put that waited for its turn may be acknowledged together with a later put of the key. */
+static bool is_superseded(const struct world *w, const struct request *requests, uint32_t i)
 {
+    for (uint32_t k = i + 1; requests[i].ahead && k < REQUESTS; k++) {
+        const struct request *later = &requests[k];
+        if (later->put && later->key == requests[i].key && later->ahead > 1 &&
+            later->outcome.stamp.hlc > requests[i].outcome.stamp.hlc && applied(w, later->outcome.stamp.hlc))
+            return true;
+    }
+    return false;
+}
+
+static void check_put(const struct world *w, const struct request *requests, uint32_t i)
+{
+    const struct outcome *o = &requests[i].outcome;
     if (o->status == KV_OK)
-        assert_true(applied(w, o->stamp.hlc));
+        assert_true(applied(w, o->stamp.hlc) || is_superseded(w, requests, i));
     else if (!o->unknown && o->stamp.hlc)
         assert_false(applied(w, o->stamp.hlc));
     assert_true(o->status != KV_E_TIMEOUT || o->unknown);
@@ -74,10 +89,10 @@ static void check_all(const struct world *w, const struct request *requests)
     for (uint32_t i = 0; i < REQUESTS; i++) {
         const struct outcome *o = &requests[i].outcome;
         assert_true(o->over);
-        assert_true(o->us <= TIMEOUT_MS * MS + LATE_MAX_US);
+        assert_true(o->us <= (1 + requests[i].ahead) * TIMEOUT_MS * MS + LATE_MAX_US);
         if (!requests[i].put)
             continue;
-        check_put(w, o);
+        check_put(w, requests, i);
         for (uint32_t k = 0; k < i; k++)
             if (requests[k].put && o->stamp.hlc)
                 assert_true(requests[k].outcome.stamp.hlc != o->stamp.hlc);
@@ -94,13 +109,17 @@ static void run_seed(uint64_t seed, uint64_t *ok)
     world_init(&w, 5, 1 + (uint32_t)prng_below(&prng, 5), NULL);
     for (uint32_t i = 0; i < REQUESTS; i++) {
         char key[16];
-        snprintf(key, sizeof key, "key%u", (unsigned)prng_below(&prng, 10));
+        requests[i].key = (uint32_t)prng_below(&prng, 10);
+        snprintf(key, sizeof key, "key%u", requests[i].key);
         char via[4];
         snprintf(via, sizeof via, "n%u", 1 + (unsigned)prng_below(&prng, 5));
         struct kv_request q = {.timeout_ms = TIMEOUT_MS,
                                .flags = prng_below(&prng, 3) ? 0 : KV_STRICT,
                                .via = prng_below(&prng, 10) ? NULL : via};
         requests[i].put = prng_below(&prng, 2);
+        for (uint32_t k = 0; requests[i].put && k < i; k++)
+            requests[i].ahead +=
+                requests[k].put && requests[k].key == requests[i].key && !requests[k].outcome.over;
         int rc = requests[i].put ? world_put(&w, key, "value", &q, &requests[i].outcome)
                                  : world_get(&w, key, &q, &requests[i].outcome);
         assert_int_equal(rc, KV_OK);

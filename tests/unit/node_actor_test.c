@@ -406,7 +406,7 @@ static void an_old_member_closes_the_gate_until_the_first_use_keeps_it_out(void 
     member(&g.b, 3);
     collect(&g);
     assert_int_equal(run(&g, addition(&g, 1)), KV_OK);
-    assert_int_equal(g.b.node->support.stored, SUPPORT_IN_USE);
+    assert_int_equal(g.b.node->support.stored[FEATURES_MERGEABLE], SUPPORT_IN_USE);
     assert_int_equal(hello_of_old_release(&g, 3)->refused.status, KV_E_VERSION);
     end(&g);
 }

@@ -26,13 +26,13 @@ static void write_row(struct bench *b, struct endpoint from, struct row owned, i
         written(b, id_make(ID_LOCK_SWEEP, 0), status);
 }
 
-/* Advances the time to the sweep's next lookup, and answers that the store has a row with this ballot. */
-static void look_up(struct bench *b, uint64_t ballot_hlc)
+/* Advances the time to the sweep's next lookup, and answers that the store has a locked row, or another one. */
+static void look_up(struct bench *b, bool locked)
 {
     tick_at(b, lock_sweep_deadline_us(b->node));
     const struct effect *e = sweep_effect(b, EF_STORE_HAS);
     assert_int_equal(e->has.count, 1);
-    const struct store_has has = {.row = {ballot_hlc, 1}};
+    const struct store_has has = {.row = {NOW_HLC, 1}, .locked = locked};
     step(b, &(struct event){.type = EV_STORE_HAS, .has = {.op = e->op, .count = 1, .keys = &has}});
 }
 
@@ -65,7 +65,7 @@ static void an_old_lock_is_swept_in_the_order_of_the_replicas(void **state)
     assert_int_equal(lock_sweep_deadline_us(b.node) - b.now.mono_us,
                      LOCK_SWEEP_AFTER_US + rank * LOCK_SWEEP_STAGGER_US);
     for (uint64_t attempt = 1; attempt <= 2; attempt++) {
-        look_up(&b, NOW_HLC);
+        look_up(&b, true);
         assert_int_equal(b.node->lock_sweep.swept, attempt);
         assert_true(lock_sweep_census(b.node).oldest_age_ms >= attempt * LOCK_SWEEP_AFTER_US / 1000);
     }
@@ -85,7 +85,7 @@ static void a_streamed_lock_counts_only_if_the_store_keeps_it(void **state)
         blob_unref(pack);
         row_release(&entry.row);
         assert_int_equal(lock_sweep_census(b.node).oldest_age_ms, 0);
-        look_up(&b, old_hlc + superseded);
+        look_up(&b, !superseded);
         assert_int_equal(lock_sweep_census(b.node).count, !superseded);
         assert_int_equal(b.node->lock_sweep.swept, !superseded);
         bench_destroy(&b);

@@ -36,7 +36,7 @@ static void transactions_need_every_member_to_be_upgraded(void **state)
         m.request.lock.txn = (struct stamp){1, 1};
         assert_int_equal(refused_with(&b, at, m), KV_E_UNSUPPORTED);
     }
-    assert_int_equal(b.node->support.level, SUPPORT_OWN);
+    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_OWN);
     bench_destroy(&b);
 }
 
@@ -56,7 +56,7 @@ static void requests_are_checked(void **state)
     m.request.r = 4;
     assert_int_equal(refused_with(&b, at, m), KV_E_INVALID);
     m = get_of(&b, "k");
-    m.request.flags = 1 << 6;
+    m.request.flags = 1 << 5;
     assert_int_equal(refused_with(&b, at, m), KV_E_INVALID);
     m = get_of(&b, "k");
     m.request.op = 9;

@@ -134,7 +134,7 @@ static void watchers_receive_the_visible_row_and_the_ballot(void **state)
     assert_true(p.row.flags == 0 && p.row.stamp.hlc == VERSION && bytes_eq(p.payload, bytes_str("old")));
     p = notification_of(&b, peer, locked_row(NULL, 0, NOW_HLC));
     assert_true(p.row.flags == ROW_TOMBSTONE && p.row.stamp.hlc < VERSION);
-    assert_int_equal(b.node->support.level, SUPPORT_IN_USE);
+    assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
     bench_destroy(&b);
 }
 

@@ -99,7 +99,8 @@ static void test_payload_is_not_copied(void **state)
 /* Several frames behind each other in one buffer, as a connection's turn writes them. */
 static void test_frames_append(void **state)
 {
-    struct message a = {.type = MSG_WRITE_ACK, .write_ack = {KV_OK, 7}}, b = {.type = MSG_STATUS_GET}, out;
+    struct message a = {.type = MSG_WRITE_ACK, .write_ack = {.sequence = 7}}, b = {.type = MSG_STATUS_GET},
+                   out;
     struct wire_frame f;
     buf_clear(&frame);
     assert_int_equal(wire_encode(&a, &frame, &f), KV_OK);

@@ -43,4 +43,11 @@ static inline struct row unlocked_row(const char *value, uint64_t version_hlc, u
     return wrap_row(visible_row(value, version_hlc), NULL, ballot_hlc);
 }
 
+/* The row as a round of an upgraded cluster writes it. */
+static inline struct row guarded_row(struct row owned)
+{
+    owned.flags |= ROW_ROUND_FLAGS;
+    return owned;
+}
+
 #endif

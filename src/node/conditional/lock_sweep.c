@@ -14,6 +14,7 @@ struct stored_lock {
     uint32_t batch_index;
     struct stamp stamp; /* The ballot of the row. */
     uint64_t acquired_hlc;
+    bool guarded;     /* No put replaces the row. */
     bool unconfirmed; /* The row was old when it arrived, so the store may well have a newer one. */
     size_t key_len;
     uint8_t key[];
@@ -123,7 +124,9 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
 {
     struct lock_sweep *sweep = &n->lock_sweep;
     struct stored_lock *lock = sweep->count ? find(sweep, key) : NULL;
-    struct stamp ballot = row_ballot((struct row_view){*row, payload});
+    struct stamp ballot = row_is_guarded(row) || (lock && lock->guarded)
+                              ? row_ballot((struct row_view){*row, payload})
+                              : row->stamp;
     if (lock && stamp_cmp(ballot, lock->stamp) <= 0)
         return;
     if (!row_is_locked(row)) {
@@ -142,6 +145,7 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
     struct wrapped wrapped;
     bool decoded = payload.len && wrapped_decode(row, payload, &wrapped) == KV_OK;
     lock->stamp = ballot;
+    lock->guarded = row_is_guarded(row);
     lock->acquired_hlc = decoded ? wrapped.lock.acquired_hlc : row->stamp.hlc;
     lock->unconfirmed = decoded && hlc_is_older(row->stamp.hlc, hlc_now(n), LOCK_SWEEP_AFTER_US / 1000);
     schedule(n, lock);

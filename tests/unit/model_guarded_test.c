@@ -1,0 +1,98 @@
+/* The merge law of guarded rows, and the counting of verdicts. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "model/guarded.h"
+#include "model/verdict.h"
+#include "unit/wrapped.h"
+
+static struct row merge_of(const struct row *a, const struct row *b)
+{
+    struct row merged = row_ref(a);
+    assert_int_equal(row_merge(&merged, b, NULL), KV_OK);
+    assert_int_equal(row_check(&merged, VALUE_MAX_BYTES), KV_OK);
+    return merged;
+}
+
+static void expect_merge(struct row a, struct row b, uint64_t version, uint64_t ballot, bool locked)
+{
+    struct row merged = merge_of(&a, &b);
+    assert_int_equal(row_visible_stamp(&merged).hlc, version);
+    assert_int_equal(row_ballot(row_view_of(&merged)).hlc, ballot);
+    assert_int_equal(row_is_locked(&merged), locked);
+    row_release(&merged);
+    row_release(&a);
+    row_release(&b);
+}
+
+static void a_put_keeps_the_lock_and_the_ballot(void **state)
+{
+    expect_merge(guarded_row(locked_row("old", 5, 10)), visible_row("put", 20), 20, 10, true);
+    expect_merge(guarded_row(visible_row("sum", 10)), visible_row("put", 20), 20, 10, false);
+}
+
+static void an_abort_keeps_an_older_put_but_not_an_undecided_round(void **state)
+{
+    expect_merge(guarded_row(unlocked_row("old", 5, 10)), visible_row("put", 7), 7, 10, false);
+    expect_merge(guarded_row(unlocked_row("old", 5, 10)), guarded_row(visible_row("sum", 7)), 5, 10, false);
+}
+
+static void rows_of_older_releases_merge_by_stamp(void **state)
+{
+    expect_merge(locked_row("old", 5, 10), visible_row("put", 20), 20, 0, false);
+}
+
+static void the_order_of_arrival_does_not_matter(void **state)
+{
+    struct row rows[] = {visible_row("old", 5),
+                         visible_row("a", 7),
+                         guarded_row(locked_row("old", 5, 10)),
+                         visible_row("b", 11),
+                         guarded_row(unlocked_row("old", 5, 12)),
+                         guarded_row(unlocked_row("b", 11, 14)),
+                         guarded_row(visible_row("sum", 16)),
+                         visible_row("c", 20)};
+    const size_t count = sizeof rows / sizeof *rows;
+    for (size_t i = 0; i < count * count * count; i++) {
+        const struct row *a = &rows[i % count], *b = &rows[i / count % count], *c = &rows[i / count / count];
+        struct row ab = merge_of(a, b), cb = merge_of(c, b), left = merge_of(&ab, c),
+                   right = merge_of(&cb, a);
+        assert_int_equal(stamp_cmp(left.stamp, right.stamp), 0);
+        assert_true(bytes_eq(blob_bytes(left.payload), blob_bytes(right.payload)));
+        row_release(&ab);
+        row_release(&cb);
+        row_release(&left);
+        row_release(&right);
+    }
+    for (size_t i = 0; i < count; i++)
+        row_release(&rows[i]);
+}
+
+static void a_missing_verdict_can_leave_the_outcome_open(void **state)
+{
+    struct verdict_count split = {.judged = 2, .in_order = 1, .rejected = 1};
+    assert_true(verdict_is_open(split, 3, 1));
+    assert_false(verdict_is_open(split, 3, 0));
+    assert_int_equal(verdict_of_quorum(split, 3), PUT_UNKNOWN);
+    assert_int_equal(verdict_of_quorum(split, 4), PUT_UNJUDGED);
+    verdict_count_add(&split, PUT_IN_ORDER);
+    assert_int_equal(verdict_of_quorum(split, 3), PUT_IN_ORDER);
+    verdict_count_add(&split, PUT_REJECTED);
+    assert_int_equal(verdict_of_quorum(split, 4), PUT_REJECTED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_put_keeps_the_lock_and_the_ballot),
+        cmocka_unit_test(an_abort_keeps_an_older_put_but_not_an_undecided_round),
+        cmocka_unit_test(rows_of_older_releases_merge_by_stamp),
+        cmocka_unit_test(the_order_of_arrival_does_not_matter),
+        cmocka_unit_test(a_missing_verdict_can_leave_the_outcome_open),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,98 @@
+/* A replica's verdicts on the puts that it is offered. */
+#include "node_support.h"
+
+#include "unit/wrapped.h"
+
+#define SOON_HLC (hlc_from_ms(WALL_MS + HLC_RESERVE_MS) + 10)
+#define TOKEN    key_token(bytes_str("k"))
+
+static void begin(struct bench *b)
+{
+    bench_member(b, 3);
+    b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
+}
+
+/* Offers a put to a replica whose store holds `stored`. The write completes before the read. */
+static enum put_verdict offer(struct bench *b, uint64_t hlc, struct row stored)
+{
+    struct endpoint from = client(b);
+    struct message m = write_of(b, "k", "v");
+    m.write.row.stamp = (struct stamp){hlc, 1};
+    m.write.offer = true;
+    say(b, from, &m);
+    uint64_t op = effect(b, EF_STORE_READ)->op;
+    written(b, op, KV_OK);
+    assert_null(sent(b, MSG_WRITE_ACK));
+    step(b, &(struct event){.type = EV_STORE_READ, .read = {.op = op, .row = stored}});
+    row_release(&stored);
+    assert_int_equal(sent(b, MSG_WRITE_ACK)->write_ack.status, KV_OK);
+    return sent(b, MSG_WRITE_ACK)->write_ack.verdict;
+}
+
+static void a_newer_row_or_a_lock_rejects_a_put(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("old", 5)), PUT_IN_ORDER);
+    assert_int_equal(offer(&b, SOON_HLC + 1, visible_row("new", SOON_HLC + 2)), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 3, guarded_row(unlocked_row("old", 5, SOON_HLC + 4))),
+                     PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 5, guarded_row(locked_row("old", 5, 10))), PUT_REJECTED);
+    bench_destroy(&b);
+}
+
+static void the_first_verdict_stands(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    assert_int_equal(offer(&b, SOON_HLC + 1, row_absent()), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("v", SOON_HLC + 1)), PUT_IN_ORDER);
+    reservation_end(b.node, TOKEN, (struct stamp){10, 1});
+    struct row rejected = visible_row("v", SOON_HLC + 1);
+    assert_true(verdicts_reject_read(b.node, TOKEN, &rejected));
+    assert_int_equal(offer(&b, SOON_HLC + 1, rejected), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 2, row_absent()), PUT_IN_ORDER);
+    bench_destroy(&b);
+}
+
+static void a_rival_cannot_end_a_reservation(void **state)
+{
+    struct bench b;
+    const struct stamp rival = {11, UINT64_C(1) << 60};
+    begin(&b);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    reservation_begin(b.node, TOKEN, rival);
+    reservation_end(b.node, TOKEN, rival);
+    assert_true(reservation_allows_streak(b.node, TOKEN));
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_REJECTED);
+    assert_false(reservation_allows_streak(b.node, TOKEN));
+    tick_at(&b, b.now.mono_us + RESERVATION_US);
+    assert_false(reservation_meets_put(b.node, TOKEN));
+    bench_destroy(&b);
+}
+
+static void a_forgotten_verdict_is_unknown(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    for (uint64_t i = 1; i <= UINT64_C(2) * RECENT_MAX; i++) {
+        assert_true(recent_has(&b.node->verdicts.in_order, TOKEN, (struct stamp){SOON_HLC, 1}));
+        recent_add(&b.node->verdicts.in_order, i, (struct stamp){SOON_HLC + i, 1});
+    }
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("new", SOON_HLC + 1)), PUT_UNKNOWN);
+    bench_destroy(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_newer_row_or_a_lock_rejects_a_put),
+        cmocka_unit_test(the_first_verdict_stands),
+        cmocka_unit_test(a_rival_cannot_end_a_reservation),
+        cmocka_unit_test(a_forgotten_verdict_is_unknown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
