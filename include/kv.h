@@ -298,8 +298,7 @@ struct kv_result {
     const struct kv_trace *trace;
     bool from_homes; /* get: a connected replica of the key answered, so a cache may keep it (kv_follow.h) */
     uint8_t kind;    /* Since 0.4.0. The enum kv_kind (kv_causal.h) of the key that a get has found. */
-    /* Since 0.5.0. A put or delete has succeeded, but no majority of the key's replicas has ordered it. It is merged by
-     * timestamp (docs/guarantees.md). */
+    /* Since 0.5.0. No majority has ordered this put or delete, so it is merged by timestamp (docs/guarantees.md). */
     bool unordered;
 };
 
