@@ -23,6 +23,12 @@ for i in 1 3; do
     soon_exits "a conditional write through n$i works" 0 '^11$' kvcli --via "n$i" add "count$i" 1
     soon_exits "the old node stores its row" 0 '^11$' old --via n3 get --local "count$i"
 done
+if command -v redis-cli >/dev/null; then
+    mset_falls_back() {
+        [ "$(redis-cli -p "$(redis_port 1)" mset a 1 b 2)" = OK ] && grep -q 'not_atomic .*reason=upgrade' "$DIR/n1/gate.log"
+    }
+    soon "the gateway runs MSET key by key" 30 mset_falls_back
+fi
 
 restart_with "$KV_BIN" 3
 for i in 1 2 3; do soon "n$i learns that the last member is upgraded" 30 support_is "$i" 2; done
