@@ -16,6 +16,7 @@ static void succeed(struct client *c, uint64_t now_us, struct client_request *r,
 
 void client_put_judged(struct client *c, uint64_t now_us, struct client_request *r, enum put_verdict verdict)
 {
+    MUTANT(no_stamp_round, if (r->flags & KV_STRICT) verdict = PUT_IN_ORDER);
     if (verdict == PUT_IN_ORDER || verdict == PUT_UNJUDGED) {
         succeed(c, now_us, r, verdict == PUT_IN_ORDER);
         return;

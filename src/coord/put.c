@@ -130,6 +130,8 @@ static void answer(struct coord *c, const struct step *t, struct request *r, int
 
 static bool awaits_verdicts(const struct request *r, uint64_t now_us)
 {
+    MUTANT(quorum_off_by_one, return false);
+    MUTANT(strict_counts_fallbacks, if (request_strict(r)) return false);
     return request_offers(r) && now_us < r->deadline_us &&
            verdict_is_open(request_verdicts(r), r->shape.homes, request_homes_awaited(r, now_us));
 }
