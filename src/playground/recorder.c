@@ -151,8 +151,8 @@ static void record_result(struct recorder *r, struct judged_request *request, co
         request->outcome = HISTORY_OK;
     else
         request->outcome = is_get || result->unknown ? HISTORY_UNKNOWN : HISTORY_REFUSED;
-    emit(r, "result", "%u\t%s\t%s\t%s", action, outcomes[request->outcome], describe_status(result->status),
-         value);
+    emit(r, "result", "%u\t%s\t%s\t%s\t%s", action, outcomes[request->outcome],
+         describe_status(result->status), value, result->unordered ? "unordered" : "");
     record_verdicts(r, action, result);
 }
 

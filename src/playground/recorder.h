@@ -11,7 +11,8 @@
  *     hint      AT NODE KEY FOR_NODE
  *     up, down  AT NODE
  *     view      AT NODE MEMBER STATE            of the failure detector
- *     result    AT ACTION ok|unknown|refused STATUS PUT   PUT: the action whose value a get returned; may be empty
+ *     result    AT ACTION ok|unknown|refused STATUS PUT [unordered]
+ *                                               PUT: the action whose value a get returned; may be empty
  *     undurable AT ACTION DISKS                 an acknowledged write is on fewer than W disks
  *     anomaly   AT ACTION allowed|forbidden ACTION...     the history is not linearizable
  *

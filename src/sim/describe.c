@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
+#include "model/lock.h"
 #include "sim/cluster.h"
 
 #define VALUE_SHOWN_BYTES 24u
@@ -126,7 +127,7 @@ static void describe_member(uint32_t id, const struct describe_names *names, str
         text_printf(out, "n%u", id);
 }
 
-void describe_row(const struct row *row, const struct describe_names *names, struct buf *out)
+static void describe_visible_row(const struct row *row, const struct describe_names *names, struct buf *out)
 {
     if (row_is_absent(row)) {
         text_printf(out, "nothing");
@@ -148,6 +149,17 @@ void describe_row(const struct row *row, const struct describe_names *names, str
     if (row->expires_hlc)
         text_printf(out, " (expires at %lld)",
                     (long long)hlc_to_ms(row->expires_hlc) - (long long)SIM_WALL_MS);
+}
+
+void describe_row(const struct row *row, const struct describe_names *names, struct buf *out)
+{
+    struct row visible = row_ref(row);
+    if (row->payload)
+        (void)row_unwrap(&visible);
+    describe_visible_row(&visible, names, out);
+    row_release(&visible);
+    if (row_is_locked(row))
+        text_printf(out, " (locked)");
 }
 
 void describe_gossip(const struct gossip *gossip, const struct describe_names *names, struct buf *out)
@@ -198,11 +210,29 @@ static void describe_request(const struct msg_request *request, const struct des
     case OP_GET: text_printf(out, "get"); break;
     case OP_STAMP: text_printf(out, "newest version?"); break;
     case OP_CAUSAL: text_printf(out, "operation"); break;
-    case OP_UPDATE: text_printf(out, "conditional write"); break;
+    case OP_UPDATE:
+        if (request->update.what == UPDATE_PUT) {
+            text_printf(out, "confirm put ");
+            describe_row(&request->row, names, out);
+        } else {
+            text_printf(out, "%s",
+                        request->update.what == UPDATE_READ ? "linearizable read" : "conditional write");
+        }
+        break;
     default:
         text_printf(out, "put ");
         describe_row(&request->row, names, out);
         break;
+    }
+}
+
+static const char *describe_verdict(enum put_verdict verdict)
+{
+    switch (verdict) {
+    case PUT_IN_ORDER: return " (in order)";
+    case PUT_REJECTED: return " (out of order)";
+    case PUT_UNKNOWN: return " (order unknown)";
+    default: return "";
     }
 }
 
@@ -214,14 +244,17 @@ static void describe_response(const struct msg_response *response, const struct 
         text_printf(out, ": ");
         describe_row(&response->row, names, out);
     }
+    if (response->status == KV_OK)
+        text_printf(out, "%s", describe_verdict(response->verdict));
 }
 
 static void describe_write(const struct msg_write *write, const struct describe_names *names, struct buf *out)
 {
     text_printf(out, "%s ",
-                write->flags & WRITE_BACK      ? "read repair"
-                : write->flags & WRITE_HANDOFF ? "hinted handoff"
-                                               : "write");
+                write->flags & WRITE_BACK        ? "read repair"
+                : write->flags & WRITE_HANDOFF   ? "hinted handoff"
+                : write->row.flags & ROW_UPDATED ? "accept"
+                                                 : "write");
     describe_row(&write->row, names, out);
     for (uint32_t i = 0; i < write->hint_count; i++) {
         text_printf(out, "%s", i ? ", " : ", hint for ");
@@ -248,6 +281,8 @@ static void describe_read_reply(const struct msg_read_reply *reply, const struct
     }
     text_printf(out, "%shas ", reply->promised ? "promise; " : "");
     describe_row(&reply->row, names, out);
+    if (reply->rejected)
+        text_printf(out, "%s", describe_verdict(PUT_REJECTED));
     if (reply->behind)
         text_printf(out, " (may lack recent writes)");
 }
@@ -347,7 +382,7 @@ void describe_message(const struct message *m, const struct describe_names *name
     case MSG_READ_REPLY: describe_read_reply(&m->read_reply, names, out); break;
     case MSG_WRITE_ACK:
         if (m->write_ack.status == KV_OK)
-            text_printf(out, "ack");
+            text_printf(out, "ack%s", describe_verdict(m->write_ack.verdict));
         else
             text_printf(out, "refused: %s", describe_status(m->write_ack.status));
         break;

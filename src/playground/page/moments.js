@@ -40,7 +40,7 @@ export const MOMENTS = {
     },
     stale: {
         title: 'Stale read',
-        text: 'In a network partition, a sloppy quorum lets the fallback node n5 stand in for a replica. The write succeeds, but client B reads on the other side.',
+        text: 'In a network partition, a sloppy quorum lets the fallback node n5 stand in for a replica. The write succeeds as unordered, and client B reads on the other side.',
         script: splitBrain('plain'),
     },
     cap: {

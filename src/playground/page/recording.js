@@ -102,8 +102,8 @@ class Reader {
 
     onStored(time, node, keyNumber, text, source) {
         const key = this.script.keys[keyNumber];
-        const [, number, version] = /^(?:"(\d+)"|tombstone) v(\d+)/.exec(text);
-        const row = { value: this.script.numbered[number]?.value, version: Number(version) };
+        const [, number, version] = /^(?:"(\d+)"|tombstone) v(\d+)/.exec(text) ?? []; // A Paxos round can store “nothing”.
+        const row = version && { value: this.script.numbered[number]?.value, version: Number(version) };
         this.change(time, (frame) => key === frame.key && (frame.nodes.get(Number(node)).row = row));
         const cause = source === 'bulk' ? ', copied in the background by anti-entropy or re-replication' : '';
         this.note(time, `n${node} has ${key} = ${this.withValues(text)} on disk${cause}.`);
@@ -149,12 +149,13 @@ class Reader {
         if (before.length > 0 && this.beliefs.get(member).size === 0) this.note(time, `All running nodes consider n${member} alive again.`);
     }
 
-    onResult(time, number, outcome, status, put) {
+    onResult(time, number, outcome, status, put, unordered) {
         const action = this.script.numbered[number];
         const text = put ? `“${this.script.numbered[put].value}”` : status;
         this.results.set(action, { time, text, put: this.script.numbered[put], failed: outcome !== 'ok' });
         const consequence = { unknown: ' The write may or may not take effect.', refused: ' Nothing was written.' }[action.type !== 'get' && outcome] ?? '';
-        this.note(time, `Client ${action.client} gets the result of ${describeRequest(action)}: ${text}.${consequence}`);
+        const mark = unordered ? ' The write is unordered: no majority of the replicas has ordered it, so last write wins applies.' : '';
+        this.note(time, `Client ${action.client} gets the result of ${describeRequest(action)}: ${text}.${consequence}${mark}`);
     }
 
     onUndurable(time, number, disks) {
@@ -175,7 +176,7 @@ class Reader {
         this.verdicts.push({
             time, kind: violated ? 'violated' : 'allowed', actions: [action, ...proof.map((other) => this.script.numbered[other])],
             title: violated ? 'Guarantee violated: linearizability' : 'Stale read',
-            text: `${seen} ${violated ? 'Strict requests must never allow this.' : 'This is allowed: a key is only eventually consistent unless all of its requests are strict.'}`,
+            text: `${seen} ${violated ? 'Strict requests must never allow this.' : 'This is allowed: a plain request stays available without a majority of the replicas, and is then only eventually consistent.'}`,
         });
     }
 

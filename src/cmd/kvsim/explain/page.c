@@ -113,6 +113,15 @@ static const struct {
     {"epoch", "<li>The <b>ring</b> assigns keys to their replicas. Every change of the ring, such as a new "
               "node, raises its "
               "version number, the <b>epoch</b>."},
+    {"order)",
+     "<li>A replica adds a <b>verdict</b> to its acknowledgement. A put is <b>out of order</b> if the "
+     "replica has a newer "
+     "version, a lock or a recent Paxos round for the key. Unless a quorum finds the put <b>in order</b>, "
+     "the client must "
+     "<b>confirm</b> it in a Paxos round (prepare, accept), which may give the put a higher version."},
+    {"unordered",
+     "<li>A write is <b>unordered</b> if no majority of the replicas has ordered it. Its timestamp alone "
+     "decides whether it wins."},
     {"has the time",
      "<li>A client does not use its own wall clock. Its time is the median of the nodes' clocks, or the "
      "highest "

@@ -165,7 +165,7 @@ static void describe_result(const struct client_operation *op, const struct kv_r
                             const struct kv_causal_result *causal, struct buf *text)
 {
     if (result->status == KV_OK && op->flags & ENTRY_WRITES) {
-        text_printf(text, "succeeds");
+        text_printf(text, "succeeds%s", result->unordered ? ", unordered" : "");
     } else if (result->status == KV_OK && causal && causal->value_count) {
         text_printf(text, "returns");
         for (size_t i = 0; i < causal->value_count; i++) {
@@ -235,7 +235,7 @@ static void end_plain_operation(struct recorder *recorder, const struct sim_even
 static bool could_send(const struct client_operation *op, const struct message *m)
 {
     const struct row *row = message_row(m);
-    if (m->type == MSG_REQUEST && m->request.op == OP_UPDATE)
+    if (m->type == MSG_REQUEST && m->request.op == OP_UPDATE && m->request.update.what != UPDATE_PUT)
         return op->kind == CLIENT_UPDATE;
     if (m->type == MSG_REQUEST && m->request.op == OP_CAUSAL)
         return op->kind == CLIENT_CAUSAL;

@@ -197,6 +197,7 @@ static void timestamp_too_low(const struct journal *j, const struct entry *end, 
             text_printf(
                 out,
                 " The client did not first ask a quorum for the newest version, as a strict write must.");
+        text_printf(out, " A write that is out of order must be confirmed under a higher version.");
         return;
     }
 }

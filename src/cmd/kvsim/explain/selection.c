@@ -177,9 +177,14 @@ static void show_operation(struct selector *s, const struct entry *began, uint32
     bool expands = !(flags & ENTRY_COLLAPSED) && (flags & ENTRY_OFFENDS || group_fits(s, began->group));
     if (expands)
         show_group(s, began->group);
-    for (struct entry *e = s->begin; e < journal_end(s->journal); e++)
-        if (e->group == began->group && (e->type == SIM_OPERATION_BEGAN || e->type == SIM_OPERATION_ENDED))
+    for (struct entry *e = s->begin; e < journal_end(s->journal); e++) {
+        if (e->group != began->group)
+            continue;
+        if (e->type == SIM_OPERATION_BEGAN || e->type == SIM_OPERATION_ENDED)
             e->flags |= ENTRY_SHOWN | flags | (expands ? 0 : ENTRY_COLLAPSED);
+        else if (e->type == SIM_CLOCK_OFFSET && flags & ENTRY_OFFENDS)
+            e->flags |= ENTRY_SHOWN;
+    }
 }
 
 struct drawn_operation {
