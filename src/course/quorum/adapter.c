@@ -2,7 +2,8 @@
  *
  * The table that the student sees is derived from the request's targets at every call. The production code can therefore
  * take a request over at any time, which it does for the cases that the assignment leaves out: sloppy quorums, partitions
- * that are moving, mergeable keys, hinted handoff after the answer, and the repair of conditional writes. */
+ * that are moving, mergeable keys, hinted handoff after the answer, the replicas' verdicts on a put, and the rows of Paxos
+ * rounds. */
 #include "course/quorum/adapter.h"
 
 #include <stdlib.h>
@@ -95,7 +96,7 @@ void __wrap_get_answered(struct coord *c, const struct step *t, struct request *
 
 static bool is_for_student(const struct request *r)
 {
-    if (row_is_mergeable(&r->row))
+    if (row_is_mergeable(&r->row) || row_is_wrapped(&r->row))
         return false;
     return request_strict(r) && !plan_moves(&r->shape) && (r->phase == PHASE_PUT || r->phase == PHASE_READ);
 }
@@ -141,8 +142,11 @@ void __wrap_put_run(struct coord *c, const struct step *t, struct request *r)
         if (step.send[i] == SEND_WRITE)
             target_write(c, t, r, i, 0, TRACE_ASK);
     if (step.outcome == QUORUM_SUCCEED) {
-        request_reply(c, t, r, KV_OK, false, row_absent());
-        r->phase = PHASE_SETTLE;
+        /* With a quorum, the production code answers, because it may have to wait for another verdict. */
+        if (request_acked(r) < r->needed) {
+            request_reply(c, t, r, KV_OK, false, row_absent());
+            r->phase = PHASE_SETTLE;
+        }
         __real_put_run(c, t, r);
     } else if (has_failed(&step, t, r)) {
         fail(c, t, r);
@@ -163,8 +167,7 @@ static void write_back(struct coord *c, const struct step *t, struct request *r,
 static void answer_read(struct coord *c, const struct step *t, struct request *r, struct row row)
 {
     if (r->op == OP_STAMP) {
-        row.payload = NULL;
-        request_reply(c, t, r, KV_OK, false, row);
+        request_reply(c, t, r, KV_OK, false, row_stamp_header(&row));
     } else if (row_is_dead(&row, t->hlc)) {
         bool proven = request_acked(r) >= r->cover;
         request_reply(c, t, r, KV_E_NOT_FOUND, proven, row_absent());
@@ -182,6 +185,14 @@ static bool repairs(const struct quorum_step *step, const struct request *r)
     return false;
 }
 
+static bool is_rejected(const struct request *r, const struct row *row)
+{
+    for (uint32_t i = 0; i < r->shape.homes; i++)
+        if (r->targets[i].verdict > PUT_IN_ORDER && stamp_cmp(r->targets[i].held, row->stamp) == 0)
+            return true;
+    return false;
+}
+
 void __wrap_get_run(struct coord *c, const struct step *t, struct request *r)
 {
     if (!is_for_student(r)) {
@@ -191,8 +202,10 @@ void __wrap_get_run(struct coord *c, const struct step *t, struct request *r)
     bool linearizable = r->op == OP_GET && r->needed >= majority_of(r->shape.homes);
     struct quorum_step step = ask_student(r, linearizable ? OPERATION_LINEARIZABLE_READ : OPERATION_READ);
     struct row row = row_of(r, step.version);
-    /* Only Paxos may complete a conditional write, and a small R needs more replies to prove that a key is absent. */
-    bool needs_paxos = repairs(&step, r) && row.flags & ROW_UPDATED;
+    /* Only Paxos may complete a conditional write, or order a put that a replica has rejected. */
+    bool needs_paxos = (repairs(&step, r) && row.flags & ROW_ROUND_FLAGS) ||
+                       (step.outcome == QUORUM_SUCCEED && r->op == OP_GET && is_rejected(r, &row));
+    /* A small R needs more replies to prove that a key is absent. */
     bool needs_proof =
         step.outcome == QUORUM_SUCCEED && r->op == OP_GET && !linearizable && row_is_absent(&row);
     if (needs_paxos || needs_proof) {
