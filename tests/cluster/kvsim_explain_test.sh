@@ -30,7 +30,8 @@ LIMIT=3600
 [ -n "${KV_LONG:-}" ] && MAYBE=$LIMIT || MAYBE=0
 SMALL=(--ops 300 --seconds 10)
 
-explains quorum_off_by_one $LIMIT 'The write quorum is 2 of the 3 replicas' "${SMALL[@]}"
+# The bug is in a node, and only a hub coordinates every put of a healthy cluster.
+explains quorum_off_by_one $LIMIT 'The write quorum is 2 of the 3 replicas' "${SMALL[@]}" --faults none --topology central
 matches "it shrinks to at most two operations" ' to [12] operations? and 0 faults' "$explained"
 explains drop_write_back $LIMIT 'The get did no read repair' "${SMALL[@]}" --faults full_disk,pause
 matches "it shrinks to a few operations and faults" ' to [1-5] operations? and [0-3] faults?' "$explained"
