@@ -12,6 +12,7 @@
 #include "client/state.h"
 #include "coord/internal.h"
 #include "course/harness/student.h"
+#include "model/flatten.h"
 #include "model/quorum.h"
 
 _Static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");
