@@ -78,6 +78,10 @@
     X(rival_coordinators)            \
     X(forwarded_requests)            \
     X(late_lock_after_commit)        \
+    X(put_beside_lock)               \
+    X(delete_of_unseen_put)          \
+    X(forgotten_verdicts)            \
+    X(put_behind_proposer)           \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
     X(slow_home_is_updated)          \

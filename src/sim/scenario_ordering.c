@@ -1,0 +1,193 @@
+/* Scenarios of ordered writes that need too many coincidences for the random workload. */
+#include "sim/internal.h"
+#include "sim/scenario_table.h"
+
+#include <stdio.h>
+
+#define PATIENT_MS 30000u
+
+/* A client with one request at a time, which goes through a chosen node. */
+struct writer {
+    struct sim_kv *kv;
+    bool busy, unordered;
+    int status;
+    char value[8];
+};
+
+static void on_result(const struct kv_result *result, void *writer)
+{
+    struct writer *w = writer;
+    *w = (struct writer){.kv = w->kv, .unordered = result->unordered, .status = result->status};
+    if (result->value_len && result->value_len < sizeof w->value)
+        memcpy(w->value, result->value, result->value_len);
+}
+
+static void on_txn(const struct kv_txn_result *result, void *writer)
+{
+    on_result(&(struct kv_result){.status = result->status}, writer);
+}
+
+static bool is_idle(struct sim *s, void *writer)
+{
+    (void)s;
+    return !((const struct writer *)writer)->busy;
+}
+
+static int await(struct run *r, struct writer *w)
+{
+    return sim_run_until(sim_of(r), is_idle, w, TIMEOUT_MAX_US) ? w->status : KV_E_TIMEOUT;
+}
+
+static void submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order)
+{
+    char via[NAME_MAX_BYTES];
+    (void)snprintf(via, sizeof via, "n%u", node);
+    order.request = &(struct kv_request){.via = via, .flags = flags, .timeout_ms = PATIENT_MS};
+    order.callback.result = on_result;
+    order.arg = w;
+    w->busy = true;
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+}
+
+static void begin_put(struct writer *w, uint32_t node, const char *key, const char *value)
+{
+    submit(w, node, 0,
+           (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
+}
+
+static int update(struct run *r, struct writer *w, uint32_t node, struct kv_update change)
+{
+    submit(w, node, 0, (struct client_order){.op = CLIENT_UPDATE, .key = bytes_str("k"), .update = &change});
+    return await(r, w);
+}
+
+static bool reads(struct run *r, uint32_t node, uint32_t flags, const char *key, const char *value)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    submit(&w, node, flags, (struct client_order){.op = CLIENT_GET, .key = bytes_str(key)});
+    int status = await(r, &w);
+    sim_kv_destroy(w.kv);
+    return status == KV_OK && strcmp(w.value, value) == 0;
+}
+
+/* Changes the key until it keeps a majority without the nodes `down`. Returns one of its live replicas. */
+static uint32_t find_survivor(struct run *r, char key[3], const uint32_t down[2])
+{
+    for (;; key[1]++) {
+        uint32_t homes[PREFERENCE_MAX], lost = 0, survivor = 0;
+        places_of(r, key, homes);
+        for (uint32_t i = 0; i < REPLICAS_DEFAULT; i++) {
+            if (homes[i] == down[0] || homes[i] == down[1])
+                lost++;
+            else
+                survivor = homes[i];
+        }
+        if (lost < 2)
+            return survivor;
+    }
+}
+
+static void put_beside_lock(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    char key[] = "b0";
+    places_of(r, "a", homes);
+    uint32_t survivor = find_survivor(r, key, homes);
+    struct kv_txn_write writes[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
+                                    {.key = {key, 2}, .value = "1", .value_len = 1}};
+    struct writer w = {.kv = sim_kv_create(sim_of(r)), .busy = true};
+    struct client_order order = {.op = CLIENT_TXN,
+                                 .txn = &(struct kv_txn){.writes = writes, .write_count = 2},
+                                 .callback.txn = on_txn,
+                                 .arg = &w};
+    say(r, "a transaction commits and is abandoned, and its primary key loses its majority");
+    sim_kv_stop_after(w.kv, KV_TXN_STEP_COMMITTED);
+    KV_ASSERT(sim_kv_submit(w.kv, &order) == KV_OK);
+    (void)await(r, &w);
+    crash(r, homes[0]);
+    crash(r, homes[1]);
+    rest(r, RESERVATION_US / 1000 + 500);
+    begin_put(&w, survivor, key, "2");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put of its other key succeeds, but is unordered");
+    expect(r, reads(r, survivor, 0, key, "2"), "a plain read sees the put");
+    start(r, homes[0]);
+    start(r, homes[1]);
+    rest(r, 15000);
+    expect(r, reads(r, survivor, KV_STRICT, "a", "1"), "the transaction is applied");
+    expect(r, reads(r, survivor, KV_STRICT, key, "2"), "the put follows the transaction");
+    sim_kv_destroy(w.kv);
+}
+
+static void delete_of_unseen_put(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", homes);
+    split(r, 1u << homes[2] | 1u << homes[3]);
+    clients_reach(r, UINT32_MAX);
+    begin_put(&w, homes[2], "k", "1");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put on the minority's side is unordered");
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_REMOVE}) == KV_E_NOT_FOUND,
+           "a later delete on the majority's side finds no key");
+    heal(r);
+    rest(r, 15000);
+    expect_absent(r, "k");
+    sim_kv_destroy(w.kv);
+}
+
+static void forgotten_verdicts(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    uint32_t count = places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    say(r, "a put is chosen, read and replaced, but its answer is lost");
+    cut_one_way(r, homes[4], 0);
+    begin_put(&w, homes[4], "k", "1");
+    rest(r, 200);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    expect_put(r, "k", "2", true);
+    say(r, "all nodes restart, and the client offers the put again");
+    for (uint32_t i = 0; i < count; i++)
+        power_cut(r, homes[i]);
+    rest(r, 12000);
+    heal(r);
+    for (uint32_t i = 0; i < count; i++)
+        start(r, homes[i]);
+    (void)await(r, &w);
+    rest(r, 3000);
+    expect_value(r, "k", "2", true);
+    sim_kv_destroy(w.kv);
+}
+
+static void put_behind_proposer(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    const struct kv_update increment = {.what = KV_ADD, .number = 1};
+    places_of(r, "k", homes);
+    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key");
+    rest(r, 50);
+    say(r, "a put misses that replica, which could skip its next prepare");
+    cut_one_way(r, homes[1], homes[0]);
+    begin_put(&w, homes[1], "k", "100");
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "the put is ordered");
+    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key again");
+    heal(r);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "101"), "the increment follows the put");
+    sim_kv_destroy(w.kv);
+}
+
+const struct scenario scenario_put_beside_lock = {
+    "put_beside_lock", "a put meets a committed lock that cannot be resolved", 5, put_beside_lock};
+const struct scenario scenario_delete_of_unseen_put = {
+    "delete_of_unseen_put", "a delete finds no key, because the put is beyond a network partition", 5,
+    delete_of_unseen_put};
+const struct scenario scenario_forgotten_verdicts = {
+    "forgotten_verdicts", "a put that was chosen and replaced is offered again after a restart", 5,
+    forgotten_verdicts};
+const struct scenario scenario_put_behind_proposer = {
+    "put_behind_proposer", "a put misses the proposer between two conditional writes", 5,
+    put_behind_proposer};
