@@ -56,12 +56,12 @@
  *     }
  * [example end]
  *
- * What is promised. A key whose puts, gets and deletes are all strict, with majorities for R and W (the
- * default), is a linearizable register. Sloppy (the default): every acknowledged put is on W disks somewhere
- * and will be at its homes; a get may miss it while homes are away. One handle's sloppy puts of one key take
- * effect in the order in which they were made; a strict one is ordered after all that ended before it began.
- * A put is retried and hedged within its time, through whichever node, as the same write: it never happens
- * twice, nor after a later put of the same handle.
+ * Guarantees. With majorities for R and W (the default), puts, deletes, conditional writes and strict gets are
+ * linearizable together while a majority of the key's replicas is reachable. Otherwise a sloppy put (the default)
+ * still succeeds on W disks, but is `unordered`, and a get may miss it. One handle's puts of one key take effect in
+ * the order in which they were made, and each has its turn when the earlier ones have ended. A put is retried and
+ * hedged within its time, through whichever node, as the same write: it never happens twice, nor after a later put
+ * of the same handle.
  *
  * Time. A write's stamp comes from the cluster's clock, which the handle carries forward by this machine's
  * monotonic clock. This machine's date does not matter.

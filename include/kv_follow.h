@@ -33,7 +33,7 @@
  * and the replicas return an older one, the watch reports KV_EVENT_CUT_OFF, then the older version, then KV_EVENT_READY.
  * The watch waits up to 30 seconds for unreachable nodes before it gives a version up. A map needs no special handling. A
  * program that derives state which it cannot undo should pass KV_REPORT_RESET, and start over on KV_EVENT_RESET.
- * A plain write, or a write that only a minority has accepted, can also lose to the lock of a transaction (kv_txn.h). The
+ * A write that only a minority has accepted can also lose to the lock of a transaction (kv_txn.h). The
  * watch then reports the same events, without waiting.
  *
  * Costs and limits

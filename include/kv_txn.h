@@ -14,8 +14,8 @@
  *     if (kv_txn_wait(kv, &transfer, NULL, &r) == KV_E_CONDITION)
  *         ...                                                    // another client was faster: read again
  *
- * Transactions are strictly serializable with each other, with conditional writes (kv_update.h) and with strict gets. Plain
- * puts and deletes do not take part, so a key that transactions write should not also get plain writes. Every member of the
+ * Transactions are strictly serializable with each other, with conditional writes (kv_update.h), with ordered puts
+ * and deletes (kv.h), and with strict gets. Every member of the
  * cluster must run 0.4.0 or later. docs/reference/transactions.md has the details. */
 #ifndef KV_TXN_H
 #define KV_TXN_H

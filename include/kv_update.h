@@ -8,9 +8,8 @@
  *     kv_update_wait(kv, "lock", 4, &give, NULL, NULL);                // if it still is
  *
  * A majority of the key's homes decides, without a leader. Updates of a key, and strict gets of it, happen
- * one after the other, as if there were one copy. Puts and deletes do not take part: one that meets an
- * update of the same key may be overwritten by it unseen, so a key that is updated should be written by
- * updates only. All nodes have to be of a release that knows updates.
+ * one after the other, as if there were one copy. Puts and deletes share that order, unless their result says
+ * `unordered`. All nodes have to be of a release that knows updates.
  *
  * KV_E_CONDITION: the condition did not hold; the result has what is there instead. After a failure a value
  * may have got a new stamp, and KV_IF_STAMP miss it: the result then has the same value with that stamp.
