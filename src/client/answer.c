@@ -184,7 +184,8 @@ void client_answer_take(struct client *c, uint64_t now_us, struct client_request
     struct client_node *p = t->node;
     detour_end(r);
     struct msg_response absence;
-    if (m->status == KV_OK &&
+    bool plain = !row_is_mergeable(&m->row) && !m->row.flattened_from;
+    if (m->status == KV_OK && plain &&
         stamp_cmp(m->row.stamp, r->deleted) < 0) { /* This node has missed the delete. */
         absence = *m;
         absence.status = KV_E_NOT_FOUND;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/absence.h"
 #include "base/mutant.h"
 #include "coord/modify_lock.h"
 #include "kv_error.h"
@@ -233,13 +234,28 @@ static void confirm_put(struct modify *c, struct modify_base *base)
     c->answer = (struct row){.kind = ROW_REGISTER};
 }
 
-/* An unordered put may be on its way, and must lose against a later delete. A client that has created and removed the key
- * in one step asks for a tombstone with UPDATE_IF_ABSENT. */
-static bool buries_absent_key(const struct modify_base *base, const struct update *u)
+/* An unordered put may be on its way, and must lose against a later delete. */
+static void renew_tombstone(struct modify_base *base)
 {
-    bool always = base->guarded && u->condition == UPDATE_ALWAYS;
-    MUTANT(order_delete_leaves_nothing, always = false);
-    return u->what == UPDATE_REMOVE && (always || u->condition == UPDATE_IF_ABSENT);
+    struct stamp old = base->row.stamp;
+    uint64_t hlc = base->ballot.hlc - 1;
+    MUTANT(order_delete_leaves_nothing, return);
+    if (!base->guarded || base->version || old.hlc >= hlc)
+        return;
+    row_release(&base->row);
+    base->row = (struct row){.kind = ROW_REGISTER,
+                             .flags = ROW_TOMBSTONE | ROW_UPDATED,
+                             .stamp = {hlc, absence_id(hlc, absence_id(old.hlc, old.origin))}};
+    base->rewrites = true;
+}
+
+/* A client that has created and removed the key in one step asks for a new version with UPDATE_IF_ABSENT, without `before`. */
+static void remove_absent(struct modify_base *base, const struct update *u)
+{
+    if (u->condition == UPDATE_IF_ABSENT && !u->before)
+        base->version++;
+    else
+        renew_tombstone(base);
 }
 
 void modify_apply(struct modify *c, struct modify_base *base)
@@ -265,8 +281,8 @@ void modify_apply(struct modify *c, struct modify_base *base)
         base->there = c->update.what != UPDATE_REMOVE;
         base->version++;
     }
-    if (c->status == KV_E_NOT_FOUND && buries_absent_key(base, &c->update))
-        base->version++;
+    if (c->status == KV_E_NOT_FOUND && c->update.what == UPDATE_REMOVE)
+        remove_absent(base, &c->update);
     if (c->update.before) {
         c->answer = before;
         c->version = version;

@@ -109,8 +109,6 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     if (r->op == OP_GET && status == KV_E_NOT_FOUND)
         a->dead_stamp = row_visible_stamp(&r->row);
     a->changed_nothing = r->op == OP_GET;
-    if (status == KV_E_NOT_FOUND && !row_is_mergeable(&r->row))
-        a->dead_stamp = row_visible_stamp(&r->row);
     a->minority = request_homes_lacking(r) > 0;
     if (r->op == OP_PUT && request_offers(r))
         a->verdict = verdict_of_quorum(request_verdicts(r), r->shape.homes);

@@ -4,6 +4,7 @@
 #include "kv_error.h"
 #include "model/flatten.h"
 #include "model/clock.h"
+#include "model/lock.h"
 
 #include <stdlib.h>
 
@@ -217,6 +218,8 @@ static bool is_live(const struct change *c, const struct row *row)
 /* An operation never silently replaces a live value of another kind that its node can see. */
 static bool is_wrong_type(const struct change *c, const struct row *before)
 {
+    if (row_is_locked(before) && row_is_guarded(before)) /* A state cannot be stored beside a lock. */
+        return true;
     if (before->kind == c->op->kind || !is_live(c, before))
         return false;
     if (row_is_mergeable(before) || c->op->kind != ROW_CAUSAL)

@@ -24,7 +24,7 @@ equals "the node's log does not name the key" 0 "$(grep -c app/disk "$(log_of 2)
 must kvcli --via n1 -w 3 put "$ODD" value
 
 before=$(stat_of 2 slow_requests) lines=$(grep -c event=slow_request "$(log_of 2)") began=$(now_ms)
-must kvbench --workload put --records 300 --ops 300 --clients 1 --pipeline 50
+must kvbench --workload put --distribution uniform --records 300 --ops 300 --clients 1 --pipeline 50
 counted() { [ "$(stat_of 2 slow_requests)" -ge $((before + 200)) ]; }
 soon "the writes of a client that coordinates itself are counted" 10 counted
 between "the lines are limited to one per second" 0 $(($(grep -c event=slow_request "$(log_of 2)") - lines)) $((($(now_ms) - began) / 1000 + 2))

@@ -151,8 +151,8 @@ equals "the backup has the old values" "old doomed committed" "$(values k/old k/
 crash_after locks put w/1 txn put w/2 txn put w/3 txn put w/4 txn
 must kvcli --strict put w/2 plain
 must kvcli --strict del w/3
-must kvcli put --causal w/4 sibling
-equals "plain writes replace locks" "- plain - sibling" "$(values w/1 w/2 w/3) $(kvcli get w/4)"
+soon "a causal put succeeds once the lock is gone" 30 kvcli put --causal w/4 sibling
+equals "plain writes follow an aborted transaction" "- plain - sibling" "$(values w/1 w/2 w/3) $(kvcli get w/4)"
 must kvcli txn if w/2 = plain put w/1 txn
 must kvcli put --causal w/2 other
 exits "a causal put keeps the visible value as a sibling" 0 '^(plain.other|other.plain)' kvcli get w/2
@@ -169,12 +169,11 @@ within 30 grep -q '"value":"late"' "$TMP/late" || die "the watcher reports a put
 exits "a transaction locks the keys, and is then aborted" 5 'if other present' \
     kvcli --via n1 txn - < <(printf 'del late/%s\n' {10..39}; echo if other present)
 must cluster heal
-has_converged() { kvcli -r 3 get late/{10..39} && [ "$(kvcli --via n3 get --local late/{10..39} | cut -f2 | sort -u)" = old ]; }
-soon "late puts lose to the discarded locks" 30 has_converged
+has_converged() { kvcli -r 3 get late/{10..39} && [ "$(kvcli --via n3 get --local late/{10..39} | cut -f2 | sort -u)" = late ]; }
+soon "late puts survive the discarded locks" 30 has_converged
 last_events() { grep -Po '"key":"\K[^"]+","value":"[^"]+' "$TMP/late" | tac | sort -s -u -t'"' -k1,1 | sed 's/.*"//' | uniq -c | xargs; }
-soon_exits "the watcher ends with the values that survived" 0 '^30 old$' last_events
-check "it has announced the older versions" grep -q '"cut_off".*older versions' "$TMP/late"
-soon_exits "and the session can still read its key" 0 '^old$' kvcli --session "$TMP/session" get late/10
+soon_exits "the watcher ends with the values that survived" 0 '^30 late$' last_events
+soon_exits "and the session can still read its key" 0 '^late$' kvcli --session "$TMP/session" get late/10
 
 # ---- crashed clients ----
 

@@ -46,6 +46,16 @@ static void rows_of_older_releases_merge_by_stamp(void **state)
     expect_merge(locked_row("old", 5, 10), visible_row("put", 20), 20, 0, false);
 }
 
+static void a_mergeable_write_is_refused_beside_a_lock(void **state)
+{
+    struct row locked = guarded_row(locked_row(NULL, 0, 10));
+    struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = bytes_str("k"), .amount = 1};
+    struct causal_author author = {1, 1, 20, CAUSAL_STATE_MAX_BYTES};
+    struct causal_outcome outcome = {0};
+    assert_int_equal(causal_apply(&locked, NULL, &add, &author, &outcome), KV_E_WRONG_TYPE);
+    row_release(&locked);
+}
+
 static void the_order_of_arrival_does_not_matter(void **state)
 {
     struct row rows[] = {visible_row("old", 5),
@@ -91,6 +101,7 @@ int main(void)
         cmocka_unit_test(a_put_keeps_the_lock_and_the_ballot),
         cmocka_unit_test(an_abort_keeps_an_older_put_but_not_an_undecided_round),
         cmocka_unit_test(rows_of_older_releases_merge_by_stamp),
+        cmocka_unit_test(a_mergeable_write_is_refused_beside_a_lock),
         cmocka_unit_test(the_order_of_arrival_does_not_matter),
         cmocka_unit_test(a_missing_verdict_can_leave_the_outcome_open),
     };

@@ -171,6 +171,7 @@ static void note_change(struct cell *cell, bool there)
         forget_value(now, (struct bytes){NULL, 0});
     now->there = there;
     now->changed = true;
+    now->only_buried = false;
     cell->version++;
 }
 

@@ -12,6 +12,7 @@
 struct cell_state {
     bool there;
     bool changed;
+    bool only_buried;   /* The only changes are deletes that found no key, which WATCH ignores. */
     struct bytes value; /* Only the header of a collection whose items are ahead of their encoding. */
     uint8_t *writable;  /* The memory of `value` if it has `room` bytes to grow in; otherwise NULL. */
     size_t room;
@@ -34,6 +35,11 @@ struct cell {
     uint64_t
         stored_until_ms; /* When the stored key expires, on the cluster's clock; 0: never, or not known. */
 };
+
+static inline bool cell_is_intact(const struct cell *cell)
+{
+    return !cell->now.changed || cell->now.only_buried;
+}
 
 /* Copies what was read. `until` is the form of the result's TTL. The cell needs cell_deinit even after KV_E_NO_MEMORY. */
 int cell_init(struct cell *cell, struct bytes key, const struct kv_result *read, bool until, uint64_t now_ms);

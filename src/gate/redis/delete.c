@@ -62,8 +62,11 @@ int command_delete(struct command *c, struct bytes key, kv_result_fn done, void 
     if (crdt_covers(c->gate, key))
         return crdt_delete(c, key, done, arg);
     struct cell *cell = c->cell ? step_use(step_of(c->cell), key) : NULL;
-    if (cell && !cell->now.there) /* The tombstone defeats an unordered put that has not arrived yet. */
+    if (cell && !cell->now.there) { /* The tombstone defeats an unordered put that has not arrived yet. */
+        bool intact = cell_is_intact(cell);
         cell_remove(cell);
+        cell->now.only_buried = intact;
+    }
     if (cell || !atomicity_waives_majority(c))
         return command_update(c, key, &remove, done, arg);
     struct removal *removal = malloc(sizeof *removal);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "gate/redis/redis.h"
+#include "base/absence.h"
 #include "kv_txn.h"
 
 /* The nodes keep a tombstone for at least a minute. After that, its absence proves nothing. */
@@ -46,8 +47,9 @@ static bool same_version(struct kv_stamp a, struct kv_stamp b)
 /* `version` is that of a key which is absent now. The collection of a tombstone is no write. */
 static bool has_stayed_absent(const struct watched_key *watched, struct kv_stamp version, uint64_t now_ms)
 {
-    return version.hlc ? same_version(version, watched->stamp)
-                       : now_ms - watched->checked_ms < TOMBSTONE_MIN_MS;
+    uint64_t id = absence_id(version.hlc, version.origin);
+    return id ? id == absence_id(watched->stamp.hlc, watched->stamp.origin)
+              : now_ms - watched->checked_ms < TOMBSTONE_MIN_MS;
 }
 
 /* ---- between WATCH and EXEC ---- */

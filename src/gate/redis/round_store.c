@@ -293,6 +293,7 @@ static void write_one(struct round *round, struct step_cell *cell)
         return;
     u.condition = cell->stamp.hlc ? KV_IF_STAMP : KV_IF_ABSENT;
     u.stamp = cell->stamp;
+    u.before = cell->cell.now.only_buried; /* The nodes then keep the absence_id of the key. */
     round->writing = known_writing(round->redis, key, &u);
     struct kv_request request = request_of(round, round->until);
     kv_result_fn done = on_written;

@@ -14,7 +14,7 @@ struct value_header {
     uint64_t ttl_ms, stored_until_ms;
     uint32_t len;
     uint8_t there, until;
-    uint16_t same_ttl;
+    uint16_t same_ttl, only_buried;
 };
 
 /* On the way back, one byte for each cell. A value follows CELL_CHANGED. */
@@ -35,7 +35,7 @@ static bool put_value(struct buf *body, struct cell *cell)
     if (cell_encode(cell) != KV_OK)
         return false;
     struct value_header header = {now->ttl_ms, cell->stored_until_ms, (uint32_t)now->value.len, now->there,
-                                  now->until,  now->same_ttl};
+                                  now->until,  now->same_ttl,         now->only_buried};
     return buf_append(body, bytes_of(&header, sizeof header)) == KV_OK &&
            buf_append(body, now->value) == KV_OK;
 }
@@ -54,10 +54,12 @@ static bool take_value(struct bytes *from, struct cell *cell)
         return false;
     struct kv_update update = {
         .what = header.there ? KV_SET : KV_REMOVE, .value = value.data, .value_len = value.len};
+    bool intact = cell_is_intact(cell);
     (void)cell_update(cell, &update, false, cell->now_ms, note_status, &status);
     if (status != KV_OK && status != KV_E_NOT_FOUND)
         return false;
     cell->now.changed = true; /* The script may have created and deleted the key. */
+    cell->now.only_buried = intact && header.only_buried;
     cell->now.ttl_ms = header.ttl_ms;
     cell->stored_until_ms = header.stored_until_ms;
     cell->now.until = header.until;
