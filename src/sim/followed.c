@@ -51,12 +51,15 @@ static void wrong(struct followed *f, const char *what, const struct kv_event *e
     sim_say(f->sim, 0, "%s", f->wrong);
 }
 
-/* A version that only a minority has accepted can lose to a transaction's lock, which shows the previous version again. */
+/* A version that only a minority has accepted can lose to a lock or to a round that changes nothing. Both show
+ * the previous version again. */
 static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
 {
-    for (uint32_t i = 1; bytes_starts_with(key, bytes_str(BANK_PREFIX)) && i <= s->config.nodes; i++) {
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), key);
-        if (row && stamp_cmp(row->stamp, stamp) > 0)
+        bool shows_older = row && row_is_guarded(row) && stamp_cmp(row_visible_stamp(row), stamp) < 0;
+        if (row && (shows_older || bytes_starts_with(key, bytes_str(BANK_PREFIX))) &&
+            stamp_cmp(row->stamp, stamp) > 0)
             return true;
     }
     return false;
