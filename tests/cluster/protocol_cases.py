@@ -18,10 +18,12 @@ C_ENUMS = dict(MessageType="message_type", StatusCode="kv_error", RowKind="row_k
                UpdateAction="update_what", TraceKind="trace_kind", FollowStep="follow_step", MemberState="member_state",
                RingState="ring_state", RingPhase="ring_phase", Problem="problem", ChangeKind="ring_change_kind",
                FaultKind="fault_kind", SupportLevel="support_level", OperationVerb="operation_verb",
-               CausalRefusal="causal_refusal", LockIntent="lock_intent", LockState="lock_state", PutVerdict="put_verdict")
+               CausalRefusal="causal_refusal", LockIntent="lock_intent", LockState="lock_state",
+               PutVerdict="put_verdict")
 # proto3 demands a zero in every enum, and C has a mask of all request flags.
 ONLY_IN_PROTO = {"ROW_NONE", "ROW_PLAIN", "OP_NONE", "REQ_SLOPPY", "TRACE_NONE", "PROBLEM_NONE", "RING_NO_CHANGE"}
-ONLY_IN_C = {"UpdateAction": "case UPDATE_SWEEP:", "RequestFlag": "case REQ_FLAGS: case REQ_OFFER: case REQ_LOCAL_QUORUM:"}
+ONLY_IN_C = {"UpdateAction": "case UPDATE_SWEEP:",
+             "RequestFlag": "case REQ_FLAGS: case REQ_OFFER: case REQ_LOCAL_QUORUM:"}
 
 
 def equals(text, expected, found):
