@@ -111,7 +111,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->changed_nothing = r->op == OP_GET;
     a->minority = request_homes_lacking(r) > 0;
     if (r->op == OP_PUT && request_offers(r))
-        a->verdict = verdict_of_quorum(request_verdicts(r), r->shape.homes);
+        a->verdict = (uint8_t)verdict_of_quorum(request_verdicts(r), r->shape.homes);
     if (!row_is_wrapped(&owned))
         a->row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     if (r->trace_count)

@@ -17,7 +17,8 @@ gets=$(growth --nodes 3 --put-share 0)
 holds "a get is four messages, and keeps the busiest node busy" "$gets" "$(value "$gets" failures) == 0" \
     "$(value "$gets" messages_per_op) >= 4" "$(value "$gets" messages_per_op) < 4.1" "$(value "$gets" max core) > 0.95"
 
-puts=$(growth --nodes 3 --put-share 1)
+# With fewer keys than requests in flight, the clients would skip puts that a later put replaces.
+puts=$(growth --nodes 3 --put-share 1 --records 5000)
 holds "a put is six, and one sync serves many" "$puts" "$(value "$puts" failures) == 0" \
     "$(value "$puts" messages_per_op) >= 6" "$(value "$puts" messages_per_op) < 6.1" \
     "$(value "$puts" rows_per_sync) > 10"
