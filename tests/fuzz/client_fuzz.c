@@ -87,9 +87,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         effects(c, now_us);
         client_check(c);
     }
-    now_us += 2 * SECOND; /* beyond every deadline */
-    client_tick(c, now_us);
-    effects(c, now_us);
+    for (int turn = 0; turn < 2;
+         turn++) {            /* The delete has its turn when the put of the same key has ended. */
+        now_us += 2 * SECOND; /* beyond every deadline */
+        client_tick(c, now_us);
+        effects(c, now_us);
+    }
     KV_ASSERT(client_pending(c) == 0);
     client_destroy(c);
     return 0;

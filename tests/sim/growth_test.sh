@@ -43,5 +43,5 @@ holds "a hub is busy before the others, and does less than the ring" "$central" 
 holds "and sends more than twice the control of the mean node" "$central" \
     "$(value "$central" bytes_max_per_s control) > 2 * $(value "$central" bytes_per_s control)"
 
-again=$(growth --nodes 3 --put-share 1)
+again=$(growth --nodes 3 --put-share 1 --records 5000)
 holds "the same seed gives the same run" "$again" "\"$(value "$again" trace)\" == \"$(value "$puts" trace)\""
