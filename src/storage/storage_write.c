@@ -104,7 +104,9 @@ static const char *job_word(const struct storage_job *job)
 static bool is_gone(struct storage *s, struct bytes key)
 {
     struct row row;
-    return store_read(s->store, key, STORE_ANY, true, &row) == KV_OK && row_is_absent(&row);
+    bool gone = store_read(s->store, key, STORE_ANY, true, &row) == KV_OK && row_is_absent(&row);
+    row_release(&row); /* An overlaid row comes with its payload. */
+    return gone;
 }
 
 static void write_other(struct storage *s, struct storage_job *job)
