@@ -25,7 +25,7 @@ enum phase {
     PHASE_PARKED, /* Every request waits for a lock (waiters.c). */
     PHASE_PAUSE,
     PHASE_PREPARE,
-    PHASE_LINGER, /* A majority has promised, and the remaining replies may still save a write. */
+    PHASE_LINGER, /* A majority has promised, and the remaining replies may still save a write or tell an outcome. */
     PHASE_DECIDE,
 };
 
@@ -68,6 +68,7 @@ struct asker {
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
     struct stamp of_row; /* ... of this row */
+    uint32_t unread;     /* One bit for each seat of that round that has answered with DEED_UNREAD. */
     uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
     struct stamp unapplied_in;
 };
@@ -271,7 +272,10 @@ enum recall {
 
 /* For PREPARE: the requests that homes are asked for. Their count. */
 uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **out);
-void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot);
+void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot, uint32_t seat);
+
+/* Whether the acceptors that have answered cannot tell what became of some put. */
+bool recall_is_open(const struct updates *u, const struct contest *c);
 
 /* Of one that waits. */
 enum recall recall_judge(const struct updates *u, const struct contest *c, struct asker *a,

@@ -210,10 +210,18 @@ static void apply_lock_verb(struct modify *c, struct modify_base *base)
         drop_payload(&c->answer);
 }
 
-bool modify_includes_put(const struct modify_base *base, struct stamp put)
+/* A newer put took effect after a strict put began, so the strict put can be ordered just before it. */
+static bool covers_put(struct stamp effective, const struct modify *c)
 {
-    return stamp_cmp(put, base->absorbed) == 0 ||
-           (!base->version && !base->lock.displaced && stamp_cmp(put, base->row.stamp) == 0);
+    int order = stamp_cmp(effective, c->row.stamp);
+    MUTANT(order_plain_put_superseded, return order >= 0);
+    return order == 0 || (order > 0 && c->strict);
+}
+
+bool modify_includes_put(const struct modify_base *base, const struct modify *c)
+{
+    return covers_put(base->absorbed, c) || (!base->version && !base->lock.displaced &&
+                                             row_is_put(&base->row) && covers_put(base->row.stamp, c));
 }
 
 /* The answer has a row, without a value, only if the put gets a new version. */
@@ -221,8 +229,11 @@ static void confirm_put(struct modify *c, struct modify_base *base)
 {
     row_release(&c->answer);
     c->status = KV_OK;
-    if (modify_includes_put(base, c->row.stamp))
+    if (modify_includes_put(base, c)) {
+        /* The deed of a superseded put keeps a late copy of its confirmation from applying it. */
+        base->rewrites |= stamp_cmp(c->row.stamp, base->row.stamp) != 0;
         return;
+    }
     if (c->update.condition != UPDATE_ALWAYS) {
         c->status = KV_E_CONDITION;
         return;

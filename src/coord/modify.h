@@ -30,6 +30,8 @@ struct modify {
     struct update update;
     struct row row;   /* of SET and APPEND */
     bool wants_state; /* The answer to a read is not flattened. */
+    bool
+        strict; /* The timestamp of a strict put exceeds those of all writes that had ended when the put began. */
     int status;
     struct row answer; /* absent: nothing was there */
     uint32_t version;  /* of the answer */
@@ -50,8 +52,8 @@ void modify_deinit(struct modify *c);
 struct modify_base modify_begin(const struct row *newest, uint64_t hlc, uint32_t value_max_bytes);
 void modify_apply(struct modify *c, struct modify_base *base);
 
-/* Whether this put has taken effect under its own timestamp, as far as the row shows. */
-bool modify_includes_put(const struct modify_base *base, struct stamp put);
+/* Whether the put that `c` confirms has its place in the order under its own timestamp, as far as the row shows. */
+bool modify_includes_put(const struct modify_base *base, const struct modify *c);
 bool modify_condition_holds(const struct modify_base *base, const struct update *u);
 
 /* When the value that `c` writes will expire; 0: never. */

@@ -38,7 +38,7 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
         return false;
     MUTANT(txn_reader_ignores_lock, if (c->update.what == UPDATE_READ) return false);
     if (c->update.what == UPDATE_PUT)
-        return !modify_includes_put(base, c->row.stamp);
+        return !modify_includes_put(base, c);
     if (c->update.what == UPDATE_LOCK)
         return !is_repetition(&c->lock, &base->lock) && !yields_to(&base->lock, &c->lock) &&
                !is_claim(c, base);

@@ -65,6 +65,7 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
         if (!deeds && !(deeds = arena_alloc(arena, DEEDS_MAX * sizeof *deeds)))
             return 0;
         a->asked = c->serial;
+        a->unread = 0;
         a->of_row = (struct stamp){0, 0};
         a->found = deeds[count++] = (struct deed){.id = deed_id(a), .flags = is_put(a) ? DEED_PUT : 0};
     }
@@ -74,31 +75,55 @@ uint32_t recall_ask(struct contest *c, struct arena *arena, const struct deed **
 
 static void hear(struct asker *a, const struct deed *deed, struct stamp row)
 {
-    if (a->found.fate != DEED_UNKNOWN && stamp_cmp(row, a->of_row) <= 0)
+    if (deed->fate == DEED_UNKNOWN || (a->found.fate != DEED_UNKNOWN && stamp_cmp(row, a->of_row) <= 0))
         return;
     a->found = *deed;
     a->of_row = row;
 }
 
 /* Several COMMITs of one lock share an id, and all of them get the answer. */
-static void hear_deed(struct contest *c, const struct deed *deed, struct stamp row)
+static void hear_deed(struct contest *c, const struct deed *deed, struct stamp row, uint32_t seat)
 {
     list_each (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
         if (a->asked != c->serial || stamp_cmp(deed_id(a), deed->id) != 0)
             continue;
         hear(a, deed, row);
+        /* A read needs a majority, so it makes no difference whether this put was chosen. */
+        a->unread |= deed->flags & DEED_UNREAD ? 1u << seat : 0;
+        if (is_put(a) && (uint32_t)__builtin_popcount(a->unread) > c->seat_count - c->needed)
+            a->change.update.condition = UPDATE_ALWAYS;
         if (!is_lock_verb(a) && !is_put(a))
             return;
     }
 }
 
 /* What counts is what is said of the newest row, by any home that knows. */
-void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot)
+void recall_heard(struct contest *c, const struct msg_read_reply *r, struct stamp ballot, uint32_t seat)
 {
     for (uint32_t i = 0; i < r->deed_count; i++)
-        if (r->deeds[i].fate != DEED_UNKNOWN)
-            hear_deed(c, &r->deeds[i], ballot);
+        hear_deed(c, &r->deeds[i], ballot, seat);
+}
+
+static bool is_known(const struct asker *a, struct stamp ballot)
+{
+    return a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, ballot) == 0;
+}
+
+static bool may_be_chosen(const struct asker *a)
+{
+    return is_put(a) && a->change.update.condition != UPDATE_ALWAYS;
+}
+
+bool recall_is_open(const struct updates *u, const struct contest *c)
+{
+    struct stamp ballot = contest_ballot_of(u, &c->newest);
+    list_each (it, &c->waiting) {
+        const struct asker *a = container_of(it, struct asker, link);
+        if (a->asked == c->serial && is_put(a) && is_late(a, ballot) && !is_known(a, ballot))
+            return true;
+    }
+    return false;
 }
 
 static bool has_copy(const struct list *askers, struct stamp id)
@@ -158,15 +183,18 @@ enum recall recall_judge(const struct updates *u, const struct contest *c, struc
     if (a->stamp.hlc > c->ballot.hlc + DEED_SPAN_HLC ||
         ((c->repeats || is_put(a)) && has_copy(&c->batch, a->stamp)))
         return RECALL_WAIT;
-    if (!is_late(a, c->base.ballot) || (is_put(a) && modify_includes_put(base, a->stamp)))
+    if (is_put(a) && modify_includes_put(base, &a->change))
+        return RECALL_MAKE;
+    if (may_be_chosen(a) && a->asked != c->serial)
+        return RECALL_WAIT;
+    if (!is_late(a, c->base.ballot))
         return RECALL_MAKE;
     if (a->history == HISTORY_UNAPPLIED && stamp_cmp(a->unapplied_in, c->base.ballot) == 0 &&
         c->ballot.hlc >= a->least_hlc)
         return RECALL_MAKE;
     if (a->asked != c->serial)
         return RECALL_WAIT;
-    bool known = a->found.fate != DEED_UNKNOWN && stamp_cmp(a->of_row, c->base.ballot) == 0;
-    if (!known)
+    if (!is_known(a, c->base.ballot))
         return a->again || !u->forgets ? RECALL_LOST : RECALL_MAKE; /* older nodes go on as they did */
     if (a->found.fate == DEED_NONE)
         return RECALL_MAKE;

@@ -56,8 +56,10 @@ void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, c
         if (s->home != member || s->home_vote == VOTE_YES)
             continue;
         u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
-        recall_heard(c, r, contest_ballot_of(u, &r->row));
+
         bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
+        if (promised)
+            recall_heard(c, r, contest_ballot_of(u, &r->row), (uint32_t)(s - c->seats));
         s->home_vote = promised ? VOTE_YES : VOTE_FAILED;
         s->held = r->rejected ? (struct stamp){0} : r->row.stamp;
         s->full = r->full;

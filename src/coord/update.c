@@ -280,6 +280,12 @@ static void renew_batch(struct updates *u, const struct step *at, struct contest
     }
 }
 
+static void linger(struct updates *u, const struct step *at, struct contest *c)
+{
+    c->phase = PHASE_LINGER;
+    contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
+}
+
 /* A majority has promised. `awaited` is the number of acceptors whose replies are still worth waiting for. */
 static void prepared(struct updates *u, const struct step *at, struct contest *c, uint32_t awaited)
 {
@@ -293,6 +299,10 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         pause(u, at, c);
         return;
     }
+    if (awaited && recall_is_open(u, c)) {
+        linger(u, at, c);
+        return;
+    }
     renew_batch(u, at, c);
     struct prepared replies = seats_summarize(u, c, awaited);
     switch (prepared_next_step(&replies)) {
@@ -301,10 +311,7 @@ static void prepared(struct updates *u, const struct step *at, struct contest *c
         over(u, at, c, c->newest.stamp);
         break;
     case NEXT_ANSWER: succeed(u, at, c, &c->newest); break;
-    case NEXT_LINGER:
-        c->phase = PHASE_LINGER;
-        contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
-        break;
+    case NEXT_LINGER: linger(u, at, c); break;
     case NEXT_RESTORE: restore(u, at, c); break;
     case NEXT_REFUSE:
         update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_OVERLOADED);
@@ -352,6 +359,7 @@ static struct asker *asker_create(const struct step *at, struct endpoint from, c
     };
     modify_init(&a->change, &q->update, &q->row);
     a->change.wants_state = q->wants_state;
+    a->change.strict = q->flags & REQ_STRICT;
     if (modify_set_lock(&a->change, &q->lock) == KV_OK)
         return a;
     asker_free(a);

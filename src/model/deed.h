@@ -18,8 +18,8 @@ enum update_what {
     UPDATE_COMMIT,
     UPDATE_ABORT,
     UPDATE_RELEASE,
-    /* Confirms the put whose row the request carries. With UPDATE_IF_PRESENT, the put is not applied again if another write
- * has replaced it. `number` is the clock value at which the request expires. */
+    /* Confirms the put whose row the request carries. With UPDATE_IF_PRESENT the put may have been chosen, so it is
+     * applied again only if nobody has read it. `number` is the clock value at which the request expires. */
     UPDATE_PUT,
     UPDATE_SWEEP, /* Only within a node: see updates_sweep. */
 };
@@ -60,7 +60,9 @@ enum deed_flag {
     DEED_LARGE = 1 << 1, /* ... too large to be kept, */
     DEED_LAST = 1 << 2,  /* ... and is the row itself */
     DEED_PUT = 1 << 3,   /* In a question: the id is that of a put, which only higher ballots can contain. */
-    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT,
+    DEED_UNREAD =
+        1 << 4, /* In an answer: no read has found the put in order at this replica, and none will. */
+    DEED_FLAGS = DEED_VALUE | DEED_LARGE | DEED_LAST | DEED_PUT | DEED_UNREAD,
 };
 
 struct deed {

@@ -196,6 +196,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
     int rc = check_write(n, m);
     if (rc == KV_E_AGAIN && promise_holds_up(n, w))
         return held_keep(n, from, m, counts);
+    if (rc == KV_E_AGAIN)
+        deeds_note_refused(n, key_token(w->key), w);
     if (rc == KV_OK && w->hint_count &&
         !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count + links_hint_reserve_bytes(n, w)))
         rc = KV_E_OVERLOADED;
@@ -295,6 +297,9 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
     op->asked_count = op->asked ? m->read.deed_count : 0;
     if (op->asked)
         memcpy(op->asked, m->read.deeds, op->asked_count * sizeof *op->asked);
+    for (struct deed *asked = op->asked; asked && asked < op->asked + op->asked_count; asked++)
+        if ((asked->flags & DEED_PUT) && verdicts_withdraw(n, op->token, asked->id))
+            asked->flags |= DEED_UNREAD;
     return KV_OK;
 }
 

@@ -180,6 +180,79 @@ static void put_behind_proposer(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
+static void read_put_loses_a_verdict(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    say(r, "two replicas choose a put, which is read and replaced before it reaches the third");
+    cut_one_way(r, homes[0], homes[4]);
+    cut_one_way(r, homes[1], homes[4]);
+    cut_one_way(r, homes[4], homes[2]);
+    cut_one_way(r, homes[4], homes[3]);
+    cut(r, homes[0], homes[2]);
+    begin_put(&w, homes[4], "k", "1");
+    rest(r, 10);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    struct writer rival = {.kv = sim_kv_create(sim_of(r))};
+    begin_put(&rival, homes[1], "k", "2");
+    expect(r, await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    rest(r, 10);
+    power_cut(r, homes[0]);
+    power_cut(r, homes[4]);
+    heal(r);
+    cut(r, 0, homes[4]);
+    start(r, homes[4]);
+    rest(r, 2000);
+    heal(r);
+    (void)await(r, &w);
+    expect(r, reads(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect again");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+/* The writers put one key at the same moment, each through its own node. Returns whether all puts were ordered. */
+static bool race(struct run *r, struct writer *writers, uint32_t count, uint32_t flags, uint32_t key_number)
+{
+    char key[16];
+    bool ordered = true;
+    (void)snprintf(key, sizeof key, "race-%u", key_number);
+    for (uint32_t i = 0; i < count; i++) {
+        char value[32];
+        (void)snprintf(value, sizeof value, "%u-%llu", i, (unsigned long long)sim_of(r)->now_us);
+        submit(&writers[i], 1 + i, flags,
+               (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
+    }
+    for (uint32_t i = 0; i < count; i++)
+        ordered &= await(r, &writers[i]) == KV_OK && !writers[i].unordered;
+    return ordered;
+}
+
+static void races_without_a_verdict(struct run *r)
+{
+    struct writer writers[4];
+    bool ordered = true;
+    for (uint32_t i = 0; i < 4; i++)
+        writers[i] = (struct writer){.kv = sim_kv_create(sim_of(r))};
+    crash(r, 5);
+    expect_dead(r, 5, 20000);
+    for (uint32_t i = 0; i < 100; i++)
+        ordered &= race(r, writers, 2, 0, i);
+    expect(r, ordered, "two racing puts are ordered although a replica is dead");
+    lose(r, 5);
+    for (uint32_t i = 0; i < 300; i++)
+        ordered &= race(r, writers, 4, KV_STRICT, 100 + i / 3);
+    expect(r, ordered, "racing strict puts succeed while the ring changes");
+    for (uint32_t i = 0; i < 4; i++)
+        sim_kv_destroy(writers[i].kv);
+}
+
+const struct scenario scenario_races_without_a_verdict = {
+    "races_without_a_verdict", "puts race while a replica is dead, and while it is removed", 5,
+    races_without_a_verdict};
 const struct scenario scenario_put_beside_lock = {
     "put_beside_lock", "a put meets a committed lock that cannot be resolved", 5, put_beside_lock};
 const struct scenario scenario_delete_of_unseen_put = {
@@ -191,3 +264,6 @@ const struct scenario scenario_forgotten_verdicts = {
 const struct scenario scenario_put_behind_proposer = {
     "put_behind_proposer", "a put misses the proposer between two conditional writes", 5,
     put_behind_proposer};
+const struct scenario scenario_read_put_loses_a_verdict = {
+    "read_put_loses_a_verdict", "a put is read and replaced, and a replica dies with its verdict", 5,
+    read_put_loses_a_verdict};

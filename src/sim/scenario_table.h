@@ -82,6 +82,8 @@
     X(delete_of_unseen_put)          \
     X(forgotten_verdicts)            \
     X(put_behind_proposer)           \
+    X(read_put_loses_a_verdict)      \
+    X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
     X(slow_home_is_updated)          \

@@ -86,6 +86,46 @@ static void a_forgotten_verdict_is_unknown(void **state)
     bench_destroy(&b);
 }
 
+static void only_an_unread_put_can_be_withdrawn(void **state)
+{
+    struct bench b;
+    struct row first = visible_row("v", SOON_HLC), second = visible_row("v", SOON_HLC + 1);
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    assert_false(verdicts_reject_read(b.node, TOKEN, &first));
+    assert_false(verdicts_withdraw(b.node, TOKEN, first.stamp));
+    assert_int_equal(offer(&b, SOON_HLC + 1, first), PUT_IN_ORDER);
+    assert_true(verdicts_withdraw(b.node, TOKEN, second.stamp));
+    assert_true(verdicts_reject_read(b.node, TOKEN, &second));
+    row_release(&second);
+    bench_destroy(&b);
+}
+
+static uint8_t fate_in(struct bench *b, const struct row *row, struct stamp put)
+{
+    struct deed asked = {.id = put, .flags = DEED_PUT};
+    deeds_recall(b->node, TOKEN, row, &asked, 1);
+    return asked.fate;
+}
+
+static void a_refused_accept_leaves_its_deeds(void **state)
+{
+    struct bench b;
+    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
+    struct msg_write accepted = {.row = guarded_row(visible_row("a", 20))};
+    struct msg_write refused = {
+        .row = guarded_row(visible_row("b", 30)), .base = accepted.row.stamp, .deed_count = 1, .deeds = &put};
+    begin(&b);
+    deeds_note(b.node, TOKEN, &accepted);
+    deeds_note_refused(b.node, TOKEN, &refused);
+    assert_int_equal(fate_in(&b, &accepted.row, put.id), DEED_NONE);
+    assert_int_equal(fate_in(&b, &refused.row, put.id), DEED_DONE);
+    assert_int_equal(fate_in(&b, &refused.row, (struct stamp){16, 1}), DEED_NONE);
+    row_release(&accepted.row);
+    row_release(&refused.row);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -93,6 +133,8 @@ int main(void)
         cmocka_unit_test(the_first_verdict_stands),
         cmocka_unit_test(a_rival_cannot_end_a_reservation),
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
+        cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
+        cmocka_unit_test(a_refused_accept_leaves_its_deeds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

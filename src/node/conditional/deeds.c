@@ -7,14 +7,17 @@
 
 #include <stdlib.h>
 
+#define CHAIN_ROWS 4u
+
 /* What is known of a key's row. */
 struct chain {
     uint64_t token;
-    struct stamp row, base; /* the newest row, and what it was made from */
-    uint64_t since;         /* every request in the row whose id is above is here */
-    uint64_t puts_since;    /* The same for puts. */
-    struct list deeds;      /* in the order of their rows */
-    struct list by_use;     /* In deeds.empty while the chain is kept without deeds. */
+    struct stamp rows[CHAIN_ROWS]; /* The newest comes first, and each was made from the next. */
+    uint32_t row_count;
+    uint64_t since;      /* every request in the row whose id is above is here */
+    uint64_t puts_since; /* The same for puts. */
+    struct list deeds;   /* in the order of their rows */
+    struct list by_use;  /* In deeds.empty while the chain is kept without deeds. */
 };
 
 struct kept {
@@ -107,6 +110,7 @@ static struct chain *new_chain(struct deeds *all, uint64_t token)
     }
     list_init(&c->deeds);
     c->token = token;
+    c->row_count = 1;
     return c;
 }
 
@@ -124,11 +128,37 @@ static void keep(struct deeds *all, struct chain *c, const struct deed *deed)
         return;
     }
     k->chain = c;
-    k->row = c->row;
+    k->row = c->rows[0];
     k->deed = *deed;
     list_push_back(&all->by_age, &k->by_age);
     list_push_back(&c->deeds, &k->of_chain);
     all->count++;
+}
+
+/* Returns `row_count` if the chain does not have the row. */
+static uint32_t position_of(const struct chain *c, struct stamp row)
+{
+    uint32_t at = 0;
+    while (at < c->row_count && stamp_cmp(c->rows[at], row) != 0)
+        at++;
+    return at;
+}
+
+/* Makes the accepted row the successor of its base. The chain begins anew if it lacks that base. */
+static void extend(struct deeds *all, struct chain *c, const struct msg_write *w)
+{
+    uint32_t at = position_of(c, w->base), kept = c->row_count - at;
+    cut(all, c, kept ? w->base : (struct stamp){0, 0});
+    if (kept) {
+        kept = kept < CHAIN_ROWS ? kept : CHAIN_ROWS - 1;
+        memmove(c->rows + 1, c->rows + at, kept * sizeof *c->rows);
+    } else {
+        c->rows[++kept] = w->base;
+        c->since = slack_above(w->base, w->base_put);
+        c->puts_since = w->base.hlc;
+    }
+    c->rows[0] = w->row.stamp;
+    c->row_count = kept + 1;
 }
 
 void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
@@ -145,14 +175,7 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
         list_init(&all->by_age);
     if (!c && !(c = new_chain(all, token)))
         return;
-    if (stamp_cmp(c->row, w->base) != 0) {
-        bool again = stamp_cmp(c->base, w->base) == 0 && !stamp_is_zero(c->row);
-        cut(all, c, again ? w->base : (struct stamp){0, 0});
-        c->since = again ? c->since : slack_above(w->base, w->base_put);
-        c->puts_since = again ? c->puts_since : w->base.hlc;
-    }
-    c->row = w->row.stamp;
-    c->base = w->base;
+    extend(all, c, w);
     for (uint32_t i = 0; i < w->deed_count; i++)
         keep(all, c, &w->deeds[i]);
     if (stays && list_empty(&c->deeds))
@@ -163,22 +186,29 @@ void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
         drop_oldest(all);
 }
 
+void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *w)
+{
+    const struct chain *c = map_get(&n->deeds.keys, token);
+    if (!c || position_of(c, w->base) == 0)
+        deeds_note(n, token, w);
+}
+
 void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
                   uint32_t count)
 {
     const struct chain *c = map_get(&n->deeds.keys, token);
     bool guarded = support_allows(&n->support, FEATURES_ORDERING);
     struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
-    bool known = c && stamp_cmp(c->row, ballot) == 0;
+    bool known = c && position_of(c, ballot) < c->row_count;
     uint64_t since = known ? c->since : slack_above(ballot, !(row->flags & ROW_ROUND_FLAGS));
     uint64_t puts_since = known ? c->puts_since : ballot.hlc;
     for (uint32_t i = 0; i < count; i++) {
         struct stamp id = asked[i].id;
         const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
-        bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0;
+        bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, ballot) <= 0;
         MUTANT(update_unrecalled, done = false);
         bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since);
-        asked[i] = done ? k->deed : (struct deed){.id = id};
+        asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
         asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
         if (done && stamp_cmp(k->row, row->stamp) != 0)
             asked[i].flags &= (uint8_t)~DEED_LAST;

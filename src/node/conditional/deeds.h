@@ -27,6 +27,9 @@ struct deeds {
 /* A row is given to the store. */
 void deeds_note(struct node *n, uint64_t token, const struct msg_write *w);
 
+/* The replica has refused an accept. A later round may still adopt its row, which then arrives without the deeds. */
+void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *w);
+
 /* Fills in what became of the requests `asked`, as seen from this row of the key. */
 void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
                   uint32_t count);

@@ -27,6 +27,12 @@ static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put,
     return verdict;
 }
 
+static void note_read(struct node *n, uint64_t token, struct stamp put)
+{
+    if (!may_be_forgotten(&n->verdicts, put) && !replica_too_old(n, put.hlc))
+        recent_add(&n->verdicts.read, token, put);
+}
+
 static bool is_overtaken(struct verdicts *all, uint64_t token, struct stamp put)
 {
     struct arrival *latest = &all->arrivals[token % VERDICT_ARRIVALS];
@@ -67,6 +73,8 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
                                    const struct offer *offer)
 {
     enum put_verdict verdict = settle(n, token, put, offer->ack.verdict);
+    if (offer->repairs && verdict == PUT_IN_ORDER)
+        note_read(n, token, put);
     if (offer->repairs || verdict == PUT_UNJUDGED ||
         (!may_be_forgotten(&n->verdicts, put) && !replica_too_old(n, put.hlc)))
         return verdict;
@@ -80,7 +88,21 @@ bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
     if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
         return false;
     enum put_verdict verdict = verdict_by_row(row, put);
-    return settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED;
+    if (settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED)
+        return true;
+    note_read(n, token, put);
+    return false;
+}
+
+bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put)
+{
+    struct verdicts *all = &n->verdicts;
+    bool read = put.hlc <= all->read.forgotten_hlc || recent_has(&all->read, token, put);
+    MUTANT(order_read_put_withdrawn, read = false);
+    if (read || may_be_forgotten(all, put) || replica_too_old(n, put.hlc))
+        return false;
+    recent_add(&all->rejected, token, put);
+    return true;
 }
 
 void verdicts_start(struct node *n)
@@ -103,4 +125,5 @@ void verdicts_deinit(struct node *n)
 {
     recent_deinit(&n->verdicts.in_order);
     recent_deinit(&n->verdicts.rejected);
+    recent_deinit(&n->verdicts.read);
 }

@@ -13,6 +13,7 @@ struct node;
 
 struct verdicts {
     struct recent in_order, rejected;
+    struct recent read;   /* The puts that a read has found in order. */
     uint64_t restart_hlc; /* The previous process may have rejected earlier puts for the sake of a round. */
     /* The newest puts of some keys, which may not be in the store yet. Replicas that receive two puts in the same order thus
  * agree on them, whatever the speed of their disks. */
@@ -43,6 +44,9 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
 
 /* Whether a row that was read shows a put that is not in order. */
 bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row);
+
+/* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead. */
+bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put);
 
 void verdicts_start(struct node *n);
 int verdicts_ring_set(struct node *n);
