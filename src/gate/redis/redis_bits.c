@@ -143,6 +143,10 @@ static bool set_bit(struct command *c, const struct modified *now, struct kv_upd
 {
     struct bit_range *b = c->state;
     b->from = (int64_t)bits_read(now->value, b->at, 1);
+    if (b->from == b->bit && b->at / 8 < now->value.len) { /* A needless write would abort a WATCH. */
+        command_integer(c, b->from);
+        return false;
+    }
     uint8_t *value = command_edit(c, b->at / 8, b->at / 8 + 1, to);
     if (value)
         bits_write(value, b->at, 1, b->bit);
@@ -192,7 +196,8 @@ struct fields {
     struct field all[];
 };
 
-static void run_field(struct field *f, struct bytes value, uint8_t *out)
+/* Returns whether the field has changed. */
+static bool run_field(struct field *f, struct bytes value, uint8_t *out)
 {
     int64_t now = bits_number(f->type, bits_read(value, f->at, f->type.width)), then = now;
     bool add = f->what == FIELD_INCRBY;
@@ -201,6 +206,7 @@ static void run_field(struct field *f, struct bytes value, uint8_t *out)
     if (f->what != FIELD_GET && !f->none)
         bits_write(out, f->at, f->type.width, (uint64_t)then);
     f->answer = add ? then : now;
+    return !f->none && then != now;
 }
 
 static void end_fields(struct command *c)
@@ -219,11 +225,13 @@ static void end_fields(struct command *c)
 static bool change_fields(struct command *c, const struct modified *now, struct kv_update *to)
 {
     struct fields *fs = c->state;
-    (void)now;
+    bool changed = fs->len > now->value.len;
     uint8_t *value = command_edit(c, 0, fs->len, to);
     for (uint32_t i = 0; value && i < fs->count; i++)
-        run_field(&fs->all[i], bytes_of(value, to->value_len), value);
-    return value != NULL;
+        changed |= run_field(&fs->all[i], bytes_of(value, to->value_len), value);
+    if (value && !changed)
+        end_fields(c);
+    return value && changed;
 }
 
 static void on_fields(const struct kv_result *r, void *arg)
@@ -233,7 +241,7 @@ static void on_fields(const struct kv_result *r, void *arg)
     if (!command_string(c, r))
         return;
     for (uint32_t i = 0; i < fs->count; i++)
-        run_field(&fs->all[i], bytes_of(r->value, r->value_len), NULL);
+        (void)run_field(&fs->all[i], bytes_of(r->value, r->value_len), NULL);
     end_fields(c);
 }
 

@@ -143,7 +143,7 @@ static void on_expired(const struct kv_result *r, void *arg)
     struct command *c = arg;
     struct expire *e = c->state;
     command_wrote(c, r);
-    e->answer = r->status == KV_OK && (!e->persist || key_ttl_of(c, r) > 0);
+    e->answer = r->status == KV_OK;
     if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
         command_fail(c, r);
     else if (r->status == KV_OK && !c->cell && has_field_ttls(bytes_of(r->value, r->value_len)))
@@ -157,7 +157,6 @@ static void expire_always(struct command *c)
     const struct expire *e = c->state;
     struct kv_update u;
     set_ttl(e, &u);
-    u.before = e->persist;
     if (command_keep(c))
         command_sent(c, command_update(c, c->argv[1], &u, on_expired, c));
 }
@@ -217,8 +216,8 @@ void run_persist(struct command *c)
     struct expire *e = command_state(c, sizeof *e);
     if (!e)
         return;
-    e->persist = true;
-    expire_always(c);
+    *e = (struct expire){.xx = true, .persist = true, .answer = 1};
+    modify_run(c, expire_if, end_expire);
 }
 
 /* ---- the rest ---- */

@@ -219,8 +219,8 @@ static bool all_native(const struct round *round)
     list_each (it, &round->members) {
         const struct command_info *info = member_of(it)->info;
         if (info->access != ACCESS_READ && info->run != run_incr && info->run != run_append &&
-            info->run != run_expire && info->run != run_persist && info->run != run_setnx &&
-            info->run != run_set && info->run != run_setex)
+            info->run != run_expire && info->run != run_setnx && info->run != run_set &&
+            info->run != run_setex)
             return false;
     }
     return true;

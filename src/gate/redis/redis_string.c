@@ -130,6 +130,8 @@ static bool holds(const struct command *c, const struct exchange *x, const struc
         return now->there && bytes_eq(now->value, c->argv[x->equal]);
     if (x->to.condition != KV_ALWAYS)
         return now->there == (x->to.condition == KV_IF_PRESENT);
+    if (x->to.what == KV_EXPIRE && !x->to.ttl_ms) /* A needless write would abort a WATCH. */
+        return now->there && now->ttl_ms;
     return now->there || x->to.what == KV_SET;
 }
 
