@@ -21,7 +21,16 @@ enum kv_gateway_flag {
     /* The transaction takes over all locks of a prelock of this handle. Each key has one condition, KV_TXN_VERSION with the
      * id of its lock. The transaction is aborted if the nodes have removed a lock as abandoned. */
     KV_TXN_CLAIM = 1 << 18,
+    /* For up to a minute, the timeout begins anew while the request waits for locks that the nodes can resolve, and after
+     * each round of a transaction. Contention and a slow network then cause no failure. */
+    KV_PATIENT = 1 << 19,
+    /* If a committed transaction cannot release all its locks, it stores the new values beside those locks with sloppy
+     * quorums, and ends as committed and `unordered`. */
+    KV_TXN_PUBLISH = 1 << 20,
 };
+
+/* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */
+#define KV_KEEP_ABSENCE (UINT64_MAX - 1)
 
 /* 20 to 512 bytes, which the nodes do not interpret. The first 20 bytes identify the gateway. */
 struct kv_registration {

@@ -157,6 +157,8 @@ static int take_row(struct client *c, struct client_request *r, const struct msg
 static void on_response(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
                         struct client_node *p, const struct msg_response *m)
 {
+    if (client_waits_longer(c, now_us, r, m))
+        return;
     if (!is_answer(r, m)) {
         struct numbers n = {m->asked, m->acked, m->needed, m->hinted, m->reachable, m->us};
         r->counted = m->status == KV_E_OVERLOADED

@@ -391,7 +391,8 @@ static void check_request(const struct client *c, const struct client_request *r
 {
     uint32_t tries = 0;
     KV_ASSERT(heap_contains(&r->timer) && r->timer.at <= r->deadline_us);
-    KV_ASSERT(stamp_is_zero(r->row.stamp) || r->row.stamp.origin == c->origin);
+    bool publishes = r->step && client_is_put(r); /* Its version is the id of a lock. */
+    KV_ASSERT(stamp_is_zero(r->row.stamp) || r->row.stamp.origin == c->origin || publishes);
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++) {
         const struct try *t = &r->tries[i];
         KV_ASSERT((t->state != TRY_NONE) == list_linked(&t->link));

@@ -4,7 +4,7 @@
 
 bool client_offers(const struct client_request *r)
 {
-    return client_is_put(r) && r->w != 1 && !client_wants_local_quorum(r);
+    return client_is_put(r) && !r->step && r->w != 1 && !client_wants_local_quorum(r);
 }
 
 static void succeed(struct client *c, uint64_t now_us, struct client_request *r, bool ordered)
@@ -26,8 +26,9 @@ void client_put_judged(struct client *c, uint64_t now_us, struct client_request 
     r->flags |= KV_THROUGH_NODE;
     r->update = (struct update){.what = UPDATE_PUT,
                                 .condition = verdict == PUT_REJECTED ? UPDATE_ALWAYS : UPDATE_IF_PRESENT};
-    r->fate = FATE_UNDONE;            /* From here on, the fate is that of the confirmation. */
-    if (r->distance_us != UINT64_MAX) /* The default timeout allows for one request. */
+    r->fate = FATE_UNDONE; /* From here on, the fate is that of the confirmation. */
+    if (r->distance_us != UINT64_MAX ||
+        client_is_patient(r)) /* The default timeout allows for one request. */
         r->deadline_us = now_us + r->timeout_us;
     client_request_next_round(c, now_us, r);
 }

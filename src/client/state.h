@@ -35,6 +35,7 @@
 #include "client/lineage.h"
 #include "client/locality.h"
 #include "client/ordering.h"
+#include "client/patience.h"
 #include "client/put_queue.h"
 #include "client/session.h"
 #include "client/time_sync.h"

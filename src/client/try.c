@@ -127,6 +127,7 @@ static void fill_request(const struct client *c, const struct client_request *r,
     m->wants_state = r->done.is_causal && m->op == OP_GET;
     m->flags = (uint8_t)((r->flags & KV_STRICT ? REQ_STRICT : 0) | (r->flags & KV_EXPLAIN ? REQ_EXPLAIN : 0) |
                          (r->flags & KV_LOCAL ? REQ_LOCAL : 0) | (again ? REQ_AGAIN : 0) |
+                         (client_is_patient(r) ? REQ_PATIENT : 0) |
                          (client_wants_local_quorum(r) ? REQ_LOCAL_QUORUM : 0) |
                          (m->op == OP_PUT && client_offers(r) ? REQ_OFFER : 0));
     m->r = stamp ? 0 : r->r; /* the first round of a strict put is always a majority */

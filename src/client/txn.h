@@ -5,7 +5,7 @@
  *
  *     the keys to lock:  LOCK -> TRY_LOCKS; after a busy key, BACK_OFF -> LOCK
  *     the other keys:    READ [-> READ -> READ]
- *     with writes:       COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY
+ *     with writes:       COMMIT [-> COMMIT_AGAIN] -> APPLY_SECONDARIES -> APPLY_PRIMARY; if those fail, [PUBLISH]
  *     without writes:    VALIDATE, if any key is locked
  *
  * The first attempt locks only the keys that are written. A failure before the commit leads to DISCARD, and from there to
@@ -30,6 +30,7 @@ enum txn_verb {
     TXN_STEP_LOCK, /* Waits while another transaction holds the key. */
     TXN_STEP_COMMIT,
     TXN_STEP_APPLY,
+    TXN_STEP_PUBLISH, /* A put of the committed value beside the lock. */
     TXN_STEP_DISCARD,
 };
 
@@ -99,6 +100,7 @@ enum txn_phase {
     TXN_VALIDATE,     /* Discards the locks of a read, and learns whether they were still held. */
     TXN_APPLY_SECONDARIES,
     TXN_APPLY_PRIMARY,
+    TXN_PUBLISH, /* Shows plain reads the committed writes whose locks could not be released. */
     TXN_DISCARD,
     TXN_OVER,
 };
@@ -129,6 +131,7 @@ struct txn {
     uint32_t *reads, *writes; /* Indexes into `keys`, in the order of the request. */
     uint32_t condition_count, read_count, write_count;
     bool in_session;
+    bool publishes; /* KV_TXN_PUBLISH */
     enum txn_role role;
     enum kv_txn_step stop_after;
 

@@ -127,6 +127,7 @@ void txn_result(struct txn *t, uint64_t now_hlc, struct kv_txn_result *out)
     out->read_count = t->read_count;
     out->versions = t->versions;
     out->acked = t->acked;
+    out->unordered = t->write_count && t->primary->hold == TXN_LOCKED;
 }
 
 struct kv_txn_condition kv_txn_unchanged(const struct kv_txn_entry *read)

@@ -3,6 +3,7 @@
 
 #include "client/client.h"
 #include "client/txn.h"
+#include "kv_gateway.h"
 #include "model/clock.h"
 #include "model/value.h"
 
@@ -155,8 +156,10 @@ static int copy_write(struct txn_key *key, const struct kv_txn_write *w)
 {
     key->intent = w->remove ? LOCK_INTENT_DELETE : LOCK_INTENT_PUT;
     key->needs_lock = true;
-    if (w->remove)
+    if (w->remove) {
+        key->update.before = w->ttl_ms == KV_KEEP_ABSENCE;
         return KV_OK;
+    }
     int rc = value_pack(written_value(w), &key->row);
     key->update.ttl_ms = w->ttl_ms;
     if (w->until && w->ttl_ms != KV_TTL_KEEP)

@@ -17,6 +17,8 @@
  * least the grace period of tombstones, so such reads count only if they are much closer together. */
 #define UNVERSIONED_SPAN_US UINT64_C(2000000)
 
+#define REPEATS_BEFORE_PUBLISH 2u
+
 /* Beginning a round. */
 
 static void enter(struct txn *t, enum txn_phase phase)
@@ -455,10 +457,41 @@ static void after_validate(struct txn *t)
     enter(t, TXN_DISCARD); /* An empty round, since each lock has had its discard. */
 }
 
+static void leave_to_nodes(struct txn *t, const struct txn_key *late)
+{
+    char text[TXN_KEY_TEXT_BYTES];
+    txn_decide(t, KV_TXN_UNKNOWN, KV_E_TIMEOUT,
+               "the commit is recorded, but the key '%s' is still locked: %.*s; the nodes will finish the "
+               "transaction",
+               txn_key_text(late->key, text), txn_cause_len(late->answer.message), late->answer.message);
+    enter(t, TXN_OVER);
+}
+
+static void publish(struct txn *t)
+{
+    enter(t, TXN_PUBLISH);
+    for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++)
+        if (key->hold == TXN_LOCKED && key->intent != LOCK_INTENT_READ)
+            ask(key, TXN_STEP_PUBLISH);
+}
+
+static void after_publish(struct txn *t)
+{
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+        if (!key->verb)
+            continue;
+        if (key->answer.status != KV_OK) {
+            leave_to_nodes(t, key);
+            return;
+        }
+        count_replicas(t, &key->answer);
+    }
+    succeed(t);
+}
+
 static void after_apply(struct txn *t, const struct txn_moment *moment)
 {
     const struct txn_key *late = NULL;
-    char text[TXN_KEY_TEXT_BYTES];
     for (struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
         const struct txn_answer *a = &key->answer;
         if (key->verb && a->status == KV_OK) {
@@ -472,15 +505,12 @@ static void after_apply(struct txn *t, const struct txn_moment *moment)
     }
     if (!late && t->phase == TXN_APPLY_PRIMARY) {
         succeed(t);
+    } else if (late && t->publishes && (!moment->may_repeat || t->repeats >= REPEATS_BEFORE_PUBLISH)) {
+        publish(t);
     } else if (!late || moment->may_repeat) {
         apply_rest(t);
     } else {
-        txn_decide(
-            t, KV_TXN_UNKNOWN, KV_E_TIMEOUT,
-            "the commit is recorded, but the key '%s' is still locked: %.*s; the nodes will finish the "
-            "transaction",
-            txn_key_text(late->key, text), txn_cause_len(late->answer.message), late->answer.message);
-        enter(t, TXN_OVER);
+        leave_to_nodes(t, late);
     }
 }
 
@@ -519,6 +549,7 @@ bool txn_advance(struct txn *t, const struct txn_moment *moment)
     case TXN_VALIDATE: after_validate(t); break;
     case TXN_APPLY_SECONDARIES:
     case TXN_APPLY_PRIMARY: after_apply(t, moment); break;
+    case TXN_PUBLISH: after_publish(t); break;
     case TXN_DISCARD: after_discard(t, moment); break;
     case TXN_OVER: break;
     }

@@ -32,6 +32,7 @@ struct txn_run {
     uint32_t pending;
     size_t value_bytes; /* The sum over `steps`. */
     uint64_t phase_deadline_us;
+    uint64_t patient_until_us; /* Until then, the timeout begins anew after each round. */
 };
 
 void client_txns_init(struct client_txns *txns)
@@ -66,10 +67,29 @@ static uint64_t phase_deadline_us(const struct client *c, uint64_t now_us, const
     uint64_t deadline = deadline_us(c, run), overrun = now_us + grace_us(run);
     if (run->txn.phase == TXN_DISCARD)
         return overrun;
+    if (run->txn.phase == TXN_PUBLISH)
+        return now_us + run->carrier->timeout_us;
     return run->txn.phase >= TXN_COMMIT && overrun > deadline ? overrun : deadline;
 }
 
 /* Steps. */
+
+/* The put has the lock's id as its version. That is above the old value, and below the release and every later write, so the
+ * put changes nothing once the lock is gone. */
+static void describe_publication(const struct txn_key *key, struct client_request *r)
+{
+    uint64_t ttl_ms = key->update.ttl_ms;
+    r->row = row_ref(&key->row);
+    r->row.kind = ROW_REGISTER;
+    r->row.stamp = key->lock_id;
+    r->fate = FATE_UNKNOWN; /* A retry must keep the version. */
+    if (key->intent == LOCK_INTENT_DELETE)
+        r->row.flags = ROW_TOMBSTONE;
+    else if (ttl_ms == KV_TTL_KEEP)
+        r->row.expires_hlc = key->seen.found ? key->seen.expires_hlc : 0;
+    else if (ttl_ms && !r->row.expires_hlc)
+        r->row.expires_hlc = key->lock_id.hlc + hlc_from_ms(ttl_ms);
+}
 
 static void describe_step(const struct txn *t, const struct txn_key *key, struct client_request *r)
 {
@@ -92,6 +112,7 @@ static void describe_step(const struct txn *t, const struct txn_key *key, struct
         break;
     case TXN_STEP_APPLY:
     case TXN_STEP_DISCARD: r->update.what = UPDATE_RELEASE; break;
+    case TXN_STEP_PUBLISH: describe_publication(key, r); break;
     case TXN_NO_STEP:
     case TXN_STEP_SETTLE:
     case TXN_STEP_TRY_READ:
@@ -155,9 +176,14 @@ static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
     static const struct kv_update READ = {.what = KV_READ};
     const struct txn_run *run = step->run;
     const struct client_request *carrier = run->carrier;
-    struct kv_request options = {.timeout_ms = session_timeout_ms(now_us, run->phase_deadline_us)};
+    struct kv_request options = {.timeout_ms = session_timeout_ms(now_us, run->phase_deadline_us),
+                                 .flags = now_us < run->patient_until_us ? KV_PATIENT : 0};
     struct client_order order = {
         .op = CLIENT_UPDATE, .key = step->key->key, .update = &READ, .request = &options, .is_step = true};
+    if (step->key->verb == TXN_STEP_PUBLISH) {
+        order.op = CLIENT_PUT;
+        options.flags = (uint32_t)KV_SLOPPY | KV_THROUGH_NODE | KV_GLOBAL_QUORUM;
+    }
     struct client_request *r;
     int rc = client_request_create(c, now_us, &order, &r);
     if (rc != KV_OK)
@@ -262,11 +288,34 @@ static void deliver(struct client *c, uint64_t now_us, struct txn_run *run)
     list_push_back(&c->done, &r->link);
 }
 
+static bool has_stalled(const struct txn_key *key)
+{
+    int status = key->answer.status;
+    return status == KV_E_TIMEOUT || status == KV_E_UNAVAILABLE ||
+           (status == KV_E_BUSY && !never_waits(key->verb));
+}
+
+/* A further attempt would make progress up to the key that has stalled, so that progress must not count for long. */
+static void renew_timeout(uint64_t now_us, struct txn_run *run)
+{
+    const struct txn *t = &run->txn;
+    if (now_us >= run->patient_until_us || t->phase == TXN_DISCARD)
+        return;
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+        if (has_stalled(key)) {
+            run->patient_until_us = min_u64(run->patient_until_us, now_us + run->carrier->timeout_us);
+            return;
+        }
+    }
+    run->carrier->admitted_us = now_us;
+}
+
 /* A round in which nothing could be sent took no time, so repeating it would never end. */
 static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
 {
     bool answered = !c->closed;
     while (run->pending == 0) {
+        renew_timeout(now_us, run);
         struct txn_moment moment = {.now_us = now_us,
                                     .unused_id = {++c->txns.last_id, c->origin},
                                     .may_restart = !c->closed && now_us + grace_us(run) < deadline_us(c, run),
@@ -307,6 +356,7 @@ static void admit(struct client *c, uint64_t now_us)
         txns->running_count++;
         txns->running_keys += run->txn.key_count;
         r->admitted_us = now_us;
+        run->patient_until_us = r->flags & KV_PATIENT ? now_us + CLIENT_PATIENCE_US : 0;
         advance(c, now_us, run);
     }
 }
@@ -356,6 +406,7 @@ int client_txn_submit(struct client *c, uint64_t now_us, const struct client_ord
     run->carrier = request;
     if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
         run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_PRELOCKS;
+    run->txn.publishes = request->flags & KV_TXN_PUBLISH;
     run->txn.stop_after = txns->stop_after;
     run->txn.in_session = order->session != NULL;
     run->session = session_ref(order->session);

@@ -65,7 +65,7 @@ bool client_window_may_come(struct client *c, uint64_t now_us, struct client_req
     const struct client_request *leader = put_queue_leader(c, r);
     uint64_t until_us = r->window->progress_us + r->timeout_us;
     /* A default timeout grows with the distance and for a confirmation. The puts behind such a leader share that time. */
-    if (leader && r->distance_us != UINT64_MAX && leader->deadline_us >= until_us &&
+    if (leader && (r->distance_us != UINT64_MAX || client_is_patient(r)) && leader->deadline_us >= until_us &&
         (leader->put_stage != PUT_STORING || leader->timeout_us > r->timeout_us))
         until_us = leader->deadline_us + 1;
     if (r->state != REQUEST_WAITING || until_us <= now_us)

@@ -60,6 +60,7 @@ struct asker {
     struct modify change;
     uint64_t weight_bytes;
     bool omits_value;
+    bool patient; /* REQ_PATIENT */
     enum lock_wait wait;
     /* recall.c */
     struct stamp stamp; /* its client's: what tells it from all others */
@@ -97,6 +98,7 @@ static inline bool seat_refused(const struct seat *s)
 struct blocker {
     struct stamp id;
     uint64_t seen_us;
+    bool stuck; /* The resolver has failed to remove it. */
 };
 
 /* The row that the batch was applied to. */
@@ -248,6 +250,9 @@ bool seats_contested(const struct updates *u, const struct contest *c);
 void update_refuse(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status);
 void update_turn_away(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
                       int status);
+
+/* Ends the wait of a patient request, and invites its client to send it again. */
+void update_invite_back(struct updates *u, const struct step *at, struct contest *c, struct asker *a);
 
 void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
                      int status);

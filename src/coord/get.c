@@ -276,6 +276,7 @@ static void hand_over(struct coord *c, const struct step *t, struct request *r)
     uint64_t now_us = t->now.mono_us;
     struct message m = {.type = MSG_REQUEST, .id = r->client_id};
     m.request.op = OP_UPDATE;
+    m.request.flags = r->flags & REQ_PATIENT;
     m.request.update.what = UPDATE_READ;
     m.request.wants_state = r->wants_state;
     m.request.key = buf_bytes(&r->key);

@@ -245,8 +245,7 @@ static void confirm_put(struct modify *c, struct modify_base *base)
     c->answer = (struct row){.kind = ROW_REGISTER};
 }
 
-/* An unordered put may be on its way, and must lose against a later delete. */
-static void renew_tombstone(struct modify_base *base)
+void modify_renew_tombstone(struct modify_base *base)
 {
     struct stamp old = base->row.stamp;
     uint64_t hlc = base->ballot.hlc - 1;
@@ -266,7 +265,7 @@ static void remove_absent(struct modify_base *base, const struct update *u)
     if (u->condition == UPDATE_IF_ABSENT && !u->before)
         base->version++;
     else
-        renew_tombstone(base);
+        modify_renew_tombstone(base);
 }
 
 void modify_apply(struct modify *c, struct modify_base *base)

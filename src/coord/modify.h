@@ -77,4 +77,7 @@ struct row modify_answer(struct modify *c, struct stamp stamp, uint32_t last);
 /* The version of the dead row that the change found, or zero. The arguments are those of modify_answer. */
 struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last);
 
+/* Deletes a key that is already absent. An unordered put may be on its way, and must lose against a later delete. */
+void modify_renew_tombstone(struct modify_base *base);
+
 #endif

@@ -57,7 +57,8 @@ static void unlock(struct modify_base *base)
 
 static void set_intent(const struct modify *c, struct modify_base *base)
 {
-    base->lock.intent = c->lock.intent;
+    bool buries = c->lock.intent == LOCK_INTENT_DELETE && c->update.before && base->guarded;
+    base->lock.intent = buries ? (uint8_t)LOCK_INTENT_BURY : c->lock.intent;
     if (c->lock.intent == LOCK_INTENT_PUT) {
         base->lock.compressed = c->row.flags & ROW_LZ4;
         base->lock.raw_size = c->row.raw_size;
@@ -159,6 +160,10 @@ static int apply_intent(struct modify_base *base)
     MUTANT(order_release_discards_put, superseded = false);
     if (lock->intent == LOCK_INTENT_READ || superseded)
         return KV_OK;
+    if (lock->intent == LOCK_INTENT_BURY && !base->there && !lock->displaced) {
+        modify_renew_tombstone(base);
+        return KV_OK;
+    }
     if (lock->intent == LOCK_INTENT_PUT) {
         struct blob *payload = blob_copy(lock->value);
         if (lock->value.len && !payload)

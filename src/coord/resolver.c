@@ -154,6 +154,14 @@ static void send_stage(struct updates *u, const struct step *at, struct resoluti
         send_request(u, at, job, secondary);
 }
 
+static void give_up(struct updates *u, struct resolution *job)
+{
+    struct contest *c = contest_find(u, key_token(job->own.key), job->own.key);
+    if (c && stamp_cmp(c->blocker.id, job->own.id) == 0)
+        c->blocker.stuck = true;
+    drop(&u->resolver, job);
+}
+
 void resolver_tick(struct updates *u, const struct step *at)
 {
     struct resolver *r = &u->resolver;
@@ -165,7 +173,7 @@ void resolver_tick(struct updates *u, const struct step *at)
         if (job->due_us <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
             bool has_failed = job->serial != 0;
             if (has_failed && job->local) {
-                drop(r, job);
+                give_up(u, job);
                 continue;
             }
             job->local |= has_failed;

@@ -352,6 +352,7 @@ static struct asker *asker_create(const struct step *at, struct endpoint from, c
         .arrived_us = at->now.mono_us,
         .deadline_us = at->now.mono_us + q->timeout_us,
         .weight_bytes = sizeof *a + q->key.len + q->lock.primary.len + blob_bytes(q->row.payload).len,
+        .patient = q->flags & REQ_PATIENT,
         .omits_value = q->omits_value,
         .stamp = q->row.stamp,
         .again = again,

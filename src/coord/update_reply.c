@@ -72,6 +72,12 @@ void update_turn_away(struct updates *u, const struct step *at, struct contest *
     asker_free(a);
 }
 
+void update_invite_back(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
+{
+    answer(u, at, c, a, KV_E_BUSY, row_absent())->lock.state = LOCK_HELD;
+    asker_free(a);
+}
+
 static void reply_result(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
                          struct stamp stamp)
 {

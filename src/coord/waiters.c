@@ -31,9 +31,16 @@ void waiters_enqueue(struct contest *c, struct asker *a)
     list_push_front(before, &a->link);
 }
 
+static bool may_come_back(const struct contest *c, const struct asker *a)
+{
+    return a->patient && !c->blocker.stuck;
+}
+
 /* The refusal has to reach the client before its own deadline, after which it would report an unknown outcome. */
 static uint64_t give_up_us(const struct contest *c, const struct asker *a)
 {
+    if (may_come_back(c, a)) /* A request whose turn comes later might lack the time for its round. */
+        return a->arrived_us + (a->deadline_us - a->arrived_us) / 2;
     uint64_t margin_us = REPLY_MARGIN_US + 2 * c->round_trip_us,
              most_us = (a->deadline_us - a->arrived_us) / 4;
     return a->deadline_us - (margin_us < most_us ? margin_us : most_us);
@@ -120,17 +127,29 @@ bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, 
 {
     if (a->wait != WAIT_BLOCKED || at->now.mono_us < give_up_us(c, a))
         return false;
+    if (may_come_back(c, a)) {
+        update_invite_back(u, at, c, a);
+        return true;
+    }
     u->counters.lock_wait_timeouts++;
     update_refuse(u, at, c, a, KV_E_BUSY);
     return true;
 }
 
+/* Only a LOCK keeps its age when it is sent again, so the other patient requests go first. They share the next LOCK's round. */
 void waiters_unblock(struct contest *c)
 {
-    list_each (it, &c->waiting) {
+    struct list *ahead = &c->waiting;
+    list_each_safe (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
-        if (a->wait == WAIT_BLOCKED)
-            a->wait = WAIT_RESUMED;
+        if (a->wait != WAIT_BLOCKED)
+            continue;
+        a->wait = WAIT_RESUMED;
+        if (a->patient && a->change.update.what != UPDATE_LOCK) {
+            list_remove(it);
+            list_push_front(ahead, it);
+            ahead = it;
+        }
     }
 }
 

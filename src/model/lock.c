@@ -93,7 +93,7 @@ static uint8_t *lock_encode(const struct lock *lock, uint8_t *at)
 static bool intent_valid(const struct lock *lock)
 {
     if (lock->intent != LOCK_INTENT_PUT)
-        return lock->intent <= LOCK_INTENT_DELETE && lock->value.len == 0;
+        return lock->intent <= LOCK_INTENT_BURY && lock->value.len == 0;
     struct row row = {
         .kind = ROW_REGISTER, .flags = lock->compressed ? ROW_LZ4 : 0, .raw_size = lock->raw_size};
     return lock->raw_size <= VALUE_MAX_CEILING_BYTES && row_sizes_agree(&row, lock->value.len);

@@ -29,7 +29,12 @@
     (ROW_HEADER_BYTES + BALLOT_BYTES + LOCK_HEADER_BYTES + LOCK_SECONDARIES_MAX_BYTES)
 
 /* What a transaction does to a key if it commits. */
-enum lock_intent { LOCK_INTENT_READ, LOCK_INTENT_PUT, LOCK_INTENT_DELETE };
+enum lock_intent {
+    LOCK_INTENT_READ,
+    LOCK_INTENT_PUT,
+    LOCK_INTENT_DELETE,
+    LOCK_INTENT_BURY, /* Only in guarded rows: a delete with `before`, which keeps the id of an absence (base/absence.h). */
+};
 
 enum lock_state {
     LOCK_NONE,      /* The key does not have the lock that the request names. */

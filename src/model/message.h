@@ -134,9 +134,10 @@ enum request_flag {
     REQ_EXPLAIN = 1 << 1, /* tell the story */
     REQ_LOCAL = 1 << 2,   /* this node's own copy, no other node is asked (get) */
     REQ_AGAIN = 1 << 3,   /* update, causal: an earlier attempt may have been applied */
+    REQ_PATIENT = 1 << 5, /* See client/patience.h. A separate field on the wire. */
     REQ_OFFER = 1 << 6,   /* The replicas judge whether the put is in order. A separate field on the wire. */
     REQ_LOCAL_QUORUM = 1 << 7, /* Only the coordinator's data centre counts. A separate field on the wire. */
-    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN | REQ_OFFER | REQ_LOCAL_QUORUM,
+    REQ_FLAGS = REQ_STRICT | REQ_EXPLAIN | REQ_LOCAL | REQ_AGAIN | REQ_PATIENT | REQ_OFFER | REQ_LOCAL_QUORUM,
 };
 
 /* A delete is a put of a tombstone row. r, w: 0 means a majority of N. */

@@ -5,7 +5,7 @@
 #include "model/causal.h"
 
 /* A node of 0.3.0 refuses an unknown flag but ignores an unknown field, so the later flags travel as fields. */
-#define WIRE_FLAGS (REQ_FLAGS & ~(REQ_OFFER | REQ_LOCAL_QUORUM))
+#define WIRE_FLAGS (REQ_FLAGS & ~(REQ_PATIENT | REQ_OFFER | REQ_LOCAL_QUORUM))
 
 static Gureum__Update update_encode(const struct update *u)
 {
@@ -104,6 +104,7 @@ static void request_encode(struct encoder *e, const struct message *m)
     body.op = request->op;
     body.flags = request->flags & WIRE_FLAGS;
     body.local_quorum = (request->flags & REQ_LOCAL_QUORUM) != 0;
+    body.patient = (request->flags & REQ_PATIENT) != 0;
     body.offer = (request->flags & REQ_OFFER) != 0;
     body.r = request->r;
     body.w = request->w;
@@ -138,7 +139,7 @@ static void request_decode(struct decoder *d, const void *body, struct message *
     m->request = (struct msg_request){
         .op = op,
         .flags = (uint8_t)(wire_take_u8(d, b->flags, WIRE_FLAGS) | (b->local_quorum ? REQ_LOCAL_QUORUM : 0) |
-                           (b->offer ? REQ_OFFER : 0)),
+                           (b->offer ? REQ_OFFER : 0) | (b->patient ? REQ_PATIENT : 0)),
         .r = wire_take_u8(d, b->r, UINT8_MAX),
         .w = wire_take_u8(d, b->w, UINT8_MAX),
         .wants_state = b->wants_state != 0,

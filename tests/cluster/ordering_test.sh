@@ -29,6 +29,13 @@ must cluster wait dead "${replica#n}"
 scenario crowd
 must cluster down
 
+# The queue for a lock is longer than the default timeout.
+KVGATE_ARGS='' up slow --sync none
+must kvcli fault delay 150
+scenario slow_queue
+equals "and every write is ordered and atomic" "0 0" "$(total unordered_writes_total) $(total not_atomic_total)"
+must cluster down
+
 # Only a partition between data centres also cuts off the gateways.
 up sites --sync none --datacenters eu:2,us:3 --replicas eu=1,us=2
 must cluster partition eu/us

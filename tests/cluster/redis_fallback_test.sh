@@ -35,6 +35,16 @@ equals "W = 1 works key by key" "OK 1" "$(ask "$prefer" 'gureum.consistency w 1'
 must curl -sf -X PUT -d x "$web/kv/cart?causal=1"
 equals "so does a mergeable key" "2 1" "$(ask "$prefer" 'del a cart') $(fallbacks mergeable)"
 
+# The key $held keeps its majority below, but the key with the commit record does not.
+key_on() {
+    for i in {1..200}; do
+        [ "$(redis-cli -p "$prefer" gureum.where "$1$i" | sed -n '/homes/,/fallbacks/p' | grep -c '^n[12]$')" != "$2" ] || break
+    done
+    echo "$1$i"
+}
+held=$(key_on y 2)
+run kvcli txn --crash-after locks put "$(key_on x 1)" 1 put "$held" 1
+
 # With two nodes left, some of these keys have one replica.
 must cluster kill 3 4 5
 for i in 3 4 5; do must cluster wait dead "$i"; done
@@ -47,5 +57,10 @@ matches "but not on a strict connection" '^(UNAVAILABLE|TIMEOUT) ' \
     "$(ask "$prefer" 'gureum.consistency strict' "mget $(echo m{1..30})")"
 equals "with W = 1, DEL needs no majority" "30 0" \
     "$(ask "$prefer" 'gureum.consistency w 1' "del $(echo m{1..30})") $(ask "$off" "exists $(echo m{1..30})")"
+
+start_job kvgate --redis $((off + 1)) 2>"$TMP/default.log"
+must within 10 redis-cli -p $((off + 1)) ping
+deletes() { [ "$(ask $((off + 1)) "del $held")" = 0 ]; }
+soon "nor does a lock that cannot be resolved stop a DEL" 10 deletes
 
 done_testing

@@ -193,6 +193,12 @@ def watches(client, other):
            attempt("w4", "MULTI", "GET w4:present", "GET w4:absent", "INCR w4:x", "EXEC"))
     other.all("INCR w5:absent", "DEL w5:absent")
     equals("nor does an old tombstone", ([1], 1), attempt("w5", "MGET w5:present w5:absent"))
+    for i, idle in enumerate(["DEL @:absent @:x", "MULTI; DEL @:absent; INCR @:x; EXEC", "PERSIST @:present",
+                              "MULTI; PERSIST @:present; INCR @:x; EXEC", "GETEX @:present PERSIST",
+                              "SETBIT @:present 0 0", "BITFIELD @:present INCRBY u8 0 0"]):
+        equals(f"nor does {idle}", ([1], 1), attempt(f"idle{i}", *idle.replace("@", f"idle{i}").split(";")))
+    equals("a later DEL does not hide that a key came and went", ([], 0),
+           attempt("w6", "SET w6:absent 1", "DEL w6:absent w6:x", "DEL w6:absent w6:x"))
 
 
 def hot_key(ports):

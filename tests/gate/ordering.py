@@ -135,6 +135,13 @@ def crowd(ports, rounds):
     equals("their history is linearizable", {True}, verdicts)
 
 
+def slow_queue(ports, _):
+    commands = [f"MSET a {i} b {i} c {i}" for i in range(4)]
+    replies, seen = together([lambda c=c, port=port: Client(port)(c) for c, port in zip(commands, ports)],
+                             [lambda: len(set(Client(ports[4])("MGET b c"))), lambda: Client(ports[4])("SET a 1")])
+    equals("on a slow network, racing MSETs take turns", {"OK", 1}, set(replies + seen))
+
+
 def paused_gateway(ports, _):
     impatient, patient, other = Client(ports[0]), Client(ports[0]), Client(ports[1])
     pid = int(patient("INFO server").split("process_id:")[1].split()[0])
@@ -177,7 +184,7 @@ def logged_out(ports, _):
 
 
 def main():
-    scenarios = {f.__name__: f for f in (races, crowd, paused_gateway, long_watch, log_out, logged_out)}
+    scenarios = {f.__name__: f for f in (races, crowd, slow_queue, paused_gateway, long_watch, log_out, logged_out)}
     if len(sys.argv) < 4 or sys.argv[1] not in scenarios:
         sys.exit(__doc__)
     rounds, *ports = map(int, sys.argv[2:])

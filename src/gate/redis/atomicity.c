@@ -9,7 +9,8 @@ static const struct {
     const char *label, *text;
 } REASONS[FALLBACK_REASONS] = {
     [FALLBACK_QUORUM] = {"quorum", "the connection's quorum is not a majority of all replicas"},
-    [FALLBACK_UNAVAILABLE] = {"unavailable", "a key lacks a majority of its replicas, or stays locked"},
+    [FALLBACK_UNAVAILABLE] =
+        {"unavailable", "a key lacks a majority of its replicas, or has a lock that cannot be resolved"},
     [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
     [FALLBACK_LIMIT] = {"limit", "a transaction is limited to 100 keys and 16 MiB, and cannot contain SCRIPT "
                                  "or a command on all keys"},
@@ -52,9 +53,11 @@ static bool is_below_majority(const struct gate *g, uint8_t quorum)
     return gate_uses_local_quorums(g->o) || (quorum && quorum < g->majority);
 }
 
-bool atomicity_waives_majority(const struct command *c)
+bool atomicity_allows_plain_delete(const struct command *c, int status)
 {
-    return prefers_availability(c) && is_below_majority(c->gate, c->conn->w);
+    return prefers_availability(c) &&
+           ((status == KV_E_BUSY && !c->gate->upgrading) ||
+            (status == KV_E_UNAVAILABLE && is_below_majority(c->gate, c->conn->w)));
 }
 
 /* A transaction waits for exactly a majority, so it would not honour a larger W either. */

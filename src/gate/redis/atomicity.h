@@ -45,8 +45,9 @@ enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason o
  * atomicity, this runs it again key by key and returns true. */
 bool atomicity_fall_back(struct command *c, int status);
 
-/* Whether the connection has chosen to write without a majority of all replicas, by W or by local quorums. */
-bool atomicity_waives_majority(const struct command *c);
+/* Whether a plain delete may replace a conditional one that has failed with `status`. It may beside a lock that cannot be
+ * resolved, and if the connection has chosen to write without a majority of all replicas, by W or by local quorums. */
+bool atomicity_allows_plain_delete(const struct command *c, int status);
 
 int atomicity_write_metrics(const struct fallbacks *fallbacks, struct buf *out);
 

@@ -1,5 +1,5 @@
-/* Removes one key for DEL. A conditional write reports exactly whether the key existed. If that write has no majority and the
- * connection does not ask for one, a plain read and a plain delete take its place. */
+/* Removes one key for DEL. A conditional write reports exactly whether the key existed. If that write is impossible and
+ * atomicity.h allows it, a plain read and a plain delete take its place. */
 #include <stdlib.h>
 
 #include "gate/redis/crdt.h"
@@ -50,7 +50,7 @@ static void on_read(const struct kv_result *r, void *arg)
 static void on_removed(const struct kv_result *r, void *arg)
 {
     struct removal *removal = arg;
-    if (r->status == KV_E_UNAVAILABLE && !r->unknown)
+    if (!r->unknown && atomicity_allows_plain_delete(removal->command, r->status))
         sent(removal, command_get(removal->command, removal->key, on_read, removal));
     else
         finish(removal, r);
@@ -67,7 +67,7 @@ int command_delete(struct command *c, struct bytes key, kv_result_fn done, void 
         cell_remove(cell);
         cell->now.only_buried = intact;
     }
-    if (cell || !atomicity_waives_majority(c))
+    if (cell)
         return command_update(c, key, &remove, done, arg);
     struct removal *removal = malloc(sizeof *removal);
     if (!removal)

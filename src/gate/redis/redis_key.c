@@ -165,6 +165,8 @@ static void expire_always(struct command *c)
 static bool expire_if(struct command *c, const struct modified *now, struct kv_update *to)
 {
     const struct expire *e = c->state;
+    if (e->persist && !now->there && now->stamp.hlc) /* The row of an empty hash is removed. */
+        return expire_hash(c, now, to);
     bool wanted = now->there && !(e->nx && now->ttl_ms) && !(e->xx && !now->ttl_ms) &&
                   !(e->gt && (!now->ttl_ms || e->ttl_ms <= now->ttl_ms)) &&
                   !(e->lt && now->ttl_ms && e->ttl_ms >= now->ttl_ms);

@@ -202,7 +202,7 @@ static void read_together(struct round *round, enum round_source source)
 {
     struct kv_key keys[KV_TXN_KEYS_MAX];
     struct kv_txn txn = {.reads = keys, .read_count = round->step.count};
-    struct kv_request request = {.flags = source == ROUND_PRELOCKED ? KV_TXN_PRELOCK : 0};
+    struct kv_request request = {.flags = KV_PATIENT | (source == ROUND_PRELOCKED ? KV_TXN_PRELOCK : 0)};
     if (!begin_requests(round))
         return;
     empty_cells(round);
@@ -343,6 +343,7 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
     struct round *round = arg;
     end_own_changes(round, r);
     round->acked = r->acked;
+    round->redis->gate->metrics.unordered_writes += r->unordered;
     if (r->outcome == KV_TXN_COMMITTED)
         round_succeed(round);
     else if (r->outcome == KV_TXN_ABORTED)
@@ -371,8 +372,10 @@ static bool write_of(const struct round *round, struct cell *cell, struct kv_txn
 {
     struct kv_update u;
     *out = (struct kv_txn_write){.key = {cell->key.data, cell->key.len}, .remove = !cell->now.there};
-    if (out->remove)
+    if (out->remove) {
+        out->ttl_ms = cell->now.only_buried ? KV_KEEP_ABSENCE : 0;
         return true;
+    }
     int rc = cell_result(cell, &u, &out->until, gate_now_ms());
     out->value = u.value;
     out->value_len = u.value_len;
@@ -409,7 +412,9 @@ static void write_transaction(struct round *round)
     }
     if (!begin_requests(round))
         return;
-    struct kv_request request = {.flags = round->source == ROUND_PRELOCKED ? KV_TXN_CLAIM : 0};
+    struct kv_request request = {.flags = KV_PATIENT | (round->source == ROUND_PRELOCKED ? KV_TXN_CLAIM : 0)};
+    if (!round->first->conn->strict && !round->redis->gate->upgrading)
+        request.flags |= KV_TXN_PUBLISH;
     int rc = kv_txn(round->redis->gate->kv, &txn, &request, on_committed, round);
     if (rc != KV_OK) {
         round_fail(round, rc, false, kv_reason());
