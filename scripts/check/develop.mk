@@ -37,6 +37,12 @@ sim: $(OUT)/kvsim ## simulate 1,000 clusters, one per seed; SIM="--seeds 50 --no
 soak: $(OUT)/kvsim ## run simulations until one fails or you interrupt them
 	@$(OUT)/kvsim --seed $(or $(SEED),$(shell date +%s)000) --forever --nodes 0 --seconds 62 --quiet $(SIM)
 
+.PHONY: chaos
+$(OUT)/tests/cluster/chaos_check: $(LIBSIM) $(LIBPURE)
+
+chaos: all $(OUT)/tests/cluster/chaos_check ## check the guarantees on real nodes under random faults for MINUTES (3); takes SEED, and ARGS=--help
+	@scripts/chaos.sh --build $(OUT) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(ARGS)
+
 mutants: ## enable each planted bug in turn, and count the seeds that the simulator needs to find it
 	@$(MAKE) MODE=mutants $(BUILD)/mutants/kvsim
 	@$(BUILD)/mutants/kvsim mutants

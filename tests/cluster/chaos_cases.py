@@ -1,0 +1,118 @@
+"""Histories that the checker of scripts/chaos.sh must reject, and their legal neighbours. Prints TAP.
+
+usage: chaos_cases.py CHECKER
+"""
+import itertools
+import random
+import sys
+
+import faults
+from history import ABSENT, NEW_TTL, Event, Op, Outcome, Round, check
+from interfaces import Gateway, Rejected, Request
+
+ORDERED, READ, _, UNORDERED, UNKNOWN, NOT_APPLIED = Outcome
+
+
+def equals(text, expected, found):
+    print(f"ok - {text}" if expected == found else f"not ok - {text}\n# expected {expected}, found {found}")
+
+
+def values(text):
+    """'a1.2 b-' means that a is '1.2.' and that b is absent. 'a~' is a change of the TTL."""
+    return {word[0]: {"-": ABSENT, "~": NEW_TTL}.get(word[1:], word[1:] + ".") for word in text.split()}
+
+
+def write(text, outcome=ORDERED, saw="", takes=0.5, **fields):
+    return Op("test", "op", 0, takes, outcome, values(saw), values(text), **fields)
+
+
+def read(text, outcome=ORDERED, **fields):
+    return write("", outcome, text, **fields)
+
+
+def case(text, rule, *ops, down=(), fault=(0, 100), audit=False, **fields):
+    """One operation begins in each second. Both keys have the replicas 1, 2 and 3."""
+    for second, op in enumerate(ops, 1):
+        op.start, op.end = second, second + op.end
+    fields.setdefault("replicas", dict.fromkeys("ab", {1, 2, 3}))
+    history = Round(1, 0, list(ops), [Event("", "", *fault, frozenset(down))], **fields)
+    history.audit = ops[-1] if audit else None
+    found = check(history, sys.argv[1])
+    equals(f"{'rejects' if rule else 'accepts'} {text}", rule, found and found.rule)
+
+
+def stale():
+    return write("a1"), write("a2"), read("a1", READ)
+
+
+case("a lost write", "serial", write("a1"), write("a2"), read("a1"))
+case("either order of concurrent writes", None, write("a1", takes=2), write("a2"), read("a1"))
+case("a key that vanishes", "serial", write("a1"), read("a-"))
+case("a deleted key that returns", "serial", write("a1"), write("a-"), read("a1"))
+case("a put that a new TTL undoes", "serial", write("a1"), write("a~", saw="a1", takes=1.7), write("a2"), read("a1"))
+case("a lost update", "serial", write("a1"), write("a2", saw="a1", takes=2), write("a3", saw="a1"))
+case("write skew", "serial", write("a1", saw="b-", takes=2), write("b2", saw="a-"))
+case("a value from the future", "isolated", read("a1", READ), write("a1"))
+case("the value of another key", "isolated", write("a1"), read("b1"))
+case("an append that is applied twice", "serial", write("a1"), write("a2"), read("a1.2.2"))
+case("a refused write that is visible", "isolated", write("a1", NOT_APPLIED), read("a1", READ), down=(1, 2))
+
+case("a stale plain read with one replica down", "fresh", *stale(), down=(1, 4, 5))
+case("a stale plain read without a majority", None, *stale(), down=(1, 2))
+case("a stale plain read after the fault", "fresh", *stale(), down=(1, 2), fault=(0, 2.9))
+case("a stale plain read in a ring change", "fresh", *stale(), down=(1,), replicas={})
+case("a stale strict read without a majority", "serial", write("a1"), write("a2"), read("a1"), down=(1, 2))
+
+for outcome in (UNORDERED, UNKNOWN):
+    case(f"a write that applies late: {outcome.value}", None,
+         write("a1", outcome), write("a2"), read("a1"), down=(1, 2))
+    case(f"a write that applies twice: {outcome.value}", "serial",
+         write("a1", outcome), read("a1"), write("a2"), read("a1"))
+    case(f"a delete that applies twice: {outcome.value}", "serial",
+         write("a-", outcome), write("a1"), read("a-"), write("a2"), read("a-"))
+case("an unordered write that beats a later timestamp", "merged",
+     write("a1", UNORDERED), write("a2", written={"a": 9}), read("a1", seen={"a": 5}))
+case("the loss of the unordered write with the latest timestamp", "kept",
+     write("a1"), write("a2", UNORDERED, written={"a": 9}), read("a1", seen={"a": 5}), audit=True)
+
+case("half a transaction", "serial", write("a1 b1", takes=2), read("a1 b-"))
+case("half a transaction with an unknown outcome", "serial", write("a1 b1", UNKNOWN), read("a1 b-"))
+case("half of a counted fallback in progress", None, write("a1 b1", takes=2, key_by_key=True), read("a1 b-"))
+case("a fallback that loses a key", "serial", write("a1 b1", key_by_key=True), read("a1 b-"))
+
+case("an unordered write with a majority and no rival", "marked", write("a1"), write("a2", UNORDERED), down=(1,))
+case("an unordered write in a race while a replica fails", None,
+     write("a1", takes=2), write("a2", UNORDERED), down=(1,))
+case("an unordered write in a race while no node fails", "marked", write("a1", takes=2), write("a2", UNORDERED))
+case("a fallback with a majority", "marked", write("a1 b1", key_by_key=True), down=(1,))
+
+CALM = {"fault": (50, 60)}
+case("an unordered write without a fault", "served", write("a1", UNORDERED), overloaded=True, **CALM)
+case("a fallback without a fault", "served", write("a1 b1", key_by_key=True), **CALM)
+case("a timeout without a fault", "served", write("a1", UNKNOWN, takes=2, error="timeout"), **CALM)
+case("a timeout under overload", None, write("a1", UNKNOWN, takes=2, error="timeout"), overloaded=True, **CALM)
+
+
+class ScriptedGateway(Gateway):
+    def __init__(self, reply, counters):
+        self.counted, self.reply, self.counters = [0, 0], reply, lambda: counters
+
+    def call(self, *words):
+        if isinstance(self.reply, Exception):
+            raise self.reply
+        return self.reply
+
+
+for verb, reply, counters, expected in [
+        ("SET", b"OK", [0, 0], (ORDERED, False)), ("SET", b"OK", [1, 0], (UNORDERED, False)),
+        ("MSET", b"OK", [0, 0], (ORDERED, False)), ("MSET", b"OK", [0, 1], (ORDERED, True)),
+        ("MGET", [None] * 4, [0, 0], (ORDERED, False)), ("MGET", [None] * 4, [0, 1], (READ, True)),
+        ("DEL", Rejected("UNAVAILABLE", False), [0, 0], (NOT_APPLIED, False)),
+        ("DEL", Rejected("UNAVAILABLE", False), [0, 1], (UNKNOWN, True))]:
+    op = Op("redis 1", verb, 0)
+    ScriptedGateway(reply, counters).perform(Request(Round(1), op))
+    equals(f"{verb} with the counters {counters} is recorded as: {expected[0].value}",
+           expected, (op.outcome, op.key_by_key))
+
+drawn = itertools.islice(faults.deck(faults.FAULTS, [], random.Random(1)), 1, len(faults.FAULTS) + 1)
+equals("every fault occurs before any is repeated", set(faults.FAULTS), set(drawn))
