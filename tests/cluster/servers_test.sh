@@ -85,6 +85,7 @@ gate=$job
 start_job limited kvdns --listen $DNS 2>"$TMP/kvdns.log"
 dns=$job
 for name in kvgate kvdns; do within 10 grep -q event=listening "$TMP/$name.log" || die "$name starts" "$(cat "$TMP/$name.log")"; done
+exits "kvdns reports why it cannot serve its metrics" 1 '--metrics\): Address already in use' kvdns --listen $((DNS + 1)) --metrics $HTTP
 kill -HUP "$gate" "$dns"
 for name in kvgate kvdns; do soon "$name survives SIGHUP without certificates" 10 grep -q event=sighup "$TMP/$name.log"; done
 

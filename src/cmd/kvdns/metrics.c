@@ -1,6 +1,5 @@
 #include "cmd/kvdns/metrics.h"
 
-#include <errno.h>
 #include <microhttpd.h>
 #include <stdlib.h>
 
@@ -199,13 +198,15 @@ int metrics_open(struct server *s, struct dns_metrics **out)
     if (!s->o->metrics)
         return KV_OK;
     (void)address_parse(s->o->metrics, &at); /* the options were checked */
-    metrics->daemon = MHD_start_daemon(MHD_USE_EPOLL | (at.ss_family == AF_INET6 ? MHD_USE_DUAL_STACK : 0U),
-                                       0, NULL, NULL, on_request, metrics, MHD_OPTION_SOCK_ADDR,
-                                       (struct sockaddr *)&at, MHD_OPTION_CONNECTION_LIMIT, SCRAPERS_MAX,
-                                       MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S, MHD_OPTION_END);
+    int listener = address_listen(&at);
+    if (listener >= 0)
+        metrics->daemon = MHD_start_daemon(
+            MHD_USE_EPOLL, 0, NULL, NULL, on_request, metrics, MHD_OPTION_LISTEN_SOCKET, listener,
+            MHD_OPTION_CONNECTION_LIMIT, SCRAPERS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S, MHD_OPTION_END);
     if (!metrics->daemon) {
         log_line(&s->log, LOG_ERROR, "event=start_failed reason=\"cannot listen on %s (--metrics): %s\"",
-                 s->o->metrics, strerror(errno));
+                 s->o->metrics,
+                 listener < 0 ? strerror(-listener) : "libmicrohttpd could not start the HTTP server");
         return KV_E_IO;
     }
     metrics->poll.data = metrics->timer.data = metrics;

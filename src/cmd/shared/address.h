@@ -9,6 +9,10 @@
 int address_parse(const char *text, struct sockaddr_storage *out);
 bool address_is_loopback(const struct sockaddr *at);
 
+/* Returns a non-blocking TCP socket that listens on `at`, or a negative errno. An IPv6 socket accepts IPv4
+ * too. libmicrohttpd can open its own socket, but does not report why that failed. */
+int address_listen(const struct sockaddr_storage *at);
+
 /* Whatever the ports are. */
 bool address_same_host(const struct sockaddr *a, const struct sockaddr *b);
 

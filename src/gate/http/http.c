@@ -502,24 +502,27 @@ int http_start(struct gate *g, struct http **out, const char **why)
         *why = "the TLS certificate or private key cannot be read";
         return UV_EACCES;
     }
-    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (g->o->keys ? MHD_USE_TLS : 0u) |
-                     (at.ss_family == AF_INET6 ? MHD_USE_DUAL_STACK : 0u);
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (g->o->keys ? MHD_USE_TLS : 0u);
     struct MHD_OptionItem tls[] = {{MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)http_certificate},
                                    {MHD_OPTION_HTTPS_PRIORITIES, 0, (void *)(uintptr_t)TLS_PRIORITIES},
                                    {MHD_OPTION_END, 0, NULL}};
-    errno = 0;
-    h->daemon = MHD_start_daemon(flags, 0, may_connect, &h->slots, on_request, h, MHD_OPTION_SOCK_ADDR,
-                                 (struct sockaddr *)&at, MHD_OPTION_NOTIFY_COMPLETED, on_over, h,
-                                 MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
-                                 MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_CONNECTION_LIMIT,
-                                 http_slots_daemon_limit(&h->slots), MHD_OPTION_CONNECTION_TIMEOUT,
-                                 (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,
-                                 g->o->keys ? tls : &tls[2], MHD_OPTION_END);
-    if (!h->daemon) {
-        *why = errno ? strerror(errno) : "the address cannot be used";
+    int listener = address_listen(&at);
+    if (listener < 0) {
+        *why = strerror(-listener);
         return UV_EADDRINUSE;
     }
-    notice_vanished(MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_LISTEN_FD)->listen_fd);
+    notice_vanished(listener);
+    h->daemon =
+        MHD_start_daemon(flags, 0, may_connect, &h->slots, on_request, h, MHD_OPTION_LISTEN_SOCKET, listener,
+                         MHD_OPTION_NOTIFY_COMPLETED, on_over, h, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes,
+                         NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, h, MHD_OPTION_CONNECTION_LIMIT,
+                         http_slots_daemon_limit(&h->slots), MHD_OPTION_CONNECTION_TIMEOUT,
+                         (unsigned)(g->o->idle_said ? g->o->idle_s : HTTP_IDLE_S), MHD_OPTION_ARRAY,
+                         g->o->keys ? tls : &tls[2], MHD_OPTION_END);
+    if (!h->daemon) {
+        *why = "libmicrohttpd could not start the HTTP server";
+        return UV_EIO;
+    }
     int rc =
         uv_poll_init(g->loop, &h->poll, MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
     h->poll.data = h;
