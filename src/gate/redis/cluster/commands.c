@@ -205,6 +205,8 @@ void run_cluster(struct command *c)
 /* There are no replicas to read from and no slots in migration, so these commands change nothing. */
 void run_cluster_flag(struct command *c)
 {
-    if (require_cluster_mode(c))
+    if (c->conn->cluster_mode)
         command_ok(c);
+    else /* redis-cli 8 sends READONLY before --bigkeys, and continues only after this exact error. */
+        command_error(c, "ERR This instance has cluster support disabled");
 }
