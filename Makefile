@@ -17,10 +17,8 @@ GEN   := $(OUT)/gen
 ifeq ($(origin CC),default)
 CC := $(if $(filter fuzz,$(MODE)),clang,gcc)
 endif
-ifeq ($(CI),true)
-WERROR := 1
-endif
-WERROR ?= 1
+# A newer compiler has new warnings, which must not stop a user's build.
+WERROR ?= $(if $(filter true,$(CI)),1,0)
 OBJCOPY ?= objcopy
 Q := $(if $(V),,@)
 

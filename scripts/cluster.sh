@@ -9,6 +9,7 @@ NAME=${ME##*/}
 # `make install` puts this below share/gureum, with a link to the programs, and a link to it, `gureum`, beside the programs.
 INSTALLED=
 [ -f "$TOP/Makefile" ] || INSTALLED=$(readlink -f "$TOP/bin")
+[ ! -d "$TOP/.deps/run" ] || PATH=$TOP/.deps/run:$PATH # `deps.sh --user` may have unpacked make, ps and ss there.
 
 usage() {
     cat <<EOF

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 usage() {
     cat <<'TEXT'
 usage: scripts/deps.sh [--test] [--test-all] [--deb] [--lint | --web | --contrast | --container | --dns-servers |
-                       --prometheus | --kubernetes | --playground | --queues] [--user] [--list]
+                       --prometheus | --kubernetes | --playground | --queues | --debootstrap] [--user] [--list]
 
 Installs the missing Debian packages that are needed to build and run Gureum. The script prints the missing packages and
 each command before it runs the command. It uses sudo unless you are root.
@@ -23,6 +23,8 @@ exits with status 0 if nothing is missing.
   --contrast   install only the plotting tool for `scripts/cluster.sh contrast`
   --container  install only the container tools for the test of scripts/Containerfile
   --queues     install only Celery, Sidekiq and Laravel, for the test of job queues in `make test-long`
+  --debootstrap
+               install only debootstrap, for the test on a minimal Debian in `make test-long`
   --dns-servers
                only unpack BIND and Knot DNS in build/dns-servers, for the tests of secondary servers. This needs no
                root, and starts no service
@@ -66,10 +68,10 @@ TEST_ALL_PACKAGES=(
     python3-jsonschema # checks responses against the OpenAPI description
     haproxy # a load balancer that follows a registry of services
     tmux # a terminal for the dashboard
-    shellcheck clang-format-14 clang libclang-rt-14-dev
+    shellcheck clang-format clang libclang-rt-dev
 )
 LINT_PACKAGES=(
-    clang-tidy-14 flake8 mypy
+    clang-tidy flake8 mypy
 )
 DEB_PACKAGES=(
     dpkg-dev
@@ -78,7 +80,7 @@ WEB_PACKAGES=(
     chromium
 )
 PLAYGROUND_PACKAGES=(
-    clang lld wasi-libc libclang-rt-14-dev-wasm32
+    clang lld wasi-libc libclang-rt-dev-wasm32
 )
 CONTRAST_PACKAGES=(
     gnuplot-nox # plots
@@ -113,6 +115,7 @@ for word; do
     --contrast) packages=("${CONTRAST_PACKAGES[@]}") ;;
     --container) packages=("${CONTAINER_PACKAGES[@]}") ;;
     --queues) packages=("${QUEUE_PACKAGES[@]}") ;;
+    --debootstrap) packages=(debootstrap debian-archive-keyring) ;;
     --dns-servers) packages=("${DNS_SERVER_PACKAGES[@]}"); user=yes private=build/dns-servers ;;
     --prometheus) packages=(prometheus); user=yes private=build/prometheus ;;
     --kubernetes) install_kubernetes; exit ;;
@@ -185,9 +188,8 @@ is_provided() {
     php-redis) php -r 'exit((int)!extension_loaded("redis"));' 2>/dev/null ;;
     php-laravel-framework) php -r 'exit((int)!stream_resolve_include_path("Illuminate/autoload.php"));' 2>/dev/null ;;
     ruby-sidekiq) has sidekiq ;;
-    clang-format-14 | clang-tidy-14) has "$1" || has "${1%-14}" ;;
-    libclang-rt-14-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
-    wasi-libc | libclang-rt-14-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
+    libclang-rt-dev) has clang ;; # run-tests.sh skips the fuzzers if clang lacks libFuzzer
+    wasi-libc | libclang-rt-dev-wasm32) echo 'int main(void) {}' | clang --target=wasm32-wasi -x c -o /dev/null - 2>/dev/null ;;
     lld) has wasm-ld ;;
     dpkg-dev) has dpkg-shlibdeps ;;
     netavark | aardvark-dns) compgen -G "/usr/lib*/podman/$1" >/dev/null ;;
@@ -218,7 +220,7 @@ if ! has dpkg-query || ! has apt-get; then
     done
     [ ${#missing[@]} -gt 0 ] || exit 0
     {
-        echo "deps.sh: this system has no apt, so nothing was installed. These Debian 12 packages are missing:"
+        echo "deps.sh: this system has no apt, so nothing was installed. These Debian packages are missing:"
         printf '    %s\n' "${missing[@]}"
         echo "Install their equivalents with your package manager (-dev means headers), then run the command again."
     } >&2

@@ -92,6 +92,7 @@ export KV_WORDS KV_SERVICES
 # count_cases LOG: prints "passed failed skipped planned", 0 planned when it did not say.
 count_cases() {
     awk '
+        /^\[.*: (Running )?[0-9]+ test\(s\)/ { sub(/\] .*: /, "] ") } # Since 1.1.6, cmocka names the group here.
         /^\[  PASSED  \] [0-9]+ test\(s\)/ { passed += $4 }
         /^\[  FAILED  \] [0-9]+ test\(s\)/ { failed += $4 }
         /^\[  SKIPPED \] [0-9]+ test\(s\)/ { skipped += $4 }
@@ -248,7 +249,7 @@ fuzz_one() {
 build_fuzz() {
     MODE=fuzz
     if ! echo 'int LLVMFuzzerTestOneInput(void){return 0;}' | clang -fsanitize=fuzzer -x c - -o "$RESULTS/probe" 2>/dev/null; then
-        skip_one fuzz "needs clang with libFuzzer (Debian: clang, libclang-rt-14-dev)"
+        skip_one fuzz "needs clang with libFuzzer (Debian: clang, libclang-rt-dev)"
         return 1
     fi
     rm -f "$RESULTS/probe"
