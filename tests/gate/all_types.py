@@ -8,9 +8,10 @@ it has done: both are emptied then, and it goes on. Prints a line of TAP, and th
 differ. The same seed makes the same commands.
 """
 import random
+import re
 import sys
 
-from compare import Connection
+from compare import Connection, is_after_7_0
 from wire import command
 
 BATCH = 100
@@ -127,11 +128,25 @@ def begin(both):
             pass
 
 
-def compare(both, batch):
+def as_numbers(answer):
+    """Since 7.2, Redis prints a score with the fewest digits that give the same number."""
+    kind, value = answer
+    if isinstance(value, list):
+        return kind, [as_numbers(element) for element in value]
+    is_fraction = kind in ",$" and re.fullmatch(rb"-?\d+(\.\d+|(\.\d+)?e[-+]?\d+)", value)
+    return (kind, b"%.17g" % float(value)) if is_fraction else answer
+
+
+def blocks_in_script(words):
+    """Redis allows this since 7.2."""
+    return words[0] == "EVAL" and words[4] in ("BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX")
+
+
+def compare(both, batch, newer):
     """The answers that differ, each with its command; how many were errors; and whether all came in time."""
     errors, wrong, in_time = 0, [], True
     for words in batch:
-        theirs, ours = (in_order(words, c.answer()) for c in both)
+        theirs, ours = (in_order(words, as_numbers(c.answer()) if newer else c.answer()) for c in both)
         errors += theirs[0] == "-"
         in_time = in_time and "TIMEOUT" not in repr(ours)
         if in_time and theirs != ours:
@@ -148,15 +163,16 @@ def main():
     done, errors, late, wrong = 0, 0, 0, []
     for c in both:
         c.ask("HELLO %d" % (2 + seed % 2))
+    newer = is_after_7_0(both[0])
     begin(both)
     while done < count and len(wrong) < SHOWN and late < LATE_MAX:
         batch = []
         while len(batch) < BATCH:
-            batch += step(r)
+            batch += [words for words in step(r) if not (newer and blocks_in_script(words))]
         data = b"".join(command(*words) for words in batch)
         for c in both:
             c.socket.sendall(data)
-        more_errors, more_wrong, in_time = compare(both, batch)
+        more_errors, more_wrong, in_time = compare(both, batch, newer)
         errors += more_errors
         wrong += more_wrong
         if in_time:

@@ -34,6 +34,11 @@ class Connection:
         return kind, [self.answer() for _ in range(count * 2 if kind == "%" else count)]
 
 
+def is_after_7_0(redis):
+    """The gateway follows Redis 7.0 where later versions differ."""
+    return b"redis_version:7.0." not in redis.ask("INFO server")[1]
+
+
 def same(mark, theirs, ours, seconds):
     if mark == "!":
         return theirs[0] == ours[0] == "-" and theirs[1].split()[0] == ours[1].split()[0]
@@ -53,7 +58,7 @@ def older(theirs, ours, seconds):
 
 def compare(redis, gate):
     """The sections, each with what differs; None: the outcome of a command is not known, as on a machine that stood still."""
-    sections = []
+    sections, newer = [], is_after_7_0(redis)
     for line in open(sys.argv[1], encoding="utf-8"):
         line = line.rstrip("\n")
         if line.startswith("# ---- "):
@@ -61,7 +66,9 @@ def compare(redis, gate):
             begun = time.monotonic()
         if not line or line[0] == "#":
             continue
-        mark, command = (line[0], line[2:]) if line[0] in "~!?" else ("", line)
+        mark, command = (line[0], line[2:]) if line[0] in "~!?<" else ("", line)
+        if mark == "<" and newer:
+            continue
         theirs, ours = redis.ask(command), gate.ask(command)
         if "TIMEOUT" in repr(ours):
             return None

@@ -74,9 +74,11 @@ def main():
         while len(commands) < COMMANDS:
             commands += step(r)
         data = b"".join(command(*words) for words in commands)
+        # Redis 8 blocks a client during a plain FLUSHALL, and drops a blocked client that has closed its sending side.
+        for_redis = data.replace(command("FLUSHALL"), command("FLUSHALL", "ASYNC"))
         heard = b"TIMEOUT"
         while b"TIMEOUT" in heard:  # the machine stood still: it begins anew, with FLUSHALL
-            wanted, heard = say(theirs, data), say(ours, data)
+            wanted, heard = say(theirs, for_redis), say(ours, data)
         if wanted != heard:
             wrong.append(seed)
     print("%sok - %d random pipelines, as Redis answers" % ("not " if wrong else "", count))
