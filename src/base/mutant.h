@@ -96,6 +96,7 @@
     X(prune_never_offered, "version vectors are never pruned")                                       \
     X(causal_drops_sibling, "a merge keeps only the values of the row with the latest operation")    \
     X(causal_keeps_replaced, "a merge keeps values that the other row has replaced or removed")      \
+    X(causal_replaces_lock, "a state and a lock replace each other")                                 \
     X(counter_sums_replicas, "a merge adds up two totals of the same actor")                         \
     X(prune_skips_fallbacks, "a version vector is pruned without asking the fallback nodes")
 

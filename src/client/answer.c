@@ -147,6 +147,7 @@ static int take_row(struct client *c, struct client_request *r, const struct msg
         r->fate = m->refusal ? FATE_UNDONE : FATE_UNKNOWN;
     }
     r->causal.ballot = m->ballot;
+    r->causal.guarded = m->guarded;
     if (r->done.is_causal)
         return client_causal_result(c, r, &m->row, status);
     bool has_value =

@@ -18,6 +18,7 @@ struct causal_request {
     uint8_t refusal;           /* enum causal_refusal */
     struct blob *encoded;      /* Owns the result's `state`. */
     struct stamp ballot;       /* The outer stamp, if the nodes store `state` wrapped. */
+    bool guarded;              /* As in struct msg_read_reply. */
     struct blob *inflated;     /* Owns a sibling that was stored compressed. */
     void *lists;               /* Owns the result's values, vector and context. */
 };

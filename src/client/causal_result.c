@@ -98,9 +98,11 @@ static int fill_lists(struct client *c, struct client_request *r, const struct c
 static int context_of(const struct client_request *r, const struct row *row, struct buf *text)
 {
     struct buf binary = {0};
-    /* A causal write meets the stored row. If that is wrapped, the context must cover its outer stamp. */
+    /* A causal write meets the stored row. If that is wrapped and not guarded, the context must cover its outer stamp. */
     struct row stored = {.kind = ROW_REGISTER, .stamp = r->causal.ballot};
-    int rc = causal_context(blob_bytes(r->key), row_view_of(row_is_absent(&stored) ? row : &stored), &binary);
+    int rc =
+        causal_context(blob_bytes(r->key),
+                       row_view_of(row_is_absent(&stored) || r->causal.guarded ? row : &stored), &binary);
     if (rc == KV_OK)
         rc = causal_context_to_text(buf_bytes(&binary), text);
     buf_deinit(&binary);

@@ -338,6 +338,7 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
     d->acked++;
     d->seen = stored;
     r->causal.ballot = m->ballot;
+    r->causal.guarded = m->guarded;
     if (p == d->asked.homes[0] && r->round == ROUND_FINAL)
         d->found = row_ref(&m->row);
     if (d->acked < d->needed)

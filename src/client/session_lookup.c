@@ -342,8 +342,10 @@ static bool take_row(struct client *c, uint64_t now_us, struct lookup *l, const 
     int status = r->done.result.status;
     if ((status != KV_OK && status != KV_E_NOT_FOUND) || row_merge(&l->result.row, row, NULL) != KV_OK)
         return false;
-    if (stamp_cmp(r->causal.ballot, l->result.ballot) > 0)
+    if (stamp_cmp(r->causal.ballot, l->result.ballot) > 0) {
         l->result.ballot = r->causal.ballot;
+        l->result.guarded = r->causal.guarded;
+    }
     uint64_t hlc = client_clock_peek(&c->clock, now_us);
     if (status == KV_E_NOT_FOUND && !(row->flags & ROW_TOMBSTONE) && row->expires_hlc > hlc)
         hlc = row->expires_hlc;

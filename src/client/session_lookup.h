@@ -33,6 +33,7 @@ enum lookup_verdict {
 struct lookup_result {
     enum lookup_verdict verdict;
     struct stamp ballot; /* The latest outer stamp of a wrapped row that was found. */
+    bool guarded;        /* That row is guarded. */
     struct row row;
     bool by_majority;              /* A majority read returned `row`. */
     uint64_t hlc;                  /* `row` is dead if it has expired by this time. */

@@ -306,7 +306,8 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
     for (uint32_t p = 0; p < r->shape.width; p++)
         has |= holds_newest(r, &r->targets[p]) ? position_bit(p) : 0;
     repair_stale(c, t, r);
-    bool covered = covers(r, has), from_round = r->row.flags & ROW_ROUND_FLAGS;
+    bool covered = covers(r, has),
+         from_round = (r->row.flags & ROW_ROUND_FLAGS) && !row_shows_state(row_view_of(&r->row));
     if (needs_round(c, r) || (!covered && from_round && request_strict(r) && c->config.settle)) {
         hand_over(c, t, r);
         return;

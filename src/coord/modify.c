@@ -310,7 +310,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
 
 void modify_leave_trace(struct modify *c, struct modify_base *base)
 {
-    if (row_is_mergeable(&base->row))
+    if (row_is_mergeable(&base->row) && !base->guarded)
         return; /* A state cannot be written under another stamp. */
     if (base->guarded || row_is_wrapped(&base->wrapped) || base->rewrites) {
         base->rewrites = true; /* The visible row keeps its version. */
@@ -362,7 +362,8 @@ static void prepare_for_wrapping(struct modify_base *base)
     if (base->version) {
         base->row.stamp = base->ballot;
         base->row.flags |= ROW_UPDATED;
-    } else if (row_is_mergeable(&base->row)) { /* Only a dead state can be locked. */
+    } else if (row_is_mergeable(&base->row) &&
+               !base->guarded) { /* Older releases wrap no state. This one is dead. */
         struct stamp stamp = base->row.stamp;
         row_release(&base->row);
         base->row = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = stamp};

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "model/clock.h"
+#include "model/guarded.h"
 #include "model/verdict.h"
 
 bool modify_has_lock(const struct modify_base *base, struct stamp id)
@@ -48,7 +49,7 @@ bool modify_is_blocked(const struct modify *c, const struct modify_base *base)
 /* The value may have expired while it was locked. */
 static void unlock(struct modify_base *base)
 {
-    if (base->lock.displaced)
+    if (base->lock.displaced && row_is_put(&base->row))
         base->absorbed = base->row.stamp;
     base->lock = (struct lock){0};
     base->there = base->there && !(base->row.expires_hlc && base->row.expires_hlc <= base->hlc);
@@ -153,28 +154,47 @@ static int abort_unless_committed(struct modify *c, struct modify_base *base)
     return KV_OK;
 }
 
+static int row_of_intent(const struct lock *lock, struct row *out)
+{
+    *out = (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
+    if (lock->intent == LOCK_INTENT_PUT)
+        *out = (struct row){.kind = ROW_REGISTER,
+                            .flags = lock->compressed ? ROW_LZ4 : 0,
+                            .raw_size = lock->raw_size,
+                            .expires_hlc = lock->expires_hlc,
+                            .payload = blob_copy(lock->value)};
+    return lock->value.len && !out->payload ? KV_E_OVERLOADED : KV_OK;
+}
+
+/* A put that has arrived since the lock replaces the transaction's write. A state meets it like a concurrent put. */
+static int apply_beneath(struct modify_base *base, struct row intent)
+{
+    intent.stamp = base->lock.id;
+    int status = row_merge(&base->row, &intent, NULL);
+    row_release(&intent);
+    base->there = !row_is_dead(&base->row, base->hlc);
+    return status == KV_OK ? KV_OK : KV_E_OVERLOADED;
+}
+
 static int apply_intent(struct modify_base *base)
 {
     const struct lock *lock = &base->lock;
-    bool superseded = lock->displaced && stamp_cmp(base->row.stamp, lock->id) > 0;
+    struct stamp shown = {base->row.stamp.hlc, row_is_mergeable(&base->row) ? 0 : base->row.stamp.origin};
+    bool superseded = lock->displaced && stamp_cmp(shown, lock->id) > 0;
+    struct row intent;
     MUTANT(order_release_discards_put, superseded = false);
-    if (lock->intent == LOCK_INTENT_READ || superseded)
+    if (lock->intent == LOCK_INTENT_READ)
         return KV_OK;
     if (lock->intent == LOCK_INTENT_BURY && !base->there && !lock->displaced) {
         modify_renew_tombstone(base);
         return KV_OK;
     }
-    if (lock->intent == LOCK_INTENT_PUT) {
-        struct blob *payload = blob_copy(lock->value);
-        if (lock->value.len && !payload)
-            return KV_E_OVERLOADED;
-        row_release(&base->row);
-        base->row = (struct row){.kind = ROW_REGISTER,
-                                 .flags = lock->compressed ? ROW_LZ4 : 0,
-                                 .raw_size = lock->raw_size,
-                                 .expires_hlc = lock->expires_hlc,
-                                 .payload = payload};
-    }
+    if (row_of_intent(lock, &intent) != KV_OK)
+        return KV_E_OVERLOADED;
+    if (superseded)
+        return apply_beneath(base, intent);
+    row_release(&base->row);
+    base->row = intent;
     base->there = lock->intent == LOCK_INTENT_PUT;
     base->lock.displaced = false;
     base->version++;
@@ -207,7 +227,9 @@ int modify_lock_verb(struct modify *c, struct modify_base *base)
     case UPDATE_COMMIT: return commit(c, base);
     case UPDATE_ABORT: return abort_unless_committed(c, base);
     case UPDATE_RELEASE: return release(c, base);
-    case UPDATE_SWEEP: base->rewrites |= !c->waited && !row_is_mergeable(&base->row); return KV_OK;
+    case UPDATE_SWEEP:
+        base->rewrites |= !c->waited && (base->guarded || !row_is_mergeable(&base->row));
+        return KV_OK;
     default: return KV_E_INVALID;
     }
 }

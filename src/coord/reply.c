@@ -1,5 +1,6 @@
 /* The answer to the client, with the numbers that coord.h explains. */
 #include "coord/internal.h"
+#include "model/guarded.h"
 
 static enum coord_outcome outcome_of(int status)
 {
@@ -87,7 +88,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     KV_ASSERT(!request_answered(r));
     struct stamp ballot = {0};
     if (row_is_wrapped(&owned) && r->client.conn) { /* The node's own actors need the stored row. */
-        ballot = owned.stamp;
+        ballot = row_shows_state(row_view_of(&owned)) ? ballot : owned.stamp;
         status = row_unwrap(&owned) == KV_OK ? status : KV_E_UNAVAILABLE;
     }
     trace(r, t, TRACE_DECIDE, c->config.self, 0, status, owned.stamp);
@@ -106,6 +107,7 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     a->us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
     a->row = owned;
     a->ballot = ballot;
+    a->guarded = !stamp_is_zero(ballot) && row_is_guarded(&r->row);
     if (r->op == OP_GET && status == KV_E_NOT_FOUND)
         a->dead_stamp = row_visible_stamp(&r->row);
     a->changed_nothing = r->op == OP_GET;

@@ -107,7 +107,7 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
         .awaited = awaited,
         .stable = u->ring->value.phase == RING_STABLE,
         .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE &&
-                      (!u->guarded || stamp_is_zero(row_unabsorbed_put(row_view_of(&c->newest)))),
+                      (!u->guarded || !(row_is_put(&c->newest) || row_is_overlaid(&c->newest))),
     };
     for (const struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
         p.agreeing += s->home_vote == VOTE_YES && stamp_cmp(s->held, c->newest.stamp) == 0;

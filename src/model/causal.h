@@ -99,6 +99,9 @@ enum merge_result {
  * MERGE_NEW fills `*merged`. A payload that cannot be decoded loses. KV_E_NO_MEMORY. */
 int causal_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged);
 
+/* As causal_merge, for rows that are not guarded. */
+int causal_merge_values(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged);
+
 /* Merges `other` into `*row`, which may then share the payload of `other`. `result` may be NULL. KV_E_NO_MEMORY leaves
  * `*row` as it was. */
 int row_merge(struct row *row, const struct row *other, enum merge_result *result);

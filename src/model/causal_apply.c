@@ -218,8 +218,7 @@ static bool is_live(const struct change *c, const struct row *row)
 /* An operation never silently replaces a live value of another kind that its node can see. */
 static bool is_wrong_type(const struct change *c, const struct row *before)
 {
-    if (row_is_locked(before) && row_is_guarded(before)) /* A state cannot be stored beside a lock. */
-        return true;
+
     if (before->kind == c->op->kind || !is_live(c, before))
         return false;
     if (row_is_mergeable(before) || c->op->kind != ROW_CAUSAL)

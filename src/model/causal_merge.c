@@ -1,6 +1,7 @@
 /* The merge law of mergeable rows, among themselves and with rows of other kinds. */
 #include "model/causal_internal.h"
 
+#include "base/mutant.h"
 #include "kv_error.h"
 #include "model/guarded.h"
 #include "model/value.h"
@@ -90,7 +91,7 @@ static int merge_as(uint8_t kind, struct row_view a, struct row_view b, enum mer
     return status;
 }
 
-int causal_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged)
+int causal_merge_values(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged)
 {
     *merged = row_absent();
     bool second;
@@ -98,8 +99,7 @@ int causal_merge(struct row_view a, struct row_view b, enum merge_result *result
         second = !row_is_absent(&b.head);
     } else if (rows_merge_by_stamp(&a.head, &b.head)) {
         second = row_wins(&b.head, &a.head);
-    } else if (!row_is_mergeable(&a.head) && !row_is_mergeable(&b.head)) {
-        return guarded_merge(a, b, result, merged);
+
     } else if (stamp_cmp(a.head.stamp, b.head.stamp) == 0) {
         second = b.head.kind > a.head.kind; /* a state outranks its own flattened copy */
     } else {
@@ -110,6 +110,15 @@ int causal_merge(struct row_view a, struct row_view b, enum merge_result *result
     }
     *result = second ? MERGE_SECOND : MERGE_FIRST;
     return KV_OK;
+}
+
+int causal_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged)
+{
+    bool guarded =
+        (row_is_guarded(&a.head) || row_is_guarded(&b.head)) && !rows_merge_by_stamp(&a.head, &b.head);
+    MUTANT(causal_replaces_lock, guarded &= !row_is_mergeable(&a.head) && !row_is_mergeable(&b.head));
+    *merged = row_absent();
+    return (guarded ? guarded_merge : causal_merge_values)(a, b, result, merged);
 }
 
 int row_merge(struct row *row, const struct row *other, enum merge_result *result)

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "kv_error.h"
+#include "model/flatten.h"
 
 static bool is_unwrapped_round(const struct row *row)
 {
@@ -22,14 +23,21 @@ bool rows_merge_by_stamp(const struct row *a, const struct row *b)
            (is_unwrapped_round(low) && (high->flags & ROW_UPDATED));
 }
 
-/* Presents any register as a wrapped row, whose `ballot` is that of row_ballot. */
+/* The row comes straight from a write, and no round has made it. */
+static bool is_unballoted(const struct row *row)
+{
+    return row_is_put(row) || row_is_mergeable(row);
+}
+
+/* Presents any row as a wrapped row, whose `ballot` is that of row_ballot. */
 static int split(struct row_view row, struct wrapped *out)
 {
     *out = (struct wrapped){.visible = row.head, .visible_payload = row.payload};
     int status = KV_OK;
     if (row_is_wrapped(&row.head))
         status = row.payload.len ? wrapped_decode(&row.head, row.payload, out) : KV_E_AGAIN;
-    if (!row_is_put(&row.head) && !row_is_overlaid(&row.head))
+    out->visible.flags &= (uint8_t)~ROW_GUARDED;
+    if (!is_unballoted(&row.head) && !row_is_overlaid(&row.head))
         out->ballot = row.head.stamp;
     return status;
 }
@@ -42,16 +50,41 @@ static struct stamp overlay_stamp(struct stamp ballot, struct stamp put)
                           hash64_mix(put.hlc + hash64_mix(put.origin + hash))};
 }
 
-static int overlay(struct wrapped round, const struct wrapped *put, struct row *out)
+static struct row_view value_of(const struct wrapped *parts)
 {
-    if (!row_sizes_agree(&put->visible, put->visible_payload.len))
+    return (struct row_view){parts->visible, parts->visible_payload};
+}
+
+static bool has_payload(struct row_view value)
+{
+    return row_sizes_agree(&value.head, value.payload.len);
+}
+
+static int overlay(struct wrapped round, struct row_view value, struct row *out)
+{
+    if (!has_payload(value))
         return KV_E_AGAIN;
-    round.visible = put->visible;
-    round.visible_payload = put->visible_payload;
+    round.visible = value.head;
+    round.visible_payload = value.payload;
     round.lock.displaced = true;
     int status = wrapped_encode(&round, out);
     if (status == KV_OK)
-        out->stamp = overlay_stamp(round.ballot, put->visible.stamp);
+        out->stamp = overlay_stamp(round.ballot, value.head.stamp);
+    return status;
+}
+
+/* Leaves `out` absent if the write adds nothing to the value of the round. */
+static int add_write(const struct wrapped *round, struct row_view write, struct row *out)
+{
+    struct row_view value = value_of(round);
+    if (!rows_merge_by_stamp(&value.head, &write.head) && (!has_payload(value) || !has_payload(write)))
+        return KV_E_AGAIN;
+    enum merge_result result;
+    struct row joined;
+    int status = causal_merge_values(value, write, &result, &joined);
+    if (status == KV_OK && result != MERGE_FIRST)
+        status = overlay(*round, result == MERGE_NEW ? row_view_of(&joined) : write, out);
+    row_release(&joined);
     return status;
 }
 
@@ -70,10 +103,16 @@ int guarded_merge(struct row_view a, struct row_view b, enum merge_result *resul
     const struct wrapped *round = first ? &x : &y, *other = first ? &y : &x;
     *result = first ? MERGE_FIRST : MERGE_SECOND;
     MUTANT(order_abort_discards_put, if (stamp_cmp(other->visible.stamp, round->ballot) < 0) return KV_OK);
-    if (!row_is_put(&other->visible) || stamp_cmp(other->visible.stamp, round->visible.stamp) <= 0)
-        return KV_OK;
+    int status = is_unballoted(&other->visible) ? add_write(round, value_of(other), merged) : KV_OK;
+    if (row_is_absent(merged))
+        return status;
     *result = MERGE_NEW;
-    return overlay(*round, other, merged);
+    /* Of two states under one ballot, the one with the lower stamp may contain the other. */
+    if (stamp_cmp(merged->stamp, (first ? b : a).head.stamp) == 0) {
+        *result = first ? MERGE_SECOND : MERGE_FIRST;
+        row_release(merged);
+    }
+    return KV_OK;
 }
 
 struct stamp row_ballot(struct row_view row)
@@ -81,15 +120,26 @@ struct stamp row_ballot(struct row_view row)
     struct wrapped parts;
     if (row_is_overlaid(&row.head) && split(row, &parts) == KV_OK)
         return parts.ballot;
-    return row_is_put(&row.head) ? (struct stamp){0} : row.head.stamp;
+    return is_unballoted(&row.head) ? (struct stamp){0} : row.head.stamp;
 }
 
 struct stamp row_unabsorbed_put(struct row_view row)
 {
-    struct row visible;
-    if (row_is_overlaid(&row.head) && wrapped_visible_header(row.payload, &visible) == KV_OK)
-        return visible.stamp;
-    return row_is_put(&row.head) ? row.head.stamp : (struct stamp){0};
+    struct row shown = row_is_overlaid(&row.head) ? row_visible_header(&row.head, row.payload) : row.head;
+    return row_is_put(&shown) ? shown.stamp : (struct stamp){0};
+}
+
+bool row_shows_state(struct row_view row)
+{
+    struct row visible = row_visible_header(&row.head, row.payload);
+    return row_is_mergeable(&visible);
+}
+
+int row_unguard(struct row *row)
+{
+    int status = row_is_guarded(row) ? row_unwrap(row) : KV_OK;
+    row->flags &= (uint8_t)~ROW_GUARDED;
+    return status;
 }
 
 int row_rewrap(struct row *row)

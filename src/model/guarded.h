@@ -4,6 +4,8 @@
  * If the put is newer than the value of that row, the result is an overlaid row, which shows the put and keeps the ballot
  * and the lock. The law applies if either row is ROW_GUARDED, so the rows of older releases merge as they always have.
  *
+ * A mergeable state takes the place of the put, and merges with the value of the round by the law of model/causal.h.
+ *
  * The stamp of an overlaid row identifies both parts and exceeds both. It does not order two overlaid rows. */
 #ifndef MODEL_GUARDED_H
 #define MODEL_GUARDED_H
@@ -25,16 +27,22 @@ static inline bool row_merges_payload(const struct row *row)
 /* Whether row_wins decides between the two rows, so that their headers are enough. */
 bool rows_merge_by_stamp(const struct row *a, const struct row *b);
 
-/* As causal_merge, for two registers. Returns KV_E_AGAIN if the result depends on a payload that was left out. */
+/* As causal_merge, if either row is guarded. Returns KV_E_AGAIN if the result depends on a payload that was left out. */
 int guarded_merge(struct row_view a, struct row_view b, enum merge_result *result, struct row *merged);
 
-/* The ballot of the latest round in the row, or zero for a put. An overlaid row must have its payload. */
+/* The ballot of the latest round in the row, or zero for a put or a state. An overlaid row must have its payload. */
 struct stamp row_ballot(struct row_view row);
 
 /* The stamp of the put that the row shows and that no round has absorbed, or zero. */
 struct stamp row_unabsorbed_put(struct row_view row);
 
-/* Replaces a register by a wrapped row without a stamp that has the same value, version and lock. Returns KV_E_NO_MEMORY
+/* Whether the row is a mergeable state, or wraps one. A wrapped row must have its payload. */
+bool row_shows_state(struct row_view row);
+
+/* Replaces a guarded row by its value, without the ballot and the lock. Fails like row_unwrap. */
+int row_unguard(struct row *row);
+
+/* Replaces a row by a wrapped row without a stamp that has the same value, version and lock. Returns KV_E_NO_MEMORY
  * or KV_E_CORRUPT, and then leaves the row as it was. */
 int row_rewrap(struct row *row);
 

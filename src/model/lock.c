@@ -147,7 +147,7 @@ int wrapped_visible_header(struct bytes payload, struct row *out)
     *out = row_absent();
     if (bytes_starts_with(payload, bytes_of(absent, sizeof absent)))
         return KV_OK;
-    if (row_decode_header(payload, out) == KV_OK && !row_is_mergeable(out) && !row_is_wrapped(out))
+    if (row_decode_header(payload, out) == KV_OK && !row_is_wrapped(out))
         return KV_OK;
     *out = row_absent();
     return KV_E_CORRUPT;
@@ -195,6 +195,8 @@ int wrapped_encode(const struct wrapped *parts, struct row *out)
         out->flags |= ROW_TOMBSTONE;
     else
         out->expires_hlc = visible.expires_hlc;
+    if (!locked)
+        out->flags |= visible.flags & ROW_PRUNABLE;
     return KV_OK;
 }
 

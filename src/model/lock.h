@@ -9,7 +9,7 @@
  * An overlaid row (model/guarded.h) has another stamp, and stores its ballot after the header of the visible row.
  *
  * The outer header of a locked row has neither a tombstone nor an expiry, so the row is never collected. Without a lock,
- * the outer header has the expiry of the visible row, and ROW_TOMBSTONE if the visible row is a tombstone or absent. */
+ * the outer header has the expiry and ROW_PRUNABLE of the visible row, and ROW_TOMBSTONE if that row is a tombstone or absent. */
 #ifndef MODEL_LOCK_H
 #define MODEL_LOCK_H
 
@@ -50,7 +50,7 @@ struct lock {
     uint8_t state;    /* LOCK_HELD or LOCK_COMMITTED */
     uint8_t retries;  /* As in struct lock_request. */
     bool
-        displaced; /* The visible row is a put that has arrived beside the lock, not the row that the holder saw. */
+        displaced; /* The visible row has a write that arrived beside the lock, which the holder did not see. */
     uint64_t acquired_hlc;
 
     struct bytes primary;     /* The primary key of a secondary lock. It is empty in a primary lock. */

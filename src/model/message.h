@@ -196,6 +196,7 @@ struct msg_response {
     struct lock_reply lock;
     struct stamp dead_stamp; /* The version of the tombstone or expired row that was found. */
     struct stamp ballot;     /* A get of the state: the outer stamp, if `row` was unwrapped. */
+    bool guarded;            /* As in struct msg_read_reply. */
     bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
     uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
     bool minority;           /* The request aimed at a majority of the replicas, but needed fallback nodes. */
@@ -309,6 +310,7 @@ struct msg_read_reply {
     bool
         locked; /* To a client: the row is locked or its put is rejected, so a node must coordinate the read. */
     struct stamp ballot; /* To a client: the outer stamp, if the stored row is wrapped. */
+    bool guarded;        /* With `ballot`: a write meets the version of the value, and not the outer stamp. */
 };
 
 struct msg_range {

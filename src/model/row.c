@@ -21,7 +21,7 @@ static bool register_flags_ok(const struct row *r)
         return (r->flags & ~ROW_FLAGS) == 0;
     if (r->flags & ROW_LOCKED)
         return rest == (ROW_WRAPPED | ROW_LOCKED) && r->expires_hlc == 0;
-    return !(rest & ~(unsigned)(ROW_WRAPPED | ROW_TOMBSTONE));
+    return !(rest & ~(unsigned)(ROW_WRAPPED | ROW_TOMBSTONE | ROW_PRUNABLE));
 }
 
 /* The very last hlc is refused because no clock could mint above it. */

@@ -207,6 +207,12 @@ int follow_flatten(struct row *row)
     return status;
 }
 
+struct stamp follow_ballot(const struct row *row)
+{
+    struct row_view view = row_view_of(row);
+    return row_is_wrapped(row) && !row_shows_state(view) ? row_ballot(view) : (struct stamp){0};
+}
+
 static void put_ballot(uint8_t *ballots, uint32_t index, struct stamp ballot)
 {
     be64_put(ballots + (size_t)index * FOLLOW_BALLOT_BYTES, ballot.hlc);
@@ -240,8 +246,7 @@ static void say_page(struct node *n, struct feed *f, const struct event *in)
         if (!has_bit(&f->lists, ring_partition(n->ring, key_token(entry->key))))
             continue;
         unwrapped |= row_is_wrapped(&entry->row);
-        put_ballot(ballots, count,
-                   row_is_wrapped(&entry->row) ? row_ballot(row_view_of(&entry->row)) : (struct stamp){0});
+        put_ballot(ballots, count, follow_ballot(&entry->row));
         kept[count] = (struct page_entry){.key = entry->key, .row = row_ref(&entry->row)};
         status = flatten_listed(n, f, &kept[count++]);
     }

@@ -74,6 +74,9 @@ void follow_notify(struct node *n, struct blob *pack, bool merged, struct stamp 
 /* Replaces a stored row by what watchers receive. KV_E_CORRUPT and KV_E_NO_MEMORY leave the row absent. */
 int follow_flatten(struct row *row);
 
+/* The ballot by which a watcher orders the value of a stored row, or zero if its version is enough. */
+struct stamp follow_ballot(const struct row *row);
+
 /* Makes every watcher list again, because the store has changed in a way that no notification describes. */
 void follow_relist(struct node *n);
 

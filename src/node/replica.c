@@ -397,13 +397,16 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
     bool rejected = op->type == MSG_READ && status == KV_OK && verdicts_reject_read(n, op->token, &row);
+    bool for_client = op->type != MSG_READ || is_client(n, op->from);
+    bool locked = for_client && (rejected || row_is_locked(&row));
+    if (for_client && row_shows_state(row_view_of(&row)) && row_unwrap(&row) != KV_OK)
+        status = KV_E_UNAVAILABLE;
     if (op->stamp_only) { /* The store returns an overlaid row whole. */
         blob_unref(row.payload);
         row.payload = NULL;
     }
-    bool converts = (rejected || row_is_mergeable(&row) || row_is_wrapped(&row)) &&
-                    (op->type != MSG_READ || is_client(n, op->from));
-    bool locked = converts && (rejected || row_is_locked(&row));
+    bool converts = for_client && (rejected || row_is_mergeable(&row) || row_is_wrapped(&row));
+    bool guarded = converts && row_is_guarded(&row);
     struct stamp ballot = converts && row_is_wrapped(&row) ? row.stamp : (struct stamp){0};
     if (converts && prepare_for_client(op, &row) != KV_OK)
         status = KV_E_UNAVAILABLE;
@@ -414,14 +417,17 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
         struct msg_read_reply *reply =
             reply_read(n, op->from, op->id, status_now(n, op, status), &row, op->promised, in->read.full);
         reply->ballot = ballot;
+        reply->guarded = guarded;
         reply->locked = locked;
         reply->rejected = rejected;
         /* With a locked row, released clients then ask a coordinator, which knows about locks. */
         reply->behind = locked || catchup_behind_for(n, op->local);
         recall(n, op);
     } else {
-        reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us)
-            ->ballot = ballot;
+        struct msg_response *response =
+            reply_local(n, op->from, op->id, status, &row, op->wants_state, n->now.mono_us - op->began_us);
+        response->ballot = ballot;
+        response->guarded = guarded;
     }
     row_release(&row);
     end(r, op);

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "kv_error.h"
 #include "model/causal.h"
+#include "model/guarded.h"
 #include "model/id.h"
 #include "model/key.h"
 
@@ -267,12 +268,14 @@ static bool take_answer(const struct prune *p, struct slot *s, uint32_t member, 
         return m->type == MSG_WRITE_ACK && m->write_ack.status == KV_OK;
     if (m->type != MSG_READ_REPLY || m->read_reply.status != KV_OK)
         return false;
-    const struct row *row = &m->read_reply.row;
     if (!replica)
-        return row_is_absent(row);
-    if (j->step == STEP_COLLECT && !causal_is_sealed(row_view_of(row), j->sealed_hlc))
-        return false;
-    return row_merge(&s->row, row, NULL) == KV_OK;
+        return row_is_absent(&m->read_reply.row);
+    struct row row = row_ref(&m->read_reply.row);
+    bool taken = row_unguard(&row) == KV_OK &&
+                 (j->step != STEP_COLLECT || causal_is_sealed(row_view_of(&row), j->sealed_hlc)) &&
+                 row_merge(&s->row, &row, NULL) == KV_OK;
+    row_release(&row);
+    return taken;
 }
 
 void prune_answer(struct prune *p, const struct step *t, uint32_t member, const struct message *m)

@@ -166,8 +166,10 @@ uint64_t purge_deadline_us(const struct purge *p)
 void purge_wrote(struct purge *p, const struct step *t, struct bytes key, const struct row *row)
 {
     /* Only the listing shows whether the merge with the stored row has become dead, or prunable (repair/prune.h). */
-    uint64_t due =
-        row_is_mergeable(row) && !(row->flags & ROW_TOMBSTONE) ? row->stamp.hlc : mark_due_hlc(row);
+    uint64_t due = (row_is_mergeable(row) || (row->flags & (ROW_OVERLAID | ROW_PRUNABLE))) &&
+                           !(row->flags & ROW_TOMBSTONE)
+                       ? row->stamp.hlc
+                       : mark_due_hlc(row);
     if (!p->marks || (due == 0 && p->watched == 0))
         return;
     uint64_t token = key_token(key);

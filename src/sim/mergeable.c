@@ -8,6 +8,9 @@
 #include "sim/describe.h"
 #include "sim/mergeable_state.h"
 
+#define RACED_VARIANT \
+    (MERGEABLE_ITEMS_MAX * 7 / 8) /* From here on, a transaction accompanies the operation. */
+
 #define ITEM_TEXT_BYTES 12u
 #define MIXED           3
 
@@ -284,6 +287,22 @@ static bool is_collected(const struct mergeable *m, const char *key)
     return table_find(&m->sim->config.witness->purged, 0, bytes_str(key)) != NULL;
 }
 
+static void on_aborted(const struct kv_txn_result *result, void *unused)
+{
+    (void)unused;
+    KV_ASSERT(result->outcome != KV_TXN_COMMITTED);
+}
+
+/* The transaction locks the key if it finds no live state, and then aborts. It must leave no trace in the key's history. */
+static void race_with_transaction(struct sim_kv *kv, const char *key)
+{
+    struct kv_txn_write write = {.key = {key, strlen(key)}, .value = "-", .value_len = 1};
+    struct kv_txn_condition never = {.key = {"~", 1}, .test = KV_TXN_VALUE, .value = "-", .value_len = 1};
+    struct kv_txn txn = {.conditions = &never, .condition_count = 1, .writes = &write, .write_count = 1};
+    KV_ASSERT(sim_kv_submit(kv, &(struct client_order){
+                                    .op = CLIENT_TXN, .txn = &txn, .callback.txn = on_aborted}) == KV_OK);
+}
+
 void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct mergeable_answer *answer)
 {
     struct request *request = new_request(m, step);
@@ -311,6 +330,8 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
         op->effect = MERGEABLE_CLEARS;
     }
     KV_ASSERT(sim_kv_submit(workload_client(m->clients, handle_of(op)), &order) == KV_OK);
+    if (step->variant >= RACED_VARIANT && m->reach != REACH_ALL)
+        race_with_transaction(workload_client(m->clients, handle_of(op)), step->key);
 }
 
 static bool is_done(struct sim *s, void *answer)

@@ -12,6 +12,7 @@ struct writer {
     bool busy, unordered;
     int status;
     char value[8];
+    size_t siblings;
 };
 
 static void on_result(const struct kv_result *result, void *writer)
@@ -87,23 +88,59 @@ static uint32_t find_survivor(struct run *r, char key[3], const uint32_t down[2]
     }
 }
 
+/* Writes 1 to the primary key "a" and to the other key. */
+static void commit_and_abandon(struct run *r, struct writer *w, const char *other)
+{
+    struct kv_txn_write writes[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
+                                    {.key = {other, strlen(other)}, .value = "1", .value_len = 1}};
+    struct client_order order = {.op = CLIENT_TXN,
+                                 .txn = &(struct kv_txn){.writes = writes, .write_count = 2},
+                                 .callback.txn = on_txn,
+                                 .arg = w};
+    w->busy = true;
+    sim_kv_stop_after(w->kv, KV_TXN_STEP_COMMITTED);
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    (void)await(r, w);
+}
+
+static void on_causal(const struct kv_causal_result *result, void *writer)
+{
+    on_result(&result->result, writer);
+    ((struct writer *)writer)->siblings = result->value_count;
+}
+
+static int causal(struct run *r, struct writer *w, struct kv_causal_op op)
+{
+    struct client_order order =
+        client_causal_order(bytes_str("a"), &op, &(struct kv_request){0}, on_causal, w);
+    w->busy = true;
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    return await(r, w);
+}
+
+static void state_beside_lock(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    commit_and_abandon(r, &w, "b");
+    rest(r, 10);
+    struct kv_causal_op put_two = {.action = KV_CAUSAL_PUT, .value = {"2", 1}};
+    expect(r, causal(r, &w, put_two) == KV_OK, "a causal put of the key with the commit record succeeds");
+    rest(r, 15000);
+    expect(r, reads(r, 1, KV_STRICT, "b", "1"), "the transaction is applied");
+    expect(r, causal(r, &w, (struct kv_causal_op){.action = KV_CAUSAL_GET}) == KV_OK && w.siblings == 2,
+           "the transaction's value and the put are siblings");
+    sim_kv_destroy(w.kv);
+}
+
 static void put_beside_lock(struct run *r)
 {
     uint32_t homes[PREFERENCE_MAX];
     char key[] = "b0";
     places_of(r, "a", homes);
     uint32_t survivor = find_survivor(r, key, homes);
-    struct kv_txn_write writes[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
-                                    {.key = {key, 2}, .value = "1", .value_len = 1}};
-    struct writer w = {.kv = sim_kv_create(sim_of(r)), .busy = true};
-    struct client_order order = {.op = CLIENT_TXN,
-                                 .txn = &(struct kv_txn){.writes = writes, .write_count = 2},
-                                 .callback.txn = on_txn,
-                                 .arg = &w};
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
     say(r, "a transaction commits and is abandoned, and its primary key loses its majority");
-    sim_kv_stop_after(w.kv, KV_TXN_STEP_COMMITTED);
-    KV_ASSERT(sim_kv_submit(w.kv, &order) == KV_OK);
-    (void)await(r, &w);
+    commit_and_abandon(r, &w, key);
     crash(r, homes[0]);
     crash(r, homes[1]);
     rest(r, RESERVATION_US / 1000 + 500);
@@ -267,3 +304,5 @@ const struct scenario scenario_put_behind_proposer = {
 const struct scenario scenario_read_put_loses_a_verdict = {
     "read_put_loses_a_verdict", "a put is read and replaced, and a replica dies with its verdict", 5,
     read_put_loses_a_verdict};
+const struct scenario scenario_state_beside_lock = {
+    "state_beside_lock", "a causal put meets the commit record of a transaction", 5, state_beside_lock};

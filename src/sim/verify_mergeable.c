@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "model/causal.h"
+#include "model/guarded.h"
 #include "sim/run_internal.h"
 
 #define ATTEMPTS    5u
@@ -68,14 +69,16 @@ static bool collects(const struct run *r)
     return r->mergeable && r->purges && r->repairs;
 }
 
-static bool needs_pruning(const struct row *row)
+static bool needs_pruning(const struct row *stored)
 {
     struct causal_state state;
-    if (!row_is_mergeable(row))
+    if (!row_shows_state(row_view_of(stored)))
         return false;
-    KV_ASSERT(causal_decode(row_view_of(row), &state) == KV_OK);
-    bool is_long = state.seen.len > ENTRIES_MAX || row->flags & ROW_PRUNABLE;
+    struct row row = row_ref(stored);
+    KV_ASSERT(row_unwrap(&row) == KV_OK && causal_decode(row_view_of(&row), &state) == KV_OK);
+    bool is_long = state.seen.len > ENTRIES_MAX || row.flags & ROW_PRUNABLE;
     causal_state_deinit(&state);
+    row_release(&row);
     return is_long;
 }
 

@@ -151,6 +151,7 @@ static void read_reply_encode(struct encoder *e, const struct message *m)
     body.ballot_origin = m->read_reply.ballot.origin;
     body.locked = m->read_reply.locked;
     body.rejected = m->read_reply.rejected;
+    body.guarded = m->read_reply.guarded;
     body.queue_us = m->read_reply.time.queue_us;
     body.disk_us = m->read_reply.time.disk_us;
     wire_put_body(e, &body);
@@ -170,6 +171,7 @@ static void read_reply_decode(struct decoder *d, const void *body, struct messag
         .ballot = {b->ballot_hlc, b->ballot_origin},
         .locked = b->locked != 0,
         .rejected = b->rejected != 0,
+        .guarded = b->guarded != 0,
         .deed_count = (uint32_t)b->n_deeds,
         .deeds = take_deeds(d, b->deeds, b->n_deeds),
     };

@@ -212,6 +212,7 @@ static void response_encode(struct encoder *e, const struct message *m)
     body.plain_version = response->plain_version;
     body.verdict = response->verdict;
     body.minority = response->minority;
+    body.guarded = response->guarded;
     body.row = wire_row(&response->row, &row);
     wire_put_body(e, &body);
     if (wire_put_list(e, response->trace_count, TRACE_MAX))
@@ -250,6 +251,7 @@ static void response_decode(struct decoder *d, const void *body, struct message 
         .plain_version = b->plain_version != 0,
         .verdict = wire_take_u8(d, b->verdict, PUT_UNKNOWN),
         .minority = b->minority != 0,
+        .guarded = b->guarded != 0,
     };
 }
 

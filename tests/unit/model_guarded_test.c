@@ -46,14 +46,21 @@ static void rows_of_older_releases_merge_by_stamp(void **state)
     expect_merge(locked_row("old", 5, 10), visible_row("put", 20), 20, 0, false);
 }
 
-static void a_mergeable_write_is_refused_beside_a_lock(void **state)
+static struct row counter_row(uint32_t member, uint64_t hlc)
 {
-    struct row locked = guarded_row(locked_row(NULL, 0, 10));
     struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .key = bytes_str("k"), .amount = 1};
-    struct causal_author author = {1, 1, 20, CAUSAL_STATE_MAX_BYTES};
+    struct causal_author author = {member, 1, hlc, CAUSAL_STATE_MAX_BYTES};
     struct causal_outcome outcome = {0};
-    assert_int_equal(causal_apply(&locked, NULL, &add, &author, &outcome), KV_E_WRONG_TYPE);
-    row_release(&locked);
+    assert_int_equal(causal_apply(&(struct row){0}, NULL, &add, &author, &outcome), KV_OK);
+    return outcome.row;
+}
+
+static void a_state_and_a_lock_keep_each_other(void **state)
+{
+    expect_merge(guarded_row(locked_row(NULL, 0, 10)), counter_row(1, 20), 20, 10, true);
+    expect_merge(guarded_row(locked_row(NULL, 0, 10)), counter_row(1, 7), 7, 10, true);
+    expect_merge(guarded_row(unlocked_row(NULL, 0, 10)), counter_row(1, 7), 7, 10, false);
+    expect_merge(guarded_row(visible_row("set", 10)), counter_row(1, 7), 10, 10, false);
 }
 
 static void the_order_of_arrival_does_not_matter(void **state)
@@ -65,7 +72,10 @@ static void the_order_of_arrival_does_not_matter(void **state)
                          guarded_row(unlocked_row("old", 5, 12)),
                          guarded_row(unlocked_row("b", 11, 14)),
                          guarded_row(visible_row("sum", 16)),
-                         visible_row("c", 20)};
+                         visible_row("c", 20),
+                         counter_row(1, 8),
+                         counter_row(2, 9),
+                         counter_row(3, 21)};
     const size_t count = sizeof rows / sizeof *rows;
     for (size_t i = 0; i < count * count * count; i++) {
         const struct row *a = &rows[i % count], *b = &rows[i / count % count], *c = &rows[i / count / count];
@@ -101,7 +111,7 @@ int main(void)
         cmocka_unit_test(a_put_keeps_the_lock_and_the_ballot),
         cmocka_unit_test(an_abort_keeps_an_older_put_but_not_an_undecided_round),
         cmocka_unit_test(rows_of_older_releases_merge_by_stamp),
-        cmocka_unit_test(a_mergeable_write_is_refused_beside_a_lock),
+        cmocka_unit_test(a_state_and_a_lock_keep_each_other),
         cmocka_unit_test(the_order_of_arrival_does_not_matter),
         cmocka_unit_test(a_missing_verdict_can_leave_the_outcome_open),
     };

@@ -45,6 +45,8 @@ static bool is_overtaken(struct verdicts *all, uint64_t token, struct stamp put)
 
 bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
 {
+    if (row_shows_state(row) && support_allows(&n->support, FEATURES_ORDERING))
+        return reservation_meets_put(n, token);
     struct stamp put = row_unabsorbed_put(row);
     if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
         return false;
@@ -59,9 +61,10 @@ bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
 
 enum put_verdict verdict_by_row(const struct row *stored, struct stamp put)
 {
-    if (row_is_mergeable(stored)) /* Writes to a mergeable key have no order that a round could establish. */
-        return put.hlc >= stored->stamp.hlc ? PUT_IN_ORDER : PUT_UNJUDGED;
     struct row_view row = row_view_of(stored);
+    /* Writes to a mergeable key have no order that a round could establish. */
+    if (row_shows_state(row) && put.hlc < row_visible_stamp(stored).hlc)
+        return PUT_UNJUDGED;
     bool locked = row_is_locked(stored);
     bool newer = stamp_cmp(row_ballot(row), put) > 0 || stamp_cmp(row_unabsorbed_put(row), put) > 0;
     MUTANT(order_ignores_lock, locked = false);

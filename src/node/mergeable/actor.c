@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "model/causal.h"
+#include "model/guarded.h"
 #include "node/mergeable/internal.h"
 
 /* A key advances only while the outbox has this much room, which covers the answers of a batch and the next put. */
@@ -190,7 +191,8 @@ static void after_read(struct node *n, struct actor_key *k)
 
 static void after_observation(struct node *n, struct actor_key *k)
 {
-    bool found = k->answer.status == KV_OK || k->answer.status == KV_E_NOT_FOUND;
+    bool found = (k->answer.status == KV_OK || k->answer.status == KV_E_NOT_FOUND) &&
+                 row_unguard(&k->answer.row) == KV_OK;
     /* Pruning seals the rows of the replicas, and cannot see a state that another node has only in memory. */
     if (!row_is_absent(&k->unsaved) && !is_home(n, k) && !(found && k->answer.read_home))
         actor_retire_token(n, k->token);
@@ -314,6 +316,8 @@ void actors_read(struct node *n, const struct event *in)
     KV_ASSERT(k && k->phase == ACTOR_READING);
     k->own = row_ref(&k->unsaved);
     k->read_status = in->read.status == KV_OK ? row_merge(&k->own, &in->read.row, NULL) : in->read.status;
+    if (k->read_status == KV_OK)
+        k->read_status = row_unguard(&k->own);
     if (k->read_status != KV_OK)
         actor_retire_token(n, k->token);
     else if (in->read.full)

@@ -125,10 +125,7 @@ static uint32_t state_max_bytes(const struct node *n)
 static int merge_saved(struct node *n, const struct row *own, struct bytes saved, struct causal_outcome *out)
 {
     *out = (struct causal_outcome){0};
-    if (row_is_locked(own) && row_is_guarded(own)) {
-        out->refusal = CAUSAL_WRONG_TYPE;
-        return KV_E_WRONG_TYPE;
-    }
+
     int status = row_decode(saved, &out->row);
     if (status == KV_OK)
         status = row_is_mergeable(&out->row) ? causal_check(row_view_of(&out->row)) : KV_E_INVALID;
