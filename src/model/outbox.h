@@ -66,6 +66,7 @@ struct effect {
         struct {
             struct bytes key;
             bool stamp_only; /* no payload wanted, except that of an overlaid row */
+            bool with_write; /* Nobody needs the row before a write of the same step is durable. */
         } read;
         struct {
             const char *name; /* static: META_... of node.h */

@@ -168,6 +168,7 @@ static void read_store(struct node *n, const struct replica_op *op, struct bytes
     e->op = op_id(&n->replica, op);
     e->read.key = key;
     e->read.stamp_only = stamp_only;
+    e->read.with_write = op->type == MSG_WRITE;
 }
 
 static void acknowledge(struct node *n, struct replica_op *op)

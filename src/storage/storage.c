@@ -129,13 +129,15 @@ int storage_submit(struct storage *s, struct effect *effect)
 {
     struct storage_job *job;
     enum work_class work = background_classify(s, effect);
+    bool can_wait = effect->type == EF_STORE_READ && effect->read.with_write;
     int rc = job_create(s, effect, &job);
     if (rc != KV_OK || background_submit(s, job, work))
         return rc;
     if (job_is_write(job)) {
         gather(s, job);
     } else {
-        storage_loop_wanted(s);
+        if (!can_wait)
+            storage_loop_wanted(s);
         list_push_back(&s->postponed, &job->link);
     }
     return KV_OK;

@@ -91,7 +91,8 @@ enum store_tier {
 };
 
 /* The row of a key, released by the caller; absent is KV_OK with an absent row. `stamp_only` leaves the
- * payload out. KV_E_CORRUPT with a row: the store has that one, and may have lost a newer one (store_gaps). */
+ * payload out, unless the row is overlaid. KV_E_CORRUPT with a row: the store has that one, and may have lost a
+ * newer one (store_gaps). */
 int store_read(struct store *s, struct bytes key, enum store_tier tier, bool stamp_only, struct row *out);
 
 /* A page of rows in token order behind `after`: those with `prefix`, header only, at most `limit` and
