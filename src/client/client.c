@@ -402,7 +402,7 @@ static void check_request(const struct client *c, const struct client_request *r
     }
     bool asked = tries || r->coordination.asked.waiting;
     bool listed = r->state == REQUEST_WAITING || r->state == REQUEST_STRANDED;
-    KV_ASSERT(asked == (r->state == REQUEST_ASKED) && listed == list_linked(&r->link));
+    KV_ASSERT(asked == (r->state == REQUEST_ASKED) && (listed && !r->queue.awaited) == list_linked(&r->link));
     KV_ASSERT(asked || listed || (r->state == REQUEST_PAUSED && r->retry_us != UINT64_MAX));
 }
 

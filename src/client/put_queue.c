@@ -2,6 +2,9 @@
 #include "base/mutant.h"
 #include "client/state.h"
 
+#define GROUP_WAIT_US UINT64_C(1000)
+#define GROUP_MAX     256u
+
 static struct client_request *request_at(struct list *link)
 {
     return container_of(link, struct client_request, link);
@@ -23,19 +26,36 @@ static void lead(struct client *c, struct client_request *r)
     *leader_link(c, r) = r;
 }
 
-bool put_queue_holds(struct client *c, struct client_request *r)
+static void await_group(struct client *c, struct client_request *leader, uint32_t present)
+{
+    struct put_group *group = &c->put_queues.group;
+    leader->queue.awaited = group->size - present;
+    leader->retry_us = group->until_us;
+    group->until_us = 0;
+    client_request_set_timer(c, leader);
+}
+
+bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r)
 {
     MUTANT(order_puts_overtake, return false);
+    const struct put_group *group = &c->put_queues.group;
     r->queue.token = key_token(blob_bytes(r->key));
     struct client_request *leader = *leader_link(c, r);
     if (!leader) {
-        if (client_offers(r))
-            lead(c, r);
-        return false;
+        if (!client_offers(r))
+            return false;
+        lead(c, r);
+        if (group->token != r->queue.token || now_us >= group->until_us)
+            return false;
+        client_request_move(r, REQUEST_WAITING);
+        await_group(c, r, 1);
+        return true;
     }
     client_request_move(r, REQUEST_WAITING);
     list_push_back(&leader->queue.waiting, &r->link);
     client_request_set_timer(c, r);
+    if (leader->queue.awaited && --leader->queue.awaited == 0)
+        put_queue_release(c, now_us, leader);
     return true;
 }
 
@@ -72,6 +92,19 @@ static void promote(struct client *c, uint64_t now_us, struct list *waiting)
     list_push_front(&leader->window->waiting, last);
 }
 
+void put_queue_release(struct client *c, uint64_t now_us, struct client_request *leader)
+{
+    struct list group;
+    list_init(&group);
+    list_push_back(&group, &leader->link);
+    list_splice(&group, &leader->queue.waiting);
+    *leader_link(c, leader) = leader->queue.next_leader;
+    leader->queue = (struct put_queue){.token = leader->queue.token};
+    leader->retry_us = UINT64_MAX;
+    promote(c, now_us, &group);
+    client_window_fill(c, now_us);
+}
+
 static void share_result(struct client *c, uint64_t now_us, const struct client_request *leader,
                          struct client_request *r)
 {
@@ -88,11 +121,25 @@ static void share_result(struct client *c, uint64_t now_us, const struct client_
 
 void put_queue_ended(struct client *c, uint64_t now_us, struct client_request *r)
 {
+    uint32_t ended = 1, waiting = 0;
     if (!r->queue.passengers.next)
         return;
-    while (!list_empty(&r->queue.passengers))
+    for (; !list_empty(&r->queue.passengers); ended++)
         share_result(c, now_us, r, request_at(r->queue.passengers.next));
     *leader_link(c, r) = r->queue.next_leader;
-    if (!list_empty(&r->queue.waiting))
+    for (struct list *it = r->queue.waiting.next; it != &r->queue.waiting && waiting < GROUP_MAX;
+         it = it->next)
+        waiting++;
+    bool confirmed = r->update.what == UPDATE_PUT && r->done.result.status == KV_OK;
+    bool gathers = confirmed && ended + waiting > 1 && waiting < GROUP_MAX && !c->closed;
+    if (gathers)
+        c->put_queues.group = (struct put_group){r->queue.token, now_us + GROUP_WAIT_US, ended + waiting};
+    if (waiting && gathers) {
+        struct client_request *next = request_at(list_pop_front(&r->queue.waiting));
+        lead(c, next);
+        list_splice(&next->queue.waiting, &r->queue.waiting);
+        await_group(c, next, waiting);
+    } else if (waiting) {
         promote(c, now_us, &r->queue.waiting);
+    }
 }

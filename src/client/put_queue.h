@@ -2,7 +2,10 @@
  * (ordering.h), so only one put of a key is in flight: the leader. The others wait behind it.
  *
  * Of consecutive waiting puts with the same options, only the last is sent. The others are its passengers: they take effect
- * just before it, where no read can see them, and share its result. */
+ * just before it, where no read can see them, and share its result.
+ *
+ * A confirmation takes much longer than its callers need to issue their next puts. So the put after it waits briefly for them, as in
+ * a group commit. Without that wait they would split into two groups, each of which waits for the other. */
 #ifndef CLIENT_PUT_QUEUE_H
 #define CLIENT_PUT_QUEUE_H
 
@@ -16,8 +19,15 @@
 struct client;
 struct client_request;
 
+/* The puts that are expected soon for the key whose put was confirmed last. */
+struct put_group {
+    uint64_t token, until_us;
+    uint32_t size;
+};
+
 struct put_queues {
     struct client_request *leaders[PUT_QUEUE_BUCKETS];
+    struct put_group group;
 };
 
 /* The lists are initialised only in a leader. */
@@ -25,10 +35,15 @@ struct put_queue {
     uint64_t token;
     struct client_request *next_leader;
     struct list passengers, waiting;
+    uint32_t
+        awaited; /* The leader enters its window when so many more puts have come, or at its `retry_us`. */
 };
 
 /* Returns true if the put has to wait. It enters its window when it becomes the leader. */
-bool put_queue_holds(struct client *c, struct client_request *r);
+bool put_queue_holds(struct client *c, uint64_t now_us, struct client_request *r);
+
+/* The leader awaits no more puts. */
+void put_queue_release(struct client *c, uint64_t now_us, struct client_request *leader);
 
 /* The leader for which this request waits, or NULL. */
 const struct client_request *put_queue_leader(struct client *c, const struct client_request *r);

@@ -323,6 +323,8 @@ void client_request_tick(struct client *c, uint64_t now_us, struct client_reques
     if (now_us >= r->deadline_us) {
         if (!client_window_may_come(c, now_us, r))
             client_request_fail(c, now_us, r);
+    } else if (now_us >= r->retry_us && r->queue.awaited) {
+        put_queue_release(c, now_us, r);
     } else if (now_us >= r->retry_us) {
         r->retry_us = UINT64_MAX;
         if (live_tries(r) == 0 && !client_route(c, now_us, r))

@@ -383,7 +383,7 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     r->window = client_window_of(c, client_is_update(r) || (r->flags & KV_STRICT));
     if (r->step)
         client_step_begin(c, now_us, r);
-    else if (!client_is_put(r) || !put_queue_holds(c, r))
+    else if (!client_is_put(r) || !put_queue_holds(c, now_us, r))
         client_window_wait(c, now_us, r);
     return KV_OK;
 }
