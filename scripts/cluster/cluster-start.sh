@@ -331,6 +331,8 @@ up_running() {
         die "the cluster is running with other options; run '$(line down)' before you change --sync or --slow"
     [ "${GIVEN[local-quorum]:-$LOCAL_QUORUM}" = "$LOCAL_QUORUM" ] ||
         die "the gateways are running without local quorums; run '$(line down)' before you add --local-quorum"
+    [ -z "${GIVEN[bin]:-}" ] || [ "${GIVEN[bin]}" -ef "$BIN" ] ||
+        say "warning: --bin is ignored, because the cluster is running the programs in $BIN; run '$(line down)' first" >&2
     [ -z "${GIVEN[latency]:-}" ] || [ $((10#${GIVEN[latency]})) = "$LATENCY" ] || change_latency "${GIVEN[latency]}"
     for i in $(nodes); do if find_pid "$i"; then present+=("$i"); else missing+=("$i"); fi; done
     if [ ${#missing[@]} -gt 0 ]; then

@@ -180,6 +180,7 @@ ports_free() (
 equals "ports that somebody holds are not free" "no no yes" \
     "$(for i in 1 "399 3" 399; do ports_free $i && echo yes || echo no; done | paste -sd' ')"
 exits "a second up says so" 0 'is running in .* already \(3 of 3 nodes\); nothing was changed' cluster up --bin "$KV_BIN"
+exits "and warns that it ignores other programs" 0 "warning: --bin is ignored" cluster up --bin "$TMP"
 equals "and changes nothing" "$pids" "$(cat "$DIR"/n?/pid)"
 exits "cluster.sh: Ctrl-C ends it, and not just what it asks" 124 'cluster.sh: interrupted; running nodes were not stopped' \
     env --default-signal=INT timeout -s INT "$PATIENCE" "$TOP/scripts/cluster.sh" wait dead 1 --dir "$DIR"
