@@ -201,7 +201,7 @@ static void apply_lock_verb(struct modify *c, struct modify_base *base)
     c->version = base->version;
     c->found_dead = false;
     /* The client would take the version of a put beside its lock for that of its own write. */
-    if (displaced || (verb != UPDATE_LOCK && verb != UPDATE_RELEASE))
+    if (verb == UPDATE_LOCK ? base->lock.displaced : verb != UPDATE_RELEASE || displaced)
         return;
     c->found_dead = is_dead(base);
     c->answer = base->there ? row_ref(&base->row) : row_absent();

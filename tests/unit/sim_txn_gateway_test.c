@@ -112,12 +112,30 @@ static void a_recorded_commit_is_acknowledged_and_visible(void **state)
     assert_string_equal(u->values, "-,y");
 }
 
+static void a_lock_that_replaces_a_prelock_reads_the_put_beside_it(void **state)
+{
+    struct user *u = *state;
+    u->request.flags = KV_TXN_PRELOCK;
+    assert_int_equal(run(u, TXN(READS(KEY("a")))), KV_OK);
+    u->request = (struct kv_request){.w = 1};
+    submit(u, (struct client_order){.op = CLIENT_PUT,
+                                    .key = bytes_str("a"),
+                                    .value = bytes_str("7"),
+                                    .callback.result = on_single});
+    await(u);
+    u->request = (struct kv_request){.flags = KV_TXN_PRELOCK};
+    sim_run(u->sim, 3 * SECOND_US); /* The next round begins with a prepare, and so finds the put. */
+    assert_int_equal(run(u, TXN(READS(KEY("a")))), KV_OK);
+    assert_string_equal(u->values, "7");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TXN_TEST(patient_requests_outlast_a_queue_of_slow_transactions),
         TXN_TEST(patience_ends_at_a_lock_that_cannot_be_resolved),
         TXN_TEST(a_recorded_commit_is_acknowledged_and_visible),
+        TXN_TEST(a_lock_that_replaces_a_prelock_reads_the_put_beside_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
