@@ -153,6 +153,8 @@ class Gateway:
                                           "MSET", "MGET", "DEL", "MULTI", "WATCH", "EVAL")]
     VERBS += [("http", verb) for verb in ("PUT", "PUT", "GET", "GET", "DELETE", "txn if", "txn move", "txn read")]
     MAY_FALL_BACK = ("MSET", "MGET", "DEL")
+    # A transaction that loses a majority after its commit counts as an unordered write, but must stay serializable.
+    COUNTED = ("SET", "MULTI", "WATCH", "EVAL", *MAY_FALL_BACK)
 
     def __init__(self, cluster: Cluster, node: int) -> None:
         tls = ssl.create_default_context(cafile=cluster.directory / "keys/authority.pem")
@@ -265,20 +267,22 @@ class Gateway:
             unordered, fell_back = (new > old for new, old in zip(self.counted, before))
         finally:
             op.key_by_key = fell_back and op.verb in self.MAY_FALL_BACK
+            if op.key_by_key and op.verb == "DEL":
+                op.reads = {}  # Its count may come from a plain read.
             if op.key_by_key and op.outcome is Outcome.NOT_APPLIED:
                 op.outcome = Outcome.UNKNOWN  # Each key succeeds or fails by itself.
             elif op.outcome is Outcome.ORDERED and op.key_by_key and op.verb == "MGET":
                 op.outcome = Outcome.READ
-            elif op.outcome is Outcome.ORDERED and unordered and op.verb in ("SET", "MSET"):
+            elif op.outcome is Outcome.ORDERED and unordered and (op.key_by_key or op.verb == "SET"):
                 op.outcome = Outcome.UNORDERED
 
     def perform(self, r: Request) -> None:
         if r.op.client.startswith("http"):
             attempt(self.transact if r.op.verb.startswith("txn") else self.single, r)
             self.counted[0] += r.op.outcome is Outcome.UNORDERED
-        elif r.op.verb in ("SET", *self.MAY_FALL_BACK):
+        elif r.op.verb in self.COUNTED:
             self.counted_command(r)
         else:
             attempt(self.command, r)
-            if r.op.error and r.op.verb == "WATCH":
-                self.call("UNWATCH")
+        if r.op.error and r.op.verb == "WATCH":
+            self.call("UNWATCH")

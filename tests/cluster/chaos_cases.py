@@ -106,6 +106,7 @@ class ScriptedGateway(Gateway):
 for verb, reply, counters, expected in [
         ("SET", b"OK", [0, 0], (ORDERED, False)), ("SET", b"OK", [1, 0], (UNORDERED, False)),
         ("MSET", b"OK", [0, 0], (ORDERED, False)), ("MSET", b"OK", [0, 1], (ORDERED, True)),
+        ("MSET", b"OK", [1, 0], (ORDERED, False)), ("DEL", 1, [1, 1], (UNORDERED, True)),
         ("MGET", [None] * 4, [0, 0], (ORDERED, False)), ("MGET", [None] * 4, [0, 1], (READ, True)),
         ("DEL", Rejected("UNAVAILABLE", False), [0, 0], (NOT_APPLIED, False)),
         ("DEL", Rejected("UNAVAILABLE", False), [0, 1], (UNKNOWN, True))]:
