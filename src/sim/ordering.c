@@ -80,6 +80,8 @@ static void begin_any(struct bank_client *c)
         ordering_transact(c, keys, dice < 15 ? ORDERING_TXN_READS : ORDERING_TXN_ABORTS);
     else if (dice < 16)
         ordering_update(c, key);
+    else if (dice < 19 && o->gateways)
+        ordering_prelock(c, keys);
     else
         ordering_transact(c, keys, ORDERING_TXN_ANY);
 }
@@ -150,6 +152,9 @@ struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm
                            .beats = ops / BANK_CLIENTS + 1};
     o->beat_us = us / o->beats + 1;
     o->writes_to_one = sim_between(s, 0, 2) == 0;
+    o->gateways = hash64_mix(~o->salt) % 2;
+    if (o->gateways)
+        sim_say(s, 0, "the clients use prelocks and patient requests, as gateways do");
     b->ordering = o;
     for (uint32_t i = 1; i < BANK_CLIENTS; i++) {
         b->clients[i].place = (uint32_t)sim_between(s, 1, s->config.founders);

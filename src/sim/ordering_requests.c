@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "kv_gateway.h"
 #include "sim/ordering_state.h"
 
 #define OPS_GROWTH     512u
@@ -87,6 +88,8 @@ static void submit(struct ordering_call *call, struct client_order order, struct
                sim_link(s, 1, 2)->delay_max_us >= SLOW_LINK_US) {
         request.timeout_ms = BANK_PATIENT_MS;
     }
+    if (c->bank->ordering->gateways && !call->hindered)
+        request.flags |= KV_PATIENT | KV_TXN_PUBLISH;
     order.request = &request;
     order.arg = call;
     ordering_trace(call, "begins");
@@ -250,4 +253,43 @@ void ordering_transact(struct bank_client *c, uint32_t keys, enum ordering_txn k
     }
     submit(call, (struct client_order){.op = CLIENT_TXN, .txn = &txn, .callback.txn = ordering_on_txn},
            (struct kv_request){0});
+}
+
+void ordering_prelock(struct bank_client *c, uint32_t keys)
+{
+    struct kv_key reads[ORDERING_KEYS];
+    struct kv_txn txn = {.reads = reads};
+    for (uint32_t key = 0; key < ORDERING_KEYS; key++)
+        if (keys >> key & 1)
+            reads[txn.read_count++] = txn_key(key);
+    submit(begin_call(c, "prelocked transaction", keys),
+           (struct client_order){.op = CLIENT_TXN, .txn = &txn, .callback.txn = ordering_on_prelock},
+           (struct kv_request){.flags = KV_TXN_PRELOCK});
+}
+
+/* Like the gateway, a claim never uses KV_TTL_KEEP. */
+void ordering_claim(struct ordering_call *call, const struct kv_stamp *lock_ids)
+{
+    struct bank_client *c = call->client;
+    struct token token = token_of(call->op);
+    struct kv_txn_write writes[ORDERING_KEYS];
+    struct kv_txn txn = {.conditions = c->conditions, .writes = writes};
+    for (uint32_t key = 0; key < ORDERING_KEYS; key++) {
+        if (!(ordering_op_of(call)->keys >> key & 1))
+            continue;
+        c->conditions[txn.condition_count++] =
+            (struct kv_txn_condition){.key = txn_key(key), .test = KV_TXN_VERSION, .stamp = *lock_ids++};
+        if (draw(c, 4) == 0)
+            continue;
+        enum write write = draw_write(c, WRITE_DELETE);
+        uint64_t ttl_ms = record_write(call, key, write);
+        writes[txn.write_count++] =
+            (struct kv_txn_write){.key = txn_key(key),
+                                  .remove = write == WRITE_DELETE,
+                                  .value = token.text,
+                                  .value_len = ORDERING_TOKEN_BYTES,
+                                  .ttl_ms = write == WRITE_DELETE ? KV_KEEP_ABSENCE : ttl_ms};
+    }
+    submit(call, (struct client_order){.op = CLIENT_TXN, .txn = &txn, .callback.txn = ordering_on_claim},
+           (struct kv_request){.flags = KV_TXN_CLAIM});
 }

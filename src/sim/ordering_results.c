@@ -234,7 +234,10 @@ void ordering_on_txn(const struct kv_txn_result *r, void *arg)
     const struct ordering_call *call = arg;
     struct ordering_op op = *ordering_op_of(call);
     op.outcome = ORDERING_ORDERED;
-    if (r->outcome == KV_TXN_COMMITTED) {
+    if (r->unordered) { /* Plain reads beyond a network partition may miss a published write. */
+        op.outcome = ORDERING_UNKNOWN;
+        op.manner = ", published";
+    } else if (r->outcome == KV_TXN_COMMITTED) {
         for (uint32_t i = 0; i < r->read_count; i++)
             take_entry(call, &r->reads[i], &op);
         for (uint32_t key = 0, i = 0; key < ORDERING_KEYS && i < r->version_count; key++)
@@ -250,4 +253,25 @@ void ordering_on_txn(const struct kv_txn_result *r, void *arg)
         op.outcome = r->outcome == KV_TXN_UNKNOWN ? ORDERING_UNKNOWN : ORDERING_NOT_APPLIED;
     }
     end_call(call, &op, r->message);
+}
+
+/* The reads become the operation's conditions, which must hold if the claim commits. */
+void ordering_on_prelock(const struct kv_txn_result *r, void *arg)
+{
+    struct ordering_call *call = arg;
+    if (r->outcome != KV_TXN_COMMITTED) {
+        ordering_on_txn(r, call);
+        return;
+    }
+    for (uint32_t i = 0; i < r->read_count && !call->client->bank->excused; i++)
+        take_entry(call, &r->reads[i], ordering_op_of(call));
+    ordering_claim(call, r->versions);
+}
+
+/* A claim that has lost a lock has neither validated its reads nor written anything. */
+void ordering_on_claim(const struct kv_txn_result *r, void *arg)
+{
+    if (r->outcome == KV_TXN_ABORTED)
+        memset(ordering_op_of(arg)->seen, 0, sizeof ordering_op_of(arg)->seen);
+    ordering_on_txn(r, arg);
 }

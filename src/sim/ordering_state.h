@@ -47,6 +47,7 @@ struct ordering {
     uint64_t salt; /* It determines the schedule. */
     uint64_t start_us, beat_us, beats;
     bool writes_to_one; /* Some puts of this run have W = 1. */
+    bool gateways;      /* The clients of this run also use the flags of kv_gateway.h. */
 
     struct ordering_op *ops;
     uint32_t count, audit, lost_keys;
@@ -76,11 +77,17 @@ void ordering_get(struct bank_client *c, uint32_t key, bool strict);
 void ordering_update(struct bank_client *c, uint32_t key);
 void ordering_transact(struct bank_client *c, uint32_t keys, enum ordering_txn kind);
 
+/* A prelock and its claim count as one operation. */
+void ordering_prelock(struct bank_client *c, uint32_t keys);
+void ordering_claim(struct ordering_call *call, const struct kv_stamp *lock_ids);
+
 /* ordering_results.c */
 void ordering_trace(const struct ordering_call *call, const char *message);
 void ordering_on_put(const struct kv_result *r, void *arg);
 void ordering_on_get(const struct kv_result *r, void *arg);
 void ordering_on_update(const struct kv_result *r, void *arg);
+void ordering_on_prelock(const struct kv_txn_result *r, void *arg);
+void ordering_on_claim(const struct kv_txn_result *r, void *arg);
 void ordering_on_txn(const struct kv_txn_result *r, void *arg);
 
 #endif

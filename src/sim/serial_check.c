@@ -93,12 +93,27 @@ static void note_reads(struct search *s, uint32_t reader)
             note_read(s, reader, key);
 }
 
-/* The reads of an unknown operation are its conditions, which name earlier operations. Hence the descending order. */
+/* The reads of an unknown operation are its conditions. They name earlier operations, hence the descending order. Only a
+ * prelock can name a later one, which takes another pass. */
+static bool note_conditions(struct search *s)
+{
+    bool noted = false;
+    for (uint32_t n = s->history->count; n > 0; n--) {
+        if (s->marks[n].left_out && s->marks[n].open) {
+            s->marks[n].left_out = false;
+            note_reads(s, n);
+            noted = true;
+        }
+    }
+    return noted;
+}
+
 static uint32_t choose_operations(struct search *s)
 {
     uint32_t count = s->history->count, open = 0;
     for (uint32_t n = 1; n <= count; n++) {
         const struct serial_op *op = op_of(s, n);
+        s->marks[n].left_out = op->outcome == SERIAL_UNKNOWN;
         if (op->glimpsed_us && op->outcome == SERIAL_NOT_APPLIED)
             reject(s, "was reported as not applied, but a plain read or a watcher saw its value", n, 0, 0);
         if (op->glimpsed_us)
@@ -108,13 +123,10 @@ static uint32_t choose_operations(struct search *s)
             note_reads(s, n);
         }
     }
-    for (uint32_t n = count; n > 0; n--) {
-        bool unknown = op_of(s, n)->outcome == SERIAL_UNKNOWN;
-        if (unknown && s->marks[n].open)
-            note_reads(s, n);
-        s->marks[n].left_out = unknown && !s->marks[n].open;
+    while (note_conditions(s))
+        continue;
+    for (uint32_t n = 1; n <= count; n++)
         open += s->marks[n].open;
-    }
     return open;
 }
 

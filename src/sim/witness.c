@@ -1,5 +1,6 @@
 #include "sim/witness.h"
 
+#include "base/hash.h"
 #include "model/lock.h"
 
 void witness_deinit(struct witness *w)
@@ -17,9 +18,10 @@ static void look_for_twin(struct witness *w, struct bytes key, const struct row 
     struct bytes value = blob_bytes(row->payload);
     if (!w->unique || value.len == 0 || row->flags & ROW_UPDATED)
         return;
-    struct record *first = table_find(&w->stamped, 0, value);
+    uint32_t token = (uint32_t)hash64(key); /* A transaction may publish one value under several keys. */
+    struct record *first = table_find(&w->stamped, token, value);
     if (!first)
-        table_find_or_add(&w->stamped, 0, value)->stamp = row->stamp;
+        table_find_or_add(&w->stamped, token, value)->stamp = row->stamp;
     else if (stamp_cmp(first->stamp, row->stamp) != 0)
         table_find_or_add(&w->twins, 0, key)->stamp = row->stamp;
 }
