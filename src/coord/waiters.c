@@ -139,7 +139,8 @@ bool waiter_expire(struct updates *u, const struct step *at, struct contest *c, 
 /* Only a LOCK keeps its age when it is sent again, so the other patient requests go first. They share the next LOCK's round. */
 void waiters_unblock(struct contest *c)
 {
-    struct list *ahead = &c->waiting;
+    struct list ahead;
+    list_init(&ahead);
     list_each_safe (it, &c->waiting) {
         struct asker *a = container_of(it, struct asker, link);
         if (a->wait != WAIT_BLOCKED)
@@ -147,10 +148,11 @@ void waiters_unblock(struct contest *c)
         a->wait = WAIT_RESUMED;
         if (a->patient && a->change.update.what != UPDATE_LOCK) {
             list_remove(it);
-            list_push_front(ahead, it);
-            ahead = it;
+            list_push_back(&ahead, it);
         }
     }
+    list_splice(&ahead, &c->waiting);
+    list_splice(&c->waiting, &ahead);
 }
 
 bool waiters_all_blocked(const struct contest *c)
