@@ -86,6 +86,8 @@ static void an_unknown_transaction_is_all_or_nothing(void **state)
 
 static void the_conditions_of_an_unknown_transaction_count_once_it_is_seen(void **state)
 {
+    ACCEPTS(UNKNOWN(1, .reads = {3}, .writes = {PUT}), UNKNOWN(2, .writes = {PUT}),
+            UNKNOWN(3, .reads = {2}, .writes = {PUT}), DONE(5, 6, .reads = {1}));
     ACCEPTS(DONE(1, 2, .writes = {PUT}), UNKNOWN(3, .reads = {NONE}, .writes = {PUT}),
             DONE(5, 6, .reads = {1}));
     REJECTS(DONE(1, 2, .writes = {PUT}), UNKNOWN(3, .reads = {NONE}, .writes = {PUT}),
