@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
 # Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0.
-# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
