@@ -109,10 +109,10 @@ static void on_causal(const struct kv_causal_result *result, void *writer)
     ((struct writer *)writer)->siblings = result->value_count;
 }
 
-static int causal(struct run *r, struct writer *w, struct kv_causal_op op)
+static int causal(struct run *r, struct writer *w, uint32_t timeout_ms, struct kv_causal_op op)
 {
-    struct client_order order =
-        client_causal_order(bytes_str("a"), &op, &(struct kv_request){0}, on_causal, w);
+    struct client_order order = client_causal_order(
+        bytes_str("a"), &op, &(struct kv_request){.timeout_ms = timeout_ms}, on_causal, w);
     w->busy = true;
     KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
     return await(r, w);
@@ -123,11 +123,17 @@ static void state_beside_lock(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     commit_and_abandon(r, &w, "b");
     rest(r, 10);
+    expect(r,
+           causal(r, &w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = 1}) == KV_E_WRONG_TYPE,
+           "an addition waits for the lock, and then finds the transaction's value");
+    commit_and_abandon(r, &w, "c");
+    rest(r, 10);
     struct kv_causal_op put_two = {.action = KV_CAUSAL_PUT, .value = {"2", 1}};
-    expect(r, causal(r, &w, put_two) == KV_OK, "a causal put of the key with the commit record succeeds");
+    expect(r, causal(r, &w, 100, put_two) == KV_OK,
+           "a causal put that cannot wait is stored beside the commit record");
     rest(r, 15000);
-    expect(r, reads(r, 1, KV_STRICT, "b", "1"), "the transaction is applied");
-    expect(r, causal(r, &w, (struct kv_causal_op){.action = KV_CAUSAL_GET}) == KV_OK && w.siblings == 2,
+    expect(r, reads(r, 1, KV_STRICT, "c", "1"), "the transaction is applied");
+    expect(r, causal(r, &w, 0, (struct kv_causal_op){.action = KV_CAUSAL_GET}) == KV_OK && w.siblings == 2,
            "the transaction's value and the put are siblings");
     sim_kv_destroy(w.kv);
 }

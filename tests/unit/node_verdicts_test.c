@@ -126,6 +126,21 @@ static void a_refused_accept_leaves_its_deeds(void **state)
     bench_destroy(&b);
 }
 
+static void a_state_preempts_a_round_unless_the_key_is_locked(void **state)
+{
+    struct bench b;
+    struct row_view counter = {.head = {.kind = ROW_COUNTER, .stamp = {SOON_HLC, 1}}};
+    begin(&b);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    assert_false(verdicts_arrive(b.node, TOKEN, counter));
+    struct row locked = guarded_row(locked_row(NULL, 0, 10));
+    b.node->lock_sweep.mark = LOCK_MARK_STORED;
+    lock_sweep_note(b.node, bytes_str("k"), &locked, blob_bytes(locked.payload));
+    assert_true(verdicts_arrive(b.node, TOKEN, counter));
+    row_release(&locked);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -135,6 +150,7 @@ int main(void)
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

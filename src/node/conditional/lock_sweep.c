@@ -151,6 +151,11 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
     schedule(n, lock);
 }
 
+bool lock_sweep_has(const struct lock_sweep *sweep, uint64_t token)
+{
+    return map_get(&sweep->by_token, token) != NULL;
+}
+
 void lock_sweep_write_failed(struct node *n)
 {
     if (n->lock_sweep.mark != LOCK_MARK_NONE)

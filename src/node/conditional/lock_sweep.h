@@ -52,6 +52,9 @@ void lock_sweep_deinit(struct node *n);
 /* Must be called before the effect that writes the row. */
 void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, struct bytes payload);
 
+/* Whether this node stores a lock on a key with this token. */
+bool lock_sweep_has(const struct lock_sweep *sweep, uint64_t token);
+
 /* A failed write may have left a lock in the store that the sweep has already forgotten. */
 void lock_sweep_write_failed(struct node *n);
 

@@ -45,8 +45,9 @@ static bool is_overtaken(struct verdicts *all, uint64_t token, struct stamp put)
 
 bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
 {
+    /* A state preempts a delete, which it would otherwise undo. It must not starve the release of a lock. */
     if (row_shows_state(row) && support_allows(&n->support, FEATURES_ORDERING))
-        return reservation_meets_put(n, token);
+        return reservation_meets_put(n, token) && lock_sweep_has(&n->lock_sweep, token);
     struct stamp put = row_unabsorbed_put(row);
     if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
         return false;

@@ -129,6 +129,10 @@ static void ask_coordinator(struct node *n, struct actor_key *k, enum op op, uin
                                      .timeout_us = timeout_us,
                                      .key = actor_key_bytes(k),
                                      .row = op == OP_PUT ? k->own : row_absent()};
+    if (k->lock == ACTOR_LOCK_AWAITED) { /* A strict read ends when the lock is gone. */
+        m.request.flags = REQ_STRICT;
+        m.request.r = 0;
+    }
     k->phase = op == OP_PUT ? ACTOR_WRITING : ACTOR_OBSERVING;
     k->asked_us = n->now.mono_us;
     coord_request(n->coord, step_of(n), to_peer(n->self), &m);
@@ -173,10 +177,24 @@ static bool is_informed(const struct node *n, const struct actor_key *k)
     return is_home(n, k) && !behind && (k->read_status == KV_OK || k->read_status == KV_E_FULL);
 }
 
-static void after_read(struct node *n, struct actor_key *k)
+/* Replaces a row by the value that operations apply to. Waiting is pointless once a state has displaced the lock. */
+static int take_value(struct actor_key *k, struct row *row)
+{
+    struct lock lock;
+    if (k->lock == ACTOR_LOCK_NONE && row_is_guarded(row) && row_lock(row, &lock) &&
+        lock.intent == LOCK_INTENT_PUT && !(lock.displaced && row_shows_state(row_view_of(row))))
+        k->lock = ACTOR_LOCK_SEEN;
+    return row_unguard(row);
+}
+
+static void observe(struct node *n, struct actor_key *k)
 {
     bool needs_quorum = false;
-    batch_take(n, k);
+    if (k->lock == ACTOR_LOCK_SEEN && !list_empty(&k->batch)) {
+        k->lock = ACTOR_LOCK_AWAITED;
+        ask_coordinator(n, k, OP_GET, time_left_us(n, k) / 4 * 3 + 1);
+        return;
+    }
     list_each (it, &k->batch)
         needs_quorum = needs_quorum || operation_needs_quorum(&actor_op_of(it)->operation);
     if (list_empty(&k->batch) || (!needs_quorum && is_informed(n, k))) {
@@ -192,7 +210,14 @@ static void after_read(struct node *n, struct actor_key *k)
 static void after_observation(struct node *n, struct actor_key *k)
 {
     bool found = (k->answer.status == KV_OK || k->answer.status == KV_E_NOT_FOUND) &&
-                 row_unguard(&k->answer.row) == KV_OK;
+                 take_value(k, &k->answer.row) == KV_OK;
+    bool again = k->lock == ACTOR_LOCK_SEEN || (k->lock == ACTOR_LOCK_AWAITED && !found);
+    if (k->lock == ACTOR_LOCK_AWAITED)
+        k->lock = ACTOR_LOCK_PASSED;
+    if (again) {
+        observe(n, k);
+        return;
+    }
     /* Pruning seals the rows of the replicas, and cannot see a state that another node has only in memory. */
     if (!row_is_absent(&k->unsaved) && !is_home(n, k) && !(found && k->answer.read_home))
         actor_retire_token(n, k->token);
@@ -215,7 +240,10 @@ static void after_put(struct node *n, struct actor_key *k)
 static void advance(struct node *n, struct actor_key *k)
 {
     switch (k->phase) {
-    case ACTOR_READING: after_read(n, k); break;
+    case ACTOR_READING:
+        batch_take(n, k);
+        observe(n, k);
+        break;
     case ACTOR_OBSERVING: after_observation(n, k); break;
     case ACTOR_WRITING: after_put(n, k); break;
     case ACTOR_IDLE: KV_ASSERT(false);
@@ -315,9 +343,10 @@ void actors_read(struct node *n, const struct event *in)
     struct actor_key *k = map_get(&n->actors.keys, in->read.op);
     KV_ASSERT(k && k->phase == ACTOR_READING);
     k->own = row_ref(&k->unsaved);
+    k->lock = ACTOR_LOCK_NONE;
     k->read_status = in->read.status == KV_OK ? row_merge(&k->own, &in->read.row, NULL) : in->read.status;
     if (k->read_status == KV_OK)
-        k->read_status = row_unguard(&k->own);
+        k->read_status = take_value(k, &k->own);
     if (k->read_status != KV_OK)
         actor_retire_token(n, k->token);
     else if (in->read.full)

@@ -26,9 +26,13 @@ struct actor_op {
 /* IDLE -> READING -> [OBSERVING ->] WRITING -> IDLE. A key has one request to the store or the coordinator at a time. */
 enum actor_phase { ACTOR_IDLE, ACTOR_READING, ACTOR_OBSERVING, ACTOR_WRITING };
 
+/* A batch waits once for a lock whose transaction is about to write a plain value. If that fails, it proceeds beside the lock. */
+enum actor_lock { ACTOR_LOCK_NONE, ACTOR_LOCK_SEEN, ACTOR_LOCK_AWAITED, ACTOR_LOCK_PASSED };
+
 struct actor_key {
     struct list link; /* In actors.ready, in actors.idle, or in neither. */
     enum actor_phase phase;
+    enum actor_lock lock;
     uint64_t token;
     struct list queue, batch;
     struct row own;     /* The node's state of the key. In ACTOR_WRITING it is the state that is being put. */
