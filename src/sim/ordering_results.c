@@ -161,6 +161,17 @@ static bool has_rival(const struct ordering_call *call, enum reach_extent reach)
     return false;
 }
 
+/* The put's clock was so far behind that the nodes refuse its confirmation as too old. */
+static bool is_outdated(const struct ordering_call *call, const struct kv_result *r)
+{
+    struct sim *s = sim_of(call);
+    uint64_t latest_hlc = 0, limit_ms = s->config.row_age_max_ms;
+    uint64_t took_ms = (s->now_us - ordering_op_of(call)->serial.start_us) / 1000;
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        latest_hlc = hlc_merge(latest_hlc, s->processes[i].said_hlc);
+    return took_ms < limit_ms / 2 && hlc_is_older(r->stamp.hlc, latest_hlc, limit_ms);
+}
+
 static void verify_mark(const struct ordering_call *call, const struct kv_result *r)
 {
     struct sim *s = sim_of(call);
@@ -175,7 +186,7 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
         enum reach_extent reach = reach_of(call);
         if (s->served.watching)
             violated(call, "marked", key, "is unordered although there was no fault");
-        else if (reach != REACH_UNCERTAIN && !has_rival(call, reach))
+        else if (reach != REACH_UNCERTAIN && !has_rival(call, reach) && !is_outdated(call, r))
             violated(call, "marked", key, "is unordered although a majority of the replicas was reachable");
     }
 }
