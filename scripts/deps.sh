@@ -131,11 +131,11 @@ if [ "$list" = yes ]; then
     exit 0
 fi
 
-if [ "$web" = yes ] && command -v npm >/dev/null && ! cmp -s tests/gate/package.json build/node/package.json; then
-    echo "deps.sh: npm install, in build/node"
+if [ "$web" = yes ] && command -v npm >/dev/null && ! cmp -s {tests/gate,build/node}/package-lock.json; then
+    echo "deps.sh: npm ci, in build/node"
     mkdir -p build/node
-    (cd build/node && cp ../../tests/gate/package.json . &&
-        npm install --silent --no-audit --no-fund --no-package-lock) || rm -f build/node/package.json
+    cp tests/gate/package{,-lock}.json build/node/
+    (cd build/node && npm ci --loglevel=error --no-audit --no-fund) || rm -f build/node/package-lock.json
 fi
 
 DEPS=${private:-.deps}
