@@ -3,12 +3,12 @@
 # shows. Sourced, after lib.sh.
 #
 # Commands stand in indented blocks, and in fenced ones other than text and source code. Where lines begin with "$ ", those are the
-# commands, and what is below each is its output; `...` stands for any lines. Elsewhere every line is a command, which
-# must succeed. One with the comment "leave it running" does so until the cluster is deleted, or the page ends, and is told
-# to end by Ctrl-C then.
+# commands, and what is below each is its output; `...` stands for any lines. Elsewhere every line is a command. A command must
+# succeed, unless its comment has the words "exit status N". One with the comment "leave it running" does so until the cluster is
+# deleted, or the page ends, and is told to end by Ctrl-C then.
 #
-# Numbers, times and stamps differ from run to run, and so may the order of lines; everything else is as the page says. What
-# just looks at the cluster is asked again for a while: pages say "within seconds".
+# The values in varying.sed differ from run to run, and so may the order and repetition of lines. Everything else, including every
+# other number, is as the page says. What just looks at the cluster is asked again for a while: pages say "within seconds".
 #
 # KV_RECORD=FILE: what came is written there as it would stand in a page.
 
@@ -64,23 +64,20 @@ lines_of() {
 }
 
 # What is the same in every run. Whether names of nodes are too says $1.
-same() {
-    sed -E -e 's/^disk: .*, [0-9]+ us/disk: # us/' -e '/^(note|warning): .* is (on a|in memory) |^~ marks a key count /d' -e 's/(━|┄|│|▁|▂|▃|▄|▅|▆|▇|█)+/=/g' \
-        -e 's/[0-9a-f]{16}(-[0-9a-f]{16})?/#/g' -e 's/no answer yet/# us, ok/' -e 's/\b[KMG]iB\b/B/g' \
-        -e 's/\bn([0-9])\b/n\1@/g' -e "$1" -e 's/~?[0-9]+([.:,][0-9]+)*([^@0-9]|$)/#\2/g' -e 's/[0-9a-f]*#[0-9a-f#]*/#/g' \
-        -e 's/ +/ /g' -e 's/(= )+/= /g' -e 's/^ //' -e 's/ $//' | sort -u
-}
+same() { sed -E -f "$TOP/tests/cluster/varying.sed" -e "$1" | sort -u; }
 
 # as_shown COMMAND: what came ($TMP/came) is what the page shows ($TMP/shown).
 as_shown() {
-    local names='s/^$//' more
+    local names='s/^$//' more line
     more=$(grep -Fx ... "$TMP/shown")
     # Any node may be the coordinator of a request, or suspect another first; and slow ones make a story longer.
     [[ $1 != *' explain '* ]] || more=yes
-    [[ $1 != *' explain '* && $1 != *' -v '* ]] || names='s/n[0-9]@/n@/g'
-    [[ $1 != 'grep event='* ]] || names='s/said=[a-z]* by=n[0-9]@/said/'
+    [[ $1 != *' explain '* && $1 != *' -v '* ]] || names='s/\bn[0-9]\b/n#/g'
+    [[ $1 != 'grep event='* ]] || names='s/said=[a-z]* by=n[0-9]/said/'
     same "$names" <"$TMP/came" >"$TMP/came.same" || die "outputs can be compared"
-    grep -vFx ... "$TMP/shown" | same "$names" >"$TMP/shown.same"
+    grep -vFx ... "$TMP/shown" | while IFS= read -r line; do
+        if [[ $line =~ (127\.0\.0\.1|localhost): ]]; then own_ports "$line"; else printf '%s\n' "$line"; fi
+    done | same "$names" >"$TMP/shown.same"
     comm -13 "$TMP/came.same" "$TMP/shown.same" | sed 's/^/not printed: /' >"$TMP/difference"
     [ -n "$more" ] || comm -23 "$TMP/came.same" "$TMP/shown.same" | sed 's/^/not shown:   /' >>"$TMP/difference"
     [ ! -s "$TMP/difference" ]
@@ -139,17 +136,18 @@ own_ports() {
     echo "${text% }"
 }
 
-# type_line KIND COMMAND: with its output in $TMP/came.
+# type_line COMMAND: fails if the exit status is not the one that the page states. The output is in $TMP/came.
 type_line() {
-    local status=0 command
-    command=$(own_ports "$(bare "$2")")
-    if [[ $2 == *'leave it running'* ]]; then
+    local status=0 stated=0 command
+    command=$(own_ports "$(bare "$1")")
+    [[ ! $1 =~ \ #\ .*exit\ status\ ([0-9]+) ]] || stated=${BASH_REMATCH[1]}
+    if [[ $1 == *'leave it running'* ]]; then
         leave_running "$command"
         return
     fi
     eval "$command" >"$TMP/came" 2>&1 </dev/null || status=$?
-    [ "$status" = 0 ] || note "exit $status of: $command"$'\n'"$(tail -n 3 "$TMP/came")"
-    [ "$1" = C ] || [ "$status" = 0 ]
+    [[ $status != 141 || $command != *'| head'* ]] || status=0 # A reader's shell has no pipefail, and ignores this SIGPIPE.
+    [ "$status" = "$stated" ] || { echo "exit status $status, but the page expects $stated" >"$TMP/difference"; return 1; }
 }
 
 only_looks() { [[ $1 =~ ^(grep|dig|kvcli\ (.*\ )?(get|status|stats|where|ring|check))(\ |$) ]] && [[ $1 != *put* ]]; }
@@ -158,24 +156,21 @@ record() {
     [ -z "${KV_RECORD:-}" ] || { echo "\$ $1"; cat "$2"; } | sed 's/^/    /; s/ *$//' >>"$KV_RECORD"
 }
 
-once_more() { type_line C "$1" && as_shown "$1"; }
+once_more() { type_line "$1" && as_shown "$1"; }
 
 # One command and what is shown below it ($TMP/shown).
 follow_line() {
     local reason
     if reason=$(why_not "$2"); then
         why_not "$2" >/dev/null # in this shell: it counts
-        skip "$2" "$reason"
-    elif ! type_line "$1" "$2"; then
-        record "$2" "$TMP/came"
-        not_ok "$2" "$(cat "$TMP/came")"
+        skip "$2" "not typed: $reason"
     elif [[ $2 == *'leave it running'* ]]; then
+        if type_line "$2"; then ok "$2"; else not_ok "$2" "it printed nothing"; fi
         cp "$TMP/shown" "$BUSY_OUT.shown"
-        ok "$2"
-    elif [ "$1" = P ] || as_shown "$2"; then
+    elif type_line "$2" && { [ "$1" = P ] || as_shown "$2"; }; then
         record "$2" "$TMP/came"
         ok "$2"
-    elif only_looks "$2" && within 15 once_more "$2"; then
+    elif [ "$1" = C ] && only_looks "$2" && within 15 once_more "$2"; then
         record "$2" "$TMP/came"
         # shellcheck disable=SC2154 # within sets it
         ok "$2 (after $took_ms ms)"
