@@ -21,9 +21,9 @@ takes() {
     done
     between "$text (us)" "$least" "$best" "$most"
 }
-sum_of() { local i; for i in 1 2 3 4 5; do stat_of "$i" "$1"; done | awk '{ n += $1 } END { print n }'; }
+sum_of() { local i; for i in 1 2 3 4 5; do stat_of "$i" "$1"; done | total; }
 
-equals "at first there are no faults" '' "$(kvcli fault list)"
+equals "at first there are no faults" '' "$(kvcli fault list || echo failed)"
 
 # ---- delay ----
 
@@ -34,7 +34,7 @@ takes "with 100 ms of delay between nodes, a get, there and back" 195000 400000 
 takes "and a put" 195000 400000 --via "$home" put key value2
 between "messages were counted as delayed" 10 "$(sum_of faults_delayed)" 1000000
 must kvcli fault clear
-equals "cleared" '' "$(kvcli fault list)"
+equals "cleared" '' "$(kvcli fault list || echo failed)"
 takes "then it is quick again" 0 40000 --via "$home" get key
 
 # ---- a slow disk ----
@@ -120,7 +120,7 @@ done >"$TMP/failed"
 equals "with one link cut in one direction every put is taken" '' "$(cat "$TMP/failed")"
 between "n2 drops what n1 sends" $((before + 1)) "$(stat_of 2 faults_dropped)" 100000000
 must kvcli fault clear --to n2
-equals "cleared" '' "$(kvcli fault list)"
+equals "cleared" '' "$(kvcli fault list || echo failed)"
 
 # ---- mistakes ----
 

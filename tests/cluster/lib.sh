@@ -124,16 +124,17 @@ exits_so() { # STATUS PATTERN COMMAND...
     return 1
 }
 
-# tap COMMAND...: the cases of a program that prints TAP.
+# tap COMMAND...: the cases of a program that prints TAP. A program that prints no case has failed.
 tap() {
-    local line
-    while IFS= read -r line; do
+    local line before=$CASES
+    while IFS= read -r line || [ -n "$line" ]; do
         case $line in
-        "ok - "*) ok "${line#ok - }" ;;
-        "not ok - "*) CASES=$((CASES + 1)) FAILED=$((FAILED + 1)); printf 'not ok %d - %s\n' "$CASES" "${line#not ok - }" ;;
+        "ok - "* | "ok "[0-9]*) ok "${line#*- }" ;;
+        "not ok"*) not_ok "${line#*- }" ;;
         *) printf '%s\n' "$line" ;;
         esac
-    done < <(timeout $((150 * PATIENCE)) "$@" 2>&1 || echo "not ok - it ends well: $1 ${2##*/}")
+    done < <(timeout $((150 * PATIENCE)) "$@" 2>&1 || printf '\nnot ok - it ends well: %s\n' "${*:1:2}")
+    [ "$CASES" -gt "$before" ] || not_ok "it reports a case: $*"
 }
 
 # is_own_process PID: the pid of a job that has ended may have passed to a process of another test.
@@ -149,7 +150,8 @@ mono_ns() { local up; read -r up _ </proc/uptime; echo "${up/./}0000000"; }
 # within SECONDS COMMAND...: the command succeeds before they are over, on a machine that does nothing else. It always gets
 # the time of several requests. The time it took is in $took_ms.
 within() {
-    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin
+    local limit_ms=$((($1 > 30 ? $1 : 30) * 1000 * PATIENCE)) begin pause_s=0.05
+    [ "$1" -lt 120 ] || pause_s=1 # Polling for minutes would take a processor from the other tests.
     begin=$(now_ms)
     shift
     while :; do
@@ -159,7 +161,7 @@ within() {
         fi
         took_ms=$(($(now_ms) - begin))
         [ "$took_ms" -lt "$limit_ms" ] || return 1
-        sleep 0.05
+        sleep $pause_s
     done
 }
 
@@ -277,10 +279,15 @@ number_of() {
     sed -n "s/.*\"$2\":\([-0-9.]*\).*/\1/p" <<<"$text"
 }
 
-# failures_of JSON: all operations that ended neither ok nor not_found.
+# failures_of JSON: all operations that ended neither ok nor not_found. Without a report of at least one operation it prints
+# words, which equal no number.
 failures_of() {
-    sed -n 's/.*"failures":{\([^}]*\)}.*/\1/p' <<<"$1" | tr ',' '\n' | awk -F: '{ n += $2 } END { print n + 0 }'
+    [[ $1 == *'"failures":{'* && $1 =~ \"ops\":[1-9] ]] || { echo "kvbench reported no operation"; return 1; }
+    sed -n 's/.*"failures":{\([^}]*\)}.*/\1/p' <<<"$1" | tr ',' '\n' | cut -d: -f2 | total
 }
+
+# Adds the numbers on standard input. Without any line it prints words, so that a counter that no node reports is not taken for 0.
+total() { awk '{ n += $1 } END { print NR ? n : "nothing was reported" }'; }
 
 # ---- input ----
 

@@ -17,7 +17,7 @@ members() { kvcli ring --tsv | cut -f1 | paste -sd' '; }
 sum_of() {
     local name=$1 i
     shift
-    for i in "$@"; do stat_of "$i" "$name"; done | awk '{ n += $1 } END { print n + 0 }'
+    for i in "$@"; do stat_of "$i" "$name"; done | total
 }
 
 up moves --nodes 5

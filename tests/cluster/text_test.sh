@@ -75,7 +75,7 @@ refuses() { # TEXT PATTERN OPTION...: it says why, and stores nothing
     shift 2
     must kvcli del name
     exits "$text" 2 "$pattern" kvcli load "$TMP/file" "$@"
-    equals "... and nothing was stored" '' "$(kvcli scan name)"
+    equals "... and nothing was stored" '' "$(kvcli scan name || echo failed)"
 }
 lines() { printf 'name\t구름 %s\nport\t5432\n' "$1"; }
 lines 1 | sed 's/$/\r/' >"$TMP/file"
@@ -106,7 +106,7 @@ equals "... with its separator" 'a; b' "$(kvcli get name)"
 printf 'Names of all,\r\n\r\nkey,value\r\nname, a b \r\nnone,\r\n' >"$TMP/file.csv"
 exits "CSV with a title above its heading" 0 'from line 3 on.*|^2 loaded' kvcli load "$TMP/file.csv"
 equals "... keeps the spaces in its fields" ' a b ' "$(kvcli get name)"
-equals "... and an empty one is an empty value" '' "$(kvcli get none)"
+equals "... and an empty one is an empty value" '' "$(kvcli get none || echo failed)"
 exits "... check agrees" 0 '^2 equal' kvcli check "$TMP/file.csv"
 must kvcli put name 'a b'
 exits "... and sees a space that is missing" 1 'line 4: name: the stored value differs' kvcli check "$TMP/file.csv"

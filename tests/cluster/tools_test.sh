@@ -38,6 +38,6 @@ for i in 2 4 3; do # the last takes a gate with it that is in use
     sleep 1
 done
 kill -TERM "${users[@]}"
-for job in "${users[@]}"; do wait "$job" || true; done # they say so
+for job in "${users[@]}"; do wait "$job" || not_ok "a client ends without an error"; done
 for of in python node php; do [ ! -e "$TMP/$of" ] || tap cat "$TMP/$of"; done
 done_testing
