@@ -309,13 +309,15 @@ $(OUT)/gureum: scripts/cluster.sh
 
 # ---- targets --------------------------------------------------------------------------------------------------
 
-.PHONY: all libs tests test test-all deps clean help FORCE
+.PHONY: all libs tests tools test test-all deps clean help FORCE
 
 all: libs $(PROGRAMS) $(OUT)/gureum ## build the programs and libkv.a in build/MODE/ (MODE=release, debug, asan or tsan)
 
 libs: $(ALL_LIBS) $(LIBKV) $(LIBKVKEYS)
 
-tests: $(TESTS) $(TOOLS)
+tests: $(TESTS) tools
+
+tools: $(TOOLS)
 
 test: ## install missing packages, build, and run the unit tests, the simulations and the basic cluster tests
 	@scripts/deps.sh --test
@@ -327,7 +329,6 @@ test-all: ## run the remaining tests: all cluster tests, unit tests with sanitiz
 	@scripts/deps.sh --web || echo "tests that need a browser are skipped"
 	@scripts/deps.sh --playground || echo "the test of the playground is skipped"
 	@scripts/deps.sh --dns-servers || echo "the tests with BIND and Knot DNS are skipped"
-	@scripts/deps.sh --container || echo "the test of the container is skipped"
 	@scripts/deps.sh --prometheus || echo "the test of the alert rules is skipped"
 	@scripts/deps.sh --kubernetes || echo "the validation of the Kubernetes objects is skipped"
 	@scripts/run-tests.sh --build $(BUILD) all

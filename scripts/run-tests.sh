@@ -3,7 +3,7 @@
 #
 # One line per executable. Cases inside are counted from what it prints: cmocka's summary, or TAP lines
 # (`ok N - text`, `not ok N - text`, `# SKIP reason`). An executable that ends badly without naming a failed case,
-# or that claims success without having run a case it planned, counts as one failed.
+# or that claims success without having run a case it planned, counts as one failed. So does a test without any case.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -13,8 +13,8 @@ usage: scripts/run-tests.sh [--build DIR] [--mode MODE] [--match PATTERN] test|a
 
 Runs a group of tests and prints one line per test program. The last line gives the totals.
 
-  test      the group of `make test`: the release build, the reference check, all unit tests, and the simulator and
-            cluster tests that have the line `# make test`
+  test      the group of `make test`: the release build, the reference check, the unit tests except the slowest,
+            and the simulator and cluster tests that have the line `# make test`
   all       the group of `make test-all`: every test, with the unit tests in both the release and the asan build.
             Tests that `test` has just passed on the same sources are not repeated
   checks    shellcheck, include directions, references in comments and docs, purity of the core library, formatting
@@ -36,6 +36,9 @@ A script in tests/sim or tests/cluster can have these comment lines:
   # make test               `make test` runs the script; without this line only `make test-all` does
   # modes: release asan     `all` runs the script in these builds (default release)
   # long                    the script starts before the others
+  # waits                   the cluster test mostly waits, so `all` runs it while the sanitizer builds compile
+
+With CI=true, a skipped case fails unless tests/allowed-skips.txt lists it.
 
 Tests find the programs in $KV_BIN, the word list in $KV_WORDS and the services file in $KV_SERVICES. The logs are kept
 in DIR/MODE/log/.
@@ -60,7 +63,10 @@ FUZZ_JOBS=4    # each has its time, whatever it gets done in it
 SMALL_JOBS=3   # checks, simulations and unit tests: some wait for a disk
 CLUSTER_JOBS=4 # five take as long: then no processor is idle
 TIMEOUT_S=1500 # of a test that hangs; no other comes near it, on any machine
+[ -z "${KV_LONG:-}" ] || TIMEOUT_S=3600
 SHOWN_LINES=120
+ALLOWED_SKIPS=tests/allowed-skips.txt
+SLOW_UNIT_TESTS='^(store_(full|journal|mend)|uv_twin)_test$' # Each takes over 20 s, so `test` leaves them to `all`.
 
 RESULTS=$(mktemp -d)
 trap 'rm -rf "$RESULTS"' EXIT
@@ -115,6 +121,14 @@ failure_of() {
     fi
 }
 
+# skips_of LOG: prints the skipped cases.
+skips_of() { awk '/^ok [0-9].*# SKIP|^\[  SKIPPED \] / && !/ test\(s\)/ && !seen[$0]++' "$1"; }
+
+# may_skip NAME: whether that test may skip all the cases on standard input.
+may_skip() {
+    [ "${CI:-}" != true ] || [ "$(sed "s|^|$1: |" | grep -cvEf <(grep '^[^#]' $ALLOWED_SKIPS))" = 0 ]
+}
+
 # run_one NAME TIMEOUT_S COMMAND...: runs it, prints its line, leaves its counts in $RESULTS.
 run_one() {
     local name=$1 limit=$2 log status=0 start end passed failed skipped planned verdict=ok why='' cases
@@ -133,6 +147,10 @@ run_one() {
         failed=1 why="exit $status"
     elif [ "$cases" -lt "$planned" ]; then
         failed=$((failed + 1)) why="$cases of $planned cases ran"
+    elif [ "$skipped" != 0 ] && ! may_skip "$name" <<<"$(skips_of "$log")"; then
+        failed=$((failed + 1)) why="a skip is not in $ALLOWED_SKIPS"
+    elif [ "$cases" = 0 ] && [[ $name == *_test ]]; then
+        failed=1 why="no case ran"
     elif [ "$cases" = 0 ]; then
         passed=1 # a check: it has one answer, its exit status
     fi
@@ -141,15 +159,17 @@ run_one() {
     local seconds=$(((end - start) / 10000)) line
     line=$(printf '%-4s %-8s %-40s %5d cases %4d.%02d s  %s' "$verdict" "$MODE" "$name" \
         $((passed + failed + skipped)) $((seconds / 100)) $((seconds % 100)) "$why")
-    [ "$skipped" = 0 ] || line+=$'\n'$(grep -E '# SKIP|^\[  SKIPPED \] [^0-9]' "$log" | sed 's/^/     /' || true)
+    [ "$skipped" = 0 ] || line+=$'\n'$(skips_of "$log" | sed 's/^/     /')
     [ "$failed" = 0 ] || line+=$'\n'$(failure_of "$log" | sed 's/^/     | /')
     printf '%s\n' "$line"
 }
 
 # A check whose tool is not here is skipped with the reason, never passed.
 skip_one() {
-    printf 'skip %-8s %-40s %s\n' "$MODE" "$1" "$2"
-    echo "0 0 1" >"$RESULTS/$MODE-${1//\//_}"
+    local verdict=skip counts='0 0 1'
+    may_skip "$1" <<<"$2" || verdict=FAIL counts='0 1 0'
+    printf '%s %-8s %-40s %s\n' $verdict "$MODE" "$1" "$2"
+    echo "$counts" >"$RESULTS/$MODE-${1//\//_}"
 }
 
 # in_slots SLOTS COMMAND...: in the background, as soon as fewer than that many run.
@@ -228,6 +248,7 @@ run_unit() {
     [ "$MODE" != tsan ] || prefix=(setarch -R) # its shadow memory and address randomisation collide on some kernels
     for ((i = ${#tests[@]} - 1; i >= 0; i--)); do
         name=${tests[i]##*/}
+        [[ $WHAT != test || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
         # What is left of a test whose source is gone is no test.
         if [ -x "${tests[i]}" ] && [ -e "tests/unit/$name.c" ] && wanted "$name"; then
             in_slots $SMALL_JOBS run_one "$name" "$TIMEOUT_S" "${prefix[@]}" "${tests[i]}"
@@ -327,7 +348,9 @@ run_cluster() {
     local mode script long=() short=()
     for mode; do
         for script in tests/cluster/*_test.sh; do
-            if [ "$WHAT" = all ] && ! runs_in "$mode" "$script"; then
+            if [ "$WHAT" = all ] && { ! runs_in "$mode" "$script" || marked "$script" waits; }; then
+                continue
+            elif [ "$WHAT" = test ] && ! marked "$script" 'make test'; then
                 continue
             elif marked "$script" long; then
                 long+=("$mode:$script")
@@ -337,6 +360,12 @@ run_cluster() {
         done
     done
     KV_TMP=${KV_TMP-$(lane_data || true)} run_lanes $CLUSTER_JOBS "${long[@]}" "${short[@]}"
+}
+
+run_waiting() {
+    local script waiting=()
+    for script in tests/cluster/*_test.sh; do ! marked "$script" waits || waiting+=("release:$script"); done
+    KV_TMP=${KV_TMP-$(lane_data || true)} run_lanes $CLUSTER_JOBS "${waiting[@]}"
 }
 
 begin=$SECONDS
@@ -359,14 +388,17 @@ cluster) run_cluster "$MODE" ;;
 test)
     rm -rf "$PASSED"
     hash=$(sources)
-    if run_build release all tests; then
-        echo "== simulations, unit tests"
-        MODE=checks run_one references "$TIMEOUT_S" scripts/check/check-references.sh
-        run_sim release
-        run_unit release
+    if run_build release all tools; then
+        echo "== clusters of real nodes, while the unit tests compile"
+        run_cluster release &
+        if run_build release tests; then
+            MODE=checks run_one references "$TIMEOUT_S" scripts/check/check-references.sh
+            wait
+            echo "== simulations, unit tests"
+            run_sim release
+            run_unit release
+        fi
         wait
-        echo "== clusters of real nodes"
-        run_cluster release
     fi
     mkdir -p "$PASSED"
     grep -lE '^[0-9]+ 0 ' -r "$RESULTS" | xargs -r cp -t "$PASSED"
@@ -378,12 +410,15 @@ all)
         BEFORE=$PASSED
         echo "== not run again: $(($(find "$PASSED" -type f | wc -l) - 1)) tests that \`make test\` has passed on the same sources"
     fi
-    built=() fuzzers=
+    built=() fuzzers='' tsan=''
     ! run_build release all tests || built+=(release)
+    [ ${#built[@]} = 0 ] || run_waiting &
     ! run_build asan all tests || built+=(asan)
+    ! run_build tsan "$BUILD"/tsan/{kvd,kvcli,kvbench} || tsan=built
     run_build debug "$BUILD/debug/kvsim" || true # whose traces are compared
     run_build mutants "$BUILD/mutants/kvsim" || true # which an exercise runs, and would build on one processor
     ! build_fuzz || fuzzers=built
+    wait
     echo "== checks, simulations, unit tests"
     run_checks
     [[ " ${built[*]} " != *" release "* ]] || run_sim release
@@ -391,7 +426,7 @@ all)
     wait
     [ -z "$fuzzers" ] || run_fuzz $FUZZ_JOBS
     echo "== clusters of real nodes"
-    run_cluster "${built[@]}"
+    run_cluster ${tsan:+tsan} "${built[@]}"
     rm -rf "$PASSED"
     ;;
 esac

@@ -8,22 +8,8 @@ CLANG_FORMAT := $(or $(shell command -v clang-format-14),clang-format)
 
 .PHONY: test-long unit cluster-test sim soak mutants tsan-test fuzz fuzzers bench bench-peers lint lint-files tidy fmt fmt-check
 
-# The cluster tests that do more with KV_LONG or KV_HOSTILE.
-LONG_TESTS = return cable $(basename $(notdir $(shell grep -lE "KV_LONG|KV_HOSTILE" tests/cluster/*_test.sh)))
-
-test-long: all $(TOOLS) ## run the tests that take hours: malformed input, upgrade from 0.1.0, scaling under load, long simulations and fuzzing
-	@scripts/deps.sh --queues || echo "the test of Celery, Sidekiq and Laravel is skipped"
-	@for t in $(LONG_TESTS); do KV_LONG=1 KV_HOSTILE=100000 scripts/run-tests.sh --build $(BUILD) --match $$t cluster || exit; done
-	@for r in f693ebd 3e7f7cb; do KV_RELEASE=$$r scripts/run-tests.sh --build $(BUILD) --match upgrade cluster || exit; done
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) sim
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) checks
-	@$(MAKE) MODE=release unit
-	@$(MAKE) MODE=release cluster-test
-	@$(MAKE) MODE=asan all tests
-	@scripts/run-tests.sh --build $(BUILD) --mode asan --match cli cluster
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan unit
-	@KV_LONG=1 scripts/run-tests.sh --build $(BUILD) --mode asan --match redis_generated cluster
-	@FUZZ_SECONDS=600 scripts/run-tests.sh --build $(BUILD) fuzz
+test-long: ## run the tests that take hours; PART=NAME runs one part, and PART=--help lists the parts
+	@BUILD=$(BUILD) scripts/check/test-long.sh $(PART)
 
 unit: $(foreach t,$(TESTS),$(if $(T),$(if $(findstring $(T),$(notdir $(t))),$(t)),$(t))) ## build and run the unit tests in MODE; T=WORD selects tests by name
 	@scripts/run-tests.sh --build $(BUILD) --mode $(MODE) --match '$(T)' unit

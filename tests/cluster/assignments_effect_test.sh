@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # On real nodes, the student's code decides placement, the order of writes, refutation and repair. Each case runs code
 # whose behaviour differs from that of the production code. It starts five clusters, so it needs KV_LONG=1.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

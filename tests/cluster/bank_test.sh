@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # Sixteen clients transfer money through five gateways, while gateways and nodes are killed and the network is partitioned.
 # The test injects each fault once. With KV_LONG=1, each fault hits every node, and faults overlap.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Exercises 5 to 8, and 10 to 14 of docs/course/labs.md: see labs_test.sh.
-# modes: release
+# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Exercises 1 to 4 of docs/course/labs.md, done as typed: what comes is what the page with the answers shows, which has them all.
-# modes: release
+# modes: none
 # long
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The page of the gate, in a real browser, as a class uses it; and with a hub, where one kill takes everything down.
 # long: begins first
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

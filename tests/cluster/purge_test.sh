@@ -1,21 +1,17 @@
 #!/usr/bin/env bash
 # Ten thousand keys are deleted while one of their homes is away; it comes back: nothing returns. Then the tombstones
-# themselves go, from all stores. It takes some minutes, since nothing goes before a minute of waiting: with KV_LONG=1.
-# modes: release
+# themselves go, from all stores. Nothing goes before a minute of waiting. KV_LONG=1 keeps the default intervals.
+# waits
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
-if [ -z "${KV_LONG:-}" ]; then
-    skip "tombstones go from all stores" "takes minutes; make test-long"
-    echo "1..$CASES"
-    ENDED=yes
-    exit 0
-fi
+[ -n "${KV_LONG:-}" ] || export KVD_ARGS='--purge-interval 1 --repair-interval 20'
 
-KEYS=10000
-rows() { for i in 1 2 3 4 5; do stat_of "$i" rows; done | awk '{ n += $1 } END { print n + 0 }'; }
+KEYS=10000 COLLECTED_S=120
+[ -z "${KV_LONG:-}" ] || COLLECTED_S=1260
+rows() { for i in 1 2 3 4 5; do stat_of "$i" rows; done | total; }
 rows_are() { [ "$(rows)" = "$1" ]; }
-purged() { for i in 1 2 3 4 5; do stat_of "$i" purge_rows_purged; done | awk '{ n += $1 } END { print n + 0 }'; }
+purged() { for i in 1 2 3 4 5; do stat_of "$i" purge_rows_purged; done | total; }
 
 up purge --nodes 5
 for ((i = 0; i < KEYS; i++)); do printf 'gone/%d\tvalue %d\n' "$i" "$i"; done >"$TMP/gone.tsv"
@@ -33,7 +29,7 @@ soon "their homes have all met" 30 no_hints
 run kvcli check "$TMP/gone.tsv"
 matches "nothing returns" " 0 equal, 0 different or failed, $KEYS missing" " $out$err"
 # Two rounds of anti-entropy, and a minute.
-soon "then the tombstones are gone from all stores, and nothing else is" 1260 rows_are 3000
+soon "then the tombstones are gone from all stores, and nothing else is" "$COLLECTED_S" rows_are 3000
 between "by purging (rows)" $((3 * KEYS)) "$(purged)" $((3 * KEYS + 300))
 run kvcli check "$TMP/gone.tsv"
 matches "and still nothing returns" " 0 equal, 0 different or failed, $KEYS missing" " $out$err"

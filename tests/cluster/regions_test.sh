@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Three regions, about 50 ms apart there and back, and a gate in the first. It prints how long requests take.
+# modes: none
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 for program in vde_switch wirefilter python3; do

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
 # The table of docs/guarantees.md: what five nodes with N = 3 and R = W = 2 still do with one, two, three and four of them
 # dead.
-# modes: none
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 

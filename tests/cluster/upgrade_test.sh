@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A cluster of 0.3.0 becomes one of today, node by node and under load, in the middle of a join, while its old
+# A cluster of the last release becomes one of today, node by node and under load, in the middle of a join, while its old
 # kvcli and today's are used side by side.
 # modes: release
 # long
@@ -9,7 +9,7 @@
 # shellcheck source-path=SCRIPTDIR source=release.sh
 . "$(dirname "$0")/release.sh"
 
-RELEASE=${KV_RELEASE:-28698f5} # make test-long also upgrades from 0.2.0 and 0.1.0
+RELEASE=${KV_RELEASE:-bbbcb717} # make test-long also upgrades from 0.3.0, 0.2.0 and 0.1.0
 use_release "from the release to today" "$RELEASE" kvd kvcli
 old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 new() { kvcli --timeout "$DEADLINE_MS" "$@"; }
@@ -46,6 +46,8 @@ redis_without_transactions() {
     wait "$gateway"
 }
 
+# On a slow machine, a node is down for 20 s and is left out of the join. It then exits once, and asks to be started again.
+EXPECTED_ERRORS='event=exit status=not_member .* excluded from the current ring change'
 export KVD_ARGS='--replace-after 3600'
 sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"
 for i in 1 2 3 4 5 6; do
@@ -53,12 +55,16 @@ for i in 1 2 3 4 5 6; do
     must cluster stop "$i"
     must new put "new$i" "while n$i was away"
     must old put "old$i" "while n$i was away"
-    must cluster start "$i"
+    cluster start "$i" >/dev/null 2>&1 || must cluster start "$i"
     must cluster wait alive "$i"
     equals "n$i runs today's kvd" "$(readlink -f "$KV_BIN/kvd")" "$(readlink "/proc/$(pid_of "$i")/exe")"
     exits "n$i: the old kvcli reads what the new one wrote" 0 "^while n$i was away\$" old --via "n$i" get "new$i"
     exits "n$i: and the other way round" 0 "^while n$i was away\$" new --via "n$((i % 6 + 1))" get "old$i"
     soon "n$i gets its hints" 20 no_hints
+    if [ "$RELEASE" = bbbcb717 ]; then
+        equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"
+        continue
+    fi
     [ "$i" != 1 ] || exits "slowlog names the nodes that are too old for it" 6 'n2 runs a release before 0.4.0' new slowlog n2
     if [ "$RELEASE" = 28698f5 ]; then
         equals "n$i: conditional writes of both releases count once" "$((2 * i))" "$(old add count 1 >/dev/null && new add count 1)"

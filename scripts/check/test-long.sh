@@ -1,0 +1,93 @@
+#!/usr/bin/env bash
+# The parts of `make test-long`. Each part installs and builds what it needs, so it can run alone.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+usage() {
+    cat <<'TEXT'
+usage: scripts/check/test-long.sh [PART...]
+
+Runs the named parts, or all parts, and then lists those that failed. $BUILD is the build directory (default build).
+
+  data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
+  gateways    failover, Sentinel, watches, job queues, DNS and malformed input
+  upgrades    rolling upgrades from the older releases
+  browser     the web pages and the playground
+  course      the exercises, the assignments and every page of the manual
+  container   the container image, Compose and Kubernetes
+  debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
+  cluster     all other cluster tests, in the release build
+  sanitizers  all rounds of the unit tests, kvcli and generated Redis commands with ASan, and `make tsan-test`
+  checks      the source checks, with shellcheck following every sourced file
+  fuzz        every fuzzer for eight minutes, and those of DNS for three times as long
+  sim-NAME    tests/sim/NAME_test.sh with all its seeds
+TEXT
+}
+
+BUILD=${BUILD:-build}
+export KV_LONG=1 KV_HOSTILE=100000
+
+# Patterns for the NAME in tests/cluster/NAME_test.sh.
+declare -A CLUSTER_TESTS=(
+    [data]='purge|bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
+    [gateways]='failover*|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
+    [upgrades]='*upgrade'
+    [browser]='page|playground'
+    [course]='labs*|assignment*|grader|readme|kvsim_explain'
+    [container]=container
+    [debian]=debian
+)
+PARTS=(data gateways upgrades browser course container debian cluster sanitizers checks fuzz)
+for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh)"); done
+
+build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
+run_tests() { scripts/run-tests.sh --build "$BUILD" "$@"; }
+run_cluster() { build all tools && run_tests --match "cluster/@($1)_test" cluster; }
+
+install_for() { # PART
+    local group groups=()
+    case $1 in
+    sim-*) scripts/deps.sh; return ;;
+    debian) scripts/deps.sh && scripts/deps.sh --debootstrap; return ;;
+    gateways) groups=(web queues) ;;
+    browser | checks) groups=(web playground) ;;
+    container) groups=(deb container) ;;
+    cluster) groups=(deb web dns-servers prometheus kubernetes contrast) ;;
+    esac
+    scripts/deps.sh --test-all || return
+    for group in "${groups[@]}"; do scripts/deps.sh "--$group" || echo "the tests that need deps.sh --$group are skipped"; done
+}
+
+run_part() {
+    local release
+    case $1 in
+    upgrades)
+        for release in f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
+        KV_RELEASE=28698f5 run_cluster "${CLUSTER_TESTS[upgrades]}"
+        ;;
+    debian) KV_DEBIAN_AS=root run_cluster debian && KV_DEBIAN_AS=user run_cluster debian ;;
+    cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
+    sanitizers)
+        build MODE=asan all tests && run_tests --mode asan unit &&
+            run_tests --mode asan --match '@(cli|redis_generated)' cluster && build tsan-test
+        ;;
+    checks) build libs && run_tests checks ;;
+    fuzz) FUZZ_SECONDS=480 run_tests fuzz ;;
+    sim-*) build "$BUILD/release/kvsim" && run_tests --match "sim/${1#sim-}_test" sim ;;
+    *) run_cluster "${CLUSTER_TESTS[$1]}" ;;
+    esac
+}
+
+[ "${1:-}" != --help ] || { usage; exit; }
+[ $# -gt 0 ] || set -- "${PARTS[@]}"
+for part; do
+    [[ " ${PARTS[*]} " == *" $part "* ]] || { echo "test-long.sh: unknown part '$part'; the parts are: ${PARTS[*]}" >&2; exit 2; }
+done
+
+failed=()
+for part; do
+    echo "== part $part"
+    { install_for "$part" && run_part "$part"; } || failed+=("$part")
+done
+[ ${#failed[@]} = 0 ] || { echo "failed parts: ${failed[*]}"; exit 1; }
+echo "passed parts: $*"
