@@ -9,10 +9,11 @@
 . "$(dirname "$0")/pages.sh"
 
 open_home
-slow=datacenters.md # Its ring changes across a slow link take two minutes.
-[ -z "${KV_LONG:-}" ] || slow=none
+# Ring changes across a slow link take two minutes, and the benchmarks five. scripts_test.sh runs those in a short form.
+slow=(! -path '*/operating/datacenters.md' ! -name benchmarks.md)
+[ -z "${KV_LONG:-}" ] || slow=()
 mapfile -t pages < <(find "$TOP/docs" -name '*.md' ! -path "$TOP/docs/reference/*" ! -name labs.md ! -name answers.md ! -name deploy.md \
-    ! -path "*/operating/$slow" | sort)
+    "${slow[@]}" | sort)
 follow_each "$TOP/README.md" "${pages[@]}"
 exceptions_are_needed
 written_in_full "$TOP"/README.md "$TOP"/docs/{operating,course}/*.md
