@@ -14,7 +14,7 @@ within 10 redis-cli -p "$theirs" ping || die "Redis starts" "$(cat "$TMP/redis.l
 
 tap python3 "$TOP/tests/gate/batches.py" "$theirs" "$port" "$(redis_port 2)"
 
-writes() { for i in 1 2 3; do stat_of "$i" updates_ok; done | total; }
+writes() { for i in 1 2 3; do stat_of "$i" updates_ok; done | add_up; }
 for command in 'rpush list x' 'incr number' 'setbit bits 9 1'; do
     before=$(writes)
     for _ in {1..1000}; do echo "$command"; done >"$TMP/pipeline"

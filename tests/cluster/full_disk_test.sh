@@ -28,7 +28,7 @@ pids=$(cat "$DIR"/n?/pid | tr '\n' ' ')
 must kvcli put before value
 head -c 1000000 /dev/urandom >"$TMP/megabyte"
 
-full_disks() { for i in 1 2 3 4 5; do stat_of "$i" disk_full; done | total; }
+full_disks() { for i in 1 2 3 4 5; do stat_of "$i" disk_full; done | add_up; }
 test_not_full() { [ "$(full_disks)" = 0 ]; }
 gets_go_on() {
     local i

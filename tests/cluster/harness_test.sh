@@ -14,7 +14,7 @@ equals "failures_of adds the failures" 5 "$(failures_of '{"phase":"run","ops":9,
 equals "failures_of finds none in a good report" 0 "$(failures_of '{"phase":"run","ops":9,"failures":{}}')"
 rejects "a missing report is not free of failures" equals '' 0 "$(failures_of '')"
 rejects "nor is a run without operations" equals '' 0 "$(failures_of '{"phase":"run","ops":0,"failures":{}}')"
-rejects "the total of no counters is not 0" equals '' 0 "$(total </dev/null)"
+rejects "the total of no counters is not 0" equals '' 0 "$(add_up </dev/null)"
 accepts "tap passes a case on" tap echo 'ok - fine'
 rejects "tap requires a case" tap true
 rejects "tap sees a numbered failure" tap printf 'ok - fine\nnot ok 2 - wrong\n'

@@ -21,7 +21,7 @@ takes() {
     done
     between "$text (us)" "$least" "$best" "$most"
 }
-sum_of() { local i; for i in 1 2 3 4 5; do stat_of "$i" "$1"; done | total; }
+sum_of() { local i; for i in 1 2 3 4 5; do stat_of "$i" "$1"; done | add_up; }
 
 equals "at first there are no faults" '' "$(kvcli fault list || echo failed)"
 

@@ -283,11 +283,11 @@ number_of() {
 # words, which equal no number.
 failures_of() {
     [[ $1 == *'"failures":{'* && $1 =~ \"ops\":[1-9] ]] || { echo "kvbench reported no operation"; return 1; }
-    sed -n 's/.*"failures":{\([^}]*\)}.*/\1/p' <<<"$1" | tr ',' '\n' | cut -d: -f2 | total
+    sed -n 's/.*"failures":{\([^}]*\)}.*/\1/p' <<<"$1" | tr ',' '\n' | cut -d: -f2 | add_up
 }
 
 # Adds the numbers on standard input. Without any line it prints words, so that a counter that no node reports is not taken for 0.
-total() { awk '{ n += $1 } END { print NR ? n : "nothing was reported" }'; }
+add_up() { awk '{ n += $1 } END { print NR ? n : "nothing was reported" }'; }
 
 # ---- input ----
 

@@ -17,7 +17,7 @@ members() { kvcli ring --tsv | cut -f1 | paste -sd' '; }
 sum_of() {
     local name=$1 i
     shift
-    for i in "$@"; do stat_of "$i" "$name"; done | total
+    for i in "$@"; do stat_of "$i" "$name"; done | add_up
 }
 
 up moves --nodes 5

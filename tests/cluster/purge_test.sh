@@ -9,9 +9,9 @@
 
 KEYS=10000 COLLECTED_S=120
 [ -z "${KV_LONG:-}" ] || COLLECTED_S=1260
-rows() { for i in 1 2 3 4 5; do stat_of "$i" rows; done | total; }
+rows() { for i in 1 2 3 4 5; do stat_of "$i" rows; done | add_up; }
 rows_are() { [ "$(rows)" = "$1" ]; }
-purged() { for i in 1 2 3 4 5; do stat_of "$i" purge_rows_purged; done | total; }
+purged() { for i in 1 2 3 4 5; do stat_of "$i" purge_rows_purged; done | add_up; }
 
 up purge --nodes 5
 for ((i = 0; i < KEYS; i++)); do printf 'gone/%d\tvalue %d\n' "$i" "$i"; done >"$TMP/gone.tsv"

@@ -27,7 +27,7 @@ tap python3 "$TOP/tests/gate/all_types.py" "$theirs" "$port" 1 2000
 
 redis-cli -p "$port" hset hash a 1 b x >/dev/null
 equals "kvcli get shows a hash" '{"a":"1","b":"x"}' "$(kvcli get hash)"
-rounds() { for i in 1 3 5; do stat_of "$i" update_rounds; done | total; }
+rounds() { for i in 1 3 5; do stat_of "$i" update_rounds; done | add_up; }
 before=$(rounds)
 for i in {1..30}; do echo "hset hash c $i"; done | redis-cli -p "$port" >/dev/null
 between "of 30 changes of a hash not all have to ask what it has" 0 $(($(rounds) - before)) 29

@@ -14,7 +14,7 @@ INTERVAL=8 KEYS=20000 PAIRS=$((4096 * 3))
 export KVD_ARGS="--repair-interval $INTERVAL --copies-after 0" # no copies for members that are away: rows are counted
 
 # sum_of COUNTER: of all nodes that are there.
-sum_of() { for i in 1 2 3 4 5; do stat_of "$i" "$1" 2>/dev/null; done | total; }
+sum_of() { for i in 1 2 3 4 5; do stat_of "$i" "$1" 2>/dev/null; done | add_up; }
 rounds() { for i in 1 2 3 4 5; do stat_of "$i" entropy_rounds; done | sort -n | head -n 1; }
 rounds_are() { [ "$(rounds)" -ge "$1" ]; }
 quiet() { [ "$(sum_of entropy_repair_left)" = 0 ]; }

@@ -13,7 +13,7 @@ LEVELS=('-r 1' '' --strict '--local-quorum --datacenter eu')
 
 sum_of() { # METRIC NODE...
     local node
-    for node in "${@:2}"; do stat_of "$node" "$1"; done | total
+    for node in "${@:2}"; do stat_of "$node" "$1"; done | add_up
 }
 rows_are() { [ "$(sum_of rows "${@:2}")" = "$1" ]; }
 has_exited() { ! grep -qsF "$DIR/n$1/data" "/proc/$(pid_of "$1")/cmdline"; }
