@@ -60,6 +60,7 @@ equals "with W = 1, DEL needs no majority" "30 0" \
 
 start_job kvgate --redis $((off + 1)) 2>"$TMP/default.log"
 must within 10 redis-cli -p $((off + 1)) ping
+# shellcheck disable=SC2317 # soon calls it by name.
 deletes() { [ "$(ask $((off + 1)) "del $held")" = 0 ]; }
 soon "nor does a lock that cannot be resolved stop a DEL" 10 deletes
 
