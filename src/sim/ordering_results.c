@@ -165,7 +165,8 @@ static bool has_rival(const struct ordering_call *call, enum reach_extent reach)
 static bool is_outdated(const struct ordering_call *call, const struct kv_result *r)
 {
     struct sim *s = sim_of(call);
-    uint64_t latest_hlc = 0, limit_ms = s->config.row_age_max_ms;
+    uint64_t latest_hlc = 0;
+    uint32_t limit_ms = s->config.row_age_max_ms;
     uint64_t took_ms = (s->now_us - ordering_op_of(call)->serial.start_us) / 1000;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         latest_hlc = hlc_merge(latest_hlc, s->processes[i].said_hlc);
