@@ -5,6 +5,12 @@
 # modes: none
 # long
 # shellcheck disable=SC2154 # lib.sh sets out
+
+# Podman keeps one DNS server and its records for the whole machine, whatever its --runroot. In a private directory, the
+# leftovers of an earlier run cannot keep this run from resolving names.
+if [ -z "${KV_UNSHARED:-}" ] && unshare --mount true 2>/dev/null; then
+    KV_UNSHARED=1 exec unshare --mount sh -c 'mkdir -p /run/containers && mount -t tmpfs none /run/containers && exec "$0"' "$0"
+fi
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -19,13 +25,10 @@ LIMITS=(--ulimit nofile=1024:1024 --ulimit nproc=1024:1024) # podman asks for mo
 PODMAN_OPTIONS=(--root "$STORE/root" --runroot "$STORE/run" --tmpdir "$STORE/tmp")
 ISOLATED=() # The command that enters the network namespace of the deployment files.
 pod() { "${ISOLATED[@]}" podman "${PODMAN_OPTIONS[@]}" --runtime "$RUNTIME" "$@"; }
-# Podman has one DNS server for the whole machine. One that outlives this test's network namespace would keep the next run
-# from resolving names.
 stop_dns_server() {
-    local dir=/run/containers/networks/aardvark-dns pid
-    pid=$(cat $dir/aardvark.pid 2>/dev/null) && [ "/proc/$pid/ns/net" -ef "$STORE/namespace" ] || return 0
-    kill "$pid"
-    rm -f $dir/aardvark.pid $dir/trial $dir/demo_default
+    local pid
+    pid=$(cat /run/containers/networks/aardvark-dns/aardvark.pid 2>/dev/null) || return 0
+    [ ! "/proc/$pid/ns/net" -ef "$STORE/namespace" ] || kill "$pid"
 }
 tear_down() {
     pod pod rm --all --force --time 0 >/dev/null 2>&1
@@ -55,7 +58,7 @@ from=()
 if [ -z "${KV_LONG:-}" ]; then
     must env -u MAKEFLAGS -u MAKELEVEL make -s -C "$TOP" BUILD="$BUILD" deb
     mkdir -p "$STORE/build/packages"
-    must cp "$BUILD"/gureum_*.deb "$STORE/build/packages"
+    must cp "$BUILD/gureum_$(sed -n 's/^#define KV_VERSION  *"\(.*\)".*/\1/p' "$TOP/include/kv.h")"_*.deb "$STORE/build/packages"
     from=(--build-context "build=$STORE/build")
 fi
 check "it is built" pod build "${LIMITS[@]}" --network host --build-arg BASE=base "${from[@]}" -t gureum -f "$TOP/scripts/Containerfile" "$TOP" ||
