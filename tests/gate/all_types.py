@@ -137,8 +137,10 @@ def as_numbers(answer):
     return (kind, b"%.17g" % float(value)) if is_fraction else answer
 
 
-def blocks_in_script(words):
-    """Redis allows this since 7.2."""
+def changed_after_7_0(words):
+    """Redis 7.2 allows blocking commands in scripts, and 8.0 refuses some odd spellings of a score."""
+    if any(word.startswith("Z") for word in words) and {" 1", "0x10"} & set(words):
+        return True
     return words[0] == "EVAL" and words[4] in ("BLPOP", "BRPOP", "BZPOPMIN", "BZPOPMAX")
 
 
@@ -168,7 +170,7 @@ def main():
     while done < count and len(wrong) < SHOWN and late < LATE_MAX:
         batch = []
         while len(batch) < BATCH:
-            batch += [words for words in step(r) if not (newer and blocks_in_script(words))]
+            batch += [words for words in step(r) if not (newer and changed_after_7_0(words))]
         data = b"".join(command(*words) for words in batch)
         for c in both:
             c.socket.sendall(data)
