@@ -2,6 +2,7 @@
  * it with its STATUS. That is asked for when a member is lost, and when a node is found while members are
  * missing. */
 #include <stdio.h>
+#include <string.h>
 
 #include "client/state.h"
 
@@ -11,13 +12,16 @@
 
 static void ask(struct client *c, uint64_t now_us)
 {
-    struct client_node *p =
-        c->hub ? c->hub : client_any_ready(c); /* where there is a hub, only it sends the ring */
+    struct client_node *p = c->hub && !client_lost_hub(c) ? c->hub : client_any_ready(c);
     if (!p || p->state != NODE_READY || p->ping_out)
         return;
     uint64_t rest_us = (now_us - c->lost_us) / 4;
     rest_us = rest_us < OFTEN_US ? OFTEN_US : rest_us;
     c->seek_us = now_us + (rest_us < RARELY_US ? rest_us : RARELY_US);
+    if (client_lost_hub(c)) { /* Only the hub reports the members, but every WELCOME has the hub's address. */
+        client_time_greet(c, now_us, p);
+        return;
+    }
     p->ping_out = true;
     client_send(c, p, MSG_STATUS_GET, CLIENT_PING_ID);
 }
@@ -35,7 +39,7 @@ void client_address_look(struct client *c, uint64_t now_us)
 {
     if (!c->lost_us || now_us < c->seek_us)
         return;
-    if (any_lost(c))
+    if (any_lost(c) || (client_lost_hub(c) && c->hub->failures))
         ask(c, now_us);
     else
         c->lost_us = 0;
@@ -47,7 +51,7 @@ static void call_another(struct client *c, uint64_t now_us)
     struct client_node *remote = NULL;
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[(c->rotor + i) % c->node_count];
-        if (p->state != NODE_IDLE || !p->in_ring)
+        if (p->state != NODE_IDLE || !(p->in_ring || (p->seed && client_lost_hub(c))))
             continue;
         if (!client_node_is_excluded(c, p)) {
             client_node_want(c, now_us, p);
@@ -70,6 +74,20 @@ void client_address_lost(struct client *c, uint64_t now_us, const struct client_
     client_address_look(c, now_us);
 }
 
+/* A configured host name gets a new slot, because it is the only way back to a cluster whose members have all moved. */
+void client_address_move(struct client *c, struct client_node *p, const struct addr *to)
+{
+    struct addr from = p->addr;
+    struct client_node *seed;
+    bool is_name = !strchr(from.host, ':') && from.host[strspn(from.host, "0123456789.")];
+    p->addr = *to;
+    addr_format(&p->addr, p->addr_text);
+    if (p->seed && is_name && client_node_add(c, &from, &seed) == KV_OK) {
+        p->seed = false;
+        seed->seed = true;
+    }
+}
+
 /* The node that stands for the member is dialled there; unless there is one for that address already, or the
  * member's own has turned out to be another. */
 static void take(struct client *c, uint64_t now_us, const struct status_member *s)
@@ -83,8 +101,7 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
         there = p;
         if (p->state == NODE_DIALLING || p->state == NODE_GREETED)
             client_node_drop(c, now_us, p, "its address changed");
-        p->addr = s->addr;
-        addr_format(&p->addr, p->addr_text);
+        client_address_move(c, p, &s->addr);
     } else if (!there && client_node_add(c, &s->addr, &there) != KV_OK) {
         return;
     }
@@ -95,6 +112,14 @@ static void take(struct client *c, uint64_t now_us, const struct status_member *
     (void)snprintf(there->name, sizeof there->name, "%s", s->name);
     if (map_set(&c->members, s->id, there) == KV_OK && there->state == NODE_WAITING)
         client_node_want(c, now_us, there);
+}
+
+void client_address_take_hub(struct client *c, uint64_t now_us, const struct msg_welcome *w)
+{
+    struct client_node *there = NULL;
+    if (client_lost_hub(c) && w->hub_addr.port && !addr_is_any(&w->hub_addr) &&
+        client_node_add(c, &w->hub_addr, &there) == KV_OK && there != c->hub)
+        client_node_want(c, now_us, there); /* Its own WELCOME makes it the hub. */
 }
 
 void client_address_take(struct client *c, uint64_t now_us, const struct msg_status *m)

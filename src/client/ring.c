@@ -75,10 +75,8 @@ void client_ring_map(struct client *c, const struct member *member)
     if (!p && client_node_add(c, &member->addr, &p) != KV_OK)
         return; /* no memory: this member is reached through the others */
     if (p->state != NODE_READY) {
-        if (!addr_eq(&p->addr, &member->addr) && p->state != NODE_DIALLING && p->state != NODE_GREETED) {
-            p->addr = member->addr;
-            addr_format(&p->addr, p->addr_text);
-        }
+        if (!addr_eq(&p->addr, &member->addr) && p->state != NODE_DIALLING && p->state != NODE_GREETED)
+            client_address_move(c, p, &member->addr);
         p->member = member->id;
         p->lineage.store_id = member->store_id;
         (void)snprintf(p->name, sizeof p->name, "%s", member->name);

@@ -419,6 +419,8 @@ void client_node_refused(struct client *c, uint64_t now_us, struct client_node *
 
 /* address.c */
 void client_address_lost(struct client *c, uint64_t now_us, const struct client_node *p);
+void client_address_take_hub(struct client *c, uint64_t now_us, const struct msg_welcome *w);
+void client_address_move(struct client *c, struct client_node *p, const struct addr *to);
 void client_address_look(struct client *c, uint64_t now_us); /* whether it is time to ask where others live */
 void client_address_take(struct client *c, uint64_t now_us, const struct msg_status *m);
 

@@ -21,6 +21,12 @@ static void ask(struct client *c, uint64_t now_us, struct client_node *p)
         client_send(c, p, MSG_RING_GET, CLIENT_TIME_ID);
 }
 
+void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p)
+{
+    if (p->time.question == TIME_BY_HELLO)
+        ask(c, now_us, p);
+}
+
 /* Half of a sample's own round trip would put the client ahead if the node had stalled before it read its clock. */
 static struct clock_sample sample_of(struct time_sync *t, uint64_t now_us, uint64_t ms,
                                      uint64_t round_trip_us)
@@ -82,11 +88,13 @@ void client_time_answer(struct client *c, uint64_t now_us, struct client_node *p
     if (!t->awaited)
         return;
     t->awaited = false;
-    if (m->type == MSG_WELCOME)
+    if (m->type == MSG_WELCOME) {
         learn(c, now_us, p, m, now_us - t->asked_us);
-    else
+        client_address_take_hub(c, now_us, &m->welcome);
+    } else {
         client_clock_adjust(&c->clock, p->slot,
                             sample_of(t, now_us, hlc_to_ms(m->hlc), now_us - t->asked_us));
+    }
 }
 
 void client_time_refresh(struct client *c, uint64_t now_us)
