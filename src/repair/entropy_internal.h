@@ -52,6 +52,7 @@ struct tree {
     uint32_t partition;
     bool rehash;                  /* from all rows */
     bool ordered;                 /* by an operator: what is missed is reported */
+    uint8_t again;                /* The enum again for which the partition is in this slice. */
     bool spreads;                 /* As in struct partition_state. */
     uint32_t pairs[REPLICAS_MAX]; /* peers to compare with, one after the other */
     uint32_t pair_count, pair_at;
@@ -101,7 +102,7 @@ struct pass {
  * one it has told the leaves to, for ENTROPY_ENGAGED_US after the last question. Others are answered `held`
  * and ask again later. */
 
-enum again { AGAIN_NO, AGAIN_IN_ROUND, AGAIN_WITH_ALL };
+enum again { AGAIN_NO, AGAIN_IN_ROUND, AGAIN_FOR_HELD_ROW, AGAIN_WITH_ALL };
 
 struct partition_state {
     uint8_t held;   /* by purging: how often */

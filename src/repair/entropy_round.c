@@ -24,7 +24,7 @@ static bool pair_wanted(const struct entropy *e, const struct partner *p, bool e
     switch ((enum slice_kind)e->slice.kind) {
     case SLICE_OF_ROUND: return earlier;
     case SLICE_OF_PASS: return p->at_once && (earlier || e->pass.repair || e->pass.catch_up);
-    case SLICE_AGAIN: return earlier || again == AGAIN_WITH_ALL;
+    case SLICE_AGAIN: return earlier || again != AGAIN_IN_ROUND;
     }
     return false;
 }
@@ -41,7 +41,7 @@ static bool scrub_due(const struct entropy *e, uint32_t partition)
 /* Adds the partition to the slice if there is something to be done with it. */
 static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool spreads)
 {
-    struct tree tree = {.partition = partition, .spreads = spreads};
+    struct tree tree = {.partition = partition, .spreads = spreads, .again = again};
     uint32_t homes[REPLICAS_MAX], count = entropy_homes(e, partition, homes), self = 0;
     while (self < count && homes[self] != e->config.self)
         self++;
@@ -73,12 +73,18 @@ void round_again(struct entropy *e, uint32_t partition, uint64_t now_us)
     struct partition_state *p = &e->partitions[partition];
     bool all = e->slice.kind == SLICE_OF_PASS && e->pass.repair;
     e->again_count += p->again == AGAIN_NO;
-    if (p->again != AGAIN_WITH_ALL)
+    if (all || p->again == AGAIN_NO)
         p->again = all ? AGAIN_WITH_ALL : AGAIN_IN_ROUND;
     e->again_us = now_us + ENTROPY_AGAIN_US;
     for (uint32_t i = 0; e->slice.state != SLICE_NONE && e->slice.kind == SLICE_AGAIN && i < e->slice.count;
-         i++)
-        p->spreads |= e->slice.trees[i].partition == partition && e->slice.trees[i].spreads;
+         i++) {
+        const struct tree *tree = &e->slice.trees[i];
+        if (tree->partition != partition)
+            continue;
+        p->spreads |= tree->spreads;
+        if (p->again == AGAIN_IN_ROUND && tree->again == AGAIN_FOR_HELD_ROW)
+            p->again = AGAIN_FOR_HELD_ROW;
+    }
 }
 
 void entropy_again(struct entropy *e, struct now now, uint32_t partition)
@@ -86,6 +92,9 @@ void entropy_again(struct entropy *e, struct now now, uint32_t partition)
     if (!e->ring || partition >= e->partition_count)
         return;
     round_again(e, partition, now.mono_us);
+    /* The sender believes that the row has arrived, so this replica must ask even if it is later in the list. */
+    if (e->partitions[partition].again == AGAIN_IN_ROUND)
+        e->partitions[partition].again = AGAIN_FOR_HELD_ROW;
     takeover_again(e, partition, now.mono_us);
 }
 
