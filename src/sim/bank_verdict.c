@@ -67,7 +67,6 @@ static void verify_progress(struct run *r, void (*begin)(struct bank_client *c),
         for (uint32_t i = 0; i < clients; i++) {
             if (b->clients[i].committed)
                 continue;
-            bank_reconnect(&b->clients[i]); /* An old handle cannot find a hub that has moved. */
             begin(&b->clients[i]);
         }
         await_operations(r);
@@ -87,6 +86,7 @@ void bank_judge(struct run *r, uint64_t expiry_error_us)
     struct serial_verdict v =
         serial_check(&(struct serial_history){b->ops, b->judged_count, expiry_error_us});
     r->result->judged += v.judged;
+    r->result->ops_judged += v.judged;
     if (b->invariant) {
         observe_violation(r->sim, b->invariant, bytes_str(bank_keys[b->violated_key]), 0, 0);
         run_violated(r, b->invariant, "%s", b->violation);

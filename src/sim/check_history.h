@@ -71,7 +71,8 @@ int check_durable(const struct history *h, const struct check_options *o, struct
 
 /* A scan that was complete: of all keys that begin with `prefix`. */
 struct history_scan {
-    uint64_t start_ns;
+    uint64_t start_ns, end_ns;
+    uint64_t expiry_slack_ns; /* As in struct check_options. */
     struct bytes prefix;
     const bool *seen; /* by number of the key */
 };

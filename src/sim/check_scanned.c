@@ -1,19 +1,31 @@
-/* A complete scan has every key that was there all the time: put strictly before it began, and never deleted
- * nor put for a time. What else it has says nothing: a key may come and go while it goes on. */
+/* A complete scan has every key that was strictly put before it began, unless a delete or an expiry can have followed that put
+ * before the scan ended. What else it has says nothing: a key may come and go while it goes on. */
 #include "base/assert.h"
 #include "sim/check_history.h"
 
+static bool may_remove(const struct history_op *op, const struct history_scan *s)
+{
+    if (op->outcome == HISTORY_REFUSED || op->start_ns > s->end_ns)
+        return false;
+    return op->kind == HISTORY_DEL ||
+           (op->ttl_ns && op->start_ns + op->ttl_ns <= s->end_ns + s->expiry_slack_ns);
+}
+
 static bool is_due(const struct history *h, const struct history_scan *s, uint32_t key)
 {
-    bool there = false;
+    const struct history_op *put = NULL;
+    uint64_t removed_ns = 0;
     for (uint32_t i = h->first[key]; i < h->first[key + 1]; i++) {
         const struct history_op *op = &h->ops[h->order[i]];
-        if (op->kind == HISTORY_DEL || op->ttl_ns)
+        bool ordered = op->strict && op->outcome == HISTORY_OK;
+        if (may_remove(op, s) && !ordered)
             return false;
-        there |=
-            op->kind == HISTORY_PUT && op->strict && op->outcome == HISTORY_OK && op->end_ns < s->start_ns;
+        if (may_remove(op, s))
+            removed_ns = op->end_ns > removed_ns ? op->end_ns : removed_ns;
+        else if (op->kind == HISTORY_PUT && ordered && op->end_ns < s->start_ns)
+            put = op;
     }
-    return there;
+    return put && put->start_ns > removed_ns;
 }
 
 uint64_t check_scanned(const struct history *h, const struct history_scan *s, uint32_t *missed)

@@ -226,8 +226,7 @@ struct comparison {
 static void compare(struct comparison *c, struct bytes key)
 {
     bool settled;
-    if (c->differs || table_find((struct table *)&c->all->lost, 0, key) ||
-        !bytes_starts_with(key, bytes_str(c->follower->prefix)))
+    if (c->differs || !bytes_starts_with(key, bytes_str(c->follower->prefix)))
         return;
     struct stamp now = newest(c->all->sim, key, &settled);
     const struct record *seen = table_find((struct table *)&c->follower->seen, 0, key);
@@ -276,8 +275,6 @@ bool followed_equal(const struct followed *f, uint64_t *judged, char text[300])
         c.follower = &f->followers[i];
         if (!c.follower->kv)
             continue; /* A shrunk run can end before this watcher begins. */
-        if (sim_kv_lost_hub(c.follower->kv))
-            continue; /* it has moved, and other nodes do not send the ring */
         if (!c.follower->ready) {
             snprintf(text, 300, "a watcher of '%s' has not caught up", c.follower->prefix);
             return false;

@@ -114,7 +114,7 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
     bool holds[SIM_NODES_MAX + 1];
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), write->at.key);
-        holds[i] = row && stamp_cmp(row->stamp, write->stamp) >= 0;
+        holds[i] = row && stamp_cmp(row_visible_stamp(row), write->stamp) >= 0;
         holds[i] |= s->now_us < j->torn_us + NOTICE_US && sim_torn(s, i, write->at.key);
     }
     for (const struct report *r = reports; r < reports + count; r++) {
@@ -198,7 +198,7 @@ static bool is_on_a_disk(struct sim *s, struct bytes key, struct stamp stamp)
 {
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), key);
-        if (row && stamp_cmp(row->stamp, stamp) == 0)
+        if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
             return true;
     }
     return false;

@@ -314,8 +314,3 @@ uint32_t sim_kv_pending(const struct sim_kv *kv)
 {
     return client_pending(kv->core);
 }
-
-bool sim_kv_lost_hub(const struct sim_kv *kv)
-{
-    return client_lost_hub(kv->core);
-}

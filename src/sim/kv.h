@@ -44,6 +44,5 @@ uint32_t sim_kv_pending(const struct sim_kv *kv);
 
 /* As client_follow, until the handle goes. */
 void sim_kv_follow(struct sim_kv *kv, const struct client_following *following);
-bool sim_kv_lost_hub(const struct sim_kv *kv);
 
 #endif

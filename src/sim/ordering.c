@@ -116,6 +116,7 @@ static void judge(struct run *r, uint64_t expiry_error_us)
     r->sim->tally.counts[TALLY_OP] += o->count;
     r->sim->tally.counts[TALLY_OP_JUDGED] += v.detail.judged;
     r->result->judged += v.detail.judged;
+    r->result->ops_judged += v.detail.judged;
     if (!v.invariant)
         return;
     struct buf text = {0};

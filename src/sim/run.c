@@ -31,7 +31,7 @@ const char *const run_invariant_texts[] = {
     "on all nodes (liveness)",
     "after all faults have ended, hinted handoff ends, and anti-entropy makes all replicas of every key "
     "equal",
-    "after all faults have ended, W replicas hold each acknowledged put even without anti-entropy",
+    "after all faults have ended, W replicas hold each acknowledged write even without anti-entropy",
     "when a strict request returns, its value is on a majority of the replicas, and ring changes keep it "
     "there",
     "a replica answers only requests that have its own ring epoch",
@@ -47,7 +47,7 @@ const char *const run_invariant_texts[] = {
     "a complete scan misses no key that was strictly put before it began",
     "conditional writes are linearizable, and none is applied twice",
     "a watcher never gets an older version, and ends with what a scan shows",
-    "without faults, no request ends as timeout or unavailable, at round trips of up to 400 ms",
+    "without faults, no request ends as timeout, unavailable or overloaded, at round trips of up to 400 ms",
     "a health report never claims more replicas of a write than the disks hold five seconds after the write",
     "an acknowledged causal put stays a sibling until a write that saw it replaces it, and then never "
     "returns",
@@ -412,6 +412,7 @@ static void tear_down(struct run *r)
     out->virtual_us = sim_now_us(r->sim);
     out->ops = workload_done(r->workload);
     out->ops_ok = workload_ok(r->workload);
+    out->ops_judged += workload_judged(r->workload);
     if (r->mergeable) {
         out->ops += mergeable_counts(r->mergeable).done;
         out->ops_ok += mergeable_counts(r->mergeable).ok;

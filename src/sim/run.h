@@ -21,8 +21,7 @@
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     local, filled: of data centres, in sites_load.h
  *
- * What disks have lost is taken into account: a key of which a disk lost a row promises nothing but
- * *durable*, and nothing at all when as many disks lost one as acknowledge a put. */
+ * docs/internals/simulator.md, "Exemptions", lists what the checkers excuse. */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
@@ -69,7 +68,8 @@ struct run_result {
     uint32_t nodes;
     uint32_t classes; /* chosen */
     uint64_t ops, ops_ok;
-    uint64_t judged; /* keys and gets that the checkers had something to say about */
+    uint64_t ops_judged; /* Those of `ops` whose result a checker could have found wrong. */
+    uint64_t judged;     /* keys and gets that the checkers had something to say about */
     struct tally tally;
 };
 

@@ -45,7 +45,8 @@ void served_judge(struct sim *s, const struct client_done *done)
     if (!s->served.watching || s->served.failure[0] || done->op > CLIENT_SCAN)
         return;
     int status = done->op == CLIENT_SCAN ? done->scan.status : done->result.status;
-    if (status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE)
+    if (status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE &&
+        status != KV_E_OVERLOADED)
         return;
     (void)snprintf(s->served.failure, sizeof s->served.failure,
                    "at %.3f ms a %s ended as %s, although there was no fault", (double)s->now_us / 1e3,

@@ -33,6 +33,7 @@ struct key {
     struct buf name;
     uint32_t elements;
     bool lost;
+    uint64_t lost_us; /* When a disk first lost the key. */
 };
 
 struct user {
@@ -317,8 +318,12 @@ void sessions_end(struct sessions *w)
 
 void sessions_lost(struct sessions *w, struct bytes key)
 {
-    for (uint32_t i = 0; i < KEYS; i++)
-        w->keys[i].lost |= bytes_eq(buf_bytes(&w->keys[i].name), key);
+    for (struct key *k = w->keys; k < w->keys + KEYS; k++) {
+        if (!k->lost && bytes_eq(buf_bytes(&k->name), key)) {
+            k->lost = true;
+            k->lost_us = w->sim->now_us;
+        }
+    }
 }
 
 bool sessions_is_lost(const struct sessions *w, struct bytes key)
@@ -365,9 +370,11 @@ static void judge(struct run *r, uint32_t session, uint32_t number)
 {
     const struct sessions *w = r->sessions;
     const struct key *key = &w->keys[number];
-    struct session_violation v =
-        session_judge(w->acts, (size_t)w->counts.done, session, number, &r->result->judged);
-    if (!v.what)
+    uint64_t judged = 0;
+    struct session_violation v = session_judge(w->acts, (size_t)w->counts.done, session, number, &judged);
+    r->result->judged += judged;
+    r->result->ops_judged += key->lost ? 0 : judged;
+    if (!v.what || (key->lost && v.act->end_us >= key->lost_us))
         return;
     observe_violation(r->sim, "session", buf_bytes(&key->name), 0, 0);
     run_violated(r, "session",
@@ -381,14 +388,9 @@ void run_verify_sessions(struct run *r)
     struct sessions *w = r->sessions;
     if (!w)
         return;
-    for (uint32_t i = 0; i < HANDLES; i++) { /* An old handle cannot find a hub that has moved. */
-        sim_kv_destroy(w->handles[i]);
-        w->handles[i] = sim_kv_create(r->sim);
-    }
     for (uint32_t i = 0; i < USERS * KEYS && !run_failed(r); i++)
         if (!w->keys[i % KEYS].lost)
             read_finally(r, &w->users[i / KEYS], i % KEYS);
     for (uint32_t i = 0; i < USERS * KEYS && !run_failed(r); i++)
-        if (!w->keys[i % KEYS].lost)
-            judge(r, i / KEYS, i % KEYS);
+        judge(r, i / KEYS, i % KEYS);
 }

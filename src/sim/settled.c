@@ -5,18 +5,6 @@
 #include "sim/internal.h"
 #include "sim/rings.h"
 
-const struct row *settled_row(struct sim *s, struct bytes key, struct bytes value)
-{
-    const struct row *newest = NULL;
-    for (uint32_t i = 1; i <= s->config.nodes; i++) {
-        const struct row *row = sim_store_row(sim_store(s, i), key);
-        if (row && bytes_eq(blob_bytes(row->payload), value) &&
-            (!newest || stamp_cmp(row->stamp, newest->stamp) > 0))
-            newest = row;
-    }
-    return newest;
-}
-
 /* One that has lost it, and knows it, never answers that there is none. */
 static bool misses(struct sim *s, uint32_t node, struct bytes key, struct stamp stamp)
 {

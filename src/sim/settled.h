@@ -12,9 +12,6 @@
 
 #include "sim/cluster.h"
 
-/* The newest row with this value that any process has; NULL: none has it any more. */
-const struct row *settled_row(struct sim *s, struct bytes key, struct bytes value);
-
 struct settled {
     uint64_t epoch;
     uint32_t have, homes; /* so many of them have what was told, or newer, or would not answer under it */

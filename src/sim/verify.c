@@ -1,7 +1,6 @@
 /* The second half of a run: everything heals, the cluster comes to rest, and every invariant is looked at. */
 #include <stdio.h>
 
-#include "model/majority.h"
 #include "repair/entropy.h"
 #include "sim/run_internal.h"
 
@@ -185,50 +184,36 @@ static void verify_mended(struct run *r)
                      (unsigned long long)(MENDED_LIMIT_US / 1000), sim_unmended(r->sim));
 }
 
-/* What clients were told is true of the homes alone, now that all hints are handed over: as many of them as
- * it takes have the newest row of a key, or the put of it was not acknowledged. A key that has lost a row, or
- * may have expired, says nothing. */
-
-static const struct row *newest_of(const struct run *r, struct bytes key)
-{
-    const struct row *newest = NULL;
-    for (uint32_t i = 1; i <= r->nodes; i++) {
-        const struct row *row = is_member(r, i) ? sim_store_row(sim_store(r->sim, i), key) : NULL;
-        if (row && (!newest || stamp_cmp(row->stamp, newest->stamp) > 0))
-            newest = row;
-    }
-    return newest;
-}
+/* Once all hints are delivered, the replicas alone must hold each acknowledged write, or a newer version. */
 
 static uint32_t homes_with(const struct run *r, struct bytes key, struct stamp stamp)
 {
     uint32_t homes[PREFERENCE_MAX], count = homes_of(r, key, homes), have = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct row *row = sim_store_row(sim_store(r->sim, homes[i]), key);
-        have += row && stamp_cmp(row->stamp, stamp) == 0;
+        have += row && stamp_cmp(row_visible_stamp(row), stamp) >= 0;
     }
     return have;
 }
 
 static void verify_placed(struct run *r)
 {
-    uint32_t replicas = r->sim->config.replicas, needed = majority_of(replicas);
-    if (r->founders < replicas || r->sites) /* The quorum of a put depends on the factor at that time. */
-        return;
+    /* The quorum of a write depends on the factor at its time, so a factor that has varied leaves only one replica certain. */
+    uint32_t replicas = r->founders < r->sim->config.replicas || r->sites ? 1 : r->sim->config.replicas;
     for (uint32_t k = 0; k < workload_keys(r->workload) && !run_failed(r); k++) {
         struct bytes key = workload_key(r->workload, k);
-        const struct row *row = newest_of(r, key);
-        if (!row || row->flags & ROW_TOMBSTONE || row->expires_hlc ||
-            !workload_acked(r->workload, k, blob_bytes(row->payload)))
+        struct stamp version;
+        uint32_t needed = workload_owed(r->workload, k, replicas, &version);
+        if (needed == 0 || witness_may_be_purged(&r->witness, key, version))
             continue;
         r->result->judged++;
-        uint32_t have = homes_with(r, key, row->stamp);
+        uint32_t have = homes_with(r, key, version);
         if (have >= needed)
             continue;
         observe_violation(r->sim, "placed", key, 0, 0);
         run_violated(
             r, "placed",
-            "hinted handoff has ended, but only %u replicas of %.*s have its newest acknowledged put", have,
+            "hinted handoff has ended, but only %u replicas of %.*s have its newest acknowledged write", have,
             (int)key.len, (const char *)key.data);
     }
 }
@@ -380,9 +365,6 @@ static void verify_equal(struct run *r)
     for (uint64_t us = 0; us < EQUAL_LIMIT_US && key != HISTORY_NO_NAME; us += EQUAL_LOOK_US) {
         sim_run(r->sim, EQUAL_LOOK_US);
         key = unequal(r, &one, &other);
-        /* A replica that has restarted holds the rows of conditional writes back for a minute. */
-        if (key != HISTORY_NO_NAME && !r->repairs && us == EQUAL_LIMIT_US / EQUAL_LOOK_US / 2 * EQUAL_LOOK_US)
-            order_repairs(r);
     }
     if (key == HISTORY_NO_NAME)
         return;

@@ -24,9 +24,8 @@ static void describe_violation(const struct history *h, const struct check_viola
 
 static void check(struct run *r, const struct history *h, const char *invariant, checker check_it)
 {
-    uint64_t spread_ns = (uint64_t)(r->sim->skew_max_ms - r->sim->skew_min_ms) * 1000000;
-    struct check_options options = {
-        .skew_ns = spread_ns + 1000000000, .expiry_slack_ns = spread_ns + 1000000000, .blank = true};
+    uint64_t error_ns = workload_clock_error_ns(r->workload);
+    struct check_options options = {.skew_ns = error_ns, .expiry_slack_ns = error_ns, .blank = true};
     struct check_report report;
     KV_ASSERT(check_it(h, &options, &report) == KV_OK);
     r->result->judged += report.judged;

@@ -8,9 +8,8 @@
 #include "sim/updated.h"
 #include "sim/workload_state.h"
 
-#define AT_A_TIME         4u /* requests of one client */
-#define MORTALS_AT_A_TIME 4u /* the latest keys that are deleted, and then left alone */
-#define SET_PREFIX        "set-"
+#define AT_A_TIME         4u                /* requests of one client */
+#define MORTALS_AT_A_TIME 4u                /* the latest keys that are deleted, and then left alone */
 #define SWEEP_US          UINT64_C(4000000) /* at most, between two scans */
 #define SWEEP_PAGE        16u               /* keys */
 
@@ -52,17 +51,11 @@ static uint8_t outcome_of(const struct act *op, const struct kv_result *r)
 
 /* ---- what was told, looked up ---- */
 
-static bool is_evidence(const struct workload *w, uint32_t key, bool kept)
-{
-    const struct loss *l = &w->losses[key];
-    return kept ? l->rows + w->wiped <= 1 : l->rows == 0 && !l->wiped;
-}
-
 static void look(struct workload *w, const struct act *op)
 {
     struct bytes key = history_names_text(&w->keys, op->seen.key);
     struct settled found;
-    if (w->unsettled[0] || stamp_is_zero(op->stamp) || !is_evidence(w, op->seen.key, false) ||
+    if (w->unsettled[0] || !op->seen.strict || stamp_is_zero(op->stamp) || w->losses[op->seen.key].void_ns ||
         !settled_broken(w->sim, key, op->stamp, &found))
         return;
     char when[48] = "", ring[48] = "";
@@ -74,25 +67,14 @@ static void look(struct workload *w, const struct act *op)
         w->unsettled, sizeof w->unsettled,
         "a strict %s of \"%.*s\" returned at %.3f ms, but %sits value is on the disks of only %u of the %u "
         "replicas%s",
-        op->seen.kind == HISTORY_PUT ? "put" : "get", (int)key.len, (const char *)key.data,
-        (double)op->seen.end_ns / 1e6, when, found.have, found.homes, ring);
+        op->seen.kind == HISTORY_PUT   ? "put"
+        : op->seen.kind == HISTORY_DEL ? "delete"
+                                       : "get",
+        (int)key.len, (const char *)key.data, (double)op->seen.end_ns / 1e6, when, found.have, found.homes,
+        ring);
     observe_violation(w->sim, "settled", key, 0, 0);
     observe_offender(w->sim, op->seen.client, op->seen.start_ns / 1000);
     sim_say(w->sim, 0, "%s", w->unsettled);
-}
-
-/* A row that will expire says nothing later, nor does one that is absent. */
-static void look_up(struct workload *w, struct act *op)
-{
-    if (!op->seen.strict || op->seen.final || op->seen.outcome != HISTORY_OK ||
-        op->seen.value == HISTORY_ABSENT)
-        return;
-    const struct row *row = settled_row(w->sim, history_names_text(&w->keys, op->seen.key),
-                                        history_names_text(&w->values, op->seen.value));
-    if (!row || row->expires_hlc)
-        return;
-    op->stamp = row->stamp;
-    look(w, op);
 }
 
 void workload_look(struct workload *w)
@@ -139,7 +121,9 @@ static void on_result(const struct kv_result *r, void *arg)
     sim_note(w->sim, op->seen.key, (uint64_t)(int64_t)r->status);
     if (w->sim->config.log)
         tell(op, r);
-    look_up(w, op);
+    if (op->seen.outcome == HISTORY_OK)
+        op->stamp = (struct stamp){r->stamp.hlc, r->stamp.origin};
+    look(w, op);
     if (op->seen.kind != HISTORY_GET && r->status == KV_OK)
         health_judge_acknowledged(w->sim->health, workload_key(w, op->seen.key),
                                   (struct stamp){r->stamp.hlc, r->stamp.origin});
@@ -160,6 +144,7 @@ static void submit(struct user *u, const struct workload_ask *ask, struct worklo
     struct workload *w = u->workload;
     struct act *op = new_deed(w);
     op->answer = answer;
+    op->quorum = ask->w;
     op->seen = (struct history_op){
         .start_ns = w->sim->now_us * 1000,
         .ttl_ns = ask->ttl_ms * 1000000,
@@ -312,6 +297,13 @@ static void fire_user(struct sim *s, struct sim_timer *t)
 
 /* ---- scans ---- */
 
+/* The complete scans take turns among keys that stay, that are deleted, and that expire. */
+static struct bytes scan_prefix(size_t number)
+{
+    static const char *const PREFIXES[] = {"set-", "gone-", "set-", "reg-", "set-", "ttl-"};
+    return bytes_str(PREFIXES[number % (sizeof PREFIXES / sizeof *PREFIXES)]);
+}
+
 static void sweep_end(struct sweep *v, bool complete)
 {
     struct workload *w = v->workload;
@@ -320,8 +312,10 @@ static void sweep_end(struct sweep *v, bool complete)
         free(v->seen);
     } else {
         w->swept = sim_must(realloc(w->swept, (w->swept_count + 1) * sizeof *w->swept));
-        w->swept[w->swept_count++] =
-            (struct swept){.start_ns = v->start_ns, .seen = v->seen, .seen_count = v->seen_count};
+        w->swept[w->swept_count++] = (struct swept){.start_ns = v->start_ns,
+                                                    .end_ns = w->sim->now_us * 1000,
+                                                    .seen = v->seen,
+                                                    .seen_count = v->seen_count};
     }
     v->seen = NULL;
     v->seen_count = 0;
@@ -371,7 +365,7 @@ static void fire_sweep(struct sim *s, struct sim_timer *t)
     struct kv_request request = {.flags = KV_STRICT};
     struct client_order order = {
         .op = CLIENT_SCAN,
-        .key = bytes_str(SET_PREFIX),
+        .key = scan_prefix(v->workload->swept_count),
         .after = {.token = v->after_token, .key = v->after.data, .key_len = v->after.len},
         .limit = SWEEP_PAGE,
         .request = &request,
@@ -389,9 +383,13 @@ static uint64_t judge_scan(const struct workload *w, const struct history *h, co
     bool *seen = sim_must(calloc(h->keys.count + 1, sizeof *seen));
     for (uint32_t k = 0; k < h->keys.count; k++) {
         uint32_t key = history_names_find(&w->keys, history_names_text(&h->keys, k));
-        seen[k] = key < v->seen_count && v->seen[key];
+        seen[k] = (key < v->seen_count && v->seen[key]) || workload_is_void(w, key, v->end_ns);
     }
-    struct history_scan scan = {.start_ns = v->start_ns, .prefix = bytes_str(SET_PREFIX), .seen = seen};
+    struct history_scan scan = {.start_ns = v->start_ns,
+                                .end_ns = v->end_ns,
+                                .expiry_slack_ns = workload_clock_error_ns(w),
+                                .prefix = scan_prefix((size_t)(v - w->swept)),
+                                .seen = seen};
     uint64_t judged = check_scanned(h, &scan, missed);
     free(seen);
     return judged;
@@ -509,36 +507,6 @@ struct bytes workload_key(const struct workload *w, uint32_t number)
     return history_names_text(&w->keys, number);
 }
 
-void workload_lost(struct workload *w, struct bytes key, bool wiped)
-{
-    uint32_t number = history_names_find(&w->keys, key);
-    w->wiped = w->wiped || wiped;
-    updated_lost(w->updated, key);
-    if (number == HISTORY_NO_NAME)
-        return;
-    if (wiped)
-        w->losses[number].wiped = true;
-    else
-        w->losses[number].rows++;
-}
-
-bool workload_whole(const struct workload *w, struct bytes key)
-{
-    uint32_t number = history_names_find(&w->keys, key);
-    return number != HISTORY_NO_NAME && is_evidence(w, number, false);
-}
-
-bool workload_acked(const struct workload *w, uint32_t key, struct bytes value)
-{
-    uint32_t number = history_names_find(&w->values, value);
-    for (uint32_t i = 0; number != HISTORY_NO_NAME && i < w->count; i++) {
-        const struct act *op = w->ops[i];
-        if (op->seen.kind == HISTORY_PUT && op->seen.value == number && op->seen.key == key)
-            return op->done && op->seen.outcome == HISTORY_OK && is_evidence(w, key, false);
-    }
-    return false;
-}
-
 void workload_read_updated(struct workload *w)
 {
     updated_read(w->updated, w->users[0].kv);
@@ -557,24 +525,4 @@ uint64_t workload_ok(const struct workload *w)
 uint64_t workload_done(const struct workload *w)
 {
     return w->count - w->pending;
-}
-
-/* A request that has not ended is one that may still have any effect. */
-void workload_history(const struct workload *w, bool kept, struct history *out)
-{
-    history_init(out, (size_t)w->count + 1);
-    for (uint32_t i = 0; i < w->count; i++) {
-        struct history_op op = w->ops[i]->seen;
-        if (!is_evidence(w, op.key, kept))
-            continue;
-        if (!w->ops[i]->done) {
-            op.outcome = HISTORY_UNKNOWN;
-            op.end_ns = w->sim->now_us * 1000;
-        }
-        KV_ASSERT(history_key(out, history_names_text(&w->keys, op.key), &op.key) == KV_OK);
-        if (op.value != HISTORY_ABSENT)
-            KV_ASSERT(history_value(out, history_names_text(&w->values, op.value), &op.value) == KV_OK);
-        KV_ASSERT(history_append(out, &op) == KV_OK);
-    }
-    KV_ASSERT(history_sort(out) == KV_OK);
 }

@@ -63,11 +63,17 @@ struct bytes workload_key(const struct workload *w, uint32_t number);
 /* A disk has lost a row of this key; `wiped`: with all others. */
 void workload_lost(struct workload *w, struct bytes key, bool wiped);
 
-/* Whether no disk has lost a row of this key. */
+/* Whether the guarantees cover all that the disks have lost of this key. */
 bool workload_whole(const struct workload *w, struct bytes key);
 
-/* Whether a put of this value was acknowledged, and no disk has lost a row of its key. */
-bool workload_acked(const struct workload *w, uint32_t key, struct bytes value);
+/* Finds the newest acknowledged write of the key. Returns its write quorum, less the disks that have lost the key. */
+uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas, struct stamp *version);
+
+/* How far any two clocks of the run may have been apart. */
+uint64_t workload_clock_error_ns(const struct workload *w);
+
+/* The number of operations whose result a checker can find wrong. */
+uint64_t workload_judged(const struct workload *w);
 
 /* Looks again whether all that strict requests were told still is so. Each is looked up when it is told, too.
  */
@@ -85,14 +91,13 @@ const char *workload_updated(const struct workload *w, uint64_t *judged);
 uint64_t workload_ok(const struct workload *w);
 uint64_t workload_done(const struct workload *w);
 
-/* Whether complete scans had every key of the set that was strictly acknowledged before they began: the first
+/* Whether complete scans had every key that was strictly acknowledged before they began: the first
  * that one of them has missed, {NULL, 0} for none, and when it began. Returns how many keys were looked for.
  */
 uint64_t workload_scans(const struct workload *w, struct bytes *missed, uint64_t *start_ns);
 
-/* The evidence, of all keys of which no disk has lost a row; or, with `kept`, at most one disk: a row that W
- * = 2 disks had is then still on one of them. A hint for the wiped node's member may be all that is left of a
- * row; it waits for a ring without that member, and until then counts as lost. */
+/* The history of each key up to a loss that the guarantees do not cover. With `kept`, the whole history of the keys that at most
+ * one disk has lost, since a write with W = 2 is then still on the other disk. */
 void workload_history(const struct workload *w, bool kept, struct history *out);
 
 #endif

@@ -29,7 +29,7 @@ struct sweep {
 
 /* One that was complete. */
 struct swept {
-    uint64_t start_ns;
+    uint64_t start_ns, end_ns;
     bool *seen;
     size_t seen_count;
 };
@@ -39,8 +39,16 @@ struct act {
     struct workload *workload;
     struct history_op seen; /* key and value are numbers of `keys` and `values` */
     struct workload_answer *answer;
-    struct stamp stamp; /* strict: of the value that was put or got, once that was told; 0: not known */
+    struct stamp
+        stamp;      /* The version that was written or read; zero until the answer, and if there is none. */
+    uint8_t quorum; /* The W that the request asked for, or 0 for a majority. */
     bool done;
+};
+
+struct loss {
+    uint32_t rows;    /* Writes that a power cut has undone. */
+    uint32_t disks;   /* Disks with the key that were wiped or rolled back. */
+    uint64_t void_ns; /* When the key lost more than the guarantees cover, or 0. */
 };
 
 struct workload {
@@ -55,11 +63,7 @@ struct workload {
     uint32_t pending;
     uint64_t ok;
     struct history_names keys, values;
-    struct loss {
-        uint32_t rows;
-        bool wiped;
-    } * losses; /* by key */
-    bool wiped;
+    struct loss *losses; /* by key */
     size_t losses_cap;
     uint32_t members; /* of the set */
     uint32_t mortals; /* keys that are to go */
@@ -69,5 +73,10 @@ struct workload {
     uint32_t swept_count;
     char unsettled[300]; /* the first; "": none */
 };
+
+static inline bool workload_is_void(const struct workload *w, uint32_t key, uint64_t at_ns)
+{
+    return w->losses[key].void_ns && w->losses[key].void_ns <= at_ns;
+}
 
 #endif

@@ -9,7 +9,11 @@ enum { NODES = 5 };
 
 static struct stamp stamp_of(struct sim *s, const char *key, const char *value)
 {
-    const struct row *row = settled_row(s, bytes_str(key), bytes_str(value));
+    const struct row *row = NULL;
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct row *held = sim_store_row(sim_store(s, i), bytes_str(key));
+        row = held && bytes_eq(blob_bytes(held->payload), bytes_str(value)) ? held : row;
+    }
     expect(s, row);
     return row->stamp;
 }
@@ -36,7 +40,6 @@ static void two_homes_of_three_have_to_have_it(void **state)
     sim_store_damage(sim_store(s, at[1]), bytes_str("key"));
     expect(s, is_broken(s, "key", stamp, &found));
     expect(s, found.have == 1 && found.homes == 3 && found.epoch == 1);
-    expect(s, settled_row(s, bytes_str("key"), bytes_str("another")) == NULL);
     sim_destroy(s);
 }
 

@@ -277,7 +277,7 @@ static void on_interrupt(int number)
 /* ---- all of them ---- */
 
 struct sum {
-    uint64_t runs, failed, virtual_us, ops, judged;
+    uint64_t runs, failed, virtual_us, ops, ops_judged, judged;
     uint32_t classes; /* of faults that were enabled in some run */
     struct tally tally;
     int explained; /* the result of kvsim_explain */
@@ -322,6 +322,7 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
     sum->failed += r.invariant != NULL;
     sum->virtual_us += r.virtual_us;
     sum->ops += r.ops;
+    sum->ops_judged += r.ops_judged;
     sum->judged += r.judged;
     sum->classes |= r.classes;
     tally_add(&sum->tally, &r.tally);
@@ -372,6 +373,9 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
         (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"), (unsigned long long)sum->failed,
         (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops, (unsigned long long)sum->judged,
         (double)sum->virtual_us / 1e6 / took_s);
+    if (sum->ops)
+        fprintf(f, "the checkers judged the results of %.1f %% of the requests\n",
+                100.0 * (double)sum->ops_judged / (double)sum->ops);
     print_ordering_shares(f, &sum->tally);
     for (uint32_t i = 0; i < TALLY_COUNT; i++)
         fprintf(f, "%12llu %-16s %s\n", (unsigned long long)sum->tally.counts[i],
