@@ -29,9 +29,8 @@ $(OUT)/tests/cluster/chaos_check: $(LIBSIM) $(LIBPURE)
 chaos: all $(OUT)/tests/cluster/chaos_check ## check the guarantees on real nodes under random faults for MINUTES (3); takes SEED, and ARGS=--help
 	@scripts/chaos.sh --build $(OUT) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-mutants: ## enable each planted bug in turn, and count the seeds that the simulator needs to find it
-	@$(MAKE) MODE=mutants $(BUILD)/mutants/kvsim
-	@$(BUILD)/mutants/kvsim mutants
+mutants: ## check that the simulator finds every planted bug, and record the seeds that do
+	@KV_BIN=$(OUT) tests/sim/planted_bugs_test.sh --record
 
 tsan-test: ## run the threaded unit tests and a small cluster under load with ThreadSanitizer
 	@$(MAKE) MODE=tsan all $(patsubst $(OUT)/%,$(BUILD)/tsan/%,$(filter $(TEST_DIR)/uv_% $(TEST_DIR)/store_%,$(TESTS)))

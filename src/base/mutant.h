@@ -8,70 +8,78 @@
 #ifndef BASE_MUTANT_H
 #define BASE_MUTANT_H
 
-#define MUTANT_TABLE(X)                                                                         \
-    X(ack_before_sync, "a replica acknowledges a write before it is on disk")                   \
-    X(double_ack, "a second acknowledgement of one member counts again")                        \
-    X(quorum_off_by_one, "a put is answered one acknowledgement early")                         \
-    X(drop_write_back, "a get answers without writing the newest row back")                     \
-    X(strict_counts_fallbacks, "strict requests count fallbacks too")                           \
-    X(forget_hint, "a fallback acknowledges a row and keeps no hint")                           \
-    X(handoff_refused, "a hint is forgotten though the replica refused the row")                \
-    X(resurrect_tombstone, "a get takes a tombstone for nothing at all")                        \
-    X(expiry_before_winner, "a get drops expired rows before it picks the winner")              \
-    X(arrival_order, "the row that comes last wins, whatever its timestamp")                    \
-    X(clock_back, "the clock's floor is forgotten over a restart")                              \
-    X(retry_new_stamp, "a retry of a put mints a new timestamp")                                \
-    X(no_stamp_round, "a strict put skips its version round and its confirmation")              \
-    X(timeout_is_failure, "a put that timed out is said to have done nothing")                  \
-    X(wrong_store, "a wiped store is taken for the member that it was")                         \
-    X(stale_incarnation, "gossip of an older incarnation is believed")                          \
-    X(no_refutation, "a suspect says nothing")                                                  \
-    X(request_never_ends, "an answered put is kept for ever")                                   \
-    X(stale_epoch, "a replica takes requests of any ring")                                      \
-    X(overtaken_ack, "a replica acknowledges under a ring what came under another")             \
-    X(forget_dual_write, "a slot that moves is written at its old replica only")                \
-    X(two_as_two, "the two replicas of a slot that moves count as two")                         \
-    X(read_before_whole, "new replicas are read before they hold their partitions")             \
-    X(no_switch_fence, "a change ends before displaced replicas know of SWITCH")                \
-    X(drop_early, "displaced replicas drop their rows in SWITCH")                               \
-    X(old_snapshot, "a source gives pages before it knows that the ring changes")               \
-    X(restored_votes, "a store put back to an older copy goes on as it was")                    \
-    X(purge_blind, "a purge overlooks rows and hints of members that are no replicas")          \
-    X(purge_no_wait, "a purge does not wait until what is under way is too old")                \
-    X(waits_to_be_told,                                                                         \
-      "a node that was partitioned or paused takes its rows for the newest until it is told")   \
-    X(believes_itself, "a node that was down takes its rows for the newest at once")            \
-    X(last_copy_dropped, "copies made for a member that is down are dropped at once")           \
-    X(aside_loses, "a member is evicted though some of its partitions lack a majority")         \
-    X(aside_on_edge, "members are evicted until two are left")                                  \
-    X(aside_loops, "an eviction begins though a member that would receive the data is down")    \
-    X(aside_unheard, "a member that was evicted comes back before it has handed over")          \
-    X(aside_drops, "a member that is evicted drops what it has")                                \
-    X(late_returns, "rows are purged that a member which is evicted may bring back")            \
-    X(gap_closed_early, "a store that has lost rows is taken for whole at once")                \
-    X(direct_counts_twice, "a client counts an acknowledgement twice")                          \
-    X(direct_old_ring, "a client's rows are taken and counted under any ring")                  \
-    X(direct_any_answer, "a client takes answers that differ for agreement")                    \
-    X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")     \
-    X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")       \
-    X(update_minority, "a conditional write is decided by one replica")                         \
-    X(update_blind, "a conditional write that failed is made again, whatever came between")     \
-    X(update_unrecalled, "a conditional write that comes again is made again")                  \
-    X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")    \
-    X(health_trusts_all, "health counts every node that is up as a complete replica")           \
-    X(no_promise, "a replica accepts conditional writes below what it has promised")            \
-    X(streak_overtaken, "a node goes on with one round though another has come between")        \
-    X(promise_forgotten, "a replica forgets its promises when it is restarted")                 \
-    X(repair_ignores_promise, "rows that are repaired pass a promise")                          \
-    X(fallback_for_slow_home,                                                                   \
-      "a fallback counts toward a quorum in the place of a replica that is only slow")          \
-    X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")      \
-    X(rivals_duel, "rival coordinators on a slow network go on preempting each other")          \
-    X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                 \
-    X(scan_one_home, "a scan is complete with one replica of each partition")                   \
-    X(scan_full_ends, "a page of a scan that is full says that it is the last")                 \
-    X(follower_lists_once, "a replica that follows one which died does not list what there is") \
-    X(follower_takes_older, "a watcher is notified of an older version after a newer one")      \
+#define MUTANT_TABLE(X)                                                                                   \
+    X(ack_before_sync, "a replica acknowledges a write before it is on disk")                             \
+    X(double_ack, "a second acknowledgement of one member counts again")                                  \
+    X(quorum_off_by_one, "a put is answered one acknowledgement early")                                   \
+    X(drop_write_back, "a get answers without writing the newest row back")                               \
+    X(strict_counts_fallbacks, "strict requests count fallbacks too")                                     \
+    X(forget_hint, "a fallback acknowledges a row and keeps no hint")                                     \
+    X(handoff_refused, "a hint is forgotten though the replica refused the row")                          \
+    X(resurrect_tombstone, "a get takes a tombstone for nothing at all")                                  \
+    X(expiry_before_winner, "a get drops expired rows before it picks the winner")                        \
+    X(arrival_order, "the row that comes last wins, whatever its timestamp")                              \
+    X(clock_back, "the clock's floor is forgotten over a restart")                                        \
+    X(retry_new_stamp, "a retry of a put mints a new timestamp")                                          \
+    X(no_stamp_round, "a strict put skips its version round and its confirmation")                        \
+    X(timeout_is_failure, "a put that timed out is said to have done nothing")                            \
+    X(wrong_store, "a wiped store is taken for the member that it was")                                   \
+    X(stale_incarnation, "gossip of an older incarnation is believed")                                    \
+    X(no_refutation, "a suspect says nothing")                                                            \
+    X(request_never_ends, "an answered put is kept for ever")                                             \
+    X(stale_epoch, "a replica takes requests of any ring")                                                \
+    X(overtaken_ack, "a replica acknowledges under a ring what came under another")                       \
+    X(forget_dual_write, "a slot that moves is written at its old replica only")                          \
+    X(two_as_two, "the two replicas of a slot that moves count as two")                                   \
+    X(read_before_whole, "new replicas are read before they hold their partitions")                       \
+    X(no_switch_fence, "a change ends before displaced replicas know of SWITCH")                          \
+    X(drop_early, "displaced replicas drop their rows in SWITCH")                                         \
+    X(old_snapshot, "a source gives pages before it knows that the ring changes")                         \
+    X(restored_votes, "a store put back to an older copy goes on as it was")                              \
+    X(purge_blind, "a purge overlooks rows and hints of members that are no replicas")                    \
+    X(purge_no_wait, "a purge does not wait until what is under way is too old")                          \
+    X(waits_to_be_told,                                                                                   \
+      "a node that was partitioned or paused takes its rows for the newest until it is told")             \
+    X(believes_itself, "a node that was down takes its rows for the newest at once")                      \
+    X(last_copy_dropped, "copies made for a member that is down are dropped at once")                     \
+    X(aside_loses, "a member is evicted though some of its partitions lack a majority")                   \
+    X(aside_on_edge, "members are evicted until two are left")                                            \
+    X(aside_loops, "an eviction begins though a member that would receive the data is down")              \
+    X(aside_unheard, "a member that was evicted comes back before it has handed over")                    \
+    X(aside_drops, "a member that is evicted drops what it has")                                          \
+    X(late_returns, "rows are purged that a member which is evicted may bring back")                      \
+    X(gap_closed_early, "a store that has lost rows is taken for whole at once")                          \
+    X(direct_counts_twice, "a client counts an acknowledgement twice")                                    \
+    X(direct_old_ring, "a client's rows are taken and counted under any ring")                            \
+    X(direct_any_answer, "a client takes answers that differ for agreement")                              \
+    X(direct_stamps, "a replica takes any timestamp from a client, and believes it is new")               \
+    X(late_home_forgotten, "no hint is kept for a replica that is late after the answer")                 \
+    X(update_minority, "a conditional write is decided by one replica")                                   \
+    X(update_blind, "a conditional write that failed is made again, whatever came between")               \
+    X(update_unrecalled, "a conditional write that comes again is made again")                            \
+    X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")              \
+    X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
+    X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
+    X(streak_overtaken, "a node goes on with one round though another has come between")                  \
+    X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \
+    X(repair_ignores_promise, "rows that are repaired pass a promise")                                    \
+    X(fallback_for_slow_home,                                                                             \
+      "a fallback counts toward a quorum in the place of a replica that is only slow")                    \
+    X(slow_update_resent, "libkv resends a slow conditional write to another coordinator")                \
+    X(rivals_duel, "rival coordinators on a slow network go on preempting each other")                    \
+    X(lone_clock_trusted, "a node that starts alone trusts its own wall clock")                           \
+    X(scan_one_home, "a scan is complete with one replica of each partition")                             \
+    X(scan_full_ends, "a page of a scan that is full says that it is the last")                           \
+    X(given_up_forgets_hints, "a node that starts while it is given up forgets its hints")                \
+    X(hints_wait_for_expired, "hints wait for an evicted member that may no longer return")               \
+    X(founder_ignores_caller, "a wiped founder asks only the other founders for the ring")                \
+    X(rejoin_at_old_addresses, "a node that returns too late looks for members at their first addresses") \
+    X(promise_holds_all_rows, "a promise holds back all rows that a repair sends with its row")           \
+    X(old_time_believed, "a paused node believes the time in an answer that has waited")                  \
+    X(follower_keeps_lost_delete, "a watcher never gives up a delete that the cluster has lost")          \
+    X(follower_skips_search, "a watcher gives up a write that is still on its way to the replicas")       \
+    X(follower_lists_once, "a replica that follows one which died does not list what there is")           \
+    X(follower_takes_older, "a watcher is notified of an older version after a newer one")                \
     X(follower_misses_expiry, "a watcher is not notified that a key has expired")
 
 /* Of what there is only where the topology has a hub. */

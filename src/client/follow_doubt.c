@@ -204,6 +204,7 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
  * the wait for unreachable nodes counts only while a quorum answers. */
 static bool is_conclusive(const struct search *s, uint64_t now_us)
 {
+    MUTANT(follower_skips_search, return true);
     return !s->incomplete || (s->patience_us && now_us >= s->patience_us);
 }
 

@@ -101,6 +101,7 @@ static int dispute(struct known_key *e, const struct known_row *r)
 {
     if (r->listed <= e->round)
         return KV_OK;
+    MUTANT(follower_keeps_lost_delete, return KV_OK);
     e->disputed = true;
     return 1;
 }

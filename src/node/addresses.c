@@ -94,6 +94,7 @@ uint32_t node_others(const struct node *n, struct addr out[MEMBERS_MAX])
     for (uint32_t i = 0; n->ring && i < n->ring->value.member_count; i++) {
         const struct member *m = &n->ring->value.members[i];
         const struct addr *addr = addresses_of(n, m);
+        MUTANT(rejoin_at_old_addresses, addr = &m->addr);
         if (m->store_id != n->store_id && addr->port)
             out[count++] = *addr;
     }

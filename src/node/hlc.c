@@ -120,8 +120,9 @@ void hlc_compare(struct node *n, struct peer *p, const struct message *m)
     const struct clock_report *theirs = &m->welcome.clock;
     uint64_t wall_ms = theirs->system_ms ? theirs->system_ms : m->welcome.wall_ms,
              most_ms = hlc_to_ms(UINT64_MAX);
-    if (n->now.mono_us - id_serial(m->id) > CLOCK_ROUND_TRIP_US || wall_ms > most_ms ||
-        theirs->cluster_ms > most_ms)
+    uint64_t round_trip_us = n->now.mono_us - id_serial(m->id);
+    MUTANT(old_time_believed, round_trip_us = 0);
+    if (round_trip_us > CLOCK_ROUND_TRIP_US || wall_ms > most_ms || theirs->cluster_ms > most_ms)
         return;
     p->wall_offset_ms = offset_ms(n, wall_ms);
     p->offset_known = true;

@@ -52,6 +52,8 @@ struct node_founder {
     struct addr addr;
 };
 
+#define ASIDE_AFTER_US UINT64_C(600000000) /* The default of kvd --evict-after. */
+
 struct node_config {
     const char *name;
     const char *cluster;

@@ -96,6 +96,7 @@ static bool wanted(const struct hints *h, const struct keeper *k)
     if (k->count == 0 || k->blocked || !h->ring)
         return false;
     const struct member *m = ring_value_find(&h->ring->value, k->member);
+    MUTANT(hints_wait_for_expired, if (m && ring_value_too_late(m)) return h->leaving);
     return h->leaving || !m || ring_value_too_late(m) || (k->reachable && !m->dead);
 }
 

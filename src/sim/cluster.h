@@ -64,6 +64,7 @@ struct sim_config {
     uint32_t row_age_max_ms;  /* older rows are refused, and a purge waits for as long; 0: ROW_AGE_MAX_MS */
     uint64_t hints_max_bytes; /* 0: HINTS_MAX_BYTES */
     uint64_t repair_round_us; /* of anti-entropy. 0: SIM_REPAIR_ROUND_US; UINT64_MAX: only when asked */
+    uint64_t standin_us;      /* Re-replication begins after this time. 0: SIM_STANDIN_US */
     uint64_t aside_us; /* a member that is away for so long is set aside; 0: never. Faults last longer then */
     uint64_t return_us; /* ... and may come back with what it has for so long; 0: the default */
     /* What happens, as lines of text: what nodes log, and sim_say. NULL: none. */

@@ -450,7 +450,7 @@ int sim_start(struct sim *s, uint32_t node)
         .swim = swim_config_default(),
         .repair_round_us = s->config.repair_round_us ? s->config.repair_round_us : SIM_REPAIR_ROUND_US,
         .purge_interval_us = s->config.purge_us,
-        .standin_after_us = SIM_STANDIN_US,
+        .standin_after_us = s->config.standin_us ? s->config.standin_us : SIM_STANDIN_US,
         .aside_after_us = s->config.aside_us,
         .return_within_us = s->config.return_us,
         .row_age_max_ms = s->config.row_age_max_ms,

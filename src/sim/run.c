@@ -382,6 +382,7 @@ static void set_up(struct run *r)
         spare_commits(r, &world);
     if (config->workload == WORKLOAD_ORDERING && !config->scenario)
         vary_ordering(r, &world, &prng);
+    scenario_set_timers(config->scenario, &world);
     r->witness.unique = !config->scenario;
     r->sim = sim_create(&world);
     if (r->calm)

@@ -30,6 +30,9 @@ struct away_limits {
 };
 struct away_limits scenario_away_limits(const struct scenario *scenario);
 
+/* Gives `world` the default timers of kvd, if the scenario needs them. */
+void scenario_set_timers(const struct scenario *scenario, struct sim_config *world);
+
 /* ---- what a script may say: nodes are 1.., times in milliseconds ---- */
 
 void say(struct run *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -90,6 +93,9 @@ void expect_put(struct run *r, const char *key, const char *value, bool strict);
 void expect_value(struct run *r, const char *key, const char *value, bool strict);
 void expect_absent(struct run *r, const char *key);
 void expect(struct run *r, bool seen, const char *what);
+
+/* The time since `began_us` is within these bounds. */
+void expect_elapsed(struct run *r, const char *what, uint64_t began_us, uint64_t least_ms, uint64_t most_ms);
 
 /* Within `ms` so many stores have a row of the key, dead or alive: 0 is that all have purged it. */
 void expect_rows(struct run *r, const char *key, uint32_t count, uint64_t ms);

@@ -9,6 +9,15 @@ void expect(struct run *r, bool seen, const char *what)
         run_violated(r, "scenario", "the expectation \"%s\" is false", what);
 }
 
+void expect_elapsed(struct run *r, const char *what, uint64_t began_us, uint64_t least_ms, uint64_t most_ms)
+{
+    unsigned long long ms = (sim_now_us(r->sim) - began_us) / 1000;
+    say(r, "%s took %llu ms", what, ms);
+    if (ms < least_ms || ms > most_ms)
+        run_violated(r, "scenario", "%s took %llu ms, but should take %llu to %llu ms", what, ms,
+                     (unsigned long long)least_ms, (unsigned long long)most_ms);
+}
+
 void expect_put(struct run *r, const char *key, const char *value, bool strict)
 {
     int rc = put(r, key, value, strict);

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "kv_error.h"
-#include "sim/rings.h"
+#include "sim/run_internal.h"
 #include "sim/scenario_table.h"
 
 /* No member has been told at any time that another one than `node` is dead. */
@@ -77,3 +77,31 @@ static void hub_tells_no_more(struct run *r)
 }
 const struct scenario scenario_hub_tells_no_more = {
     "hub_tells_no_more", "directory: the hub dies, then a member, and the hub returns", 5, hub_tells_no_more};
+
+static void hub_moves(struct run *r)
+{
+    expect_put(r, "key", "before", true);
+    rest(r, 2000);
+    crash(r, 1);
+    move(r, 1);
+    (void)put(r, "key", "meanwhile", true);
+    rest(r, 2000);
+    start(r, 1);
+    expect_alive(r, 1, 30000);
+    rest(r, 5000);
+    expect_put(r, "key", "after", true);
+}
+const struct scenario scenario_hub_moves = {
+    "hub_moves", "central: the hub returns at another address, and a connected client finds it", 3,
+    hub_moves};
+
+static void bound_hub_restart(struct run *r)
+{
+    crash(r, 1);
+    rest(r, sim_between(sim_of(r), 1000, 20000));
+    start(r, 1);
+    expect(r, sim_run_until(sim_of(r), run_settled, r, 1000000), "the hub knows all members within a second");
+}
+const struct scenario scenario_bound_hub_restart = {
+    "bound_hub_restart", "directory: a restarted hub rebuilds the member list within a second", 5,
+    bound_hub_restart};

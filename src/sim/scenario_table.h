@@ -88,7 +88,37 @@
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \
     X(slow_home_is_updated)          \
+    X(one_replica_answers)           \
+    X(moving_slot_counts_once)       \
+    X(hint_outlives_delete)          \
+    X(accept_is_overtaken)           \
+    X(reader_loses_lock)             \
+    X(rejected_put_is_read)          \
+    X(given_up_with_hints)           \
+    X(undone_joiner_returns)         \
+    X(stop_outlasts_faults)          \
+    X(last_founder_wiped)            \
+    X(slow_replica_in_change)        \
+    X(paused_twice)                  \
+    X(watched_delete_lost)           \
+    X(watched_doubt_ends)            \
+    KVD_TIMERS_SCENARIO_TABLE(X)     \
     MERGEABLE_SCENARIO_TABLE(X)
+
+/* These run with the default timers of kvd. All other runs shorten the timers of repair. */
+#define KVD_TIMERS_SCENARIO_TABLE(X) \
+    X(stale_replica_is_read)         \
+    X(session_changes_sides)         \
+    X(factor_falls_and_rises)        \
+    X(repair_meets_promise)          \
+    X(bound_node_down)               \
+    X(bound_anti_entropy)            \
+    X(bound_tombstones)              \
+    X(bound_ring_change)             \
+    X(bound_timeout)                 \
+    X(bound_alone)                   \
+    X(bound_locks)                   \
+    X(bound_watch)
 
 #define MERGEABLE_SCENARIO_TABLE(X) \
     X(both_sides_write)             \
@@ -110,17 +140,23 @@
 /* Those of a topology with a hub. */
 #define HUB_SCENARIO_TABLE(X)                    \
     X(hub_coordinates_no_more, TOPOLOGY_CENTRAL) \
+    X(hub_moves, TOPOLOGY_CENTRAL)               \
+    X(bound_hub_restart, TOPOLOGY_DIRECTORY)     \
     X(hub_tells_no_more, TOPOLOGY_DIRECTORY)
 
 /* Those in which members that are away are set aside: after how many seconds, and for how many they may come back with
  * what they have. The last has the limits of kvd. */
-#define AWAY_SCENARIO_TABLE(X)     \
-    X(set_aside_and_back, 10, 600) \
-    X(aside_hands_over, 10, 600)   \
-    X(two_homes_stay, 10, 600)     \
-    X(zone_fails, 5, 600)          \
-    X(three_stay, 10, 600)         \
-    X(away_for_too_long, 10, 40)   \
+#define AWAY_SCENARIO_TABLE(X)          \
+    X(set_aside_and_back, 10, 600)      \
+    X(aside_hands_over, 10, 600)        \
+    X(two_homes_stay, 10, 600)          \
+    X(zone_fails, 5, 600)               \
+    X(three_stay, 10, 600)              \
+    X(away_for_too_long, 10, 40)        \
+    X(hints_for_expired_member, 10, 20) \
+    X(all_moved_before_return, 10, 20)  \
+    X(rollback_to_old_ring, 20, 600)    \
+    X(evicted_outlives_delete, 10, 600) \
     X(away_for_days, 600, 259200)
 
 #define SCENARIO_DECLARE(name, ...) extern const struct scenario scenario_##name;

@@ -174,3 +174,27 @@ static void update_comes_again(struct run *r)
 const struct scenario scenario_update_comes_again = {
     "update_comes_again", "a conditional write is retried at another node, and then the original arrives", 5,
     update_comes_again};
+
+/* With an odd seed the accept arrives between the rival's two rounds, and with an even seed after them. */
+static void accept_is_overtaken(struct run *r)
+{
+    struct duel d = begin(r);
+    struct sim *s = sim_of(r);
+    (void)sim_wait(s, append(r, &d, 0, "."));
+    rest(r, 5);
+    cut(r, d.homes[0], d.homes[1]);
+    late(r, d.homes[0], d.homes[2]);
+    if (seed_of(r) % 2)
+        late(r, d.homes[2], d.homes[1]);
+    struct sim_call *one = append(r, &d, 0, "one");
+    rest(r, LATE_MS / 4);
+    struct sim_call *two = append(r, &d, 1, "two");
+    bool has_one = sim_wait(s, one)->status == KV_OK, has_two = sim_wait(s, two)->status == KV_OK;
+    if (has_one)
+        expect_in_the_end(r, &d, "one");
+    if (has_two)
+        expect_in_the_end(r, &d, "two");
+}
+const struct scenario scenario_accept_is_overtaken = {
+    "accept_is_overtaken", "a rival's prepare overtakes an accept that skipped its own prepare", 5,
+    accept_is_overtaken};

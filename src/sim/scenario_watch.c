@@ -2,7 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/follow.h"
 #include "kv_error.h"
+#include "sim/internal.h"
 #include "sim/kv.h"
 #include "sim/scenario_table.h"
 
@@ -154,7 +156,9 @@ static void watched_holder_dies(struct run *r)
     crash(r, at[3]);
     crash(r, at[4]);
     heal(r);
+    uint64_t healed_us = sim_now_us(sim_of(r));
     expect_watched(r, &w, "");
+    expect_elapsed(r, "the wait for the unreachable nodes", healed_us, 30000, 40000);
     expect(r, w.counts[KV_EVENT_RESET] == 1,
            "the watcher stops waiting for the nodes, and announces the loss");
     start(r, at[3]);
@@ -185,3 +189,74 @@ static void watched_node_hangs(struct run *r)
 const struct scenario scenario_watched_node_hangs = {
     "watched_node_hangs", "a key is written and expires while the watched replica hangs", 5,
     watched_node_hangs};
+
+static void watched_delete_lost(struct run *r)
+{
+    struct watcher w;
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    expect_put(r, KEY, "first", true);
+    expect_rows(r, KEY, 3, 10000);
+    say(r, "a failed delete reaches one replica, and a new watcher sees only the tombstone");
+    split(r, 1u << at[0]);
+    clients_reach(r, UINT32_MAX);
+    struct sim_call *call = sim_delete(sim_of(r), sim_client(sim_of(r)), at[0], KEY, NULL);
+    expect(r, sim_wait(sim_of(r), call)->status != KV_OK, "the delete fails");
+    watch(r, &w);
+    rest(r, 12000); /* The connections that hold the delete back have broken by then. */
+    lose(r, at[0]);
+    heal(r);
+    expect_watched(r, &w, "first");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_delete_lost = {
+    "watched_delete_lost", "a failed delete that a watcher knows is lost with its only replica", 4,
+    watched_delete_lost};
+
+/* The watcher cannot confirm the key by a read, and then the watched replica reports the key after all. */
+static void watched_doubt_ends(struct run *r)
+{
+    struct watcher w;
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    watch(r, &w);
+    isolate_fallbacks(r, at);
+    expect_put(r, KEY, "hinted", false);
+    rest(r, 1000);
+    clients_reach(r, 1u << at[0] | 1u << at[1] | 1u << at[2]);
+    rest(r, sim_between(sim_of(r), 15000, 20000));
+    expect(r, !w.ready, "the watcher doubts the key");
+    expect_put(r, KEY, "newer", true);
+    clients_reach(r, UINT32_MAX);
+    uint64_t written_us = sim_now_us(sim_of(r));
+    expect_watched(r, &w, "newer");
+    expect_elapsed(r, "the end of the doubt", written_us, 0, FOLLOW_LOST_US / 1000 + 10);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_doubt_ends = {
+    "watched_doubt_ends", "a key is written again while a watcher searches for its last version", 5,
+    watched_doubt_ends};
+
+static void bound_watch(struct run *r)
+{
+    struct watcher w;
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, KEY, at);
+    watch(r, &w);
+    rest(r, sim_between(sim_of(r), 3000, 5000));
+    expect(r, put_for(r, KEY, "brief", 2000) == KV_OK, "a key with a TTL of 2 s is written");
+    uint64_t began_us = sim_now_us(sim_of(r));
+    expect_watched(r, &w, "brief");
+    expect_elapsed(r, "the delivery of a change", began_us, 0, 10);
+    expect_watched(r, &w, "");
+    expect_elapsed(r, "the report of the expiry", began_us, 1990, 3000);
+    began_us = sim_now_us(sim_of(r));
+    hold(r, at[0]);
+    expect_put(r, KEY, "moved", true);
+    expect_watched(r, &w, "moved");
+    expect_elapsed(r, "the move to another replica", began_us, 0, 3000);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_bound_watch = {
+    "bound_watch", "a watcher gets a change in milliseconds, and leaves a hanging replica within 3 s", 5,
+    bound_watch};

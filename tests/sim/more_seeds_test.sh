@@ -19,14 +19,6 @@ same_in() {
     diff <(lines_of "$KV_BIN") <(lines_of "$BUILD/$mode")
 }
 
-# Seeds of long runs of any number of nodes.
-found() {
-    local seed
-    for seed in "$@"; do
-        "$KVSIM" --seed "$seed" --nodes 0 --seconds 57 --quiet || return 1
-    done
-}
-
 # Seeds in which a client was still connecting on a slow network, and one in which all replicas of a key were down.
 found_in_short_runs() {
     "$KVSIM" --seed 937262321 --nodes 0 --quiet && "$KVSIM" --seed 926120297 --nodes 0 --quiet &&
@@ -34,7 +26,7 @@ found_in_short_runs() {
         "$KVSIM" --seed 1044 --nodes 0 --faults none --topology central --quiet
 }
 
-echo 1..12
+echo 1..10
 case_of "seeds of slow connections and of health reports" found_in_short_runs
 case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
@@ -42,10 +34,6 @@ case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --qui
 case_of "20 seeds of three nodes" "$KVSIM" --seed 2000 --seeds 20 --nodes 3 --quiet
 case_of "20 seeds where a hub coordinates" "$KVSIM" --seed 4000 --seeds 20 --nodes 0 --topology central --quiet
 case_of "20 seeds where a hub keeps the list" "$KVSIM" --seed 5000 --seeds 20 --nodes 0 --topology directory --quiet
-case_of "seeds of notes forgotten by who was given up, of a join undone, of a slow stop while all heals, of a lone founder" \
-    found 60001028 61002681 60001774 80000355 84003193 84008946
-case_of "seeds of rows held back by the promise of another key, of notes for a member that was away for too long, of one that begins anew where all have moved, of a doubt that ends by itself, of a delete on its way, of a read that is answered after its write, of a store put back to an older ring, of a time that was told before a pause" \
-    found 90011828 2000934 3000129 50101928 105003171 220003768 220008773 330003536
 case_of "no faults, no surprises" "$KVSIM" --seed 3000 --seeds 10 --faults none --quiet
 case_of "the same runs in the sanitizer build" same_in asan
 case_of "the same runs in the debug build" same_in debug

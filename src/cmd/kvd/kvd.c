@@ -28,7 +28,6 @@ __attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:
 #define READING_THREADS "16"
 
 #define LAB_STANDIN_AFTER_US UINT64_C(5000000) /* soon enough to be watched */
-#define ASIDE_AFTER_US       UINT64_C(600000000)
 
 /* SCHED_BATCH avoids wake-up preemption: a node does not interrupt the sender of a message, so that it finds
  * several messages when it runs and answers them with fewer system calls. With nodes and 50 clients on two

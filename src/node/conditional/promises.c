@@ -295,6 +295,7 @@ struct blob *promises_pass(const struct node *n, const struct blob *pack)
         memcpy(allowed->data + len, row, (size_t)(rest.data - row));
         len += (size_t)(rest.data - row);
     }
+    MUTANT(promise_holds_all_rows, len = 0);
     struct blob *out = allowed ? blob_copy(bytes_of(allowed->data, len)) : NULL;
     blob_unref(allowed);
     return out;

@@ -452,6 +452,7 @@ int adopt_restore(struct node *n, struct bytes value, char error[256])
     if (rc != KV_OK)
         return rc;
     /* Given up, it waits, and with it what it keeps for others: as a member again it hands that over. */
+    MUTANT(given_up_forgets_hints, if (given_up(self)) return KV_OK);
     rc = hints_create(self->id, n->hints_max_bytes, &n->hints);
     if (rc != KV_OK || given_up(self))
         return rc;

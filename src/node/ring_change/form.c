@@ -177,6 +177,7 @@ void form_called(struct node *n, const struct message *hello)
     const struct peer *known = peers_find(n, form_caller_id(n));
     if ((!form_active(n) && !join_active(n)) || hello->ring_epoch == 0 || (known && known->connected))
         return;
+    MUTANT(founder_ignores_caller, return);
     n->form.caller = (struct founder){.addr = h->addr};
     memcpy(n->form.caller.name, h->name, strlen(h->name));
     if (peers_set(n) != KV_OK)
