@@ -49,6 +49,7 @@ const char *mergeable_key(const struct mergeable *m, uint32_t number);
 void mergeable_lost(struct mergeable *m, struct bytes name);
 
 struct mergeable_counts {
+    uint64_t judged; /* Answered requests for keys of one type. */
     uint32_t pending, done, ok;
 };
 struct mergeable_counts mergeable_counts(const struct mergeable *m);
