@@ -136,6 +136,9 @@ unknown_outcome() {
 KVGATE_ARGS+=' --crdt-prefix crdt: --crdt-prefix views:,cart:' up mergeable
 causal_keys
 counters_and_sets
+must kvcli put --causal -w 3 twins a
+must kvcli put --causal -w 3 twins b
+matches "DELEX deletes no sibling that it has not compared" '^WRONGTYPE' "$(redis-cli -p "$(redis_port 1)" delex twins ifeq b)"
 tap /usr/bin/python3 "$TOP/tests/gate/mergeable.py" "$(redis_port 1)" "$(http_port 2)"
 exits "an empty --crdt-prefix is refused" 2 'must not be empty' kvgate --crdt-prefix ''
 partition

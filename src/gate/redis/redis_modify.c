@@ -8,6 +8,7 @@
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
+#include "kv_causal.h"
 
 struct modify {
     modify_fn work_out;
@@ -74,6 +75,11 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!m->work_out(c, &now, &to))
         return;
     c->state = m;
+    if (m->string && to.what == KV_REMOVE &&
+        r->kind == KV_KIND_CAUSAL) { /* The command has seen only one sibling. */
+        command_wrong_type(c);
+        return;
+    }
     to.condition = stored ? KV_IF_STAMP : KV_IF_ABSENT;
     to.stamp = stamp;
     if (!now.there && to.ttl_ms == KV_TTL_KEEP) /* A new value must not inherit the TTL of an empty hash. */
