@@ -417,6 +417,7 @@ static void tear_down(struct run *r)
     if (r->mergeable) {
         out->ops += mergeable_counts(r->mergeable).done;
         out->ops_ok += mergeable_counts(r->mergeable).ok;
+        out->ops_judged += mergeable_counts(r->mergeable).judged;
     }
     out->tally = *sim_tally(r->sim);
     for (uint32_t i = 1; i <= r->nodes; i++)

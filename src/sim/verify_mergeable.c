@@ -130,7 +130,6 @@ void run_verify_mergeable(struct run *r)
     struct buf story = {0};
     uint64_t judged = 0;
     const char *invariant = mergeable_judge(r->mergeable, &judged, &story);
-    r->result->ops_judged += mergeable_counts(r->mergeable).judged;
     r->result->judged += judged;
     if (invariant)
         run_violated(r, invariant, "%s", (const char *)story.data);
