@@ -302,7 +302,8 @@ static void rejected_put_is_read(struct run *r)
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
     rest(r, 3000);
     places_of(r, "k", homes);
-    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK, "a round reserves the key");
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK,
+           "a round reserves the key");
     rest(r, 50);
     begin_put(&w, homes[0], "k", "1");
     sim_kv_pause(w.kv, 1000000);
@@ -310,7 +311,8 @@ static void rejected_put_is_read(struct run *r)
     bool was_read = reads(r, homes[1], KV_STRICT, "k", "1");
     expect_put(r, "k", "2", true);
     expect(r, await(r, &w) == KV_OK, "the paused client's put succeeds");
-    expect(r, !was_read || reads(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect a second time");
+    expect(r, !was_read || reads(r, homes[1], KV_STRICT, "k", "2"),
+           "the put does not take effect a second time");
     expect_put(r, "k", "3", true); /* The history checkers do not know the paused client's put. */
     sim_kv_destroy(w.kv);
 }
@@ -332,4 +334,6 @@ const struct scenario scenario_read_put_loses_a_verdict = {
 const struct scenario scenario_state_beside_lock = {
     "state_beside_lock", "a causal put meets the commit record of a transaction", 5, state_beside_lock};
 const struct scenario scenario_rejected_put_is_read = {
-    "rejected_put_is_read", "a strict read meets a put that the replicas have rejected, before its confirmation", 5, rejected_put_is_read};
+    "rejected_put_is_read",
+    "a strict read meets a put that the replicas have rejected, before its confirmation", 5,
+    rejected_put_is_read};
