@@ -56,7 +56,7 @@ static void requests_are_checked(void **state)
     m.request.r = 4;
     assert_int_equal(refused_with(&b, at, m), KV_E_INVALID);
     m = get_of(&b, "k");
-    m.request.flags = 1 << 5;
+    m.request.flags = 1 << 4;
     assert_int_equal(refused_with(&b, at, m), KV_E_INVALID);
     m = get_of(&b, "k");
     m.request.op = 9;
