@@ -1,4 +1,5 @@
 /* A replica's verdicts on the puts that it is offered. */
+#include "model/pack.h"
 #include "node_support.h"
 
 #include "unit/wrapped.h"
@@ -141,6 +142,20 @@ static void a_state_preempts_a_round_unless_the_key_is_locked(void **state)
     bench_destroy(&b);
 }
 
+static void repair_respects_the_promises_of_the_previous_process(void **state)
+{
+    struct bench b;
+    struct page_entry undecided = {.key = bytes_str("k"), .row = guarded_row(visible_row("v", SOON_HLC))};
+    struct blob *pack = pack_rows(&undecided, 1);
+    begin(&b);
+    assert_false(promises_hold(b.node, pack));
+    b.node->promises.before = (struct stamp){SOON_HLC + 1, UINT64_MAX};
+    assert_true(promises_hold(b.node, pack));
+    blob_unref(pack);
+    row_release(&undecided.row);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +165,7 @@ int main(void)
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
         cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

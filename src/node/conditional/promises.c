@@ -272,7 +272,8 @@ bool promises_hold(const struct node *n, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
-    while (n->promises.table && rest.len && pack_take(&rest, &p) == KV_OK)
+    bool has_promised = n->promises.table || !is_over(n, n->promises.before);
+    while (has_promised && rest.len && pack_take(&rest, &p) == KV_OK)
         if (!promise_allows_repair(n, key_token(p.key), &p.row))
             return true;
     return false;
