@@ -23,6 +23,7 @@
 #include "kv_causal.h"
 #include "kv_activity.h"
 #include "kv_follow.h"
+#include "kv_gateway.h"
 #include "kv_locality.h"
 #include "kv_session.h"
 #include "kv_txn.h"

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "kv_gateway.h"
 #include "sim/ordering_state.h"
 
 #define OPS_GROWTH     512u
