@@ -118,6 +118,20 @@ static int causal(struct run *r, struct writer *w, uint32_t timeout_ms, struct k
     return await(r, w);
 }
 
+static void addition_after_unseen_put(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    cut_one_way(r, homes[1], homes[0]);
+    begin_put(&w, homes[1], "a", "7");
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "a put is ordered without the key's first replica");
+    expect(r,
+           causal(r, &w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = 1}) == KV_E_WRONG_TYPE,
+           "that replica refuses to replace the value by a counter");
+    sim_kv_destroy(w.kv);
+}
+
 static void state_beside_lock(struct run *r)
 {
     struct writer w = {.kv = sim_kv_create(sim_of(r))};
@@ -337,3 +351,6 @@ const struct scenario scenario_rejected_put_is_read = {
     "rejected_put_is_read",
     "a strict read meets a put that the replicas have rejected, before its confirmation", 5,
     rejected_put_is_read};
+const struct scenario scenario_addition_after_unseen_put = {
+    "addition_after_unseen_put", "a counter is created at a replica that has missed a put", 5,
+    addition_after_unseen_put};

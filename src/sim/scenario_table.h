@@ -82,6 +82,7 @@
     X(delete_of_unseen_put)          \
     X(forgotten_verdicts)            \
     X(put_behind_proposer)           \
+    X(addition_after_unseen_put)     \
     X(state_beside_lock)             \
     X(read_put_loses_a_verdict)      \
     X(races_without_a_verdict)       \

@@ -169,6 +169,15 @@ static bool is_home(const struct node *n, const struct actor_key *k)
     return false;
 }
 
+/* A new counter or set replaces a value of another kind, which the other replicas may have acknowledged without this one. */
+static bool may_replace_unseen(const struct actor_key *k)
+{
+    bool creates = false;
+    list_each (it, &k->batch)
+        creates = creates || actor_op_of(it)->operation.kind != ROW_CAUSAL;
+    return creates && row_is_dead(&k->own, k->read_hlc);
+}
+
 /* Whether the node's own row is likely to hold the key's recent writes. */
 static bool is_informed(const struct node *n, const struct actor_key *k)
 {
@@ -197,7 +206,7 @@ static void observe(struct node *n, struct actor_key *k)
     }
     list_each (it, &k->batch)
         needs_quorum = needs_quorum || operation_needs_quorum(&actor_op_of(it)->operation);
-    if (list_empty(&k->batch) || (!needs_quorum && is_informed(n, k))) {
+    if (list_empty(&k->batch) || (!needs_quorum && is_informed(n, k) && !may_replace_unseen(k))) {
         apply_and_put(n, k, NULL);
         return;
     }
