@@ -28,6 +28,13 @@ static bool needs_later_ballot(const struct contest *c, const struct asker *a)
     return (replaces && a->stamp.hlc >= c->ballot.hlc) || a->arrived_us > c->sent_us + RESERVATION_USABLE_US;
 }
 
+/* No reservation keeps mergeable writes out, so only a prepare after its arrival shows a reader all acknowledged states. */
+static bool needs_fresh_prepare(const struct updates *u, const struct contest *c, const struct asker *a)
+{
+    bool skips_prepare = c->ballot.origin != u->origin;
+    return a->change.wants_state && (skips_prepare || a->arrived_us > c->sent_us);
+}
+
 /* Once its client has reported the put as unordered, a confirmation could overtake that client's next write. */
 static bool has_expired(const struct asker *a, uint64_t hlc)
 {
@@ -53,7 +60,8 @@ static void fill(struct updates *u, const struct step *at, struct contest *c, st
             waiter_block(u, at, c, a, &base->lock);
             continue;
         }
-        if (recall == RECALL_WAIT || (u->guarded && needs_later_ballot(c, a)))
+        if (recall == RECALL_WAIT ||
+            (u->guarded && (needs_later_ballot(c, a) || needs_fresh_prepare(u, c, a))))
             return;
         count++;
         if (recall == RECALL_LOST) {

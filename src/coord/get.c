@@ -273,6 +273,10 @@ static bool covers(const struct request *r, position_set holders)
 
 static void hand_over(struct coord *c, const struct step *t, struct request *r)
 {
+    if (!r->client.conn && r->wants_state) { /* An actor needs the states of a majority, and no order. */
+        answer_row(c, t, r);
+        return;
+    }
     uint64_t now_us = t->now.mono_us;
     struct message m = {.type = MSG_REQUEST, .id = r->client_id};
     m.request.op = OP_UPDATE;

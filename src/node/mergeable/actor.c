@@ -11,6 +11,8 @@
 /* The longest wait for a read quorum that only completes the node's view, and that no operation depends on. */
 #define OPTIONAL_READ_US UINT64_C(250000)
 
+#define LOCK_WAIT_SPARE_ROUND_TRIPS UINT64_C(8)
+
 void actors_init(struct actors *a, uint64_t seed)
 {
     uint8_t bytes[8];
@@ -125,17 +127,21 @@ static void ask_coordinator(struct node *n, struct actor_key *k, enum op op, uin
                                      .flags = first->flags,
                                      .r = first->r,
                                      .w = first->w,
-                                     .wants_state = op == OP_GET,
+                                     .wants_state = op != OP_PUT,
                                      .timeout_us = timeout_us,
                                      .key = actor_key_bytes(k),
                                      .row = op == OP_PUT ? k->own : row_absent()};
-    if (k->lock == ACTOR_LOCK_AWAITED) { /* A strict read ends when the lock is gone. */
-        m.request.flags = REQ_STRICT;
-        m.request.r = 0;
-    }
+
     k->phase = op == OP_PUT ? ACTOR_WRITING : ACTOR_OBSERVING;
     k->asked_us = n->now.mono_us;
-    coord_request(n->coord, step_of(n), to_peer(n->self), &m);
+    if (op != OP_UPDATE) {
+        coord_request(n->coord, step_of(n), to_peer(n->self), &m);
+        return;
+    }
+    m.request.update.what = UPDATE_READ; /* A read in a Paxos round ends when the lock is gone. */
+    m.request.flags = m.request.r = m.request.w = 0;
+    if (!forward_request(n, to_peer(n->self), &m))
+        updates_request(n->updates, step_of(n), to_peer(n->self), &m);
 }
 
 static void apply_and_put(struct node *n, struct actor_key *k, const struct row *observed)
@@ -196,12 +202,20 @@ static int take_value(struct actor_key *k, struct row *row)
     return row_unguard(row);
 }
 
+/* The oldest operation must keep enough time for its read and its put, and so must those in the queue. */
+static uint32_t lock_wait_us(const struct node *n, const struct actor_key *k)
+{
+    uint64_t deadline_us = actor_op_of(k->batch.next)->deadline_us;
+    uint64_t from_us = n->now.mono_us + LOCK_WAIT_SPARE_ROUND_TRIPS * timing_farthest_us(n);
+    return 1 + (uint32_t)(deadline_us > from_us ? (deadline_us - from_us) / 4 * 3 : 0);
+}
+
 static void observe(struct node *n, struct actor_key *k)
 {
     bool needs_quorum = false;
     if (k->lock == ACTOR_LOCK_SEEN && !list_empty(&k->batch)) {
         k->lock = ACTOR_LOCK_AWAITED;
-        ask_coordinator(n, k, OP_GET, time_left_us(n, k) / 4 * 3 + 1);
+        ask_coordinator(n, k, OP_UPDATE, lock_wait_us(n, k));
         return;
     }
     list_each (it, &k->batch)
