@@ -27,6 +27,9 @@ enum kv_gateway_flag {
     /* If a committed transaction cannot release all its locks, it stores the new values beside those locks with sloppy
      * quorums, and ends as committed and `unordered`. */
     KV_TXN_PUBLISH = 1 << 20,
+    /* KV_REMOVE fails with KV_E_WRONG_TYPE on a mergeable key, and KV_APPEND fails with KV_E_INVALID on a value that begins like a
+     * collection. Older nodes ignore the flag. */
+    KV_CHECK_TYPE = 1 << 21,
 };
 
 /* As the `ttl_ms` of a transaction's delete: if the key is already absent, its new tombstone is no change for Redis's WATCH. */

@@ -13,6 +13,8 @@
  *
  * KV_E_CONDITION: the condition did not hold; the result has what is there instead. After a failure a value
  * may have got a new stamp, and KV_IF_STAMP miss it: the result then has the same value with that stamp.
+ * KV_E_WRONG_TYPE: the key is a causal key, a counter or a set (kv_causal.h), and the update builds on its value, tests its
+ * version or asks for `before`.
  * An update whose node dies is sent to another one, and is applied once. KV_E_TIMEOUT: that could not be made sure of in
  * time; it may have been applied, once at most, and a get tells. KV_E_UNAVAILABLE: nothing was done. */
 #ifndef KV_UPDATE_H

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "client/datacenters.h"
 #include "client/state.h"
+#include "kv_gateway.h"
 #include "model/value.h"
 
 #define CHANGE_TIMEOUT_US UINT64_C(10000000) /* several rounds of several disks, some of them slow */
@@ -233,6 +234,7 @@ static int copy_update(struct client_request *r, const struct client_order *o)
         .condition = (uint8_t)u->condition,
         .what = WHATS[u->what],
         .before = u->before,
+        .checks_type = (r->flags & KV_CHECK_TYPE) != 0,
         .stamp = {u->stamp.hlc, u->stamp.origin},
         .number = u->number,
         .ttl_ms = u->ttl_ms,

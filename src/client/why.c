@@ -2,6 +2,7 @@
  * in order pay nothing for it. */
 #include <stdio.h>
 
+#include "base/failure.h"
 #include "client/state.h"
 
 #define SAY(...) (void)snprintf(out, size, __VA_ARGS__)
@@ -178,6 +179,8 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
         return r->update.what == UPDATE_ADD
                    ? "the value is not an integer, or the result overflows 64 bits; nothing was changed"
                    : "the value is stored compressed, and appending to it needs nodes of 0.3.0 or later";
+    if (status == KV_E_WRONG_TYPE && client_is_update(r))
+        return FAILURE_MERGEABLE;
     if (status == KV_E_BUSY && client_is_update(r))
         return "transactions kept the key locked until the timeout; nothing was changed";
     if (status == KV_E_NOT_PERMITTED && r->done.op != CLIENT_FAULT)

@@ -2,12 +2,13 @@
 
 #include <math.h>
 
+#include "base/collection_magic.h"
 #include "collection/expiry.h"
 #include "kv_error.h"
 
 #define LONG 255u /* the length follows in four bytes */
 
-static const struct bytes MAGIC = {(const uint8_t *)"\0gureum", 7};
+static const struct bytes MAGIC = {(const uint8_t *)COLLECTION_MAGIC, COLLECTION_MAGIC_BYTES};
 
 enum collection_kind collection_kind_of(struct bytes value)
 {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/absence.h"
+#include "base/collection_magic.h"
 #include "base/mutant.h"
 #include "coord/modify_lock.h"
 #include "kv_error.h"
@@ -106,13 +107,15 @@ static int raw_value(const struct row *row, struct blob **out)
 }
 
 /* What was packed is raw from then on, so that the next one need not unpack it. */
-static int append(struct modify_base *base, const struct row *tail)
+static int append(struct modify_base *base, const struct row *tail, bool checks_type)
 {
     uint32_t limit = base->value_max_bytes, old_size = base->there ? base->row.raw_size : 0;
     struct blob *old = NULL, *more = NULL, *whole = NULL;
     if (old_size > limit || tail->raw_size > limit - old_size)
         return KV_E_TOO_LARGE;
     int rc = base->there ? raw_value(&base->row, &old) : KV_OK;
+    if (checks_type && bytes_starts_with(blob_bytes(old), bytes_of(COLLECTION_MAGIC, COLLECTION_MAGIC_BYTES)))
+        rc = KV_E_INVALID;
     if (rc == KV_OK)
         rc = raw_value(tail, &more);
     if (rc == KV_OK && old_size + tail->raw_size)
@@ -140,7 +143,7 @@ static int change(struct modify_base *base, const struct modify *c)
     }
     case UPDATE_REMOVE: return base->there ? KV_OK : KV_E_NOT_FOUND;
     case UPDATE_ADD: return add(base, u->number);
-    case UPDATE_APPEND: return append(base, &c->row);
+    case UPDATE_APPEND: return append(base, &c->row, u->checks_type);
     case UPDATE_EXPIRE:
         if (base->there)
             base->row.expires_hlc = modify_expiry(base, c);
@@ -169,7 +172,8 @@ static void drop_payload(struct row *row)
     row->payload = NULL;
 }
 
-/* A value that is derived from the flattened row would silently replace all siblings, or the additions of other replicas. */
+/* A value that is derived from the flattened row would silently replace all siblings, or the additions of other replicas.
+ * Rounds do not order mergeable writes, so neither the old value nor its version shows exactly what a write replaces. */
 static bool is_wrong_type(const struct modify_base *base, const struct modify *c)
 {
     const struct update *u = &c->update;
@@ -177,7 +181,11 @@ static bool is_wrong_type(const struct modify_base *base, const struct modify *c
         return false;
     if (!stamp_is_zero(c->lock.txn)) /* A transaction on one key refuses what a LOCK would refuse. */
         return true;
-    return u->what != UPDATE_REMOVE && (u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP);
+    if (u->what == UPDATE_REMOVE)
+        return modify_condition_holds(base, u) &&
+               (u->before || u->checks_type || u->condition == UPDATE_IF_STAMP);
+    return u->what != UPDATE_SET || u->condition == UPDATE_IF_STAMP ||
+           (u->before && modify_condition_holds(base, u));
 }
 
 static void flatten_answer(struct modify *c)
@@ -251,6 +259,9 @@ void modify_renew_tombstone(struct modify_base *base)
     uint64_t hlc = base->ballot.hlc - 1;
     MUTANT(order_delete_leaves_nothing, return);
     if (!base->guarded || base->version || old.hlc >= hlc)
+        return;
+    /* A tombstone would forget which additions were deleted, and a concurrent addition would bring them back. */
+    if (base->row.kind == ROW_COUNTER)
         return;
     row_release(&base->row);
     base->row = (struct row){.kind = ROW_REGISTER,

@@ -13,6 +13,7 @@ static Gureum__Update update_encode(const struct update *u)
     body.condition = u->condition;
     body.what = u->what;
     body.before = u->before;
+    body.checks_type = u->checks_type;
     body.hlc = u->stamp.hlc;
     body.origin = u->stamp.origin;
     body.number = u->number;
@@ -30,6 +31,7 @@ static struct update update_decode(struct decoder *d, const Gureum__Update *b)
         .condition = wire_take_u8(d, b->condition, UPDATE_IF_STAMP),
         .what = wire_take_u8(d, b->what, UPDATE_PUT),
         .before = b->before != 0,
+        .checks_type = b->checks_type != 0,
         .stamp = {b->hlc, b->origin},
         .number = b->number,
         .ttl_ms = b->ttl_ms,

@@ -197,6 +197,10 @@ def watches(client, other):
                               "MULTI; PERSIST @:present; INCR @:x; EXEC", "GETEX @:present PERSIST",
                               "SETBIT @:present 0 0", "BITFIELD @:present INCRBY u8 0 0"]):
         equals(f"nor does {idle}", ([1], 1), attempt(f"idle{i}", *idle.replace("@", f"idle{i}").split(";")))
+    for name, value in ("short", "v"), ("compressed", "v" * 5000):
+        client.all(("HSET", name, "field", value), ("WATCH", name))
+        equals(f"a refused APPEND to a {name} hash does not abort EXEC", ["WRONGTYPE", [1]],
+               [word(other("APPEND", name, "x")), client.multi(("DEL", name))])
     equals("a later DEL does not hide that a key came and went", ([], 0),
            attempt("w6", "SET w6:absent 1", "DEL w6:absent w6:x", "DEL w6:absent w6:x"))
 

@@ -6,6 +6,7 @@ import http.client
 import json
 import sys
 
+from atomic import Client
 from resp_client import PATIENCE_S, Redis, equals
 
 redis = Redis(int(sys.argv[1]))
@@ -114,5 +115,32 @@ def redis_refusals():
                    "INCR views:a"))
 
 
-for cases in http_causal_keys, http_counters_and_sets, redis_commands, redis_refusals:
+def on_new_counter(key, commands):
+    """Sends the commands together, with @ for a counter of 3 outside the prefixes. Returns the last reply."""
+    send("PATCH", f"/counter/{key}", {"add": 3})
+    return Client(int(sys.argv[1])).all(*commands.replace("@", key).split("; "))[-1]
+
+
+def redis_without_prefix():
+    take = "EVAL return{redis.call('GET',KEYS[1]),redis.call('DEL',KEYS[1])} 1 @"
+    for i, commands in enumerate([
+            "GETDEL @", "GETSET @ 0", "SET @ 0 GET", "SET @ 0 GET PXAT 1", "GETEX @ PXAT 1", "DELEX @ IFEQ 3",
+            "RENAME @ @x", "MOVE @ 1", take, "MULTI; GET @; DEL @; EXEC", "WATCH @; MULTI; DEL @; EXEC",
+            "MULTI; GET @; DEL @ @x; EXEC", "MULTI; GET @; MSET @ 0 @x 0; EXEC"]):
+        reply = str(on_new_counter(f"taken{i}", commands))
+        equals(f"{commands} is refused for a counter", (True, True, "3"),
+               (reply.startswith("WRONGTYPE"), "subtract" in reply, redis(f"GET taken{i}")))
+
+    # Only a state, unlike a tombstone, records which additions the delete has observed.
+    for i, (commands, expected) in enumerate([
+            ("DEL @", 1), ("UNLINK @ @x", 1), ("DEL @; PING; DEL @ @x; DEL @", 0), ("GETDEL @; GET @; DEL @", 1),
+            ("MULTI; EXISTS @; DEL @; EXEC", [1, 1]), ("MULTI; GET @x; DEL @; EXEC", [None, 1]),
+            ("EVAL return(redis.call('DEL',KEYS[1])) 1 @", 1), ("GUREUM.CONSISTENCY STRICT; DEL @", 1)]):
+        reply = on_new_counter(f"deleted{i}", commands)
+        states = sum(copy.get("type") == "counter" for copy in send("GET", f"/copies/deleted{i}")[1]["copies"])
+        equals(f"{commands} removes the observed additions", (expected, None, True),
+               (reply, redis(f"GET deleted{i}"), states >= 2))
+
+
+for cases in http_causal_keys, http_counters_and_sets, redis_commands, redis_refusals, redis_without_prefix:
     cases()

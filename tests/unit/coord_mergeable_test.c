@@ -101,8 +101,16 @@ static void conditional_writes_do_not_build_on_a_live_state(void **state)
         {{.what = UPDATE_EXPIRE, .ttl_ms = 1}, KV_E_WRONG_TYPE, false},
         {{.what = UPDATE_SET, .condition = UPDATE_IF_STAMP, .stamp = counter.stamp}, KV_E_WRONG_TYPE, false},
         {{.what = UPDATE_SET, .condition = UPDATE_IF_ABSENT}, KV_E_CONDITION, false},
-        {{.what = UPDATE_SET, .before = true}, KV_OK, true},
-        {{.what = UPDATE_REMOVE, .before = true}, KV_OK, true},
+        {{.what = UPDATE_SET, .before = true}, KV_E_WRONG_TYPE, false},
+        {{.what = UPDATE_SET, .condition = UPDATE_IF_ABSENT, .before = true}, KV_E_CONDITION, false},
+        {{.what = UPDATE_REMOVE, .before = true}, KV_E_WRONG_TYPE, false},
+        {{.what = UPDATE_REMOVE, .checks_type = true}, KV_E_WRONG_TYPE, false},
+        {{.what = UPDATE_REMOVE, .condition = UPDATE_IF_STAMP, .stamp = counter.stamp},
+         KV_E_WRONG_TYPE,
+         false},
+        {{.what = UPDATE_REMOVE, .condition = UPDATE_IF_STAMP}, KV_E_CONDITION, false},
+        {{.what = UPDATE_SET}, KV_OK, true},
+        {{.what = UPDATE_REMOVE}, KV_OK, true},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct modify change;
@@ -110,9 +118,10 @@ static void conditional_writes_do_not_build_on_a_live_state(void **state)
         modify_init(&change, &cases[i].update, &(struct row){.kind = ROW_REGISTER, .stamp = {30, 1}});
         modify_apply(&change, &base);
         assert_int_equal(change.status, cases[i].status);
-        assert_flat_counter(&change.answer, "5");
-        if (!cases[i].changes)
+        if (!cases[i].changes) {
+            assert_flat_counter(&change.answer, "5");
             modify_leave_trace(&change, &base);
+        }
         assert_int_equal(base.version, cases[i].changes);
         struct row result = modify_end(&base);
         assert_int_equal(row_is_mergeable(&result), !cases[i].changes);

@@ -136,13 +136,14 @@ struct relay {
     struct bytes key;
     kv_result_fn done;
     void *arg;
+    struct kv_request request; /* The options of a delete. */
 };
 
 static struct relay *make_relay(struct command *c, struct bytes key, kv_result_fn done, void *arg)
 {
     struct relay *relay = arena_alloc(&c->arena, sizeof *relay);
     if (relay)
-        *relay = (struct relay){c, key, done, arg};
+        *relay = (struct relay){.command = c, .key = key, .done = done, .arg = arg};
     return relay;
 }
 
@@ -213,13 +214,12 @@ static void on_deleted(const struct kv_causal_result *r, void *arg)
 static int delete_kind(struct relay *relay, enum kv_kind kind)
 {
     struct kv *kv = relay->command->gate->kv;
-    struct kv_request request = command_request(relay->command);
     if (!kv)
         return KV_E_CLOSED;
     if (kind == KV_KIND_PLAIN)
-        return kv_del(kv, relay->key.data, relay->key.len, &request, relay->done, relay->arg);
+        return kv_del(kv, relay->key.data, relay->key.len, &relay->request, relay->done, relay->arg);
     const struct kv_causal_op op = {.action = kind_delete_action(kind)};
-    return kv_causal(kv, relay->key.data, relay->key.len, &op, &request, on_deleted, relay);
+    return kv_causal(kv, relay->key.data, relay->key.len, &op, &relay->request, on_deleted, relay);
 }
 
 static void on_kind_read(const struct kv_causal_result *r, void *arg)
@@ -234,10 +234,32 @@ static void on_kind_read(const struct kv_causal_result *r, void *arg)
         relay_failure(relay, rc, kv_error_text(rc));
 }
 
+static int start_delete(struct command *c, struct bytes key, struct kv_request request, kv_result_fn done,
+                        void *arg)
+{
+    if (!c->gate->kv)
+        return KV_E_CLOSED;
+    struct relay *relay = make_relay(c, key, done, arg);
+    if (!relay)
+        return KV_E_NO_MEMORY;
+    relay->request = request;
+    return gate_get_state(c->gate, key, KV_CAUSAL_GET, &request, NULL, on_kind_read, relay);
+}
+
 int crdt_delete(struct command *c, struct bytes key, kv_result_fn done, void *arg)
 {
+    return start_delete(c, key, command_request(c), done, arg);
+}
+
+int crdt_delete_by_majority(struct command *c, struct bytes key, kv_result_fn done, void *arg)
+{
     struct kv_request request = command_request(c);
-    struct relay *relay = make_relay(c, key, done, arg);
-    return relay ? gate_get_state(c->gate, key, KV_CAUSAL_GET, &request, NULL, on_kind_read, relay)
-                 : KV_E_NO_MEMORY;
+    request.r = request.w = (uint8_t)c->gate->majority;
+    request.flags |= KV_GLOBAL_QUORUM;
+    return start_delete(c, key, request, done, arg);
+}
+
+bool crdt_is_mergeable(const struct kv_result *r)
+{
+    return r->status != KV_E_NOT_FOUND && r->kind > KV_KIND_PLAIN;
 }

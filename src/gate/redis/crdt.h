@@ -23,4 +23,11 @@ int crdt_get(struct command *c, struct bytes key, kv_result_fn done, void *arg);
 /* Deletes the key, whatever it holds. The result is KV_E_NOT_FOUND if it had no value. `key` must outlive the request. */
 int crdt_delete(struct command *c, struct bytes key, kv_result_fn done, void *arg);
 
+/* As crdt_delete, for a key outside the prefixes that a conditional write has found to be mergeable. Like that write, it uses a
+ * majority of all replicas, whatever the connection's quorums are. */
+int crdt_delete_by_majority(struct command *c, struct bytes key, kv_result_fn done, void *arg);
+
+/* Whether the result has the value of a causal key, a counter or a set. */
+bool crdt_is_mergeable(const struct kv_result *r);
+
 #endif

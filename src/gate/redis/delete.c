@@ -1,5 +1,6 @@
 /* Removes one key for DEL. A conditional write reports exactly whether the key existed. If that write is impossible and
- * atomicity.h allows it, a plain read and a plain delete take its place. */
+ * atomicity.h allows it, a plain read and a plain delete take its place. A mergeable key gets the delete of its own type,
+ * because the additions to a counter can outlive a tombstone. */
 #include <stdlib.h>
 
 #include "gate/redis/crdt.h"
@@ -42,15 +43,30 @@ static void on_read(const struct kv_result *r, void *arg)
     struct kv_request request = command_request(c);
     kv_result_fn done = on_deleted;
     removal->existed = r->status == KV_OK;
+    if (crdt_is_mergeable(r)) {
+        sent(removal, crdt_delete(c, removal->key, on_deleted, removal));
+        return;
+    }
     struct own *own = own_begins(c, removal->key, true, &done, &arg);
     sent(removal,
          own_sent(own, kv_del(c->gate->kv, removal->key.data, removal->key.len, &request, done, arg)));
 }
 
+static void delete_mergeable(struct removal *removal)
+{
+    kv_result_fn done = on_deleted;
+    void *arg = removal;
+    removal->existed = true;
+    struct own *own = own_begins(removal->command, removal->key, true, &done, &arg);
+    sent(removal, own_sent(own, crdt_delete_by_majority(removal->command, removal->key, done, arg)));
+}
+
 static void on_removed(const struct kv_result *r, void *arg)
 {
     struct removal *removal = arg;
-    if (!r->unknown && atomicity_allows_plain_delete(removal->command, r->status))
+    if (r->status == KV_E_WRONG_TYPE)
+        delete_mergeable(removal);
+    else if (!r->unknown && atomicity_allows_plain_delete(removal->command, r->status))
         sent(removal, command_get(removal->command, removal->key, on_read, removal));
     else
         finish(removal, r);

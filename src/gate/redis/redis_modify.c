@@ -4,11 +4,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/failure.h"
+#include "gate/redis/crdt.h"
 #include "gate/redis/key_expiry.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
-#include "kv_causal.h"
 
 struct modify {
     modify_fn work_out;
@@ -75,9 +76,8 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
     if (!m->work_out(c, &now, &to))
         return;
     c->state = m;
-    if (m->string && to.what == KV_REMOVE &&
-        r->kind == KV_KIND_CAUSAL) { /* The command has seen only one sibling. */
-        command_wrong_type(c);
+    if (crdt_is_mergeable(r)) { /* A node of 0.4.0 would not refuse a removal. */
+        command_fail_status(c, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
         return;
     }
     to.condition = stored ? KV_IF_STAMP : KV_IF_ABSENT;
@@ -191,7 +191,7 @@ static bool append(struct command *c, const struct modified *now, struct kv_upda
     return command_scratch(c, rc ? rc : buf_append(&c->scratch, c->argv[2]), to);
 }
 
-/* Nodes append without looking. Behind a collection that does no harm (collection.h), and is taken away again. */
+/* Nodes before 0.5.0 append without looking. Behind a collection that does no harm (collection.h), and is taken away again. */
 static bool take_back(struct command *c, const struct modified *now, struct kv_update *to)
 {
     size_t len = collection_bytes(now->value);
@@ -203,7 +203,7 @@ static bool take_back(struct command *c, const struct modified *now, struct kv_u
     return false;
 }
 
-/* Nodes append by themselves, unless the value is packed. */
+/* Nodes append by themselves, unless the value is packed or a collection. */
 static void on_appended(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;

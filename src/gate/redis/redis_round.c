@@ -91,7 +91,9 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
     }
     for (struct command *c; (c = take_member(round)) != NULL;) {
         drop_reply(c);
-        if (unknown || !atomicity_fall_back(c, status))
+        /* Key by key, EXEC would lose the additions between its read and its write. */
+        bool inexact = c->info->run == run_exec && step_builds_on_mergeable(&round->step);
+        if (unknown || inexact || !atomicity_fall_back(c, status))
             command_fail_status(c, status, unknown, message);
     }
     free_round(round);

@@ -36,6 +36,8 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
     struct kv_request request = command_request(c);
     if (c->cell)
         return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
+    if (u->what == KV_APPEND || c->info->run == run_del || c->info->run == run_delex)
+        request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
         if (!w)
@@ -161,7 +163,8 @@ bool part_select_cell(struct command *part)
         if (!cell || !cell->visible)
             return false;
     }
-    step->dependency = part->info->run == run_del ? DEPENDS_ON_PRESENCE
+    bool counts_keys = part->info->run == run_del || part->info->run == run_exists;
+    step->dependency = counts_keys                ? DEPENDS_ON_PRESENCE
                        : command_overwrites(part) ? DEPENDS_ON_NOTHING
                                                   : DEPENDS_ON_VALUE;
     if (end)

@@ -3,6 +3,8 @@
  * losing conflicts prelocks its keys before it reads them. */
 #include <stdio.h>
 
+#include "base/failure.h"
+#include "gate/redis/crdt.h"
 #include "gate/redis/round.h"
 #include "kv_txn.h"
 
@@ -54,6 +56,7 @@ static bool fill_cell(struct round *round, uint32_t i, const struct kv_result *r
     cell->stamp = r->stamp.hlc && r->status != KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     cell->absent_stamp = r->status == KV_E_NOT_FOUND ? r->stamp : (struct kv_stamp){0};
     cell->dependency = DEPENDS_UNUSED;
+    cell->mergeable = crdt_is_mergeable(r);
     return charge_set(&step->charge, round->first->conn, step->charge.bytes + r->value_len) &&
            cell_init(&cell->cell, key_at(round, i), r, until, now_ms) == KV_OK;
 }
@@ -299,7 +302,10 @@ static void write_one(struct round *round, struct step_cell *cell)
     kv_result_fn done = on_written;
     void *arg = round;
     struct own *own = begin_own_change(round, key, u.what == KV_REMOVE, &done, &arg);
-    int rc = own_sent(own, kv_update(round->redis->gate->kv, key.data, key.len, &u, &request, done, arg));
+    int rc = cell->mergeable && u.what == KV_REMOVE
+                 ? crdt_delete_by_majority(round->first, key, done, arg)
+                 : kv_update(round->redis->gate->kv, key.data, key.len, &u, &request, done, arg);
+    rc = own_sent(own, rc);
     step_free_values(step); /* libkv has its own copy. */
     if (rc != KV_OK)
         round_fail(round, rc, false, kv_reason());
@@ -338,6 +344,15 @@ static void end_own_changes(struct round *round, const struct kv_txn_result *r)
     }
 }
 
+/* A key that has become mergeable since it was read is a conflict, because the commands have not seen its type. */
+static bool met_new_mergeable(const struct round *round, int status)
+{
+    for (uint32_t i = 0; i < round->step.count; i++)
+        if (round->step.cells[i].mergeable)
+            return false;
+    return status == KV_E_WRONG_TYPE;
+}
+
 static void on_committed(const struct kv_txn_result *r, void *arg)
 {
     struct round *round = arg;
@@ -346,7 +361,7 @@ static void on_committed(const struct kv_txn_result *r, void *arg)
     round->redis->gate->metrics.unordered_writes += r->unordered;
     if (r->outcome == KV_TXN_COMMITTED)
         round_succeed(round);
-    else if (r->outcome == KV_TXN_ABORTED)
+    else if (r->outcome == KV_TXN_ABORTED || met_new_mergeable(round, r->status))
         retry_after_conflict(round, NULL);
     else if (round->step.count > 1 || !retry_without_locks(round, r->status))
         round_fail(round, r->status, r->outcome == KV_TXN_UNKNOWN, r->message);
@@ -436,7 +451,9 @@ void round_commit(struct round *round)
     /* A compare-and-set cannot require the version of a tombstone. */
     bool guards_absence =
         changed && changed->dependency == DEPENDS_ON_HISTORY && !changed->stamp.hlc && !round->lock_free;
-    if (round->source == ROUND_PRELOCKED || guards_absence || (changed && used > 1))
+    if (step_builds_on_mergeable(&round->step))
+        round_fail(round, KV_E_WRONG_TYPE, false, FAILURE_MERGEABLE);
+    else if (round->source == ROUND_PRELOCKED || guards_absence || (changed && used > 1))
         write_transaction(round);
     else if (changed)
         write_one(round, changed);

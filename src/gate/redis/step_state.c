@@ -19,6 +19,16 @@ struct cell *step_use(struct step *step, struct bytes key)
     return &found->cell;
 }
 
+bool step_builds_on_mergeable(const struct step *step)
+{
+    for (uint32_t i = 0; i < step->count; i++) {
+        const struct step_cell *cell = &step->cells[i];
+        if (cell->mergeable && cell->cell.now.changed && cell->dependency >= DEPENDS_ON_VALUE)
+            return true;
+    }
+    return false;
+}
+
 static void for_each_cell(struct step *step, void (*apply)(struct cell *cell))
 {
     for (uint32_t i = 0; i < step->count; i++)

@@ -25,6 +25,7 @@ struct step_cell {
     enum dependency
         dependency; /* It remains if a command is rolled back, since the reply may depend on the key. */
     bool visible;   /* The running member of the round has named the key. */
+    bool mergeable; /* The value that was read is that of a causal key, a counter or a set. */
 };
 
 struct step {
@@ -69,5 +70,8 @@ size_t step_bytes(const struct step *step);
 
 size_t step_value_bytes(const struct step *step); /* The size that the values would have in the store. */
 void step_free_values(struct step *step);
+
+/* Whether the commands have both read and changed a mergeable key, which no write can do exactly. */
+bool step_builds_on_mergeable(const struct step *step);
 
 #endif

@@ -17,8 +17,8 @@ struct value_header {
     uint16_t same_ttl, only_buried;
 };
 
-/* On the way back, one byte for each cell. A value follows CELL_CHANGED. */
-enum cell_report { CELL_UNUSED, CELL_USED, CELL_CHANGED };
+/* On the way back, one byte for each cell. A value follows CELL_CHANGED and CELL_CHANGED_UNREAD. */
+enum cell_report { CELL_UNUSED, CELL_USED, CELL_CHANGED, CELL_CHANGED_UNREAD };
 
 static bool take_struct(struct bytes *from, void *out, size_t size)
 {
@@ -105,15 +105,20 @@ bool loan_take(struct bytes loan, struct loan_terms *terms, struct step *step, s
     return loan.len == 0 && step->count > 0;
 }
 
+static enum cell_report report_of(const struct step_cell *lent)
+{
+    if (lent->cell.now.changed)
+        return lent->dependency < DEPENDS_ON_VALUE ? CELL_CHANGED_UNREAD : CELL_CHANGED;
+    return lent->dependency == DEPENDS_UNUSED ? CELL_UNUSED : CELL_USED;
+}
+
 bool loan_put_changes(struct buf *body, struct step *step)
 {
     for (uint32_t i = 0; i < step->count && step->cells[i].cell.key.data; i++) {
         struct step_cell *lent = &step->cells[i];
-        uint8_t report = lent->cell.now.changed               ? CELL_CHANGED
-                         : lent->dependency != DEPENDS_UNUSED ? CELL_USED
-                                                              : CELL_UNUSED;
+        uint8_t report = (uint8_t)report_of(lent);
         if (buf_append(body, bytes_of(&report, sizeof report)) != KV_OK ||
-            (report == CELL_CHANGED && !put_value(body, &lent->cell)))
+            (report >= CELL_CHANGED && !put_value(body, &lent->cell)))
             return false;
     }
     return true;
@@ -126,9 +131,11 @@ bool loan_take_changes(struct bytes changes, struct step *step)
         uint8_t report = CELL_UNUSED;
         if (lent->visible && !take_struct(&changes, &report, sizeof report))
             return false;
-        if (report != CELL_UNUSED)
+        if (report == CELL_CHANGED_UNREAD && lent->mergeable)
+            step_cell_depend(lent, DEPENDS_ON_PRESENCE);
+        else if (report != CELL_UNUSED)
             step_cell_depend(lent, DEPENDS_ON_VALUE);
-        if (report == CELL_CHANGED && !take_value(&changes, &lent->cell))
+        if (report >= CELL_CHANGED && !take_value(&changes, &lent->cell))
             return false;
     }
     return true;
