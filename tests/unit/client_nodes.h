@@ -151,6 +151,7 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     }
     r->asked = 3;
     r->acked = 2;
+    r->verdict = q->op == OP_PUT ? n->verdict : 0;
     const struct row *row = find_row(w, q->key, false);
     bool dead = !row || row_is_dead(row, hlc_from_ms(wall_ms(w, n)));
     if (q->op == OP_GET && dead) {

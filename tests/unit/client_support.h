@@ -55,6 +55,7 @@ struct fake_node {
     uint8_t say_acked, say_reachable;
     const char *say_nodes; /* of nodes 1, 2, ...: answered (+), is there (.), is away (-) */
     bool say_applied;      /* ... and a put takes effect all the same */
+    uint8_t verdict;       /* Its verdict on every put. */
     bool no_ring;
     uint64_t store_id; /* In its WELCOME; 0 leaves it out. */
     uint64_t process;  /* Likewise. */

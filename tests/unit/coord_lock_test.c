@@ -341,6 +341,36 @@ static void a_waiter_is_refused_before_its_deadline(void **state)
     assert_int_equal(read_key(A)->status, KV_E_NOT_FOUND);
 }
 
+/* Sends a write and a read of the key's state, and returns the number of prepares that the two need. */
+static uint32_t prepares_beside_a_write(uint32_t key, bool wants_state)
+{
+    uint32_t before = c->prepares;
+    struct msg_request read = verb(UPDATE_READ);
+    read.wants_state = wants_state;
+    ask(key, verb(UPDATE_SET), "first");
+    deliver(c, 0);
+    advance(c, 0);
+    advance(c, 1);
+    ask(key, verb(UPDATE_SET), "second");
+    deliver(c, c->queued - 1);
+    uint32_t request = ask(key, read, "");
+    deliver(c, c->queued - 1);
+    assert_int_equal(reply_to(request)->status, KV_OK);
+    return c->prepares - before;
+}
+
+/* A mergeable write may have been acknowledged since the last prepare. */
+static void a_read_of_a_state_needs_a_prepare_after_its_arrival(void **state)
+{
+    for (uint32_t id = 1; id <= NODES; id++)
+        updates_guard(c->nodes[id].updates, true);
+    assert_int_equal(prepares_beside_a_write(A, false), 1);
+    assert_int_equal(prepares_beside_a_write(B, true), 2);
+    /* The key is now on the one-round path. */
+    assert_int_equal(prepares_beside_a_write(A, false), 0);
+    assert_int_equal(prepares_beside_a_write(A, true), 1);
+}
+
 static void the_holder_passes_a_full_queue(void **state)
 {
     struct stamp holder = lock_primary(A, 1, "1");
@@ -481,6 +511,7 @@ int main(void)
         TEST(a_write_that_waited_long_is_applied_once_without_the_replicas_memory),
         TEST(two_waiting_copies_of_a_write_are_applied_once),
         TEST(a_waiter_is_refused_before_its_deadline),
+        TEST(a_read_of_a_state_needs_a_prepare_after_its_arrival),
         TEST(the_holder_passes_a_full_queue),
         TEST(a_waiter_aborts_an_uncommitted_transaction_after_the_grace_period),
         TEST(retries_extend_the_grace_period),

@@ -22,6 +22,7 @@ static enum put_verdict offer(struct bench *b, uint64_t hlc, struct row stored)
     m.write.offer = true;
     say(b, from, &m);
     uint64_t op = effect(b, EF_STORE_READ)->op;
+    assert_true(effect(b, EF_STORE_READ)->read.with_write);
     written(b, op, KV_OK);
     assert_null(sent(b, MSG_WRITE_ACK));
     step(b, &(struct event){.type = EV_STORE_READ, .read = {.op = op, .row = stored}});

@@ -62,6 +62,20 @@ static void test_no_sync_holds_up_the_requests_of_many_clients(void **state)
     }
 }
 
+static void test_the_read_of_an_offer_leaves_writes_on_the_loop(void **state)
+{
+    for (int with_write = 0; with_write <= 1; with_write++) {
+        for (uint32_t i = 0; i < STORAGE_INLINE_QUIET; i++)
+            (void)written_inline(2);
+        struct effect read = {.type = EF_STORE_READ,
+                              .op = t.count + 1,
+                              .read = {.key = bytes_str("k"), .with_write = with_write}};
+        assert_int_equal(storage_submit(t.storage, &read), KV_OK);
+        wait_for(t.count + 1);
+        assert_int_equal(written_inline(2), with_write);
+    }
+}
+
 /* Calls storage_linger as the shell does, and returns the number of yields. */
 static uint32_t yields_before_writing(uint32_t count)
 {
@@ -379,6 +393,7 @@ int main(void)
         test(test_a_lone_write_is_synced_at_once),
         test(test_many_writes_of_a_turn_are_one_batch),
         test(test_no_sync_holds_up_the_requests_of_many_clients),
+        test(test_the_read_of_an_offer_leaves_writes_on_the_loop),
         test(test_only_concurrent_writes_without_reads_linger),
         test(test_a_batch_has_its_bounds),
         test(test_while_one_batch_syncs_the_next_gathers),
