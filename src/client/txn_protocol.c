@@ -426,7 +426,8 @@ static void after_commit(struct txn *t, const struct txn_moment *moment)
         if (a->lock.state == LOCK_ABORTED)
             lose_lock(t);
         else
-            lose_track(t, "the nodes have finished the transaction, and no longer know how");
+            lose_track(t, "its commit record is gone. Either the nodes have resolved its locks, or a put has "
+                          "replaced the record while a member is older than 0.5.0");
         discard_all(t);
     } else if (t->phase == TXN_COMMIT && !a->unknown) {
         fail_step(t, t->primary);

@@ -183,6 +183,10 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
         return FAILURE_MERGEABLE;
     if (status == KV_E_BUSY && client_is_update(r))
         return "transactions kept the key locked until the timeout; nothing was changed";
+    if (status == KV_E_UNAVAILABLE && r->done.op == CLIENT_GET && r->refusal.status == KV_E_BUSY)
+        return "a transaction kept the key locked until the timeout. The nodes resolve an abandoned lock "
+               "once the "
+               "transaction's first key has a majority of its replicas; a plain read does not wait for locks";
     if (status == KV_E_NOT_PERMITTED && r->done.op != CLIENT_FAULT)
         return not_let_in(c, r);
     if (status != KV_E_INVALID || r->refusal.status != KV_E_INVALID)

@@ -23,6 +23,9 @@ for i in 1 3; do
     soon_exits "a conditional write through n$i works" 0 '^11$' kvcli --via "n$i" add "count$i" 1
     soon_exits "the old node stores its row" 0 '^11$' old --via n3 get --local "count$i"
 done
+exits "-v reports an unordered put" 0 'the write is unordered' kvcli -v put plain 2
+health_warns() { [[ $(kvcli health 2>&1) == *'puts are unordered'*'upgrade n3'* ]]; }
+soon "health names the member that keeps puts unordered" 30 health_warns
 if command -v redis-cli >/dev/null; then
     mset_falls_back() {
         [ "$(redis-cli -p "$(redis_port 1)" mset a 1 b 2)" = OK ] && grep -q 'not_atomic .*reason=upgrade' "$DIR/n1/gate.log"

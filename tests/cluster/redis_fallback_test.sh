@@ -25,12 +25,12 @@ equals "by default, nothing falls back" "OK 2 0" \
     "$(ask "$prefer" 'mset a 1 b 2') $(ask "$prefer" 'del a b') $(fallbacks '')"
 
 for command in "mset $(echo k{1..101}\ 1)" "mget $(echo k{1..101})" "del $(echo k{1..101})"; do
-    matches "with require, ${command%% *} of 101 keys is refused" '^UNSUPPORTED .*100 keys' "$(ask "$require" "$command")"
+    matches "with require, ${command%% *} of 101 keys is refused" '^UNSUPPORTED .*100 keys.*split it' "$(ask "$require" "$command")"
     matches "by default it works, even if strict" '^(OK|1|101)$' "$(ask "$prefer" 'gureum.consistency strict' "$command")"
 done
 equals "each fallback is counted" 3 "$(fallbacks limit)"
 check "the first is logged" grep -q 'event=not_atomic command=mset reason=limit' "$DIR/n1/gate.log"
-matches "with require, a flush in MULTI is refused" '^UNSUPPORTED' "$(ask "$require" multi flushdb 'set a 1' exec)"
+matches "with require, a flush in MULTI is refused" '^UNSUPPORTED .*outside MULTI' "$(ask "$require" multi flushdb 'set a 1' exec)"
 equals "W = 1 works key by key" "OK 1" "$(ask "$prefer" 'gureum.consistency w 1' 'mset a 1 b 2') $(fallbacks quorum)"
 must curl -sf -X PUT -d x "$web/kv/cart?causal=1"
 equals "so does a mergeable key" "2 1" "$(ask "$prefer" 'del a cart') $(fallbacks mergeable)"
@@ -58,6 +58,7 @@ matches "but not on a strict connection" '^(UNAVAILABLE|TIMEOUT) ' \
 equals "with W = 1, DEL needs no majority" "30 0" \
     "$(ask "$prefer" 'gureum.consistency w 1' "del $(echo m{1..30})") $(ask "$off" "exists $(echo m{1..30})")"
 
+soon_exits "a strict get explains a lock that cannot be resolved" 3 'kept the key locked' "$KV_BIN/kvcli" --strict get "$held"
 start_job kvgate --redis $((off + 1)) 2>"$TMP/default.log"
 must within 10 redis-cli -p $((off + 1)) ping
 # shellcheck disable=SC2317 # soon calls it by name.

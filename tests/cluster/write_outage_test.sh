@@ -48,7 +48,7 @@ redis() {
     echo "$line"
 }
 # shellcheck disable=SC2046 # one word per key
-soon_exits "Redis DEL says how many keys it deleted" 0 '^-UNAVAILABLE .* [1-9][0-9]* of 100 were done' redis DEL $(seq -f item/%g 100)
+soon_exits "Redis DEL says how many keys it deleted" 0 '^-UNAVAILABLE .*item/[0-9]+.* [1-9][0-9]* of 100 were done' redis DEL $(seq -f item/%g 100)
 lacks "... without denying it" 'nothing was'
 
 # ---- a write whose outcome is unknown ----

@@ -67,6 +67,8 @@ void cli_print_attempts(const struct cli *cli, const struct kv_result *r)
                 "stamp %s\n",
                 kv_error_word(r->status), r->coordinator, r->us, r->asked, r->acked, r->needed, r->hinted,
                 r->attempts, stamp_text(r->stamp, stamp));
+    if (cli->verbose && r->unordered)
+        fputs("kvcli: the write is unordered, so it is merged with other writes by timestamp\n", stderr);
 }
 
 int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)

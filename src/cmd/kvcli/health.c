@@ -12,6 +12,7 @@ struct report {
     struct survey survey;
     struct buf text;
     struct buf datacenters; /* The lines after the first. */
+    struct buf unordering;  /* The names of the members whose release cannot order writes. */
     json_t *json;
     int exit;
 };
@@ -26,6 +27,30 @@ static void take_status(struct report *r, const struct kv_status *s)
     r->json = json_health(s);
 }
 
+static void on_stats(const struct kv_stats *s, void *arg)
+{
+    struct report *r = arg;
+    if (s->status != KV_OK)
+        return;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (strcmp(s->stats[i].name, "ordering_support") == 0)
+            return;
+    health_list_label(s->node, &r->unordering);
+}
+
+/* The status does not name the members of 0.4.0, and a cluster that is still forming does not order writes either. */
+static void find_unordering(struct report *r, const struct kv_status *s)
+{
+    if (s->status != KV_OK || s->orders_writes || health_is_mixed(s))
+        return;
+    for (uint32_t i = 0; i < s->count; i++) {
+        struct kv_request request = {.timeout_ms = SURVEY_MS + r->survey.travel_ms,
+                                     .via = s->members[i].address};
+        if (s->members[i].in_ring && !health_is_absent(&s->members[i]))
+            (void)kv_stats(cli_kv(r->cli), &request, on_stats, r);
+    }
+}
+
 static void on_first_status(const struct kv_status *s, void *arg)
 {
     struct report *r = arg;
@@ -35,6 +60,7 @@ static void on_first_status(const struct kv_status *s, void *arg)
         r->exit = cli_fail_status(r->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     else
         take_status(r, s);
+    find_unordering(r, s);
 }
 
 /* If this fails, the first report stands. It names the witness as an old node, and so makes no guarantee either. */
@@ -105,6 +131,11 @@ int cmd_health(struct cli *cli)
             printf("%.*s%.*s\n", (int)r.text.len, (const char *)r.text.data, (int)r.datacenters.len,
                    r.datacenters.len ? (const char *)r.datacenters.data : "");
     }
+    if (r.unordering.len && !cli->json)
+        fprintf(stderr,
+                "kvcli: warning: puts are unordered until every member runs 0.5.0 or later; upgrade %.*s\n",
+                (int)r.unordering.len, (const char *)r.unordering.data);
+    buf_deinit(&r.unordering);
     json_decref(r.json);
     buf_deinit(&r.text);
     buf_deinit(&r.datacenters);

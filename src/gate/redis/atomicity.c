@@ -12,11 +12,17 @@ static const struct {
     [FALLBACK_UNAVAILABLE] =
         {"unavailable", "a key lacks a majority of its replicas, or has a lock that cannot be resolved"},
     [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
-    [FALLBACK_LIMIT] = {"limit", "a transaction is limited to 100 keys and 16 MiB, and cannot contain SCRIPT "
-                                 "or a command on all keys"},
+    [FALLBACK_LIMIT] = {"limit", "an atomic operation is limited to 100 keys and 16 MiB; split it"},
     [FALLBACK_MERGEABLE] = {"mergeable", "a key is a causal key, or a counter or set that merges"},
-    [FALLBACK_UPGRADE] = {"upgrade", "a node is older than 0.5.0"},
+    [FALLBACK_UPGRADE] = {"upgrade", "a node is older than 0.5.0; finish the upgrade"},
 };
+
+static const char *reason_text(const struct command *c, enum fallback_reason reason)
+{
+    if (reason == FALLBACK_LIMIT && c->info->run == run_exec && c->conn->multi.scope == MULTI_CLUSTER)
+        return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
+    return REASONS[reason].text;
+}
 
 static void record(const struct command *c, enum fallback_reason reason)
 {
@@ -27,7 +33,7 @@ static void record(const struct command *c, enum fallback_reason reason)
         return;
     log_line(&c->gate->log, reason == FALLBACK_QUORUM ? LOG_INFO : LOG_WARN,
              "event=not_atomic command=%s reason=%s suppressed=%" PRIu64 " text=\"%s\"", c->info->name,
-             REASONS[reason].label, limit->suppressed, REASONS[reason].text);
+             REASONS[reason].label, limit->suppressed, reason_text(c, reason));
     limit->suppressed = 0;
 }
 
@@ -91,9 +97,9 @@ enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason o
     if (obstacle == FALLBACK_NONE)
         return CHOICE_ATOMIC;
     if (mode == ATOMICITY_REQUIRE) {
-        command_error(c,
-                      "UNSUPPORTED %s cannot be atomic, as --atomicity require demands: %s; nothing was done",
-                      c->info->name, REASONS[obstacle].text);
+        command_error(
+            c, "UNSUPPORTED %s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
+            c->info->name, reason_text(c, obstacle));
         return CHOICE_REFUSED;
     }
     record(c, obstacle);

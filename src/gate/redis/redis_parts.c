@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/failure.h"
+#include "collection/database.h"
 #include "gate/redis/crdt.h"
 #include "gate/redis/precheck.h"
 #include "gate/redis/redis.h"
@@ -20,6 +21,7 @@
 #define CELL_READ_BYTES  (2u << 20)   /* Inside a transaction or script, whose commands run on the loop. */
 #define ASSEMBLY_BYTES   (256u << 10) /* Of a reply, in one slice. */
 #define STARTS_PER_TURN  4096u
+#define QUOTED_KEY_BYTES 64u
 #define BULK_FRAME_BYTES 14u /* At most, around a value in a reply. */
 
 #define TOO_MUCH                                                                                            \
@@ -76,11 +78,15 @@ static void fail(struct command *c, const struct parts *p, uint32_t first)
         p->explanation && p->explained_status == status ? p->explanation : kv_error_text(status);
     for (uint32_t i = 0; i < p->count; i++)
         done += is_answer(p->all[i].status);
-    if (p->count > 1 && p->changes)
-        (void)snprintf(text, sizeof text, "%.*s (key %u; %u of %u were done)", failure_cause_len(why), why,
-                       first + 1, done, p->count);
-    else
+    if (p->count > 1 && p->changes) {
+        struct bytes key = database_name_of(c->argv[1 + first * (uint32_t)c->info->step]);
+        (void)snprintf(text, sizeof text, "%.*s (key %u, '%.*s', failed first; %u of %u were done)",
+                       failure_cause_len(why), why, first + 1,
+                       (int)(key.len < QUOTED_KEY_BYTES ? key.len : QUOTED_KEY_BYTES), (const char *)key.data,
+                       done, p->count);
+    } else {
         (void)snprintf(text, sizeof text, "%s", why);
+    }
     command_fail_status(c, status, false, text);
 }
 
