@@ -17,8 +17,8 @@ struct settled {
     uint32_t have, homes; /* so many of them have what was told, or newer, or would not answer under it */
 };
 
-/* Whether the next reader may miss what was answered about the key: `stamp` is its row's. False too where
- * nothing follows: the key was purged, or a member is given up, in whose place others answer. */
+/* Whether the next reader may miss what was answered about the key: `stamp` is its row's. False if that row may have
+ * been collected. */
 bool settled_broken(struct sim *s, struct bytes key, struct stamp stamp, struct settled *out);
 
 #endif

@@ -38,7 +38,9 @@ struct updated {
     const struct act *latest[LISTS]; /* that was answered */
     struct hand hands[LOCKS][CLIENTS];
     uint32_t owner[LOCKS]; /* the client that surely has the lock: it has not begun to remove it. 0: none */
-    bool lost[KEYS];
+    uint32_t wiped[KEYS];  /* The disks that were lost with the key. */
+    bool closed[KEYS];     /* The key's history has been judged, and later answers are ignored. */
+    uint64_t judged;
     char wrong[KEYS][600];
     const struct act *offenders[KEYS][2];
 };
@@ -52,7 +54,7 @@ static const char *name_of(uint32_t key, char text[16])
 static void found(struct updated *u, uint32_t key, const char *what, const struct act *a, const struct act *b)
 {
     char name[16];
-    if (u->wrong[key][0])
+    if (u->wrong[key][0] || u->closed[key])
         return;
     u->offenders[key][0] = a;
     u->offenders[key][1] = b;
@@ -233,7 +235,7 @@ static void judge_pair(struct updated *u, const char *list, const struct act *a,
         found(u, a->key, "an item was read before it was appended", a, b);
 }
 
-static void judge_list(struct updated *u, uint32_t key, uint64_t *judged)
+static void judge_list(struct updated *u, uint32_t key)
 {
     const struct act *longest = NULL;
     for (uint32_t i = 0; i < u->count; i++) {
@@ -257,17 +259,23 @@ static void judge_list(struct updated *u, uint32_t key, uint64_t *judged)
         for (uint32_t k = 0; k < u->count; k++)
             if (u->acts[k]->key == key)
                 judge_pair(u, longest->value, d, u->acts[k]);
-        *judged += d->answered;
+        u->judged += d->answered;
     }
+}
+
+static void close_history(struct updated *u, uint32_t key)
+{
+    if (key < LISTS && !u->closed[key])
+        judge_list(u, key);
+    u->closed[key] = true;
 }
 
 const char *updated_wrong(struct updated *u, uint64_t *judged)
 {
+    for (uint32_t key = 0; key < KEYS; key++)
+        close_history(u, key);
+    *judged += u->judged;
     for (uint32_t key = 0; key < KEYS; key++) {
-        if (u->lost[key])
-            continue;
-        if (key < LISTS)
-            judge_list(u, key, judged);
         if (!u->wrong[key][0])
             continue;
         char name[16];
@@ -319,11 +327,12 @@ uint32_t updated_pending(const struct updated *u)
     return u->pending;
 }
 
-void updated_lost(struct updated *u, struct bytes key)
+void updated_lost(struct updated *u, struct bytes key, bool survivable)
 {
     char name[16];
     for (uint32_t i = 0; i < KEYS; i++)
-        u->lost[i] = u->lost[i] || bytes_eq(key, bytes_str(name_of(i, name)));
+        if (bytes_eq(key, bytes_str(name_of(i, name))) && (!survivable || ++u->wiped[i] > 1))
+            close_history(u, i);
 }
 
 struct updated *updated_create(struct sim *s)

@@ -74,9 +74,6 @@ static void verify_never(struct run *r, const struct table *seen, const char *in
 {
     for (size_t i = 0; i < seen->count; i++) {
         const struct record *at = &seen->records[i];
-        bool judged = workload_whole(r->workload, at->at.key) || bank_is_judged(r->bank, at->at.key);
-        if (!judged || (r->sessions && sessions_is_lost(r->sessions, at->at.key)))
-            continue;
         observe_violation(r->sim, invariant, at->at.key, 0, 0);
         run_violated(r, invariant, "for the key \"%.*s\", %s (t=%lld)", (int)at->at.key.len,
                      (const char *)at->at.key.data, what,

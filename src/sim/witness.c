@@ -10,6 +10,7 @@ void witness_deinit(struct witness *w)
     table_deinit(&w->stamped);
     table_deinit(&w->twins);
     table_deinit(&w->undone);
+    table_deinit(&w->lost);
     dots_deinit(&w->dots);
 }
 
@@ -33,7 +34,8 @@ void witness_written(struct witness *w, struct bytes key, const struct row *row)
         return;
     }
     const struct record *grave = table_find(&w->purged, 0, key);
-    if (grave && stamp_cmp(row->stamp, grave->stamp) < 0 && !table_find(&w->risen, 0, key))
+    if (grave && stamp_cmp(row->stamp, grave->stamp) < 0 && !table_find(&w->risen, 0, key) &&
+        !table_find(&w->lost, 0, key))
         table_find_or_add(&w->risen, 0, key)->stamp = row->stamp;
     look_for_twin(w, key, row);
 }
@@ -55,6 +57,11 @@ void witness_purged(struct witness *w, struct bytes key, struct stamp stamp)
     struct record *grave = table_find_or_add(&w->purged, 0, key);
     if (stamp_cmp(stamp, grave->stamp) > 0)
         grave->stamp = stamp;
+}
+
+void witness_lost(struct witness *w, struct bytes key)
+{
+    (void)table_find_or_add(&w->lost, 0, key);
 }
 
 bool witness_may_be_purged(const struct witness *w, struct bytes key, struct stamp stamp)

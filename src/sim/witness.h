@@ -5,9 +5,7 @@
  *             any more, and none on its way (repair/purge.h)
  *     twin    two rows of one put: however often it is tried, its stamp stays what it was. Updates get a new
  *             one with each round
- *     undone  a merge that hides a put behind an older version, as a lock could
- *
- * Keys of which a disk has lost rows promise none of these: the reader of the record leaves them out. */
+ *     undone  a merge that hides a put behind an older version, as a lock could */
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H
 
@@ -21,6 +19,7 @@ struct witness {
     struct table stamped; /* by value: its first row's stamp */
     struct table twins;   /* by key: the second stamp of a value */
     struct table undone;  /* by key: the stamp of the put */
+    struct table lost;    /* The keys of witness_lost. */
     struct dots dots;
 };
 
@@ -29,6 +28,9 @@ void witness_deinit(struct witness *w);
 void witness_written(struct witness *w, struct bytes key, const struct row *row);
 void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged);
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp);
+
+/* The key has lost more than the guarantees cover, possibly a tombstone. From now on an older row of it may return. */
+void witness_lost(struct witness *w, struct bytes key);
 
 /* Whether a row of this key as old as `stamp` may have been purged. */
 bool witness_may_be_purged(const struct witness *w, struct bytes key, struct stamp stamp);

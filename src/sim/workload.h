@@ -63,9 +63,6 @@ struct bytes workload_key(const struct workload *w, uint32_t number);
 /* A disk has lost a row of this key; `wiped`: with all others. */
 void workload_lost(struct workload *w, struct bytes key, bool wiped);
 
-/* Whether the guarantees cover all that the disks have lost of this key. */
-bool workload_whole(const struct workload *w, struct bytes key);
-
 /* Finds the newest acknowledged write of the key. Returns its write quorum, less the disks that have lost the key. */
 uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas, struct stamp *version);
 

@@ -11,8 +11,9 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
 {
     const struct sim *s = w->sim;
     bool survivable = wiped && !s->tally.counts[TALLY_RESTORED] && sim_ring(s) && sim_ring(s)->homes >= 3;
-    if (!survivable || s->tally.counts[TALLY_STORE_WIPED])
-        updated_lost(w->updated, key);
+    updated_lost(w->updated, key, survivable);
+    if (!survivable && s->config.witness)
+        witness_lost(s->config.witness, key);
     uint32_t number = history_names_find(&w->keys, key);
     if (number == HISTORY_NO_NAME)
         return;
@@ -21,12 +22,6 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
     loss->rows += !wiped;
     if (!loss->void_ns && (!survivable || loss->disks > 1))
         loss->void_ns = s->now_us * 1000;
-}
-
-bool workload_whole(const struct workload *w, struct bytes key)
-{
-    uint32_t number = history_names_find(&w->keys, key);
-    return number != HISTORY_NO_NAME && !w->losses[number].void_ns;
 }
 
 uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas, struct stamp *version)
