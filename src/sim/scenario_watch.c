@@ -13,7 +13,8 @@
 
 struct watcher {
     struct sim_kv *kv;
-    char value[16]; /* Empty while the key does not exist. */
+    uint32_t at[PREFERENCE_MAX]; /* The key's preference list. */
+    char value[16];              /* Empty while the key does not exist. */
     const char *wanted;
     bool ready;
     uint32_t counts[KV_EVENT_RESET + 1];
@@ -47,6 +48,7 @@ static void expect_watched(struct run *r, struct watcher *w, const char *value)
 static void watch(struct run *r, struct watcher *w)
 {
     *w = (struct watcher){.kv = sim_kv_create(sim_of(r))};
+    places_of(r, KEY, w->at);
     sim_kv_follow(w->kv, &(struct client_following){bytes_str(KEY), KV_REPORT_RESET, on_event, w});
     expect_watched(r, w, "");
 }
@@ -57,16 +59,14 @@ static void watch(struct run *r, struct watcher *w)
 static bool lose_failed_write(struct run *r, struct watcher *w)
 {
     const char *value = "";
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
-    fill_disk(r, at[1], true);
-    fill_disk(r, at[2], true);
+    fill_disk(r, w->at[1], true);
+    fill_disk(r, w->at[2], true);
     expect(r, put(r, KEY, "failed", true) != KV_OK, "the put fails");
     expect_watched(r, w, "failed");
-    tear(r, at[0], NULL);
+    tear(r, w->at[0], NULL);
     rest(r, 5000); /* The node notices the damage a few seconds later. */
-    fill_disk(r, at[1], false);
-    fill_disk(r, at[2], false);
+    fill_disk(r, w->at[1], false);
+    fill_disk(r, w->at[2], false);
     rest(r, 30000);
     return get(r, KEY, true, &value) != KV_OK || strcmp(value, "failed") != 0;
 }
@@ -98,25 +98,29 @@ const struct scenario scenario_watched_version_lost = {
     "watched_version_lost", "disk damage destroys the only copy of the version that a watcher knows", 3,
     watched_version_lost};
 
-/* Partitions the clients and the key's two fallbacks from its three replicas, so that only hints hold further writes. */
-static void isolate_fallbacks(struct run *r, const uint32_t at[PREFERENCE_MAX])
+/* Partitions the clients and the key's two fallbacks from its three replicas, so that only hints hold the write. With `value`
+ * NULL, the write is a delete. */
+static void write_to_fallbacks(struct run *r, const struct watcher *w, const char *value)
 {
-    split(r, 1u | 1u << at[3] | 1u << at[4]);
+    split(r, 1u | 1u << w->at[3] | 1u << w->at[4]);
     rest(r, 15000);
-}
-
-/* The clients reach the replicas long before the hints do. With `value` NULL, the write is a delete. */
-static void write_and_heal_slowly(struct run *r, struct watcher *w, const char *value)
-{
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
-    isolate_fallbacks(r, at);
     expect(r, (value ? put(r, KEY, value, false) : del(r, KEY, false)) == KV_OK,
            "a sloppy quorum takes the write");
     rest(r, 1000);
-    struct watcher before = *w;
     expect(r, strcmp(w->value, value ? value : "") == 0, "the watcher reports the write");
-    clients_reach(r, 1u << at[0] | 1u << at[1] | 1u << at[2]);
+}
+
+static void reach_only_replicas(struct run *r, const struct watcher *w)
+{
+    clients_reach(r, 1u << w->at[0] | 1u << w->at[1] | 1u << w->at[2]);
+}
+
+/* The clients reach the replicas long before the hints do. */
+static void write_and_heal_slowly(struct run *r, struct watcher *w, const char *value)
+{
+    write_to_fallbacks(r, w, value);
+    struct watcher before = *w;
+    reach_only_replicas(r, w);
     rest(r, 15000);
     clients_reach(r, UINT32_MAX);
     rest(r, 60000);
@@ -146,23 +150,18 @@ const struct scenario scenario_watched_hints_late = {
 static void watched_holder_dies(struct run *r)
 {
     struct watcher w;
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
     watch(r, &w);
-    isolate_fallbacks(r, at);
-    expect_put(r, KEY, "hinted", false);
-    rest(r, 1000);
-    expect(r, strcmp(w.value, "hinted") == 0, "the watcher reports the write");
-    crash(r, at[3]);
-    crash(r, at[4]);
+    write_to_fallbacks(r, &w, "hinted");
+    crash(r, w.at[3]);
+    crash(r, w.at[4]);
     heal(r);
     uint64_t healed_us = sim_now_us(sim_of(r));
     expect_watched(r, &w, "");
     expect_elapsed(r, "the wait for the unreachable nodes", healed_us, 30000, 40000);
     expect(r, w.counts[KV_EVENT_RESET] == 1,
            "the watcher stops waiting for the nodes, and announces the loss");
-    start(r, at[3]);
-    start(r, at[4]);
+    start(r, w.at[3]);
+    start(r, w.at[4]);
     expect_watched(r, &w, "hinted");
     sim_kv_destroy(w.kv);
 }
@@ -173,15 +172,13 @@ const struct scenario scenario_watched_holder_dies = {
 static void watched_node_hangs(struct run *r)
 {
     struct watcher w;
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
     watch(r, &w);
-    hold(r, at[0]);
+    hold(r, w.at[0]);
     expect(r, put_for(r, KEY, "brief", 500) == KV_OK, "a key with a TTL of 0.5 s is written");
     rest(r, 10000);
     expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_EXPIRED] == 1,
            "the put and the expiry of the key are each reported once");
-    resume(r, at[0]);
+    resume(r, w.at[0]);
     rest(r, 10000);
     expect(r, w.counts[KV_EVENT_PUT] == 1 && w.counts[KV_EVENT_RESET] == 0, "nothing is reported again");
     sim_kv_destroy(w.kv);
@@ -213,24 +210,36 @@ const struct scenario scenario_watched_delete_lost = {
     "watched_delete_lost", "a failed delete that a watcher knows is lost with its only replica", 4,
     watched_delete_lost};
 
-/* The watcher cannot confirm the key by a read, and then the watched replica reports the key after all. */
+static void note_request(const struct message *m, void *seen)
+{
+    (void)m;
+    *(bool *)seen = true;
+}
+
+static bool is_set(struct sim *s, void *flag)
+{
+    (void)s;
+    return *(const bool *)flag;
+}
+
+/* The watcher cannot confirm the key by a read, and then the watched replica reports the key after all. The watcher must be
+ * ready as soon as its next search is due. A looser bound would let any attempt to reconnect make up for a missed wake-up. */
 static void watched_doubt_ends(struct run *r)
 {
     struct watcher w;
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
     watch(r, &w);
-    isolate_fallbacks(r, at);
-    expect_put(r, KEY, "hinted", false);
-    rest(r, 1000);
-    clients_reach(r, 1u << at[0] | 1u << at[1] | 1u << at[2]);
+    write_to_fallbacks(r, &w, "hinted");
+    reach_only_replicas(r, &w);
     rest(r, sim_between(sim_of(r), 15000, 20000));
     expect(r, !w.ready, "the watcher doubts the key");
+    bool searches = false;
+    sim_kv_tap(w.kv, note_request, &searches);
+    expect(r, sim_run_until(sim_of(r), is_set, &searches, SETTLED_US), "the watcher searches again");
+    uint64_t searched_us = sim_now_us(sim_of(r));
+    rest(r, 500);
     expect_put(r, KEY, "newer", true);
-    clients_reach(r, UINT32_MAX);
-    uint64_t written_us = sim_now_us(sim_of(r));
     expect_watched(r, &w, "newer");
-    expect_elapsed(r, "the end of the doubt", written_us, 0, FOLLOW_LOST_US / 1000 + 10);
+    expect_elapsed(r, "the end of the doubt", searched_us, 0, FOLLOW_LOST_US / 1000 + 20);
     sim_kv_destroy(w.kv);
 }
 const struct scenario scenario_watched_doubt_ends = {
@@ -240,8 +249,6 @@ const struct scenario scenario_watched_doubt_ends = {
 static void bound_watch(struct run *r)
 {
     struct watcher w;
-    uint32_t at[PREFERENCE_MAX];
-    places_of(r, KEY, at);
     watch(r, &w);
     rest(r, sim_between(sim_of(r), 3000, 5000));
     expect(r, put_for(r, KEY, "brief", 2000) == KV_OK, "a key with a TTL of 2 s is written");
@@ -251,7 +258,7 @@ static void bound_watch(struct run *r)
     expect_watched(r, &w, "");
     expect_elapsed(r, "the report of the expiry", began_us, 1990, 3000);
     began_us = sim_now_us(sim_of(r));
-    hold(r, at[0]);
+    hold(r, w.at[0]);
     expect_put(r, KEY, "moved", true);
     expect_watched(r, &w, "moved");
     expect_elapsed(r, "the move to another replica", began_us, 0, 3000);
