@@ -59,6 +59,7 @@
     X(update_unrecalled, "a conditional write that comes again is made again")                            \
     X(update_not_copied, "a conditional write reaches neither temporary replicas nor hints")              \
     X(health_trusts_all, "health counts every node that is up as a complete replica")                     \
+    X(health_ignores_lost_hints, "health counts the survivors of a failure before their audit")           \
     X(no_promise, "a replica accepts conditional writes below what it has promised")                      \
     X(streak_overtaken, "a node goes on with one round though another has come between")                  \
     X(promise_forgotten, "a replica forgets its promises when it is restarted")                           \

@@ -225,6 +225,28 @@ static uint32_t take_census(const struct node *n, enum writes which, struct cens
     return seen;
 }
 
+static void limit_copies(uint32_t copies[REPLICAS_MAX + 1], uint32_t most)
+{
+    for (uint32_t k = most + 1; k <= REPLICAS_MAX; k++) {
+        copies[most] += copies[k];
+        copies[k] = 0;
+    }
+}
+
+/* The members that are down may have been part of a write's quorum, and have had the hints for the other replicas. Counts
+ * that promise no more than the rest of that quorum are left alone, because they show the extent of the failure. */
+static void allow_for_losses(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
+{
+    uint32_t lost = audit_unaudited_losses(n), quorum = majority_of(n->ring->homes);
+    uint32_t certain = lost < quorum ? quorum - lost : 1;
+    MUTANT(health_ignores_lost_hints, return);
+    for (uint32_t k = 0; k <= certain; k++)
+        if (copies[k])
+            return;
+    if (lost)
+        limit_copies(copies, certain);
+}
+
 void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
 {
     struct census census;
@@ -242,10 +264,9 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
         copies[k] = 0;
     }
     /* With a larger factor, several replicas may lack such a row: only a write quorum is sure to have it. */
-    for (uint32_t k = majority_of(homes) + 1; homes > 3 && k <= homes && (seen & PROBLEM_VERIFYING); k++) {
-        copies[majority_of(homes)] += copies[k];
-        copies[k] = 0;
-    }
+    if (homes > 3 && (seen & PROBLEM_VERIFYING))
+        limit_copies(copies, majority_of(homes));
+    allow_for_losses(n, copies);
 }
 
 /* ---- data centres ---- */

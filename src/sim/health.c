@@ -121,17 +121,12 @@ static void judge_write(struct health_judge *j, const struct record *write, cons
         uint32_t disks = 0;
         for (uint32_t i = 1; i <= s->config.nodes; i++)
             disks += holds[i] && (!r->down[i] || has_just_returned(j, i));
-        /* While health fails, the audit is still to come, and a node that died may have taken a hint with it. */
-        uint32_t excused = r->wiped + (r->least < r->replicas);
-        /* A data centre fails as a whole, with the replicas and the hints that it has. */
-        for (uint32_t i = 1; s->config.site_delay_us && i <= s->config.nodes; i++)
-            excused += r->down[i] && r->least < r->replicas;
         /* Temporary replicas are filled from the living homes, so health covers only what one of those holds. The five
          * seconds of any other write begin when a home receives it. */
         bool covered = is_on_a_living_home(s, r, write->at.key, holds);
         if (!covered)
             health_judge_lost(j, write->at.key);
-        if (!covered || disks + excused >= r->least || is_exempt(j, write))
+        if (!covered || disks + r->wiped >= r->least || is_exempt(j, write))
             continue;
         (void)snprintf(
             j->verdict, sizeof j->verdict,

@@ -88,3 +88,45 @@ static void hint_dies_with_node(struct run *r)
 const struct scenario scenario_hint_dies_with_node = {
     "hint_dies_with_node", "a node dies with the only hint for a replica, and the audit repairs that replica",
     7, hint_dies_with_node};
+
+/* The coordinator is one of the two replicas that have the write, and dies before it has placed a hint. */
+static void quorum_member_dies(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    rest(r, 3 * (uint64_t)GRACE_MS);
+    struct stamp stamp = acknowledged(r, sim_put(s, sim_client(s), at[0], "key", "value", NULL));
+    expect_rows(r, "key", 3, 1000);
+    rest(r, GRACE_MS);
+    damage(r, at[2], "key"); /* To the other nodes, this looks like a write that never arrived. */
+    crash(r, at[0]);
+    expect_dead(r, at[0], GRACE_MS);
+    for (uint32_t ms = 0; ms < GRACE_MS; ms += 50) {
+        for (uint32_t i = 1; i < 5; i++)
+            expect(r, holds(r, at[2], stamp) || sim_look_least_copies(sim_node(s, at[i])) == 1,
+                   "health counts one replica while only one has the write");
+        rest(r, 50);
+    }
+    expect(r, sim_look_least_copies(sim_node(s, at[1])) == 2, "health counts two replicas after the audit");
+}
+const struct scenario scenario_quorum_member_dies = {
+    "quorum_member_dies", "one of the two replicas with a write dies, and health waits for the audit", 5,
+    quorum_member_dies};
+
+static void only_temporary_replicas(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    for (uint32_t i = 0; i < 3; i++) {
+        expect_healthy(r, at[3]);
+        crash(r, at[i]);
+        expect_dead(r, at[i], 30000);
+    }
+    rest(r, 30000);
+    expect(r, sim_look_least_copies(sim_node(sim_of(r), at[3])) == 2,
+           "three temporary replicas count as two");
+}
+const struct scenario scenario_only_temporary_replicas = {
+    "only_temporary_replicas", "a partition whose replicas are all down is never fully replicated", 7,
+    only_temporary_replicas};

@@ -72,6 +72,7 @@
     X(update_reaches_stand_in)       \
     X(full_disk_is_reported)         \
     X(hint_dies_with_node)           \
+    X(only_temporary_replicas)       \
     X(update_comes_again)            \
     X(slow_replica_is_read)          \
     X(far_conditional_writes)        \
@@ -112,6 +113,8 @@
     X(session_changes_sides)         \
     X(factor_falls_and_rises)        \
     X(repair_meets_promise)          \
+    X(quorum_member_dies)            \
+    X(bound_datacenters)             \
     X(bound_node_down)               \
     X(bound_anti_entropy)            \
     X(bound_tombstones)              \

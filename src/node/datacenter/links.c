@@ -265,16 +265,6 @@ static void defer_to_backlog(struct node *n)
     entropy_defer_remote(n->entropy, l->backlog_us && n->now.mono_us < l->backlog_us + BACKLOG_WAIT_US);
 }
 
-static bool anybody_verifies(const struct node *n)
-{
-    for (uint32_t i = 0; i < n->peers.count; i++) {
-        const struct peer *p = &n->peers.items[i];
-        if (p->reachable && (p->health.said.problems & PROBLEM_VERIFYING))
-            return true;
-    }
-    return n->health.audit.state != AUDIT_IDLE;
-}
-
 /* Any member may be the one that compares a partition across the link, so all are asked to audit. */
 static void repair_losses(struct node *n)
 {
@@ -284,7 +274,7 @@ static void repair_losses(struct node *n)
         n->health.audit.missed_writes++;
         audit_request(n);
     }
-    if (!anybody_verifies(n) && n->now.mono_us > AUDIT_HEARD_US)
+    if (!audit_anywhere(n) && n->now.mono_us > AUDIT_HEARD_US)
         relay_repaired(n->links.relay, n->now.mono_us - AUDIT_HEARD_US);
 }
 

@@ -49,7 +49,7 @@ void audit_peer_set(struct node *n, uint32_t member, bool reachable)
     if (!p || !m)
         return;
     if (!reachable) {
-        /* The audit follows when the member is back, has temporary replicas, or has been removed from the ring. */
+        /* The audit follows when the member is declared dead, is back, has temporary replicas, or has been removed. */
         p->health.was_lost = n->health.audit.after_change = true;
         let_rows_age(n);
         return;
@@ -102,10 +102,72 @@ static void look_at_progress(struct node *n)
         n->health.audit.state = AUDIT_IDLE;
 }
 
+bool audit_anywhere(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        if (p->reachable && (p->health.said.problems & PROBLEM_VERIFYING))
+            return true;
+    }
+    return n->health.audit.state != AUDIT_IDLE;
+}
+
+/* Evicted members do not count, because their successors have streamed from the remaining replicas. */
+static uint32_t count_down(const struct node *n, uint64_t *hash)
+{
+    uint32_t count = 0;
+    *hash = 0;
+    for (uint32_t i = 0; n->entropy_round_us && i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        const struct member *m = p->dead_since_us ? ring_value_find(&n->ring->value, p->id) : NULL;
+        struct member_view view;
+        if (!m || ring_value_aside(m) || roster_lookup(&n->members, p->id, &view) != KV_OK ||
+            view.state < MEMBER_DEAD)
+            continue;
+        *hash = hash64_mix(*hash ^ p->id);
+        count++;
+    }
+    return count;
+}
+
+/* By `not_before_us`, the other members have noticed the loss too, and have reported that they are auditing. */
+static bool is_over_everywhere(const struct node *n)
+{
+    return n->now.mono_us >= n->health.audit.not_before_us && !audit_anywhere(n);
+}
+
+uint32_t audit_unaudited_losses(const struct node *n)
+{
+    uint64_t hash;
+    uint32_t down = count_down(n, &hash);
+    if (hash != n->health.audit.down_hash)
+        return down;
+    return is_over_everywhere(n) ? 0 : n->health.audit.unaudited;
+}
+
+/* A return matters too: the member may bring a write whose other replicas are still down. */
+static void look_at_losses(struct node *n)
+{
+    struct audit *a = &n->health.audit;
+    uint64_t hash;
+    uint32_t down = count_down(n, &hash);
+    if (hash != a->down_hash) {
+        a->down_hash = hash;
+        a->unaudited = down;
+        if (down)
+            audit_request(n);
+    } else if (a->unaudited && is_over_everywhere(n)) {
+        a->unaudited = 0;
+    }
+}
+
 void audit_tick(struct node *n)
 {
     struct audit *a = &n->health.audit;
-    if (!n->entropy || n->stopping || n->now.mono_us < a->look_us)
+    if (!n->entropy || n->stopping)
+        return;
+    look_at_losses(n);
+    if (n->now.mono_us < a->look_us)
         return;
     /* Everybody audits when a dead member returns, so only writes that living members have missed are announced. */
     if (coord_take_missed(n->coord, is_alive, n)) {

@@ -20,6 +20,8 @@ struct audit {
     uint64_t look_us;
     uint32_t missed_writes; /* How often this node has asked all members to audit. */
     bool after_change;      /* An audit is needed when the ring is next stable. */
+    uint64_t down_hash;     /* Identifies the members that were down at the last tick. */
+    uint32_t unaudited;     /* Their number, until all members have audited without them; then 0. */
 };
 
 void audit_request(struct node *n);  /* Rows written up to this moment are in doubt. */
@@ -28,5 +30,9 @@ int audit_ring_set(struct node *n);
 void audit_peer_set(struct node *n, uint32_t member, bool reachable);
 void audit_tick(struct node *n);
 uint64_t audit_deadline_us(const struct node *n);
+
+/* The number of members that are down, and whose acknowledged writes the other replicas may not have exchanged yet. */
+uint32_t audit_unaudited_losses(const struct node *n);
+bool audit_anywhere(const struct node *n); /* Whether this node or a reachable member is auditing. */
 
 #endif

@@ -1,0 +1,123 @@
+/* The time bounds that the manual states for data centres. See scenario_bounds.c. */
+#include <stdio.h>
+
+#include "node/internal.h"
+#include "sim/run_internal.h"
+#include "sim/scenario_table.h"
+
+/* The founders are the three replicas of the default data centre, and one more node is the replica of "us". */
+#define FOUNDERS   3u
+#define REMOTE     (FOUNDERS + 1)
+#define ONE_WAY_MS UINT64_C(60)
+#define LOCAL_MS   UINT64_C(3) /* This covers the disks and the messages within a data centre. */
+
+static void add_site(struct run *r)
+{
+    struct sim_setup *setup = sim_setup(r->sim, REMOTE);
+    struct ring_change change = {.kind = RING_REPLICATION};
+    (void)snprintf(setup->datacenter, sizeof setup->datacenter, "us");
+    r->sim->config.site_delay_us = ONE_WAY_MS * 1000;
+    sites_spread_out(r->sim);
+    expect(r, join(r) == REMOTE, "the first spare node joins");
+    expect_members(r, REMOTE, 60000);
+    expect(r,
+           replication_set(&change.replication, "us", 1) &&
+               operator_ask_for(faults_operator(r->faults), &change),
+           "the operator gives the new data centre a replica");
+    expect_phase(r, RING_PENDING, 30000);
+    run_verify_ring(r);
+    rest(r, sim_between(r->sim, 15000, 25000));
+}
+
+static void on_put(const struct kv_result *result, void *run)
+{
+    expect(run, result->status == KV_OK, "a local put is acknowledged");
+}
+
+static bool is_idle(struct sim *s, void *kv)
+{
+    (void)s;
+    return sim_kv_pending(kv) == 0;
+}
+
+static void put_locally(struct run *r, struct sim_kv *kv, const char *key)
+{
+    static const struct kv_request LOCAL = {.flags = KV_LOCAL_QUORUM, .via = "n1"};
+    struct client_order order = {.op = CLIENT_PUT,
+                                 .key = bytes_str(key),
+                                 .value = bytes_str(key),
+                                 .request = &LOCAL,
+                                 .callback.result = on_put,
+                                 .arg = r};
+    expect(r, sim_kv_submit(kv, &order) == KV_OK && sim_run_until(r->sim, is_idle, kv, DRAIN_LIMIT_US),
+           "a local put ends");
+}
+
+static bool has_arrived(struct sim *s, void *key)
+{
+    return sim_store_row(sim_store(s, REMOTE), *(const struct bytes *)key) != NULL;
+}
+
+static void expect_arrival(struct run *r, const char *key, uint64_t since_us, uint64_t most_ms)
+{
+    struct bytes name = bytes_str(key);
+    (void)sim_run_until(r->sim, has_arrived, &name, SETTLE_LIMIT_US);
+    expect_elapsed(r, key, since_us, 0, most_ms);
+}
+
+/* The report comes from a node that has queued nothing itself. */
+static uint64_t lag_ms(struct run *r)
+{
+    const struct node *n = sim_node(r->sim, 2);
+    return links_lag_ms(n, ring_value_find_datacenter(&n->ring->value, "us"));
+}
+
+static uint64_t queued(struct run *r)
+{
+    const struct node *n = sim_node(r->sim, 1);
+    return relay_link(n->links.relay, ring_value_find_datacenter(&n->ring->value, "us")).queued;
+}
+
+static void outlast_the_queue(struct run *r, struct sim_kv *kv)
+{
+    split(r, 1U << REMOTE);
+    put_locally(r, kv, "dropped-write");
+    rest(r, 5000);
+    expect(r, lag_ms(r) >= 5000 && lag_ms(r) <= 6000 + LOCAL_MS,
+           "the lag is the age of the write, to a second");
+    rest(r, 39000);
+    expect(r, queued(r) == 1, "the write is queued after 44 s");
+    rest(r, 3000);
+    expect(r, queued(r) == 0 && lag_ms(r) >= 47000, "after 47 s, only the lag recalls the write");
+    put_locally(r, kv, "queued-write");
+    heal(r);
+    uint64_t healed_us = sim_now_us(r->sim);
+    expect_arrival(r, "queued-write", healed_us, 5000);
+    expect_arrival(r, "dropped-write", healed_us, 15000);
+    rest(r, 15000);
+    expect(r, lag_ms(r) == 0, "the lag has ended");
+}
+
+static void bound_datacenters(struct run *r)
+{
+    add_site(r);
+    if (run_failed(r))
+        return;
+    struct sim_kv *kv = sim_kv_create(r->sim);
+    sim_kv_set_datacenter(kv, DATACENTER_DEFAULT);
+    put_locally(r, kv, "relayed-write");
+    expect_arrival(r, "relayed-write", sim_now_us(r->sim), ONE_WAY_MS + 10 + LOCAL_MS);
+    rest(r, 1000);
+    outlast_the_queue(r, kv);
+    put_locally(r, kv, "write-before-stop");
+    uint64_t stopped_us = sim_now_us(r->sim);
+    stop(r, 1);
+    expect(r, sim_store_row(sim_store(r->sim, REMOTE), bytes_str("write-before-stop")) != NULL,
+           "a node delivers its queue before it stops");
+    expect_elapsed(r, "the graceful stop", stopped_us, 0, 5000);
+    sim_kv_destroy(kv);
+}
+const struct scenario scenario_bound_datacenters = {
+    "bound_datacenters",
+    "a local write crosses a link after 10 ms, or within seconds of the end of an outage", FOUNDERS,
+    bound_datacenters};
