@@ -141,4 +141,9 @@ bool client_follow_got(struct client *c, const struct client_done *done); /* fal
 void client_follow_orphan(struct client *c, struct kv_follower *f);
 void client_follow_bury(struct client *c);
 
+/* Returns the member at a position of the search for a lost version, or 0 if that position is skipped.
+ * The positions are the ring's members, the preference list `listed` from its end, and the ring's members again. */
+uint32_t client_search_position(const struct ring *ring, const uint32_t *listed, uint32_t count,
+                                uint32_t position);
+
 #endif

@@ -20,7 +20,7 @@ enum doubt_step {
 struct search {
     bool older;           /* The read returned an older value, as opposed to none. */
     bool incomplete;      /* A node did not answer. */
-    uint32_t asked;       /* The positions of search_position that are done. */
+    uint32_t asked;       /* The positions of client_search_position that are done. */
     uint64_t epoch;       /* The epoch of the ring that `asked` refers to. */
     uint64_t due_us;      /* When the search starts, while the doubt is in `suspects` or `held`. */
     uint64_t patience_us; /* Until then, an incomplete search is repeated; 0 before the first search. */
@@ -156,9 +156,7 @@ static bool may_hold_rows(const struct ring *ring, const struct member *m, bool 
     return !m->dead && (joins_or_leaves || (may_keep_hints && !after_list));
 }
 
-/* Returns the member at a position of the search, or 0 if that position is skipped. The positions are the ring's members,
- * the preference list `listed` from its end, and the ring's members again. */
-static uint32_t search_position(const struct ring *ring, const uint32_t *listed, uint32_t count,
+uint32_t client_search_position(const struct ring *ring, const uint32_t *listed, uint32_t count,
                                 uint32_t position)
 {
     const struct ring_value *v = &ring->value;
@@ -187,7 +185,7 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
     uint32_t members[PREFERENCE_MAX];
     uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(d->key))), members);
     for (; s->asked < 2 * ring->value.member_count + count; s->asked++) {
-        uint32_t member = search_position(ring, members, count, s->asked);
+        uint32_t member = client_search_position(ring, members, count, s->asked);
         if (!member)
             continue;
         const struct client_node *p = map_get(&c->members, member);

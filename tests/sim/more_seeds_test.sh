@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Simulated clusters from their seeds: 100 of five nodes, some of them twice and alike; the seeds that once found a bug;
+# Simulated clusters from their seeds: 100 of five nodes, some of them twice and alike;
 # and the same trace from debug, release and sanitizer builds.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -19,15 +19,7 @@ same_in() {
     diff <(lines_of "$KV_BIN") <(lines_of "$BUILD/$mode")
 }
 
-# Seeds in which a client was still connecting on a slow network, and one in which all replicas of a key were down.
-found_in_short_runs() {
-    "$KVSIM" --seed 937262321 --nodes 0 --quiet && "$KVSIM" --seed 926120297 --nodes 0 --quiet &&
-        "$KVSIM" --seed 1009 --nodes 0 --faults none --topology directory --quiet &&
-        "$KVSIM" --seed 1044 --nodes 0 --faults none --topology central --quiet
-}
-
-echo 1..10
-case_of "seeds of slow connections and of health reports" found_in_short_runs
+echo 1..9
 case_of "100 seeds, every class of faults" "$KVSIM" --seeds 100 --quiet
 case_of "30 seeds give the same run twice" "$KVSIM" --seed 201 --seeds 30 --twice --quiet
 case_of "20 seeds of nine nodes" "$KVSIM" --seed 1000 --seeds 20 --nodes 9 --quiet

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "kv_update.h"
+
 #define HUB 3u
 
 static void hub_init(struct world *w, enum topology topology, uint32_t count, uint32_t seeds)
@@ -165,6 +167,55 @@ static void who_is_asked_by_name_says_where_the_hub_is(void **state)
     world_deinit(&w);
 }
 
+static void a_joining_node_does_not_hide_the_hub(void **state)
+{
+    struct world w;
+    struct outcome o;
+    hub_init(&w, TOPOLOGY_DIRECTORY, 5, 0);
+    world_warm_all(&w);
+    w.nodes[5].joins = true;
+    world_break(&w, 5);
+    world_run(&w, SECOND);
+    world_get(&w, "key", &(struct kv_request){.via = "n5"}, &o);
+    world_finish(&w, &o);
+    assert_int_equal(w.nodes[5].connections, 2);
+    assert_ptr_equal(w.client->hub, client_node_named(w.client, "n3"));
+    world_deinit(&w);
+}
+
+/* The request moves from node to node while they are being dialled, and must not run out of nodes. */
+static void write_first_to_slow_hub(enum topology topology, enum node_mode others)
+{
+    static const struct kv_update ADD = {.what = KV_ADD, .number = 1};
+    static const struct kv_request PATIENT = {.timeout_ms = 10000};
+    for (uint32_t hub = 1; hub <= 3; hub++) {
+        struct world w;
+        struct outcome o = {0};
+        hub_init(&w, topology, 3, 0);
+        w.hub = hub;
+        w.recalls = true;
+        w.nodes[hub].delay_us = 750 * MS;
+        for (uint32_t node = 1; node <= 3; node++)
+            world_mode(&w, node, node == hub ? NODE_UP : others);
+        struct client_order order = {.op = CLIENT_UPDATE,
+                                     .key = bytes_str("key"),
+                                     .update = &ADD,
+                                     .request = &PATIENT,
+                                     .callback.result = on_outcome,
+                                     .arg = &o};
+        assert_int_equal(world_order(&w, &order), KV_OK);
+        world_finish(&w, &o);
+        assert_int_equal(o.status, KV_OK);
+        world_deinit(&w);
+    }
+}
+
+static void a_first_conditional_write_waits_for_slow_connections(void **state)
+{
+    write_first_to_slow_hub(TOPOLOGY_CENTRAL, NODE_UP);
+    write_first_to_slow_hub(TOPOLOGY_DIRECTORY, NODE_AWAY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +227,8 @@ int main(void)
         cmocka_unit_test(with_its_list_a_client_goes_on_without_it),
         cmocka_unit_test(without_a_list_it_is_shut_out),
         cmocka_unit_test(who_is_asked_by_name_says_where_the_hub_is),
+        cmocka_unit_test(a_joining_node_does_not_hide_the_hub),
+        cmocka_unit_test(a_first_conditional_write_waits_for_slow_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

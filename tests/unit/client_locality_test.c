@@ -493,6 +493,21 @@ static void bad_settings_are_refused(void **state)
     end(&w);
 }
 
+static void a_remote_node_at_a_local_address_gets_no_request(void **state)
+{
+    struct world w;
+    begin_warm(&w, &EU);
+    world_run(&w, CLIENT_IDLE_US); /* An idle handle dials again only for a request. */
+    for (uint32_t node = 1; node <= 3; node++) {
+        w.nodes[node].answers_as = node + 3;
+        world_break(&w, node);
+    }
+    world_run(&w, 10 * SECOND);
+    assert_int_not_equal(put(&w, NULL).status, KV_OK);
+    assert_int_equal(w.seen_count, 0);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -519,6 +534,7 @@ int main(void)
         cmocka_unit_test(waiting_conditional_writes_do_not_hold_up_local_requests),
         cmocka_unit_test(a_session_is_local_but_its_majorities_are_global),
         cmocka_unit_test(bad_settings_are_refused),
+        cmocka_unit_test(a_remote_node_at_a_local_address_gets_no_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -238,6 +238,12 @@ static void answer_other(struct world *w, uint32_t node, const struct message *q
                                           .hub_name = w->hub ? name_of(w->hub) : "",
                                           .hub_addr = w->hub ? w->ring.members[w->hub - 1].addr
                                                              : (struct addr){.port = 0}};
+        if (n->joins)
+            m->welcome.member_id = m->welcome.hub = 0;
+        if (n->answers_as) {
+            m->welcome.member_id = n->answers_as;
+            m->welcome.name = name_of(n->answers_as);
+        }
         break;
     case MSG_RING_GET:
         answer(w, node, MSG_RING, q->id)->ring.value = n->no_ring ? NULL : blob_ref(w->ring_blob);

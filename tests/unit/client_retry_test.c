@@ -397,6 +397,46 @@ static void closing_ends_everything(void **state)
     world_deinit(&w);
 }
 
+static void a_failed_second_opinion_keeps_an_unproven_absence(void **state)
+{
+    struct world w;
+    struct outcome o;
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    world_say(&w, KV_E_UNAVAILABLE, 0);
+    w.nodes[homes[0]].say = w.nodes[homes[1]].say = KV_E_NOT_FOUND;
+    world_get(&w, "key", NULL, &o);
+    world_finish(&w, &o);
+    assert_int_equal(o.status, KV_E_NOT_FOUND);
+    assert_false(o.proven);
+    world_deinit(&w);
+}
+
+/* Otherwise a distant first replica would count as down, and a conditional write would go to a rival coordinator. */
+static void a_node_that_is_dialled_may_be_as_far_as_its_peers(void **state)
+{
+    struct world w;
+    world_init(&w, 3, 0, NULL);
+    w.distance_us = 100 * MS;
+    world_mode(&w, 3, NODE_HOLE);
+    for (uint32_t i = 0; i < 3; i++)
+        client_node_want(w.client, w.now_us, w.client->nodes[i]);
+    world_get(&w, "key", NULL, NULL);
+    world_run(&w, 500 * MS);
+    const struct client_node *far = w.client->nodes[2];
+    assert_int_equal(far->state, NODE_DIALLING);
+    assert_true(client_node_down_us(far) >= far->dialled_us + 6 * w.distance_us);
+    world_mode(&w, 2, NODE_HOLE);
+    world_break(&w, 2);
+    const struct client_node *later = w.client->nodes[1];
+    for (uint32_t ms = 0; ms < 2000 && later->state != NODE_DIALLING; ms++)
+        world_run(&w, MS);
+    assert_int_equal(later->state, NODE_DIALLING);
+    assert_true(later->round_trip_us >= 2 * w.distance_us);
+    world_drain(&w);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -417,6 +457,8 @@ int main(void)
         cmocka_unit_test(limits),
         cmocka_unit_test(puts_wait_for_room_on_the_connection),
         cmocka_unit_test(closing_ends_everything),
+        cmocka_unit_test(a_failed_second_opinion_keeps_an_unproven_absence),
+        cmocka_unit_test(a_node_that_is_dialled_may_be_as_far_as_its_peers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

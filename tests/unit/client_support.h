@@ -57,11 +57,13 @@ struct fake_node {
     bool say_applied;      /* ... and a put takes effect all the same */
     uint8_t verdict;       /* Its verdict on every put. */
     bool no_ring;
-    uint64_t store_id; /* In its WELCOME; 0 leaves it out. */
-    uint64_t process;  /* Likewise. */
-    bool overtaken;    /* its answers are those to questions under the ring before */
-    int say_row;       /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
-    bool forgetful;    /* has lost all rows */
+    bool joins;          /* Its WELCOME names neither a member nor a hub. */
+    uint32_t answers_as; /* The node that has taken over its address, or 0. */
+    uint64_t store_id;   /* In its WELCOME; 0 leaves it out. */
+    uint64_t process;    /* Likewise. */
+    bool overtaken;      /* its answers are those to questions under the ring before */
+    int say_row;         /* the status of its answers to WRITE and READ; ANSWER_NOTHING: none */
+    bool forgetful;      /* has lost all rows */
     const char *cluster;
     uint32_t value_max_bytes;
     uint32_t connections; /* made so far */

@@ -2,6 +2,8 @@
 #include "unit/coord_support.h"
 #include "unit/sites.h"
 
+#include "coord/scope.h"
+
 #define LOCAL REQ_LOCAL_QUORUM
 
 static const struct sites BOTH = {.epoch = 2, .eu = 4, .us = 4, .factors = "eu=3,us=3"};
@@ -150,6 +152,49 @@ static void a_put_in_flight_follows_a_new_ring(void **state)
     world_destroy(w);
 }
 
+static void half_of_the_replicas_cover_no_scan_during_a_change(void **state)
+{
+    struct ring *ring = sites_ring(
+        (struct sites){.epoch = 2, .eu = 3, .us = 3, .factors = "eu=3,us=2", .phase = RING_PENDING});
+    uint32_t replicas[REPLICAS_MAX];
+    bool answered[6] = {0};
+    assert_int_equal(ring_homes(ring, 0, replicas), 4);
+    answered[replicas[0] - 1] = answered[replicas[1] - 1] = true;
+    assert_false(scope_covered(ring, SCOPE_GLOBAL, answered, 0, 0));
+    answered[replicas[2] - 1] = true;
+    assert_true(scope_covered(ring, SCOPE_GLOBAL, answered, 0, 0));
+    ring_destroy(ring);
+}
+
+/* The successor would drop the only copy if the change were undone. */
+static void a_put_is_global_if_all_local_replicas_are_given_up(void **state)
+{
+    struct world *w = world_on(2, (struct sites){.epoch = 2, .eu = 4, .us = 4, .factors = "eu=1,us=3"});
+    uint32_t replica = nth(w, EU, 0);
+    assert_int_not_equal(replica, 2);
+    struct ring_value v;
+    struct ring *ring;
+    assert_int_equal(ring_value_copy(&w->ring->value, &v), KV_OK);
+    v.phase = RING_PENDING;
+    v.since = v.source_epoch = ++v.epoch;
+    v.queue[v.queue_count++] = (struct ring_change){.kind = RING_REMOVE, .member = replica};
+    for (uint32_t i = 0; i < v.member_count; i++)
+        v.members[i].old_weight = 1;
+    for (uint32_t i = 0; i < v.datacenter_count; i++)
+        v.datacenters[i].old_replicas = v.datacenters[i].replicas;
+    v.members[replica - 1].weight = 0;
+    v.members[replica - 1].dead = true;
+    ring_value_normalize(&v);
+    assert_int_equal(ring_create(&v, &ring), KV_OK);
+    ring_value_deinit(&v);
+    world_adopt(w, ring);
+    world_put(w, LOCAL, 0, 1, "v");
+    world_serve_all(w);
+    assert_int_equal(world_answer(w)->status, KV_OK);
+    assert_true(contacts(w, US) >= 2);
+    world_destroy(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +207,8 @@ int main(void)
         cmocka_unit_test(a_hint_goes_to_the_data_centre_of_its_replica),
         cmocka_unit_test(a_data_centre_that_is_being_filled_uses_global_quorums),
         cmocka_unit_test(a_put_in_flight_follows_a_new_ring),
+        cmocka_unit_test(half_of_the_replicas_cover_no_scan_during_a_change),
+        cmocka_unit_test(a_put_is_global_if_all_local_replicas_are_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

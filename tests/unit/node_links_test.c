@@ -177,20 +177,25 @@ static void health_counts_the_replicas_that_local_reads_trust(void **state)
     assert_true(health_condition(b.node).behind_locally);
 }
 
-static void members_that_leave_put_nobody_behind(void **state)
+static void adopt(struct sites sites)
 {
-    start_with("eu=3,us=0", 3, 6);
-    finish_catching_up();
-    struct ring *next = sites_ring((struct sites){.epoch = 2, .eu = 3, .us = 1, .factors = "eu=3,us=0"});
+    struct ring *next = sites_ring(sites);
     struct buf encoded = {0};
     assert_int_equal(ring_value_encode(&next->value, &encoded), KV_OK);
     struct message m = message_of(&b, MSG_RING);
-    m.ring_epoch = 2;
+    m.ring_epoch = sites.epoch;
     m.ring.value = blob_copy(buf_bytes(&encoded));
     say(&b, to_peer(2), &m);
     written(&b, meta_write(&b, META_RING)->op, KV_OK);
     buf_deinit(&encoded);
     ring_destroy(next);
+}
+
+static void members_that_leave_put_nobody_behind(void **state)
+{
+    start_with("eu=3,us=0", 3, 6);
+    finish_catching_up();
+    adopt((struct sites){.epoch = 2, .eu = 3, .us = 1, .factors = "eu=3,us=0"});
     assert_int_equal(b.node->peers.count, 3);
     assert_false(catchup_behind_for(b.node, false));
     assert_false(catchup_behind_for(b.node, true));
@@ -344,6 +349,35 @@ static void a_dead_local_member_causes_temporary_replicas(void **state)
     assert_in_range(temporary_replicas(), 1, ring_owned(b.node->ring, 5));
 }
 
+static void the_last_member_stops_catching_up(void **state)
+{
+    start_with("eu=1,us=0", 1, 4);
+    catchup_begin(b.node, true);
+    assert_true(catchup_behind(b.node));
+    adopt((struct sites){.epoch = 2, .eu = 1, .factors = "eu=1,us=0"});
+    assert_int_equal(b.node->peers.count, 0);
+    assert_false(catchup_behind(b.node));
+}
+
+static void a_write_that_a_second_replica_missed_is_audited(void **state)
+{
+    start_with("eu=1,us=0", 1, 4);
+    adopt((struct sites){.epoch = 2, .eu = 1, .us = 3, .factors = "eu=1,us=1", .phase = RING_PENDING});
+    assert_false(verifies_after_a_missed_write());
+    adopt((struct sites){.epoch = 4, .eu = 1, .us = 3, .factors = "eu=1,us=1"});
+    assert_true(health_problems(b.node, 1) & PROBLEM_VERIFYING);
+}
+
+static void health_counts_a_write_quorum_during_an_audit(void **state)
+{
+    uint32_t copies[REPLICAS_MAX + 1];
+    start(3, 6);
+    finish_catching_up();
+    assert_true(verifies_after_a_missed_write());
+    health_count_copies(b.node, copies);
+    assert_int_equal(copies[4], b.node->partitions);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -363,6 +397,9 @@ int main(void)
         cmocka_unit_test_teardown(global_puts_leave_room_for_local_ones, stop),
         cmocka_unit_test_teardown(a_dead_site_causes_no_temporary_replicas, stop),
         cmocka_unit_test_teardown(a_dead_local_member_causes_temporary_replicas, stop),
+        cmocka_unit_test_teardown(the_last_member_stops_catching_up, stop),
+        cmocka_unit_test_teardown(a_write_that_a_second_replica_missed_is_audited, stop),
+        cmocka_unit_test_teardown(health_counts_a_write_quorum_during_an_audit, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "model/majority.h"
+#include "repair/heirs.h"
 #include "unit/ring_bench.h"
 
 #define LONG_AGO_US (2 * RING_UNDO_US)
@@ -399,6 +400,23 @@ static void what_cannot_work_is_refused(void **state)
     bench_end(&b);
 }
 
+/* The other replicas may have streamed from the departing one before the hint arrives. */
+static void a_hint_for_a_departing_replica_goes_to_all(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(5);
+    struct ring_slot slots[REPLICAS_MAX];
+    uint32_t heirs[HOLDERS_MAX];
+    ask(&b, factors("2"));
+    if (value(&b)->phase == RING_STABLE)
+        go(&b);
+    assert_int_equal(ring_slots(b.ring, 0, slots), 3);
+    assert_int_equal(slots[2].to, 0);
+    assert_int_equal(heirs_of(b.ring, 0, slots[2].from, heirs),
+                     ring_holders(b.ring, 0, (uint32_t[HOLDERS_MAX]){0}));
+    bench_end(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -417,6 +435,7 @@ int main(void)
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
         cmocka_unit_test(replicas_move_between_sites_within_the_limit),
         cmocka_unit_test(what_cannot_work_is_refused),
+        cmocka_unit_test(a_hint_for_a_departing_replica_goes_to_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
