@@ -245,7 +245,7 @@ static void say_welcome(struct node *n, uint64_t conn, uint64_t id, uint32_t mem
         .sets_aside = true,
         .follows = n->topology != TOPOLOGY_CENTRAL,
         .addr = &n->addr,
-        .keeps = member && n->hints ? hints_waiting(n->hints, member) + 1 : 0,
+        .keeps = member && n->hints ? hints_owed(n->hints, member) + 1 : 0,
         .behind = n->catchup.behind,
         .done_for = standin_done_for(n),
         .condition = member ? health_condition(n) : (struct condition){0},

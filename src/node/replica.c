@@ -199,6 +199,8 @@ static int write(struct node *n, struct endpoint from, struct message *m, bool c
         return held_keep(n, from, m, counts);
     if (rc == KV_E_AGAIN)
         deeds_note_refused(n, key_token(w->key), w);
+    if (rc == KV_E_AGAIN && (w->flags & WRITE_HANDOFF))
+        catchup_hint_held_back(n);
     if (rc == KV_OK && w->hint_count &&
         !takes_hints(n, (uint64_t)hint_bytes(w) * w->hint_count + links_hint_reserve_bytes(n, w)))
         rc = KV_E_OVERLOADED;
@@ -281,6 +283,9 @@ static int read(struct node *n, struct endpoint from, const struct message *m, b
 {
     struct replica_op *op;
     bool promise = !stamp_is_zero(m->read.promise);
+    /* No round counts a replica that has lost the key, and its promise would hold back the row that repairs it. */
+    if (promise && gaps_has(&n->damaged.gaps, key_token(m->read.key)))
+        return KV_E_CORRUPT;
     if (promise) /* This comes first, because a stream of puts would keep the promise waiting. */
         reservation_begin(n, key_token(m->read.key), m->read.promise);
     if (promise && promise_waits(n, key_token(m->read.key), m->read.promise))

@@ -401,6 +401,16 @@ uint64_t hints_bytes(const struct hints *h)
     return h->bytes;
 }
 
+uint64_t hints_owed(const struct hints *h, uint32_t member)
+{
+    for (uint32_t i = 0; i < h->count; i++) {
+        const struct keeper *k = h->keepers[i];
+        if (k->member == member && k->blocked && k->unreadable)
+            return 0;
+    }
+    return hints_waiting(h, member);
+}
+
 uint64_t hints_unreadable(const struct hints *h)
 {
     uint64_t unreadable = 0;

@@ -86,6 +86,8 @@ void hints_tick(struct hints *h, const struct step *at);
 uint64_t hints_deadline_us(const struct hints *h);
 
 uint64_t hints_waiting(const struct hints *h, uint32_t member); /* member 0: all */
+/* Those of hints_waiting that are worth the member's wait. Unreadable hints wait for a repair, which may wait for that member. */
+uint64_t hints_owed(const struct hints *h, uint32_t member);
 uint64_t hints_bytes(const struct hints *h);
 uint64_t hints_handed_over(const struct hints *h); /* rows acknowledged and their hints forgotten */
 uint64_t hints_unreadable(const struct hints *h);  /* rows that the latest passes could not read */

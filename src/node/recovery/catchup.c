@@ -80,6 +80,8 @@ static void look(struct node *n)
         c->stage = CATCHUP_HINTS;
         ask_all(n);
     }
+    if (n->peers.count == 0) /* The last member has nobody to catch up from. */
+        c->stage = CATCHUP_DONE;
     bool behind = c->stage != CATCHUP_DONE || owed(n);
     if (behind && !c->behind)
         c->since_us = n->now.mono_us;
@@ -127,10 +129,6 @@ void catchup_idled(struct node *n, uint64_t idle_us)
 int catchup_ring_set(struct node *n)
 {
     bool left_alone = n->peers.count == 0 && n->catchup.behind;
-    if (left_alone) { /* The last member has nobody to catch up from. */
-        n->catchup.stage = CATCHUP_DONE;
-        n->catchup.cut_off = false;
-    }
     /* Evicted members are not missed any more. */
     if (left_alone || n->catchup.cut_off || links_exist(n))
         look(n);
@@ -168,12 +166,18 @@ bool catchup_behind_for(const struct node *n, bool local_quorum)
     return n->catchup.local != CATCHUP_LOCAL_WHOLE || n->catchup.owed_locally;
 }
 
+void catchup_hint_held_back(struct node *n)
+{
+    n->catchup.holds_back_until_us = n->now.mono_us + 4 * HINTS_RETRY_US;
+}
+
 /* What the member itself keeps for this node does not count: it may have lost just that, and would wait for ever for what
  * only waits for it. Two that are damaged can do that to each other through a third: hence the limit. */
 bool catchup_lacks(const struct node *n, uint32_t member)
 {
     const struct catchup *c = &n->catchup;
-    if (!c->behind || n->now.mono_us >= c->since_us + CATCHUP_LONG_US)
+    if (!c->behind || n->now.mono_us >= c->since_us + CATCHUP_LONG_US ||
+        n->now.mono_us < c->holds_back_until_us)
         return false;
     for (uint32_t i = 0; i < n->peers.count; i++) {
         const struct peer *p = &n->peers.items[i];
