@@ -400,13 +400,11 @@ struct row modify_end(struct modify_base *base)
     return row;
 }
 
+/* A value that its own batch replaces gets a version just below the row's, because a session expects the key to have at least the
+ * version that it has seen. */
 static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
 {
-    if (c->version == last)
-        return stamp;
-    if (c->update.what == UPDATE_PUT) /* Sessions expect the key to have at least the version of a put. */
-        return (struct stamp){stamp.hlc, stamp.origin - 1};
-    return (struct stamp){stamp.hlc, stamp.origin + 1 + c->version};
+return (struct stamp){stamp.hlc, stamp.origin - (c->version <= last ? last - c->version : 1)};
 }
 
 struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
