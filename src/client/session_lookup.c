@@ -7,6 +7,8 @@
 #include "model/causal.h"
 #include "model/majority.h"
 
+#define PROOFS_MAX 4u
+
 enum lookup_step {
     STEP_USUAL,
     STEP_MAJORITY,
@@ -15,6 +17,7 @@ enum lookup_step {
     STEP_MEMBERS,
     STEP_STATUS,
     STEP_RECHECK,
+    STEP_CONFIRM, /* A strict read has found its version on single nodes, and may return only what a majority holds. */
     STEP_OVER
 };
 
@@ -27,6 +30,7 @@ struct lookup {
     uint32_t pending;
     uint32_t unanswered; /* requests of this step that failed or could not be made */
     uint64_t epoch;      /* of the ring when STEP_MEMBERS began */
+    uint32_t proofs;     /* How often STEP_MEMBERS has begun. */
     bool has_majority;
     struct stamp majority_stamp;
     struct lookup_result result;
@@ -133,10 +137,24 @@ static void conclude(struct client *c, uint64_t now_us, struct lookup *l, enum l
     l->order.done(c, now_us, &l->result, l->order.arg);
 }
 
+static bool is_majority_read(const struct client *c, const struct client_request *r)
+{
+    return (r->flags & (KV_STRICT | KV_LOCAL)) == KV_STRICT && session_is_majority(c, r->r);
+}
+
+static bool needs_confirmation(const struct client *c, const struct lookup *l)
+{
+    return l->order.goal != LOOKUP_SETTLE && l->step > STEP_MAJORITY && l->step != STEP_CONFIRM &&
+           is_majority_read(c, l->order.like) && !row_is_mergeable(&l->result.row) &&
+           stamp_cmp(l->majority_stamp, l->result.row.stamp) != 0;
+}
+
 /* Ends the lookup if the rows so far decide it. */
 static void conclude_if_met(struct client *c, uint64_t now_us, struct lookup *l)
 {
     bool settles = l->order.goal == LOOKUP_SETTLE;
+    if (needs_confirmation(c, l))
+        return;
     if (meets_all(l, EVIDENCE_SO_FAR))
         conclude(c, now_us, l, settles && l->step != STEP_MAJORITY ? LOOKUP_TOO_OLD : LOOKUP_MET);
     else if (!settles && all_are_dead(l))
@@ -199,7 +217,8 @@ static void read_globally(struct client *c, uint64_t now_us, struct lookup *l, u
 {
     const struct ring *ring = client_ring(c);
     struct kv_request request = {.r = (uint8_t)(ring ? ring->homes : 0),
-                                 .flags = KV_SLOPPY | KV_GLOBAL_QUORUM,
+                                 .flags =
+                                     (l->step == STEP_CONFIRM ? KV_STRICT : KV_SLOPPY) | KV_GLOBAL_QUORUM,
                                  .timeout_ms = timeout_ms};
     read_row(c, now_us, l, &request, (struct session_route){0});
     read_row(c, now_us, l, &request, (struct session_route){.majority = true});
@@ -243,6 +262,11 @@ static void begin_step(struct client *c, uint64_t now_us, struct lookup *l, enum
     case STEP_GLOBAL: read_globally(c, now_us, l, (left_ms + 1) / 2); break;
     case STEP_MEMBERS:
         l->epoch = c->ring_value.epoch;
+        l->proofs++;
+        if (c->ring_stale) { /* The proof cannot wait for the random delay of a routine refresh. */
+            c->ring_due_us = now_us;
+            client_ring_want(c, now_us, NULL);
+        }
         for (uint32_t i = 0; i < c->ring_value.member_count; i++)
             read_member(c, now_us, l, c->ring_value.members[i].id, left_ms);
         break;
@@ -253,6 +277,11 @@ static void begin_step(struct client *c, uint64_t now_us, struct lookup *l, enum
             (struct session_route){0});
         break;
     case STEP_RECHECK: read_replicas(c, now_us, l, left_ms); break;
+    case STEP_CONFIRM:
+        row_release(&l->result.row);
+        l->result.row = row_absent();
+        read_globally(c, now_us, l, left_ms);
+        break;
     case STEP_OVER: break;
     }
 }
@@ -273,6 +302,11 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
 {
     bool settles = l->order.goal == LOOKUP_SETTLE;
     *verdict = LOOKUP_TOO_OLD;
+    if (needs_confirmation(c, l))
+        return STEP_CONFIRM;
+    if (l->step >= STEP_MEMBERS && l->step <= STEP_RECHECK &&
+        (c->ring_value.epoch != l->epoch || c->ring_stale) && l->proofs < PROOFS_MAX)
+        return STEP_MEMBERS; /* The proof has asked the members of an outdated ring. */
     switch (l->step) {
     case STEP_USUAL:
         if (l->unanswered)
@@ -296,6 +330,7 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
     case STEP_MEMBERS: return proof_holds(c, l) ? STEP_STATUS : STEP_OVER;
     case STEP_STATUS: return proof_holds(c, l) ? STEP_RECHECK : STEP_OVER;
     case STEP_RECHECK: *verdict = proof_holds(c, l) ? LOOKUP_MET : *verdict; break;
+    case STEP_CONFIRM:
     case STEP_OVER: break;
     }
     return STEP_OVER;
@@ -322,11 +357,6 @@ static bool lists_all_members(const struct lookup *l, const struct kv_status *s)
         if (s->members[i].ring == KV_RING_ASIDE)
             return false;
     return s->status == KV_OK && s->epoch == l->epoch;
-}
-
-static bool is_majority_read(const struct client *c, const struct client_request *r)
-{
-    return (r->flags & (KV_STRICT | KV_LOCAL)) == KV_STRICT && session_is_majority(c, r->r);
 }
 
 /* A node before 0.4.0 does not say which tombstone it has found. Only a majority read makes that tombstone stick. */
