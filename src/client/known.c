@@ -155,10 +155,11 @@ static int compare(const struct known_key *e, const struct known_row *r, bool li
     return newer;
 }
 
+/* A mergeable state never loses to a ballot. */
 static bool has_lost_to_lock(const struct known_key *e, const struct known_row *r)
 {
-    return !r->got && stamp_cmp(r->row.stamp, e->stamp) > 0 && stamp_cmp(r->row.stamp, e->ballot) < 0 &&
-           stamp_cmp(r->ballot, e->ballot) < 0;
+    return !r->got && !r->merged && stamp_cmp(r->row.stamp, e->stamp) > 0 &&
+           stamp_cmp(r->row.stamp, e->ballot) < 0 && stamp_cmp(r->ballot, e->ballot) < 0;
 }
 
 int known_take(struct known *k, const struct known_row *r, uint64_t hlc)

@@ -209,8 +209,7 @@ int follow_flatten(struct row *row)
 
 struct stamp follow_ballot(const struct row *row)
 {
-    struct row_view view = row_view_of(row);
-    return row_is_wrapped(row) && !row_shows_state(view) ? row_ballot(view) : (struct stamp){0};
+    return row_is_wrapped(row) ? row_ballot(row_view_of(row)) : (struct stamp){0};
 }
 
 static void put_ballot(uint8_t *ballots, uint32_t index, struct stamp ballot)
