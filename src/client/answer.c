@@ -85,8 +85,9 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
     note_refusal(r, p, status, n);
     switch (status) {
     case KV_E_UNAVAILABLE:
-        /* A second opinion on an unproven absence must not turn the answer into a failure, so the nodes are asked again. */
-        r->unavailable += !r->doubted;
+        /* A second opinion on an unproven absence must not turn the answer into a failure, so the nodes are asked again.
+ * A node that is still joining says nothing about the cluster. */
+r->unavailable += !r->doubted && p->member;
         elsewhere(c, now_us, r, r->unavailable >= CLIENT_UNAVAILABLE_MAX);
         break;
     case KV_E_TIMEOUT:
