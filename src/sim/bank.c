@@ -123,7 +123,7 @@ void bank_operation_ended(struct bank_client *c, bool ok)
     b->counts.ok += ok;
     if (!ok)
         c->plan = BANK_NO_PLAN;
-    sim_schedule(s, &c->timer, s->now_us + b->mix->pause_us(c));
+    sim_schedule(s, &c->timer, s->now_us + (s->reseeds ? 1 : b->mix->pause_us(c)));
 }
 
 static uint64_t pause_us(struct bank_client *c)
@@ -153,14 +153,34 @@ static void fire_client(struct sim *s, struct sim_timer *t)
 {
     struct bank_client *c = container_of(t, struct bank_client, timer);
     struct bank *b = c->bank;
-    if (b->left == 0)
+    if (b->left == 0 || c->busy || (s->reseeds && !c->next.client))
         return;
     b->left--;
+    struct plan_step step =
+        s->reseeds ? c->next : plan_draw(s, PLAN_SHARED, (uint32_t)(c - b->clients) + 1, b->mix->next_key(b));
+    plan_seed(s, &step);
+    c->next.client = 0;
+    c->key = bank_key_number(bytes_str(step.key));
     if (b->faulty && sim_between(s, 1, MISHAP_EVERY) == 1) {
         c->mishap = sim_between(s, 0, 1) ? BANK_CRASH : BANK_PAUSE;
         c->mishap_after = (uint32_t)sim_between(s, 1, 7);
     }
     b->mix->begin_any(c);
+}
+
+void bank_perform(struct bank *b, const struct plan_step *step)
+{
+    if (!b)
+        return;
+    struct bank_client *c = &b->clients[(step->client - 1) % BANK_CLIENTS];
+    c->next = *step;
+    fire_client(b->sim, &c->timer);
+}
+
+static const char *any_key(const struct bank *b)
+{
+    (void)b;
+    return BANK_PREFIX "*";
 }
 
 struct bank *bank_create_clients(struct sim *s, const struct bank_mix *mix, uint32_t ops, bool calm)
@@ -180,8 +200,8 @@ struct bank *bank_create_clients(struct sim *s, const struct bank_mix *mix, uint
 
 struct bank *bank_create(struct sim *s, uint32_t ops, uint64_t us, bool calm)
 {
-    static const struct bank_mix MIX = {bank_begin_any, bank_begin_audit, bank_begin_hot_write, pause_us,
-                                        bank_judge};
+    static const struct bank_mix MIX = {bank_begin_any, bank_begin_audit, bank_begin_hot_write,
+                                        pause_us,       bank_judge,       any_key};
     struct bank *b = bank_create_clients(s, &MIX, ops, calm);
     b->gap_us = ops ? us * BANK_CLIENTS / ops / 2 : 0;
     if (s->config.topology != TOPOLOGY_CENTRAL) {

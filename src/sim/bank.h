@@ -15,12 +15,15 @@
 #define BANK_PREFIX "bank/"
 
 struct bank;
+struct plan_step;
 struct run;
 
 /* Begins about `ops` operations, spread over `us`. In a calm run the clients have no faults either. */
 struct bank *bank_create(struct sim *s, uint32_t ops, uint64_t us, bool calm);
 void bank_destroy(struct bank *b);
 
+/* Begins a PLAN_SHARED step, as soon as its client is idle. `b` may be NULL. */
+void bank_perform(struct bank *b, const struct plan_step *step);
 /* No more operations begin. */
 void bank_end(struct bank *b);
 

@@ -5,6 +5,7 @@
 
 #include "sim/bank.h"
 #include "sim/internal.h"
+#include "sim/plan.h"
 #include "sim/serial_check.h"
 
 #define BANK_CLIENTS    5u
@@ -29,6 +30,8 @@ struct bank_client {
     uint32_t place; /* See sim_kv_place. */
     struct sim_timer timer;
     bool busy, committed;
+    struct plan_step
+        next;    /* The step of a plan that waits for the pending operation, unless its `client` is 0. */
     uint32_t op; /* The number of the pending operation, or 0 if it is a plain read. */
     uint32_t key;
     struct kv_txn_condition conditions[BANK_KEYS];
@@ -48,6 +51,7 @@ struct bank_mix {
     void (*begin_hot_write)(struct bank_client *c);
     uint64_t (*pause_us)(struct bank_client *c); /* Between two operations. */
     void (*judge)(struct run *r, uint64_t expiry_error_us);
+    const char *(*next_key)(const struct bank *b); /* The key or pattern of an operation that begins now. */
 };
 
 struct bank {
@@ -89,6 +93,7 @@ void bank_begin_hot_write(struct bank_client *c); /* A transaction that no condi
 void bank_on_event(const struct kv_event *event, void *bank);
 
 /* bank_verdict.c */
+uint32_t bank_count_failing(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients);
 void bank_judge(struct run *r, uint64_t expiry_error_us);
 
 #endif

@@ -1,9 +1,9 @@
 /* The invariants of the bank workload that are checked after all faults have ended. */
 #include "model/causal.h"
 #include "sim/bank_state.h"
+#include "sim/ordering.h"
 #include "sim/run_internal.h"
 
-#define FINAL_ATTEMPTS    5u
 #define OPERATION_MAX_US  UINT64_C(60000000) /* The default timeout of a transaction on the slowest network. */
 #define UNLOCKED_LIMIT_US EQUAL_LIMIT_US
 #define CLOCK_SLACK_US    UINT64_C(1000000)
@@ -55,26 +55,26 @@ static void verify_unlocked(struct run *r)
                  (unsigned long long)(UNLOCKED_LIMIT_US / 1000), bank_keys[key]);
 }
 
-/* All clients run at once. A ring change that was proposed before the network healed can still disturb an attempt. */
-static void verify_progress(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients)
+/* All clients run at once. */
+uint32_t bank_count_failing(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients)
 {
-    struct bank *b = r->bank;
-    uint32_t failing = clients;
-    for (uint32_t i = 0; i < clients; i++)
-        b->clients[i].committed = false;
-    for (uint32_t attempt = 0; attempt < FINAL_ATTEMPTS && failing && !run_failed(r); attempt++) {
-        run_verify_ring(r);
-        for (uint32_t i = 0; i < clients; i++) {
-            if (b->clients[i].committed)
-                continue;
-            begin(&b->clients[i]);
-        }
+    uint32_t failing;
+    uint64_t began_us;
+    do {
+        began_us = r->sim->now_us;
+        for (uint32_t i = 0; i < clients; i++)
+            begin(&r->bank->clients[i]);
         await_operations(r);
         failing = 0;
         for (uint32_t i = 0; i < clients; i++)
-            failing += !b->clients[i].committed;
-        sim_run(r->sim, failing ? REVIVE_US : 0);
-    }
+            failing += !r->bank->clients[i].committed;
+    } while (failing && run_was_disturbed(r, began_us));
+    return failing;
+}
+
+static void verify_progress(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients)
+{
+    uint32_t failing = bank_count_failing(r, begin, clients);
     if (failing)
         run_violated(r, "unlocked", "after all faults have ended, %u clients cannot commit a transaction",
                      failing);
@@ -105,6 +105,8 @@ void run_verify_bank(struct run *r)
     await_operations(r);
     if (!run_failed(r))
         verify_unlocked(r);
+    if (r->bank->ordering)
+        ordering_verify_sessions(r);
     if (!run_failed(r))
         verify_progress(r, r->bank->mix->begin_audit, 1);
     if (!run_failed(r))

@@ -2,6 +2,7 @@
 #include "model/key.h"
 #include "sim/internal.h"
 #include "sim/rings.h"
+#include "sim/store_state.h"
 
 #define SIM_TORN_US UINT64_C(2000000) /* until a node knows what its store has lost, at most */
 
@@ -86,6 +87,13 @@ uint32_t sim_unmended(const struct sim *s)
     return 0;
 }
 
+/* The store has collected this key's tombstone, and is about to forget that. */
+static void tell_revived(struct bytes key, const struct row *row, void *store)
+{
+    if (!sim_store_row(store, key))
+        tell_lost(key, row, ((struct sim_store *)store)->sim);
+}
+
 void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
 {
     struct process *p = &s->processes[node];
@@ -93,6 +101,8 @@ void sim_put_back(struct sim *s, uint32_t node, struct sim_store *backup)
     s->tally.counts[TALLY_RESTORED]++;
     if (s->config.lost)
         sim_store_each(p->store, tell_lost, s);
+    if (s->config.lost)
+        sim_store_each(backup, tell_revived, p->store);
     sim_store_destroy(p->store);
     p->store = backup;
     sim_store_observe(backup, s, node);

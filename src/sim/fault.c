@@ -60,7 +60,7 @@ bool faults_is_staying(const struct faults *f, uint32_t node)
 }
 
 /* Members that were not told to leave: never fewer than the homes of a key in the data centre of `node`. */
-static bool can_spare_one(const struct faults *f, uint32_t node)
+bool faults_can_spare(const struct faults *f, uint32_t node)
 {
     const struct ring *ring = sim_ring(f->sim);
     const char *site = sim_setup(f->sim, node)->datacenter;
@@ -68,6 +68,8 @@ static bool can_spare_one(const struct faults *f, uint32_t node)
              datacenter = ring ? ring_value_find_datacenter(&ring->value, site) : DATACENTER_NONE;
     for (uint32_t i = 1; i <= f->nodes; i++)
         staying += faults_is_staying(f, i) && strcmp(sim_setup(f->sim, i)->datacenter, site) == 0;
+    if (f->cluster.site_is_dead)
+        return false; /* The survivors need all their votes. */
     if (datacenter == DATACENTER_NONE)
         return staying > f->sim->config.replicas;
     if (staying == 1 && operator_waiting(f->ring_operator))
@@ -156,7 +158,7 @@ static void strike(struct faults *f, const struct fault *one)
         break;
     case FAULT_JOIN: (void)faults_join(f); break;
     case FAULT_LEAVE:
-        if (can_spare_one(f, one->a))
+        if (faults_can_spare(f, one->a))
             t->counts[TALLY_LEAVE] += operator_ask(f->ring_operator, RING_LEAVE, one->a, 0);
         break;
     case FAULT_WEIGHT:
@@ -236,6 +238,8 @@ static void wind_up(struct faults *f, struct fault *one)
     if (one->class == FAULT_RESTORE)
         put_back(f, one->a);
     faults_shape(f);
+    if (one->class == FAULT_SNAPSHOTS)
+        cluster_fault_restart(f);
     if (is_process_fault(one->class))
         faults_revive(f, one->a);
 }
@@ -269,7 +273,7 @@ static bool ends_the_hub(const struct faults *f, const struct fault *one)
 {
     bool hub = f->sim->config.topology != TOPOLOGY_RING && one->a == SIM_HUB;
     return hub && (one->class == FAULT_WIPE || one->class == FAULT_REMOVE || one->class == FAULT_RESTORE ||
-                   one->class == FAULT_LEAVE);
+                   one->class == FAULT_LEAVE || one->class == FAULT_DEATH);
 }
 
 static void begin(struct faults *f, struct fault one)
@@ -278,9 +282,11 @@ static void begin(struct faults *f, struct fault one)
     if (!place || ends_the_hub(f, &one) || (is_process_fault(one.class) && is_taken(f, one.a)) ||
         (one.class == FAULT_DRIFT && is_drifting(f, one.a)) ||
         ((one.class == FAULT_WIPE || one.class == FAULT_REMOVE || one.class == FAULT_RESTORE) &&
-         (f->wiped || sim_unmended(f->sim) || !sim_member(f->sim, one.a) || !can_spare_one(f, one.a))) ||
+         (f->wiped || sim_unmended(f->sim) || !sim_member(f->sim, one.a) || !faults_can_spare(f, one.a))) ||
         (one.class == FAULT_DAMAGE &&
          (f->wiped || sim_unmended(f->sim) || !sim_ring(f->sim) || !sim_member(f->sim, one.a))))
+        return;
+    if (one.class >= FAULT_FACTOR && !cluster_fault_begin(f, &one))
         return;
     one.active = true;
     *place = one;
@@ -327,6 +333,9 @@ static int64_t draw_amount(struct sim *s, enum fault_class c)
     case FAULT_OFFSET: return draw_off_ms(s, 5000);
     case FAULT_DRIFT: return (int64_t)sim_between(s, 0, 100000) - 50000;
     case FAULT_JUMP: return draw_off_ms(s, 60000);
+    case FAULT_FACTOR: return (int64_t)sim_between(s, 0, 5);
+    case FAULT_DEATH:
+    case FAULT_SNAPSHOTS: return (int64_t)sim_between(s, 0, 1);
     default: return 0;
     }
 }
@@ -351,15 +360,16 @@ static uint32_t draw_process(struct faults *f, uint32_t least)
     return node;
 }
 
-/* One of these classes, if any is enabled, somewhere. */
-static void begin_any(struct faults *f, uint32_t enabled)
+/* The range of the draw depends on the classes, so that the seeds of the course keep their faults. */
+void faults_draw(struct faults *f, uint64_t classes)
 {
+    uint64_t enabled = f->classes & classes;
     struct sim *s = f->sim;
     enum fault_class c;
     if (!enabled)
         return;
     do
-        c = (enum fault_class)prng_below(&s->prng, FAULT_CLASSES);
+        c = (enum fault_class)prng_below(&s->prng, enabled >> FAULT_FACTOR ? FAULT_CLASSES : FAULT_FACTOR);
     while (!(enabled >> c & 1u));
     struct fault one = {.class = c};
     bool link = c <= FAULT_CLOG;
@@ -374,16 +384,20 @@ static void begin_any(struct faults *f, uint32_t enabled)
     }
     one.groups = (uint32_t)prng_below(&s->prng, UINT64_C(2) << f->nodes);
     one.amount = draw_amount(s, c);
-    one.until_us = s->now_us + draw_duration_us(s, c);
-    plan_append(s->config.record, (struct plan_step){.at_us = s->now_us,
-                                                     .action = PLAN_FAULT,
-                                                     .fault = c,
-                                                     .node = one.a,
-                                                     .peer = one.b,
-                                                     .group = one.groups,
-                                                     .amount = one.amount,
-                                                     .duration_us = one.until_us - s->now_us});
-    begin_everywhere(f, one);
+    faults_inject(f, (struct plan_step){.fault = c,
+                                        .node = one.a,
+                                        .peer = one.b,
+                                        .group = one.groups,
+                                        .amount = one.amount,
+                                        .duration_us = draw_duration_us(s, c)});
+}
+
+void faults_inject(struct faults *f, struct plan_step step)
+{
+    step.at_us = f->sim->now_us;
+    step.action = PLAN_FAULT;
+    plan_append(f->sim->config.record, step);
+    faults_perform(f, &step);
 }
 
 void faults_perform(struct faults *f, const struct plan_step *step)
@@ -412,7 +426,7 @@ static void fire_next(struct sim *s, struct sim_timer *t)
         return;
     sim_schedule(s, t, s->now_us + sim_between(s, 0, 2 * f->gap_us));
     faults_revive_exited(f);
-    begin_any(f, f->classes);
+    faults_draw(f, ~FAULT_OF_SITES);
 }
 
 /* The phases of a change are short: what strikes at any time strikes none of them. */
@@ -420,7 +434,7 @@ static void fire_new_ring(struct sim *s, struct sim_timer *t)
 {
     struct faults *f = container_of(t, struct faults, new_ring);
     if (f->on && sim_ring(s)->value.phase != RING_STABLE && prng_below(&s->prng, 2))
-        begin_any(f, f->classes & AT_NEW_RINGS);
+        faults_draw(f, AT_NEW_RINGS);
 }
 
 void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, uint64_t us)
@@ -430,7 +444,7 @@ void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, 
     begin_everywhere(f, one);
 }
 
-struct faults *faults_create(struct sim *s, uint32_t enabled, uint64_t gap_us)
+struct faults *faults_create(struct sim *s, uint64_t enabled, uint64_t gap_us)
 {
     struct faults *f = sim_must(calloc(1, sizeof *f));
     f->sim = s;
@@ -463,6 +477,8 @@ void faults_destroy(struct faults *f)
     sim_cancel(f->sim, &f->next);
     sim_cancel(f->sim, &f->end);
     operator_destroy(f->ring_operator);
+    for (uint32_t i = 1; i <= f->nodes; i++)
+        sim_store_destroy(f->cluster.snapshots[i]);
     sim_store_destroy(f->backup);
     free(f);
 }

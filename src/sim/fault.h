@@ -39,7 +39,11 @@
     X(RESTORE, "restore", "a crash, and the disk holds an older copy of itself; one disk a run", RESTORED) \
     X(MOVE, "move", "a process is killed, and comes back at another address", MOVED)                       \
     X(DAMAGE, "damage", "blocks of a disk cannot be read; one disk at a time", ROWS_TORN)                  \
-    X(ZONE, "zone", "all processes of one zone are killed at once", ZONE_OUTAGE)
+    X(ZONE, "zone", "all processes of one zone are killed at once", ZONE_OUTAGE)                           \
+    X(FACTOR, "factor", "a data centre is given another replication factor", FACTOR)                       \
+    X(RETIRE, "retire", "a data centre is retired", RETIRE)                                                \
+    X(DEATH, "death", "a machine or a site is lost, and removed only at the end; once a run", ABANDONED)   \
+    X(SNAPSHOTS, "snapshots", "all nodes start from snapshots of their disks; once a run", SNAPSHOTS)
 
 enum fault_class {
 #define FAULT_ENUM(name, word, text, shows) FAULT_##name,
@@ -47,8 +51,14 @@ enum fault_class {
 #undef FAULT_ENUM
         FAULT_CLASSES
 };
-#define FAULT_BIT(name) (UINT32_C(1) << FAULT_##name)
-#define FAULT_ALL       ((UINT32_C(1) << FAULT_CLASSES) - 1)
+#define FAULT_BIT(name) (UINT64_C(1) << FAULT_##name)
+#define FAULT_ALL       ((UINT64_C(1) << FAULT_CLASSES) - 1)
+
+#define FAULT_OF_SITES (FAULT_BIT(FACTOR) | FAULT_BIT(RETIRE))
+#define FAULT_LOSSY                                                                                    \
+    (FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(DAMAGE) | FAULT_BIT(POWER) | \
+     FAULT_BIT(DEATH))
+#define FAULT_SAFE_FACTOR 3u /* With fewer replicas, a key does not keep its majority when it loses a disk. */
 
 const char *fault_word(enum fault_class c);
 const char *fault_text(enum fault_class c);
@@ -58,7 +68,7 @@ struct faults;
 struct plan_step;
 
 /* `classes`: bits of the enabled ones. Quiet until faults_on. `gap_us`: the mean time between beginnings. */
-struct faults *faults_create(struct sim *s, uint32_t classes, uint64_t gap_us);
+struct faults *faults_create(struct sim *s, uint64_t classes, uint64_t gap_us);
 void faults_destroy(struct faults *f);
 void faults_on(struct faults *f);
 
@@ -71,6 +81,10 @@ void faults_begin(struct faults *f, enum fault_class c, uint32_t a, uint32_t b, 
 /* Begins the fault of a plan now. A fault that does not apply, such as the crash of a node that is down, is skipped. */
 void faults_perform(struct faults *f, const struct plan_step *step);
 
+/* The same for a fault that a random run has drawn, which is recorded in its plan. */
+void faults_inject(struct faults *f, struct plan_step step);
+/* Begins a random fault of one of these classes, if any of them is enabled. */
+void faults_draw(struct faults *f, uint64_t classes);
 /* Restarts the nodes that have exited by themselves, as a service manager would. */
 void faults_revive_exited(struct faults *f);
 

@@ -75,6 +75,7 @@ void faults_shape(struct faults *f)
 {
     sim_heal(f->sim);
     sites_spread_out(f->sim);
+    f->sim->active_faults = 0;
     for (uint32_t i = 1; i <= f->nodes; i++) {
         struct sim_setup *setup = sim_setup(f->sim, i);
         setup->skew_ms = f->jumped_ms[i];
@@ -86,6 +87,7 @@ void faults_shape(struct faults *f)
         const struct fault *one = &f->active[i];
         if (!one->active)
             continue;
+        f->sim->active_faults |= UINT64_C(1) << one->class;
         if (one->class <= FAULT_CLOG)
             shape_network(f, one);
         else

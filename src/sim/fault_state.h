@@ -16,10 +16,17 @@ struct fault {
     uint64_t until_us;
 };
 
+/* The state of fault_cluster.c. */
+struct cluster_faults {
+    bool site_is_dead;
+    struct sim_store
+        *snapshots[SIM_NODES_MAX + 1]; /* NULL: the node's snapshot is its disk at the moment of the start. */
+};
+
 struct faults {
     struct sim *sim;
     uint32_t nodes;
-    uint32_t classes;
+    uint64_t classes;
     uint64_t gap_us;
     bool on;
     uint32_t wiped;               /* the node whose disk was lost; 0: none */
@@ -31,10 +38,18 @@ struct faults {
     struct sim_timer end;      /* the next of the active ones ends */
     struct sim_timer new_ring; /* the ring has just changed */
     struct fault active[ACTIVE_MAX];
+    struct cluster_faults cluster;
     int64_t jumped_ms[SIM_NODES_MAX + 1]; /* jumps stay */
 };
 
 /* Sets all links, clocks and disks as the active faults demand. */
 void faults_shape(struct faults *f);
+
+/* Whether the data centre of `node` has more staying members than replicas. */
+bool faults_can_spare(const struct faults *f, uint32_t node);
+
+/* The classes from FAULT_FACTOR on, which concern a whole site or cluster. Returns false if the fault does not apply. */
+bool cluster_fault_begin(struct faults *f, const struct fault *one);
+void cluster_fault_restart(struct faults *f); /* Ends FAULT_SNAPSHOTS. */
 
 #endif

@@ -10,6 +10,7 @@
 #include "sim/cached.h"
 #include "sim/internal.h"
 #include "sim/look.h"
+#include "sim/mergeable.h"
 #include "sim/rings.h"
 
 #define FOLLOWERS 2u
@@ -95,6 +96,13 @@ static bool may_give_up(const struct follower *f, struct bytes key, struct stamp
     return true;
 }
 
+static bool is_mergeable(const struct kv_event *e)
+{
+    char name[16];
+    (void)snprintf(name, sizeof name, "%.*s", (int)e->key_len, (const char *)e->key);
+    return mergeable_is_key(name);
+}
+
 static void on_event(const struct kv_event *e, void *arg)
 {
     struct follower *f = arg;
@@ -112,6 +120,8 @@ static void on_event(const struct kv_event *e, void *arg)
     struct stamp stamp = {e->stamp.hlc, e->stamp.origin}, before = r->stamp;
     bool put = e->kind == KV_EVENT_PUT, there = !row_is_absent(&r->row);
     int order = stamp_cmp(stamp, before);
+    if (order < 0 && stamp.hlc == before.hlc && is_mergeable(e))
+        order = 1; /* A merge may decrease the part of a version that is not its clock. */
     sim_say(f->all->sim, 0, "follower of '%s': %.*s %s %llx", f->prefix, (int)e->key_len,
             (const char *)e->key,
             put                           ? "put"

@@ -14,6 +14,7 @@
 #include "client/clock.h"
 #include "kv_error.h"
 #include "sim/cluster.h"
+#include "sim/features.h"
 #include "sim/health.h"
 #include "sim/kv.h"
 #include "sim/look.h"
@@ -202,6 +203,9 @@ struct sim {
     uint64_t next_serial;
     uint32_t moves; /* of all nodes to other addresses */
     struct tally tally;
+    uint64_t active_faults; /* The bits of enum fault_class. */
+    struct coverage coverage;
+    struct acks *acks;           /* NULL: acknowledgements are not recorded. */
     struct health_judge *health; /* NULL: reports are not judged. */
     struct served served;
     uint32_t failed; /* the first node that left with an error */
@@ -212,6 +216,7 @@ struct sim {
     int64_t skew_min_ms, skew_max_ms; /* that any wall clock ever had */
     struct {
         struct ring *newest;
+        uint64_t changed_us;             /* When a node last adopted a ring. */
         struct sim_timer *alarm;         /* goes off soon after there is a new one; NULL: none */
         uint64_t hashes[SIM_EPOCHS_MAX]; /* by epoch; 0: not seen */
         uint64_t twice;                  /* an epoch of which two values were seen; 0: none */

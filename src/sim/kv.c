@@ -135,6 +135,7 @@ static void pump(struct sim_kv *kv)
     }
     const struct client_event *e;
     while ((e = client_next_event(kv->core))) {
+        coverage_note(&kv->sim->coverage, FEATURE_BIT(WATCH), kv->sim->active_faults);
         e->told(&e->event, e->arg);
         client_event_release(kv->core);
     }
@@ -260,6 +261,7 @@ void sim_kv_tell(struct sim_kv *kv, uint32_t node)
 int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 {
     int rc = client_submit(kv->core, kv->sim->now_us, order);
+    coverage_note(&kv->sim->coverage, features_of(order), kv->sim->active_faults);
     if (rc == KV_OK && order->op != CLIENT_TXN)
         observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_BEGAN, .party = kv->party, .order = order});
     pump(kv);

@@ -316,7 +316,7 @@ void mergeable_perform(struct mergeable *m, const struct plan_step *step, struct
         m->sim->tally.counts[TALLY_RECREATED]++;
     struct kv_request options = {.flags = step->strict ? KV_STRICT : 0};
     *(op->effect == MERGEABLE_READS ? &options.r : &options.w) = (uint8_t)step->quorum;
-    if (step->via && step->via <= m->sim->config.nodes)
+    if (step->via && step->via <= m->sim->config.nodes && served_allows_via(m->sim))
         options.via = sim_setup(m->sim, step->via)->name;
     struct client_order order =
         client_causal_order(bytes_str(step->key), &draft.op, &options, on_result, request);
@@ -400,13 +400,13 @@ const char *mergeable_key(const struct mergeable *m, uint32_t number)
     return m->keys[number]->name;
 }
 
-void mergeable_lost(struct mergeable *m, struct bytes name)
+void mergeable_lost(struct mergeable *m, struct bytes name, bool wiped)
 {
     struct mergeable_key *key = find_key(m, name);
     if (!key)
         return;
     struct mergeable_history *h = &key->history;
-    if (h->loss_count && h->losses_us[h->loss_count - 1] == m->sim->now_us)
+    if (!wiped && h->loss_count && h->losses_us[h->loss_count - 1] == m->sim->now_us)
         return; /* One power cut reports each write that it undoes. */
     h->losses_us = sim_must(realloc(h->losses_us, (h->loss_count + 1) * sizeof *h->losses_us));
     h->losses_us[h->loss_count++] = m->sim->now_us;

@@ -45,8 +45,8 @@ bool mergeable_is_key(const char *name);
 uint32_t mergeable_key_count(const struct mergeable *m);
 const char *mergeable_key(const struct mergeable *m, uint32_t number);
 
-/* A disk has lost its row of the key. */
-void mergeable_lost(struct mergeable *m, struct bytes name);
+/* A disk has lost its row of the key; `wiped`: with all other rows. */
+void mergeable_lost(struct mergeable *m, struct bytes name, bool wiped);
 
 struct mergeable_counts {
     uint64_t judged; /* Answered requests for keys of one type. */

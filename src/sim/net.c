@@ -2,6 +2,7 @@
  * datagrams that do not. A message is bytes from the moment it is sent. */
 #include <stdlib.h>
 
+#include "sim/acks.h"
 #include "sim/internal.h"
 
 #define TAIL_MIN_US    UINT64_C(2000)
@@ -257,6 +258,7 @@ static void arrive(struct sim *s, struct packet *p)
     struct message m;
     decode(s, p->data, p->len, &m);
     observe_packet(s, SIM_MESSAGE_DELIVERED, p, &m);
+    acks_delivered(s, party_of(&c->ends[1 - p->to]), party_of(e), &m);
     free(p);
     sim_note(s, m.type, m.id);
     if (e->node) {

@@ -19,6 +19,7 @@ struct ring_operator {
     struct sim_timer timer;
     uint32_t client;
     struct wish wishes[WISHES_MAX];
+    struct ring_change postponed;
     uint64_t dismissed[SIM_NODES_MAX + 1]; /* the store that was told to go; 0: none */
 };
 
@@ -108,6 +109,24 @@ bool operator_ask_for(struct ring_operator *o, const struct ring_change *change)
     o->wishes[i] = (struct wish){.change = *change};
     sim_schedule(o->sim, &o->timer, o->sim->now_us + 1);
     return true;
+}
+
+void operator_postpone(struct ring_operator *o, const struct ring_change *change)
+{
+    KV_ASSERT(!o->postponed.kind);
+    o->postponed = *change;
+}
+
+bool operator_has_postponed(const struct ring_operator *o)
+{
+    return o->postponed.kind != 0;
+}
+
+void operator_resume(struct ring_operator *o)
+{
+    sim_say(o->sim, 0, "the operator has the lost machines removed");
+    KV_ASSERT(operator_ask_for(o, &o->postponed));
+    o->postponed.kind = 0;
 }
 
 uint32_t operator_waiting(const struct ring_operator *o)

@@ -18,6 +18,10 @@ bool operator_ask(struct ring_operator *o, enum ring_change_kind kind, uint32_t 
 /* The same for a change that concerns a data centre. */
 bool operator_ask_for(struct ring_operator *o, const struct ring_change *change);
 
+/* The operator does not notice that machines are lost, and asks for their removal only at operator_resume. */
+void operator_postpone(struct ring_operator *o, const struct ring_change *change);
+bool operator_has_postponed(const struct ring_operator *o);
+void operator_resume(struct ring_operator *o);
 /* Changes that no node has accepted yet. */
 uint32_t operator_waiting(const struct ring_operator *o);
 

@@ -7,13 +7,16 @@
 
 #include <stdlib.h>
 
+#include "client/session.h"
+#include "sim/acks.h"
 #include "sim/ordering_state.h"
 #include "sim/run_internal.h"
 
-#define HOT_KEYS     2u
-#define COOL_KEYS    (ORDERING_KEYS - HOT_KEYS)
-#define CYCLE_MIN_US UINT64_C(3500000)
-#define CALM_SKEW_MS UINT64_C(300)
+#define HOT_KEYS        2u
+#define COOL_KEYS       (ORDERING_KEYS - HOT_KEYS)
+#define SESSION_CLIENTS 3u
+#define CYCLE_MIN_US    UINT64_C(3500000)
+#define CALM_SKEW_MS    UINT64_C(300)
 
 enum beat_kind {
     BEAT_PLAIN,
@@ -62,28 +65,92 @@ static uint64_t pause_us(struct bank_client *c)
     return o->start_us + next * o->beat_us - s->now_us + sim_between(s, 0, spread_us) % o->beat_us;
 }
 
+static const char *next_key(const struct bank *b)
+{
+    return bank_keys[BANK_FIRST_ITEM + key_of_rank(b->ordering, current_beat(b->ordering).rank)];
+}
+
+enum operation_kind {
+    PUT,
+    GET,
+    STRICT_GET,
+    SCAN,
+    UPDATE,
+    PRELOCK,
+    TXN,
+    READING_TXN,
+    ABORTING_TXN,
+    OPERATION_COUNT
+};
+
+static const struct {
+    uint32_t needs;     /* The features without which a run leaves the operation out. */
+    uint8_t weights[3]; /* By enum beat_kind. */
+} OPERATIONS[OPERATION_COUNT] = {
+    [PUT] = {0, {7, 7, 7}},
+    [GET] = {0, {3, 2, 2}},
+    [STRICT_GET] = {FEATURE_BIT(STRICT), {2, 3, 3}},
+    [SCAN] = {FEATURE_BIT(SCAN), {1, 1, 1}},
+    [UPDATE] = {FEATURE_BIT(CONDITIONAL), {0, 4, 0}},
+    [PRELOCK] = {FEATURE_BIT(TRANSACTION) | FEATURE_BIT(GATEWAY), {0, 3, 0}},
+    [TXN] = {FEATURE_BIT(TRANSACTION), {0, 3, 0}},
+    [READING_TXN] = {FEATURE_BIT(TRANSACTION), {0, 0, 3}},
+    [ABORTING_TXN] = {FEATURE_BIT(TRANSACTION), {0, 0, 5}},
+};
+
+static enum operation_kind draw_operation(const struct ordering *o)
+{
+    enum beat_kind kind = current_beat(o).kind;
+    uint32_t sum = 0, chosen = 0;
+    for (uint32_t i = 0; i < OPERATION_COUNT; i++) {
+        uint32_t weight = OPERATIONS[i].needs & ~o->features ? 0 : OPERATIONS[i].weights[kind];
+        sum += weight;
+        if (weight && prng_below(&o->bank->sim->prng, sum) < weight)
+            chosen = i;
+    }
+    return (enum operation_kind)chosen;
+}
+
 static void begin_any(struct bank_client *c)
 {
     const struct ordering *o = c->bank->ordering;
     struct sim *s = c->bank->sim;
-    struct beat beat = current_beat(o);
-    uint32_t key = key_of_rank(o, beat.rank), keys = 1u << key;
-    uint64_t dice = sim_between(s, 0, beat.kind == BEAT_PLAIN ? 11 : 19);
+    uint32_t key = (c->key - BANK_FIRST_ITEM) % ORDERING_KEYS, keys = 1u << key;
     for (uint64_t left = sim_between(s, 1, 2); left > 0; left--)
         keys |= 1u << key_of_rank(o, sim_between(s, 0, HOT_KEYS - 1));
     ordering_client_of(c)->pending = 0; /* A crash leaves requests unanswered. */
-    if (dice < 7)
-        ordering_put(c, key);
-    else if (dice < 12)
-        ordering_get(c, key, dice < (beat.kind == BEAT_PLAIN ? 9 : 10));
-    else if (beat.kind == BEAT_HARMLESS)
-        ordering_transact(c, keys, dice < 15 ? ORDERING_TXN_READS : ORDERING_TXN_ABORTS);
-    else if (dice < 16)
-        ordering_update(c, key);
-    else if (dice < 19 && o->gateways)
-        ordering_prelock(c, keys);
-    else
-        ordering_transact(c, keys, ORDERING_TXN_ANY);
+    switch (draw_operation(o)) {
+    case PUT: ordering_put(c, key); break;
+    case GET: ordering_get(c, key, false); break;
+    case STRICT_GET: ordering_get(c, key, true); break;
+    case SCAN: ordering_scan(c); break;
+    case UPDATE: ordering_update(c, key); break;
+    case PRELOCK: ordering_prelock(c, keys); break;
+    case READING_TXN: ordering_transact(c, keys, ORDERING_TXN_READS); break;
+    case ABORTING_TXN: ordering_transact(c, keys, ORDERING_TXN_ABORTS); break;
+    default: ordering_transact(c, keys, ORDERING_TXN_ANY); break;
+    }
+}
+
+static void begin_get(struct bank_client *c)
+{
+    ordering_client_of(c)->pending = 0;
+    ordering_get(c, c->key, false);
+}
+
+void ordering_verify_sessions(struct run *r)
+{
+    struct ordering *o = r->bank->ordering;
+    o->features &= ~FEATURE_BIT(LOCAL); /* The client's site may have been retired. */
+    for (uint32_t key = 0; key < ORDERING_KEYS && o->features & FEATURE_BIT(SESSION) && !run_failed(r);
+         key++) {
+        for (uint32_t i = 0; i < SESSION_CLIENTS; i++)
+            r->bank->clients[i].key = key;
+        if (o->lost_keys >> key & 1 || !bank_count_failing(r, begin_get, SESSION_CLIENTS))
+            continue;
+        observe_violation(r->sim, "session", ordering_key(key), 0, 0);
+        run_violated(r, "session", "after all faults have ended, a session cannot read item-%u", key);
+    }
 }
 
 static void begin_audit(struct bank_client *c)
@@ -122,6 +189,10 @@ static void judge(struct run *r, uint64_t expiry_error_us)
     struct buf text = {0};
     ordering_report(&history, &v.detail, &text);
     observe_violation(r->sim, v.invariant, ordering_key(v.detail.key % ORDERING_KEYS), 0, 0);
+    for (uint32_t n = 1; n <= count; n++)
+        if (n == v.detail.op || n == v.detail.other ||
+            n == o->ops[v.detail.op - 1].serial.reads[v.detail.key])
+            observe_offender(r->sim, o->ops[n - 1].party - SIM_PARTY_CLIENT, o->ops[n - 1].serial.start_us);
     run_violated(r, v.invariant, "%.*s", (int)text.len, (const char *)text.data);
     buf_deinit(&text);
 }
@@ -141,9 +212,9 @@ static void fire_look(struct sim *s, struct sim_timer *t)
         sim_schedule(s, t, s->now_us + REACH_LOOK_US);
 }
 
-struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm)
+struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm, uint32_t features)
 {
-    static const struct bank_mix MIX = {begin_any, begin_audit, begin_hot_write, pause_us, judge};
+    static const struct bank_mix MIX = {begin_any, begin_audit, begin_hot_write, pause_us, judge, next_key};
     struct bank *b = bank_create_clients(s, &MIX, ops, calm);
     struct ordering *o = sim_must(calloc(1, sizeof *o));
     *o = (struct ordering){.bank = b,
@@ -152,10 +223,10 @@ struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm
                            .start_us = s->now_us,
                            .beats = ops / BANK_CLIENTS + 1};
     o->beat_us = us / o->beats + 1;
-    o->writes_to_one = sim_between(s, 0, 2) == 0;
-    o->gateways = hash64_mix(~o->salt) % 2;
-    if (o->gateways)
-        sim_say(s, 0, "the clients use prelocks and patient requests, as gateways do");
+    o->features = features;
+    s->acks = acks_create();
+    for (uint32_t i = 0; i < SESSION_CLIENTS && features & FEATURE_BIT(SESSION); i++)
+        KV_ASSERT(session_open(bytes_str(KV_SESSION_NEW), &o->clients[i].session) == KV_OK);
     b->ordering = o;
     for (uint32_t i = 1; i < BANK_CLIENTS; i++) {
         b->clients[i].place = (uint32_t)sim_between(s, 1, s->config.founders);
@@ -180,6 +251,10 @@ void ordering_destroy(struct ordering *o)
     if (!o)
         return;
     sim_cancel(o->bank->sim, &o->look);
+    for (uint32_t i = 0; i < BANK_CLIENTS && o->clients[i].session; i++)
+        session_unref(o->clients[i].session);
+    acks_destroy(o->bank->sim->acks);
+    o->bank->sim->acks = NULL;
     free(o->ops);
     free(o);
 }

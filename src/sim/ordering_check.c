@@ -24,7 +24,8 @@ static void reject(struct check *c, const char *invariant, const char *what, uin
 
 static bool is_ordered_before(const struct ordering_op *op, const struct ordering_op *later)
 {
-    return op->outcome == ORDERING_ORDERED && op->serial.end_us < later->serial.start_us;
+    return op->outcome == ORDERING_ORDERED && op->serial.end_us < later->serial.start_us &&
+           (!op->published || later->outcome == ORDERING_ORDERED);
 }
 
 /* Stale reads. A plain read is not isolated, so only the operations on its own key are evidence against it. */
@@ -154,14 +155,14 @@ struct ordering_verdict ordering_check(const struct ordering_history *history)
         enum ordering_outcome outcome = op_of(&c, n)->outcome;
         majority_reads += outcome == ORDERING_MAJORITY_READ;
         for (uint32_t key = 0; key < ORDERING_KEYS; key++) {
+            if (outcome == ORDERING_MAJORITY_READ || outcome == ORDERING_ORDERED)
+                check_version(&c, n, key); /* A scan reports versions, but no writers. */
             if (!serial[n - 1].reads[key])
                 continue;
             if (outcome == ORDERING_MAJORITY_READ || outcome == ORDERING_SLOPPY_READ)
                 check_isolated(&c, n, key, serial);
-            if (outcome == ORDERING_MAJORITY_READ || outcome == ORDERING_ORDERED) {
+            if (outcome == ORDERING_MAJORITY_READ || outcome == ORDERING_ORDERED)
                 check_fresh(&c, n, key);
-                check_version(&c, n, key);
-            }
         }
     }
     for (uint32_t key = 0; key < ORDERING_KEYS; key++)

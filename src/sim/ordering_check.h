@@ -27,7 +27,9 @@ struct ordering_op {
     enum ordering_outcome outcome;
     struct serial_op serial; /* Its `outcome` is not used. */
     const char *verb, *manner;
-    uint32_t client;
+    uint32_t client, party;
+    bool
+        published; /* A transaction that has committed, but whose writes a plain read may miss until its locks are resolved. */
     uint32_t keys, deletes;              /* Bit masks of what the request named, whatever its outcome. */
     struct stamp seen[ORDERING_KEYS];    /* The versions that it read; zero: not known. */
     struct stamp written[ORDERING_KEYS]; /* The versions that it wrote; for a delete, a lower bound. */

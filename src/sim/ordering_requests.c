@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "sim/ordering_state.h"
+#include "sim/rings.h"
 
 #define OPS_GROWTH     512u
 #define TXN_TIMEOUT_MS 2000u /* With the default, a client would sit out most of a fault. */
@@ -17,6 +18,11 @@ enum write { WRITE_PUT, WRITE_PUT_TTL, WRITE_DELETE, WRITE_KEEP_TTL };
 static uint32_t draw(const struct bank_client *c, uint32_t below)
 {
     return (uint32_t)prng_below(&c->bank->sim->prng, below);
+}
+
+static bool uses(const struct bank_client *c, uint32_t feature)
+{
+    return c->bank->ordering->features & feature;
 }
 
 static struct token token_of(uint32_t op)
@@ -37,12 +43,16 @@ static struct ordering_call *begin_call(struct bank_client *c, const char *verb,
                                               .verb = verb,
                                               .manner = "",
                                               .client = (uint32_t)(c - b->clients),
+                                              .party = sim_kv_party(c->kv),
                                               .keys = keys};
     b->judged_count += !b->excused;
     b->counts.pending += own->pending == 0;
     c->op = o->count;
-    own->calls[own->pending] =
-        (struct ordering_call){.client = c, .op = c->op, .hindered = c->mishap != BANK_NO_MISHAP};
+    c->busy = true;
+    own->calls[own->pending] = (struct ordering_call){.client = c,
+                                                      .op = c->op,
+                                                      .least_homes = sim_least_homes(b->sim),
+                                                      .hindered = c->mishap != BANK_NO_MISHAP};
     return &own->calls[own->pending++];
 }
 
@@ -70,7 +80,8 @@ static uint64_t record_write(const struct ordering_call *call, uint32_t key, enu
 
 static enum write draw_write(const struct bank_client *c, enum write last)
 {
-    return draw(c, 2) ? WRITE_PUT : (enum write)draw(c, last + 1);
+    enum write write = draw(c, 2) ? WRITE_PUT : (enum write)draw(c, last + 1);
+    return write == WRITE_PUT_TTL && !uses(c, FEATURE_BIT(TTL)) ? WRITE_PUT : write;
 }
 
 /* On a slow network, the default timeout of a request for one key does not cover a queue of transactions. */
@@ -87,39 +98,62 @@ static void submit(struct ordering_call *call, struct client_order order, struct
                sim_link(s, 1, 2)->delay_max_us >= SLOW_LINK_US) {
         request.timeout_ms = BANK_PATIENT_MS;
     }
-    if (c->bank->ordering->gateways && !call->hindered)
+    if (uses(c, FEATURE_BIT(GATEWAY)) && !call->hindered)
         request.flags |= KV_PATIENT | KV_TXN_PUBLISH;
     order.request = &request;
     order.arg = call;
+    if (order.op != CLIENT_TXN && order.op != CLIENT_SCAN)
+        order.session = ordering_client_of(c)->session;
     ordering_trace(call, "begins");
     KV_ASSERT(sim_kv_submit(c->kv, &order) == KV_OK);
 }
 
-static uint32_t draw_flags(struct ordering_call *call, enum ordering_quorum quorum)
+static enum ordering_quorum draw_quorum(const struct bank_client *c)
+{
+    uint32_t dice = draw(c, uses(c, FEATURE_BIT(PLAIN)) ? 8 : 5);
+    if (dice == 0)
+        return uses(c, FEATURE_BIT(STRICT)) ? ORDERING_STRICT : ORDERING_DEFAULT;
+    if (dice < 3)
+        return uses(c, FEATURE_BIT(ONE)) ? ORDERING_ONE : ORDERING_DEFAULT;
+    return dice < 5 && uses(c, FEATURE_BIT(LOCAL)) ? ORDERING_LOCAL : ORDERING_DEFAULT;
+}
+
+/* A local quorum is one in the site of the first node, unless the request names its coordinator. */
+static struct kv_request draw_request(struct ordering_call *call, enum ordering_quorum quorum)
 {
     static const char *const MANNERS[][2] = {[ORDERING_DEFAULT] = {"", " via a node"},
                                              [ORDERING_STRICT] = {", strict", ", strict, via a node"},
-                                             [ORDERING_ONE] = {", W=1", ", W=1, via a node"}};
-    bool through_node = draw(call->client, 3) == 0;
+                                             [ORDERING_ONE] = {", quorum 1", ", quorum 1, via a node"},
+                                             [ORDERING_LOCAL] = {", local", ", local, via a node"}};
+    static const uint32_t FLAGS[] = {[ORDERING_STRICT] = KV_STRICT, [ORDERING_LOCAL] = KV_LOCAL_QUORUM};
+    struct bank_client *c = call->client;
+    struct sim *s = c->bank->sim;
+    bool through_node = draw(c, 3) == 0;
+    struct kv_request request = {.r = quorum == ORDERING_ONE,
+                                 .w = quorum == ORDERING_ONE,
+                                 .flags = FLAGS[quorum] | (through_node ? KV_THROUGH_NODE : 0u)};
+    uint32_t node = 1 + draw(c, s->config.nodes);
+    if (quorum == ORDERING_LOCAL && served_allows_via(s) && s->config.topology != TOPOLOGY_CENTRAL &&
+        sim_member(s, node) && draw(c, 3))
+        request.via = sim_setup(s, node)->name;
     call->quorum = quorum;
-    ordering_op_of(call)->manner = MANNERS[quorum][through_node];
-    return (quorum == ORDERING_STRICT ? KV_STRICT : 0u) | (through_node ? KV_THROUGH_NODE : 0u);
+    ordering_op_of(call)->manner = MANNERS[quorum][through_node || request.via];
+    return request;
 }
 
 /* All calls of a pipeline are recorded first, because a request can fail before the next is submitted. */
 void ordering_put(struct bank_client *c, uint32_t key)
 {
-    uint32_t dice = draw(c, 8), count = dice == 0 ? 2 + draw(c, ORDERING_PIPELINE_MAX - 1) : 1;
-    enum ordering_quorum quorum = dice == 1 ? ORDERING_STRICT : ORDERING_DEFAULT;
-    if (dice > 5 && c->bank->ordering->writes_to_one)
-        quorum = ORDERING_ONE;
+    enum ordering_quorum quorum = draw_quorum(c);
+    uint32_t count =
+        quorum == ORDERING_DEFAULT && draw(c, 6) == 0 ? 2 + draw(c, ORDERING_PIPELINE_MAX - 1) : 1;
     for (uint32_t i = 0; i < count; i++)
         begin_call(c, "put", 1u << key);
     for (uint32_t i = 0; i < count; i++) {
         struct ordering_call *call = &ordering_client_of(c)->calls[i];
         struct token token = token_of(call->op);
         enum write write = draw_write(c, WRITE_DELETE);
-        struct kv_request request = {.w = quorum == ORDERING_ONE, .flags = draw_flags(call, quorum)};
+        struct kv_request request = draw_request(call, quorum);
         struct client_order order = {
             .op = CLIENT_DEL, .key = ordering_key(key), .callback.result = ordering_on_put};
         request.ttl_ms = record_write(call, key, write);
@@ -140,7 +174,15 @@ void ordering_get(struct bank_client *c, uint32_t key, bool strict)
     submit(
         call,
         (struct client_order){.op = CLIENT_GET, .key = ordering_key(key), .callback.result = ordering_on_get},
-        (struct kv_request){.flags = draw_flags(call, strict ? ORDERING_STRICT : ORDERING_DEFAULT)});
+        draw_request(call, strict ? ORDERING_STRICT : draw_quorum(c)));
+}
+
+void ordering_scan(struct bank_client *c)
+{
+    submit(begin_call(c, "scan", (1u << ORDERING_KEYS) - 1),
+           (struct client_order){
+               .op = CLIENT_SCAN, .key = bytes_str(BANK_PREFIX), .callback.scan = ordering_on_page},
+           (struct kv_request){0});
 }
 
 /* Conditional writes. */
@@ -190,7 +232,7 @@ void ordering_update(struct bank_client *c, uint32_t key)
     } else if (dice < 8) {
         op->verb = "read in a round";
         u.what = KV_READ;
-    } else if (dice < 11 && key != ORDERING_EXPIRING_KEY) {
+    } else if (dice < 11 && key != ORDERING_EXPIRING_KEY && uses(c, FEATURE_BIT(TTL))) {
         draft_expire(call, key, &u);
     } else {
         u.ttl_ms = record_write(call, key, draw_write(c, WRITE_PUT_TTL));

@@ -1,6 +1,9 @@
 /* Records the results of the ordering workload, and compares each `unordered` mark with the simulated world. */
 #include "model/clock.h"
+#include "model/majority.h"
+#include "sim/acks.h"
 #include "sim/ordering_state.h"
+#include "sim/rings.h"
 #include "sim/settled.h"
 
 #define RIVAL_US UINT64_C(5000000) /* By then the nodes have resolved the lock of a client that crashed. */
@@ -173,6 +176,33 @@ static bool is_outdated(const struct ordering_call *call, const struct kv_result
     return took_ms < limit_ms / 2 && hlc_is_older(r->stamp.hlc, latest_hlc, limit_ms);
 }
 
+/* A replica judges by the timestamp whether a put is older than its ring. */
+static bool ring_has_changed(const struct ordering_call *call)
+{
+    const struct sim *s = sim_of(call);
+    return sim_ring(s)->value.phase != RING_STABLE ||
+           s->rings.changed_us + 1000 * (uint64_t)(s->skew_max_ms - s->skew_min_ms) >=
+               ordering_op_of(call)->serial.start_us;
+}
+
+/* With a quorum of one, the coordinator's own store may be the only party, and no message shows the write. */
+static void verify_acknowledgements(const struct ordering_call *call, const struct kv_result *r)
+{
+    struct sim *s = sim_of(call);
+    uint32_t key = first_key(call), homes = sim_least_homes(s);
+    uint32_t quorum = majority_of(homes < call->least_homes ? homes : call->least_homes);
+    struct acks_evidence acks =
+        acks_of_put(s->acks, ordering_key(key), stamp_of(r->stamp), ordering_op_of(call)->serial.start_us);
+    if (!r->unordered && acks.agreed < quorum && quorum > 1)
+        violated(call, "marked", key, "is reported as ordered, but no majority has acknowledged it as such");
+    if (!r->unordered || call->quorum != ORDERING_DEFAULT)
+        return;
+    if (acks.nodes < quorum && quorum > 1)
+        violated(call, "marked", key, "is unordered, and fewer than W nodes have acknowledged it");
+    if (acks.chosen_at && reach_of(call) != REACH_UNCERTAIN)
+        violated(call, "marked", key, "is unordered although a majority has acknowledged it as in order");
+}
+
 static void verify_mark(const struct ordering_call *call, const struct kv_result *r)
 {
     struct sim *s = sim_of(call);
@@ -185,11 +215,25 @@ static void verify_mark(const struct ordering_call *call, const struct kv_result
         violated(call, "marked", key, "is strict, but is reported as unordered");
     } else if (call->quorum == ORDERING_DEFAULT) {
         enum reach_extent reach = reach_of(call);
-        if (s->served.watching)
+        if (s->served.watching && !(ring_has_changed(call) && has_rival(call, REACH_MAJORITY)))
             violated(call, "marked", key, "is unordered although there was no fault");
-        else if (reach != REACH_UNCERTAIN && !has_rival(call, reach) && !is_outdated(call, r))
+        else if (!s->served.watching && reach != REACH_UNCERTAIN && !has_rival(call, reach) &&
+                 !is_outdated(call, r))
             violated(call, "marked", key, "is unordered although a majority of the replicas was reachable");
     }
+}
+
+/* A batch of conditional writes reports origins that no row has, so only the clock part of a version counts. */
+static void verify_session(const struct ordering_call *call, const struct kv_result *r)
+{
+    struct ordering_client *own = ordering_client_of(call->client);
+    uint32_t key = first_key(call);
+    if (!own->session || r->status != KV_OK || !r->stamp.hlc ||
+        call->client->bank->ordering->lost_keys >> key & 1)
+        return;
+    if (r->stamp.hlc < own->session_hlc[key])
+        violated(call, "session", key, "has an older version than its session had seen");
+    own->session_hlc[key] = r->stamp.hlc;
 }
 
 /* Callbacks. */
@@ -204,6 +248,9 @@ void ordering_on_put(const struct kv_result *r, void *arg)
     if (r->status == KV_OK) {
         op.outcome = r->unordered ? ORDERING_UNORDERED : ORDERING_ORDERED;
         verify_mark(call, r);
+        verify_acknowledgements(call, r);
+        verify_session(call, r);
+        health_judge_acknowledged(sim_of(call)->health, ordering_key(key), op.written[key]);
     }
     end_call(call, &op, r->message);
 }
@@ -215,12 +262,35 @@ void ordering_on_get(const struct kv_result *r, void *arg)
     op.outcome = ORDERING_NOT_APPLIED;
     if (r->status == KV_OK || r->status == KV_E_NOT_FOUND) {
         take_value(call, r, &op);
+        verify_session(call, r);
         if (call->quorum == ORDERING_STRICT)
             op.outcome = ORDERING_ORDERED;
         else
-            op.outcome = reach_of(call) == REACH_UNCERTAIN ? ORDERING_SLOPPY_READ : ORDERING_MAJORITY_READ;
+            op.outcome = call->quorum != ORDERING_DEFAULT || reach_of(call) == REACH_UNCERTAIN
+                             ? ORDERING_SLOPPY_READ
+                             : ORDERING_MAJORITY_READ;
     }
     end_call(call, &op, r->message);
+}
+
+/* A complete scan overlaps every majority, so it is judged as a plain read that could reach one. */
+void ordering_on_page(const struct kv_scan_page *page, void *arg)
+{
+    struct ordering_op op = *ordering_op_of(arg);
+    op.outcome = page->status != KV_OK ? ORDERING_NOT_APPLIED
+                 : page->complete      ? ORDERING_MAJORITY_READ
+                                       : ORDERING_SLOPPY_READ;
+    for (uint32_t key = 0; key < ORDERING_KEYS && page->status == KV_OK && page->done; key++)
+        op.serial.reads[key] = SERIAL_ABSENT;
+    for (const struct kv_scan_entry *e = page->entries; page->count && e < page->entries + page->count; e++) {
+        uint32_t key = bank_key_number(bytes_of(e->key, e->key_len)) - BANK_FIRST_ITEM;
+        KV_ASSERT(key < ORDERING_KEYS);
+        op.serial.reads[key] = 0;
+        op.seen[key] = stamp_of(e->stamp);
+        if (e->value_len == 0 || e->value_len % ORDERING_TOKEN_BYTES)
+            violated(arg, "isolated", key, "saw a size that no client has written");
+    }
+    end_call(arg, &op, page->message);
 }
 
 void ordering_on_update(const struct kv_result *r, void *arg)
@@ -246,10 +316,9 @@ void ordering_on_txn(const struct kv_txn_result *r, void *arg)
     const struct ordering_call *call = arg;
     struct ordering_op op = *ordering_op_of(call);
     op.outcome = ORDERING_ORDERED;
-    if (r->unordered) { /* Plain reads beyond a network partition may miss a published write. */
-        op.outcome = ORDERING_UNKNOWN;
-        op.manner = ", published";
-    } else if (r->outcome == KV_TXN_COMMITTED) {
+    if (r->outcome == KV_TXN_COMMITTED) {
+        op.published = r->unordered;
+        op.manner = op.published ? ", published" : "";
         for (uint32_t i = 0; i < r->read_count; i++)
             take_entry(call, &r->reads[i], &op);
         for (uint32_t key = 0, i = 0; key < ORDERING_KEYS && i < r->version_count; key++)

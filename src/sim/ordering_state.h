@@ -22,15 +22,16 @@ struct ordering_sight {
     struct kv_stamp stamp;
 };
 
-enum ordering_quorum { ORDERING_DEFAULT, ORDERING_STRICT, ORDERING_ONE };
+enum ordering_quorum { ORDERING_DEFAULT, ORDERING_STRICT, ORDERING_ONE, ORDERING_LOCAL };
 
 /* A pending request, which is the argument of its callback. */
 struct ordering_call {
     struct bank_client *client;
     uint32_t op;
     enum ordering_quorum quorum;
-    bool hindered; /* The client may pause, or has a very short timeout. */
-    bool before;   /* As in kv_update. */
+    uint32_t least_homes; /* The replication factor when the request began. */
+    bool hindered;        /* The client may pause, or has a very short timeout. */
+    bool before;          /* As in kv_update. */
 };
 
 struct ordering_client {
@@ -38,6 +39,8 @@ struct ordering_client {
     uint32_t pending;
     struct ordering_sight sights[ORDERING_KEYS];
     struct reach reach;
+    struct kv_session *session;          /* NULL: the client uses none. */
+    uint64_t session_hlc[ORDERING_KEYS]; /* The newest versions that the session has read or written. */
 };
 
 struct ordering {
@@ -46,8 +49,7 @@ struct ordering {
     struct sim_timer look;
     uint64_t salt; /* It determines the schedule. */
     uint64_t start_us, beat_us, beats;
-    bool writes_to_one; /* Some puts of this run have W = 1. */
-    bool gateways;      /* The clients of this run also use the flags of kv_gateway.h. */
+    uint32_t features;
 
     struct ordering_op *ops;
     uint32_t count, audit, lost_keys;
@@ -74,6 +76,7 @@ enum ordering_txn { ORDERING_TXN_ANY, ORDERING_TXN_READS, ORDERING_TXN_ABORTS, O
 /* ordering_requests.c */
 void ordering_put(struct bank_client *c, uint32_t key); /* One or several puts or deletes. */
 void ordering_get(struct bank_client *c, uint32_t key, bool strict);
+void ordering_scan(struct bank_client *c);
 void ordering_update(struct bank_client *c, uint32_t key);
 void ordering_transact(struct bank_client *c, uint32_t keys, enum ordering_txn kind);
 
@@ -85,6 +88,7 @@ void ordering_claim(struct ordering_call *call, const struct kv_stamp *lock_ids)
 void ordering_trace(const struct ordering_call *call, const char *message);
 void ordering_on_put(const struct kv_result *r, void *arg);
 void ordering_on_get(const struct kv_result *r, void *arg);
+void ordering_on_page(const struct kv_scan_page *page, void *arg);
 void ordering_on_update(const struct kv_result *r, void *arg);
 void ordering_on_prelock(const struct kv_txn_result *r, void *arg);
 void ordering_on_claim(const struct kv_txn_result *r, void *arg);

@@ -13,7 +13,8 @@
 #define TIME_MAX_MS   INT64_C(2000000000)
 #define NODE_MAX      30 /* `group` has a bit for each node. */
 
-static const char *const actions[] = {"get", "put", "delete", "update", "mergeable", "scans", "watch"};
+static const char *const actions[] = {"get",    "put",     "delete", "update", "mergeable",
+                                      "shared", "session", "local",  "scans",  "watch"};
 
 const char *plan_verb_word(enum plan_verb verb)
 {
@@ -57,7 +58,7 @@ static void format_step(const struct plan_step *step, struct buf *out)
     if (step->action == PLAN_FAULT) {
         text_printf(out, " %s node=%u", fault_word(step->fault), step->node);
         format_field("peer", step->peer, out);
-        if (step->fault == FAULT_PARTITION || step->fault == FAULT_PARTIAL)
+        if (step->fault == FAULT_PARTITION || step->fault == FAULT_PARTIAL || step->fault == FAULT_SNAPSHOTS)
             format_field("group", step->group, out);
         format_field("amount", step->amount, out);
         text_printf(out, " for=");
@@ -165,7 +166,8 @@ static bool parse_argument(const char *word, struct plan_step *step)
         return true;
     return parse_u32(word, "client", PLAN_CLIENTS_MAX, &step->client) ||
            parse_u32(word, "ttl", UINT32_MAX, &step->ttl_ms) ||
-           parse_u32(word, "variant", UPDATED_VARIANTS - 1, &step->variant);
+           parse_u32(word, "variant", step->action > PLAN_MERGEABLE ? UINT32_MAX : UPDATED_VARIANTS - 1,
+                     &step->variant);
 }
 
 static bool parse_action(const char *word, struct plan_step *step)
@@ -217,7 +219,8 @@ static const char *parse_step(char *text, struct plan *plan)
         return strtok_r(NULL, " \t\n", &rest) ? "heal takes no arguments" : NULL;
     }
     if (!parse_action(action, &step))
-        return "the action must be get, put, delete, update, mergeable, scans, watch, heal or a fault of "
+        return "the action must be get, put, delete, update, mergeable, shared, session, local, scans, "
+               "watch, heal or a fault of "
                "'kvsim list'";
     for (const char *word; (word = strtok_r(NULL, " \t\n", &rest));)
         if (!parse_argument(word, &step))

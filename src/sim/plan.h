@@ -18,8 +18,12 @@ enum plan_action {
     PLAN_DELETE,
     PLAN_UPDATE,    /* a conditional write or a read of one of the keys of sim/updated.h */
     PLAN_MERGEABLE, /* an operation on one of the keys of sim/mergeable.h */
-    PLAN_SCANS,     /* A client begins to scan repeatedly. */
-    PLAN_WATCH,     /* Watchers and a client-side cache begin to work. */
+    /* Drawn operations of sim/bank.h, sim/sessions.h and sim/sites_load.h. `variant` seeds their random choices, and `key` may be a pattern. */
+    PLAN_SHARED,
+    PLAN_SESSION,
+    PLAN_LOCAL,
+    PLAN_SCANS, /* A client begins to scan repeatedly. */
+    PLAN_WATCH, /* Watchers and a client-side cache begin to work. */
     PLAN_FAULT,
 };
 
@@ -64,8 +68,13 @@ struct plan {
 
 static inline bool plan_is_operation(const struct plan_step *step)
 {
-    return step->action <= PLAN_MERGEABLE;
+    return step->action <= PLAN_LOCAL;
 }
+
+/* Records a drawn operation of a random run, and returns it. */
+struct plan_step plan_draw(struct sim *s, enum plan_action action, uint32_t client, const char *key);
+/* Seeds the simulation's random stream, so that a drawn operation makes the same choices in every run. */
+void plan_seed(struct sim *s, const struct plan_step *step);
 
 const char *plan_verb_word(enum plan_verb verb);
 

@@ -1,6 +1,8 @@
 /* Carries out the steps of a plan at their times. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hash.h"
 #include "sim/plan.h"
 #include "sim/run_internal.h"
 
@@ -10,6 +12,22 @@ struct plan_player {
     uint32_t next;
     uint32_t puts;
 };
+
+struct plan_step plan_draw(struct sim *s, enum plan_action action, uint32_t client, const char *key)
+{
+    struct plan_step step = {.at_us = s->now_us,
+                             .action = action,
+                             .client = client,
+                             .variant = (uint32_t)prng_below(&s->prng, UINT16_MAX)};
+    (void)snprintf(step.key, sizeof step.key, "%s", key);
+    plan_append(s->config.record, step);
+    return step;
+}
+
+void plan_seed(struct sim *s, const struct plan_step *step)
+{
+    prng_init(&s->prng, hash64_mix(hash64_mix(s->config.seed) + step->at_us) + step->variant);
+}
 
 static void perform(struct plan_player *player, const struct plan_step *step)
 {
@@ -21,6 +39,12 @@ static void perform(struct plan_player *player, const struct plan_step *step)
         faults_perform(r->faults, step);
     else if (step->action == PLAN_MERGEABLE)
         mergeable_perform(run_mergeable(r), step, NULL);
+    else if (step->action == PLAN_SHARED)
+        bank_perform(r->bank, step);
+    else if (step->action == PLAN_SESSION)
+        sessions_perform(r->sessions, step);
+    else if (step->action == PLAN_LOCAL)
+        sites_load_perform(r->sites_load, step);
     else if (step->action != PLAN_WATCH)
         workload_perform(r->workload, step, value);
     else if (!r->followed && r->config->topology != TOPOLOGY_CENTRAL)

@@ -80,6 +80,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     if (!r || r->value.epoch == p->epoch_seen)
         return;
     p->epoch_seen = r->value.epoch;
+    s->rings.changed_us = s->now_us;
     p->epoch_most = p->epoch_seen > p->epoch_most ? p->epoch_seen : p->epoch_most;
     compare(s, r);
     if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch)
@@ -139,6 +140,16 @@ bool sim_ring_gives_up(const struct ring_value *v)
         if (v->members[i].dead && !ring_value_aside(&v->members[i]))
             return true;
     return false;
+}
+
+uint32_t sim_least_homes(const struct sim *s)
+{
+uint32_t least = REPLICAS_MAX;
+for (uint32_t i = 1; i <= s->config.nodes; i++) {
+const struct ring *ring = s->processes[i].node ? node_ring(s->processes[i].node) : NULL;
+least = ring && ring->homes < least ? ring->homes : least;
+}
+return least;
 }
 
 uint64_t sim_two_rings(const struct sim *s)

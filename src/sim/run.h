@@ -20,12 +20,14 @@
  *     siblings, counted, add_wins, dots, pruned: of mergeable keys, in verify_mergeable.c
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     local, filled: of data centres, in sites_load.h
+ *     usable     keys and health recover after the faults, in verify_usable.c
  *
  * docs/internals/simulator.md, "Exemptions", lists what the checkers excuse. */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
 #include "sim/fault.h"
+#include "sim/features.h"
 
 struct scenario;
 
@@ -35,7 +37,11 @@ enum run_workload {
     WORKLOAD_SESSION,  /* sim/sessions.h */
     WORKLOAD_BANK,     /* sim/bank.h */
     WORKLOAD_ORDERING, /* sim/ordering.h */
+    WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
+    WORKLOAD_COUNT
 };
+
+const char *run_workload_name(enum run_workload workload);
 
 /* The size of a run unless the user chooses another. */
 struct run_size {
@@ -46,7 +52,7 @@ struct run_size run_default_size(enum run_workload workload);
 struct run_config {
     uint64_t seed;
     uint32_t nodes;   /* 0: 3 to 9, by the seed */
-    uint32_t classes; /* of faults that the seed may choose from; 0: none */
+    uint64_t classes; /* of faults that the seed may choose from; 0: none */
     uint32_t ops;     /* of the workload */
     uint32_t seconds; /* of virtual time in which faults happen */
     enum topology topology;
@@ -66,11 +72,12 @@ struct run_result {
     uint64_t virtual_us;
     uint64_t settled_us; /* from healing until all nodes saw all others */
     uint32_t nodes;
-    uint32_t classes; /* chosen */
+    uint64_t classes; /* chosen */
     uint64_t ops, ops_ok;
     uint64_t ops_judged; /* Those of `ops` whose result a checker could have found wrong. */
     uint64_t judged;     /* keys and gets that the checkers had something to say about */
     struct tally tally;
+    struct coverage coverage;
 };
 
 /* The caller frees `story`. */

@@ -31,13 +31,28 @@
     (HELD_US + 2 * SIM_REPAIR_ROUND_US + UINT64_C(60000000)) /* … and all dead rows purged */
 #define FOLLOWED_LIMIT_US UINT64_C(300000000)                /* … and all followers know it */
 #define DRAIN_LIMIT_US    UINT64_C(20000000)                 /* … until what was asked has ended */
+#define RECONNECT_US      UINT64_C(3000000)                  /* … until all clients have dialled again */
 #define STAY_US           UINT64_C(4000000)                  /* and so long it must stay so */
 #define STAY_LOOK_US      UINT64_C(50000)
+
+/* A load is a set of clients with their keys and their checker. */
+enum load {
+    LOAD_REGISTERS,
+    LOAD_MERGEABLE,
+    LOAD_SESSIONS,
+    LOAD_BANK,
+    LOAD_ORDERING,
+    LOAD_WATCHERS,
+    LOAD_LOCAL,
+    LOAD_COUNT
+};
+#define LOAD_BIT(name) (UINT32_C(1) << LOAD_##name)
 
 struct run {
     const struct run_config *config;
     struct run_result *result;
     struct sim *sim;
+    uint32_t features, loads; /* The bits of enum feature and enum load. */
     uint32_t founders;
     uint32_t nodes; /* processes: founders, and those that may join */
     bool calm;      /* no faults, long round trips, and no request may fail (sim/served.h) */
@@ -55,7 +70,8 @@ struct run {
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
-    uint64_t revive_us;            /* a node that has ended by itself is started again, not before */
+    uint64_t healed_us;
+    uint64_t revive_us; /* a node that has ended by itself is started again, not before */
 };
 
 /* The first violation is the verdict; the later ones are its consequences. */
@@ -69,6 +85,21 @@ static inline bool run_failed(const struct run *r)
 
 /* Whether every live member sees every member as it is. */
 bool run_settled(struct sim *s, void *run);
+
+/* Chooses the run's settings from its seed, and creates the simulation. */
+void run_set_up(struct run *r);
+
+/* loads.c */
+void loads_choose(struct run *r, bool datacenters);
+uint32_t loads_side_ops(const struct run *r); /* The requests of each load besides the one on shared keys. */
+void loads_begin(struct run *r, uint64_t us);
+void loads_end(struct run *r);
+uint32_t loads_pending(const struct run *r);
+void loads_destroy(struct run *r); /* Adds their counts to the run's result. */
+/* The callbacks of struct sim_config. */
+void loads_lost(struct bytes key, bool wiped, void *arg);
+void loads_torn(struct bytes key, void *arg);
+void loads_ring_changes(void *arg);
 
 /* The workload of mergeable keys. Its first use adds its steps to run_verify. */
 struct mergeable *run_mergeable(struct run *r);
@@ -93,5 +124,13 @@ void run_verify_mergeable(struct run *r);
 
 /* Waits until no ring change is under way. */
 void run_verify_ring(struct run *r);
+/* Whether a request that began at `since_us` may have failed although the faults had ended: its client was still reconnecting, or a
+ * ring change that was proposed earlier has been decided since. Waits for the end of such a change. */
+bool run_was_disturbed(struct run *r, uint64_t since_us);
+
+/* verify_usable.c */
+void run_verify_survivors(struct run *r);
+void run_verify_usable(struct run *r);
+void run_verify_healthy(struct run *r);
 
 #endif

@@ -34,6 +34,11 @@ void served_spread_out(struct sim *s, uint64_t seed)
             clients_are_near ? "near every node" : "as far away");
 }
 
+bool served_allows_via(const struct sim *s)
+{
+    return !s->served.watching || !s->config.site_delay_us;
+}
+
 void served_judge(struct sim *s, const struct client_done *done)
 {
     static const char *const names[] = {[CLIENT_GET] = "get",

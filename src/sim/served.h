@@ -21,6 +21,8 @@ struct served {
  * the nodes form sites and the clients stand beside them. */
 void served_spread_out(struct sim *s, uint64_t seed);
 
+/* Whether a request may name its coordinator. It must fail once the site of that node is retired, which is no fault. */
+bool served_allows_via(const struct sim *s);
 /* Judges a request that libkv has finished. */
 void served_judge(struct sim *s, const struct client_done *done);
 

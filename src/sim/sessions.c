@@ -8,11 +8,10 @@
 #include "sim/run_internal.h"
 #include "sim/session_check.h"
 
-#define USERS          3u
-#define HANDLES        3u
-#define AT_A_TIME      3u  /* requests of one user */
-#define ELEMENTS_MAX   50u /* of one key; a counter has 53 bits */
-#define FINAL_ATTEMPTS 5u
+#define USERS        3u
+#define HANDLES      3u
+#define AT_A_TIME    3u  /* requests of one user */
+#define ELEMENTS_MAX 50u /* of one key; a counter has 53 bits */
 
 enum key_class { KEY_PLAIN, KEY_UPDATED, KEY_CAUSAL, KEY_COUNTER, KEY_SET };
 
@@ -22,9 +21,9 @@ static const struct family {
     uint32_t count, bytes;
     uint32_t weight; /* its share of the requests */
 } FAMILIES[] = {
-    {"hot", KEY_PLAIN, 3, 8, 6},     {"cold", KEY_PLAIN, 12, 330, 8}, {"huge", KEY_PLAIN, 1, 2500, 1},
-    {"cas", KEY_UPDATED, 1, 8, 1},   {"cart", KEY_CAUSAL, 1, 8, 1},   {"count", KEY_COUNTER, 1, 200, 2},
-    {"members", KEY_SET, 1, 200, 2},
+    {"hot", KEY_PLAIN, 3, 8, 6},   {"cold", KEY_PLAIN, 12, 330, 8}, {"huge", KEY_PLAIN, 1, 2500, 1},
+    {"cas", KEY_UPDATED, 1, 8, 1}, {"cart", KEY_CAUSAL, 1, 8, 1},   {"counter", KEY_COUNTER, 1, 200, 2},
+    {"tags", KEY_SET, 1, 200, 2},
 };
 #define KEYS 20u
 
@@ -58,6 +57,7 @@ struct sessions {
     struct key keys[KEYS];
     uint32_t weight;
     uint32_t left;
+    uint32_t features;
     uint64_t gap_us;
     uint32_t values;
     struct list pending;
@@ -228,7 +228,8 @@ static uint32_t draw_key(struct sessions *w)
 static const char *draw_coordinator(struct sessions *w)
 {
     uint32_t node = 1 + draw(w, w->sim->config.founders);
-    return w->sim->config.topology != TOPOLOGY_CENTRAL && sim_member(w->sim, node)
+    return w->sim->config.topology != TOPOLOGY_CENTRAL && sim_member(w->sim, node) &&
+                   served_allows_via(w->sim)
                ? sim_setup(w->sim, node)->name
                : NULL;
 }
@@ -237,12 +238,22 @@ static void fire_user(struct sim *s, struct sim_timer *t)
 {
     struct user *u = container_of(t, struct user, timer);
     struct sessions *w = u->all;
-    if (w->left == 0)
+    if (w->left == 0 || s->reseeds)
         return;
     sim_schedule(s, t, s->now_us + sim_between(s, 0, 2 * w->gap_us));
     if (u->pending == AT_A_TIME)
         return;
     w->left--;
+    struct plan_step step = plan_draw(s, PLAN_SESSION, (uint32_t)(u - w->users) + 1, "*");
+    sessions_perform(w, &step);
+}
+
+void sessions_perform(struct sessions *w, const struct plan_step *step)
+{
+    if (!w)
+        return;
+    struct user *u = &w->users[(step->client - 1) % USERS];
+    plan_seed(w->sim, step);
     if (draw(w, 2)) /* Anomalies show when a user returns to a key before its replicas agree. */
         u->last_key = draw_key(w);
     uint32_t key = u->last_key, dice = draw(w, 16);
@@ -250,6 +261,8 @@ static void fire_user(struct sim *s, struct sim_timer *t)
     if (w->keys[key].family->kind != KEY_UPDATED &&
         draw(w, 2)) /* Rival coordinators may time out even without faults. */
         request.via = draw_coordinator(w);
+    if (w->features & FEATURE_BIT(LOCAL) && !request.flags && draw(w, 2))
+        request.flags = KV_LOCAL_QUORUM;
     if (draw(w, 5) < 3)
         read_key(u, key, &request);
     else if (w->keys[key].family->kind >= KEY_CAUSAL)
@@ -275,11 +288,12 @@ static void name_keys(struct sessions *w)
     KV_ASSERT(key == w->keys + KEYS);
 }
 
-struct sessions *sessions_create(struct sim *s, uint32_t ops, uint64_t us)
+struct sessions *sessions_create(struct sim *s, uint32_t ops, uint64_t us, uint32_t features)
 {
     struct sessions *w = sim_must(calloc(1, sizeof *w));
     w->sim = s;
     w->left = ops;
+    w->features = features;
     w->gap_us = ops ? us * USERS / ops : 0;
     list_init(&w->pending);
     name_keys(w);
@@ -347,20 +361,19 @@ static bool is_idle(struct sim *s, void *sessions)
     return ((const struct sessions *)sessions)->counts.pending == 0;
 }
 
-/* A ring change that was proposed before the network healed can still disturb a read, so this tries again. */
 static void read_finally(struct run *r, struct user *u, uint32_t number)
 {
     struct sessions *w = u->all;
     const struct key *key = &w->keys[number];
-    for (uint32_t i = 0; i < FINAL_ATTEMPTS; i++) {
+    uint64_t began_us;
+    do {
         uint64_t ok = w->counts.ok;
+        began_us = r->sim->now_us;
         read_key(u, number, &(struct kv_request){.r = 1});
         (void)sim_run_until(r->sim, is_idle, w, DRAIN_LIMIT_US);
         if (w->counts.ok > ok || key->lost)
             return;
-        sim_run(r->sim, REVIVE_US);
-        run_verify_ring(r);
-    }
+    } while (run_was_disturbed(r, began_us));
     observe_violation(r->sim, "session", buf_bytes(&key->name), 0, 0);
     run_violated(r, "session", "after all faults have ended, session %u cannot read %.*s",
                  (unsigned)(u - w->users), label_len(key), (const char *)key->name.data);

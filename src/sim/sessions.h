@@ -5,13 +5,16 @@
 
 #include "sim/kv.h"
 
+struct plan_step;
 struct run;
 struct sessions;
 
 /* Begins `ops` requests, spread over `us`. */
-struct sessions *sessions_create(struct sim *s, uint32_t ops, uint64_t us);
+struct sessions *sessions_create(struct sim *s, uint32_t ops, uint64_t us, uint32_t features);
 void sessions_destroy(struct sessions *w);
 
+/* Begins a PLAN_SESSION step. `w` may be NULL. */
+void sessions_perform(struct sessions *w, const struct plan_step *step);
 /* No more requests begin. */
 void sessions_end(struct sessions *w);
 

@@ -6,22 +6,17 @@
 
 #include "base/hash.h"
 #include "sim/internal.h"
-#include "sim/operator.h"
 #include "sim/plan.h"
-#include "sim/rings.h"
 
 #define CHANGE_GAP_US UINT64_C(8000000) /* The longest time between two of the operator's decisions. */
 #define OUTAGE_GAP_US UINT64_C(18000000)
 #define OUTAGE_MAX_US UINT64_C(10000000)
-#define SAFE_FACTOR   3u /* The checkers assume that a key survives the loss of one disk. */
-
-#define LOSSY_FAULTS \
-    (FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(DAMAGE) | FAULT_BIT(POWER))
+#define JOIN_US       UINT64_C(1000000)
 
 struct sites {
     struct sim *sim;
     struct faults *faults;
-    uint32_t classes;
+    uint64_t classes;
     struct sim_timer change, outage;
 };
 
@@ -32,6 +27,7 @@ static const struct sites_layout layouts[] = {
     {"00011101", 6, "eu=3,us=3"},       /* Neither site has a majority. */
     {"000011112", 8, "eu=3,us=3"},      /* A third site can break the tie. */
     {"000111222", 8, "eu=2,us=2,ap=1"}, /* Any site can fail. */
+    {"333333", 5, "default=3"},         /* A cluster that was founded without data centres. */
 };
 
 const struct sites_layout *sites_layout_of(uint64_t seed)
@@ -41,7 +37,7 @@ const struct sites_layout *sites_layout_of(uint64_t seed)
 
 const char *sites_name(uint32_t site)
 {
-    static const char *const names[SITES_COUNT] = {"eu", "us", "ap"};
+    static const char *const names[SITES_COUNT] = {"eu", "us", "ap", "default"};
     return names[site];
 }
 
@@ -65,57 +61,11 @@ void sites_spread_out(struct sim *s)
 
 /* ---- the operator ---- */
 
-/* Members that are going to stay, so that a new factor does not depend on those that were told to leave. */
-static uint32_t staying(const struct sites *sites, const char *site)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 1; i <= sites->sim->config.nodes; i++)
-        count += is_in(sites->sim, i, site) && faults_is_staying(sites->faults, i);
-    return count;
-}
-
-static uint32_t replicas_elsewhere(const struct ring_value *v, uint32_t datacenter)
-{
-    uint32_t total = 0;
-    for (uint32_t i = 0; i < ring_value_datacenters(v); i++)
-        total += i == datacenter ? 0 : ring_value_target(v, i);
-    return total;
-}
-
-static void change_site(struct sites *sites, const struct ring_value *v, uint32_t datacenter)
-{
-    struct sim *s = sites->sim;
-    const char *site = ring_value_datacenter_name(v, datacenter);
-    uint32_t others = replicas_elsewhere(v, datacenter), size = staying(sites, site);
-    uint32_t safe = sites->classes & LOSSY_FAULTS ? SAFE_FACTOR : 1;
-    uint32_t least = others < safe ? safe - others : 0;
-    uint32_t most = size < REPLICAS_MAX - others ? size : REPLICAS_MAX - others;
-    struct ring_change change = {.kind = RING_REPLICATION};
-    if (least == 0 && ring_value_target(v, datacenter) && prng_below(&s->prng, 3) == 0) {
-        change.kind = RING_RETIRE;
-        change.dead = sites->classes & LOSSY_FAULTS; /* Most of the site may never return. */
-        (void)snprintf(change.datacenter, sizeof change.datacenter, "%s", site);
-        sim_say(s, 0, "the operator retires %s", site);
-    } else if (least <= most) {
-        uint32_t factor = prng_below(&s->prng, 3) ? (uint32_t)sim_between(s, least, most) : most;
-        (void)replication_set(&change.replication, site, factor);
-        sim_say(s, 0, "the operator sets %s=%u", site, factor);
-    } else {
-        return;
-    }
-    (void)operator_ask_for(faults_operator(sites->faults), &change);
-}
-
 static void fire_change(struct sim *s, struct sim_timer *t)
 {
     struct sites *sites = container_of(t, struct sites, change);
-    const struct ring *ring = sim_ring(s);
     sim_schedule(s, t, s->now_us + sim_between(s, 1, CHANGE_GAP_US));
-    if (!ring || operator_waiting(faults_operator(sites->faults)))
-        return;
-    uint32_t datacenter = (uint32_t)prng_below(&s->prng, ring_value_datacenters(&ring->value));
-    if (!ring_value_retires(&ring->value, datacenter))
-        change_site(sites, &ring->value, datacenter);
+    faults_draw(sites->faults, prng_below(&s->prng, 2) ? FAULT_OF_SITES : FAULT_BIT(FACTOR));
 }
 
 /* ---- failures of whole sites ---- */
@@ -132,7 +82,7 @@ static void fire_outage(struct sim *s, struct sim_timer *t)
             continue;
         step.group |= UINT32_C(1) << step.node;
         if (kills)
-            faults_perform(sites->faults, &step);
+            faults_inject(sites->faults, step);
     }
     if (kills || !(sites->classes & FAULT_BIT(PARTITION)))
         return;
@@ -142,12 +92,12 @@ static void fire_outage(struct sim *s, struct sim_timer *t)
     step.group = ~inside;
     for (step.node = 1; step.node <= s->config.nodes; step.node++)
         if (inside >> step.node & 1U)
-            faults_perform(sites->faults, &step);
+            faults_inject(sites->faults, step);
 }
 
 /* ---- create and destroy ---- */
 
-struct sites *sites_create(struct sim *s, struct faults *faults, uint32_t classes)
+struct sites *sites_create(struct sim *s, struct faults *faults, uint64_t classes)
 {
     const struct sites_layout *layout = sites_layout_of(s->config.seed);
     struct sites *sites = sim_must(calloc(1, sizeof *sites));
@@ -172,8 +122,9 @@ struct sites *sites_create(struct sim *s, struct faults *faults, uint32_t classe
 void sites_begin(struct sites *sites)
 {
     struct sim *s = sites->sim;
-    while (faults_join(sites->faults) && prng_below(&s->prng, 8))
-        continue;
+    for (uint32_t node = s->config.founders + 1; node <= s->config.nodes && prng_below(&s->prng, 8); node++)
+        faults_inject(sites->faults,
+                      (struct plan_step){.fault = FAULT_JOIN, .node = node, .duration_us = JOIN_US});
     sim_schedule(s, &sites->change, s->now_us + sim_between(s, 1, CHANGE_GAP_US));
     sim_schedule(s, &sites->outage, s->now_us + sim_between(s, 1, OUTAGE_GAP_US));
 }

@@ -6,7 +6,7 @@
 
 #include "sim/fault.h"
 
-#define SITES_COUNT 3u
+#define SITES_COUNT 4u
 
 /* The default size of such a run. It is small because these runs have many nodes and many rings. */
 #define SITES_OPS     240u
@@ -25,7 +25,7 @@ struct sites;
 
 /* Assigns the processes to their sites, so it must be called before they start. `classes` are the enabled faults: sites
  * are cut off if FAULT_PARTITION is among them, and killed if FAULT_ZONE is. */
-struct sites *sites_create(struct sim *s, struct faults *faults, uint32_t classes);
+struct sites *sites_create(struct sim *s, struct faults *faults, uint64_t classes);
 void sites_destroy(struct sites *sites);
 void sites_begin(struct sites *sites);
 void sites_end(struct sites *sites);

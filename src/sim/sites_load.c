@@ -8,6 +8,7 @@
 #include "model/majority.h"
 #include "sim/internal.h"
 #include "sim/kv.h"
+#include "sim/plan.h"
 #include "sim/rings.h"
 #include "sim/sites.h"
 
@@ -49,13 +50,14 @@ struct sites_load {
     struct sites_verdict verdict;
 };
 
-__attribute__((format(printf, 3, 4))) static void violated(struct sites_load *l, const char *invariant,
-                                                           const char *format, ...)
+__attribute__((format(printf, 4, 5))) static void
+violated(struct sites_load *l, const char *invariant, const struct near_key *key, const char *format, ...)
 {
     va_list args;
     if (l->verdict.invariant)
         return;
     l->verdict.invariant = invariant;
+    observe_violation(l->sim, invariant, bytes_str(key->name), 0, 0);
     int len = snprintf(l->verdict.text, sizeof l->verdict.text, "at %.3f ms ", (double)l->sim->now_us / 1e3);
     va_start(args, format);
     (void)vsnprintf(l->verdict.text + len, sizeof l->verdict.text - (size_t)len, format, args);
@@ -106,7 +108,7 @@ void sites_load_look(struct sites_load *l)
             key->state = KEY_OLD;
         l->verdict.judged += key->state == KEY_OLD;
         if (key->state == KEY_OLD && lacking)
-            violated(l, "filled", "n%u is read under the ring of epoch %llu, but lacks the old key %s",
+            violated(l, "filled", key, "n%u is read under the ring of epoch %llu, but lacks the old key %s",
                      lacking, (unsigned long long)ring->value.epoch, key->name);
     }
 }
@@ -115,8 +117,9 @@ void sites_load_finish(struct sites_load *l)
 {
     for (const struct near_key *key = l->keys; key < l->keys + l->key_count; key++)
         if ((key->state == KEY_ACKNOWLEDGED || key->state == KEY_OLD) && replica_without(l->sim, key))
-            violated(l, "durable", "the replicas have converged without %s, whose put was acknowledged in %s",
-                     key->name, sites_name(key->site));
+            violated(l, "durable", key,
+                     "the replicas have converged without %s, whose put was acknowledged in %s", key->name,
+                     sites_name(key->site));
 }
 
 void sites_load_lost(struct sites_load *l, struct bytes key)
@@ -167,13 +170,14 @@ static void judge_local(struct sites_load *l, const struct near_request *request
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         disks += strcmp(sim_setup(s, i)->datacenter, site) == 0 && holds(s, i, request->key);
     if (request->puts && r->status == KV_OK && disks < needed)
-        violated(l, "local",
+        violated(l, "local", request->key,
                  "a local put of %s was acknowledged in %s, where %u disks have it and %u are needed",
                  request->key->name, site, disks, needed);
     bool fast = s->config.delay_max_us <= FAST_MAX_US && s->config.disk_max_us <= FAST_MAX_US;
     bool waited = fast && r->us >= 2 * s->config.site_delay_us;
     if (l->calm && (waited || (r->status != KV_OK && r->status != KV_E_NOT_FOUND)))
-        violated(l, "local", "a local %s of %s in %s ended as %s after %u us, although nothing failed there",
+        violated(l, "local", request->key,
+                 "a local %s of %s in %s ended as %s after %u us, although nothing failed there",
                  request->puts ? "put" : "get", request->key->name, site, kv_error_word(r->status), r->us);
 }
 
@@ -193,7 +197,7 @@ static void on_result(const struct kv_result *r, void *arg)
         l->sim->config.topology != TOPOLOGY_CENTRAL) /* There the hub coordinates everything. */
         judge_local(l, request, r);
     if (request->was_old && key->state == KEY_OLD && r->status == KV_E_NOT_FOUND && r->proven)
-        violated(l, "filled", "a get in %s proved the old key %s absent", sites_name(request->site),
+        violated(l, "filled", key, "a get in %s proved the old key %s absent", sites_name(request->site),
                  key->name);
 }
 
@@ -231,16 +235,26 @@ static void submit(struct sites_load *l, uint32_t site)
     KV_ASSERT(sim_kv_submit(l->clients[site], &order) == KV_OK);
 }
 
+void sites_load_perform(struct sites_load *l, const struct plan_step *step)
+{
+    if (!l || l->request_count == REQUESTS)
+        return;
+    plan_seed(l->sim, step);
+    submit(l, (step->client - 1) % SITES_COUNT);
+}
+
 static void fire(struct sim *s, struct sim_timer *t)
 {
     struct sites_load *l = container_of(t, struct sites_load, timer);
-    if (s->now_us >= l->until_us || l->request_count == REQUESTS)
+    if (s->reseeds || s->now_us >= l->until_us || l->request_count == REQUESTS)
         return;
     sim_schedule(s, t, s->now_us + sim_between(s, 1, 2 * l->gap_us));
     uint32_t node = (uint32_t)sim_between(s, 1, s->config.nodes);
     uint32_t site = (uint32_t)(sites_layout_of(s->config.seed)->nodes[node - 1] - '0');
-    if (sim_member(s, node) && sim_kv_pending(l->clients[site]) < AT_A_TIME)
-        submit(l, site);
+    if (!sim_member(s, node) || sim_kv_pending(l->clients[site]) >= AT_A_TIME)
+        return;
+    struct plan_step step = plan_draw(s, PLAN_LOCAL, site + 1, KEY_PREFIX "*");
+    sites_load_perform(l, &step);
 }
 
 struct sites_load *sites_load_create(struct sim *s, uint64_t us, bool calm)

@@ -10,11 +10,14 @@
 
 #include "sim/cluster.h"
 
+struct plan_step;
 struct sites_load;
 
 /* Makes requests for `us`. `calm` says that only the links between sites fail. */
 struct sites_load *sites_load_create(struct sim *s, uint64_t us, bool calm);
 void sites_load_destroy(struct sites_load *l);
+/* Begins a PLAN_LOCAL step. `l` may be NULL. */
+void sites_load_perform(struct sites_load *l, const struct plan_step *step);
 uint32_t sites_load_pending(const struct sites_load *l);
 
 uint32_t sites_load_key_count(const struct sites_load *l);

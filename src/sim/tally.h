@@ -55,6 +55,11 @@
     X(LEAVE, "leaves", "members told to leave")                                                \
     X(REMOVE, "removals", "dead members told to be removed")                                   \
     X(WEIGHT, "weights", "members given another weight")                                       \
+    X(FACTOR, "factors", "replication factors that were to be changed")                        \
+    X(RETIRE, "retirements", "data centres that were to be retired")                           \
+    X(ABANDONED, "abandoned", "machines that stayed dead without being removed")               \
+    X(SITE_LOST, "sites_lost", "data centres that stayed dead")                                \
+    X(SNAPSHOTS, "snapshot_starts", "clusters started from snapshots")                         \
     X(ASIDE, "set_aside", "members set aside since they were away for long")                   \
     X(TAKEN_BACK, "taken_back", "... that are members again")                                  \
     X(TOO_LATE, "too_late", "... that were away for too long")                                 \

@@ -98,6 +98,15 @@ void run_verify_ring(struct run *r)
                  straggler(r));
 }
 
+bool run_was_disturbed(struct run *r, uint64_t since_us)
+{
+    run_verify_ring(r);
+    if (run_failed(r) || (r->sim->rings.changed_us < since_us && r->healed_us + RECONNECT_US < since_us))
+        return false;
+    sim_run(r->sim, REVIVE_US);
+    return true;
+}
+
 static void verify_members(struct run *r)
 {
     uint64_t began_us = sim_now_us(r->sim);
@@ -220,24 +229,17 @@ static void verify_placed(struct run *r)
 
 /* ---- every request ends ---- */
 
-static uint32_t pending(const struct run *r)
-{
-    return workload_pending(r->workload) + (r->mergeable ? mergeable_counts(r->mergeable).pending : 0) +
-           (r->sessions ? sessions_counts(r->sessions).pending : 0) +
-           (r->sites_load ? sites_load_pending(r->sites_load) : 0);
-}
-
 static bool is_drained(struct sim *s, void *run)
 {
     (void)s;
-    return pending(run) == 0;
+    return loads_pending(run) == 0;
 }
 
 static void verify_drained(struct run *r)
 {
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
-        run_violated(r, "bounded", "%u requests have not ended %llu ms after the last fault", pending(r),
-                     (unsigned long long)(DRAIN_LIMIT_US / 1000));
+        run_violated(r, "bounded", "%u requests have not ended %llu ms after the last fault",
+                     loads_pending(r), (unsigned long long)(DRAIN_LIMIT_US / 1000));
 }
 
 static const char *leftover(const struct run *r, uint32_t *node, uint64_t *amount)
@@ -478,7 +480,7 @@ static void read_finally(struct run *r)
 static void verify_updated(struct run *r)
 {
     uint64_t judged = 0;
-    if (r->config->workload != WORKLOAD_PLAIN && !r->config->plan)
+    if (!(r->loads & LOAD_BIT(REGISTERS)) && !r->config->plan)
         return;
     workload_read_updated(r->workload);
     if (!sim_run_until(r->sim, is_drained, r, DRAIN_LIMIT_US))
@@ -518,23 +520,18 @@ static void verify_followed(struct run *r)
 void run_verify(struct run *r)
 {
     sim_say(r->sim, 0, "all faults end");
-    workload_look(r->workload);
-    workload_end(r->workload);
-    if (r->mergeable)
-        mergeable_end(r->mergeable);
-    if (r->sessions)
-        sessions_end(r->sessions);
-    if (r->bank)
-        bank_end(r->bank);
+    loads_end(r);
     faults_heal(r->faults);
+    r->healed_us = r->sim->now_us;
     /* Whose store the others refuse finds out after its start, and comes back as a new member: so the ring
      * and its members are looked at twice. */
     static void (*const steps[])(struct run *) = {
-        run_verify_ring,    verify_drained,     verify_members,       run_verify_ring,     verify_members,
-        verify_hints,       verify_mended,      verify_placed,        read_as_clients,     verify_equal,
-        run_read_mergeable, run_verify_pruned,  run_verify_collected, run_verify_sessions, run_verify_bank,
-        verify_purged,      verify_followed,    read_finally,         verify_updated,      verify_leftovers,
-        verify_stays,       run_verify_history, run_verify_scans};
+        run_verify_survivors, run_verify_ring,    verify_drained,     verify_members,    run_verify_ring,
+        verify_members,       verify_hints,       verify_mended,      verify_placed,     read_as_clients,
+        verify_equal,         run_verify_healthy, run_read_mergeable, run_verify_pruned, run_verify_collected,
+        run_verify_sessions,  run_verify_bank,    verify_purged,      verify_followed,   read_finally,
+        verify_updated,       run_verify_usable,  verify_leftovers,   verify_stays,      run_verify_history,
+        run_verify_scans};
     for (size_t i = 0; i < sizeof steps / sizeof steps[0] && !run_failed(r); i++)
         steps[i](r);
     run_verify_mergeable(r);

@@ -5,23 +5,21 @@
 #include "model/guarded.h"
 #include "sim/run_internal.h"
 
-#define ATTEMPTS    5u
 #define ENTRIES_MAX 3u /* of a version vector at rest: one for each replica */
 
-/* A ring change that was proposed before the network healed can still disturb a request, so this tries again. */
 static void perform(struct run *r, const char *key, enum plan_verb verb, uint32_t client, uint32_t variant)
 {
     struct plan_step step = {
         .action = PLAN_MERGEABLE, .verb = verb, .client = client, .variant = variant, .strict = true};
-    int status = KV_E_TIMEOUT;
+    int status;
     (void)snprintf(step.key, sizeof step.key, "%s", key);
-    for (uint32_t i = 0; i < ATTEMPTS && !run_failed(r); i++) {
-        run_verify_ring(r);
+    uint64_t began_us;
+    do {
+        began_us = r->sim->now_us;
         status = mergeable_await(r->mergeable, &step).status;
         if (status == KV_OK || status == KV_E_NOT_FOUND)
             return;
-        sim_run(r->sim, REVIVE_US);
-    }
+    } while (run_was_disturbed(r, began_us));
     run_violated(r, "served", "after all faults have ended, the operation '%s %s' ends as %s",
                  plan_verb_word(verb), key, kv_error_word(status));
 }

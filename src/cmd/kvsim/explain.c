@@ -20,7 +20,7 @@ static size_t plan_size(uint32_t capacity)
 
 static struct plan *share_plan(const struct run_config *config)
 {
-    uint32_t capacity = config->ops + FAULTS_PER_SECOND_MAX * config->seconds + 1000;
+    uint32_t capacity = 3 * config->ops + FAULTS_PER_SECOND_MAX * config->seconds + 1000;
     struct plan *plan = trial_share(plan_size(capacity));
     *plan = (struct plan){.steps = (struct plan_step *)(plan + 1), .capacity = capacity};
     return plan;

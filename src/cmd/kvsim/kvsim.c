@@ -29,6 +29,9 @@ int kvsim_list(int argc, char **argv)
     printf("\nfaults (--faults NAME,...; all, none)\n");
     for (uint32_t c = 0; c < FAULT_CLASSES; c++)
         printf("  %-22s %s\n", fault_word((enum fault_class)c), fault_text((enum fault_class)c));
+    printf("\nfeatures (drawn by --workload swarm)\n");
+    for (uint32_t i = 0; i < FEATURE_COUNT; i++)
+        printf("  %-22s %s\n", feature_word((enum feature)i), feature_text((enum feature)i));
     printf("\ninvariants\n");
     for (uint32_t i = 0; run_invariants[i]; i++)
         printf("  %-22s %s\n", run_invariants[i], run_invariant_texts[i]);

@@ -30,6 +30,7 @@ static const char doc[] =
     "  kvsim --scenario split_brain_heals      run a named scenario\n"
     "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
     "  kvsim --seeds 100 --workload causal     use causal keys, counters and sets\n"
+    "  kvsim --seeds 100 --workload swarm      mix all features, settings and faults\n"
     "  kvsim --seeds 100 --datacenters         use several sites and changing factors\n"
     "  kvsim members --nodes 1000              simulate only failure detection\n"
     "  kvsim growth                            throughput by cluster size\n"
@@ -48,16 +49,19 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal|session|bank|ordering", 0,
+    {"workload", LONG('W'), "plain|causal|session|bank|ordering|swarm", 0,
      "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; "
-     "transactions; or all kinds of write on the same keys (default: plain)",
+     "transactions; all kinds of write on the same keys; or a mix of features and settings that each seed "
+     "draws (default: plain)",
      0},
     {"ops", LONG('o'), "N", 0,
-     "Client requests per run (default: 1200; 300 with --workload causal, 600 with session or bank, 400 with "
+     "Client requests per run (default: 1200; 300 with --workload causal or swarm, 600 with session or bank, "
+     "400 with "
      "ordering; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
-     "Virtual seconds during which faults are injected (default: 45; 16 with --workload ordering; 25 "
+     "Virtual seconds during which faults are injected (default: 45; 16 with --workload ordering or swarm; "
+     "25 "
      "with the other workloads or --datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,
@@ -83,7 +87,8 @@ static const struct argp_option option_table[] = {
 
 struct options {
     uint64_t seed, seeds;
-    uint32_t nodes, ops, seconds, classes;
+    uint64_t classes;
+    uint32_t nodes, ops, seconds;
     const struct scenario *scenario;
     enum topology topology;
     enum run_workload workload;
@@ -132,18 +137,18 @@ static void on_line(uint32_t node, uint64_t now_us, const char *text)
 
 /* ---- options ---- */
 
-static bool parse_classes(const char *list, uint32_t *out)
+static bool parse_classes(const char *list, uint64_t *out)
 {
     *out = 0;
     if (strcmp(list, "none") == 0)
         return true;
     while (*list) {
         size_t len = strcspn(list, ",");
-        uint32_t bits = len == 3 && memcmp(list, "all", 3) == 0 ? FAULT_ALL : 0;
+        uint64_t bits = len == 3 && memcmp(list, "all", 3) == 0 ? FAULT_ALL : 0;
         for (uint32_t c = 0; c < FAULT_CLASSES; c++) {
             const char *word = fault_word((enum fault_class)c);
             if (strlen(word) == len && memcmp(word, list, len) == 0)
-                bits = UINT32_C(1) << c;
+                bits = UINT64_C(1) << c;
         }
         if (!bits)
             return false;
@@ -164,16 +169,10 @@ static void take_plan(const char *text, struct plan *plan)
     exit(2);
 }
 
-static const char *const WORKLOADS[] = {[WORKLOAD_PLAIN] = "plain",
-                                        [WORKLOAD_CAUSAL] = "causal",
-                                        [WORKLOAD_SESSION] = "session",
-                                        [WORKLOAD_BANK] = "bank",
-                                        [WORKLOAD_ORDERING] = "ordering"};
-
 static bool take_workload(const char *name, enum run_workload *out)
 {
-    for (uint32_t i = 0; i < sizeof WORKLOADS / sizeof *WORKLOADS; i++) {
-        if (strcmp(name, WORKLOADS[i]) == 0) {
+    for (uint32_t i = 0; i < WORKLOAD_COUNT; i++) {
+        if (strcmp(name, run_workload_name((enum run_workload)i)) == 0) {
             *out = (enum run_workload)i;
             return true;
         }
@@ -252,7 +251,7 @@ static void note_replay(const struct options *o, const struct run_config *c)
                 topology, c->scenario ? "--scenario" : "--faults",
                 c->scenario ? c->scenario->name : o->faults, o->bug ? " --bug " : "", o->bug ? o->bug : "");
     if (c->workload != WORKLOAD_PLAIN)
-        text_printf(&replay, " --workload %s", WORKLOADS[c->workload]);
+        text_printf(&replay, " --workload %s", run_workload_name(c->workload));
     if (c->datacenters)
         text_printf(&replay, " --datacenters");
     if (c->plan && !o->explain.path)
@@ -278,8 +277,9 @@ static void on_interrupt(int number)
 
 struct sum {
     uint64_t runs, failed, virtual_us, ops, ops_judged, judged;
-    uint32_t classes; /* of faults that were enabled in some run */
+    uint64_t classes; /* of faults that were enabled in some run */
     struct tally tally;
+    struct coverage coverage;
     int explained; /* the result of kvsim_explain */
 };
 
@@ -326,6 +326,8 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
     sum->judged += r.judged;
     sum->classes |= r.classes;
     tally_add(&sum->tally, &r.tally);
+    for (uint32_t i = 0; i < FEATURE_COUNT; i++)
+        sum->coverage.met[i] |= r.coverage.met[i];
     bool ok = !r.invariant;
     run_result_deinit(&r);
     return ok;
@@ -361,6 +363,21 @@ static void print_ordering_shares(FILE *f, const struct tally *tally)
                 tally_word((enum tally_item)i), i < TALLY_OP_JUDGED ? ", " : "\n");
 }
 
+static void print_unmet_pairs(FILE *f, const struct coverage *coverage, uint64_t classes)
+{
+    int pairs = FEATURE_COUNT * __builtin_popcountll(classes), met = 0;
+    for (uint32_t i = 0; i < FEATURE_COUNT; i++) {
+        uint64_t unmet = classes & ~coverage->met[i];
+        met += __builtin_popcountll(classes & coverage->met[i]);
+        if (unmet)
+            fprintf(f, "the feature '%s' never met:", feature_word((enum feature)i));
+        for (uint32_t c = 0; unmet >> c; c++)
+            if (unmet >> c & 1)
+                fprintf(f, " %s%s", fault_word((enum fault_class)c), unmet >> c == 1 ? "\n" : ",");
+    }
+    fprintf(f, "%d of %d pairs of feature and fault have met\n", met, pairs);
+}
+
 static bool print_sum(const struct options *o, const struct sum *sum, double took_s)
 {
     bool fired = true;
@@ -381,15 +398,17 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
         fprintf(f, "%12llu %-16s %s\n", (unsigned long long)sum->tally.counts[i],
                 tally_word((enum tally_item)i), tally_text((enum tally_item)i));
     for (uint32_t c = 0; c < FAULT_CLASSES; c++) {
-        bool wanted =
-            o->classes >> c & 1u && !o->scenario && !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
+        bool wanted = (c < FAULT_FACTOR ? o->classes : sum->classes) >> c & 1u && !o->scenario &&
+                      !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
         /* A restore ends the judged history of transactions, so few of their runs have one. */
-        bool rare = c == FAULT_RESTORE && (o->workload == WORKLOAD_BANK || o->workload == WORKLOAD_ORDERING);
+        bool rare = c == FAULT_RESTORE && o->workload >= WORKLOAD_BANK;
         if (!wanted || rare || sum->tally.counts[fault_shows((enum fault_class)c)])
             continue;
         fprintf(f, "the fault '%s' never fired\n", fault_word((enum fault_class)c));
         fired = false;
     }
+    if (o->workload == WORKLOAD_SWARM && o->classes)
+        print_unmet_pairs(f, &sum->coverage, o->classes);
     return fired;
 }
 
@@ -414,8 +433,8 @@ int kvsim_run(int argc, char **argv)
         free(o.plan.steps);
         return 2;
     }
-    if (o.datacenters && (o.explain.path || o.plan.steps || o.scenario || o.all_scenarios)) {
-        fprintf(stderr, "kvsim: --datacenters cannot be combined with --explain, --plan or --scenario\n");
+    if (o.datacenters && (o.scenario || o.all_scenarios)) {
+        fprintf(stderr, "kvsim: --datacenters cannot be combined with --scenario\n");
         free(o.plan.steps);
         return 2;
     }

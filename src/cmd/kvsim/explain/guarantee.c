@@ -83,6 +83,21 @@ static const struct guarantee guarantees[] = {
     {"served", "Availability is violated", "In a run without faults, every request must succeed."},
     {"health", "A health report is wrong",
      "A node must not report more replicas than the disks really hold."},
+    {"fresh", "A read is stale",
+     "A plain read that can reach a majority must return the latest ordered write or a newer one."},
+    {"marked", "A put has the wrong mark",
+     "A put is ordered if a majority of the replicas has agreed on its place, and unordered only if that was "
+     "impossible."},
+    {"merged", "An older write has won",
+     "A write must not replace an ordered write or delete that has a later timestamp."},
+    {"kept", "A put was discarded", "Only a write with a later timestamp may discard an acknowledged put."},
+    {"local", "A local quorum is not local",
+     "A local quorum counts only the replicas of its own data centre, and never waits for another one."},
+    {"filled", "A new replica is read too early",
+     "A replica must not be read before it has the keys that all earlier replicas had."},
+    {"usable", "The cluster does not recover",
+     "After the faults have ended, every key must take conditional writes, and health must report all "
+     "replicas."},
     {"alive", "A node exited", "A node must keep running unless it has to leave the cluster."},
     {"scenario", "The scenario's expectation is not met",
      "A scenario is a script of faults and operations, together with the results that they must have."},
@@ -138,6 +153,10 @@ static const char *const fault_phrases[FAULT_CLASSES] = {
     [FAULT_MOVE] = "crashes, moves to another address and is down",
     [FAULT_DAMAGE] = "loses rows to disk damage",
     [FAULT_ZONE] = "and the rest of its zone crash and are down",
+    [FAULT_FACTOR] = "is in a data centre that is asked to change its replication factor",
+    [FAULT_RETIRE] = "is in a data centre that is asked to retire",
+    [FAULT_DEATH] = "is destroyed, alone or with its site, and stays in the ring",
+    [FAULT_SNAPSHOTS] = "all nodes are going to restart from snapshots, and run",
 };
 
 static void describe_crash_time(const struct plan_step *step, const struct journal *journal, struct buf *out)
@@ -156,7 +175,7 @@ static void describe_fault(const struct plan *plan, const struct plan_step *step
                            const struct journal *journal, struct buf *out)
 {
     enum fault_class fault = step->fault;
-    if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN) {
+    if (fault == FAULT_PARTITION || fault == FAULT_RING || fault == FAULT_JOIN || fault == FAULT_SNAPSHOTS) {
         text_printf(out, "%s", fault_phrases[fault]);
     } else if (fault <= FAULT_CLOG && fault != FAULT_PARTIAL) {
         text_printf(out, "%s ", fault_phrases[fault]);
@@ -168,7 +187,9 @@ static void describe_fault(const struct plan *plan, const struct plan_step *step
     }
     if (fault == FAULT_OFFSET || fault == FAULT_JUMP)
         text_printf(out, " (%lld ms %s)", llabs(step->amount), step->amount > 0 ? "ahead" : "behind");
-    bool lasts = fault != FAULT_JUMP && fault != FAULT_DAMAGE && (fault < FAULT_JOIN || fault > FAULT_WEIGHT);
+    bool lasts = fault != FAULT_JUMP && fault != FAULT_DAMAGE &&
+                 (fault < FAULT_JOIN || fault > FAULT_WEIGHT) &&
+                 (fault < FAULT_FACTOR || fault > FAULT_DEATH);
     if (fault == FAULT_CRASH || fault == FAULT_POWER)
         describe_crash_time(step, journal, out);
     uint64_t end_us = step->at_us + step->duration_us;
@@ -189,6 +210,9 @@ void describe_step(const struct plan *plan, const struct plan_step *step, const 
     case PLAN_DELETE: text_printf(out, "delete %s", step->key); break;
     case PLAN_UPDATE: text_printf(out, "conditional write or read of %s", step->key); break;
     case PLAN_MERGEABLE: text_printf(out, "%s %s", plan_verb_word(step->verb), step->key); break;
+    case PLAN_SHARED: text_printf(out, "an operation on %s", step->key); break;
+    case PLAN_SESSION: text_printf(out, "an operation in its session"); break;
+    case PLAN_LOCAL: text_printf(out, "an operation in its data centre"); break;
     case PLAN_SCANS: text_printf(out, "a client begins to scan repeatedly"); break;
     case PLAN_WATCH: text_printf(out, "clients begin to watch keys"); break;
     case PLAN_FAULT: describe_fault(plan, step, journal, out); break;

@@ -1,5 +1,6 @@
 #include "cmd/kvsim/explain/shrink.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/times.h>
@@ -125,7 +126,7 @@ static bool is_in_time(const struct plan_step *step, const struct focus *focus)
 static bool is_on_key(const struct plan_step *step, const struct focus *focus)
 {
     return is_in_time(step, focus) &&
-           (!plan_is_operation(step) || (focus->kind == FOCUS_KEY && strcmp(step->key, focus->key) == 0));
+           (!plan_is_operation(step) || (focus->kind == FOCUS_KEY && fnmatch(step->key, focus->key, 0) == 0));
 }
 
 static bool is_on_key_alone(const struct plan_step *step, const struct focus *focus)

@@ -1,0 +1,27 @@
+#!/usr/bin/env bash
+# Simulated clusters in which each seed draws its features, settings, faults and operator actions.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+# shellcheck source-path=SCRIPTDIR source=cases.sh
+. tests/sim/cases.sh
+
+swarm() {
+    "${KV_BIN:?}/kvsim" --workload swarm --nodes 0 --quiet "$@"
+}
+
+# prints PATTERN OPTION...: the seeds pass, and their summary has a matching line.
+prints() {
+    local summary status=0
+    summary=$(swarm "${@:2}") || status=$?
+    echo "$summary"
+    [ "$status" = 0 ] && grep -qE "$1" <<<"$summary"
+}
+
+[ -n "${KV_LONG:-}" ] && seeds=5000 || seeds=80
+echo 1..6
+case_of "$seeds seeds" prints '^[34][0-9]{2} of [0-9]+ pairs' --seeds "$seeds"
+case_of "the summary names the pairs that never met" prints "^the feature '[a-z_]+' never met: " --seeds 2
+case_of "4 seeds give the same run twice" swarm --seed 100 --seeds 4 --twice
+case_of "clusters start from snapshots" prints ' [1-9][0-9]* snapshot_starts' --seed 200 --seeds 8 --faults snapshots,crash
+case_of "machines stay dead" prints ' [1-9][0-9]* abandoned' --seed 300 --seeds 8 --faults death,join
+case_of "4 seeds where a hub keeps the list" swarm --seed 400 --seeds 4 --topology directory
