@@ -154,6 +154,12 @@ def atomicity(p, port):
     check("PUBLISH reports that an earlier write of its transaction has failed", first_word(replies[-1][-1]), "FAILED")
     check("transactions and scripts that fail publish nothing", drain(s, p, "t"), [])
 
+    # A script moves the savepoint, so the refusal must also drop the messages from before the script.
+    replies = pipeline(p, ("MULTI",), ("PUBLISH", "t", 1), ("EVAL", publish, 1, "k", 2), ("PUBLISH", "t", 3),
+                       ("RPUSH", "list", b"x" * 2000000), ("EXEC",))
+    check("a transaction that is refused after a script publishes nothing",
+          ("command 4; the whole transaction was discarded" in str(replies[-1]), drain(s, p, "t")), (True, []))
+
     pipeline(p, ("PUBLISH", "t", 1), ("MULTI",), ("PUBLISH", "t", 2), ("EVAL", publish, 0, 3), ("PUBLISH", "t", 4),
              ("EXEC",),
              ("MULTI",), ("PUBLISH", "t", 5), ("EVAL", publish + "error('stop')", 1, "k", "no"),
