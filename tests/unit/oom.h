@@ -9,6 +9,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/assert.h"
+
+#define OOM_HITS_MAX 10000000 /* Code that retries without a pause fails the test instead of hanging it. */
+
 void *__real_malloc(size_t size);
 void *__real_calloc(size_t count, size_t size);
 void *__real_realloc(void *old, size_t size);
@@ -42,6 +46,7 @@ static inline bool oom_now(void)
         return false;
     }
     oom_hits++;
+    KV_ASSERT(oom_hits < OOM_HITS_MAX);
     return true;
 }
 
