@@ -65,6 +65,8 @@ run_part() {
         for release in f693ebd 3e7f7cb; do KV_RELEASE=$release run_cluster upgrade || return; done
         KV_RELEASE=28698f5 run_cluster "${CLUSTER_TESTS[upgrades]}"
         ;;
+    # Several of these tests need the planted bugs, and two makes in one directory would overwrite each other's libraries.
+    course) build MODE=mutants "$BUILD/mutants/kvsim" && run_cluster "${CLUSTER_TESTS[course]}" ;;
     debian) KV_DEBIAN_AS=root run_cluster debian && KV_DEBIAN_AS=user run_cluster debian ;;
     cluster) run_cluster "!($(IFS='|'; echo "${CLUSTER_TESTS[*]}"))" ;;
     sanitizers)
