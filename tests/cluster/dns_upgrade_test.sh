@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # kvdns and kvcli of 0.3.0 work beside today's on one zone, whichever server compacts it, until kvcli dns upgrade.
-# modes: none
+# waits
 # shellcheck disable=SC2317 # functions are called by name
 # shellcheck disable=SC2154 # lib.sh sets job
 # shellcheck source-path=SCRIPTDIR source=lib.sh
@@ -9,26 +9,22 @@
 . "$(dirname "$0")/release.sh"
 
 RELEASE=28698f5
-if [ -z "${KV_LONG:-}" ]; then
-    skip "DNS servers of two releases" "it builds the release; set KV_LONG=1"
-    done_testing
-fi
 use_release "DNS servers of two releases" "$RELEASE" kvdns kvcli
 
 up mixed --nodes 3 --sync none
 OLD_PORT=$((KV_DNS + 50)) NEW_PORT=$((KV_DNS + 51))
-old() { "$OLD/kvcli" "$@"; }
+old() { "$OLD/kvcli" --timeout "$DEADLINE_MS" "$@"; }
 start_old() { start_job "$OLD/kvdns" --listen "$OLD_PORT" 2>>"$TMP/old.log" && old_job=$job; }
 start_new() { start_job kvdns --listen "$NEW_PORT" 2>>"$TMP/new.log" && new_job=$job; }
 stop_job() { kill "$1" && wait "$1"; }
 records() { grep -v '^;' | sed 's/ *;.*//' | tr -s '\t ' ' ' | LC_ALL=C sort -u; }
 transfer() { dig @127.0.0.1 -p "$1" +tries=1 +time=$((2 * PATIENCE)) +noall +answer example.lab AXFR | records; }
-# agree PATTERN: both servers have the zone that the old kvcli exports, serial included, and the zone matches.
-agree() {
+# new_agrees PATTERN: the new server has the zone that the old kvcli exports, serial included, and the zone matches.
+new_agrees() {
     old dns export example.lab 2>"$TMP/warnings" | records >"$TMP/zone"
-    [ ! -s "$TMP/warnings" ] && grep -E "$1" "$TMP/zone" && transfer "$OLD_PORT" | diff - "$TMP/zone" &&
-        transfer "$NEW_PORT" | diff - "$TMP/zone"
+    [ ! -s "$TMP/warnings" ] && grep -E "$1" "$TMP/zone" && transfer "$NEW_PORT" | diff - "$TMP/zone"
 }
+agree() { new_agrees "$1" && transfer "$OLD_PORT" | diff - "$TMP/zone"; }
 # churn CLI FIRST: 40 changes.
 churn() { seq -f 'dns set www.example.lab A 10.0.0.%.0f' "$2" $(($2 + 39)) | must "$1"; }
 compacted() { [ "$(kvcli scan dns/example.lab/ | wc -l)" -le 33 ]; }
@@ -66,9 +62,13 @@ soon "also after a restart" 20 agree 'www.* 10.0.0.160$'
 equals "no server has complained" "" "$(grep -hE 'no_part|zone_keys_lost|serial_raised' "$TMP/old.log" "$TMP/new.log")"
 
 stop_job "$old_job"
+base_size_is() { kvcli get dns//.base.example.lab >"$TMP/base" && test "$(wc -c <"$TMP/base")" "$@"; }
+# The old server writes no base. If it made the latest compactions, the base is small even before the upgrade.
+churn kvcli 161
+soon "before the upgrade, the base holds the history" 40 base_size_is -ge 1500
+soon "the new server has the last change" 20 new_agrees 'www.* 10.0.0.200$'
 must kvcli dns upgrade
-is_small() { kvcli get dns//.base.example.lab >"$TMP/base" && [ "$(wc -c <"$TMP/base")" -lt 1500 ]; }
-soon "after the upgrade, the history is dropped" 120 is_small
+soon "after the upgrade, the history is dropped" 120 base_size_is -lt 1500
 check "and the zone is unchanged" diff <(transfer "$NEW_PORT") "$TMP/zone"
 
 done_testing
