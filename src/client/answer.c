@@ -87,7 +87,7 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
     case KV_E_UNAVAILABLE:
         /* A second opinion on an unproven absence must not turn the answer into a failure, so the nodes are asked again.
  * A node that is still joining says nothing about the cluster. */
-r->unavailable += !r->doubted && p->member;
+        r->unavailable += !r->doubted && p->member;
         elsewhere(c, now_us, r, r->unavailable >= CLIENT_UNAVAILABLE_MAX);
         break;
     case KV_E_TIMEOUT:

@@ -108,6 +108,19 @@ static void wait_on(struct client *c, struct client_request *r)
     client_request_set_timer(c, r);
 }
 
+/* The refusal of a node outside the ring is final only if the request cannot go to a member. */
+static bool is_unavailable(const struct client *c, const struct client_request *r)
+{
+    if (r->unavailable > 0)
+        return true;
+    if (r->refusal.status != KV_E_UNAVAILABLE || r->doubted)
+        return false;
+    for (uint32_t i = 0; !r->via_node && i < c->node_count; i++)
+        if (c->nodes[i]->state == NODE_READY && c->nodes[i]->member)
+            return false;
+    return true;
+}
+
 /* No node is left to be tried right now. */
 static void settle(struct client *c, uint64_t now_us, struct client_request *r)
 {
@@ -117,7 +130,7 @@ static void settle(struct client *c, uint64_t now_us, struct client_request *r)
             c->locality.allow_remote && client_spans_datacenters(c) && client_request_tried(r);
         r->hedge_us = may_leave_later && !r->via ? now_us + CLIENT_HEDGE_MAX_US : UINT64_MAX;
         wait_on(c, r);
-    } else if (r->sends >= CLIENT_SENDS_MAX || r->unavailable > 0 || r->invalid > 0 || !hopeful(c, r) ||
+    } else if (r->sends >= CLIENT_SENDS_MAX || is_unavailable(c, r) || r->invalid > 0 || !hopeful(c, r) ||
                client_causal_orphaned(r)) {
         client_request_fail(c, now_us, r);
     } else if (r->via_node ? r->via_node->state == NODE_READY : c->ready_count > 0) {

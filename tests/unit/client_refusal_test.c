@@ -24,6 +24,40 @@ static void unavailable_is_believed_of_three(void **state)
     world_deinit(&w);
 }
 
+/* The first `outsiders` of five seeds are not members, and no seed supplies a ring. */
+static struct outcome put_among_outsiders(uint32_t outsiders, const char *via)
+{
+    struct world w;
+    struct outcome o;
+    world_init(&w, 5, 0, NULL);
+    for (uint32_t i = 1; i <= 5; i++) {
+        w.nodes[i].no_ring = true;
+        w.nodes[i].joins = i <= outsiders;
+        w.nodes[i].say = i <= outsiders ? KV_E_UNAVAILABLE : 0;
+    }
+    w.client->rotor = 0;
+    world_put(&w, "key", "v", &(struct kv_request){.via = via}, &o);
+    world_finish(&w, &o);
+    world_deinit(&w);
+    return o;
+}
+
+static void refusals_of_joining_nodes_do_not_count(void **state)
+{
+    struct outcome o = put_among_outsiders(4, NULL);
+    assert_int_equal(o.status, KV_OK);
+    assert_true(o.attempts > CLIENT_UNAVAILABLE_MAX);
+}
+
+static void a_request_without_a_member_to_ask_fails_at_once(void **state)
+{
+    struct outcome forming = put_among_outsiders(5, NULL), named = put_among_outsiders(1, "127.0.0.1:7601");
+    assert_int_equal(forming.status, KV_E_UNAVAILABLE);
+    assert_int_equal(forming.attempts, 5);
+    assert_int_equal(named.status, KV_E_UNAVAILABLE);
+    assert_int_equal(named.attempts, 1);
+}
+
 static void overloaded_is_tried_again_after_pauses(void **state)
 {
     struct world w;
@@ -180,6 +214,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unavailable_is_believed_of_three),
+        cmocka_unit_test(refusals_of_joining_nodes_do_not_count),
+        cmocka_unit_test(a_request_without_a_member_to_ask_fails_at_once),
         cmocka_unit_test(overloaded_is_tried_again_after_pauses),
         cmocka_unit_test(overloaded_via_is_asked_again),
         cmocka_unit_test(wrong_ring_passes),
