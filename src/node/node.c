@@ -4,6 +4,7 @@
  * Invariant: after a step no effect is a message to this node itself. */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/ring_change/meeting.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -344,8 +345,10 @@ static void finish(struct node *n)
         fill_header(n, &e->send.message);
         enum message_type type = e->send.message.type;
         bool answer = type == MSG_RESPONSE || type == MSG_WRITE_ACK || type == MSG_READ_REPLY;
-        if (e->send.to.conn && (answer || type == MSG_SCAN_PAGE))
+        if (e->send.to.conn && (answer || type == MSG_SCAN_PAGE)) {
             conns_answered(n, e->send.to.conn);
+            meeting_invite_retry(n, e->send.to.conn, &e->send.message);
+        }
     }
 }
 

@@ -36,6 +36,8 @@ static int admit(const struct node *n, const struct inbound *c, const struct mes
 {
     if (!centre_coordinates(n, m))
         return KV_E_NOT_COORDINATOR;
+    if (join_active(n) && n->ring && m->ring_epoch > adopt_epoch(n))
+        return KV_E_AGAIN; /* The client may have learned before this node that the join has succeeded. */
     if (!node_serving(n) || !hlc_settled(n) || n->stopping)
         return KV_E_UNAVAILABLE;
     if (c->requests > CONN_REQUESTS_MAX)
