@@ -33,6 +33,15 @@ static int probe_key(struct run *r, struct sim_kv *kv, struct bytes key)
     return probe.status;
 }
 
+/* A node whose join was undone needs an operator to empty its disk, so it stays down until the dead machines are removed. */
+static void wait_a_moment(struct run *r)
+{
+    for (uint32_t i = 1; i <= r->nodes; i++)
+        if (!sim_store_refused(r->sim, i))
+            faults_revive(r->faults, i);
+    sim_run(r->sim, REVIVE_US);
+}
+
 /* All keys together get SETTLE_LIMIT_US for the resolution of locks and for reconnecting. */
 static void verify_keys(struct run *r, const char *when)
 {
@@ -45,8 +54,7 @@ static void verify_keys(struct run *r, const char *when)
         if (status == KV_OK || status == KV_E_NOT_FOUND || status == KV_E_WRONG_TYPE) {
             k++;
         } else if (lost_us < SETTLE_LIMIT_US) {
-            faults_revive_exited(r->faults);
-            sim_run(r->sim, REVIVE_US);
+            wait_a_moment(r);
             lost_us += r->sim->now_us - began_us;
         } else {
             observe_violation(r->sim, "usable", key, 0, 0);
@@ -76,8 +84,7 @@ void run_verify_survivors(struct run *r)
     if (!operator_has_postponed(ring_operator))
         return;
     for (uint64_t us = 0; us < RING_LIMIT_US && !is_quiet(r->sim); us += REVIVE_US) {
-        faults_revive_exited(r->faults);
-        sim_run(r->sim, REVIVE_US);
+        wait_a_moment(r);
     }
     if (!is_quiet(r->sim))
         run_violated(r, "ring",
