@@ -209,7 +209,7 @@ static bool is_engaged(const struct entropy *e, const struct partition_state *p,
            entropy_is_remote(e, p->engaged_with) == entropy_is_remote(e, member);
 }
 
-bool entropy_may_answer(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
+static bool may_answer(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
 {
     const struct partition_state *p = &e->partitions[partition];
     return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || p->engaged_with == member);
@@ -220,6 +220,21 @@ bool entropy_may_ask(const struct entropy *e, uint32_t partition, uint32_t membe
     const struct partition_state *p = &e->partitions[partition];
     bool first = p->engaged_with == member && e->config.self < member;
     return !in_session(e, partition) && (!is_engaged(e, p, member, now_us) || first);
+}
+
+bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)
+{
+    struct partition_state *p = &e->partitions[partition];
+    uint32_t next = p->next_member;
+    if (!may_answer(e, partition, member, now_us)) {
+        if (member != p->engaged_with && (!next || member - p->engaged_with < next - p->engaged_with))
+            p->next_member = member;
+        return false;
+    }
+    bool yields = next && p->engaged_with == member && p->engaged_until_us > now_us;
+    p->next_member = 0;
+    entropy_engage(e, partition, yields ? next : member, now_us);
+    return !yields;
 }
 
 void entropy_engage(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us)

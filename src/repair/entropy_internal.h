@@ -109,6 +109,8 @@ struct partition_state {
     bool stands_in; /* a whole copy of a partition that this node is no home of */
     uint8_t again;  /* enum again */
     bool spreads;   /* The next comparison is with all partners, and not only with those later in the list. */
+    uint32_t
+        next_member; /* Of those that the engagement has turned away, the one whose turn is next; 0: none. */
     uint32_t engaged_with;
     uint64_t engaged_until_us;
 };
@@ -266,8 +268,9 @@ bool entropy_held(const struct entropy *e, uint32_t partition);
 /* Whether the member's question about rows of the partition is answered, or the member is asked: not while
  * another member is engaged with it, or this node in the other role. When two ask each other, the one with
  * the lower id goes on. */
-bool entropy_may_answer(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
 bool entropy_may_ask(const struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
+/* Whether a new comparison of `member` is answered. Members take turns, because one that cannot store a row asks again and again. */
+bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
 void entropy_engage(struct entropy *e, uint32_t partition, uint32_t member, uint64_t now_us);
 
 /* The read homes of a partition, in order; those that are given up are left out. Returns how many. */

@@ -140,12 +140,10 @@ static int add_differing(struct entropy *e, struct serve *v, const uint64_t leav
                          uint64_t now_us)
 {
     uint32_t partition = v->roots[v->at].partition;
-    if (!v->gives && !entropy_may_answer(e, partition, v->member, now_us)) {
+    if (!v->gives && !entropy_take_turn(e, partition, v->member, now_us)) {
         add_held(v);
         return KV_OK;
     }
-    if (!v->gives)
-        entropy_engage(e, partition, v->member, now_us);
     return add_leaves(v, leaves);
 }
 
