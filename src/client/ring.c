@@ -80,7 +80,8 @@ void client_ring_map(struct client *c, const struct member *member)
         p->member = member->id;
         p->lineage.store_id = member->store_id;
         (void)snprintf(p->name, sizeof p->name, "%s", member->name);
-    } else if (p->member == 0 && strcmp(p->name, member->name) == 0 && client_lineage_matches(p, member)) {
+    } else if (!ring_value_find(&c->ring_value, p->member) && strcmp(p->name, member->name) == 0 &&
+               client_lineage_matches(p, member)) {
         p->member = member->id; /* it was none yet when it said WELCOME */
     }
     if (p->member != member->id)
