@@ -122,6 +122,22 @@ static bool counter_is_in_range(int64_t n)
     return n >= -CAUSAL_COUNTER_MAX && n <= CAUSAL_COUNTER_MAX;
 }
 
+/* A concurrent plain write makes the state forget what deletes have cancelled, so a total that goes on growing must not contain
+ * deleted additions. If all of it is cancelled, both entries restart at zero. Otherwise a new actor takes over. */
+static void shed_cancelled(struct change *c)
+{
+    struct causal_entry *cancelled = c->actor.born_hlc ? vector_find(&c->state.cancelled, &c->actor) : NULL;
+    if (!cancelled || cancelled->total == 0)
+        return;
+    if (cancelled->count == vector_find(&c->state.seen, &c->actor)->count) {
+        struct causal_entry *e = advance(c, 1);
+        e->total = 0;
+        *cancelled = *e;
+    } else {
+        c->actor = (struct causal_actor){0};
+    }
+}
+
 /* Concurrent additions can leave a counter beyond its range. An addition that leads back is then still accepted. */
 static int add_to_counter(struct change *c)
 {
@@ -129,6 +145,7 @@ static int add_to_counter(struct change *c)
     if (!counter_is_in_range(amount) || __builtin_add_overflow(before, amount, &after) ||
         (amount > 0 && after > CAUSAL_COUNTER_MAX) || (amount < 0 && after < -CAUSAL_COUNTER_MAX))
         return refuse(c, CAUSAL_OUT_OF_RANGE);
+    shed_cancelled(c);
     struct causal_entry *e = advance(c, 1);
     if (!e)
         return KV_E_NO_MEMORY;

@@ -135,7 +135,8 @@ def redis_without_prefix():
     for i, (commands, expected) in enumerate([
             ("DEL @", 1), ("UNLINK @ @x", 1), ("DEL @; PING; DEL @ @x; DEL @", 0), ("GETDEL @; GET @; DEL @", 1),
             ("MULTI; EXISTS @; DEL @; EXEC", [1, 1]), ("MULTI; GET @x; DEL @; EXEC", [None, 1]),
-            ("EVAL return(redis.call('DEL',KEYS[1])) 1 @", 1), ("GUREUM.CONSISTENCY STRICT; DEL @", 1)]):
+            ("EVAL return(redis.call('DEL',KEYS[1])) 1 @", 1), ("GUREUM.CONSISTENCY STRICT; DEL @", 1),
+            ("EXPIRE @ 0", 1)]):
         reply = on_new_counter(f"deleted{i}", commands)
         states = sum(copy.get("type") == "counter" for copy in send("GET", f"/copies/deleted{i}")[1]["copies"])
         equals(f"{commands} removes the observed additions", (expected, None, True),

@@ -152,13 +152,24 @@ static void on_expired(const struct kv_result *r, void *arg)
         end_expire(c);
 }
 
+/* A TTL that has already run out deletes a mergeable key as DEL does. */
+static void on_expired_at_once(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    if (r->status == KV_E_WRONG_TYPE)
+        command_sent(c, command_delete(c, c->argv[1], on_expired, c));
+    else
+        on_expired(r, c);
+}
+
 static void expire_always(struct command *c)
 {
     const struct expire *e = c->state;
     struct kv_update u;
     set_ttl(e, &u);
     if (command_keep(c))
-        command_sent(c, command_update(c, c->argv[1], &u, on_expired, c));
+        command_sent(
+            c, command_update(c, c->argv[1], &u, u.what == KV_REMOVE ? on_expired_at_once : on_expired, c));
 }
 
 /* A key without a time to live has more of it than any other. */

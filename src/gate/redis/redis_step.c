@@ -36,7 +36,8 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
     struct kv_request request = command_request(c);
     if (c->cell)
         return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
-    if (u->what == KV_APPEND || c->info->run == run_del || c->info->run == run_delex)
+    if (u->what == KV_APPEND || c->info->run == run_del || c->info->run == run_delex ||
+        c->info->run == run_expire)
         request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
