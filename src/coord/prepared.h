@@ -21,6 +21,7 @@ struct prepared {
     uint32_t agreeing; /* The acceptors that have promised and hold the newest row. */
     uint32_t awaited;  /* The silent acceptors that are still worth waiting for. */
     uint32_t full;     /* The acceptors that have no room for the result. */
+    bool any_full;     /* An acceptor has a full disk, although it may have room for a tombstone. */
     bool stable;       /* The ring is not changing. */
     bool restorable;   /* The newest row may be sent again under its own stamp. */
 };

@@ -111,6 +111,7 @@ struct prepared seats_summarize(const struct updates *u, const struct contest *c
     };
     for (const struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
         p.agreeing += s->home_vote == VOTE_YES && stamp_cmp(s->held, c->newest.stamp) == 0;
+        p.any_full |= s->full;
         p.full += s->full && !(c->result.flags & ROW_TOMBSTONE);
     }
     return p;

@@ -239,6 +239,8 @@ void replica_note_disk(struct node *n, int status)
                    "file descriptor is free (event out_of_files); reads continue\"");
     else
         outbox_log(n->out, LOG_INFO, "event=disk_has_space");
+    if (!full) /* Fallback nodes have the writes that this node has refused. */
+        catchup_begin(n, false);
 }
 
 void replica_written(struct node *n, const struct event *in)
@@ -427,7 +429,7 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
         reply->locked = locked;
         reply->rejected = rejected;
         /* With a locked row, released clients then ask a coordinator, which knows about locks. */
-        reply->behind = locked || catchup_behind_for(n, op->local);
+        reply->behind = locked || r->full || catchup_behind_for(n, op->local);
         recall(n, op);
     } else {
         struct msg_response *response =

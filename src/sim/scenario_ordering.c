@@ -132,6 +132,91 @@ static void addition_after_unseen_put(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
+static void add(struct run *r, struct writer *w, int64_t amount)
+{
+    expect(r, causal(r, w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = amount}) == KV_OK,
+           "an addition succeeds");
+}
+
+static void delete_counter(struct run *r, struct writer *w)
+{
+    expect(r, causal(r, w, 0, (struct kv_causal_op){.action = KV_COUNTER_DEL}) == KV_OK,
+           "the counter is deleted");
+}
+
+static void deleted_total_stays_deleted(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    add(r, &w, 0); /* The handle learns the ring, and then uses the key's first replica. */
+    add(r, &w, 100);
+    delete_counter(r, &w);
+    add(r, &w, 2);
+    cut_one_way(r, homes[1], homes[0]);
+    submit(&w, homes[1], 0, (struct client_order){.op = CLIENT_DEL, .key = bytes_str("a")});
+    expect(r, await(r, &w) == KV_OK, "a plain delete succeeds without the first replica");
+    rest(r, 5);
+    add(r, &w, 5);
+    heal(r);
+    rest(r, 15000);
+    expect(r, reads(r, 1, KV_STRICT, "a", "7"),
+           "that replica's additions survive, except for the one that was deleted");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_deleted_total_stays_deleted = {
+    "deleted_total_stays_deleted",
+    "a plain delete races with an addition to a counter that was deleted before", 5,
+    deleted_total_stays_deleted};
+
+static void put_after_newer_state(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, other = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    add(r, &w, 1);
+    begin_put(&other, homes[1], "b", "1");
+    expect(r, await(r, &other) == KV_OK, "a client learns the time");
+    shift_clock(r, homes[0], 200);
+    add(r, &w, 1);
+    if (seed_of(r) % 2)
+        delete_counter(r, &w);
+    else
+        add(r, &w, 1);
+    begin_put(&other, homes[1], "a", "v");
+    expect(r, await(r, &other) == KV_OK && !other.unordered, "a put with an earlier timestamp is ordered");
+    expect(r, reads(r, 1, 0, "a", "v"), "the put has replaced the counter");
+    sim_kv_destroy(other.kv);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_put_after_newer_state = {
+    "put_after_newer_state", "a put follows a counter's write whose clock was ahead", 5,
+    put_after_newer_state};
+
+static void put_beside_full_disks(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", homes);
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
+           "the key is created");
+    rest(r, 10);
+    fill_disk(r, homes[0], true);
+    fill_disk(r, homes[1], true);
+    slow_disk(r, homes[2], 5);
+    begin_put(&w, homes[0], "k", "50");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put succeeds on one replica and a fallback node");
+    for (uint32_t node = 1; node <= 5; node++)
+        expect(r, reads(r, node, 0, "k", "50"), "a plain read sees the put");
+    expect(r, update(r, &w, homes[2], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_E_OVERLOADED,
+           "an addition is refused");
+    fill_disk(r, homes[0], false);
+    fill_disk(r, homes[1], false);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_put_beside_full_disks = {
+    "put_beside_full_disks", "two of a key's three replicas have full disks", 5, put_beside_full_disks};
+
 static void state_beside_lock(struct run *r)
 {
     struct writer w = {.kv = sim_kv_create(sim_of(r))};

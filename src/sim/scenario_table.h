@@ -84,6 +84,9 @@
     X(forgotten_verdicts)            \
     X(put_behind_proposer)           \
     X(addition_after_unseen_put)     \
+    X(deleted_total_stays_deleted)   \
+    X(put_after_newer_state)         \
+    X(put_beside_full_disks)         \
     X(state_beside_lock)             \
     X(read_put_loses_a_verdict)      \
     X(races_without_a_verdict)       \

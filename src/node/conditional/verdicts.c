@@ -63,9 +63,8 @@ bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
 enum put_verdict verdict_by_row(const struct row *stored, struct stamp put)
 {
     struct row_view row = row_view_of(stored);
-    /* Writes to a mergeable key have no order that a round could establish. */
     if (row_shows_state(row) && put.hlc < row_visible_stamp(stored).hlc)
-        return PUT_UNJUDGED;
+        return PUT_REJECTED;
     bool locked = row_is_locked(stored);
     bool newer = stamp_cmp(row_ballot(row), put) > 0 || stamp_cmp(row_unabsorbed_put(row), put) > 0;
     MUTANT(order_ignores_lock, locked = false);
