@@ -20,8 +20,9 @@ static enum next_step settle(const struct prepared *p)
 
 enum next_step prepared_next_step(const struct prepared *p)
 {
+    bool refuses = p->effect == EFFECT_WRITES && accept_if_room(p) == NEXT_REFUSE;
     /* The silent acceptors may be full too, or have a put that the full ones have refused. */
-    if (p->any_full && p->awaited && p->effect != EFFECT_EMPTY)
+    if (p->any_full && p->awaited && p->effect != EFFECT_EMPTY && !refuses)
         return NEXT_LINGER;
     switch (p->effect) {
     case EFFECT_EMPTY: return NEXT_SKIP;

@@ -62,6 +62,21 @@ static void a_restored_cluster_is_adopted(void **state)
     world_deinit(&w);
 }
 
+/* The ring still lists the lost member, without a store, when its replacement first answers under the same name. */
+static void a_replacement_gets_its_new_member_id(void **state)
+{
+    struct world w;
+    begin(&w);
+    struct client_node *p = map_get(&w.client->members, NODES);
+    w.ring.members[NODES - 1].id = NODES + 1;
+    world_ring(&w);
+    ring_value_deinit(&w.client->ring_value);
+    assert_int_equal(ring_value_copy(&w.ring, &w.client->ring_value), KV_OK);
+    client_ring_map(w.client, &w.ring.members[NODES - 1]);
+    assert_ptr_equal(map_get(&w.client->members, NODES + 1), p);
+    world_deinit(&w);
+}
+
 static void a_lagging_node_does_not_replace_the_ring(void **state)
 {
     struct world w;
@@ -94,6 +109,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rebuilt_cluster_is_adopted_at_any_epoch),
         cmocka_unit_test(a_restored_cluster_is_adopted),
+        cmocka_unit_test(a_replacement_gets_its_new_member_id),
         cmocka_unit_test(a_lagging_node_does_not_replace_the_ring),
         cmocka_unit_test(a_dead_connection_does_not_keep_the_old_ring),
     };

@@ -206,6 +206,8 @@ static void one_full_disk_refuses_nothing(void **state)
     begin_as(&t, (struct update){.what = UPDATE_ADD, .number = 1});
     reply_with(&t, 0, &absent, true);
     reply(&t, 1, &absent);
+    assert_int_equal(t.writes, 0); /* The third disk may be full too. */
+    reply(&t, 2, &absent);
     assert_int_equal(t.writes, 3);
     end(&t, &absent);
 }
