@@ -2,9 +2,11 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include <cmocka.h>
 
+#include "kv_error.h"
 #include "repair/entropy_internal.h"
 
 static void peers_that_keep_asking_take_turns(void **state)
