@@ -231,8 +231,8 @@ bool entropy_take_turn(struct entropy *e, uint32_t partition, uint32_t member, u
             p->next_member = member;
         return false;
     }
-    bool yields = next && p->engaged_with == member && p->engaged_until_us > now_us;
-    p->next_member = 0;
+    bool yields = next && next != member && p->engaged_with == member && p->engaged_until_us > now_us;
+    p->next_member = yields ? next : 0; /* It stays next until it has been answered. */
     entropy_engage(e, partition, yields ? next : member, now_us);
     return !yields;
 }

@@ -70,7 +70,7 @@ struct run {
     struct faults *faults;
     struct plan_player *player;    /* NULL: the run follows no plan. */
     struct workload_answer answer; /* to the scenario's latest request */
-    uint64_t healed_us;
+    uint64_t healed_us, retried_us;
     uint64_t revive_us; /* a node that has ended by itself is started again, not before */
 };
 
@@ -124,7 +124,7 @@ void run_verify_mergeable(struct run *r);
 
 /* Waits until no ring change is under way. */
 void run_verify_ring(struct run *r);
-/* Whether a request that began at `since_us` may have failed although the faults had ended: its client was still reconnecting, or a
+/* Whether a request that began at `since_us` may have failed although the faults had ended: its client was still reconnecting or had an old address, or a
  * ring change that was proposed earlier has been decided since. Waits for the end of such a change. */
 bool run_was_disturbed(struct run *r, uint64_t since_us);
 
