@@ -432,7 +432,10 @@ static void learn_hub(struct client *c, const struct msg_welcome *w)
     struct client_node *hub = NULL;
     if (!w->hub && !w->member_id)
         return; /* A node that is still joining does not know the hub. */
-    if (w->hub && w->hub == w->member_id)
+    struct client_node *connected = w->hub ? map_get(&c->members, w->hub) : NULL;
+    if (connected && connected->state == NODE_READY && connected->member == w->hub)
+        hub = connected; /* This node may know only the address from which the hub has moved. */
+    else if (w->hub && w->hub == w->member_id)
         hub = client_node_named(c, w->name);
     else if (w->hub && w->hub_addr.port && client_node_add(c, &w->hub_addr, &hub) != KV_OK)
         return;

@@ -45,6 +45,20 @@ static void central_hub_is_found_from_any_node(void **state)
     world_deinit(&w);
 }
 
+static void an_outdated_address_does_not_replace_a_connected_hub(void **state)
+{
+    struct world w;
+    hub_init(&w, TOPOLOGY_CENTRAL, 5, 1);
+    some_puts(&w, 1, KV_OK);
+    const struct client_node *hub = w.client->hub;
+    w.ring.members[HUB - 1].addr = w.ring.members[4].addr;
+    world_break(&w, 1);
+    world_run(&w, 2 * SECOND);
+    assert_int_equal(w.nodes[1].connections, 2);
+    assert_ptr_equal(w.client->hub, hub);
+    world_deinit(&w);
+}
+
 /* Many at once, before anything is known: each is told by another node, and asks again. */
 static void a_crowd_finds_it_too(void **state)
 {
@@ -221,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(central_hub_is_found_from_any_node),
         cmocka_unit_test(a_crowd_finds_it_too),
+        cmocka_unit_test(an_outdated_address_does_not_replace_a_connected_hub),
         cmocka_unit_test(without_the_central_hub_nothing_is_tried),
         cmocka_unit_test(a_hub_that_refuses_is_not_called_away),
         cmocka_unit_test(directory_is_asked_once_and_homes_from_then_on),
