@@ -302,6 +302,15 @@ static bool needs_round(const struct coord *c, const struct request *r)
     return rejected || row_is_locked(&r->row);
 }
 
+/* A replica that has promised a later ballot refuses the row of an earlier round, although nothing has failed. */
+static bool is_preempted(const struct request *r)
+{
+    for (uint32_t p = 0; p < r->shape.width && (r->row.flags & ROW_ROUND_FLAGS); p++)
+        if (r->targets[p].status == KV_E_AGAIN)
+            return true;
+    return false;
+}
+
 /* A sloppy get that finds no member to take the row answers all the same: it promises no more. */
 static void write_back(struct coord *c, const struct step *t, struct request *r)
 {
@@ -324,6 +333,8 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
     bool over = !covers(r, has | pending(r, now_us)) || now_us >= r->deadline_us;
     if (over && !request_strict(r))
         answer_row(c, t, r);
+    else if (over && c->config.settle && is_preempted(r))
+        hand_over(c, t, r);
     else if (over)
         fail(c, t, r);
 }

@@ -6,6 +6,9 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "coord/internal.h"
+#include "model/causal.h"
+#include "model/guarded.h"
 #include "unit/coord_support.h"
 
 static void the_newest_is_written_back_before_it_is_the_answer(void **state)
@@ -44,6 +47,34 @@ static void all_r_is_no_excuse_for_a_single_holder(void **state)
     assert_int_equal(world_letters(w, 0, MSG_WRITE), 2);
     world_serve(w, AT(w, 2));
     answer_holds(world_answer(w), "new");
+    world_destroy(w);
+}
+
+static void expect_round(void *world, const struct step *at, struct endpoint client, const struct message *m)
+{
+    function_called();
+}
+
+static void a_round_reads_a_state_whose_repair_a_promise_holds_back(void **state)
+{
+    struct world *w = world_create(5, 3, 0);
+    static const struct causal_op ADD = {.kind = ROW_COUNTER, .verb = OPERATION_ADD, .amount = 1};
+    struct causal_outcome counter = {0};
+    struct row none = row_absent(), *row = &w->replicas[AT(w, 0)].row;
+    w->coord->config.settle = expect_round;
+    assert_int_equal(causal_apply(&none, NULL, &ADD, &(struct causal_author){1, 1, w->hlc, 4096}, &counter),
+                     KV_OK);
+    *row = counter.row;
+    assert_int_equal(row_rewrap(row), KV_OK);
+    row->flags |= ROW_ROUND_FLAGS;
+    row->stamp = (struct stamp){w->hlc + 2, 1};
+    world_get(w, REQ_STRICT, 3);
+    for (uint32_t p = 0; p < 3; p++)
+        world_serve(w, AT(w, p));
+    expect_function_call(expect_round);
+    world_ack(w, AT(w, 1), KV_E_AGAIN);
+    world_ack(w, AT(w, 2), KV_E_AGAIN);
+    assert_int_equal(w->answer_count, 0);
     world_destroy(w);
 }
 
@@ -236,6 +267,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_newest_is_written_back_before_it_is_the_answer),
         cmocka_unit_test(all_r_is_no_excuse_for_a_single_holder),
+        cmocka_unit_test(a_round_reads_a_state_whose_repair_a_promise_holds_back),
         cmocka_unit_test(another_takes_the_write_back_that_one_refuses),
         cmocka_unit_test(a_lost_or_silent_write_back_is_replaced),
         cmocka_unit_test(nobody_to_write_back_to),
