@@ -326,6 +326,8 @@ static int admit(struct node *n, const struct msg_request *q)
     /* A birth time must lie above every pruned floor, which a clock that no peer has confirmed cannot ensure. */
     if (hlc_report(n).unconfirmed)
         return KV_E_UNAVAILABLE;
+    if (n->ring->value.phase == RING_SWITCH && adopt_leaving(n) && !(q->flags & REQ_AGAIN))
+        return KV_E_WRONG_RING; /* This node is about to exit, which would leave the outcome unknown. */
     if (!support_allows(&n->support, FEATURES_MERGEABLE))
         return KV_E_UNSUPPORTED;
     return allocate_tables(&n->actors) == KV_OK ? KV_OK : KV_E_OVERLOADED;

@@ -22,7 +22,8 @@
 static uint64_t whole(const struct node *n)
 {
     bool keeps = adopt_leaving(n) && (n->replica.hinting || hints_waiting(n->hints, 0));
-    return keeps ? 0 : n->gains.whole;
+    bool drains = adopt_leaving(n) && n->ring->value.phase == RING_SWITCH && n->actors.pending;
+    return keeps || drains ? 0 : n->gains.whole;
 }
 
 static struct ring_word word_of(const struct node *n, uint32_t member)
@@ -91,6 +92,22 @@ static struct ring_word *list_words(struct node *n)
     return words;
 }
 
+/* A leaving member exits when the change finishes, and no other node can repeat the mergeable writes that it is applying.
+ * It takes no new ones during SWITCH, and reports itself as whole when it has answered the rest. */
+static bool awaits_drain(const struct node *n, const struct ring_word *words)
+{
+    const struct ring_value *v = &n->ring->value;
+    if (n->change.step != RING_FINISH || n->now.mono_us >= n->change.step_us + STOP_GRACE_US)
+        return false;
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        const struct member *m = &v->members[i];
+        bool leaves = m->weight == 0 && m->old_weight > 0 && !m->dead && words[i].alive;
+        if (leaves && (words[i].epoch < v->epoch || words[i].whole_epoch != v->source_epoch))
+            return true;
+    }
+    return false;
+}
+
 /* The step that is next, once this node's time for it has come. */
 static void propose_step(struct node *n)
 {
@@ -108,7 +125,7 @@ static void propose_step(struct node *n)
     }
     if (step == RING_WAIT)
         return;
-    if (c->step_us <= n->now.mono_us)
+    if (c->step_us <= n->now.mono_us && !awaits_drain(n, words))
         (void)change_propose(n, &next, ring_step_name(step)); /* what fails is tried again */
     ring_value_deinit(&next);
 }
