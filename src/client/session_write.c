@@ -2,6 +2,8 @@
 #include "client/session_op.h"
 #include "client/state.h"
 
+#define CLOCK_POLL_US UINT64_C(50000)
+
 /* In a stable ring, a sloppy write that went to N nodes and left no hint went to the replicas only. */
 static bool is_on_majority(const struct client *c, const struct client_request *r)
 {
@@ -99,6 +101,18 @@ static void on_settled_for_write(struct client *c, uint64_t now_us, struct looku
     session_write_begin(c, now_us, op);
 }
 
+/* The handle may have met only a joining node, which supplies the ring but does not know the cluster time. */
+static void seek_cluster_time(struct client *c, uint64_t now_us)
+{
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        struct client_node *p = c->nodes[i];
+        if (p->state == NODE_IDLE && p->in_ring && !client_node_is_excluded(c, p)) {
+            client_node_want(c, now_us, p);
+            return;
+        }
+    }
+}
+
 /* A write must be stamped after all that the session has seen. The handle waits for that time instead of adopting it,
  * because a forged token would otherwise move the clock that all users of a gateway share. */
 void session_write_begin(struct client *c, uint64_t now_us, struct session_op *op)
@@ -114,6 +128,11 @@ void session_write_begin(struct client *c, uint64_t now_us, struct session_op *o
     } else if (hlc >= token->hlc) {
         client_clock_receive(&c->clock, token->hlc);
         launch(c, now_us, op);
+    } else if (c->clock.unconfirmed && wait_us > CLOCK_POLL_US && now_us + CLOCK_POLL_US < op->deadline_us &&
+               !c->closed) {
+        op->stage = STAGE_CLOCK;
+        session_op_wake_at(c, op, now_us + CLOCK_POLL_US);
+        seek_cluster_time(c, now_us);
     } else if (now_us + wait_us < op->deadline_us && !c->closed) {
         op->stage = STAGE_CLOCK;
         session_op_wake_at(c, op, now_us + wait_us);
