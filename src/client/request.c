@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "client/state.h"
+#include "kv_gateway.h"
 
 #define RETRY_US     UINT64_C(10000)
 #define RETRY_MAX_US UINT64_C(200000)
@@ -64,6 +65,8 @@ void client_request_allow_for(struct client *c, struct client_request *r, const 
     r->timeout_us += distance_us - r->distance_us;
     r->deadline_us += distance_us - r->distance_us;
     r->distance_us = distance_us;
+    /* At this distance, a few transactions in a lock's queue take longer than any fixed allowance. */
+    r->flags |= r->step ? 0u : KV_PATIENT;
     client_request_set_timer(c, r);
 }
 

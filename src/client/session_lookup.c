@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "client/state.h"
+#include "kv_gateway.h"
 #include "model/causal.h"
 #include "model/majority.h"
 
@@ -199,6 +200,13 @@ bool session_is_majority(const struct client *c, uint32_t quorum)
     return quorum == 0 || (!c->ring_stale && quorum >= session_majority(c));
 }
 
+/* The reads of a lookup have explicit timeouts, so they must ask for the wait that a default timeout includes. */
+static bool waits_for_locks(const struct client *c, const struct client_request *like)
+{
+    bool distant = client_distance_us(c) >= CLIENT_TIMEOUT_ROUND_TRIPS * CLIENT_HEDGE_MIN_US;
+    return (like->flags & KV_PATIENT) || (like->distance_us != UINT64_MAX && distant);
+}
+
 static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uint32_t timeout_ms)
 {
     const struct client_request *like = l->order.like;
@@ -207,6 +215,7 @@ static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uin
     request.flags = own ? like->flags & (KV_EXPLAIN | KV_LOCAL | KV_THROUGH_NODE) : 0;
     request.flags |= l->step == STEP_MAJORITY || (like->flags & KV_STRICT) ? KV_STRICT : KV_SLOPPY;
     request.flags |= like->flags & KV_LOCAL_QUORUM ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM;
+    request.flags |= own && waits_for_locks(c, like) ? KV_PATIENT : 0u;
     bool majority = l->step == STEP_MAJORITY && (request.r <= session_majority(c) || c->ring_stale);
     read_row(c, now_us, l, &request, (struct session_route){.like = like, .majority = majority});
 }
@@ -395,6 +404,8 @@ static void answered(struct client *c, uint64_t now_us, struct session_waiter *w
     struct lookup *l = container_of(waiter, struct lookup, waiter);
     struct client_request *unused = r;
     l->pending--;
+    if ((r->flags & KV_PATIENT) && r->deadline_us > l->order.deadline_us)
+        l->order.deadline_us = r->deadline_us; /* The wait for a lock must leave time for the next steps. */
     if (l->step == STEP_STATUS) {
         l->unanswered += !lists_all_members(l, &r->done.status);
     } else if (l->step != STEP_OVER) {
