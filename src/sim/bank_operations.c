@@ -409,12 +409,8 @@ void bank_on_event(const struct kv_event *e, void *bank)
     glimpse(bank, key, e->value, e->value_len);
 }
 
-/* On a slow network, the default timeout of a request for one key does not cover a queue of transactions. */
 static void submit_single(struct bank_client *c, uint32_t key, struct client_order order)
 {
-    struct kv_request request = order.request ? *order.request : (struct kv_request){0};
-    request.timeout_ms = c->bank->faulty ? 0 : BANK_PATIENT_MS;
-    order.request = &request;
     c->key = key;
     order.key = bytes_str(order.op == CLIENT_SCAN ? BANK_PREFIX : bank_keys[key]);
     order.arg = c;

@@ -5,6 +5,7 @@
 
 #include "model/majority.h"
 #include "sim/internal.h"
+#include "sim/retired.h"
 
 #define KV_SLOTS (SIM_NODES_MAX + 64u) /* nodes, and their aliases */
 
@@ -128,8 +129,12 @@ static void pump(struct sim_kv *kv)
         if (done->op != CLIENT_TXN) /* Observers expect one key, and see a transaction's messages only. */
             observe(kv->sim,
                     (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
+        /* The callbacks of some workloads judge "served" too, so the exemption covers them. */
+        bool watching = kv->sim->served.watching;
+        kv->sim->served.watching = watching && !retired_excuses(kv->sim, kv->core, done);
         served_judge(kv->sim, done);
         call_back(done);
+        kv->sim->served.watching = watching;
         client_done_release(kv->core, done);
         carry_out(kv);
     }

@@ -7,7 +7,6 @@
 
 #define OPS_GROWTH     512u
 #define TXN_TIMEOUT_MS 2000u /* With the default, a client would sit out most of a fault. */
-#define SLOW_LINK_US   UINT64_C(20000)
 
 struct token {
     char text[16];
@@ -84,19 +83,14 @@ static enum write draw_write(const struct bank_client *c, enum write last)
     return write == WRITE_PUT_TTL && !uses(c, FEATURE_BIT(TTL)) ? WRITE_PUT : write;
 }
 
-/* On a slow network, the default timeout of a request for one key does not cover a queue of transactions. */
 static void submit(struct ordering_call *call, struct client_order order, struct kv_request request)
 {
     struct bank_client *c = call->client;
-    struct sim *s = c->bank->sim;
     if (c->bank->faulty && draw(c, 16) == 0) {
         request.timeout_ms = 1u << draw(c, 9);
         call->hindered = true;
     } else if (c->bank->faulty && order.op == CLIENT_TXN) {
         request.timeout_ms = TXN_TIMEOUT_MS;
-    } else if (s->served.watching && order.op != CLIENT_TXN &&
-               sim_link(s, 1, 2)->delay_max_us >= SLOW_LINK_US) {
-        request.timeout_ms = BANK_PATIENT_MS;
     }
     if (uses(c, FEATURE_BIT(GATEWAY)) && !call->hindered)
         request.flags |= KV_PATIENT | KV_TXN_PUBLISH;

@@ -54,8 +54,9 @@ void served_judge(struct sim *s, const struct client_done *done)
         status != KV_E_OVERLOADED)
         return;
     (void)snprintf(s->served.failure, sizeof s->served.failure,
-                   "at %.3f ms a %s ended as %s, although there was no fault", (double)s->now_us / 1e3,
-                   names[done->op], kv_error_word(status));
+                   "at %.3f ms a %s ended as %s, although there was no fault: %s", (double)s->now_us / 1e3,
+                   names[done->op], kv_error_word(status),
+                   done->op == CLIENT_SCAN ? done->scan.message : done->result.message);
     sim_say(s, 0, "%s", s->served.failure);
     observe_violation(s, "served", NO_KEY, 0, 0);
 }
