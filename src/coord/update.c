@@ -441,11 +441,18 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
         lose(u, at, c);
 }
 
+/* A restart sends the row again. If the limit ignored the row's size, no round could finish on a slow link. */
+static uint64_t round_limit_us(const struct contest *c)
+{
+    const struct row *row = c->phase == PHASE_DECIDE ? &c->result : &c->newest;
+    return ROUND_MAX_US + 2 * c->round_trip_us + (blob_bytes(row->payload).len >> 20) * TIMEOUT_PER_MIB_US;
+}
+
 /* This node may be cut off and not know it yet: what surely did nothing is sent to another one. */
 static void silence(struct updates *u, const struct step *at, struct contest *c)
 {
     bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
-    if (awaited && !contested && at->now.mono_us < c->sent_us + ROUND_MAX_US + 2 * c->round_trip_us) {
+    if (awaited && !contested && at->now.mono_us < c->sent_us + round_limit_us(c)) {
         contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
         return;
     }

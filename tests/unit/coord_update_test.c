@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <string.h>
 #include <cmocka.h>
 
 #include "coord/update.h"
@@ -145,6 +146,36 @@ static void a_home_that_is_silent_is_not_waited_for_long(void **state)
     assert_int_equal(t.writes, 3);
     assert_int_equal(t.status, 1);
     end(&t, &row);
+}
+
+/* The replicas answer pings, but their replies to the round take 1.5 s. */
+static void wait_for_slow_link(struct table *t)
+{
+    for (uint32_t i = 0; i < 30; i++) {
+        t->w->now.mono_us += 50 * MS;
+        for (uint32_t position = 0; position < 3; position++)
+            coord_peer_revive(t->w->coord, t->w->now, AT(t->w, position));
+        wait(t, 0);
+    }
+}
+
+static void a_round_waits_longer_for_a_large_row(void **state)
+{
+    static char large[2 << 20];
+    memset(large, 'x', sizeof large - 1);
+    for (int accepting = 0; accepting < 2; accepting++) {
+        struct table t;
+        struct row absent = row_absent();
+        begin(&t);
+        struct row row = world_row(t.w, 5, large);
+        reply(&t, 0, &row);
+        if (accepting)
+            reply(&t, 2, &absent);
+        wait_for_slow_link(&t);
+        assert_int_equal(t.writes, accepting ? 3 : 0);
+        assert_int_equal(updates_counters(t.updates).again, 0);
+        end(&t, &row);
+    }
 }
 
 static void begin_in_doubt(struct table *t, struct row *row)
@@ -372,6 +403,7 @@ int main(void)
         cmocka_unit_test(concurrent_states_are_merged_and_keep_their_stamp),
         cmocka_unit_test(a_home_that_lags_changes_no_version),
         cmocka_unit_test(a_home_that_is_silent_is_not_waited_for_long),
+        cmocka_unit_test(a_round_waits_longer_for_a_large_row),
         cmocka_unit_test(a_row_in_doubt_keeps_its_version),
         cmocka_unit_test(older_homes_take_it_as_another_version),
         cmocka_unit_test(full_disks_refuse_at_once),
