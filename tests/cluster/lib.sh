@@ -126,14 +126,15 @@ exits_so() { # STATUS PATTERN COMMAND...
 
 # tap COMMAND...: the cases of a program that prints TAP. A program that prints no case has failed.
 tap() {
-    local line before=$CASES
+    local line before=$CASES limit_s=$((150 * PATIENCE))
+    [ -z "${KV_LONG:-}" ] || limit_s=$((4 * limit_s))
     while IFS= read -r line || [ -n "$line" ]; do
         case $line in
         "ok - "* | "ok "[0-9]*) ok "${line#*- }" ;;
         "not ok"*) not_ok "${line#*- }" ;;
         *) printf '%s\n' "$line" ;;
         esac
-    done < <(timeout $((150 * PATIENCE)) "$@" 2>&1 || printf '\nnot ok - it ends well: %s\n' "${*:1:2}")
+    done < <(timeout "$limit_s" "$@" 2>&1 || printf '\nnot ok - it ends well: %s (exit status %d)\n' "${*:1:2}" $?)
     [ "$CASES" -gt "$before" ] || not_ok "it reports a case: $*"
 }
 

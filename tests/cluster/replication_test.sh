@@ -175,6 +175,6 @@ if [ -n "${KV_LONG:-}" ]; then
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
     must cluster down
     EXPECTED_ERRORS='lost/n6/log:.*this data directory is out of the ring'
-    exits "a node that was down learns at its start that it has left" 0 'n6 has left the cluster' cluster up
+    exits "a node that was down learns at its start that it has left" 0 'n6 has left the cluster' cluster up --bin "$KV_BIN" --base-port auto
 fi
 done_testing
