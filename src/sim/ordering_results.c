@@ -176,12 +176,13 @@ static bool is_outdated(const struct ordering_call *call, const struct kv_result
     return took_ms < limit_ms / 2 && hlc_is_older(r->stamp.hlc, latest_hlc, limit_ms);
 }
 
-/* A replica judges by the timestamp whether a put is older than its ring. */
+/* A replica judges by the timestamp whether a put is older than its ring, and a client's clock lags by up to a message's delay and the rounding. */
 static bool ring_has_changed(const struct ordering_call *call)
 {
     const struct sim *s = sim_of(call);
     return sim_ring(s)->value.phase != RING_STABLE ||
-           s->rings.changed_us + 1000 * (uint64_t)(s->skew_max_ms - s->skew_min_ms) >=
+           s->rings.changed_us + s->config.delay_max_us +
+                   1000 * (uint64_t)(s->skew_max_ms - s->skew_min_ms + 2) >=
                ordering_op_of(call)->serial.start_us;
 }
 
