@@ -250,17 +250,19 @@ static bool complete(const struct scans *all, const struct scan *s)
 {
     const struct ring *ring = all->ring;
     const struct ring_value *v = &ring->value;
-    bool answered[MEMBERS_MAX] = {false};
+    bool answered[MEMBERS_MAX] = {false}, caught_up[MEMBERS_MAX] = {false};
     uint32_t a = 0;
     for (uint32_t i = 0; i < v->member_count; i++) { /* both in order of id */
         while (a < s->asked_count && s->asked[a].member < v->members[i].id)
             a++;
         answered[i] = a < s->asked_count && s->asked[a].member == v->members[i].id &&
-                      s->asked[a].state == ASKED_ANSWERED &&
-                      !(s->asked[a].behind && scope_homes(ring, s->scope) % 2 == 0);
+                      s->asked[a].state == ASKED_ANSWERED;
+        caught_up[i] = answered[i] && !s->asked[a].behind;
     }
     uint32_t last = s->front_end ? v->partitions - 1 : ring_partition(ring, s->front_token);
-    return scope_covered(ring, s->scope, answered, ring_partition(ring, s->after_token), last);
+    uint32_t first = ring_partition(ring, s->after_token);
+    return scope_covered(ring, majority_of(scope_homes(ring, s->scope)), answered, first, last) ||
+           scope_covered(ring, ring_cover(ring, s->scope), caught_up, first, last);
 }
 
 /* By place, the newest row of a key first. */

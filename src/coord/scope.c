@@ -8,10 +8,9 @@ uint32_t scope_local(const struct ring *ring, uint32_t self)
     return own != DATACENTER_NONE && ring_serves_locally(ring, own) ? own : SCOPE_GLOBAL;
 }
 
-bool scope_covered(const struct ring *ring, uint32_t scope, const bool *answered, uint32_t first,
+bool scope_covered(const struct ring *ring, uint32_t needed, const bool *answered, uint32_t first,
                    uint32_t last)
 {
-    uint32_t needed = ring_cover(ring, scope);
     for (uint32_t p = first; p <= last; p++) {
         const uint16_t *list = &ring->table[(size_t)p * ring->width];
         uint32_t homes = 0;

@@ -22,9 +22,9 @@ static inline uint32_t scope_homes(const struct ring *ring, uint32_t scope)
     return scope == SCOPE_GLOBAL ? ring->homes : ring->local_homes[scope];
 }
 
-/* Whether, in each of the partitions `first` to `last`, the members that have `answered` overlap every majority of the
- * scope's replicas. `answered` is indexed like the ring's members. */
-bool scope_covered(const struct ring *ring, uint32_t scope, const bool *answered, uint32_t first,
+/* Whether, in each of the partitions `first` to `last`, at least `needed` replicas have answered.
+ * `answered` is indexed like the ring's members. */
+bool scope_covered(const struct ring *ring, uint32_t needed, const bool *answered, uint32_t first,
                    uint32_t last);
 
 #endif

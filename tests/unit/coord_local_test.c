@@ -160,9 +160,9 @@ static void half_of_the_replicas_cover_no_scan_during_a_change(void **state)
     bool answered[6] = {0};
     assert_int_equal(ring_homes(ring, 0, replicas), 4);
     answered[replicas[0] - 1] = answered[replicas[1] - 1] = true;
-    assert_false(scope_covered(ring, SCOPE_GLOBAL, answered, 0, 0));
+    assert_false(scope_covered(ring, ring_cover(ring, SCOPE_GLOBAL), answered, 0, 0));
     answered[replicas[2] - 1] = true;
-    assert_true(scope_covered(ring, SCOPE_GLOBAL, answered, 0, 0));
+    assert_true(scope_covered(ring, ring_cover(ring, SCOPE_GLOBAL), answered, 0, 0));
     ring_destroy(ring);
 }
 

@@ -48,6 +48,20 @@ static void one_of_two_homes_that_was_away_is_not_enough(void **state)
     }
 }
 
+static void a_majority_is_enough_although_it_is_catching_up(void **state)
+{
+    struct world *w = world_create();
+    ring_destroy(w->ring);
+    w->ring = rings_make(&(struct ring_spec){.epoch = 2, .replicas = 3, .after = ids_to(2)});
+    scans_ring_set(w->scans, w->now, w->ring);
+    ask(w, "", 1000);
+    struct letter letters[] = {w->letters[0], w->letters[1]};
+    for (uint32_t i = 0; i < 2; i++)
+        answer(w, &letters[i], &(struct msg_range_page){.done = 1, .behind = 1});
+    assert_true(w->answered && w->page.complete);
+    world_destroy(w);
+}
+
 static void a_lost_member_is_waited_for_no_longer(void **state)
 {
     struct world *w = world_create();
@@ -246,6 +260,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(without_enough_homes_a_page_is_not_complete),
         cmocka_unit_test(one_of_two_homes_that_was_away_is_not_enough),
+        cmocka_unit_test(a_majority_is_enough_although_it_is_catching_up),
         cmocka_unit_test(a_lost_member_is_waited_for_no_longer),
         cmocka_unit_test(the_silent_are_waited_for_with_patience),
         cmocka_unit_test(the_last_home_makes_a_late_page_complete),
