@@ -31,7 +31,7 @@ struct lookup {
     uint32_t pending;
     uint32_t unanswered; /* requests of this step that failed or could not be made */
     uint64_t epoch;      /* of the ring when STEP_MEMBERS began */
-    uint32_t proofs;     /* How often STEP_MEMBERS has begun. */
+    uint32_t proofs;     /* How often STEP_MEMBERS or STEP_CONFIRM has begun. */
     bool has_majority;
     struct stamp majority_stamp;
     struct lookup_result result;
@@ -287,6 +287,7 @@ static void begin_step(struct client *c, uint64_t now_us, struct lookup *l, enum
         break;
     case STEP_RECHECK: read_replicas(c, now_us, l, left_ms); break;
     case STEP_CONFIRM:
+        l->proofs++;
         row_release(&l->result.row);
         l->result.row = row_absent();
         read_globally(c, now_us, l, left_ms);
@@ -340,6 +341,8 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
     case STEP_STATUS: return proof_holds(c, l) ? STEP_RECHECK : STEP_OVER;
     case STEP_RECHECK: *verdict = proof_holds(c, l) ? LOOKUP_MET : *verdict; break;
     case STEP_CONFIRM:
+        return l->proofs < PROOFS_MAX ? STEP_CONFIRM
+                                      : STEP_OVER; /* The version may be on its way to a majority. */
     case STEP_OVER: break;
     }
     return STEP_OVER;
