@@ -213,6 +213,31 @@ static void a_compressed_answer_is_not_recalled_as_raw_bytes(void **state)
     row_release(&there);
 }
 
+/* A session expects the key to have at least the version of any answer. */
+static void the_versions_of_a_batch_rise_to_that_of_its_row(void **state)
+{
+    const struct stamp ballot = {NOW, 1000};
+    struct row there = row_of("5"), none = row_absent();
+    struct modify m[4];
+    struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
+    for (int i = 0; i < 4; i++) {
+        modify_init(&m[i], &(struct update){.what = i ? UPDATE_ADD : UPDATE_READ, .number = 1}, &none);
+        modify_apply(&m[i], &base);
+    }
+    struct row then = modify_end(&base);
+    struct stamp previous = there.stamp;
+    for (int i = 0; i < 4; i++) {
+        struct row answer = modify_answer(&m[i], ballot, base.version);
+        assert_true(stamp_cmp(answer.stamp, previous) > 0);
+        previous = answer.stamp;
+        row_release(&answer);
+        modify_deinit(&m[i]);
+    }
+    assert_int_equal(stamp_cmp(previous, ballot), 0);
+    row_release(&then);
+    row_release(&there);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +247,7 @@ int main(void)
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
         cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
+        cmocka_unit_test(the_versions_of_a_batch_rise_to_that_of_its_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

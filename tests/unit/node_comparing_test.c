@@ -217,6 +217,49 @@ static void who_stops_begins_nothing(void **state)
     bench_destroy(&b);
 }
 
+static void a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    peer_up(&b, 2);
+    peer_up_keeping(&b, 3, 7);
+    assert_true(lacks(&b, 2));
+    uint64_t hlc = hlc_from_ms(b.now.wall_ms);
+    b.node->promises.before = (struct stamp){hlc, UINT64_MAX};
+    assert_false(promise_waits(b.node, key_token(bytes_str("k")), (struct stamp){hlc, 1}));
+    struct message m = write_of(&b, "k", "v");
+    m.write.flags = WRITE_HANDOFF;
+    m.write.row.flags = ROW_ROUND_FLAGS;
+    m.write.row.stamp.hlc = hlc - 1;
+    say(&b, member(&b, 3), &m);
+    assert_int_equal(sent(&b, MSG_WRITE_ACK)->write_ack.status, KV_E_AGAIN);
+    assert_false(lacks(&b, 2));
+    b.now.mono_us += 4 * HINTS_RETRY_US;
+    assert_true(lacks(&b, 2));
+    bench_destroy(&b);
+}
+
+static void a_prepare_does_not_hold_back_the_repair_of_a_lost_key(void **state)
+{
+    struct bench b;
+    bench_member(&b, 3);
+    struct endpoint at = member(&b, 2);
+    uint64_t hlc = hlc_from_ms(b.now.wall_ms);
+    b.node->promises.before = (struct stamp){0};
+    gaps_add(&b.node->damaged.gaps, (struct token_run){0, UINT64_MAX});
+    struct message m = message_of(&b, MSG_READ);
+    m.read = (struct msg_read){.key = bytes_str("k"), .promise = {hlc, 1}};
+    say(&b, at, &m);
+    assert_non_null(sent(&b, MSG_READ_REPLY));
+    assert_int_equal(sent(&b, MSG_READ_REPLY)->read_reply.status, KV_E_CORRUPT);
+    struct page_entry row = {.key = bytes_str("k"),
+                             .row = {.kind = ROW_REGISTER, .flags = ROW_ROUND_FLAGS, .stamp = {hlc - 1, 9}}};
+    struct blob *pack = pack_rows(&row, 1);
+    assert_false(promises_hold(b.node, pack));
+    blob_unref(pack);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +273,8 @@ int main(void)
         cmocka_unit_test(before_there_is_a_ring_there_is_nothing_to_repair),
         cmocka_unit_test(rounds_can_be_switched_off),
         cmocka_unit_test(who_stops_begins_nothing),
+        cmocka_unit_test(a_repair_does_not_wait_for_a_hint_that_a_promise_holds_back),
+        cmocka_unit_test(a_prepare_does_not_hold_back_the_repair_of_a_lost_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -357,6 +357,10 @@ static void the_last_member_stops_catching_up(void **state)
     adopt((struct sites){.epoch = 2, .eu = 1, .factors = "eu=1,us=0"});
     assert_int_equal(b.node->peers.count, 0);
     assert_false(catchup_behind(b.node));
+    /* The bench delivers rings only from a connected peer, so the cut-off node sees its new ring a second time. */
+    b.node->catchup.cut_off = true;
+    assert_int_equal(catchup_ring_set(b.node), KV_OK);
+    assert_false(catchup_behind(b.node));
 }
 
 static void a_write_that_a_second_replica_missed_is_audited(void **state)

@@ -302,6 +302,7 @@ static void a_row_that_cannot_be_read_is_left_behind(void **state)
     world_fill(w, 100, 10, 3);
     w->items[7].damaged = true;
     world_peer(w, 3, true);
+    assert_int_equal(hints_owed(w->hints, 3), 100);
     for (int round = 1; round <= 3; round++) {
         world_tick(w);
         for (world_serve(w); hints_deadline_us(w->hints) != UINT64_MAX; world_serve(w))
@@ -311,6 +312,7 @@ static void a_row_that_cannot_be_read_is_left_behind(void **state)
         assert_int_equal(hints_handed_over(w->hints), 99);
         assert_int_equal(hints_waiting(w->hints, 3), 1);
         assert_int_equal(hints_unreadable(w->hints), 1);
+        assert_int_equal(hints_owed(w->hints, 3), 0); /* The repair of the row may wait for that member. */
         assert_int_equal(w->pages, 1 + round);
         assert_int_equal(w->log_lines, 1);
         world_peer(w, 4, true); /* another chance */

@@ -468,6 +468,34 @@ static void whatever_happens_it_ends_whole(void **state)
         one_run(seed);
 }
 
+/* Each replica learns the differences while the replica before it in the cycle is comparing with it. */
+static void replicas_that_repair_in_a_cycle_do_not_yield(void **state)
+{
+    struct lab *lab = lab_create(3, 3, 4, 11);
+    uint32_t partition;
+    for (uint32_t i = 0; i < 300; i++)
+        lab_put(lab, i, i, 50, 1u << i % 3);
+    lab_connect(lab);
+    for (uint32_t id = 1; id <= 3; id++) {
+        struct takeover t = {.urgency = 1, .filled = true, .mends = true};
+        t.from.members[0] = id % 3 + 1;
+        t.from.count = t.from.needed = 1;
+        lab->stores[id].gaps = true;
+        assert_int_equal(takeover_want(lab->nodes[id], lab->now, 0, &t), KV_OK);
+    }
+    lab_tick(lab);
+    while (lab->job_count || lab->mail.count) { /* Equal delays keep the replicas in step. */
+        if (lab->job_count)
+            lab_do_job(lab, 0);
+        else
+            lab_deliver(lab, 0);
+    }
+    lab_run(lab, SECOND / 20);
+    for (uint32_t id = 1; id <= 3; id++)
+        assert_true(takeover_mended(lab->nodes[id], &partition));
+    lab_destroy(lab);
+}
+
 int main(int argc, char **argv)
 {
     take_seeds(argc, argv, 40);
@@ -489,6 +517,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(the_rate_is_kept),
         cmocka_unit_test(partitions_become_whole_as_their_rows_come),
         cmocka_unit_test_teardown(whatever_happens_it_ends_whole, tell_seed),
+        cmocka_unit_test(replicas_that_repair_in_a_cycle_do_not_yield),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -126,6 +126,24 @@ static void the_witness_sees_a_ballot_hide_a_put(void **state)
     witness_deinit(&w);
 }
 
+static void only_a_plain_read_may_miss_a_published_transaction(void **state)
+{
+    EXPECT("ok", PUT(ORDERED, 1, 2, WROTE(10)), PUT(ORDERED, 3, 4, WROTE(20), .published = true),
+           GET(MAJORITY_READ, 5, 6, 1, SAW(10)));
+    EXPECT("merged", PUT(ORDERED, 1, 2, WROTE(10)), PUT(ORDERED, 3, 4, WROTE(20)),
+           GET(MAJORITY_READ, 5, 6, 1, SAW(10)));
+    EXPECT("merged", PUT(UNORDERED, 1, 2, WROTE(10)), PUT(ORDERED, 3, 4, WROTE(20), .published = true),
+           GET(ORDERED, 5, 6, 1, SAW(10)));
+}
+
+static void a_scan_is_judged_by_its_versions(void **state)
+{
+    EXPECT("merged", PUT(ORDERED, 1, 2, WROTE(20)), OP(MAJORITY_READ, 3, 4, 1, SAW(10)));
+    EXPECT("ok", PUT(ORDERED, 1, 2, WROTE(20)), OP(MAJORITY_READ, 3, 4, 1, SAW(20)));
+    EXPECT("ok", PUT(ORDERED, 1, 4, WROTE(20)), OP(MAJORITY_READ, 3, 5, 1, SAW(10)));
+    EXPECT("ok", PUT(ORDERED, 1, 2, WROTE(20)), OP(SLOPPY_READ, 3, 4, 1, SAW(10)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +157,8 @@ int main(void)
         cmocka_unit_test(a_delete_beats_an_unordered_put_with_an_earlier_timestamp),
         cmocka_unit_test(only_a_later_write_discards_an_unordered_put),
         cmocka_unit_test(the_witness_sees_a_ballot_hide_a_put),
+        cmocka_unit_test(only_a_plain_read_may_miss_a_published_transaction),
+        cmocka_unit_test(a_scan_is_judged_by_its_versions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,12 +81,31 @@ static void test_values_are_distinct(void **state)
     }
 }
 
+static void test_steps_of_the_swarm_survive_their_text_form(void **state)
+{
+    static const char TEXT[] =
+        "1 shared item-2 client=5 variant=4294967295; 2 session * client=3 variant=70000; "
+        "3 local near-* client=1 variant=9; 4 snapshots node=1 group=6 amount=1 for=500; "
+        "5 death node=2 amount=1 for=1; 6 factor node=3 amount=2 for=1; 7 retire node=4 for=1; 900 heal";
+    struct plan plan = {0};
+    struct buf text = {0}, error = {0};
+    assert_true(plan_parse(TEXT, &plan, &error));
+    assert_int_equal(plan.steps[0].action, PLAN_SHARED);
+    assert_int_equal(plan.steps[1].action, PLAN_SESSION);
+    assert_int_equal(plan.steps[2].action, PLAN_LOCAL);
+    plan_format(&plan, &text);
+    assert_string_equal((const char *)text.data, TEXT);
+    free(plan.steps);
+    buf_deinit(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_recorded_plan_survives_its_text_form),
         cmocka_unit_test(test_bad_steps_are_named),
         cmocka_unit_test(test_values_are_distinct),
+        cmocka_unit_test(test_steps_of_the_swarm_survive_their_text_form),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

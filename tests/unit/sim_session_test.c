@@ -5,6 +5,8 @@
 
 #include "client/session.h"
 #include "sim/kv.h"
+#include "sim/operator.h"
+#include "sim/rings.h"
 
 enum { NODES = 5, MANY_KEYS = 400 };
 
@@ -278,6 +280,58 @@ static void a_handle_can_be_closed_at_any_moment(void **state)
     }
 }
 
+static int get_strictly(struct user *u, const char *key)
+{
+    static const struct kv_request STRICT = {.flags = KV_STRICT};
+    submit(u, (struct client_order){.op = CLIENT_GET, .key = bytes_str(key), .request = &STRICT});
+    return await(u);
+}
+
+static void cut_fallbacks(struct user *u, const uint32_t *at, bool cut)
+{
+    for (uint32_t replica = 0; replica < 3; replica++) {
+        for (uint32_t fallback = 3; fallback < NODES; fallback++) {
+            sim_cut(u->sim, at[fallback], at[replica], cut);
+            sim_cut(u->sim, at[replica], at[fallback], cut);
+        }
+    }
+}
+
+static void a_strict_read_returns_only_what_a_majority_holds(void **state)
+{
+    struct user *u = *state;
+    uint32_t at[PREFERENCE_MAX];
+    places(u->sim, "k", at);
+    assert_int_equal(put(u, "k", "old", &(struct kv_request){.w = 3}), KV_OK);
+    kill_all(u, at, 3);
+    assert_int_equal(put(u, "k", "new", &ONE), KV_OK);
+    cut_fallbacks(u, at, true);
+    start_all(u, at, 3);
+    assert_int_equal(get(u, "k"), KV_OK);
+    assert_int_equal(get_strictly(u, "k"), KV_E_UNAVAILABLE);
+    cut_fallbacks(u, at, false);
+    expect(u->sim, sim_run_until(u->sim, is_handed_over, NULL, 60 * SECOND_US));
+    assert_int_equal(get_strictly(u, "k"), KV_OK);
+    assert_string_equal(u->value, "new");
+}
+
+static void the_proof_of_a_deletion_survives_an_outdated_ring(void **state)
+{
+    struct user *u = *state;
+    assert_int_equal(put(u, "k", "v", &ONE), KV_OK);
+    sim_run(u->sim, SECOND_US);
+    expect_status(u->sim, sim_wait(u->sim, sim_delete(u->sim, sim_client(u->sim), 1, "k", NULL)), KV_OK);
+    sim_run(u->sim, COLLECTED_US);
+    assert_int_equal(get(u, "other"), KV_E_NOT_FOUND);
+    struct ring_operator *o = operator_create(u->sim);
+    struct ring_change change = {.kind = RING_REPLICATION};
+    assert_true(replication_set(&change.replication, DATACENTER_DEFAULT, 4) && operator_ask_for(o, &change));
+    sim_run(u->sim, 10 * SECOND_US);
+    assert_true(sim_ring(u->sim)->homes == 4 && sim_ring(u->sim)->value.phase == RING_STABLE);
+    operator_destroy(o);
+    assert_int_equal(get(u, "k"), KV_E_NOT_FOUND);
+}
+
 #define SESSION_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -292,6 +346,8 @@ int main(void)
         SESSION_TEST(an_own_expiry_needs_no_proof),
         SESSION_TEST(a_token_cannot_move_the_clock),
         SESSION_TEST(a_handle_can_be_closed_at_any_moment),
+        SESSION_TEST(a_strict_read_returns_only_what_a_majority_holds),
+        SESSION_TEST(the_proof_of_a_deletion_survives_an_outdated_ring),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
