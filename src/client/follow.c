@@ -368,8 +368,6 @@ const struct client_event *client_next_event(struct client *c)
         if (f->ended)
             continue;
         struct known_key *e = known_next(&f->known);
-        if (e && e->rewound && f->reset == RESET_NONE)
-            f->reset = RESET_DUE;
         if (fill_reset(c, f))
             e = NULL;
         else if (!e && !fill_word(c, f))

@@ -124,6 +124,7 @@ void client_follow_expiry(struct client *c,
 /* follow_feed.c */
 void client_follow_assign(struct client *c, struct kv_follower *f, const struct ring *ring);
 void client_follow_feeds(struct client *c, struct kv_follower *f); /* says what is to be said by now */
+void client_follow_relist(struct kv_follower *f, uint32_t partition);
 void client_follow_end(struct client *c, struct kv_follower *f);
 void client_follow_lost(struct client *c, struct client_node *p);
 void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);

@@ -299,7 +299,7 @@ static bool is_regression(const struct kv_follower *f, const struct doubt *d, co
 {
     const struct known_key *e = known_find(&f->known, blob_bytes(d->key));
     return e && !d->told && stamp_cmp((struct stamp){r->stamp.hlc, r->stamp.origin}, e->stamp) < 0 &&
-           e->round < f->rounds[token_partition(e->token, f->partitions) - f->first];
+           (e->outbid || e->round < f->rounds[token_partition(e->token, f->partitions) - f->first]);
 }
 
 static enum doubt_outcome take_found(struct client *c, struct kv_follower *f, const struct doubt *d,
@@ -359,6 +359,30 @@ static enum doubt_outcome take_answer(struct client *c, struct kv_follower *f, c
     return DOUBT_SETTLED;
 }
 
+static bool is_outbid(const struct kv_follower *f, const struct doubt *d)
+{
+    const struct known_key *e = known_find(&f->known, blob_bytes(d->key));
+    return e && e->outbid;
+}
+
+static enum doubt_outcome take_result(struct client *c, struct kv_follower *f, struct doubt *d,
+                                      const struct kv_result *r)
+{
+    bool was_outbid = is_outbid(f, d);
+    enum doubt_outcome outcome = d->step == STEP_SEARCH ? take_searched(c, f, d, r) : take_answer(c, f, d, r);
+    if (d->told)
+        return DOUBT_SETTLED;
+    if (outcome == DOUBT_SETTLED && is_outbid(f, d)) {
+        /* The round may yet reach the other replicas, and the watched replica would not report that. */
+        d->search.older = true;
+        return DOUBT_HELD;
+    }
+    /* The outbid version has hidden the watched replica's own row, which the read may have missed. */
+    if (outcome == DOUBT_SETTLED && was_outbid && f->partitions)
+        client_follow_relist(f, token_partition(key_token(blob_bytes(d->key)), f->partitions));
+    return outcome;
+}
+
 bool client_follow_got(struct client *c, const struct client_done *done)
 {
     if (done->op != CLIENT_GET || done->callback.result != on_got)
@@ -372,8 +396,7 @@ bool client_follow_got(struct client *c, const struct client_done *done)
     f->asked_count--;
     f->unsettled = true;
     const struct kv_result *r = &done->result;
-    enum doubt_outcome outcome = d->step == STEP_SEARCH ? take_searched(c, f, d, r) : take_answer(c, f, d, r);
-    outcome = d->told ? DOUBT_SETTLED : outcome;
+    enum doubt_outcome outcome = take_result(c, f, d, r);
     if (outcome != DOUBT_SUSPECT && outcome != DOUBT_SEARCHING)
         d->search.patience_us = 0;
     switch (outcome) {

@@ -137,6 +137,11 @@ static void hand_over(struct kv_follower *f, uint32_t partition, uint32_t teller
     f->listed[partition] &= (uint8_t)~LISTED_NOW;
 }
 
+void client_follow_relist(struct kv_follower *f, uint32_t partition)
+{
+    hand_over(f, partition, f->tellers[partition]);
+}
+
 /* Each node that can be asked, by this client or by others, tells of all that it takes. */
 static void assign_all(struct client *c, struct kv_follower *f)
 {

@@ -143,22 +143,17 @@ static void take_overtaken(struct known *k, struct known_key *e, const struct kn
     changed(k, e, hlc);
 }
 
-/* Orders a row by its version, and by the ballots of wrapped rows where these decide what the replicas keep. A key that
- * stays deleted keeps its newer version, since its end has already been reported. */
-static int compare(const struct known_key *e, const struct known_row *r, bool live)
+static int compare(const struct known_key *e, const struct known_row *r)
 {
     int newer = r->rewinds ? 1 : stamp_cmp(r->row.stamp, e->stamp);
-    bool is_latest_ballot = stamp_cmp(r->ballot, e->ballot) > 0 && stamp_cmp(r->ballot, e->stamp) > 0;
-    if (newer < 0 &&
-        ((is_latest_ballot && (live || e->live)) || (r->merged && r->row.stamp.hlc == e->stamp.hlc)))
-        return 1;
-    return newer;
+    return newer < 0 && r->merged && r->row.stamp.hlc == e->stamp.hlc ? 1 : newer;
 }
 
-/* A mergeable state never loses to a ballot. */
-static bool has_lost_to_lock(const struct known_key *e, const struct known_row *r)
+/* Whether a newer row lies below a known ballot that its node has not seen. A mergeable state never loses to a ballot. */
+static bool may_have_lost(const struct known_key *e, const struct known_row *r)
 {
-    return !r->got && !r->merged && stamp_cmp(r->row.stamp, e->stamp) > 0 &&
+    int newer = stamp_cmp(r->row.stamp, e->stamp);
+    return !r->got && !r->merged && (newer > 0 || (newer == 0 && e->absent)) &&
            stamp_cmp(r->row.stamp, e->ballot) < 0 && stamp_cmp(r->ballot, e->ballot) < 0;
 }
 
@@ -171,12 +166,17 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
     e = e ? e : add(k, r->key);
     if (!e)
         return KV_E_NO_MEMORY;
-    if (has_lost_to_lock(e, r))
-        return KV_OK;
-    int newer = compare(e, r, live);
-    if (r->rewinds || stamp_cmp(r->ballot, e->ballot) > 0)
+    if (may_have_lost(e, r))
+        return k->forgets ? KV_OK : 1;
+    int newer = compare(e, r);
+    if ((r->rewinds && !e->outbid) || stamp_cmp(r->ballot, e->ballot) > 0)
         e->ballot = r->ballot;
     MUTANT(follower_takes_older, newer = 1);
+    if (newer < 0 && !k->forgets && stamp_cmp(r->ballot, e->stamp) > 0) {
+        /* A key that stays deleted keeps its newer version, since its end has already been reported. */
+        e->outbid = live || e->live;
+        return e->outbid;
+    }
     if (newer < 0 && !e->live && !k->forgets && live) {
         if (dispute(e, r))
             return 1;
@@ -189,9 +189,10 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         return KV_OK;
     e->round = k->round;
     e->disputed = false;
+    if (newer > 0 || !r->got)
+        e->outbid = r->got && !r->rewinds && stamp_cmp(r->row.stamp, e->ballot) < 0;
     if (newer == 0 && !e->absent)
         return KV_OK;
-    e->rewound |= e->told && !stamp_is_zero(r->ballot) && stamp_cmp(r->row.stamp, e->stamp) < 0;
     e->stamp = r->row.stamp;
     e->live = live;
     e->expired = !(r->row.flags & ROW_TOMBSTONE);
@@ -214,7 +215,7 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
 void known_gone(struct known *k, struct known_key *e, uint64_t hlc)
 {
     e->absent = true;
-    e->live = e->expired = false;
+    e->live = e->expired = e->outbid = false;
     changed(k, e, hlc);
 }
 
@@ -257,7 +258,7 @@ void known_told(struct known *k, struct known_key *e)
     bool put = known_is_put(e);
     e->told |= put || e->missed;
     e->shown = put;
-    e->missed = e->rewound = false;
+    e->missed = false;
     drop_value(e);
     if (put && !e->live)
         return; /* The key stays first in `news`: its end is the next event. */

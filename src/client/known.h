@@ -9,8 +9,10 @@
  * comes to that node, which tells of it.
  *
  * There are two additions. A key that appears and dies between two events is still reported (`unsent`, `missed`). A key
- * returns to an older version if the cluster has lost the newer one (`rewinds`), or if the newer one was a plain or undecided
- * write that lost to a transaction's lock (`ballot`). */
+ * returns to an older version if the cluster has lost the newer one (`rewinds`).
+ *
+ * A higher ballot supersedes an undecided round, and on nodes of 0.4.0 also a put. A put survives the ballot of a guarded row,
+ * though, and a watcher cannot see how a version was written. A ballot is therefore only a reason to read the key (`outbid`). */
 #ifndef CLIENT_KNOWN_H
 #define CLIENT_KNOWN_H
 
@@ -30,8 +32,7 @@ struct known_key {
     struct heap_node expires; /* `at` is on the hybrid clock; in known.expiring while it lives */
     uint64_t token;
     struct stamp stamp;
-    struct stamp
-        ballot; /* The latest ballot of a wrapped row. A put with an earlier version has no effect. */
+    struct stamp ballot; /* The latest ballot of a wrapped row. */
     uint64_t died_hlc;
     uint64_t round; /* of known.round, when a node last had it: not one that only has an older delete */
     struct row row; /* to be told: flags and size of the value, */
@@ -44,7 +45,7 @@ struct known_key {
     bool absent;         /* no node had it: the same row may yet turn up */
     bool unsent;         /* `row` holds a put that has not been reported. */
     bool missed;         /* The key's end is to be reported although no put was. */
-    bool rewound;        /* A lock has undone a version, so a reset must precede the key's next event. */
+    bool outbid;         /* A round with a higher ballot has missed this version, and may supersede it. */
     uint32_t key_len;
     uint8_t key[];
 };
@@ -65,8 +66,8 @@ void known_deinit(struct known *k);
 struct known_key *known_find(const struct known *k, struct bytes key);
 
 /* A row that some node has; `holder`: what its payload lies in. With `silent` it is known, and not told. 1: it was not
- * taken, and the key is to be asked for: it is not known, the row is old and `news` is set; or the row disputes a delete.
- * KV_E_NO_MEMORY. */
+ * taken, and the key is to be asked for: it is not known, the row is old and `news` is set; the row disputes a delete; or the
+ * versions and the ballots disagree about the order. KV_E_NO_MEMORY. */
 struct known_row {
     struct bytes key;
     struct row row; /* without its payload */

@@ -73,8 +73,7 @@ static int notify_row(struct node *n, struct bytes key, const struct row *row)
     row_release(&entry.row);
     if (!pack)
         return KV_E_NO_MEMORY;
-    bool merged = row_shows_state(row_view_of(row));
-    follow_notify(n, pack, merged, merged ? (struct stamp){0} : follow_ballot(row));
+    follow_notify(n, pack, row_shows_state(row_view_of(row)), follow_ballot(row));
     blob_unref(pack);
     return KV_OK;
 }

@@ -6,7 +6,7 @@
 
 #include "client/follow.h"
 #include "model/flatten.h"
-#include "sim/bank.h"
+#include "model/guarded.h"
 #include "sim/cached.h"
 #include "sim/internal.h"
 #include "sim/look.h"
@@ -52,18 +52,21 @@ static void wrong(struct followed *f, const char *what, const struct kv_event *e
     sim_say(f->sim, 0, "%s", f->wrong);
 }
 
-/* A version that only a minority has accepted can lose to a lock or to a round that changes nothing. Both show
- * the previous version again. */
+/* A round that only a minority has accepted can lose to a lock or to a round that changes nothing. Both show
+ * the previous version again. A put or a mergeable write never loses to a ballot. */
 static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
 {
+    bool outbid = false;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row = sim_store_row(sim_store(s, i), key);
-        bool shows_older = row && row_is_guarded(row) && stamp_cmp(row_visible_stamp(row), stamp) < 0;
-        if (row && (shows_older || bytes_starts_with(key, bytes_str(BANK_PREFIX))) &&
-            stamp_cmp(row->stamp, stamp) > 0)
-            return true;
+        if (!row)
+            continue;
+        struct row visible = row_visible_header(row, blob_bytes(row->payload));
+        if (stamp_cmp(visible.stamp, stamp) == 0 && !(visible.flags & ROW_UPDATED))
+            return false;
+        outbid |= stamp_cmp(row_ballot(row_view_of(row)), stamp) > 0;
     }
-    return false;
+    return outbid;
 }
 
 /* Clients receive the ring without its evicted members, so a search cannot find a version that one of those is yet to hand back. */

@@ -106,6 +106,8 @@
     X(slow_replica_in_change)        \
     X(paused_twice)                  \
     X(watched_delete_lost)           \
+    X(watched_hint_meets_lock)       \
+    X(watched_round_superseded)      \
     X(watched_doubt_ends)            \
     KVD_TIMERS_SCENARIO_TABLE(X)     \
     MERGEABLE_SCENARIO_TABLE(X)

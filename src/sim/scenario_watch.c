@@ -4,8 +4,10 @@
 
 #include "client/follow.h"
 #include "kv_error.h"
+#include "sim/followed.h"
 #include "sim/internal.h"
 #include "sim/kv.h"
+#include "sim/run_internal.h"
 #include "sim/scenario_table.h"
 
 #define KEY        "watched"
@@ -146,6 +148,113 @@ static void watched_hints_late(struct run *r)
 const struct scenario scenario_watched_hints_late = {
     "watched_hints_late", "a watcher returns to a key's replicas before the hints for them do", 5,
     watched_hints_late};
+
+static void note_status(const struct kv_txn_result *result, void *status)
+{
+    *(int *)status = result->status;
+}
+
+/* The transaction locks the key and then aborts, which leaves the key's old version under a new ballot. */
+static void lock_and_abort(struct run *r)
+{
+    struct kv_txn_write writes[] = {{.key = {KEY, strlen(KEY)}, .remove = true},
+                                    {.key = {"z", 1}, .remove = true}};
+    struct kv_txn_condition condition = {.key = writes[1].key, .test = KV_TXN_PRESENT};
+    struct kv_txn txn = {.conditions = &condition, .condition_count = 1, .writes = writes, .write_count = 2};
+    struct sim_kv *kv = sim_kv_create(sim_of(r));
+    int status = KV_OK;
+    struct client_order order = {.op = CLIENT_TXN, .txn = &txn, .callback.txn = note_status, .arg = &status};
+    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
+    rest(r, 10000);
+    expect(r, status != KV_OK, "the transaction does not commit");
+    sim_kv_destroy(kv);
+}
+
+static void expect_ballot(struct run *r, uint32_t node)
+{
+    const struct row *row = sim_store_row(sim_store(sim_of(r), node), bytes_str(KEY));
+    expect(r, row && row->flags & ROW_WRAPPED, "the replica has the ballot");
+}
+
+/* The seed selects whether the hinted write creates, replaces or deletes the key. */
+static void watched_hint_meets_lock(struct run *r)
+{
+    struct watcher w;
+    r->followed = r->followed ? r->followed : followed_create(sim_of(r), 1000);
+    watch(r, &w);
+    rest(r, 5000);
+    if (seed_of(r) % 3)
+        expect_put(r, KEY, "first", true);
+    write_to_fallbacks(r, &w, seed_of(r) % 3 == 2 ? NULL : "hinted");
+    struct watcher before = w;
+    rest(r, 15000); /* The connections that hold the write back from the replicas have broken by then. */
+    reach_only_replicas(r, &w);
+    rest(r, 10000);
+    lock_and_abort(r);
+    expect_ballot(r, w.at[0]);
+    clients_reach(r, UINT32_MAX);
+    rest(r, 40000);
+    expect(r, strcmp(w.value, before.value) == 0, "the watcher keeps the write");
+    heal(r);
+    rest(r, 20000);
+    expect_watched(r, &w, before.value);
+    expect(r, w.counts[KV_EVENT_RESET] == 0, "the watcher reports no reset");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_hint_meets_lock = {
+    "watched_hint_meets_lock",
+    "a transaction locks a key while the version that a watcher knows waits in a hint", 5,
+    watched_hint_meets_lock};
+
+static void ignore_result(const struct kv_result *result, void *arg)
+{
+    (void)result;
+    (void)arg;
+}
+
+static void begin_update(const struct watcher *w, const char *value)
+{
+    struct kv_update update = {.what = *value ? KV_SET : KV_REMOVE};
+    struct client_order order = {.op = CLIENT_UPDATE,
+                                 .key = bytes_str(KEY),
+                                 .value = bytes_str(value),
+                                 .update = &update,
+                                 .callback.result = ignore_result};
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+}
+
+/* Only the watched replica accepts a conditional write, and its slow disk then keeps it out of the lock's majority. The
+ * write survives in some seeds, because a full disk occasionally keeps a row that it refused. */
+static void watched_round_superseded(struct run *r)
+{
+    struct watcher w;
+    const char *old = seed_of(r) % 3 ? "first" : "", *value = seed_of(r) % 3 == 2 ? "" : "failed";
+    r->followed = r->followed ? r->followed : followed_create(sim_of(r), 1000);
+    watch(r, &w);
+    rest(r, 5000);
+    begin_update(&w, old);
+    rest(r, 50);
+    fill_disk(r, w.at[1], true);
+    fill_disk(r, w.at[2], true);
+    begin_update(&w, value);
+    expect_watched(r, &w, value);
+    rest(r, 3000);
+    slow_disk(r, w.at[0], 1000);
+    fill_disk(r, w.at[1], false);
+    fill_disk(r, w.at[2], false);
+    lock_and_abort(r);
+    slow_disk(r, w.at[0], 0);
+    rest(r, 10000);
+    struct sim *s = sim_of(r);
+    const struct sim_reply *read = sim_wait(s, sim_get(s, sim_client(s), w.at[0], KEY, NULL));
+    bool survives = bytes_eq(buf_bytes(&read->value), bytes_str(value));
+    expect_watched(r, &w, survives ? value : old);
+    expect(r, w.counts[KV_EVENT_RESET] == (survives ? 0u : 1u), "only a loss is announced");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_round_superseded = {
+    "watched_round_superseded", "a lock supersedes a failed conditional write that a watcher knows", 3,
+    watched_round_superseded};
 
 static void watched_holder_dies(struct run *r)
 {

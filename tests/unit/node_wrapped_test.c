@@ -106,9 +106,12 @@ static struct packed_row notification_of(struct bench *b, struct endpoint from, 
 {
     struct message m = write_of(b, "k", "v");
     row_release(&m.write.row);
-    m.write.row = owned;
+    m.write.row = row_ref(&owned);
     say(b, from, &m);
     written(b, effect(b, EF_STORE_WRITE)->op, KV_OK);
+    if (row_is_guarded(&owned))
+        read_done(b, effect(b, EF_STORE_READ)->op, row_ref(&owned));
+    row_release(&owned);
     const struct msg_followed *change = &sent(b, MSG_FOLLOWED)->followed;
     assert_int_equal(change->ballots.len, FOLLOW_BALLOT_BYTES);
     assert_int_equal(be64_get(change->ballots.data), NOW_HLC);
@@ -135,6 +138,16 @@ static void watchers_receive_the_visible_row_and_the_ballot(void **state)
     p = notification_of(&b, peer, locked_row(NULL, 0, NOW_HLC));
     assert_true(p.row.flags == ROW_TOMBSTONE && p.row.stamp.hlc < VERSION);
     assert_int_equal(b.node->support.level[FEATURES_MERGEABLE], SUPPORT_IN_USE);
+
+    /* Without the ballot, a watcher of 0.4.0 takes a mergeable state for a write that has lost to the lock. */
+    const struct causal_author author = {1, 1, VERSION, CAUSAL_STATE_MAX_BYTES};
+    const struct causal_op add = {.kind = ROW_COUNTER, .verb = CAUSAL_ADD, .amount = 2};
+    struct row none = row_absent(), stored = guarded_row(locked_row(NULL, 0, NOW_HLC));
+    struct causal_outcome out;
+    assert_int_equal(causal_apply(&none, NULL, &add, &author, &out), KV_OK);
+    assert_int_equal(row_merge(&stored, &out.row, NULL), KV_OK);
+    row_release(&out.row);
+    assert_true(bytes_eq(notification_of(&b, peer, stored).payload, bytes_str("2")));
     bench_destroy(&b);
 }
 
