@@ -30,14 +30,16 @@ uint32_t bank_key_number(struct bytes key)
     return number;
 }
 
-void bank_violated(struct bank *b, const char *invariant, uint32_t key, const char *format, ...)
+void bank_violated(struct bank *b, const char *invariant, uint32_t key, uint32_t offender, const char *format,
+                   ...)
 {
     va_list args;
     if (b->invariant || b->excused)
         return;
     b->invariant = invariant;
     b->violated_key = key;
-    int len = snprintf(b->violation, sizeof b->violation, "at %.6f s, ", (double)b->sim->now_us / 1e6);
+    b->offender = offender;
+    int len = snprintf(b->violation, sizeof b->violation, "at %.3f ms, ", (double)b->sim->now_us / 1e3);
     va_start(args, format);
     (void)vsnprintf(b->violation + len, sizeof b->violation - (size_t)len, format, args);
     va_end(args);
@@ -226,6 +228,7 @@ void bank_destroy(struct bank *b)
     ordering_destroy(b->ordering);
     free(b->ops);
     free(b->atomic);
+    free(b->parties);
     free(b);
 }
 

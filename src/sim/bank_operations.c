@@ -69,7 +69,7 @@ static struct bank_value parse_value(struct bank *b, uint32_t key, const void *d
     if (value.writer > 0 && value.writer <= b->op_count && len == value_bytes(key) &&
         memcmp(data, again, len) == 0)
         return value;
-    bank_violated(b, "isolated", key, "a client got %zu bytes for %s that no client has written", len,
+    bank_violated(b, "isolated", key, 0, "a client got %zu bytes for %s that no client has written", len,
                   bank_keys[key]);
     return (struct bank_value){.writer = SERIAL_ABSENT};
 }
@@ -86,6 +86,8 @@ static void begin_operation(struct bank_client *c, bool recorded)
         return;
     b->ops = sim_must(realloc(b->ops, b->op_count * sizeof *b->ops));
     b->atomic = sim_must(realloc(b->atomic, b->op_count * sizeof *b->atomic));
+    b->parties = sim_must(realloc(b->parties, b->op_count * sizeof *b->parties));
+    b->parties[c->op - 1] = sim_kv_party(c->kv);
     *op_of(c) = (struct serial_op){.start_us = b->sim->now_us};
     b->atomic[c->op - 1] = false;
     b->judged_count += !b->excused;
@@ -100,7 +102,8 @@ static void end_operation(struct bank_client *c, const struct serial_op *result,
     sim_note(s, c->op, (uint64_t)(int64_t)status);
     sim_say(s, 0, "bank client %u: operation %u ends: %s", client_number(c), c->op, message);
     if (s->served.watching && !answered)
-        bank_violated(b, "served", 0, "operation %u failed although there was no fault: %s", c->op, message);
+        bank_violated(b, "served", 0, c->op, "operation %u failed although there was no fault: %s", c->op,
+                      message);
     if (result && !b->excused) {
         *op_of(c) = *result;
         op_of(c)->end_us = s->now_us;
@@ -116,8 +119,8 @@ static void glimpse(struct bank *b, uint32_t key, const void *data, size_t len)
         return;
     struct serial_op *op = &b->ops[writer - 1];
     if (op->writes[key] == SERIAL_NO_WRITE)
-        bank_violated(b, "isolated", key, "a plain read or a watcher saw the aborted operation %u in %s",
-                      writer, bank_keys[key]);
+        bank_violated(b, "isolated", key, writer,
+                      "a plain read or a watcher saw the aborted operation %u in %s", writer, bank_keys[key]);
     op->glimpsed_us = op->glimpsed_us ? op->glimpsed_us : b->sim->now_us;
 }
 
@@ -140,7 +143,7 @@ static void take_commit(struct bank_client *c, const struct kv_txn_result *r, st
     for (uint32_t i = 0; i < r->read_count; i++) {
         uint32_t key = take_entry(c, &r->reads[i]);
         if (op->reads[key] && op->reads[key] != c->seen[key].writer)
-            bank_violated(c->bank, "serial", key,
+            bank_violated(c->bank, "serial", key, c->op,
                           "operation %u read a value of %s that its condition excludes", c->op,
                           bank_keys[key]);
         op->reads[key] = c->seen[key].writer;
@@ -148,8 +151,8 @@ static void take_commit(struct bank_client *c, const struct kv_txn_result *r, st
         total += key < BANK_ACCOUNTS ? c->seen[key].balance : 0;
     }
     if (accounts == BANK_ACCOUNTS && total != 0)
-        bank_violated(c->bank, "serial", 0, "operation %u read balances that add up to %lld instead of 0",
-                      c->op, (long long)total);
+        bank_violated(c->bank, "serial", 0, c->op,
+                      "operation %u read balances that add up to %lld instead of 0", c->op, (long long)total);
     c->bank->sim->tally.counts[TALLY_TXN_COMMIT]++;
 }
 
@@ -165,10 +168,11 @@ static void take_abort(struct bank_client *c, const struct kv_txn_result *r, str
         holds = holds && failed->stamp.hlc == r->actual.stamp.hlc &&
                 failed->stamp.origin == r->actual.stamp.origin;
     if (holds || failed->key.data != bank_keys[key])
-        bank_violated(c->bank, "serial", key, "operation %u was aborted by a condition that holds", c->op);
-    if (op->glimpsed_us)
-        bank_violated(c->bank, "isolated", key, "operation %u was aborted, but a plain read saw its value",
+        bank_violated(c->bank, "serial", key, c->op, "operation %u was aborted by a condition that holds",
                       c->op);
+    if (op->glimpsed_us)
+        bank_violated(c->bank, "isolated", key, c->op,
+                      "operation %u was aborted, but a plain read saw its value", c->op);
     *op = (struct serial_op){.start_us = op->start_us};
     op->reads[key] = c->seen[key].writer;
     c->plan = BANK_NO_PLAN;
@@ -391,7 +395,7 @@ static void on_page(const struct kv_scan_page *page, void *client)
         uint32_t key = bank_key_number(bytes_of(e->key, e->key_len));
         KV_ASSERT(key < BANK_KEYS);
         if (e->value_len != value_bytes(key))
-            bank_violated(c->bank, "isolated", key,
+            bank_violated(c->bank, "isolated", key, 0,
                           "a scan lists %s with %u bytes, which no client has written", bank_keys[key],
                           e->value_len);
     }
@@ -405,7 +409,7 @@ void bank_on_event(const struct kv_event *e, void *bank)
         return;
     KV_ASSERT(key < BANK_KEYS);
     if (e->value_len == 0)
-        bank_violated(bank, "isolated", key, "a watcher got an empty value for %s", bank_keys[key]);
+        bank_violated(bank, "isolated", key, 0, "a watcher got an empty value for %s", bank_keys[key]);
     glimpse(bank, key, e->value, e->value_len);
 }
 

@@ -67,12 +67,13 @@ struct bank {
 
     struct serial_op *ops;
     bool *atomic; /* For each operation: even a plain read may see its values only if it has committed. */
+    uint32_t *parties; /* For each operation: its handle, as sim/observer.h numbers it. */
     uint32_t op_count;
     bool excused;          /* A disk has lost a row, so results are no longer recorded. */
     uint32_t judged_count; /* The operations that began before that. */
     const char *invariant; /* The first violation that needs no search; NULL: none. */
     char violation[300];
-    uint32_t violated_key;
+    uint32_t violated_key, offender; /* `offender` is the number of an operation, or 0. */
 };
 
 extern const char *const bank_keys[BANK_KEYS];
@@ -82,8 +83,8 @@ struct bank *bank_create_clients(struct sim *s, const struct bank_mix *mix, uint
 uint32_t bank_key_number(struct bytes key); /* BANK_KEYS for a key of another workload. */
 void bank_operation_ended(struct bank_client *c, bool ok);
 void bank_reconnect(struct bank_client *c);
-void bank_violated(struct bank *b, const char *invariant, uint32_t key, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+void bank_violated(struct bank *b, const char *invariant, uint32_t key, uint32_t offender, const char *format,
+                   ...) __attribute__((format(printf, 5, 6)));
 
 /* bank_operations.c */
 void bank_begin_any(struct bank_client *c);

@@ -80,6 +80,12 @@ static void verify_progress(struct run *r, void (*begin)(struct bank_client *c),
                      failing);
 }
 
+static void blame(const struct bank *b, uint32_t op)
+{
+    if (op && op != SERIAL_ABSENT)
+        observe_offender(b->sim, b->parties[op - 1] - SIM_PARTY_CLIENT, b->ops[op - 1].start_us);
+}
+
 void bank_judge(struct run *r, uint64_t expiry_error_us)
 {
     const struct bank *b = r->bank;
@@ -87,14 +93,18 @@ void bank_judge(struct run *r, uint64_t expiry_error_us)
         serial_check(&(struct serial_history){b->ops, b->judged_count, expiry_error_us});
     r->result->judged += v.judged;
     r->result->ops_judged += v.judged;
-    if (b->invariant) {
+    /* A wrong total does not show which account was misread, but the search does. */
+    if (b->invariant && !(v.what && strcmp(b->invariant, "serial") == 0)) {
         observe_violation(r->sim, b->invariant, bytes_str(bank_keys[b->violated_key]), 0, 0);
+        blame(b, b->offender);
         run_violated(r, b->invariant, "%s", b->violation);
     } else if (v.what) {
         observe_violation(r->sim, "serial", bytes_str(bank_keys[v.key]), 0, 0);
+        blame(b, v.other);
+        blame(b, v.op);
         run_violated(r, "serial",
-                     "operation %u, which began at %.6f s, %s; see %s and operation %u (0: none)", v.op,
-                     (double)b->ops[v.op - 1].start_us / 1e6, v.what, bank_keys[v.key], v.other);
+                     "operation %u, which began at %.3f ms, %s; see %s and operation %u (0: none)", v.op,
+                     (double)b->ops[v.op - 1].start_us / 1e3, v.what, bank_keys[v.key], v.other);
     }
 }
 

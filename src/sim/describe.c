@@ -95,6 +95,10 @@ const char *describe_outcome(int status)
 
 void describe_value(struct bytes value, struct buf *out)
 {
+    if (value.len == 1 && value.data[0] < ' ') { /* Sessions number their elements with one byte. */
+        text_printf(out, "0x%02x", value.data[0]);
+        return;
+    }
     size_t skipped = value.len > VALUE_SHOWN_BYTES ? value.len - VALUE_SHOWN_BYTES : 0;
     text_printf(out, "\"%s",
                 skipped ? "..." : ""); /* Appends change the end of a value, so the end is kept. */
@@ -203,6 +207,18 @@ static void describe_encoded_ring(const struct blob *encoded, struct buf *out)
     ring_value_deinit(&ring);
 }
 
+static const char *describe_round(const struct msg_request *request)
+{
+    switch (request->update.what) {
+    case UPDATE_READ: return "linearizable read";
+    case UPDATE_LOCK: return "lock";
+    case UPDATE_COMMIT: return "commit";
+    case UPDATE_ABORT: return "abort unless committed";
+    case UPDATE_RELEASE: return "release the lock";
+    default: return "conditional write";
+    }
+}
+
 static void describe_request(const struct msg_request *request, const struct describe_names *names,
                              struct buf *out)
 {
@@ -215,8 +231,7 @@ static void describe_request(const struct msg_request *request, const struct des
             text_printf(out, "confirm put ");
             describe_row(&request->row, names, out);
         } else {
-            text_printf(out, "%s",
-                        request->update.what == UPDATE_READ ? "linearizable read" : "conditional write");
+            text_printf(out, "%s", describe_round(request));
         }
         break;
     default:

@@ -126,12 +126,10 @@ static void pump(struct sim_kv *kv)
     struct client_done *done;
     carry_out(kv);
     while ((done = client_next_done(kv->core))) {
-        if (done->op != CLIENT_TXN) /* Observers expect one key, and see a transaction's messages only. */
-            observe(kv->sim,
-                    (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
         /* The callbacks of some workloads judge "served" too, so the exemption covers them. */
         bool watching = kv->sim->served.watching;
         kv->sim->served.watching = watching && !retired_excuses(kv->sim, kv->core, done);
+        observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_ENDED, .party = kv->party, .done = done});
         served_judge(kv->sim, done);
         call_back(done);
         kv->sim->served.watching = watching;
@@ -267,7 +265,7 @@ int sim_kv_submit(struct sim_kv *kv, const struct client_order *order)
 {
     int rc = client_submit(kv->core, kv->sim->now_us, order);
     coverage_note(&kv->sim->coverage, features_of(order), kv->sim->active_faults);
-    if (rc == KV_OK && order->op != CLIENT_TXN)
+    if (rc == KV_OK)
         observe(kv->sim, (struct sim_event){.type = SIM_OPERATION_BEGAN, .party = kv->party, .order = order});
     pump(kv);
     return rc;

@@ -27,6 +27,7 @@ struct session_act {
     uint64_t start_us, end_us;
     struct stamp stamp; /* of the plain row that was read or written */
     uint64_t elements;  /* read, added or removed */
+    uint32_t party;     /* The handle, as sim/observer.h numbers it. */
 };
 
 struct session_violation {

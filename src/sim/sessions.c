@@ -145,7 +145,8 @@ static void submit(struct user *u, uint32_t key, enum session_verb verb, uint64_
                                   .key = key,
                                   .verb = verb,
                                   .start_us = w->sim->now_us,
-                                  .elements = elements};
+                                  .elements = elements,
+                                  .party = sim_kv_party(u->kv)};
     list_push_back(&w->pending, &p->link);
     u->pending++;
     w->counts.pending++;
@@ -375,6 +376,7 @@ static void read_finally(struct run *r, struct user *u, uint32_t number)
             return;
     } while (run_was_disturbed(r, began_us));
     observe_violation(r->sim, "session", buf_bytes(&key->name), 0, 0);
+    observe_offender(r->sim, sim_kv_party(u->kv) - SIM_PARTY_CLIENT, began_us);
     run_violated(r, "session", "after all faults have ended, session %u cannot read %.*s",
                  (unsigned)(u - w->users), label_len(key), (const char *)key->name.data);
 }
@@ -390,10 +392,13 @@ static void judge(struct run *r, uint32_t session, uint32_t number)
     if (!v.what || (key->lost && v.act->end_us >= key->lost_us))
         return;
     observe_violation(r->sim, "session", buf_bytes(&key->name), 0, 0);
+    if (v.earlier)
+        observe_offender(r->sim, v.earlier->party - SIM_PARTY_CLIENT, v.earlier->start_us);
+    observe_offender(r->sim, v.act->party - SIM_PARTY_CLIENT, v.act->start_us);
     run_violated(r, "session",
-                 "at %.6f s, session %u %s (%s of %.*s; its previous operation on the key ended at %.6f s)",
-                 (double)v.act->end_us / 1e6, session, v.what, VERBS[v.act->verb], label_len(key),
-                 (const char *)key->name.data, v.earlier ? (double)v.earlier->end_us / 1e6 : 0.0);
+                 "at %.3f ms, session %u %s (%s of %.*s; its previous operation on the key ended at %.3f ms)",
+                 (double)v.act->end_us / 1e3, session, v.what, VERBS[v.act->verb], label_len(key),
+                 (const char *)key->name.data, v.earlier ? (double)v.earlier->end_us / 1e3 : 0.0);
 }
 
 void run_verify_sessions(struct run *r)

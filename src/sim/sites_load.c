@@ -186,6 +186,7 @@ static void on_result(const struct kv_result *r, void *arg)
     const struct near_request *request = arg;
     struct sites_load *l = request->load;
     struct near_key *key = request->key;
+    const char *earlier_violation = l->verdict.invariant;
     l->pending--;
     sim_note(l->sim, request->site, (uint64_t)(int64_t)r->status);
     sim_say(l->sim, 0, "client in %s: %s %s %s: %s after %u us through %s", sites_name(request->site),
@@ -199,6 +200,9 @@ static void on_result(const struct kv_result *r, void *arg)
     if (request->was_old && key->state == KEY_OLD && r->status == KV_E_NOT_FOUND && r->proven)
         violated(l, "filled", key, "a get in %s proved the old key %s absent", sites_name(request->site),
                  key->name);
+    if (l->verdict.invariant && !earlier_violation)
+        observe_offender(l->sim, sim_kv_party(l->clients[request->site]) - SIM_PARTY_CLIENT,
+                         request->began_us);
 }
 
 /* ---- requests ---- */

@@ -47,6 +47,15 @@ seed=$(sed -n '/VIOLATED linear/ { s/^seed \([0-9]*\).*/\1/p; q; }' <<<"$out")
 explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash --seed "$seed"
 explains no_refutation $MAYBE 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
 
+offenders() { grep -o "<td class='offender'>[^<]*" "$PAGE"; }
+explains txn_reader_ignores_lock 0 'transaction \(' "${SMALL[@]}" --workload bank
+matches "a transaction is marked as an offender" 'transaction \(' "$(offenders)"
+equals "the steps of a transaction are no retries" '' "$(grep -o 'This retry has a new timestamp' "$PAGE")"
+explains session_forgets_reads 0 'went back in time' --workload session --faults partition
+between "both operations of the session are marked" 2 "$(offenders | wc -l)" 4
+explains remote_counts_as_local 0 'replicas in the local data centre' "${SMALL[@]}" --datacenters --faults partition
+matches "the local put is marked as an offender" 'local put' "$(offenders)"
+
 run "$KVSIM" --bug quorum_off_by_one "${SMALL[@]}" --seeds 5
 exits "the replay line of a planted bug works as printed" 1 VIOLATED bash -c "$(sed -n 's/^  replay: //p' <<<"$out" | head -1)"
 

@@ -5,7 +5,7 @@
 #include "sim/check_history.h"
 #include "sim/observer.h"
 
-#define FOCUS_KEY_BYTES 64u
+#define FOCUS_KEY_BYTES 64u /* A longer key is known by its beginning. */
 
 enum focus_kind {
     FOCUS_RING,   /* Paxos and ring changes; `epoch`, unless it is 0, has two values */

@@ -33,9 +33,11 @@ struct entry {
     uint32_t flags;
     uint32_t party, peer;
     uint32_t group;  /* the operation or the Paxos ballot that the entry belongs to; 0: none */
-    uint32_t quorum; /* of an operation: the R or W that it needs */
+    uint32_t quorum; /* at the end of an operation: the R or W that it needs */
     uint32_t replicas,
         holders; /* at the end of an operation: who should have `version`, and who has it on disk */
+    uint32_t
+        site; /* At the end of an operation with a local quorum: the nodes of its data centre. Otherwise 0. */
     uint64_t at_us;
     uint64_t id; /* of the message; for other entries, of the message that caused them, or 0 */
     uint64_t epoch;

@@ -2,9 +2,8 @@
  * serve, so the recorder follows request ids from the client through the coordinator to the replicas. */
 #include <stdlib.h>
 
-#include "client/client.h"
+#include "cmd/kvsim/explain/operation_text.h"
 #include "cmd/kvsim/explain/recorder.h"
-#include "kv_update.h"
 #include "model/key.h"
 #include "model/majority.h"
 #include "model/pack.h"
@@ -21,8 +20,11 @@ struct client_operation {
     uint32_t party;
     uint64_t handle; /* the callback argument, or a plain client's request id */
     enum client_op kind;
-    uint32_t flags, quorum;
-    char value[32];
+    uint32_t flags;
+    uint32_t quorum; /* The R or W that it asked for; 0: a majority. */
+    bool is_local;
+    uint32_t contact; /* Its coordinator, or else the first replica that it asked. */
+    uint64_t value_hash;
     bool has_sent;
     struct stamp version; /* of the last write that the client sent */
 };
@@ -34,6 +36,7 @@ struct clock_source {
 };
 
 struct key_recorder {
+    struct buf long_key; /* The whole key, if the focus has only its beginning. */
     struct client_operation pending[PENDING_MAX];
     struct clock_source clock_sources[SOURCES_MAX];
     uint32_t last_group;
@@ -53,12 +56,38 @@ struct key_recorder *key_recorder_create(void)
 void key_recorder_destroy(struct key_recorder *key)
 {
     map_deinit(&key->requests);
+    buf_deinit(&key->long_key);
     free(key);
 }
 
 static struct bytes focus_key(const struct recorder *recorder)
 {
-    return bytes_str(recorder->journal->focus.key);
+    const struct buf *long_key = &recorder->key->long_key;
+    return long_key->len ? buf_bytes(long_key) : bytes_str(recorder->journal->focus.key);
+}
+
+static void complete_key(struct recorder *recorder, struct bytes key)
+{
+    struct bytes known = focus_key(recorder);
+    if (known.len != FOCUS_KEY_BYTES - 1 || key.len <= known.len || !bytes_starts_with(key, known))
+        return;
+    KV_ASSERT(buf_append(&recorder->key->long_key, key) == KV_OK);
+    recorder->journal->replicas = 0;
+}
+
+/* The nodes whose answers count for a local quorum, or 0 if the operation has a global quorum. */
+static uint32_t site_of(const struct recorder *recorder, const struct client_operation *op)
+{
+    const struct ring *ring = sim_ring(recorder->sim);
+    if (!op->is_local || !op->contact || !ring)
+        return 0;
+    const char *site = sim_setup(recorder->sim, op->contact)->datacenter;
+    if (!ring_serves_locally(ring, ring_value_find_datacenter(&ring->value, site)))
+        return 0;
+    uint32_t nodes = 0;
+    for (uint32_t node = 1; node <= recorder->sim->config.nodes; node++)
+        nodes |= strcmp(sim_setup(recorder->sim, node)->datacenter, site) == 0 ? node_bit(node) : 0;
+    return nodes;
 }
 
 static uint32_t replicas_of(const struct recorder *recorder)
@@ -99,43 +128,6 @@ static struct client_operation *find_operation(struct key_recorder *key, uint32_
     return NULL;
 }
 
-static void describe_update(const struct kv_update *update, struct buf *text)
-{
-    static const char *const actions[] = {"set", "delete", "add", "append", "set TTL", "linearizable read"};
-    static const char *const conditions[] = {"", " if absent", " if present", " if version is "};
-    text_printf(text, "%s%s", actions[update->what], update->value_len ? " " : "");
-    if (update->value_len)
-        describe_value(bytes_of(update->value, update->value_len), text);
-    text_printf(text, "%s", conditions[update->condition]);
-    if (update->condition == KV_IF_STAMP)
-        describe_timestamp((struct stamp){update->stamp.hlc, update->stamp.origin}, text);
-}
-
-static void describe_order(const struct client_order *order, struct buf *text)
-{
-    if (order->causal) {
-        text_printf(text, "%s", order->request->flags & KV_STRICT ? "strict " : "");
-        describe_causal_op(order->causal, text);
-        return;
-    }
-    if (order->update) {
-        describe_update(order->update, text);
-        return;
-    }
-    text_printf(text, "%s%s", order->request->flags & KV_STRICT ? "strict " : "",
-                order->op == CLIENT_GET   ? "get"
-                : order->op == CLIENT_PUT ? "put "
-                : order->op == CLIENT_DEL ? "delete"
-                                          : "conditional write");
-    if (order->op == CLIENT_PUT)
-        describe_value(order->value, text);
-    if (order->request->ttl_ms)
-        text_printf(text, ", TTL %llu ms", (unsigned long long)order->request->ttl_ms);
-    if (order->request->r || order->request->w)
-        text_printf(text, ", %c=%u", order->request->r ? 'R' : 'W',
-                    order->request->r ? order->request->r : order->request->w);
-}
-
 static void begin_operation(struct recorder *recorder, const struct sim_event *e, struct client_order order,
                             uint64_t handle)
 {
@@ -143,55 +135,32 @@ static void begin_operation(struct recorder *recorder, const struct sim_event *e
     struct key_recorder *key = recorder->key;
     if (!order.request)
         order.request = &defaults;
-    uint32_t asked = order.op == CLIENT_GET ? order.request->r : order.request->w;
     struct client_operation *op = &key->pending[++key->last_group % PENDING_MAX];
     *op = (struct client_operation){
         .group = key->last_group, .party = e->party, .handle = handle, .kind = order.op};
-    op->quorum = asked ? asked : majority_of((uint32_t)__builtin_popcount(replicas_of(recorder)));
-    op->flags =
-        (order.request->flags & KV_STRICT ? ENTRY_STRICT : 0) | (order.op == CLIENT_GET      ? ENTRY_READS
-                                                                 : order.op == CLIENT_UPDATE ? 0
-                                                                                             : ENTRY_WRITES);
-    if (order.value.len && order.value.len < sizeof op->value)
-        memcpy(op->value, order.value.data, order.value.len);
-    describe_order(&order, &recorder->text);
+    op->quorum = order.op == CLIENT_GET ? order.request->r : order.request->w;
+    op->is_local = order.request->flags & KV_LOCAL_QUORUM;
+    op->flags = order.request->flags & KV_STRICT ? ENTRY_STRICT : 0;
+    if (order.op != CLIENT_UPDATE && order.op != CLIENT_TXN)
+        op->flags |= order.op == CLIENT_GET ? ENTRY_READS : ENTRY_WRITES;
+    op->value_hash = hash64_seeded(order.value, 0);
+    describe_order(&order, focus_key(recorder), &recorder->text);
     struct sim_event began = {.type = SIM_OPERATION_BEGAN, .party = e->party, .at_us = e->at_us};
     struct entry *entry = recorder_add(recorder, &began, op->group);
     entry->flags = op->flags;
-    entry->quorum = op->quorum;
-}
-
-static void describe_result(const struct client_operation *op, const struct kv_result *result,
-                            const struct kv_causal_result *causal, struct buf *text)
-{
-    if (result->status == KV_OK && op->flags & ENTRY_WRITES) {
-        text_printf(text, "succeeds%s", result->unordered ? ", unordered" : "");
-    } else if (result->status == KV_OK && causal && causal->value_count) {
-        text_printf(text, "returns");
-        for (size_t i = 0; i < causal->value_count; i++) {
-            text_printf(text, " ");
-            describe_value(bytes_of(causal->values[i].data, causal->values[i].len), text);
-        }
-    } else if (result->status == KV_OK) {
-        text_printf(text, "returns ");
-        describe_value(bytes_of(result->value, result->value_len), text);
-    } else if (result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION) {
-        text_printf(text, "returns: %s", describe_status(result->status));
-    } else {
-        text_printf(text, "fails: %s%s", describe_outcome(result->status),
-                    op->flags & ENTRY_READS ? ""
-                    : result->unknown       ? ", outcome unknown"
-                                            : ", \"nothing was written\"");
-    }
 }
 
 static void end_operation(struct recorder *recorder, uint32_t party, uint64_t handle,
-                          const struct kv_result *result, const struct kv_causal_result *causal)
+                          const struct client_done *done)
 {
     struct client_operation *op = find_operation(recorder->key, party, handle);
     if (!op)
         return;
-    describe_result(op, result, causal, &recorder->text);
+    const struct kv_result *result =
+        done->op != CLIENT_TXN
+            ? &done->result
+            : &(struct kv_result){.status = done->txn.status, .unknown = done->txn.outcome == KV_TXN_UNKNOWN};
+    describe_done(done, op->flags, focus_key(recorder), &recorder->text);
     struct sim_event ended = {
         .type = SIM_OPERATION_ENDED, .party = party, .at_us = sim_now_us(recorder->sim)};
     struct entry *entry = recorder_add(recorder, &ended, op->group);
@@ -199,9 +168,10 @@ static void end_operation(struct recorder *recorder, uint32_t party, uint64_t ha
         result->status == KV_OK || result->status == KV_E_NOT_FOUND || result->status == KV_E_CONDITION;
     entry->flags = op->flags | (answered ? 0 : ENTRY_FAILED) | (result->unknown ? ENTRY_UNKNOWN : 0);
     entry->flags |= result->status == KV_E_NOT_FOUND ? ENTRY_TOMBSTONE : 0;
-    entry->quorum = op->quorum;
     entry->version = (struct stamp){result->stamp.hlc, result->stamp.origin};
-    entry->replicas = replicas_of(recorder);
+    entry->site = site_of(recorder, op);
+    entry->replicas = replicas_of(recorder) & (entry->site ? entry->site : UINT32_MAX);
+    entry->quorum = op->quorum ? op->quorum : majority_of((uint32_t)__builtin_popcount(entry->replicas));
     entry->holders = holders_of(recorder, entry->version);
     op->group = 0;
 }
@@ -229,18 +199,20 @@ static void end_plain_operation(struct recorder *recorder, const struct sim_even
                                .value = value.data,
                                .value_len = value.len,
                                .stamp = {response->row.stamp.hlc, response->row.stamp.origin}};
-    end_operation(recorder, e->peer, e->message->id, &result, NULL);
+    end_operation(recorder, e->peer, e->message->id, &(struct client_done){.result = result});
 }
 
 static bool could_send(const struct client_operation *op, const struct message *m)
 {
     const struct row *row = message_row(m);
+    if (op->kind == CLIENT_TXN)
+        return true;
     if (m->type == MSG_REQUEST && m->request.op == OP_UPDATE && m->request.update.what != UPDATE_PUT)
         return op->kind == CLIENT_UPDATE;
     if (m->type == MSG_REQUEST && m->request.op == OP_CAUSAL)
         return op->kind == CLIENT_CAUSAL;
     if (row)
-        return op->flags & ENTRY_WRITES && bytes_eq(blob_bytes(row->payload), bytes_str(op->value));
+        return op->flags & ENTRY_WRITES && hash64_seeded(blob_bytes(row->payload), 0) == op->value_hash;
     bool asks_version = m->type == MSG_REQUEST ? m->request.op == OP_STAMP : m->read.stamp_only;
     if (m->type == MSG_READ && asks_version) /* A get also asks some replicas for the version only. */
         return op->flags & ENTRY_READS || (op->flags & ENTRY_WRITES && op->flags & ENTRY_STRICT);
@@ -404,6 +376,9 @@ static void record_message(struct recorder *recorder, const struct sim_event *e)
     if (m->type == MSG_READ_REPLY && last && last->type == SIM_ROW_READ && last->party == e->party &&
         last->at_us == e->at_us)
         journal->count--; /* The reply already shows what the replica has read. */
+    struct client_operation *op = &recorder->key->pending[group % PENDING_MAX];
+    if (op->group == group && op->party == e->party && (!op->contact || m->type == MSG_REQUEST))
+        op->contact = e->peer;
     record_client_clock(recorder, e, group);
     describe_message(m, &recorder->names, &recorder->text);
     if (m->type == MSG_WRITE_ACK && group != NO_OPERATION && is_duplicate_ack(journal, e, group))
@@ -485,13 +460,12 @@ void record_key(struct recorder *recorder, const struct sim_event *e)
     struct journal *journal = recorder->journal;
     switch (e->type) {
     case SIM_OPERATION_BEGAN:
-        if (bytes_eq(focus_operation_key(e->order), focus_key(recorder)))
+        complete_key(recorder, focus_operation_key(e->order));
+        if (e->order->txn ? txn_names_key(e->order->txn, focus_key(recorder))
+                          : bytes_eq(focus_operation_key(e->order), focus_key(recorder)))
             begin_operation(recorder, e, *e->order, (uintptr_t)e->order->arg);
         break;
-    case SIM_OPERATION_ENDED:
-        end_operation(recorder, e->party, (uintptr_t)e->done->arg, &e->done->result,
-                      e->done->is_causal ? &e->done->causal : NULL);
-        break;
+    case SIM_OPERATION_ENDED: end_operation(recorder, e->party, (uintptr_t)e->done->arg, e->done); break;
     case SIM_MESSAGE_SENT: record_message(recorder, e); break;
     case SIM_MESSAGE_DELIVERED: record_delivery(recorder, e); break;
     case SIM_ROW_READ:

@@ -112,6 +112,8 @@ static void too_few_answers(const struct journal *j, const struct entry *end, st
             answered |= node_bit(e->party);
     }
     uint32_t counted = end->flags & ENTRY_STRICT ? answered & end->replicas : answered;
+    uint32_t remote = end->site ? answered & ~end->site : 0;
+    counted &= ~remote;
     if (count_nodes(counted) >= end->quorum || !answered)
         return;
     text_printf(out, "%s reported success when it had %s only ", decider(decision),
@@ -119,10 +121,15 @@ static void too_few_answers(const struct journal *j, const struct entry *end, st
     describe_nodes(answered, out);
     if (writes && end->replicas & node_bit(decision->party) & ~answered)
         text_printf(out, ", and its own disk did not have the write yet");
-    text_printf(out, ". The %s quorum is %u of the %u replicas.", writes ? "write" : "read", end->quorum,
-                count_nodes(end->replicas));
-    if (counted != answered)
+    text_printf(out, ". The %s quorum is %u of the %u replicas%s.", writes ? "write" : "read", end->quorum,
+                count_nodes(end->replicas), end->site ? " in the local data centre" : "");
+    if (remote) {
+        text_printf(out, " A local quorum must not count the nodes of other data centres: ");
+        describe_nodes(remote, out);
+        text_printf(out, ".");
+    } else if (counted != answered) {
         text_printf(out, " A strict operation must not count a node that is not a replica.");
+    }
 }
 
 static void ignores_newer_reply(const struct journal *j, const struct entry *end, struct buf *out)
@@ -163,7 +170,7 @@ static void result_not_on_quorum(const struct journal *j, const struct entry *en
 {
     uint32_t have = end->holders & end->replicas, lack = end->replicas & ~have;
     if (!is_success(end, ENTRY_STRICT) || stamp_is_zero(end->version) ||
-        2 * count_nodes(lack) <= count_nodes(end->replicas))
+        2 * end->quorum <= count_nodes(end->replicas) || 2 * count_nodes(lack) <= count_nodes(end->replicas))
         return;
     name_operation(j, end, out);
     text_printf(out, " %s, but its value is not on the disks of ", end->text);
@@ -218,6 +225,9 @@ static void two_timestamps(const struct journal *j, const struct entry *sent, st
     if (sent->type != SIM_MESSAGE_SENT || !sim_party_is_client(sent->party) || !sent->group ||
         stamp_is_zero(sent->version))
         return;
+    const struct entry *began = journal_find(j, SIM_OPERATION_BEGAN, sent->group);
+    if (began && !(began->flags & ENTRY_WRITES))
+        return; /* The steps of a transaction have separate ids, and a round chooses the version. */
     for (const struct entry *e = sent; e-- > j->entries;) {
         if (e->type != SIM_MESSAGE_SENT || e->party != sent->party || e->group != sent->group ||
             stamp_is_zero(e->version))
