@@ -247,11 +247,6 @@ void bank_lost(struct bank *b, struct bytes key)
     b->excused = true;
 }
 
-bool bank_is_judged(const struct bank *b, struct bytes key)
-{
-    return b && !b->excused && bank_key_number(key) < BANK_KEYS;
-}
-
 uint32_t bank_key_count(void)
 {
     return BANK_KEYS;

@@ -31,9 +31,6 @@ void bank_end(struct bank *b);
  * the history is judged only up to this moment. */
 void bank_lost(struct bank *b, struct bytes key);
 
-/* Whether the key is one of the bank's, and no such loss has occurred. `b` may be NULL. */
-bool bank_is_judged(const struct bank *b, struct bytes key);
-
 uint32_t bank_key_count(void);
 struct bytes bank_key(uint32_t number);
 

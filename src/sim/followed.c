@@ -263,7 +263,7 @@ static void compare_kept(struct bytes key, struct stamp kept, void *arg)
 {
     struct comparison *c = arg;
     bool settled;
-    if (c->differs || table_find((struct table *)&c->all->lost, 0, key))
+    if (c->differs)
         return;
     struct stamp now = newest(c->all->sim, key, &settled);
     if (!settled || stamp_cmp(now, kept) == 0 || (!stamp_is_zero(now) && stamp_cmp(now, kept) < 0))

@@ -146,7 +146,7 @@ void ordering_verify_sessions(struct run *r)
          key++) {
         for (uint32_t i = 0; i < SESSION_CLIENTS; i++)
             r->bank->clients[i].key = key;
-        if (o->lost_keys >> key & 1 || !bank_count_failing(r, begin_get, SESSION_CLIENTS))
+        if (o->losses[key] || !bank_count_failing(r, begin_get, SESSION_CLIENTS))
             continue;
         observe_violation(r->sim, "session", ordering_key(key), 0, 0);
         run_violated(r, "session", "after all faults have ended, a session cannot read item-%u", key);
@@ -171,8 +171,8 @@ static void judge(struct run *r, uint64_t expiry_error_us)
 {
     const struct ordering *o = r->bank->ordering;
     uint32_t count = r->bank->judged_count;
-    struct ordering_history history = {o->ops, count, r->bank->excused ? 0 : o->audit, o->lost_keys,
-                                       expiry_error_us};
+    struct ordering_history history = {o->ops, count, r->bank->excused ? 0 : o->audit, expiry_error_us, {0}};
+    memcpy(history.losses, o->losses, sizeof history.losses);
     struct ordering_verdict v = o->verdict.invariant ? o->verdict : ordering_check(&history);
     static const enum tally_item TALLIES[] = {
         [ORDERING_UNKNOWN] = TALLY_OP_UNKNOWN,          [ORDERING_ORDERED] = TALLY_OP_ORDERED,
@@ -261,6 +261,6 @@ void ordering_destroy(struct ordering *o)
 
 void ordering_lost(struct bank *b, struct bytes key)
 {
-    if (b && b->ordering)
-        b->ordering->lost_keys |= 1u << bank_key_number(key) >> BANK_FIRST_ITEM;
+    for (uint32_t i = 0; b && b->ordering && i < ORDERING_KEYS; i++)
+        b->ordering->losses[i] += bytes_eq(key, ordering_key(i));
 }

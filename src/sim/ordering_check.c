@@ -121,11 +121,12 @@ static struct stamp final_version(const struct check *c, uint32_t key)
 static void check_kept(struct check *c, uint32_t key)
 {
     uint32_t audit = c->history->audit;
-    if (!audit || !op_of(c, audit)->serial.reads[key] || c->history->lost_keys >> key & 1)
+    if (!audit || !op_of(c, audit)->serial.reads[key])
         return;
     struct stamp last = final_version(c, key);
     for (uint32_t n = audit - 1; n > 0 && !stamp_is_zero(last); n--)
-        if (op_of(c, n)->outcome == ORDERING_UNORDERED && op_of(c, n)->written[key].hlc > last.hlc)
+        if (op_of(c, n)->outcome == ORDERING_UNORDERED && op_of(c, n)->written[key].hlc > last.hlc &&
+            c->history->losses[key] <= op_of(c, n)->spare_copies)
             reject(c, "kept", "was acknowledged, but a write with an older version remains in the end", n,
                    key, audit);
 }

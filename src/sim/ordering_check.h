@@ -28,6 +28,7 @@ struct ordering_op {
     struct serial_op serial; /* Its `outcome` is not used. */
     const char *verb, *manner;
     uint32_t client, party;
+    uint32_t spare_copies; /* An acknowledged put survives this many losses: its W less one. */
     bool
         published; /* A transaction that has committed, but whose writes a plain read may miss until its locks are resolved. */
     uint32_t keys, deletes;              /* Bit masks of what the request named, whatever its outcome. */
@@ -38,9 +39,9 @@ struct ordering_op {
 struct ordering_history {
     const struct ordering_op *ops; /* Numbered from 1, in the order of their starts. */
     uint32_t count;
-    uint32_t audit;           /* A read of all keys after the replicas have converged; 0: none. */
-    uint32_t lost_keys;       /* A bit for each key of which a disk has lost a row. */
-    uint64_t expiry_error_us; /* It applies only to the moment at which a TTL runs out. */
+    uint32_t audit;                 /* A read of all keys after the replicas have converged; 0: none. */
+    uint64_t expiry_error_us;       /* It applies only to the moment at which a TTL runs out. */
+    uint32_t losses[ORDERING_KEYS]; /* How often a disk has lost the row of each key. */
 };
 
 struct ordering_verdict {

@@ -229,8 +229,7 @@ static void verify_session(const struct ordering_call *call, const struct kv_res
 {
     struct ordering_client *own = ordering_client_of(call->client);
     uint32_t key = first_key(call);
-    if (!own->session || r->status != KV_OK || !r->stamp.hlc ||
-        call->client->bank->ordering->lost_keys >> key & 1)
+    if (!own->session || r->status != KV_OK || !r->stamp.hlc || call->client->bank->ordering->losses[key])
         return;
     if (r->stamp.hlc < own->session_hlc[key])
         violated(call, "session", key, "has an older version than its session had seen");
@@ -248,6 +247,7 @@ void ordering_on_put(const struct kv_result *r, void *arg)
     op.written[key] = stamp_of(r->stamp);
     if (r->status == KV_OK) {
         op.outcome = r->unordered ? ORDERING_UNORDERED : ORDERING_ORDERED;
+        op.spare_copies = r->needed ? r->needed - 1U : 0;
         verify_mark(call, r);
         verify_acknowledgements(call, r);
         verify_session(call, r);

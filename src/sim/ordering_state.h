@@ -52,7 +52,7 @@ struct ordering {
     uint32_t features;
 
     struct ordering_op *ops;
-    uint32_t count, audit, lost_keys;
+    uint32_t count, audit, losses[ORDERING_KEYS];
     struct ordering_verdict verdict; /* The first violation that was found during the run. */
 };
 

@@ -341,14 +341,6 @@ void sessions_lost(struct sessions *w, struct bytes key)
     }
 }
 
-bool sessions_is_lost(const struct sessions *w, struct bytes key)
-{
-    for (uint32_t i = 0; i < KEYS; i++)
-        if (bytes_eq(buf_bytes(&w->keys[i].name), key))
-            return w->keys[i].lost;
-    return false;
-}
-
 struct sessions_counts sessions_counts(const struct sessions *w)
 {
     return w->counts;

@@ -20,7 +20,6 @@ void sessions_end(struct sessions *w);
 
 /* A disk has lost a row of this key, so the key is not judged. */
 void sessions_lost(struct sessions *w, struct bytes key);
-bool sessions_is_lost(const struct sessions *w, struct bytes key);
 
 struct sessions_counts {
     uint32_t pending;

@@ -12,13 +12,11 @@
 #include "sim/rings.h"
 #include "sim/sites.h"
 
-#define KEYS_MAX   80u
-#define REQUESTS   160u
-#define KEY_BYTES  16
-#define KEY_PREFIX "near-"
-#define AT_A_TIME  4u
-#define SETTLED_US \
-    UINT64_C(3000000)              /* After a change of the ring, clients have caught up within this time. */
+#define KEYS_MAX    80u
+#define REQUESTS    160u
+#define KEY_BYTES   16
+#define KEY_PREFIX  "near-"
+#define AT_A_TIME   4u
 #define FAST_MAX_US UINT64_C(3000) /* A slower network or disk can take as long as the link between sites. */
 
 enum key_state { KEY_UNKNOWN, KEY_ACKNOWLEDGED, KEY_OLD, KEY_LOST };
@@ -26,7 +24,9 @@ enum key_state { KEY_UNKNOWN, KEY_ACKNOWLEDGED, KEY_OLD, KEY_LOST };
 struct near_key {
     char name[KEY_BYTES];
     enum key_state state;
-    uint32_t site; /* Where it was put. */
+    uint32_t site;   /* Where it was put. */
+    uint32_t copies; /* The disks that are known to have had it. */
+    uint32_t losses; /* The disks that have lost it. */
 };
 
 struct near_request {
@@ -34,8 +34,7 @@ struct near_request {
     struct near_key *key;
     uint32_t site;
     bool puts, local, was_old;
-    uint32_t quorum; /* The site's local quorum when the request began, or 0. */
-    uint64_t began_us;
+    uint32_t quorum; /* The site's smallest local quorum since the request began, or 0. */
 };
 
 struct sites_load {
@@ -43,7 +42,7 @@ struct sites_load {
     struct sim_timer timer;
     struct sim_kv *clients[SITES_COUNT];
     bool calm;
-    uint64_t gap_us, until_us, changed_us;
+    uint64_t gap_us, until_us;
     uint32_t key_count, request_count, pending;
     struct near_key keys[KEYS_MAX];
     struct near_request requests[REQUESTS];
@@ -69,67 +68,6 @@ static bool holds(struct sim *s, uint32_t node, const struct near_key *key)
 {
     return sim_store_row(sim_store(s, node), bytes_str(key->name)) != NULL;
 }
-
-/* ---- old keys ---- */
-
-/* Returns a process that is read under the newest ring and lacks the key, or 0. */
-static uint32_t replica_without(struct sim *s, const struct near_key *key)
-{
-    const struct ring *ring = sim_ring(s);
-    uint32_t homes[REPLICAS_MAX];
-    uint32_t count = ring_homes(ring, ring_partition(ring, key_token(bytes_str(key->name))), homes);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t node = sim_process_of(s, homes[i]);
-        if (node && !holds(s, node, key))
-            return node;
-    }
-    return 0;
-}
-
-/* A site that is retired while it is unreachable takes with it the writes that had not left it. */
-static bool is_abandoned(const struct ring_value *v, const struct near_key *key)
-{
-    uint32_t datacenter = ring_value_find_datacenter(v, sites_name(key->site));
-    for (uint32_t i = 0; i < v->member_count; i++)
-        if (v->members[i].datacenter == datacenter && v->members[i].dead)
-            return ring_value_target(v, datacenter) == 0;
-    return false;
-}
-
-void sites_load_look(struct sites_load *l)
-{
-    const struct ring *ring = sim_ring(l->sim);
-    l->changed_us = l->sim->now_us;
-    for (struct near_key *key = l->keys; ring && key < l->keys + l->key_count; key++) {
-        uint32_t lacking = replica_without(l->sim, key);
-        if (key->state < KEY_OLD && is_abandoned(&ring->value, key))
-            key->state = KEY_LOST;
-        if (key->state == KEY_ACKNOWLEDGED && !lacking && ring->value.phase == RING_STABLE)
-            key->state = KEY_OLD;
-        l->verdict.judged += key->state == KEY_OLD;
-        if (key->state == KEY_OLD && lacking)
-            violated(l, "filled", key, "n%u is read under the ring of epoch %llu, but lacks the old key %s",
-                     lacking, (unsigned long long)ring->value.epoch, key->name);
-    }
-}
-
-void sites_load_finish(struct sites_load *l)
-{
-    for (const struct near_key *key = l->keys; key < l->keys + l->key_count; key++)
-        if ((key->state == KEY_ACKNOWLEDGED || key->state == KEY_OLD) && replica_without(l->sim, key))
-            violated(l, "durable", key,
-                     "the replicas have converged without %s, whose put was acknowledged in %s", key->name,
-                     sites_name(key->site));
-}
-
-void sites_load_lost(struct sites_load *l, struct bytes key)
-{
-    for (uint32_t i = 0; i < l->key_count; i++)
-        if (bytes_eq(key, bytes_str(l->keys[i].name)))
-            l->keys[i].state = KEY_LOST;
-}
-
-/* ---- results ---- */
 
 /* Whether so many members are given up that some partition may have no replica left in the data centre. */
 static bool may_lack_replicas(const struct ring *ring, uint32_t datacenter)
@@ -158,18 +96,115 @@ static uint32_t local_quorum(struct sim *s, const char *site)
     return least == REPLICAS_MAX ? 0 : least;
 }
 
+/* A hub that coordinates every request uses the local quorum of its own data centre. */
+static const char *quorum_site(struct sim *s, uint32_t site)
+{
+    return s->config.topology == TOPOLOGY_CENTRAL ? sim_setup(s, SIM_HUB)->datacenter : sites_name(site);
+}
+
+static void update_quorum(struct sim *s, struct near_request *request)
+{
+    uint32_t quorum = request->quorum ? local_quorum(s, quorum_site(s, request->site)) : 0;
+    request->quorum = quorum < request->quorum ? quorum : request->quorum;
+}
+
+/* ---- old keys ---- */
+
+/* Returns a process that is read under the newest ring and lacks the key without knowing it, or 0. */
+static uint32_t replica_without(struct sim *s, const struct near_key *key)
+{
+    const struct ring *ring = sim_ring(s);
+    uint32_t homes[REPLICAS_MAX];
+    uint32_t count = ring_homes(ring, ring_partition(ring, key_token(bytes_str(key->name))), homes);
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t node = sim_process_of(s, homes[i]);
+        if (node && !holds(s, node, key) && !sim_torn(s, node, bytes_str(key->name)))
+            return node;
+    }
+    return 0;
+}
+
+/* A site that is retired while it is unreachable takes with it the writes that had not left it. */
+static bool is_abandoned(const struct ring_value *v, const struct near_key *key)
+{
+    uint32_t datacenter = ring_value_find_datacenter(v, sites_name(key->site));
+    for (uint32_t i = 0; i < v->member_count; i++)
+        if (v->members[i].datacenter == datacenter && v->members[i].dead)
+            return ring_value_target(v, datacenter) == 0;
+    return false;
+}
+
+/* The replicas make up for one wiped or damaged disk. After a rollback or the loss of unsynced writes, a replica lacks the key
+ * without knowing it. */
+static bool is_intact(const struct sim *s, const struct near_key *key)
+{
+    bool unnoticed = s->tally.counts[TALLY_RESTORED] ||
+                     (s->tally.counts[TALLY_POWER_CUT] && s->config.sync != SIM_SYNC_ALWAYS);
+    return key->losses == 0 || (key->losses == 1 && !unnoticed && sim_ring(s)->homes >= 3);
+}
+
+static void weigh_losses(const struct sim *s, struct near_key *key)
+{
+    if (key->state != KEY_UNKNOWN && key->losses >= key->copies)
+        key->state = KEY_LOST;
+    else if (key->state == KEY_OLD && !is_intact(s, key))
+        key->state = KEY_ACKNOWLEDGED;
+}
+
+void sites_load_look(struct sites_load *l)
+{
+    const struct ring *ring = sim_ring(l->sim);
+    for (uint32_t i = 0; i < l->request_count; i++)
+        update_quorum(l->sim, &l->requests[i]);
+    for (struct near_key *key = l->keys; ring && key < l->keys + l->key_count; key++) {
+        uint32_t lacking = replica_without(l->sim, key);
+        if (key->state < KEY_OLD && is_abandoned(&ring->value, key))
+            key->state = KEY_LOST;
+        if (key->state == KEY_ACKNOWLEDGED && !lacking && ring->value.phase == RING_STABLE &&
+            is_intact(l->sim, key)) {
+            key->state = KEY_OLD;
+            key->copies = key->losses ? key->copies : ring->homes;
+        }
+        key->copies = ring->homes < key->copies ? ring->homes : key->copies;
+        l->verdict.judged += key->state == KEY_OLD;
+        if (key->state == KEY_OLD && lacking)
+            violated(l, "filled", key, "n%u is read under the ring of epoch %llu, but lacks the old key %s",
+                     lacking, (unsigned long long)ring->value.epoch, key->name);
+    }
+}
+
+void sites_load_finish(struct sites_load *l)
+{
+    for (const struct near_key *key = l->keys; key < l->keys + l->key_count; key++)
+        if ((key->state == KEY_ACKNOWLEDGED || key->state == KEY_OLD) && replica_without(l->sim, key))
+            violated(l, "durable", key,
+                     "the replicas have converged without %s, whose put was acknowledged in %s", key->name,
+                     sites_name(key->site));
+}
+
+void sites_load_lost(struct sites_load *l, struct bytes key)
+{
+    for (struct near_key *lost = l->keys; lost < l->keys + l->key_count; lost++) {
+        if (!bytes_eq(key, bytes_str(lost->name)))
+            continue;
+        lost->losses++;
+        weigh_losses(l->sim, lost);
+    }
+}
+
+/* ---- results ---- */
+
 static void judge_local(struct sites_load *l, const struct near_request *request, const struct kv_result *r)
 {
     struct sim *s = l->sim;
-    const char *site = sites_name(request->site);
-    uint32_t needed = local_quorum(s, site), disks = 0;
-    if (!needed || !request->quorum || request->began_us < l->changed_us + SETTLED_US ||
-        request->key->state == KEY_LOST)
+    const char *site = quorum_site(s, request->site);
+    uint32_t needed = request->quorum, disks = 0;
+    if (!needed)
         return;
     l->verdict.judged++;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
         disks += strcmp(sim_setup(s, i)->datacenter, site) == 0 && holds(s, i, request->key);
-    if (request->puts && r->status == KV_OK && disks < needed)
+    if (request->puts && r->status == KV_OK && disks + request->key->losses < needed)
         violated(l, "local", request->key,
                  "a local put of %s was acknowledged in %s, where %u disks have it and %u are needed",
                  request->key->name, site, disks, needed);
@@ -183,7 +218,7 @@ static void judge_local(struct sites_load *l, const struct near_request *request
 
 static void on_result(const struct kv_result *r, void *arg)
 {
-    const struct near_request *request = arg;
+    struct near_request *request = arg;
     struct sites_load *l = request->load;
     struct near_key *key = request->key;
     const char *earlier_violation = l->verdict.invariant;
@@ -192,10 +227,13 @@ static void on_result(const struct kv_result *r, void *arg)
     sim_say(l->sim, 0, "client in %s: %s %s %s: %s after %u us through %s", sites_name(request->site),
             request->local ? "local" : "global", request->puts ? "put" : "get", key->name,
             kv_error_word(r->status), r->us, r->coordinator);
-    if (request->puts && r->status == KV_OK && key->state == KEY_UNKNOWN)
+    update_quorum(l->sim, request);
+    if (request->puts && r->status == KV_OK && key->state == KEY_UNKNOWN) {
         key->state = KEY_ACKNOWLEDGED;
-    if (request->local &&
-        l->sim->config.topology != TOPOLOGY_CENTRAL) /* There the hub coordinates everything. */
+        key->copies = request->quorum ? request->quorum : 1;
+        weigh_losses(l->sim, key);
+    }
+    if (request->local)
         judge_local(l, request, r);
     if (request->was_old && key->state == KEY_OLD && r->status == KV_E_NOT_FOUND && r->proven)
         violated(l, "filled", key, "a get in %s proved the old key %s absent", sites_name(request->site),
@@ -223,8 +261,7 @@ static void submit(struct sites_load *l, uint32_t site)
                                      .puts = puts,
                                      .local = puts || prng_below(&s->prng, 4),
                                      .was_old = key->state == KEY_OLD,
-                                     .quorum = local_quorum(s, sites_name(site)),
-                                     .began_us = s->now_us};
+                                     .quorum = local_quorum(s, quorum_site(s, site))};
     struct kv_request options = {.flags = request->local ? KV_LOCAL_QUORUM : 0,
                                  .r = !puts && prng_below(&s->prng, 3) == 0};
     if (prng_below(&s->prng, 3) == 0)
@@ -267,7 +304,6 @@ struct sites_load *sites_load_create(struct sim *s, uint64_t us, bool calm)
     l->sim = s;
     l->calm = calm;
     l->gap_us = us / REQUESTS + 1;
-    l->changed_us = s->now_us;
     l->until_us = s->now_us + us;
     l->timer = (struct sim_timer){.fire = fire, .embedded = true};
     for (uint32_t site = 0; site < SITES_COUNT; site++) {

@@ -210,12 +210,10 @@ static uint32_t homes_with(const struct run *r, struct bytes key, struct stamp s
 
 static void verify_placed(struct run *r)
 {
-    /* The quorum of a write depends on the factor at its time, so a factor that has varied leaves only one replica certain. */
-    uint32_t replicas = r->founders < r->sim->config.replicas || r->sites ? 1 : r->sim->config.replicas;
     for (uint32_t k = 0; k < workload_keys(r->workload) && !run_failed(r); k++) {
         struct bytes key = workload_key(r->workload, k);
         struct stamp version;
-        uint32_t needed = workload_owed(r->workload, k, replicas, &version);
+        uint32_t needed = workload_owed(r->workload, k, &version);
         if (needed == 0 || witness_may_be_purged(&r->witness, key, version))
             continue;
         r->result->judged++;

@@ -77,10 +77,18 @@ static void look(struct workload *w, const struct act *op)
     sim_say(w->sim, 0, "%s", w->unsettled);
 }
 
+static void note_factor(struct act *op, uint32_t homes)
+{
+    op->least_homes = homes < op->least_homes ? homes : op->least_homes;
+}
+
 void workload_look(struct workload *w)
 {
-    for (uint32_t i = 0; i < w->count; i++)
+    uint32_t homes = sim_least_homes(w->sim);
+    for (uint32_t i = 0; i < w->count; i++) {
+        note_factor(w->ops[i], homes);
         look(w, w->ops[i]);
+    }
 }
 
 const char *workload_unsettled(const struct workload *w)
@@ -109,6 +117,7 @@ static void on_result(const struct kv_result *r, void *arg)
     struct act *op = arg;
     struct workload *w = op->workload;
     op->done = true;
+    note_factor(op, sim_least_homes(w->sim));
     op->seen.end_ns = w->sim->now_us * 1000;
     op->seen.outcome = outcome_of(op, r);
     if (op->seen.kind == HISTORY_GET && r->status == KV_OK)
@@ -145,6 +154,7 @@ static void submit(struct user *u, const struct workload_ask *ask, struct worklo
     struct act *op = new_deed(w);
     op->answer = answer;
     op->quorum = ask->w;
+    op->least_homes = sim_least_homes(w->sim);
     op->seen = (struct history_op){
         .start_ns = w->sim->now_us * 1000,
         .ttl_ns = ask->ttl_ms * 1000000,

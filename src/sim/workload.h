@@ -64,7 +64,7 @@ struct bytes workload_key(const struct workload *w, uint32_t number);
 void workload_lost(struct workload *w, struct bytes key, bool wiped);
 
 /* Finds the newest acknowledged write of the key. Returns its write quorum, less the disks that have lost the key. */
-uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas, struct stamp *version);
+uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *version);
 
 /* How far any two clocks of the run may have been apart. */
 uint64_t workload_clock_error_ns(const struct workload *w);

@@ -24,7 +24,7 @@ void workload_lost(struct workload *w, struct bytes key, bool wiped)
         loss->void_ns = s->now_us * 1000;
 }
 
-uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas, struct stamp *version)
+uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *version)
 {
     uint32_t quorum = 0;
     *version = (struct stamp){0};
@@ -32,7 +32,10 @@ uint32_t workload_owed(const struct workload *w, uint32_t key, uint32_t replicas
         const struct act *op = w->ops[i];
         if (op->seen.key == key && op->seen.kind != HISTORY_GET && stamp_cmp(op->stamp, *version) > 0) {
             *version = op->stamp;
-            quorum = op->quorum ? op->quorum : majority_of(replicas);
+            uint32_t homes = sim_ring(w->sim)->homes;
+            homes = op->least_homes < homes ? op->least_homes : homes;
+            quorum = op->quorum ? op->quorum : majority_of(homes);
+            quorum = quorum < homes ? quorum : homes;
         }
     }
     uint32_t lost = w->losses[key].rows + w->losses[key].disks;

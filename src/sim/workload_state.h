@@ -43,6 +43,7 @@ struct act {
         stamp;      /* The version that was written or read; zero until the answer, and if there is none. */
     uint8_t quorum; /* The W that the request asked for, or 0 for a majority. */
     bool done;
+    uint32_t least_homes; /* The smallest replication factor since the request began. */
 };
 
 struct loss {
