@@ -65,11 +65,25 @@ static void expect_arrival(struct run *r, const char *key, uint64_t since_us, ui
     expect_elapsed(r, key, since_us, 0, most_ms);
 }
 
-/* The report comes from a node that has queued nothing itself. */
+static bool has_stepped(struct sim *s, void *since_us)
+{
+    return sim_node(s, 2)->now.mono_us > *(const uint64_t *)since_us;
+}
+
+/* The report comes from a node that has queued nothing itself. Its clock is current only right after a step. */
 static uint64_t lag_ms(struct run *r)
 {
     const struct node *n = sim_node(r->sim, 2);
+    uint64_t stepped_us = n->now.mono_us;
+    (void)sim_run_until(r->sim, has_stepped, &stepped_us, DRAIN_LIMIT_US);
     return links_lag_ms(n, ring_value_find_datacenter(&n->ring->value, "us"));
+}
+
+static void expect_lag(struct run *r, uint64_t written_us)
+{
+    uint64_t lag = lag_ms(r), age_ms = (sim_now_us(r->sim) - written_us) / 1000;
+    expect(r, lag + LOCAL_MS >= age_ms && lag <= age_ms + 1000 + LOCAL_MS,
+           "the lag is the age of the write, to a second");
 }
 
 static uint64_t queued(struct run *r)
@@ -82,13 +96,14 @@ static void outlast_the_queue(struct run *r, struct sim_kv *kv)
 {
     split(r, 1U << REMOTE);
     put_locally(r, kv, "dropped-write");
+    uint64_t written_us = sim_now_us(r->sim);
     rest(r, 5000);
-    expect(r, lag_ms(r) >= 5000 && lag_ms(r) <= 6000 + LOCAL_MS,
-           "the lag is the age of the write, to a second");
-    rest(r, 39000);
+    expect_lag(r, written_us);
+    rest(r, 44000 - (sim_now_us(r->sim) - written_us) / 1000);
     expect(r, queued(r) == 1, "the write is queued after 44 s");
     rest(r, 3000);
-    expect(r, queued(r) == 0 && lag_ms(r) >= 47000, "after 47 s, only the lag recalls the write");
+    expect(r, queued(r) == 0, "the write is dropped after 47 s");
+    expect_lag(r, written_us);
     put_locally(r, kv, "queued-write");
     heal(r);
     uint64_t healed_us = sim_now_us(r->sim);
