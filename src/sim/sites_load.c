@@ -35,6 +35,7 @@ struct near_request {
     uint32_t site;
     bool puts, local, was_old;
     uint32_t quorum; /* The site's smallest local quorum since the request began, or 0. */
+    uint64_t began_us;
 };
 
 struct sites_load {
@@ -261,7 +262,8 @@ static void submit(struct sites_load *l, uint32_t site)
                                      .puts = puts,
                                      .local = puts || prng_below(&s->prng, 4),
                                      .was_old = key->state == KEY_OLD,
-                                     .quorum = local_quorum(s, quorum_site(s, site))};
+                                     .quorum = local_quorum(s, quorum_site(s, site)),
+                                     .began_us = s->now_us};
     struct kv_request options = {.flags = request->local ? KV_LOCAL_QUORUM : 0,
                                  .r = !puts && prng_below(&s->prng, 3) == 0};
     if (prng_below(&s->prng, 3) == 0)
