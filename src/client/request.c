@@ -244,6 +244,9 @@ void client_request_next_round(struct client *c, uint64_t now_us, struct client_
     r->tried_count = 0;
     r->retry_us = UINT64_MAX;
     r->unavailable = r->overloaded = r->again = r->invalid = r->unanswered = 0;
+    if (r->sends >=
+        CLIENT_SENDS_MAX) /* The previous round had given up on further nodes when its answer came. */
+        r->sends = 0;
     r->refusal = (struct refusal){0};
     if (had_ring &&
         client_request_is_confined(c, r)) /* Finding the data centre is no attempt of the request. */

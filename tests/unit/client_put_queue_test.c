@@ -69,12 +69,30 @@ static void no_put_waits_without_a_confirmation(void **state)
     end();
 }
 
+static void a_put_is_confirmed_although_other_nodes_have_refused_it(void **state)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    for (uint32_t i = 1; i <= w.count; i++) {
+        w.nodes[i].say = i == homes[0] ? 0 : KV_E_UNAVAILABLE;
+        w.nodes[i].say_times = 1;
+    }
+    w.nodes[homes[0]].verdict = PUT_REJECTED;
+    w.nodes[homes[0]].delay_us = 100 * MS;
+    put(0);
+    world_finish(&w, &outcomes[0]);
+    assert_int_equal(outcomes[0].status, KV_OK);
+    assert_int_equal(w.seen[w.seen_count - 1].op, OP_UPDATE);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(callers_share_one_put_after_a_confirmation),
         cmocka_unit_test(the_wait_for_a_missing_caller_is_short),
         cmocka_unit_test(no_put_waits_without_a_confirmation),
+        cmocka_unit_test(a_put_is_confirmed_although_other_nodes_have_refused_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
