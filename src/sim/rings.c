@@ -144,12 +144,12 @@ bool sim_ring_gives_up(const struct ring_value *v)
 
 uint32_t sim_least_homes(const struct sim *s)
 {
-uint32_t least = REPLICAS_MAX;
-for (uint32_t i = 1; i <= s->config.nodes; i++) {
-const struct ring *ring = s->processes[i].node ? node_ring(s->processes[i].node) : NULL;
-least = ring && ring->homes < least ? ring->homes : least;
-}
-return least;
+    uint32_t least = sim_ring(s) ? sim_ring(s)->homes : REPLICAS_MAX;
+    for (uint32_t i = 1; i <= s->config.nodes; i++) {
+        const struct ring *ring = s->processes[i].node ? node_ring(s->processes[i].node) : NULL;
+        least = ring && ring->homes < least ? ring->homes : least;
+    }
+    return least;
 }
 
 uint64_t sim_two_rings(const struct sim *s)

@@ -29,7 +29,7 @@ uint32_t sim_ring_process(const struct sim *s, const struct ring *ring, uint32_t
 /* Whether a member is given up for the change that is under way. */
 bool sim_ring_gives_up(const struct ring_value *v);
 
-/* The lowest replication factor under which any running node works. */
+/* The lowest replication factor of the newest ring and of the rings of running nodes. */
 uint32_t sim_least_homes(const struct sim *s);
 /* The first epoch of which two values were seen; 0: none. */
 uint64_t sim_two_rings(const struct sim *s);
