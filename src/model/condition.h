@@ -40,6 +40,8 @@ struct condition {
         [DATACENTERS_MAX]; /* The cluster time of the oldest write that is overdue there, or 0. */
     uint32_t
         behind_locally; /* 1 if the sender is catching up for a reason that lies in its own data centre. */
+    uint32_t
+        lone_writes; /* 1 if a write that the sender took with a quorum of one may still be on a single disk. */
 };
 
 #endif

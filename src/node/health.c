@@ -7,6 +7,8 @@
 #define SILENT_US        UINT64_C(2000000)
 #define HINTS_LOOK_US    UINT64_C(100000)
 
+#define LONE_WRITE_US \
+    UINT64_C(10000000) /* A replica that has missed a write shows a problem within this time. */
 #define DISK_PROBE_US UINT64_C(1000000)
 /* This is well above the error of a measurement over the slowest supported link. */
 #define CLOCK_SKEW_MS 1000
@@ -63,6 +65,7 @@ struct condition health_condition(const struct node *n)
     c.problems = own_problems(n);
     c.missed_writes = n->health.audit.missed_writes;
     c.behind_locally = is_behind_locally(n);
+    c.lone_writes = n->health.lone_write_us != 0;
     links_report(n, &c);
     /* Dead members come last, because they do not count as replicas in any case. */
     list_owed(n, true, &c);
@@ -104,6 +107,28 @@ void health_disk_probed(struct node *n, const struct event *in)
         replica_note_disk(n, KV_OK);
 }
 
+/* A client that coordinates its put does not name its quorum, but offers the put if that quorum is a global majority. */
+void health_note_write(struct node *n, const struct message *m)
+{
+    bool local_is_one = links_exist(n) && n->ring->local_homes[ring_datacenter_of(n->ring, n->self)] == 1;
+    bool is_lone = m->type == MSG_WRITE
+                       ? !m->write.offer && (!links_exist(n) || local_is_one)
+                       : m->request.w == 1 || (m->request.flags & REQ_LOCAL_QUORUM && local_is_one);
+    if (is_lone)
+        n->health.lone_write_us = n->now.mono_us;
+}
+
+static void look_at_lone_writes(struct node *n)
+{
+    if (!n->health.lone_write_us || n->now.mono_us < n->health.lone_write_us + LONE_WRITE_US ||
+        audit_anywhere(n))
+        return;
+    for (uint32_t i = 0; i < n->peers.count; i++)
+        if (health_problems(n, n->peers.items[i].id) & PROBLEMS_INCOMPLETE)
+            return;
+    n->health.lone_write_us = 0;
+}
+
 static void announce_to(uint64_t conn, void *inbound, void *node)
 {
     if (((const struct inbound *)inbound)->member)
@@ -117,6 +142,7 @@ void health_tick(struct node *n)
         return;
     look_at_hints(n);
     probe_disk(n);
+    look_at_lone_writes(n);
     struct condition now = health_condition(n);
     if (memcmp(&now, &h->announced, sizeof now) == 0 && h->done_for == standin_done_for(n))
         return;
@@ -225,6 +251,14 @@ static uint32_t take_census(const struct node *n, enum writes which, struct cens
     return seen;
 }
 
+static bool has_lone_writes(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++)
+        if (n->peers.items[i].reachable && n->peers.items[i].health.said.lone_writes)
+            return true;
+    return n->health.lone_write_us != 0;
+}
+
 static void limit_copies(uint32_t copies[REPLICAS_MAX + 1], uint32_t most)
 {
     for (uint32_t k = most + 1; k <= REPLICAS_MAX; k++) {
@@ -266,6 +300,8 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
     /* With a larger factor, several replicas may lack such a row: only a write quorum is sure to have it. */
     if (homes > 3 && (seen & PROBLEM_VERIFYING))
         limit_copies(copies, majority_of(homes));
+    if ((seen & PROBLEM_VERIFYING) && has_lone_writes(n))
+        limit_copies(copies, 1);
     allow_for_losses(n, copies);
 }
 

@@ -22,6 +22,8 @@ struct health {
     struct condition announced; /* What the members were told last, */
     uint64_t done_for;          /* together with this value of standin_done_for. */
     uint64_t hints_looked_us, disk_probed_us;
+    uint64_t
+        lone_write_us; /* When the node last took a write with a quorum of one; 0 once all replicas have it. */
     struct audit audit;
 };
 
@@ -29,6 +31,8 @@ struct condition health_condition(const struct node *n);
 void health_asked(struct node *n, struct peer *p);
 void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w);
 void health_disk_probed(struct node *n, const struct event *in);
+/* Looks at the quorum of a client's write, which is a MSG_REQUEST or a MSG_WRITE. */
+void health_note_write(struct node *n, const struct message *m);
 void health_tick(struct node *n);
 
 /* The problems of a member, which may be this node: bits of enum problem. A member that is down has none. */

@@ -143,8 +143,10 @@ static void request(struct node *n, struct inbound *c, struct message *m)
         return;
     }
     q->timeout_us = bounded_timeout_us(q->timeout_us);
-    if (q->op == OP_PUT || q->op == OP_CAUSAL)
+    if (q->op == OP_PUT || q->op == OP_CAUSAL) {
         clock_receive(&n->clock, q->row.stamp.hlc);
+        health_note_write(n, m);
+    }
     if (q->flags & REQ_LOCAL) {
         n->asked.local_gets++;
         replica_local_get(n, from, m);
@@ -222,6 +224,8 @@ void requests_check_rows(struct node *n, struct inbound *c, struct message *m)
     c->requests++;
     int rc = check_rows(n, c, m, &place);
     bool counts = m->type == MSG_WRITE ? place == 0 || (m->write.flags & WRITE_RELAY) : !m->read.stamp_only;
+    if (rc == KV_OK && m->type == MSG_WRITE)
+        health_note_write(n, m);
     if (rc == KV_OK)
         replica_message(n, to_conn(c->id), m, counts);
     else

@@ -98,6 +98,7 @@ static void welcome_encode(struct encoder *e, const struct message *m)
     body.process = welcome->process;
     body.datacenter = wire_text(welcome->datacenter);
     body.problems = welcome->condition.problems;
+    body.lone_writes = welcome->condition.lone_writes != 0;
     body.missed_writes = welcome->condition.missed_writes;
     body.n_owed = welcome->condition.owed_count;
     body.owed = (uint32_t *)welcome->condition.owed; /* only read */
@@ -148,6 +149,7 @@ static void welcome_decode(struct decoder *d, const void *body, struct message *
     for (size_t i = 0; i < b->n_owed && i < CONDITION_OWED_MAX; i++)
         m->welcome.condition.owed[m->welcome.condition.owed_count++] = b->owed[i];
     m->welcome.condition.behind_locally = b->behind_locally != 0;
+    m->welcome.condition.lone_writes = b->lone_writes != 0;
     m->welcome.condition.backlogs = b->backlogs;
     for (size_t i = 0; i < b->n_behind_since_s && i < DATACENTERS_MAX; i++)
         m->welcome.condition.behind_since_s[i] = b->behind_since_s[i];

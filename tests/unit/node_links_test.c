@@ -380,6 +380,10 @@ static void health_counts_a_write_quorum_during_an_audit(void **state)
     assert_true(verifies_after_a_missed_write());
     health_count_copies(b.node, copies);
     assert_int_equal(copies[4], b.node->partitions);
+    health_note_write(b.node, &(struct message){.type = MSG_REQUEST, .request.w = 1});
+    health_count_copies(b.node, copies);
+    assert_int_equal(copies[1], b.node->partitions);
+    assert_true(health_condition(b.node).lone_writes);
 }
 
 int main(void)

@@ -29,6 +29,8 @@ static void the_handshake_names_data_centres(void **state)
     assert_string_equal(transmitted(m).welcome.datacenter, "us");
     m.welcome.condition.behind_locally = 1;
     assert_int_equal(transmitted(m).welcome.condition.behind_locally, 1);
+    m.welcome.condition.lone_writes = 1;
+    assert_int_equal(transmitted(m).welcome.condition.lone_writes, 1);
     m.welcome.datacenter = NULL;
     assert_string_equal(transmitted(m).welcome.datacenter, "");
 }
