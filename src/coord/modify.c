@@ -404,7 +404,7 @@ struct row modify_end(struct modify_base *base)
  * version that it has seen. */
 static struct stamp answer_stamp(const struct modify *c, struct stamp stamp, uint32_t last)
 {
-return (struct stamp){stamp.hlc, stamp.origin - (c->version <= last ? last - c->version : 1)};
+    return (struct stamp){stamp.hlc, stamp.origin - (c->version <= last ? last - c->version : 1)};
 }
 
 struct stamp modify_dead_stamp(const struct modify *c, struct stamp stamp, uint32_t last)

@@ -266,7 +266,7 @@ static int take_leaves(struct entropy *e, struct session *s, const struct msg_le
         if (tree == ENTROPY_SLICE_MAX)
             return KV_E_MALFORMED;
         /* A repair never yields here, because replicas that repair from each other in a cycle would yield for ever. */
-bool now = s->wanted || entropy_may_ask(e, m->partitions[i].partition, s->member, now_us);
+        bool now = s->wanted || entropy_may_ask(e, m->partitions[i].partition, s->member, now_us);
         *(m->partitions[i].held || !now ? &held : &differ) |= UINT64_C(1) << tree;
         sort_leaves(s, tree, &m->partitions[i]);
         s->pull[tree] = e->aside ? 0 : s->pull[tree];
