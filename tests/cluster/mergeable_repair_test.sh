@@ -43,6 +43,7 @@ write_at 1 1000 d
 must cluster stop 1 2 3
 for i in 1 2 3; do must "$rows" unhint "$DIR/n$i/data"; done
 must cluster start 1 2 3
+must cluster heal
 soon "without hints, anti-entropy merges both sides" 60 merged 1111 "a b c d"
 soon "the watcher has that total too" 30 watcher_has 1111
 
