@@ -326,6 +326,7 @@ struct kv_scan_entry {
     size_t key_len;
     struct kv_stamp stamp;
     uint32_t value_len;
+    uint8_t kind;    /* Since 0.5.0. The key's enum kv_kind (kv_causal.h). */
     uint64_t ttl_ms; /* 0: for ever */
 };
 

@@ -196,6 +196,7 @@ int client_result_scan(struct client *c, struct client_request *r, const struct 
             .key_len = key.len,
             .stamp = public_stamp(from->row.stamp),
             .value_len = from->row.raw_size,
+            .kind = (uint8_t)client_kind_of(&from->row),
             .ttl_ms = told_ttl_ms(c, r, from->row.expires_hlc, now_us),
         };
     }

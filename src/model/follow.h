@@ -38,8 +38,13 @@ struct msg_followed {
     /* For each row of the pack, the outer stamp of the stored row if that is wrapped, and zeros otherwise. It is empty if
      * no row was unwrapped. */
     struct bytes ballots;
+    /* BEGIN and TAKEN carry the sender's view of the members. */
+    struct bytes down;   /* The ids of the members that are down, in FOLLOW_MEMBER_BYTES each. */
+    uint32_t evicted;    /* The number of evicted members that may still hand rows back. */
+    uint32_t evicted_up; /* How many of those members are up. */
 };
 
+#define FOLLOW_MEMBER_BYTES 4u  /* An id, big-endian. */
 #define FOLLOW_BALLOT_BYTES 16u /* The hlc and the origin, big-endian. */
 
 #endif

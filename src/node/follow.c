@@ -80,6 +80,30 @@ static struct msg_followed *say(struct node *n, const struct feed *f, enum follo
     return &m->followed;
 }
 
+/* A watcher learns from this view whether it reaches both sides of a network partition, and whether members that its ring
+ * omits may hold rows. */
+static void say_view(struct node *n, const struct feed *f, enum follow_step step)
+{
+    const struct ring_value *v = &n->ring->value;
+    struct msg_followed *view = say(n, f, step);
+    uint8_t down[MEMBERS_MAX * FOLLOW_MEMBER_BYTES];
+    size_t len = 0;
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        const struct member *m = &v->members[i];
+        bool up = m->id == n->self || membership_alive(n, m->id);
+        bool evicted = m->aside_ms && !ring_value_expelled(m);
+        view->evicted += evicted;
+        view->evicted_up += evicted && up;
+        if (!up) {
+            be32_put(down + len, m->id);
+            len += FOLLOW_MEMBER_BYTES;
+        }
+    }
+    if (len)
+        view->down = arena_copy(&n->out->arena, bytes_of(down, len));
+    view->misses = catchup_behind_for(n, f->local_quorum);
+}
+
 static void say_over(struct node *n, uint64_t conn, const struct message *m, int status)
 {
     struct message *answer = outbox_send(n->out, to_conn(conn), MSG_FOLLOWED, m->id);
@@ -184,7 +208,7 @@ void follow_message(struct node *n, uint64_t conn, const struct message *m)
     } else if (q->step == FOLLOW_TAKEN) {
         if (q->taken <= f->told && q->taken > f->taken)
             f->taken = q->taken;
-        say(n, f, FOLLOW_TAKEN)->misses = catchup_behind_for(n, f->local_quorum);
+        say_view(n, f, FOLLOW_TAKEN);
     }
 }
 
@@ -273,7 +297,7 @@ void follow_stored(struct node *n, const struct event *in)
         return; /* it has begun anew, or is gone */
     f->op = 0;
     if (in->type == EV_STORE_HAS) {
-        say(n, f, FOLLOW_BEGIN)->misses = catchup_behind_for(n, f->local_quorum);
+        say_view(n, f, FOLLOW_BEGIN);
     } else if (in->page.status == KV_OK) {
         say_page(n, f, in);
     } else {

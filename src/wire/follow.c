@@ -55,6 +55,9 @@ static void followed_encode(struct encoder *e, const struct message *m)
     body.merged = followed->merged;
     body.done = followed->done;
     body.ballots = wire_bytes(followed->ballots);
+    body.down = wire_bytes(followed->down);
+    body.evicted = followed->evicted;
+    body.evicted_up = followed->evicted_up;
     body.next = followed->step == FOLLOW_LIST ? &next : NULL;
     body.payload_size = (uint32_t)blob_bytes(followed->pack).len;
     wire_put_body(e, &body);
@@ -75,6 +78,9 @@ static void followed_decode(struct decoder *d, const void *body, struct message 
         .next = wire_take_cursor(d, b->next),
         .pack = wire_take_payload(d, b->payload_size),
         .ballots = bytes_of(b->ballots.data, b->ballots.len),
+        .down = bytes_of(b->down.data, b->down.len),
+        .evicted = b->evicted,
+        .evicted_up = b->evicted_up,
     };
 }
 

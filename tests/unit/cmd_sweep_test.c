@@ -120,8 +120,8 @@ int kv_scan(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_curs
             page.done = false;
             break;
         }
-        entries[page.count++] =
-            (struct kv_scan_entry){keys[i].name, strlen(keys[i].name), {5, 1}, keys[i].size, 0};
+        entries[page.count++] = (struct kv_scan_entry){
+            .key = keys[i].name, .key_len = strlen(keys[i].name), .stamp = {5, 1}, .value_len = keys[i].size};
         page.next = (struct kv_cursor){token, keys[i].name, strlen(keys[i].name)};
     }
     done(&page, arg);
