@@ -543,7 +543,7 @@ struct node {
     bool started;
     bool stopping;
     bool exited;
-    bool too_late;      /* ... since it was away for too long */
+    enum node_fate fate;
     uint64_t stop_us;   /* at the latest */
     uint64_t misplaced; /* messages of a kind that its sender has no business to send */
 

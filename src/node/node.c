@@ -195,9 +195,9 @@ const struct ring *node_ring(const struct node *n)
     return n->ring;
 }
 
-bool node_too_late(const struct node *n)
+enum node_fate node_fate(const struct node *n)
 {
-    return n->too_late;
+    return n->fate;
 }
 
 const struct ring_value *node_ring_value(const struct node *n)

@@ -148,8 +148,14 @@ bool node_is_remote(const struct node *n, uint32_t member);
 /* The shell has exchanged frames of these sizes with a member. */
 void node_count_traffic(struct node *n, uint32_t member, uint64_t bytes_out, uint64_t bytes_in);
 
-/* It has ended since it was away for too long: it may begin anew, with an empty store that knows no other. */
-bool node_too_late(const struct node *n);
+/* What becomes of the store after the node has ended. */
+enum node_fate {
+    NODE_RESTARTS, /* The store can be started again. */
+    NODE_REJOINS, /* The store is outdated, but its name is still in the ring. The node joins with an empty store. */
+    NODE_DEPARTED, /* The member has left, or was removed or replaced. */
+};
+
+enum node_fate node_fate(const struct node *n);
 
 /* It has ended because its store is older than a peer remembers. The shell records that in META_SNAPSHOT. */
 bool node_stale(const struct node *n);

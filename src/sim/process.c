@@ -330,7 +330,7 @@ static void keep_others(struct process *p)
 static void end_process(struct sim *s, struct process *p)
 {
     observe_node(s, SIM_NODE_DOWN, p->index, p->exited ? "exits" : "crashes");
-    if (node_too_late(p->node))
+    if (node_fate(p->node) == NODE_REJOINS)
         keep_others(p);
     net_process_gone(s, p->index, p->serial);
     s->tally.counts[TALLY_WRITE_TORN] += sim_store_crash(p->store, &s->prng);

@@ -246,6 +246,24 @@ static void a_join_is_undone(void **state)
     }
 }
 
+static void a_replacement_keeps_zone_and_weight(void **state)
+{
+    struct sim *s = five_of_six(1);
+    struct ring_change weight = named(RING_WEIGHT, "n2"), zone = named(RING_ZONE, "n2");
+    weight.weight = 2;
+    strcpy(zone.zone, "rack1");
+    ask_is(s, 1, weight, KV_OK);
+    ask_is(s, 1, zone, KV_OK);
+    expect_rest(s, 5);
+    sim_kill(s, 2);
+    sim_wipe(s, 2);
+    sim_start(s, 2);
+    expect_rest(s, 5);
+    const struct member *m = ring_value_find_name(&sim_ring(s)->value, "n2");
+    expect(s, m->id == 6 && m->weight == 2 && strcmp(m->zone, "rack1") == 0);
+    sim_destroy(s);
+}
+
 static void two_at_once(void **state)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -409,6 +427,7 @@ int main(void)
         cmocka_unit_test(given_up_and_alive),
         cmocka_unit_test(given_up_with_hints),
         cmocka_unit_test(a_join_is_undone),
+        cmocka_unit_test(a_replacement_keeps_zone_and_weight),
         cmocka_unit_test(two_at_once),
         cmocka_unit_test(a_minority_changes_nothing),
         cmocka_unit_test(what_makes_no_sense),

@@ -314,6 +314,15 @@ static void begin_anew(const struct kvd_options *o, const struct boot *boot, con
     start_again(others, argv);
 }
 
+static int resume_move(const char *data, char error[STORE_ERROR_MAX])
+{
+    int failed = anew_resume(data);
+    if (failed)
+        snprintf(error, STORE_ERROR_MAX, "cannot finish moving the outdated store to %.150s/MOVING: %s", data,
+                 strerror(failed));
+    return failed ? KV_E_IO : KV_OK;
+}
+
 static int run(const struct kvd_options *o, const struct log *log, char **argv)
 {
     char error[STORE_ERROR_MAX] = "";
@@ -328,6 +337,8 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     int status = 1;
     struct file_budget files;
     int rc = files_claim(&files, error);
+    if (rc == KV_OK)
+        rc = resume_move(o->data, error);
     if (rc != KV_OK)
         goto fail;
     so.open_tables = files.tables;
@@ -358,7 +369,9 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     status = serve(o, &addr, log, &files, store, node);
     if (node_stale(node))
         (void)boot_mark_stale(store); /* if that fails, the peers refuse the next start again */
-    anew = node_too_late(node);
+    if (node_fate(node) == NODE_DEPARTED)
+        (void)anew_mark_departed(o->data); /* If that fails, the next start ends here again. */
+    anew = node_fate(node) == NODE_REJOINS;
     if (anew) {
         (void)store_count_rows(store, NULL, &rows);
         list_places(o, node, &others);

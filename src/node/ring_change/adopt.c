@@ -207,11 +207,20 @@ static bool given_up(const struct member *self)
     return self && ring_value_expelled(self);
 }
 
+/* The successor had this node's address, so it is not running. It was most likely this node, started with --join before its
+ * volume was mounted. The successor can be replaced in turn, provided that its keys have other replicas. */
+static bool replaced_in_place(const struct node *n, const struct ring_value *v)
+{
+    const struct member *successor = ring_value_find_name(v, n->name);
+    return successor && successor->id != n->adopt.member && addr_eq(&successor->addr, &n->addr) &&
+           v->replicas > 1;
+}
+
 /* The new ring does not contain this node: `old` is the one before, NULL after a start. */
 static void leave(struct node *n, const struct ring *old, const struct ring *next)
 {
     if (too_late(find_self(n, next))) {
-        n->too_late = true;
+        n->fate = NODE_REJOINS;
         node_exit(
             n, KV_E_NOT_MEMBER,
             "this node was down for longer than --return-within, so its data could bring deleted keys back");
@@ -228,6 +237,7 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
     if (asked && next->value.phase == RING_STABLE) {
         outbox_log(n->out, LOG_INFO, "event=left name=%s epoch=%llu text=\"left the ring\"", n->name,
                    (unsigned long long)next->value.epoch);
+        n->fate = NODE_DEPARTED;
         node_exit(n, KV_OK, "left the ring");
         return;
     }
@@ -238,6 +248,15 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
                   "cluster; 'kvcli get --local' still reads from the other nodes");
         return;
     }
+    if (replaced_in_place(n, &next->value)) {
+        n->fate = NODE_REJOINS;
+        node_exit(
+            n, KV_E_NOT_MEMBER,
+            "this member was replaced by a start with --join on another data directory, perhaps before "
+            "the volume was mounted. The node now joins again, and streams its keys from the other replicas");
+        return;
+    }
+    n->fate = NODE_DEPARTED;
     node_exit(
         n, KV_E_NOT_MEMBER,
         arena_printf(&n->out->arena,

@@ -48,13 +48,21 @@ void join_start(struct node *n)
 
 /* ---- asking */
 
+static bool has_only_replicas(const struct node *n, const struct member *m)
+{
+    return n->ring->value.replicas == 1 && ring_owned(n->ring, m->id) > 0;
+}
+
 /* The member whose place this node would take without having been told to; NULL: none. An empty data directory may be
- * the mount point of a volume that comes late, and a replacement would make that volume useless. */
+ * the mount point of a volume that comes late, and a replacement would make that volume useless. --join may be left over
+ * from the first start, so it does not suffice to discard the only replica of some keys. */
 static const struct member *displaced_unasked(const struct node *n)
 {
     const struct ring_value *v = &n->ring->value;
     const struct member *m = ring_value_find_name(v, n->name);
-    if (n->join.count || !m || m->store_id == 0 || m->store_id == n->store_id || ring_value_too_late(m))
+    if (!m || m->store_id == 0 || m->store_id == n->store_id || ring_value_too_late(m))
+        return NULL;
+    if (n->join.count && !has_only_replicas(n, m))
         return NULL;
     for (uint32_t i = 0; i < v->queue_count; i++) {
         const struct ring_change *c = &v->queue[i];
@@ -66,21 +74,34 @@ static const struct member *displaced_unasked(const struct node *n)
 }
 
 /* The node exits rather than waits, so that a service manager starts it again on the volume once that is mounted. */
-static void refuse_to_displace(struct node *n)
+static void refuse_to_displace(struct node *n, const struct member *m)
 {
     node_exit(
         n, KV_E_NOT_MEMBER,
         arena_printf(&n->out->arena,
                      "%s is a member, but this data directory does not hold its data. Is the volume mounted? "
-                     "If the data is lost, start with --join, or run 'kvcli node remove %s' first",
-                     n->name, n->name));
+                     "If the data is lost, %srun 'kvcli node remove %s' first",
+                     n->name, has_only_replicas(n, m) ? "" : "start with --join, or ", n->name));
+}
+
+/* kvcli changes a zone or a weight in the ring only, so a replacement takes from there what its own settings leave open. */
+static void inherit_placement(const struct node *n, struct ring_change *c)
+{
+    const struct member *m = ring_value_find_name(&n->ring->value, n->name);
+    if (!m)
+        return;
+    if (!(n->adopt.unchecked & SETTING_WEIGHT))
+        c->weight = m->weight ? m->weight : m->old_weight ? m->old_weight : m->aside_weight;
+    if (!(n->adopt.unchecked & SETTING_ZONE))
+        memcpy(c->zone, m->zone, sizeof c->zone);
 }
 
 static void ask(struct node *n, const struct peer *p)
 {
-    if (displaced_unasked(n)) {
+    const struct member *displaced = displaced_unasked(n);
+    if (displaced) {
         if (!n->adopt.next && p->epoch <= adopt_epoch(n)) /* in a newer ring the member may be removed */
-            refuse_to_displace(n);
+            refuse_to_displace(n, displaced);
         return;
     }
     if (n->datacenter_settings.name[0] && !p->knows_datacenters) {
@@ -97,6 +118,7 @@ static void ask(struct node *n, const struct peer *p)
     memcpy(c->name, n->name, sizeof c->name);
     memcpy(c->zone, n->zone, sizeof c->zone);
     memcpy(c->datacenter, n->datacenter_settings.name, sizeof c->datacenter);
+    inherit_placement(n, c);
     m->change.timeout_us = (uint32_t)JOIN_TIMEOUT_US;
 }
 
