@@ -33,3 +33,15 @@ uint32_t crc32c(const struct crc32c *c, struct bytes data)
         crc = crc >> 8 ^ c->follow[0][(crc ^ *at) & 0xff];
     return ~crc;
 }
+
+/* A CRC is linear, so the effect of a flipped bit depends only on the number of bits that follow it. */
+bool crc32c_is_one_bit(uint32_t difference, size_t len)
+{
+    uint32_t effect = 1;
+    for (size_t bit = 0; bit < 8 * len; bit++) {
+        effect = effect >> 1 ^ (effect & 1 ? POLYNOMIAL_REVERSED : 0);
+        if (effect == difference)
+            return true;
+    }
+    return false;
+}

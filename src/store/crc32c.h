@@ -12,4 +12,7 @@ struct crc32c {
 void crc32c_init(struct crc32c *c);
 uint32_t crc32c(const struct crc32c *c, struct bytes data);
 
+/* Whether one flipped bit in `len` bytes of data changes their checksum by `difference`, the XOR of both checksums. */
+bool crc32c_is_one_bit(uint32_t difference, size_t len);
+
 #endif

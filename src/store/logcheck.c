@@ -16,7 +16,9 @@
  *
  * One hole looks like the other: damage in what was synced last, when nothing has been written since. But a
  * write that was cut off leaves zeros in the place of what is missing, sector by sector, and a bad disk
- * something else. Then the store may lack some of what it has acknowledged, and is in doubt (doubt.c). */
+ * something else. Then the store may lack some of what it has acknowledged, and is in doubt (doubt.c).
+ * A batch never ends in zeros of its own (write.c), but a value can fill a sector with them. In such a batch, the
+ * checksum still identifies a single flipped bit. */
 #include "store/log.h"
 
 #include <dirent.h>
@@ -148,10 +150,35 @@ static size_t find_marked(const struct check *c, const uint8_t *block, size_t le
     return found ? (size_t)(found - block) - before : len;
 }
 
+static uint32_t masked(uint32_t crc)
+{
+    return (crc >> 15 | crc << 17) + LOG_CRC_MASK;
+}
+
+static uint32_t unmasked(uint32_t stored)
+{
+    stored -= LOG_CRC_MASK;
+    return stored << 15 | stored >> 17;
+}
+
 static bool is_intact(const struct check *c, const uint8_t *header, size_t length)
 {
-    uint32_t crc = crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length));
-    return (uint32_t)little(header, 4) == (crc >> 15 | crc << 17) + LOG_CRC_MASK;
+    return (uint32_t)little(header, 4) == masked(crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length)));
+}
+
+/* Whether the fragment is intact but for one bit of its length, its checksum or its content. `room` bytes follow the header. */
+static bool has_flipped_bit(const struct check *c, const uint8_t *header, size_t room)
+{
+    size_t length = (size_t)little(header + LOG_LENGTH_AT, 2);
+    for (size_t bit = 1; bit <= UINT16_MAX; bit <<= 1)
+        if ((length ^ bit) <= room && is_intact(c, header, length ^ bit))
+            return true;
+    if (length > room)
+        return false;
+    uint32_t stored = (uint32_t)little(header, 4),
+             crc = crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length));
+    return __builtin_popcount(stored ^ masked(crc)) == 1 ||
+           crc32c_is_one_bit(unmasked(stored) ^ crc, 1 + length);
 }
 
 /* Zeros up to the end of the block: those that were written ahead of the log (ahead.c), unless there is
@@ -196,7 +223,8 @@ static size_t take_fragment(struct check *c, const uint8_t *block, size_t len, s
     bool known = type >= LOG_FULL && type <= LOG_LAST, fits = known && end <= len;
     if (!fits || !is_intact(c, header, length)) {
         if (!c->holed)
-            c->garbled = !is_cut_off(block, len, at,
+            c->garbled = has_flipped_bit(c, header, len - at - LOG_HEADER_BYTES) ||
+                         !is_cut_off(block, len, at,
                                      known && (fits || len < LOG_BLOCK_BYTES) ? end : at + LOG_HEADER_BYTES);
         set_hole(c, c->in_record ? c->record_at : c->block.at + at);
         size_t found = find_marked(c, block, len, at + 1);

@@ -29,6 +29,8 @@ static int commit(struct store *s, bool sync)
     engine_count_nothing();
     char *error = NULL;
     size_t size = 0;
+    /* A tombstone ends in zeros, and logcheck.c takes a damaged batch with such an end for a torn write. */
+    rocksdb_writebatch_put_log_data(s->batch, "\xff", 1);
     (void)rocksdb_writebatch_data(s->batch, &size);
     if (sync)
         log_make_room(s, size);
