@@ -255,6 +255,23 @@ position_set request_done(const struct request *r, position_set set)
     return set & positions_below(r->shape.listed) & ~r->shape.given_up;
 }
 
+/* A sloppy put without any fallback node counts a moving slot of which one holder has the row and the other is down, provided
+ * that a hint is kept. The holder then does what a fallback node would do. */
+static uint32_t half_slots(const struct request *r, position_set having, position_set hinted)
+{
+    position_set down = 0, fallbacks = positions_below(r->shape.listed) & ~positions_below(r->shape.homes);
+    if (r->op != OP_PUT || request_strict(r) || !plan_moves(&r->shape))
+        return 0;
+    for (uint32_t p = 0; p < r->shape.width; p++)
+        down |= peer_reachable(r->targets[p].peer) || r->targets[p].ok ? 0 : position_bit(p);
+    uint32_t count = 0;
+    for (uint32_t p = 0; p < r->shape.homes && !(fallbacks & ~down); p++) {
+        position_set slot = plan_unit(&r->shape, p);
+        count += !(slot & r->shape.given_up) && (slot & having & ~down) && (slot & down & hinted);
+    }
+    return count;
+}
+
 uint32_t request_reachable(const struct request *r)
 {
     position_set up = 0;
@@ -262,7 +279,8 @@ uint32_t request_reachable(const struct request *r)
         if (peer_reachable(r->targets[p].peer))
             up |= position_bit(p);
     }
-    return position_count(plan_window(r->shape.homes, request_done(r, up), request_strict(r)));
+    return position_count(plan_window(r->shape.homes, request_done(r, up), request_strict(r))) +
+           half_slots(r, up, ~up);
 }
 
 uint32_t request_asked(const struct request *r)
@@ -320,7 +338,12 @@ struct copies request_copies(const struct request *r)
 uint32_t request_acked(const struct request *r)
 {
     MUTANT(two_as_two, return position_count(request_ok(r)));
-    return position_count(request_done(r, request_ok(r) & ~request_copies(r).redundant) & request_counted(r));
+    position_set hinted = 0;
+    for (uint32_t p = 0; p < r->shape.width; p++)
+        hinted |= r->targets[p].hints_kept;
+    return position_count(request_done(r, request_ok(r) & ~request_copies(r).redundant) &
+                          request_counted(r)) +
+           half_slots(r, request_ok(r), hinted);
 }
 
 static uint32_t homes_among(const struct request *r, position_set members)
