@@ -421,6 +421,7 @@ struct kv_status {
     const struct kv_gateways *gateways;       /* Since 0.4.0. See kv_gateway.h; NULL from kv_status. */
     const struct kv_datacenters *datacenters; /* Since 0.4.0. See kv_datacenter.h. */
     bool orders_writes;                       /* Since 0.5.0. Every member runs 0.5.0 or later. */
+    const char *advice;                       /* Since 0.5.0. What an operator can do next, or "". */
 };
 
 struct kv_ring {
@@ -482,11 +483,13 @@ KV_CALL(int kv_stats(struct kv *kv, const struct kv_request *request, kv_stats_f
 /* ---- Changing the ring ---- */
 
 enum kv_change_kind {
-    KV_CHANGE_JOIN = 1,   /* to plan only: a node joins by itself (kvd --join) */
-    KV_CHANGE_LEAVE = 2,  /* a living member hands its share over and leaves */
-    KV_CHANGE_REMOVE = 3, /* a dead member is given up: the others take its share over from each other */
-    KV_CHANGE_WEIGHT = 4, /* `weight` */
-    KV_CHANGE_ZONE = 5,   /* `zone` */
+    KV_CHANGE_JOIN = 1,     /* to plan only: a node joins by itself (kvd --join) */
+    KV_CHANGE_LEAVE = 2,    /* a living member hands its share over and leaves */
+    KV_CHANGE_REMOVE = 3,   /* a dead member is given up: the others take its share over from each other */
+    KV_CHANGE_WEIGHT = 4,   /* `weight` */
+    KV_CHANGE_ZONE = 5,     /* `zone` */
+    KV_CHANGE_CANCEL = 10,  /* Since 0.5.0. Withdraws the member's unfinished changes. */
+    KV_CHANGE_RECOVER = 11, /* Since 0.5.0. One step of 'kvcli recover'; `name` lists the lost: "n4,n5". */
 };
 
 struct kv_change {
@@ -509,14 +512,13 @@ struct kv_changed {
     uint32_t moved, least, total;
     double max_over_mean;
     uint32_t us;
+    uint32_t lost, stale, locks; /* Since 0.5.0. KV_CHANGE_RECOVER: see ChangeReply in gureum.proto. */
 };
 
 typedef void (*kv_change_fn)(const struct kv_changed *changed, void *arg);
 
-/* Asks for a change of the ring. It is answered when a majority of the members, or the hub where there is
- * one, has put it into the queue, where it outlives any node; that it is made shows kv_status. Asking twice
- * is asking once, so it is asked again, through another node, when one is lost. Of `request` only timeout_ms
- * (0: 10 s) and via count. */
+/* Requests a ring change. The answer comes when a majority of the members, or the hub, has queued it durably; kv_status shows
+ * its progress. The request is idempotent, and is retried at other nodes. Only timeout_ms (0: 10 s) and via apply. */
 KV_CALL(int kv_change(struct kv *kv, const struct kv_change *change, const struct kv_request *request,
                       kv_change_fn done, void *arg);)
 
@@ -531,12 +533,9 @@ struct kv_repair_begun {
 
 typedef void (*kv_repair_fn)(const struct kv_repair_begun *begun, void *arg);
 
-/* Orders one node (`request->via`, or any) to compare everything it holds with all other homes at once, and
- * not to trust what it remembers of its rows: for a store that was damaged, or that is not trusted. Without
- * such an order nodes compare all the time, within ten minutes (kvd --repair-interval), but by what was
- * written. It is answered when it has begun; how much is left says the counter entropy_repair_left
- * (kv_stats), and entropy_rows_young how often a row was kept back, being younger than two seconds or stamped
- * ahead of the node's clock. */
+/* Makes one node (`request->via`, or any) rehash its rows and compare them with all other replicas now. The answer comes when
+ * that has begun. In kv_stats, entropy_repair_left shows the progress, and entropy_rows_young counts the rows that were
+ * skipped for being under two seconds old or ahead of the node's clock. Routine repair (--repair-interval) does not rehash. */
 int kv_repair(struct kv *kv, const struct kv_request *request, kv_repair_fn done, void *arg);
 
 /* ---- Blocking ---- */

@@ -45,6 +45,7 @@
     X(aside_loses, "a member is evicted though some of its partitions lack a majority")                   \
     X(aside_on_edge, "members are evicted until two are left")                                            \
     X(aside_loops, "an eviction begins though a member that would receive the data is down")              \
+    X(nothing_salvaged, "after the loss of a majority, the copies on other nodes are not collected")      \
     X(aside_unheard, "a member that was evicted comes back before it has handed over")                    \
     X(aside_drops, "a member that is evicted drops what it has")                                          \
     X(late_returns, "rows are purged that a member which is evicted may bring back")                      \

@@ -244,6 +244,7 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     out->older = older;
     out->problems = problems;
     out->note = keep(r, m->note ? m->note : "");
+    out->advice = keep(r, m->advice ? m->advice : "");
     out->copies_due = m->copies_due;
     out->copies_made = m->copies_made;
     out->copies_ms = m->copies_ms;
@@ -371,6 +372,9 @@ int client_result_change(struct client_request *r, const struct client_node *p,
         .moved = m->moved,
         .least = m->least,
         .total = m->total,
+        .lost = m->lost,
+        .stale = m->stale,
+        .locks = m->locks,
         .max_over_mean = m->max_over_mean_milli / 1000.0,
     };
     return m->status;

@@ -27,9 +27,12 @@ static uint64_t timeout_us(const struct client *c, const struct client_order *o)
 
 static bool change_ok(const struct kv_change *change)
 {
+    if (change && change->kind == KV_CHANGE_RECOVER)
+        return change->name && strlen(change->name) <= MEMBER_LIST_MAX_BYTES;
     if (!change || !change->name || !name_ok(change->name) || change->weight > WEIGHT_MAX)
         return false;
-    if (change->kind < KV_CHANGE_JOIN || change->kind > KV_CHANGE_ZONE)
+    if (change->kind < KV_CHANGE_JOIN ||
+        (change->kind > KV_CHANGE_ZONE && (change->kind != KV_CHANGE_CANCEL || change->plan)))
         return false;
     if (change->kind == KV_CHANGE_JOIN && !change->plan)
         return false;
@@ -217,6 +220,11 @@ static int copy_change(struct client_request *r, const struct client_order *o)
     if (!from)
         return KV_OK;
     to->kind = from->kind;
+    if (from->kind == KV_CHANGE_RECOVER) {
+        r->change->lost =
+            (const char *)arena_copy(&r->arena, bytes_of(from->name, strlen(from->name) + 1)).data;
+        return r->change->lost ? KV_OK : KV_E_NO_MEMORY;
+    }
     to->weight = from->weight;
     memcpy(to->name, from->name, strlen(from->name) + 1);
     if (from->zone)

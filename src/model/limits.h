@@ -32,18 +32,19 @@
 #define FRAME_STALL_MAX_US UINT64_C(10000000) /* a connection that ends no frame in this time is closed */
 
 /* The ring. */
-#define RING_PARTITIONS     4096u  /* Q: equal shares of the token space, fixed when a cluster is created */
-#define RING_PARTITIONS_MAX 65536u /* of any cluster: bounds the table */
-#define RING_POINTS         256u   /* points on the ring per unit of weight */
-#define MEMBERS_MAX         1024u
-#define REPLICAS_MAX        7u /* N */
-#define REPLICAS_DEFAULT    3u
-#define PREFERENCE_MAX      16u /* members kept of a preference list: the homes, then fallbacks */
-#define HOLDERS_MAX         14u /* homes of a partition, before and after a change: 2 x REPLICAS_MAX */
-#define WEIGHT_MAX          16u
-#define RING_QUEUE_MAX      32u  /* changes of the ring asked for and not made yet */
-#define NAME_MAX_BYTES      31u  /* of a node, zone or cluster, without the NUL */
-#define HOST_MAX_BYTES      253u /* the longest name that DNS knows (RFC 1035) */
+#define RING_PARTITIONS       4096u  /* Q: equal shares of the token space, fixed when a cluster is created */
+#define RING_PARTITIONS_MAX   65536u /* of any cluster: bounds the table */
+#define RING_POINTS           256u   /* points on the ring per unit of weight */
+#define MEMBERS_MAX           1024u
+#define REPLICAS_MAX          7u /* N */
+#define REPLICAS_DEFAULT      3u
+#define MEMBER_LIST_MAX_BYTES (40u << 10) /* A text that may name every member. */
+#define PREFERENCE_MAX        16u         /* members kept of a preference list: the homes, then fallbacks */
+#define HOLDERS_MAX           14u /* homes of a partition, before and after a change: 2 x REPLICAS_MAX */
+#define WEIGHT_MAX            16u
+#define RING_QUEUE_MAX        32u  /* changes of the ring asked for and not made yet */
+#define NAME_MAX_BYTES        31u  /* of a node, zone or cluster, without the NUL */
+#define HOST_MAX_BYTES        253u /* the longest name that DNS knows (RFC 1035) */
 
 /* Requests. */
 #define TIMEOUT_DEFAULT_US  UINT64_C(2000000) /* plus TIMEOUT_PER_MIB_US for each MiB of value */

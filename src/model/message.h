@@ -348,6 +348,7 @@ struct msg_change {
     struct ring_change change; /* by name: `member` 0 stands for the member that is called `name` */
     uint32_t timeout_us;       /* what is left of the asker's deadline */
     uint8_t plan;              /* change nothing, tell what would move */
+    const char *lost;          /* RING_RECOVER: the names of the lost members, separated by commas. */
 };
 
 struct msg_change_reply {
@@ -357,6 +358,7 @@ struct msg_change_reply {
     /* A plan: replicas of partitions that would move, least possible, all; and the busiest member's share of
      * the mean afterwards, in thousandths. */
     uint32_t moved, least, total, max_over_mean_milli;
+    uint32_t lost, stale, locks; /* As in the message ChangeReply of gureum.proto. */
     struct addr hub_addr; /* of KV_E_NOT_COORDINATOR: who answers that lives there; port 0: not known */
 };
 

@@ -20,7 +20,7 @@
  *              | dead                                        RING_RETIRE only
  *
  * The plain encoding, for releases that do not know FLAG_ASIDE, leaves out members that are set aside. While the ring
- * changes for that, it shows a removal.
+ * changes for that, it shows a removal. So does a forced recovery, which clients before 0.5.0 could not decode.
  *
  * Each value has exactly one encoding: decoding refuses what ring_value_check refuses, flags that do not
  * exist, and bytes that are left over. */
@@ -172,7 +172,7 @@ static size_t encode_member(const struct member *m, struct form form, uint8_t ou
 static size_t encode_change(const struct ring_change *c, struct form form, uint8_t out[CHANGE_MAX_BYTES])
 {
     bool factors = c->kind == RING_REPLICATION;
-    out[0] = !form.aside && c->kind == RING_ASIDE ? RING_REMOVE : c->kind;
+    out[0] = !form.aside && (c->kind == RING_ASIDE || c->kind == RING_RECOVER) ? RING_REMOVE : c->kind;
     be32_put(out + 1, c->member);
     be64_put(out + 5, c->store_id);
     be32_put(out + 13, c->weight);

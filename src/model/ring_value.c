@@ -66,7 +66,7 @@ bool ring_change_ok(const struct ring_change *c)
 {
     if (c->dead && c->kind != RING_RETIRE)
         return false;
-    if (c->kind >= RING_REPLICATION)
+    if (ring_change_is_of_datacenter(c))
         return datacenter_change_ok(c);
     bool weighs = c->weight >= 1 && c->weight <= WEIGHT_MAX;
     if (c->kind == RING_JOIN)
@@ -79,6 +79,8 @@ bool ring_change_ok(const struct ring_change *c)
     switch (c->kind) {
     case RING_LEAVE:
     case RING_REMOVE:
+    case RING_CANCEL:
+    case RING_RECOVER:
     case RING_ASIDE: return c->weight == 0 && !zoned;
     case RING_WEIGHT: return weighs && !zoned;
     case RING_ZONE: return c->weight == 0 && zone_ok(c->zone);
@@ -172,7 +174,8 @@ int ring_value_check(const struct ring_value *v)
     if (!header_ok(v) || !members_ok(v) || !hub_ok(v) || !ring_value_datacenters_ok(v))
         return KV_E_INVALID;
     for (uint32_t i = 0; i < v->queue_count; i++)
-        if (!ring_change_ok(&v->queue[i]))
+        if (!ring_change_ok(&v->queue[i]) || v->queue[i].kind == RING_CANCEL ||
+            (v->queue[i].kind == RING_RECOVER && (i > 0 || v->phase != RING_PENDING)))
             return KV_E_INVALID;
     return KV_OK;
 }

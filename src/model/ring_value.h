@@ -49,6 +49,8 @@ enum ring_change_kind {
     RING_REPLICATION = 7, /* replication: the target factors; a data centre that is not named keeps its own */
     RING_RETIRE = 8,      /* datacenter: its factor goes to 0, and then its members leave */
     RING_RENAME = 9,      /* datacenter, and its new name */
+    RING_CANCEL = 10,  /* member: withdraws its changes. This is only a request, and is never in the queue. */
+    RING_RECOVER = 11, /* member: the one that has begun a forced recovery (ring/recover.h) */
 };
 
 struct ring_change {
@@ -71,7 +73,7 @@ struct ring_value {
     uint32_t partitions; /* Q, a power of two */
     uint32_t replicas;   /* N: the sum of the factors of the placement that is read */
     uint8_t topology;    /* enum topology */
-    uint32_t hub;        /* the member that is the hub, for ever; 0: a ring, which has none */
+    uint32_t hub;        /* the member that is the hub; 0: a ring, which has none */
     uint32_t next_id;    /* an id below it that is no member is removed for ever */
     uint8_t phase;       /* enum ring_phase */
     bool undo;           /* PENDING: the change is given up, and STABLE(old) is next */
@@ -142,6 +144,12 @@ static inline bool ring_value_expelled(const struct member *m)
     return m->dead && (!m->aside_ms || ring_value_aside(m));
 }
 
+/* Whether the survivors of a forced recovery are still collecting their rows. They serve no requests meanwhile. */
+static inline bool ring_value_recovers(const struct ring_value *v)
+{
+    return v->phase != RING_STABLE && v->queue[0].kind == RING_RECOVER;
+}
+
 /* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is one. Exactly
  * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
  * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
@@ -170,9 +178,14 @@ bool ring_value_retires(const struct ring_value *v, uint32_t datacenter);
 /* Returns the RING_RETIRE of the data centre in the queue, or NULL. */
 const struct ring_change *ring_value_retirement(const struct ring_value *v, uint32_t datacenter);
 
+static inline bool ring_change_is_of_datacenter(const struct ring_change *c)
+{
+    return c->kind >= RING_REPLICATION && c->kind <= RING_RENAME;
+}
+
 static inline bool ring_change_uses_datacenters(const struct ring_change *c)
 {
-    return c->kind >= RING_REPLICATION || c->datacenter[0] != '\0';
+    return ring_change_is_of_datacenter(c) || c->datacenter[0] != '\0';
 }
 
 /* Whether the value or its queue uses data centres or a change of factor, which releases before 0.4.0 cannot decode. */

@@ -83,6 +83,7 @@ struct msg_status {
     uint64_t copies_ms;
     bool orders_writes; /* Every member runs 0.5.0 or later. */
     const char *note;   /* Why a member that is down is not evicted; NULL or empty if nothing prevents it. */
+    const char *advice; /* What an operator can do next; NULL or empty if nothing is needed. */
     uint32_t count;
     const struct status_member *members;
     uint32_t gateway_count;

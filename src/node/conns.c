@@ -112,7 +112,9 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
     bool its_store = m && m->store_id == h->store_id;
     MUTANT(wrong_store, its_store = m != NULL);
     if (!its_store || (h->member_id && h->member_id != m->id)) {
-        if (m || !h->member_id) /* else it was a member, and has left: it does not want to come */
+        if (m || !h->member_id ||
+            hello->ring_epoch >
+                adopt_epoch(n)) /* else it was a member, and has left: it does not want to come */
             remember_newcomer(n, h);
         return (struct verdict){
             KV_E_NOT_MEMBER,
@@ -278,7 +280,7 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
  * as a stranger's. */
 static bool keep_guest(struct node *n, uint64_t id, const struct msg_hello *h)
 {
-    if (!n->self || n->stopping || n->conns.guests >= GUESTS_MAX)
+    if ((!n->self && !n->adopt.member) || n->stopping || n->conns.guests >= GUESTS_MAX)
         return false;
     struct inbound *c = remember(n, id, h);
     if (!c)
@@ -357,6 +359,9 @@ static void close_if_no_member(uint64_t id, void *value, void *arg)
 {
     struct node *n = arg;
     const struct inbound *c = value;
+    if (c->guest && recover_running(n) &&
+        outbox_room(n->out) >= 2) /* The guest may be a member now, and will dial again. */
+        outbox_add(n->out, EF_CLOSE)->conn.at = to_conn(id);
     const struct member *m = c->member ? ring_value_find(&n->ring->value, c->member) : NULL;
     if (!c->member || (m && m->store_id == c->store_id && !ring_value_expelled(m)) || outbox_room(n->out) < 2)
         return;

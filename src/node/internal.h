@@ -16,6 +16,7 @@
  *     ask.c        requests for ring changes          change.c     the reconfiguration driver
  *     adopt.c      fetching and adopting a ring       gains.c      partitions to stream
  *     aside.c      eviction and return                datacenters.c  the node's data centre and factors
+ *     recover.c    forced recovery                    advice.c     what an operator should do next
  *     released.c   the ring as clients before 0.4.0 get it
  *
  *   conditional/
@@ -57,6 +58,7 @@
 #include "node/gateways.h"
 #include "node/health.h"
 #include "node/mergeable/actor.h"
+#include "node/ring_change/recover.h"
 #include "node/support.h"
 #include "node/ring_change/datacenters.h"
 #include "node/ring_change/form.h"
@@ -186,6 +188,7 @@ void peers_leave_alone(struct node *n, struct peer *p, uint64_t delay_us);
 void peers_not_there(struct node *n, struct peer *p, uint64_t pause_us); /* it is not where it was dialled */
 void peers_message(struct node *n, struct peer *p, struct message *m);   /* WELCOME, REFUSED */
 void peers_member_changes(struct node *n);
+
 void peers_tick(struct node *n);
 uint64_t peers_deadline_us(const struct node *n);
 void peers_check(const struct node *n);

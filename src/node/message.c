@@ -26,7 +26,12 @@ static void client_message(struct node *n, struct inbound *c, struct message *m)
     case MSG_WRITE:
     case MSG_READ: requests_check_rows(n, c, m); break;
     case MSG_FOLLOW: follow_message(n, c->id, m); break;
-    case MSG_CHANGE: ask_message(n, c, m); break;
+    case MSG_CHANGE:
+        if (m->change.change.kind == RING_RECOVER)
+            recover_request(n, from, m);
+        else
+            ask_message(n, c, m);
+        break;
     case MSG_REPAIR: comparing_order(n, from, m->id); break;
     case MSG_FAULT:
         outbox_send(n->out, from, MSG_FAULT_REPLY, m->id)->fault_reply.status = KV_E_NOT_PERMITTED;
@@ -43,6 +48,10 @@ static void guest_message(struct node *n, struct inbound *c, const struct messag
 {
     if (m->type == MSG_HELLO) {
         conns_hello(n, c->id, m);
+        return;
+    }
+    if (m->type == MSG_RING && m->cluster == n->cluster_hash) {
+        recover_offered(n, c, m);
         return;
     }
     if (m->type == MSG_CHANGE && m->cluster == n->cluster_hash) {

@@ -217,7 +217,7 @@ uint64_t node_lock_waits(const struct node *n)
 
 bool node_serving(const struct node *n)
 {
-    return n->ring && n->self && !snapshot_waiting(n);
+    return n->ring && n->self && !snapshot_waiting(n) && !recover_running(n);
 }
 
 /* ---- events ---- */

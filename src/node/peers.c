@@ -436,6 +436,11 @@ static void refused(struct node *n, struct peer *p, const struct message *m)
         join_refused(n, p);
         return;
     }
+    if (r->status == KV_E_NOT_MEMBER && recover_running(n) && m->ring_epoch < adopt_epoch(n) &&
+        m->cluster == n->cluster_hash) {
+        adopt_send(n, to_peer(p->id), 0);
+        return;
+    }
     if (r->status == KV_E_DUPLICATE_ID && n->conns.own_calls) {
         n->conns.own_calls--;
         met_one_of_us(n, p);

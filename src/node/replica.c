@@ -520,7 +520,7 @@ static int standing(struct node *n, const struct message *m)
         return KV_E_NOT_MEMBER;
     MUTANT(stale_epoch, return KV_OK);
     if (m->ring_epoch == adopt_epoch(n))
-        return KV_OK;
+        return recover_running(n) ? KV_E_UNAVAILABLE : KV_OK;
     n->replica.wrong_ring++;
     return KV_E_WRONG_RING;
 }

@@ -1,6 +1,7 @@
 /* What a node tells of itself and of the others: STATUS, the members as it sees them; STATS, its counters. */
 #include "model/stats.h"
 #include "node/internal.h"
+#include "node/ring_change/advice.h"
 
 /* ---- STATUS ---- */
 
@@ -64,7 +65,7 @@ static struct status_member member_status(const struct node *n, const struct mem
         s.rtt_us = coord_rtt_us(n->coord, m->id);
         if (!s.rtt_us)
             s.rtt_us = view.rtt_us;
-    } else if (p && p->up) {
+    } else if (p && (p->up || (p->guest && centre_is_here(n)))) {
         s.state = MEMBER_ALIVE;
         s.generation = p->generation;
     }
@@ -204,6 +205,7 @@ void status_send(struct node *n, struct endpoint to, const struct message *reque
     };
     m->status.queue = list_queue(n, &m->status.queue_count);
     m->status.orders_writes = support_allows(&n->support, FEATURES_ORDERING);
+    m->status.advice = advice_text(n);
     count_copies(n, &m->status);
     datacenters_report(n, &m->status);
     if (request->status_get.gateway.len)

@@ -150,7 +150,7 @@ static int add_differing(struct entropy *e, struct serve *v, const uint64_t leav
 static void on_tree(struct entropy *e, struct serve *v, const struct event *in, const struct step *t)
 {
     int rc = in->tree.status;
-    if (rc == KV_OK && v->gives && in->tree.gaps)
+    if (rc == KV_OK && v->gives && in->tree.gaps && !ring_salvages(e->ring, v->roots[v->at].partition))
         add_held(v);
     else if (rc == KV_OK && tree_root(in->tree.hashes) != v->roots[v->at].hash)
         rc = add_differing(e, v, in->tree.hashes, t->now.mono_us);
@@ -171,7 +171,8 @@ static bool may_ask(const struct entropy *e, uint32_t partition, uint32_t member
     for (uint32_t i = 0; i < count; i++)
         if (slots[i].from == e->config.self)
             return true;
-    return partition < e->partition_count && e->partitions[partition].stands_in;
+    return partition < e->partition_count &&
+           (e->partitions[partition].stands_in || ring_salvages(e->ring, partition));
 }
 
 static int begin_roots(struct entropy *e, struct serve *v, const struct message *m, const struct step *t)
@@ -319,7 +320,10 @@ static int begin_compare(struct entropy *e, struct serve *v, const struct messag
     }
     bool small = q->limit_bytes && q->limit_bytes < ENTROPY_PAGE_BYTES;
     v->state = SERVE_COMPARE;
-    v->gives = v->span.strict = q->takes_over;
+    v->gives = q->takes_over;
+    v->span.strict = false; /* A partition that is salvaged may have no better source than a damaged one. */
+    for (uint32_t i = 0; v->gives && i < q->count; i++)
+        v->span.strict |= !ring_salvages(e->ring, q->sets[i].partition);
     v->limit_bytes = small ? q->limit_bytes : ENTROPY_PAGE_BYTES;
     v->fetch = q->fetch;
     v->until_hlc = q->until_hlc;

@@ -115,7 +115,7 @@ static int check_member(const struct ring_value *v, const struct ring_change *c,
                         char error[ERROR_BYTES])
 {
     const struct member *m = ring_value_find(v, c->member);
-    if (!m || (v->undo && m->old_weight == 0)) {
+    if (!m || (v->undo && m->old_weight == 0 && c->kind != RING_REMOVE)) {
         snprintf(error, ERROR_BYTES, "no member has the id %u", c->member);
         return KV_E_INVALID;
     }
@@ -149,6 +149,27 @@ static int check_member(const struct ring_value *v, const struct ring_change *c,
     return KV_OK;
 }
 
+/* After a switch, a member that was given up has missed writes that its slots acknowledged, so it cannot get them back. */
+static int check_cancel(const struct ring_value *v, const struct ring_change *c, bool *known,
+                        char error[ERROR_BYTES])
+{
+    const struct member *m = ring_value_find(v, c->member);
+    bool is_final = false;
+    for (uint32_t i = 0; i < v->member_count && (v->phase == RING_SWITCH || v->switched); i++)
+        is_final = is_final || (v->members[i].dead && v->members[i].old_weight);
+    *known = true;
+    for (uint32_t i = v->undo; m && i < v->queue_count; i++) {
+        if (!ring_step_concerns(&v->queue[i], m))
+            continue;
+        *known = false;
+        if (is_final && ring_step_is_running(v, i))
+            return refuse(
+                error,
+                "the change has switched without a member that is down; let it finish, and then reverse it");
+    }
+    return KV_OK;
+}
+
 static const char *what_is_wrong(const struct ring_change *c)
 {
     bool weighs = c->kind == RING_JOIN || c->kind == RING_WEIGHT;
@@ -169,11 +190,17 @@ int ring_change_check(const struct ring_value *v, const struct ring_change *c, b
 {
     *known = false;
     error[0] = '\0';
-    if (!ring_change_ok(c) || c->kind == RING_ASIDE)
+    if (!ring_change_ok(c) || c->kind == RING_ASIDE || c->kind == RING_RECOVER)
         return refuse(error, what_is_wrong(c));
-    int status = c->kind >= RING_REPLICATION ? ring_factor_check(v, c, known, error)
-                 : c->kind == RING_JOIN      ? check_join(v, c, known, error)
-                                             : check_member(v, c, known, error);
+    if (ring_value_recovers(v)) {
+        (void)refuse(error, "a recovery is in progress; try again when it has finished");
+        return KV_E_UNAVAILABLE;
+    }
+    if (c->kind == RING_CANCEL)
+        return check_cancel(v, c, known, error);
+    int status = ring_change_is_of_datacenter(c) ? ring_factor_check(v, c, known, error)
+                 : c->kind == RING_JOIN          ? check_join(v, c, known, error)
+                                                 : check_member(v, c, known, error);
     if (status != KV_OK || *known)
         return status;
     if (v->queue_count < RING_QUEUE_MAX)
@@ -287,8 +314,8 @@ int ring_change_plan(const struct ring_value *v, const struct ring_change *c, st
 
 const char *ring_change_kind_name(uint8_t kind)
 {
-    static const char *const names[] = {"?",    "join",      "leave",       "remove", "weight",
-                                        "zone", "set_aside", "replication", "retire", "rename"};
+    static const char *const names[] = {"?",         "join",        "leave",  "remove", "weight", "zone",
+                                        "set_aside", "replication", "retire", "rename", "cancel", "recover"};
     return names[kind < sizeof names / sizeof names[0] ? kind : 0];
 }
 

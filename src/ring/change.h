@@ -36,14 +36,17 @@ struct ring_word {
     /* The time, in ms of the cluster's clock, when a member has been away so long that it may be set aside; or,
      * where it is already, that it is too late for what it has. 0: not yet, or this driver may not judge. */
     uint64_t overdue_ms;
+    bool doubts_upgrade; /* It does not know that all members run 0.5.0 or later. */
 };
 
 /* No member is set aside that would leave fewer: two could lose the other, and with it every majority. */
 #define RING_LEAST 3u
 
 /* Times after which a driver gives a member up. */
-#define RING_GIVE_UP_US UINT64_C(20000000) /* a displaced home that is dead */
-#define RING_UNDO_US    UINT64_C(60000000) /* a new home that is dead */
+#define RING_GIVE_UP_US  UINT64_C(20000000) /* a displaced home that is dead */
+#define RING_UNDO_US     UINT64_C(60000000) /* a new home that is dead */
+#define RING_BLOCKING_US UINT64_C(10000000) /* a dead new home that costs a partition its majority */
+#define RING_CONFIRM_US  UINT64_C(1000000)  /* a dead member that an operator has written off */
 
 enum ring_step {
     RING_WAIT,  /* nothing to be done now: a condition is not met */
@@ -72,10 +75,10 @@ enum ring_step {
  * - TO_SWITCH: every new home, and every member that leaves, has said WHOLE under source_epoch; every
  *   displaced home has adopted this epoch, and where one is given up so many of the others that it is in no
  *   majority; all of them are alive; no `undo`.
- * - FINISH: every displaced home has adopted SWITCH.
+ * - FINISH: every displaced home has adopted SWITCH, and every member that gains a vote is alive.
  * - GIVE_UP: a displaced home or a leaving member that is no new home has been dead for RING_GIVE_UP_US, and
- *   enough others are alive to take its rows over from; or any member has whose removal or replacement is
- *   asked for.
+ *   enough others are alive to take its rows over from; or a member whose removal or replacement is
+ *   asked for has been dead for RING_CONFIRM_US.
  * - BACK: a new home has been dead for RING_UNDO_US, and FINISH has to wait.
  * - UNDO: a new home has been dead for RING_UNDO_US, or a member that was to be set aside is back, or `undo`. After a SWITCH it waits until no node can
  *   read under that any more: every new home, but those dead for so long, and of every moving partition's
@@ -105,13 +108,12 @@ struct ring_obstacle {
 };
 
 /* Checks the eviction of `member` from a STABLE ring with an empty queue, or its return if it is evicted. Of the words
- * only `alive` counts. While other members are down this computes a placement, which takes milliseconds.
+ * only `alive` and `overdue_ms` count. While other members are down this computes a placement, which takes milliseconds.
  * KV_E_NO_MEMORY. */
 int ring_change_obstacle(const struct ring *ring, const struct ring_word *words, uint32_t count,
                          uint32_t member, struct ring_obstacle *out);
 
-/* Checks the next pass of a change of factor that is first in the queue of a STABLE ring. It waits while there is an
- * obstacle, and other changes overtake it. KV_E_NO_MEMORY. */
+/* Checks the first change in the queue of a STABLE ring, which waits while there is an obstacle. KV_E_NO_MEMORY. */
 int ring_change_waits_for(const struct ring *ring, const struct ring_word *words, uint32_t count,
                           struct ring_obstacle *out);
 

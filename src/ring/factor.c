@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "kv_error.h"
+#include "ring/step.h"
 
 #define ERROR_BYTES 128
 
@@ -60,6 +61,18 @@ static uint32_t total_target(const struct ring_value *v)
     return total;
 }
 
+static bool has_switched(const struct ring_value *v)
+{
+    return v->phase == RING_SWITCH || v->switched;
+}
+
+/* Whether the last pass of a retirement is under way. */
+static bool is_dismissing(const struct ring_value *v, uint32_t datacenter)
+{
+    return v->phase != RING_STABLE && ring_value_retirement(v, datacenter) == &v->queue[0] &&
+           ring_value_datacenter_size(v, datacenter, false) == 0;
+}
+
 static int check_factor(const struct ring_value *v, const struct replication_factor *f,
                         char error[ERROR_BYTES])
 {
@@ -70,9 +83,11 @@ static int check_factor(const struct ring_value *v, const struct replication_fac
     if (datacenter == DATACENTER_NONE)
         return refuse(error, "no member is in data centre %s; start its nodes with --datacenter first",
                       f->name);
-    if (ring_value_retires(v, datacenter) && f->replicas)
-        return refuse(error, "data centre %s is being retired", f->name);
-    uint32_t size = ring_value_datacenter_size(v, datacenter, v->undo);
+    bool dismissed = is_dismissing(v, datacenter);
+    if (dismissed && f->replicas && has_switched(v))
+        return refuse(error, "the nodes of %s have left already; let them join with empty data directories",
+                      f->name);
+    uint32_t size = ring_value_datacenter_size(v, datacenter, v->undo || dismissed);
     if (f->replicas > size && f->replicas > ring_value_target(v, datacenter))
         return refuse(error, "%u replicas need %u members, but %s has %u; add nodes first", f->replicas,
                       f->replicas, f->name[0] ? f->name : "the cluster", size);
@@ -172,14 +187,41 @@ static struct ring_change merge_targets(const struct ring_value *v, const struct
     return merged;
 }
 
+/* A new target supersedes the old one, and cancels the retirement of each data centre that it gives replicas. */
+static bool supersedes(const struct ring_change *next, const struct ring_change *queued)
+{
+    if (next->kind == queued->kind)
+        return strcmp(next->datacenter, queued->datacenter) == 0;
+    const struct replication_factor *f =
+        queued->kind == RING_RETIRE ? replication_find(&next->replication, queued->datacenter) : NULL;
+    return f && f->replicas;
+}
+
+/* Whether the pass in progress takes replicas or members from a data centre that is now to keep them. */
+static bool is_unwanted(const struct ring_value *v)
+{
+    for (uint32_t i = 0; i < v->datacenter_count; i++) {
+        const struct datacenter *d = &v->datacenters[i];
+        if (ring_value_target(v, i) > d->replicas &&
+            (d->replicas < d->old_replicas || !ring_value_datacenter_size(v, i, false)))
+            return true;
+    }
+    return false;
+}
+
 void ring_factor_ask(struct ring_value *v, const struct ring_change *c)
 {
+    struct ring_change entry = c->kind == RING_REPLICATION ? merge_targets(v, c) : *c;
     uint32_t at = 0;
-    while (at < v->queue_count &&
-           (v->queue[at].kind != c->kind || strcmp(v->queue[at].datacenter, c->datacenter) != 0))
+    while (at < v->queue_count && !supersedes(&entry, &v->queue[at]))
         at++;
-    v->queue[at] = c->kind == RING_REPLICATION ? merge_targets(v, c) : *c;
+    v->queue[at] = entry;
     v->queue_count += at == v->queue_count;
+    for (uint32_t i = v->queue_count; --i > at;)
+        if (supersedes(&entry, &v->queue[i]))
+            ring_step_dequeue(v, i);
+    if (v->phase == RING_PENDING && !has_switched(v) && ring_factor_is_target(&v->queue[0]) && is_unwanted(v))
+        v->undo = true;
 }
 
 /* ---- passes ---- */
@@ -198,8 +240,26 @@ static uint32_t next_to_change(const struct ring_value *v)
     return raise != DATACENTER_NONE && total < REPLICAS_MAX ? raise : lower;
 }
 
+static bool lists_only_default(const struct ring_value *v)
+{
+    return v->datacenter_count == 1 && strcmp(v->datacenters[0].name, DATACENTER_DEFAULT) == 0;
+}
+
+bool ring_factor_needs_levelling(const struct ring_value *v)
+{
+    return lists_only_default(v) && next_to_change(v) == DATACENTER_NONE;
+}
+
+bool ring_factor_levels(const struct ring_value *v)
+{
+    return v->phase != RING_STABLE && ring_factor_is_target(&v->queue[0]) && lists_only_default(v) &&
+           v->datacenters[0].replicas == v->datacenters[0].old_replicas;
+}
+
 bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change *c)
 {
+    if (ring_factor_is_target(c) && ring_factor_needs_levelling(v))
+        return true;
     if (c->kind == RING_RETIRE)
         return ring_value_find_datacenter(v, c->datacenter) != DATACENTER_NONE;
     return c->kind == RING_REPLICATION && next_to_change(v) != DATACENTER_NONE;
@@ -239,7 +299,7 @@ bool ring_factor_apply(struct ring_value *v, const struct ring_change *c)
     uint32_t datacenter = next_to_change(v);
     if (datacenter != DATACENTER_NONE)
         move_factor(v, datacenter);
-    else
+    else if (!lists_only_default(v))
         dismiss_members(v, ring_value_find_datacenter(v, c->datacenter));
     return true;
 }

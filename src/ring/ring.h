@@ -114,6 +114,10 @@ struct ring_sources {
 /* False: the member takes nothing over (STABLE; no home after; it has all it needs). */
 bool ring_takes_over(const struct ring *r, uint32_t partition, uint32_t member, struct ring_sources *out);
 
+/* Whether those who take the partition over also *salvage* it: they read every other member, because no majority of its replicas
+ * is left, and the last copy of a row may be a hint, a temporary replica or a replica that has moved. */
+bool ring_salvages(const struct ring *r, uint32_t partition);
+
 static inline uint32_t ring_partition(const struct ring *r, uint64_t token)
 {
     return token_partition(token, r->value.partitions);

@@ -13,10 +13,14 @@
  * copy of a write with W = 1, or of a local quorum's write that has not reached the other data centres. */
 #include "base/mutant.h"
 #include "model/majority.h"
+#include "ring/factor.h"
+
 #include "ring/slots.h"
 
 bool ring_stay_takes_over(const struct ring *r)
 {
+    if (ring_factor_levels(&r->value) || ring_value_recovers(&r->value))
+        return true;
     uint32_t before = 0, after = 0;
     for (uint32_t i = 0; r->pairs && i < r->twin_width; i++) {
         before += r->pairs[i].from != RING_NOBODY;
@@ -104,7 +108,19 @@ bool ring_takes_over(const struct ring *r, uint32_t partition, uint32_t member, 
     if (mine == count || (slots[mine].from == member && !everybody))
         return false;
     MUTANT(new_replica_read_early, if (slots[mine].from == 0 && r->value.datacenter_count) return false);
-    if (!read_each(r, slots, count, member, everybody, out))
+    if (ring_factor_levels(&r->value) || !read_each(r, slots, count, member, everybody, out))
         read_majority(r, slots, count, member, out);
     return true;
+}
+
+bool ring_salvages(const struct ring *r, uint32_t partition)
+{
+    uint32_t homes = 0, left = 0;
+    MUTANT(nothing_salvaged, return false);
+    for (uint32_t i = 0; i < r->twin_width; i++) {
+        uint16_t from = r->pairs[(size_t)partition * r->twin_width + i].from;
+        homes += from != RING_NOBODY;
+        left += from != RING_NOBODY && !r->value.members[from].dead;
+    }
+    return ring_value_recovers(&r->value) || (homes && left < majority_of(homes));
 }

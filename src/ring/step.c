@@ -25,19 +25,29 @@ static struct member *find(struct ring_value *v, uint32_t id)
     return (struct member *)ring_value_find(v, id);
 }
 
-static void pop_queue(struct ring_value *v)
+void ring_step_dequeue(struct ring_value *v, uint32_t at)
 {
-    KV_ASSERT(v->queue_count > 0);
+    KV_ASSERT(at < v->queue_count);
     v->queue_count--;
-    memmove(v->queue, v->queue + 1, v->queue_count * sizeof *v->queue);
+    memmove(v->queue + at, v->queue + at + 1, (v->queue_count - at) * sizeof *v->queue);
     v->queue[v->queue_count] = (struct ring_change){0};
+}
+
+void ring_step_promote(struct ring_value *v, uint32_t at)
+{
+    struct ring_change c = v->queue[at];
+    memmove(v->queue + 1, v->queue, at * sizeof *v->queue);
+    v->queue[0] = c;
 }
 
 /* A target stays in the queue until it is reached, also after a pass that was undone. */
 static void end_pass(struct ring_value *v)
 {
     if (!ring_factor_unfinished(v, &v->queue[0]))
-        pop_queue(v);
+        ring_step_dequeue(v, 0);
+    for (uint32_t i = v->queue_count; i-- > 0;)
+        if (v->queue[i].kind == RING_REMOVE && !find(v, v->queue[i].member))
+            ring_step_dequeue(v, i);
 }
 
 void ring_movers(const struct ring *r, uint8_t out[MEMBERS_MAX])
@@ -57,12 +67,50 @@ void ring_movers(const struct ring *r, uint8_t out[MEMBERS_MAX])
 
 /* ---- STABLE ---------------------------------------------------------------------------------- */
 
+bool ring_step_concerns(const struct ring_change *c, const struct member *m)
+{
+    return c->kind == RING_JOIN ? c->store_id == m->store_id : c->member == m->id && !m->aside_ms;
+}
+
+bool ring_step_is_running(const struct ring_value *v, uint32_t at)
+{
+    if (v->phase == RING_STABLE || at == 0)
+        return v->phase != RING_STABLE;
+    const struct member *m = ring_value_find(v, v->queue[at].member);
+    return v->queue[0].kind == RING_REMOVE && v->queue[at].kind == RING_REMOVE && m && m->old_weight &&
+           !m->weight && !v->undo;
+}
+
+static void to_pending(struct ring_value *v)
+{
+    v->switched = v->switched || v->phase == RING_SWITCH;
+    v->phase = RING_PENDING;
+    ring_value_normalize(v);
+}
+
+/* An undo takes the first entry out of the queue, so the other removals of the same pass begin again. */
+static void cancel(struct ring_value *v, const struct member *m)
+{
+    for (uint32_t i = v->queue_count; i-- > 0;)
+        if (ring_step_concerns(&v->queue[i], m) && !ring_step_is_running(v, i))
+            ring_step_dequeue(v, i);
+    for (uint32_t i = 0; i < v->queue_count && !v->undo; i++) {
+        if (!ring_step_concerns(&v->queue[i], m))
+            continue;
+        ring_step_promote(v, i);
+        to_pending(v);
+        v->undo = true;
+    }
+}
+
 int ring_step_ask(const struct ring_value *v, const struct ring_change *c, struct ring_value *out)
 {
-    KV_ASSERT(v->queue_count < RING_QUEUE_MAX && ring_change_ok(c));
+    KV_ASSERT((v->queue_count < RING_QUEUE_MAX || c->kind == RING_CANCEL) && ring_change_ok(c));
     int status = next_epoch(v, out);
     if (status == KV_OK && ring_factor_is_target(c))
         ring_factor_ask(out, c);
+    else if (status == KV_OK && c->kind == RING_CANCEL)
+        cancel(out, find(out, c->member));
     else if (status == KV_OK)
         out->queue[out->queue_count++] = *c;
     return status;
@@ -73,7 +121,7 @@ int ring_step_drop(const struct ring_value *v, struct ring_value *out)
     KV_ASSERT(v->phase == RING_STABLE);
     int status = next_epoch(v, out);
     if (status == KV_OK) {
-        pop_queue(out);
+        ring_step_dequeue(out, 0);
         ring_factor_review(out);
     }
     return status;
@@ -154,7 +202,7 @@ static int rename_datacenter(struct ring_value *v, const struct ring_change *c)
     ring_value_list_datacenters(v);
     memcpy(v->datacenters[datacenter].former_name, c->datacenter, sizeof c->datacenter);
     memcpy(v->datacenters[datacenter].name, c->name, sizeof c->name);
-    pop_queue(v);
+    ring_step_dequeue(v, 0);
     ring_value_normalize(v);
     return KV_OK;
 }
@@ -170,7 +218,7 @@ int ring_step_begin(const struct ring_value *v, const struct ring_change *c, str
     const struct member *gone = c->kind == RING_REMOVE ? find(out, c->member) : NULL;
     if (gone && ring_value_aside(gone)) { /* nothing moves */
         forget(out, (uint32_t)(gone - out->members));
-        pop_queue(out);
+        ring_step_dequeue(out, 0);
         return KV_OK;
     }
     for (uint32_t i = 0; i < out->member_count; i++) {
@@ -203,12 +251,17 @@ static int begin_unasked(const struct ring_value *v, const struct ring_change *c
 int ring_step_set_aside(const struct ring_value *v, uint32_t member, uint64_t now_ms, struct ring_value *out)
 {
     int status = begin_unasked(v, &(struct ring_change){.kind = RING_ASIDE, .member = member}, out);
-    if (status != KV_OK)
-        return status;
-    struct member *m = find(out, member);
+    if (status == KV_OK)
+        ring_step_evict(find(out, member), now_ms);
+    return status;
+}
+
+void ring_step_evict(struct member *m, uint64_t now_ms)
+{
+    m->weight = 0;
+    m->dead = true;
     m->aside_ms = now_ms;
     m->aside_weight = m->old_weight;
-    return KV_OK;
 }
 
 int ring_step_take_back(const struct ring_value *v, uint32_t member, struct ring_value *out)
@@ -236,13 +289,6 @@ int ring_step_switch(const struct ring_value *v, struct ring_value *out)
     out->switched = false;
     ring_value_normalize(out);
     return status;
-}
-
-static void to_pending(struct ring_value *v)
-{
-    v->switched = v->switched || v->phase == RING_SWITCH;
-    v->phase = RING_PENDING;
-    ring_value_normalize(v);
 }
 
 int ring_step_give_up(const struct ring_value *v, uint32_t member, struct ring_value *out)
@@ -274,6 +320,7 @@ int ring_step_back(const struct ring_value *v, struct ring_value *out)
  * has never seen: if such a slot is its own again, its store is no member's any more. */
 static void settle(struct ring_value *v, bool before, const uint8_t movers[MEMBERS_MAX], uint8_t missed)
 {
+    bool levelled = !before && (ring_factor_levels(v) || ring_value_recovers(v));
     uint32_t count = 0;
     for (uint32_t i = 0; i < v->member_count; i++) {
         struct member m = v->members[i];
@@ -296,12 +343,14 @@ static void settle(struct ring_value *v, bool before, const uint8_t movers[MEMBE
     v->undo = v->switched = false;
     v->since = v->source_epoch = 0;
     ring_factor_settle(v, before);
+    if (levelled)
+        ring_value_unlist_default(v);
 }
 
 int ring_step_finish(const struct ring *r, struct ring_value *out)
 {
     uint8_t movers[MEMBERS_MAX];
-    KV_ASSERT(r->value.phase == RING_SWITCH);
+    KV_ASSERT(r->value.phase == RING_SWITCH || ring_value_recovers(&r->value));
     ring_movers(r, movers);
     int status = next_epoch(&r->value, out);
     if (status != KV_OK)

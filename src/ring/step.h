@@ -26,6 +26,17 @@ int ring_step_undo(const struct ring *r, struct ring_value *out);
 int ring_step_set_aside(const struct ring_value *v, uint32_t member, uint64_t now_ms, struct ring_value *out);
 int ring_step_take_back(const struct ring_value *v, uint32_t member, struct ring_value *out);
 
+/* Includes a member in an eviction that has just begun. */
+void ring_step_evict(struct member *m, uint64_t now_ms);
+
+/* These two edit the queue in place. The first moves an entry to the front. */
+void ring_step_promote(struct ring_value *v, uint32_t at);
+void ring_step_dequeue(struct ring_value *v, uint32_t at);
+
+/* Whether an operator's entry of the queue concerns the member, and whether the ring is carrying it out. */
+bool ring_step_concerns(const struct ring_change *c, const struct member *m);
+bool ring_step_is_running(const struct ring_value *v, uint32_t at);
+
 /* STABLE: it can no longer come back with what it has. */
 int ring_step_too_late(const struct ring_value *v, uint32_t member, struct ring_value *out);
 

@@ -234,6 +234,14 @@ struct sim_call *sim_change(struct sim *s, uint32_t client, uint32_t node, const
     return submit(s, call);
 }
 
+struct sim_call *sim_recover(struct sim *s, uint32_t client, uint32_t node, const char *lost)
+{
+    struct sim_call *call = new_call(client, node, NULL);
+    call->request.type = MSG_CHANGE;
+    call->request.change = (struct msg_change){.change.kind = RING_RECOVER, .lost = lost};
+    return submit(s, call);
+}
+
 struct sim_call *sim_repair(struct sim *s, uint32_t client, uint32_t node)
 {
     struct sim_call *call = new_call(client, node, NULL);

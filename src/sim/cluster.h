@@ -275,6 +275,9 @@ struct sim_call *sim_repair(struct sim *s, uint32_t client, uint32_t node);
 struct sim_call *sim_change(struct sim *s, uint32_t client, uint32_t node, const struct ring_change *change,
                             const struct sim_options *options);
 
+/* Has a node begin a forced recovery. `lost` must outlive the call. */
+struct sim_call *sim_recover(struct sim *s, uint32_t client, uint32_t node, const char *lost);
+
 const struct sim_reply *sim_reply(const struct sim_call *call);
 const struct sim_reply *sim_wait(struct sim *s, struct sim_call *call);
 

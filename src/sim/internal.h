@@ -216,13 +216,13 @@ struct sim {
     int64_t skew_min_ms, skew_max_ms; /* that any wall clock ever had */
     struct {
         struct ring *newest;
-        uint64_t changed_us;             /* When a node last adopted a ring. */
-        struct sim_timer *alarm;         /* goes off soon after there is a new one; NULL: none */
-        uint64_t hashes[SIM_EPOCHS_MAX]; /* by epoch; 0: not seen */
-        uint64_t twice;                  /* an epoch of which two values were seen; 0: none */
-        uint32_t undone;                 /* evictions that were undone in a row, */
-        uint64_t undone_serial;          /* all while this was next_serial */
-        uint32_t looping;                /* sim_eviction_loop */
+        uint64_t changed_us;     /* When a node last adopted a ring. */
+        struct sim_timer *alarm; /* goes off soon after there is a new one; NULL: none */
+        uint64_t epochs[SIM_EPOCHS_MAX], hashes[SIM_EPOCHS_MAX]; /* A hash table by epoch; 0: not seen. */
+        uint64_t twice;         /* an epoch of which two values were seen; 0: none */
+        uint32_t undone;        /* evictions that were undone in a row, */
+        uint64_t undone_serial; /* all while this was next_serial */
+        uint32_t looping;       /* sim_eviction_loop */
     } rings;
     struct node_founder founders[SIM_NODES_MAX];
     struct addr join[SIM_NODES_MAX]; /* where they live */

@@ -19,6 +19,7 @@ static const struct {
     [WORKLOAD_BANK] = {"bank", LOAD_BIT(BANK) | LOAD_BIT(WATCHERS), {600, 25}},
     [WORKLOAD_ORDERING] = {"ordering", LOAD_BIT(ORDERING), {400, 16}},
     [WORKLOAD_SWARM] = {"swarm", LOAD_BIT(ORDERING), {300, 16}},
+    [WORKLOAD_RECOVERY] = {"recovery", LOAD_BIT(REGISTERS) | LOAD_BIT(MERGEABLE) | LOAD_BIT(BANK), {100, 10}},
 };
 
 /* A swarm run that has the features of a load adds that load in one of `every` cases. */
@@ -64,7 +65,7 @@ void loads_choose(struct run *r, bool datacenters)
     r->loads = PRESETS[config->workload].loads;
     if (config->workload == WORKLOAD_SWARM)
         draw_swarm(r, &prng, datacenters);
-    else if (datacenters)
+    else if (datacenters && config->workload != WORKLOAD_RECOVERY)
         r->loads |= LOAD_BIT(LOCAL);
     if (config->workload == WORKLOAD_ORDERING) {
         r->features =
@@ -104,8 +105,9 @@ void loads_begin(struct run *r, uint64_t us)
         mergeable_begin(run_mergeable(r), loads_side_ops(r), us);
     if (random & LOAD_BIT(REGISTERS))
         workload_begin(r->workload);
-    /* Without anti-entropy, health promises nothing. */
-    if (r->repairs && r->loads & (LOAD_BIT(REGISTERS) | LOAD_BIT(ORDERING)))
+    /* Without anti-entropy, health promises nothing. Nor does it cover the writes that a disaster destroys. */
+    if (r->repairs && r->config->workload != WORKLOAD_RECOVERY &&
+        r->loads & (LOAD_BIT(REGISTERS) | LOAD_BIT(ORDERING)))
         r->sim->health = health_judge_create(r->sim);
     if (random & LOAD_BIT(WATCHERS)) {
         r->followed = followed_create(r->sim, us);

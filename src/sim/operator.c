@@ -129,6 +129,12 @@ void operator_resume(struct ring_operator *o)
     o->postponed.kind = 0;
 }
 
+void operator_forget(struct ring_operator *o)
+{
+    for (uint32_t i = 0; i < WISHES_MAX; i++)
+        o->wishes[i] = (struct wish){0};
+}
+
 uint32_t operator_waiting(const struct ring_operator *o)
 {
     uint32_t count = 0;

@@ -22,6 +22,9 @@ bool operator_ask_for(struct ring_operator *o, const struct ring_change *change)
 void operator_postpone(struct ring_operator *o, const struct ring_change *change);
 bool operator_has_postponed(const struct ring_operator *o);
 void operator_resume(struct ring_operator *o);
+/* The operator stops asking for the changes that no node has accepted. */
+void operator_forget(struct ring_operator *o);
+
 /* Changes that no node has accepted yet. */
 uint32_t operator_waiting(const struct ring_operator *o);
 

@@ -3,7 +3,8 @@
 #include "sim/internal.h"
 
 #define ALARM_MAX_US UINT64_C(200000)
-#define UNDONE_MAX   3u
+
+#define UNDONE_MAX 3u
 
 void sim_rings_deinit(struct sim *s)
 {
@@ -13,8 +14,13 @@ void sim_rings_deinit(struct sim *s)
 /* Hashes are never 0 in practice; a slot that is 0 has not been seen. */
 static void compare(struct sim *s, const struct ring *r)
 {
-    uint64_t *seen = &s->rings.hashes[r->value.epoch % SIM_EPOCHS_MAX];
-    KV_ASSERT(r->value.epoch < SIM_EPOCHS_MAX);
+    uint64_t slot = r->value.epoch % SIM_EPOCHS_MAX;
+    while (s->rings.epochs[slot] && s->rings.epochs[slot] != r->value.epoch) {
+        slot = (slot + 1) % SIM_EPOCHS_MAX;
+        KV_ASSERT(slot != r->value.epoch % SIM_EPOCHS_MAX);
+    }
+    s->rings.epochs[slot] = r->value.epoch;
+    uint64_t *seen = &s->rings.hashes[slot];
     if (*seen && *seen != r->hash && !s->rings.twice) {
         s->rings.twice = r->value.epoch;
         observe(s,

@@ -9,11 +9,11 @@
 #define FORM_LIMIT_US UINT64_C(60000000)
 
 const char *const run_invariants[] = {
-    "formed",   "alive",   "members", "ring",     "converged", "placed",   "settled",  "crossed",
-    "purged",   "risen",   "stamped", "bounded",  "clock",     "durable",  "own",      "linear",
-    "absent",   "scanned", "updated", "followed", "served",    "health",   "siblings", "counted",
-    "add_wins", "dots",    "pruned",  "session",  "serial",    "isolated", "unlocked", "fresh",
-    "marked",   "merged",  "kept",    "local",    "filled",    "usable",   "scenario", NULL};
+    "formed",  "alive",    "members",   "ring",     "converged", "placed",  "settled",  "crossed", "purged",
+    "risen",   "stamped",  "bounded",   "clock",    "durable",   "own",     "linear",   "absent",  "scanned",
+    "updated", "followed", "served",    "health",   "siblings",  "counted", "add_wins", "dots",    "pruned",
+    "session", "serial",   "isolated",  "unlocked", "fresh",     "marked",  "merged",   "kept",    "local",
+    "filled",  "usable",   "recovered", "scenario", NULL};
 const char *const run_invariant_texts[] = {
     "the founders agree on a ring within a minute",
     "no node exits without a reason",
@@ -58,6 +58,8 @@ const char *const run_invariant_texts[] = {
     "while replicas are added and removed, none is read that lacks a key which all replicas had",
     "after all faults have ended, every key takes conditional writes, also while a minority stays dead, and "
     "health settles",
+    "after the loss of any nodes, the advice of health leads to a healthy cluster that has every surviving "
+    "committed version",
     "the expectations of a scenario hold",
     NULL,
 };
@@ -126,7 +128,7 @@ static void suffer(struct run *r)
     if (!r->early)
         begin_faults(r);
     r->sim->served.watching = r->calm;
-    sim_run(r->sim, us);
+    sim_run(r->sim, r->config->workload == WORKLOAD_RECOVERY ? us * 2 / 3 : us);
     r->sim->served.watching = false;
     if (r->sites)
         sites_end(r->sites);
@@ -182,7 +184,7 @@ void run_seed(const struct run_config *config, struct run_result *out)
     }
     plan_player_destroy(r.player);
     if (!run_failed(&r))
-        run_verify(&r);
+        (config->workload == WORKLOAD_RECOVERY && !config->scenario ? run_disaster : run_verify)(&r);
     if (r.sites_load)
         judge_sites(&r);
     if (health_judge_verdict(r.sim->health))

@@ -21,6 +21,7 @@
  *     session    read-your-writes and monotonic reads, in session_check.h
  *     local, filled: of data centres, in sites_load.h
  *     usable     keys and health recover after the faults, in verify_usable.c
+ *     recovered  the advice of health ends a disaster, in disaster.c
  *
  * docs/internals/simulator.md, "Exemptions", lists what the checkers excuse. */
 #ifndef SIM_RUN_H
@@ -38,6 +39,7 @@ enum run_workload {
     WORKLOAD_BANK,     /* sim/bank.h */
     WORKLOAD_ORDERING, /* sim/ordering.h */
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
+    WORKLOAD_RECOVERY, /* sim/disaster.c */
     WORKLOAD_COUNT
 };
 

@@ -115,6 +115,7 @@ void run_verify(struct run *r);
 void run_verify_history(struct run *r);
 void run_verify_scans(struct run *r);
 void run_verify_safety(struct run *r);
+void run_verify_nodes(struct run *r); /* The part of run_verify_safety that holds even if data was lost. */
 
 /* The steps of run_verify for mergeable keys, in their order. They do nothing in a run without such keys. */
 void run_read_mergeable(struct run *r);
@@ -127,6 +128,9 @@ void run_verify_ring(struct run *r);
 /* Whether a request that began at `since_us` may have failed although the faults had ended: its client was still reconnecting or had an old address, or a
  * ring change that was proposed earlier has been decided since. Waits for the end of such a change. */
 bool run_was_disturbed(struct run *r, uint64_t since_us);
+
+/* Takes the place of run_verify in a run of the workload `recovery`. */
+void run_disaster(struct run *r);
 
 /* verify_usable.c */
 void run_verify_survivors(struct run *r);

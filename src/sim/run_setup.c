@@ -42,7 +42,7 @@ static void spare_commits(struct run *r, struct sim_config *world)
 static void choose_factor(struct run *r, struct sim_config *world, struct prng *prng)
 {
     static const uint32_t FACTORS[] = {3, 3, 3, 3, 4, 5, 1, 2, 3, 6, 7};
-    uint32_t count = r->config->workload == WORKLOAD_SWARM ? sizeof FACTORS / sizeof *FACTORS : 6;
+    uint32_t count = r->config->workload >= WORKLOAD_SWARM ? sizeof FACTORS / sizeof *FACTORS : 6;
     uint32_t factor = FACTORS[prng_below(prng, count)];
     if (factor > r->founders)
         return;
@@ -56,7 +56,7 @@ static bool has_datacenters(const struct run_config *config)
     struct prng prng;
     prng_init(&prng, config->seed ^ UINT64_C(0xdc));
     bool named = config->classes != FAULT_ALL && config->classes & FAULT_OF_SITES;
-    bool drawn = config->workload == WORKLOAD_SWARM && prng_below(&prng, SITES_EVERY) == 0;
+    bool drawn = config->workload >= WORKLOAD_SWARM && prng_below(&prng, SITES_EVERY) == 0;
     return !config->scenario && (config->datacenters || named || drawn);
 }
 
@@ -87,6 +87,11 @@ static void choose_faults(struct run *r, struct prng *prng, bool datacenters)
     /* In half of such runs with data centres the links between sites fail, which no local request may notice. */
     if (datacenters && config->classes && prng_below(&calm, 2))
         r->calm = false;
+    if (config->workload == WORKLOAD_RECOVERY) {
+        r->early = r->calm = false;
+        r->result->classes = (r->result->classes | FAULT_BIT(JOIN) | FAULT_BIT(LEAVE) | FAULT_BIT(WEIGHT)) &
+                             ~(FAULT_BIT(MOVE) | FAULT_BIT(RESTORE));
+    }
     if (r->early)
         r->result->classes &= ~(FAULT_BIT(WIPE) | FAULT_BIT(REMOVE) | FAULT_BIT(RESTORE) | FAULT_BIT(MOVE) |
                                 FAULT_BIT(DEATH) | FAULT_BIT(SNAPSHOTS));
@@ -140,7 +145,7 @@ void run_set_up(struct run *r)
     if (config->scenario)
         net = disk = 0;
     /* What is compared all the time hides what was never written; so half the runs are without. */
-    r->repairs = config->scenario || prng_below(&prng, 2);
+    r->repairs = config->scenario || config->workload == WORKLOAD_RECOVERY || prng_below(&prng, 2);
     /* In real time a row may be a minute old, and a purge waits for longer: no run would see the end of one.
      * Any age does for the proof, so long as it is the same everywhere (repair/purge.h). */
     r->purges = !config->scenario && prng_below(&prng, 2) && !r->calm;

@@ -262,6 +262,14 @@ void leave(struct run *r, uint32_t node)
     ask_for(r, RING_LEAVE, node, 0);
 }
 
+void set_factor(struct run *r, const char *datacenter, uint32_t factor)
+{
+    struct ring_change change = {.kind = RING_REPLICATION};
+    say(r, "the operator sets the factor of '%s' to %u", datacenter, factor);
+    KV_ASSERT(replication_set(&change.replication, datacenter, factor) &&
+              operator_ask_for(faults_operator(r->faults), &change));
+}
+
 void lose(struct run *r, uint32_t node)
 {
     say(r, "n%u is lost", node);

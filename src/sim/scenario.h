@@ -68,6 +68,7 @@ void doubt(struct run *r, uint32_t node); /* its store may lack rows, by its own
 /* Changes of the ring, as an operator asks for them. */
 uint32_t join(struct run *r); /* the node that does */
 void leave(struct run *r, uint32_t node);
+void set_factor(struct run *r, const char *datacenter, uint32_t factor);
 void lose(struct run *r, uint32_t node); /* machine and disk are gone for ever; it is removed */
 void put_back(struct run *r, uint32_t node, uint64_t ms); /* then it crashes, its disk is as it is now */
 

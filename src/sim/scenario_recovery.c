@@ -21,8 +21,26 @@ static void move_to_zone(struct run *r, uint32_t node, const char *zone)
     expect_members(r, NODES, 120000);
 }
 
+static void zone_is_evicted(struct run *r)
+{
+    move_to_zone(r, 4, "box");
+    move_to_zone(r, 5, "box");
+    load(r, 0);
+    uint64_t epoch = sim_ring(sim_of(r))->value.epoch;
+    faults_begin(r->faults, FAULT_ZONE, 4, 0, UINT64_C(3600000000));
+    expect_aside(r, 4, 30000);
+    expect_aside(r, 5, 1);
+    expect(r, sim_ring(sim_of(r))->value.epoch == epoch + 3, "one ring change evicts both nodes");
+}
+
+const struct scenario scenario_zone_is_evicted = {
+    "zone_is_evicted", "both nodes of a zone die, and are evicted together", NODES, zone_is_evicted};
+
+/* With four replicas, only one of the five members can be spared. */
 static void zone_fails(struct run *r)
 {
+    set_factor(r, "", 4);
+    run_verify_ring(r);
     move_to_zone(r, 4, "box");
     move_to_zone(r, 5, "box");
     expect_put(r, "key", "before", true);
@@ -42,7 +60,8 @@ static void zone_fails(struct run *r)
     expect_value(r, "key", "meanwhile", true);
 }
 const struct scenario scenario_zone_fails = {
-    "zone_fails", "both nodes of a zone die; no eviction begins until one of them is back", NODES,
+    "zone_fails",
+    "both nodes of a zone die, and only one can be spared; no eviction begins until the other is back", NODES,
     zone_fails};
 
 /* ---- snapshots */

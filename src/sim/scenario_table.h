@@ -36,6 +36,13 @@
     X(remove_dead)                   \
     X(replace_wiped)                 \
     X(snapshots_of_all_disks)        \
+    X(two_are_removed)               \
+    X(joiner_and_member_die)         \
+    X(new_site_dies)                 \
+    X(leave_is_cancelled)            \
+    X(retirement_is_cancelled)       \
+    X(even_factor_is_levelled)       \
+    X(lost_majority_returns)         \
     X(snapshots_across_a_change)     \
     X(store_restored)                \
     X(one_to_five_and_back)          \
@@ -159,6 +166,7 @@
     X(set_aside_and_back, 10, 600)      \
     X(aside_hands_over, 10, 600)        \
     X(two_homes_stay, 10, 600)          \
+    X(zone_is_evicted, 5, 600)          \
     X(zone_fails, 5, 600)               \
     X(three_stay, 10, 600)              \
     X(away_for_too_long, 10, 40)        \

@@ -58,6 +58,7 @@
     X(FACTOR, "factors", "replication factors that were to be changed")                        \
     X(RETIRE, "retirements", "data centres that were to be retired")                           \
     X(ABANDONED, "abandoned", "machines that stayed dead without being removed")               \
+    X(RECOVERY, "forced_recoveries", "recoveries that an operator forced")                     \
     X(SITE_LOST, "sites_lost", "data centres that stayed dead")                                \
     X(SNAPSHOTS, "snapshot_starts", "clusters started from snapshots")                         \
     X(ASIDE, "set_aside", "members set aside since they were away for long")                   \

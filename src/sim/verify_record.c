@@ -94,8 +94,13 @@ static void verify_witness(struct run *r)
 
 void run_verify_safety(struct run *r)
 {
-    const char *why;
     verify_witness(r);
+    run_verify_nodes(r);
+}
+
+void run_verify_nodes(struct run *r)
+{
+    const char *why;
     if (sim_two_rings(r->sim))
         run_violated(r, "ring", "nodes adopted two different rings for epoch %llu",
                      (unsigned long long)sim_two_rings(r->sim));

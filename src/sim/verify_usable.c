@@ -68,7 +68,7 @@ static void verify_keys(struct run *r, const char *when)
 
 void run_verify_usable(struct run *r)
 {
-    if (r->config->workload == WORKLOAD_SWARM && !r->config->scenario)
+    if (r->config->workload >= WORKLOAD_SWARM && !r->config->scenario)
         verify_keys(r, "after all faults have ended");
 }
 

@@ -65,6 +65,7 @@ static void change_encode(struct encoder *e, const struct message *m)
     body.dead = change->dead;
     body.timeout_us = m->change.timeout_us;
     body.plan = m->change.plan;
+    body.lost = wire_text(m->change.lost ? m->change.lost : "");
     wire_put_body(e, &body);
 }
 
@@ -73,7 +74,7 @@ static void change_decode(struct decoder *d, const void *body, struct message *m
     const Gureum__Change *b = body;
     struct ring_change *change = &m->change.change;
     *change = (struct ring_change){
-        .kind = wire_take_u8(d, b->kind, RING_RENAME),
+        .kind = wire_take_u8(d, b->kind, RING_RECOVER),
         .member = b->member,
         .store_id = b->store_id,
         .weight = wire_take_u32(d, b->weight, WEIGHT_MAX),
@@ -93,6 +94,7 @@ static void change_decode(struct decoder *d, const void *body, struct message *m
     memcpy(change->datacenter, datacenter, strlen(datacenter));
     m->change.timeout_us = b->timeout_us;
     m->change.plan = b->plan != 0;
+    m->change.lost = wire_take_text(d, b->lost, MEMBER_LIST_MAX_BYTES);
 }
 
 static void change_reply_encode(struct encoder *e, const struct message *m)
@@ -108,6 +110,9 @@ static void change_reply_encode(struct encoder *e, const struct message *m)
     body.moved = reply->moved;
     body.least = reply->least;
     body.total = reply->total;
+    body.lost = reply->lost;
+    body.stale = reply->stale;
+    body.locks = reply->locks;
     body.max_over_mean_milli = reply->max_over_mean_milli;
     body.hub_addr = reply->hub_addr.port ? &hub_addr : NULL;
     wire_put_body(e, &body);
@@ -123,6 +128,9 @@ static void change_reply_decode(struct decoder *d, const void *body, struct mess
         .moved = b->moved,
         .least = b->least,
         .total = b->total,
+        .lost = b->lost,
+        .stale = b->stale,
+        .locks = b->locks,
         .max_over_mean_milli = b->max_over_mean_milli,
         .hub_addr = wire_take_addr(d, b->hub_addr),
     };

@@ -156,6 +156,7 @@ static void status_encode(struct encoder *e, const struct message *m)
     body.copies_ms = status->copies_ms;
     body.orders_writes = status->orders_writes;
     body.note = wire_text(status->note ? status->note : "");
+    body.advice = wire_text(status->advice ? status->advice : "");
     body.copies = (uint32_t *)status->copies; /* only read */
     wire_put_body(e, &body);
     if (wire_put_list(e, status->count, WIRE_STATUS_MEMBERS_MAX))
@@ -196,6 +197,7 @@ static void status_decode(struct decoder *d, const void *body, struct message *m
         .copies_ms = b->copies_ms,
         .orders_writes = b->orders_writes != 0,
         .note = wire_take_text(d, b->note, WIRE_TEXT_MAX_BYTES),
+        .advice = wire_take_text(d, b->advice, MEMBER_LIST_MAX_BYTES),
     };
     struct bytes *gateways = wire_take_list(d, b->n_gateways, GATEWAYS_MAX, sizeof *gateways);
     for (size_t i = 0; gateways && i < b->n_gateways; i++)

@@ -63,7 +63,7 @@ exits "a node refuses such a name too" 1 "'n1' could be mistaken for a node" \
 exits "a plan for a single replica" 0 'would take 2 steps' kvcli replication set 1 --plan
 matches "warns of data loss" 'warning: every key will have only one replica' "$err"
 exits "a plan for an even factor" 0 'would take 1 step' kvcli replication set 4 --plan
-matches "says what it tolerates" "scans fail while 2 of a key's 4 replicas are down" "$err"
+matches "says what it tolerates" "strict requests fail while 2 of a key's 4 replicas are down" "$err"
 exits "a plan" 0 'would take 2 steps and create 8192 partition replicas' kvcli replication set 5 --plan
 matches "warns about explicit quorums" 'R \+ W > 5' "$err"
 exits "and changes nothing" 0 '"replicas":3,"target":3' kvcli --json replication
@@ -171,7 +171,6 @@ if [ -n "${KV_LONG:-}" ]; then
     start_job kvcli replication set us=0 2>"$TMP/stalled"
     soon "a change that waits for the site says how to go on" 10 grep -q "retire us --dead" "$TMP/stalled"
     exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
-    matches "which says what it waits for" "waits 20 s for the dead nodes of 'us' \(about [24]0 s left\)" "$err"
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
     must cluster down
     EXPECTED_ERRORS='lost/n6/log:.*this data directory is out of the ring'

@@ -141,9 +141,11 @@ static void no_eviction_begins_that_cannot_finish(void **state)
     struct bench b = with_a_shared_zone();
     away(&b, 4, 700);
     away(&b, 5, 700);
+    b.overdue_ms[5] = 0;
     assert_step(&b, RING_WAIT);
     assert_obstacle(&b, 4, RING_NEW_HOME_DOWN, 5);
-    assert_obstacle(&b, 5, RING_NEW_HOME_DOWN, 4);
+    away(&b, 5, 700);
+    assert_obstacle(&b, 4, RING_NO_OBSTACLE, 0);
     back(&b, 5);
     away(&b, 1, 700);
     assert_obstacle(&b, 4, RING_NO_QUORUM, 1);

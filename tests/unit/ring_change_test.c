@@ -282,10 +282,11 @@ static void around_one_given_up_the_others_must_be_past_it(void **state)
 static void nobody_is_given_up_who_is_needed(void **state)
 {
     struct bench b = bench_of(4);
-    b.dead_us[1] = b.dead_us[2] = RING_GIVE_UP_US;
+    b.dead_us[1] = RING_GIVE_UP_US;
     b.behind[1] = b.behind[2] = value(&b)->epoch;
     ask(&b, of_member(RING_REMOVE, 1));
     assert_step(&b, RING_BEGIN);
+    b.dead_us[2] = RING_GIVE_UP_US;
     b.partial[3] = b.partial[4] = true;
     assert_step(&b, RING_WAIT);
     ask(&b, of_member(RING_REMOVE, 2));

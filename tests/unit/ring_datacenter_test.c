@@ -158,8 +158,9 @@ static void half_of_a_changed_factor_proves_nothing(void **state)
 {
     (void)state;
     struct bench b = bench_of(6);
+    b.doubts_upgrade = true; /* No levelling pass follows. */
     ask(&b, factors("4"));
-    assert_int_equal(run(&b), 1);
+    settle(&b);
     assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
     ask(&b, join_in(&b, ""));
     run(&b);
@@ -224,7 +225,7 @@ static void a_retired_site_drains_and_leaves(void **state)
     struct bench b = two_sites();
     ask(&b, of_datacenter(RING_RETIRE, "eu", ""));
     assert_refused(&b, of_datacenter(RING_RETIRE, "us", ""), "only data centre");
-    assert_refused(&b, factors("eu=1"), "being retired");
+
     assert_step(&b, RING_BEGIN);
     assert_false(ring_serves_locally(b.ring, 0));
     assert_int_equal(run(&b), 3);

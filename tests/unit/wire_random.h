@@ -23,7 +23,7 @@ static struct ring_change any_change(struct maker *k)
 {
     struct prng *p = k->p;
     struct ring_change c = {
-        .kind = any_u8(p, RING_RENAME),
+        .kind = any_u8(p, RING_RECOVER),
         .member = any_u32(p),
         .store_id = any_u64(p),
         .weight = up_to(p, WEIGHT_MAX),
@@ -63,7 +63,10 @@ static void random_change(struct maker *k, struct message *m)
 {
     struct prng *p = k->p;
     switch (m->type) {
-    case MSG_CHANGE: m->change = (struct msg_change){any_change(k), any_u32(p), any_u8(p, 1)}; break;
+    case MSG_CHANGE:
+        m->change = (struct msg_change){any_change(k), any_u32(p), any_u8(p, 1),
+                                        any_text(p, k->arena, 0, 255, TEXT_CHARS)};
+        break;
     case MSG_CHANGE_REPLY:
         m->change_reply = (struct msg_change_reply){
             .status = any_status(p),
@@ -71,6 +74,9 @@ static void random_change(struct maker *k, struct message *m)
             .epoch = any_u64(p),
             .moved = any_u32(p),
             .least = any_u32(p),
+            .lost = any_u32(p),
+            .stale = any_u32(p),
+            .locks = any_u32(p),
             .total = any_u32(p),
             .max_over_mean_milli = any_u32(p),
             .hub_addr = any_addr(p),

@@ -207,7 +207,7 @@ static const struct refusal refusals[] = {
     {"a promise of nothing", MSG_PROMISE, "0802 1204 0805 1001", 0, KV_OK},
     {"a ballot of no kind", MSG_PREPARE, "0802 1205 0805 1001", 0, KV_E_MALFORMED},
     {"a change", MSG_CHANGE, "0805 2a026e32 320165", 0, KV_OK},
-    {"a change of kind 10", MSG_CHANGE, "080a", 0, KV_E_MALFORMED},
+    {"a change of kind 12", MSG_CHANGE, "080c", 0, KV_E_MALFORMED},
     {"a change of the factor to 5", MSG_CHANGE, "0807 5a0135", 0, KV_OK},
     {"a change of the factor to 8", MSG_CHANGE, "0807 5a0138", 0, KV_E_MALFORMED},
     {"a change of the factor to nothing", MSG_CHANGE, "0807", 0, KV_E_MALFORMED},

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "cmd/shared/human.h"
 
 #define LOOK_MS     300u               /* between looks at a change that is made */
@@ -31,6 +32,16 @@ static bool is_entry(const struct change_run *r, const char *entry)
     return strncmp(entry, words, len) == 0 && (entry[len] == 0 || entry[len] == ' ');
 }
 
+/* The nodes give advice whenever a member is down, but it matters here only if it names a change that waits. */
+static void show_advice(struct change_run *r, const struct kv_status *s)
+{
+    uint64_t hash = hash64(bytes_str(s->advice));
+    if (r->over || r->cli->json || s->advice[0] != '\'' || hash == r->advice_hash)
+        return;
+    r->advice_hash = hash;
+    fprintf(stderr, "%skvcli: note: %s\n", isatty(STDERR_FILENO) ? "\r\033[K" : "", s->advice);
+}
+
 static void on_look(const struct kv_status *s, void *arg)
 {
     struct change_run *r = arg;
@@ -46,6 +57,7 @@ static void on_look(const struct kv_status *s, void *arg)
     r->over = r->before == s->queue_count;
     (void)snprintf(r->first, sizeof r->first, "%s", s->queue_count ? s->queue[0] : "");
     r->made = r->judge(r, s) && r->over;
+    show_advice(r, s);
     for (uint32_t i = 0; r->before == 0 && i < s->count; i++) {
         done += s->members[i].partitions_done;
         total += s->members[i].partitions_total;

@@ -4,6 +4,7 @@
 
 #include "cmd/kvcli/activity.h"
 #include "cmd/kvcli/mergeable.h"
+#include "cmd/kvcli/recover.h"
 #include "cmd/kvcli/replication.h"
 
 #define MANY (CLI_ARGS_MAX - 2)
@@ -267,18 +268,19 @@ const struct cli_command CLI_COMMANDS[] = {
 
     {.section = "Administration",
      .name = "node",
-     .arguments = "list | leave NAME | remove NAME | replace NAME |\n"
-                  "    weight NAME W | zone NAME ZONE | add NAME --plan",
+     .arguments = "list | leave NAME | remove NAME... | replace NAME |\n"
+                  "    weight NAME W | zone NAME ZONE | cancel NAME | add NAME --plan",
      .summary = "Change the members of the ring.",
      .help = "  list     lists the nodes, as status does\n"
              "  leave    streams a live node's data to the others, then removes it\n"
-             "  remove   removes a dead node and re-replicates its data\n"
+             "  remove   removes dead nodes and re-replicates their data\n"
              "  replace  shows how to start a new node in place of a dead one\n"
              "  weight   changes a node's share of the data (1 to 16)\n"
              "  zone     moves a node to another failure zone\n"
+             "  cancel   withdraws a node's unfinished changes\n"
              "  add      previews a join; kvd --join performs it",
      .least = 1,
-     .most = 3,
+     .most = CLI_ARGS_MAX,
      .options = OPT_TSV | OPT_PLAN | OPT_NO_WAIT | OPT_WEIGHT | OPT_ZONE | OPT_INTO,
      .run = cmd_node},
     {.name = "replication",
@@ -303,12 +305,25 @@ const struct cli_command CLI_COMMANDS[] = {
              "  add     stores N replicas of each key in a data centre whose nodes\n"
              "          have joined with kvd --datacenter NAME; N defaults to the\n"
              "          highest factor of the others\n"
-             "  retire  drains a data centre; its nodes then leave and exit\n"
+             "  retire  drains a data centre; its nodes then leave and exit;\n"
+             "          'kvcli replication set NAME=N' cancels that\n"
              "  rename  changes a name, such as \"default\"; no data moves",
      .least = 1,
      .most = 3,
      .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
      .run = cmd_datacenter},
+    {.name = "recover",
+     .arguments = "--plan | --dead NAME...",
+     .summary = "Continue without members that are lost for good.",
+     .help = "Use this when half of the members or more are lost, or the hub. Each NAME is a lost member or "
+             "data centre. "
+             "All other members must be running. They serve no requests until they have collected their "
+             "data. Writes that only the lost members held are gone.\n\n"
+             "  kvcli recover --plan            show what would be lost\n"
+             "  kvcli recover --dead n3 n4 n5   continue without these members",
+     .most = CLI_ARGS_MAX,
+     .options = OPT_PLAN | OPT_NO_WAIT | OPT_DEAD,
+     .run = cmd_recover},
     {.name = "repair",
      .arguments = "[NODE]",
      .summary = "Run anti-entropy repair now.",

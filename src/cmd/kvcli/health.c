@@ -25,6 +25,7 @@ static void take_status(struct report *r, const struct kv_status *s)
     datacenters_put_lines(s, &r->datacenters);
     json_decref(r->json);
     r->json = json_health(s);
+    json_object_set_new(r->json, "advice", json_string(s->advice));
 }
 
 static void on_stats(const struct kv_stats *s, void *arg)
@@ -55,7 +56,7 @@ static void on_first_status(const struct kv_status *s, void *arg)
 {
     struct report *r = arg;
     if (s->status != KV_OK)
-        r->exit = cli_fail_status(r->cli, s->status, s->message);
+        r->exit = survey_fail(r->cli, s->status, s->message);
     else if (survey_init(&r->survey, s) != KV_OK)
         r->exit = cli_fail_status(r->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     else
@@ -101,6 +102,7 @@ static void add_partition(struct report *r)
     if (json_array_size(cut_off) > 0) {
         buf_clear(&r->text);
         survey_partition(&r->survey, &r->text);
+        json_object_set_new(r->json, "advice", json_string("")); /* The members that seem down are running. */
         r->exit = EXIT_CONDITION;
         json_object_update_new(r->json, json_pack("{s:b, s:i, s:s%}", "whole", 0, "may_die", 0, "text",
                                                   r->text.data, r->text.len));
@@ -131,6 +133,9 @@ int cmd_health(struct cli *cli)
             printf("%.*s%.*s\n", (int)r.text.len, (const char *)r.text.data, (int)r.datacenters.len,
                    r.datacenters.len ? (const char *)r.datacenters.data : "");
     }
+    const char *advice = json_string_value(json_object_get(r.json, "advice"));
+    if (advice && *advice && !cli->json && fflush(stdout) == 0)
+        fprintf(stderr, "next: %s\n", advice);
     if (r.unordering.len && !cli->json)
         fprintf(stderr,
                 "kvcli: warning: puts are unordered until every member runs 0.5.0 or later; upgrade %.*s\n",

@@ -46,9 +46,7 @@ static int say_over(const struct change_run *r)
     if (!r->made) {
         char text[512];
         (void)snprintf(text, sizeof text,
-                       "%s was cancelled by the nodes, and the ring is unchanged; see their logs. If another "
-                       "node is down, start it, or remove it too (queue the first removal with --no-wait)",
-                       r->words);
+                       "%s was cancelled, by another command or by the nodes; see 'kvcli health'", r->words);
         return cli_fail_status(r->cli, KV_E_UNAVAILABLE, text);
     }
     if (r->cli->json)
@@ -260,9 +258,142 @@ static int leave(struct cli *cli)
     return change(cli, (struct kv_change){.kind = KV_CHANGE_LEAVE, .name = cli->argv[2]}, "");
 }
 
+/* ---- several dead members ---- */
+
+static void check_removals(const struct kv_status *s, void *arg)
+{
+    struct change_run *run = arg;
+    if (s->status != KV_OK)
+        run->exit = cli_fail_status(run->cli, s->status, s->message);
+    for (int i = 2; i < run->cli->argc && run->exit == EXIT_OK; i++) {
+        const struct kv_member *m = find(s, 0, run->cli->argv[i]);
+        char text[128];
+        (void)snprintf(text, sizeof text, "%.64s is not a %smember; nothing was changed", run->cli->argv[i],
+                       m ? "dead " : "");
+        if (!m || (m->state != KV_DEAD && m->state != KV_LEFT))
+            run->exit = cli_fail_status(run->cli, KV_E_INVALID, text);
+    }
+}
+
+static bool are_removed(struct change_run *run, const struct kv_status *s)
+{
+    for (int i = 2; i < run->cli->argc; i++)
+        if (find(s, 0, run->cli->argv[i]))
+            return false;
+    return true;
+}
+
+static void on_queued(const struct kv_changed *c, void *arg)
+{
+    if (c->status != KV_OK)
+        change_run_answered(c, arg);
+}
+
+/* The nodes make the queued removals in one ring change. */
 static int remove_dead(struct cli *cli)
 {
-    return change(cli, (struct kv_change){.kind = KV_CHANGE_REMOVE, .name = cli->argv[2]}, "");
+    struct kv_change what = {.kind = KV_CHANGE_REMOVE, .name = cli->argv[2]};
+    if (cli->argc == 3)
+        return change(cli, what, "");
+    if (cli->given & OPT_PLAN)
+        return cli_usage(
+            cli, "node remove --plan takes one name; 'kvcli recover --plan' shows what is lost with several");
+    struct change_run run = {.cli = cli,
+                             .kv = cli_kv(cli),
+                             .words = "remove",
+                             .entry = "remove",
+                             .judge = are_removed,
+                             .report = say_over};
+    struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = cli->via};
+    if (!run.kv)
+        return EXIT_USAGE;
+    int rc = kv_status(run.kv, &request, check_removals, &run);
+    kv_wait(run.kv);
+    for (int i = 2; i < cli->argc && rc == KV_OK && run.exit == EXIT_OK; i++) {
+        size_t used = strlen(run.words);
+        what.name = cli->argv[i];
+        (void)snprintf(run.words + used, sizeof run.words - used, " %s", what.name);
+        rc = kv_change(run.kv, &what, &request, i + 1 < cli->argc ? on_queued : change_run_answered, &run);
+        kv_wait(run.kv);
+    }
+    return change_run_finish(&run, rc);
+}
+
+/* ---- cancel ---- */
+
+struct cancellation {
+    struct change_run run;
+    char entry[512]; /* The member's first change in the queue. */
+    uint32_t member;
+};
+
+static void find_cancelled(const struct kv_status *s, void *arg)
+{
+    struct cancellation *c = arg;
+    const char *wanted = c->run.cli->argv[2];
+    char kind[16], name[NAME_MAX_BYTES + 1], text[160];
+    for (uint32_t i = 0; s->status == KV_OK && i < s->count;
+         i++) /* A replacement comes after its namesake. */
+        if (s->members[i].in_ring && strcmp(s->members[i].name, wanted) == 0)
+            c->member = s->members[i].id;
+    for (uint32_t i = 0; c->member && i < s->queue_count && !c->entry[0]; i++)
+        if (sscanf(s->queue[i], "%15s %31s", kind, name) == 2 && strcmp(name, wanted) == 0 &&
+            strcmp(kind, "set_aside") != 0)
+            (void)snprintf(c->entry, sizeof c->entry, "%s", s->queue[i]);
+    (void)snprintf(text, sizeof text,
+                   "no change of a member named %s is unfinished; 'kvcli status' shows the queue", wanted);
+    if (s->status != KV_OK)
+        c->run.exit = cli_fail_status(c->run.cli, s->status, s->message);
+    else if (!s->orders_writes)
+        c->run.exit = cli_fail_status(c->run.cli, KV_E_UNSUPPORTED,
+                                      "a change can be cancelled only when every member runs 0.5.0 or later");
+    else if (!c->entry[0])
+        c->run.exit = cli_fail_status(c->run.cli, KV_E_INVALID, text);
+}
+
+/* The change may have finished before the cancellation arrived. */
+static bool is_cancelled(struct change_run *run, const struct kv_status *s)
+{
+    const struct kv_member *m = find(s, container_of(run, struct cancellation, run)->member, "");
+    char weight[64], zone[96];
+    if (strncmp(run->entry, "join ", strlen("join ")) == 0)
+        return !m;
+    if (!m)
+        return false;
+    (void)snprintf(weight, sizeof weight, "weight %s %u", m->name, m->weight);
+    (void)snprintf(zone, sizeof zone, "zone %s %s", m->name, m->zone);
+    return strcmp(run->entry, weight) != 0 && strcmp(run->entry, zone) != 0;
+}
+
+static int say_cancelled(const struct change_run *run)
+{
+    if (!run->made)
+        return cli_fail_status(run->cli, KV_E_INVALID,
+                               "the change had finished already; a node that has left must join again with "
+                               "an empty data directory");
+    if (run->cli->json)
+        json_print(
+            json_pack("{s:s, s:s, s:s}", "status", "ok", "change", run->words, "cancelled", run->entry));
+    else
+        printf("%s: cancelled\n", run->entry);
+    return EXIT_OK;
+}
+
+static int cancel(struct cli *cli)
+{
+    struct cancellation c = {
+        .run = {.cli = cli, .kv = cli_kv(cli), .judge = is_cancelled, .report = say_cancelled}};
+    struct kv_change what = {.kind = KV_CHANGE_CANCEL, .name = cli->argv[2]};
+    struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = cli->via};
+    if (!c.run.kv)
+        return EXIT_USAGE;
+    c.run.entry = c.entry;
+    (void)snprintf(c.run.words, sizeof c.run.words, "cancel %s", what.name);
+    int rc = kv_status(c.run.kv, &request, find_cancelled, &c);
+    kv_wait(c.run.kv);
+    if (rc == KV_OK && c.run.exit == EXIT_OK)
+        rc = kv_change(c.run.kv, &what, &request, change_run_answered, &c.run);
+    return change_run_finish(&c.run, rc);
 }
 
 static int list(struct cli *cli)
@@ -282,7 +413,8 @@ int cmd_node(struct cli *cli)
         {"add", "NAME --plan [--weight W] [--zone ZONE] [--into DATACENTER]", 1,
          OPT_PLAN | OPT_WEIGHT | OPT_ZONE | OPT_INTO, add},
         {"leave", "NAME", 1, OPT_PLAN | OPT_NO_WAIT, leave},
-        {"remove", "NAME", 1, OPT_PLAN | OPT_NO_WAIT, remove_dead},
+        {"remove", "NAME...", 1, OPT_PLAN | OPT_NO_WAIT, remove_dead},
+        {"cancel", "NAME", 1, 0, cancel},
         {"replace", "NAME", 1, 0, replace},
         {"weight", "NAME W", 2, OPT_PLAN | OPT_NO_WAIT, set_weight},
         {"zone", "NAME ZONE (- for no zone)", 2, OPT_PLAN | OPT_NO_WAIT, set_zone},
@@ -291,7 +423,7 @@ int cmd_node(struct cli *cli)
     for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++) {
         if (strcmp(word, WORDS[i].word) != 0)
             continue;
-        if (cli->argc != 2 + WORDS[i].words)
+        if (cli->argc != 2 + WORDS[i].words && (WORDS[i].run != remove_dead || cli->argc == 2))
             return cli_usage(cli, "node %s takes: %s", word,
                              WORDS[i].words ? WORDS[i].arguments : "no arguments");
         if (cli->given & ~WORDS[i].options)

@@ -87,7 +87,7 @@ const struct argp_option CLI_OPTIONS[] = {
      "With add --plan: the new node's zone. The default is a zone of its own.", 0},
     {"into", KEY(OPT_INTO), "DATACENTER", 0, "With add --plan: the new node's data centre.", 0},
     {"dead", KEY(OPT_DEAD), 0, 0,
-     "With retire: give up a data centre that is down, and the writes that only it has.", 0},
+     "With retire or recover: give up stopped nodes, and the writes that only they have.", 0},
     {"expires", KEY(OPT_EXPIRES), "SECONDS", 0,
      "With add or set: remove the record after this time unless it is added again.", 0},
     {"check", KEY(OPT_CHECK), "tcp:PORT", 0,

@@ -27,7 +27,7 @@ struct factor_run {
     struct replication wanted; /* For KV_SET_REPLICATION. */
     struct factors first;      /* Before the request. */
     struct factors last;       /* At the latest look. */
-    bool explained_wait;
+
     char no_majority
         [384]; /* The advice if too few members could be reached for a retirement; otherwise empty. */
 };
@@ -179,32 +179,6 @@ static uint32_t cut_off_members(const struct kv_status *s, const struct kv_datac
     return d->replicas && down >= majority_of(d->replicas) ? down : 0;
 }
 
-static void explain_wait(struct factor_run *r, const struct kv_status *s)
-{
-    for (uint32_t i = 0; i < s->datacenters->count && !r->explained_wait && !r->change.dead; i++) {
-        const struct kv_datacenter *d = &s->datacenters->list[i];
-        if (d->target >= d->replicas || !cut_off_members(s, d))
-            continue;
-        r->explained_wait = true;
-        (void)fprintf(
-            stderr,
-            "%skvcli: note: the change waits until '%s' can be reached, because it may hold writes that no "
-            "other data centre has. If it is lost, give those up with 'kvcli datacenter retire %s --dead'.\n",
-            isatty(STDERR_FILENO) ? "\r\033[K" : "", d->name, d->name);
-    }
-}
-
-/* The nodes give up the dead members anew in each step: once for each replica, and once more to remove the members. */
-static void describe_dead_members(struct factor_run *r, const struct kv_status *s)
-{
-    const struct kv_datacenter *d = datacenter_named(s->datacenters, r->change.name);
-    unsigned step_s = (unsigned)(RING_GIVE_UP_US / 1000000);
-    if (d && down_members(s, d) && (r->change.dead || !cut_off_members(s, d)))
-        (void)snprintf(r->run.detail, sizeof r->run.detail,
-                       "each step waits %u s for the dead nodes of '%s' (about %u s left); ", step_s, d->name,
-                       (d->replicas + 1) * step_s);
-}
-
 /* A step waits for the members that it involves, so one that is down is the usual reason for a standstill. */
 static void describe_step(struct factor_run *r, const struct kv_status *s)
 {
@@ -224,8 +198,6 @@ static void describe_step(struct factor_run *r, const struct kv_status *s)
             (void)snprintf(down, sizeof down, "%s is down; ", m->name);
     }
     (void)snprintf(r->run.detail, sizeof r->run.detail, "%s%s", steps, down);
-    if (r->change.kind == KV_RETIRE_DATACENTER)
-        describe_dead_members(r, s);
 }
 
 static bool is_made(struct change_run *run, const struct kv_status *s)
@@ -233,7 +205,7 @@ static bool is_made(struct change_run *run, const struct kv_status *s)
     struct factor_run *r = container_of(run, struct factor_run, run);
     r->last = factors_of(s->datacenters);
     describe_step(r, s);
-    explain_wait(r, s);
+
     switch (r->change.kind) {
     case KV_SET_REPLICATION: return has_factors(&r->last.current, &r->wanted);
     case KV_RETIRE_DATACENTER: return !datacenter_named(s->datacenters, r->change.name);
@@ -327,7 +299,7 @@ static void warn_about_quorums(const struct factor_run *r)
                     "while that node is down, and lost if its disk fails.\n");
     if (to != from && to % 2 == 0 && largest == to)
         (void)fprintf(stderr,
-                      "kvcli: note: with an even factor, strict requests and scans fail while %u of a key's "
+                      "kvcli: note: with an even factor, strict requests fail while %u of a key's "
                       "%u replicas "
                       "%s down. A factor of %u tolerates as many failures.\n",
                       to / 2, to, to == 2 ? "is" : "are", to - 1);
@@ -462,8 +434,7 @@ static void check_majority(struct factor_run *r, const struct kv_status *s)
         (void)snprintf(
             r->no_majority, sizeof r->no_majority,
             "only %u of %u members can be reached, and a retirement needs a majority, even with --dead. "
-            "Restore the nodes or the link. If that is impossible, move the data to a new cluster: see "
-            "\"When a data centre is lost for good\" in docs/operating/datacenters.md",
+            "Restore the nodes or the link. If that is impossible, run 'kvcli recover --plan'",
             reached, voters);
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cmd/kvcli/kvcli.h"
 #include "cmd/shared/health.h"
 
 #define HANDSHAKE_TRIPS 5u /* TCP, TLS, HELLO and the request itself. */
@@ -104,4 +105,13 @@ bool survey_partition(const struct survey *v, struct buf *out)
         health_partition(buf_bytes(&names), v->witness, out);
     buf_deinit(&names);
     return any_cut_off(v);
+}
+
+int survey_fail(const struct cli *cli, int status, const char *message)
+{
+    int exit = cli_fail_status(cli, status, message);
+    if (status == KV_E_UNAVAILABLE && strncmp(message, "the hub ", strlen("the hub ")) == 0 && !cli->json)
+        (void)fprintf(stderr, "next: Start the hub. If its disk is lost for good, start it with an empty "
+                              "data directory and --join, and run: kvcli recover --plan\n");
+    return exit;
 }

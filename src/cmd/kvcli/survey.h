@@ -40,4 +40,9 @@ void survey_run(struct survey *v, struct kv *kv, uint32_t patience_ms);
 /* If some members are cut off from the witness, appends a clause that names them and returns true. */
 bool survey_partition(const struct survey *v, struct buf *out);
 
+struct cli;
+
+/* Reports that no status could be had, and returns the exit status. If the hub is the cause, it adds how to replace it. */
+int survey_fail(const struct cli *cli, int status, const char *message);
+
 #endif

@@ -49,23 +49,22 @@ static const struct argp_option option_table[] = {
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
-    {"workload", LONG('W'), "plain|causal|session|bank|ordering|swarm", 0,
+    {"workload", LONG('W'), "plain|causal|session|bank|ordering|swarm|recovery", 0,
      "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; "
      "transactions; all kinds of write on the same keys; or a mix of features and settings that each seed "
-     "draws (default: plain)",
+     "draws. With recovery, nodes are lost for good during a ring change (default: plain)",
      0},
     {"ops", LONG('o'), "N", 0,
      "Client requests per run (default: 1200; 300 with --workload causal or swarm, 600 with session or bank, "
      "400 with "
-     "ordering; 240 with --datacenters)",
+     "ordering, 100 with recovery; 240 with --datacenters)",
      0},
     {"seconds", LONG('v'), "V", 0,
      "Virtual seconds during which faults are injected (default: 45; 16 with --workload ordering or swarm; "
-     "25 "
-     "with the other workloads or --datacenters)",
+     "10 with recovery; 25 with the other workloads or --datacenters)",
      0},
     {"topology", LONG('T'), "ring|central|directory", 0,
-     "Cluster topology; the hub is n1, and never loses its disk (default: ring)", 0},
+     "Cluster topology; the hub is n1, and loses its disk only with --workload recovery (default: ring)", 0},
     {"datacenters", LONG('D'), 0, 0,
      "Spread the nodes over up to three data centres, whose links fail and whose replication factors change; "
      "each seed chooses the number of nodes",

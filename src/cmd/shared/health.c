@@ -42,8 +42,8 @@ const struct health_problem HEALTH_PROBLEMS[] = {
     {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
      "issue timestamps that are ahead of the real time"},
     {KV_PROBLEM_OLD_RELEASE, "old_release", "runs a release before 0.4.0", "run a release before 0.4.0"},
-    {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots",
-     "are waiting for all members to start from snapshots"},
+    {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots or to recover",
+     "are waiting for all members to start from snapshots or to recover"},
     {0},
 };
 
@@ -380,6 +380,11 @@ static void put_restoring(const struct kv_status *s, struct buf *out)
     static const struct health_problem AWAITED = {
         .one = "has started with --from-snapshots too, or is removed",
         .many = "have started with --from-snapshots too, or are removed"};
+    if (s->queue_count && strcmp(s->queue[0], "recover") == 0) {
+        buf_printf(out,
+                   "the survivors of a forced recovery are collecting their data, and serve no requests yet");
+        return;
+    }
     buf_printf(out, "the cluster is starting from snapshots, and serves no requests");
     if (!put_clause(s, is_awaited, &AWAITED, " until ", out))
         buf_printf(out, " yet");

@@ -14,8 +14,9 @@ struct stored_lock {
     uint32_t batch_index;
     struct stamp stamp; /* The ballot of the row. */
     uint64_t acquired_hlc;
-    bool guarded;     /* No put replaces the row. */
-    bool unconfirmed; /* The row was old when it arrived, so the store may well have a newer one. */
+    uint64_t primary_token; /* 0 if only the header of the row was read. */
+    bool guarded;           /* No put replaces the row. */
+    bool unconfirmed;       /* The row was old when it arrived, so the store may well have a newer one. */
     size_t key_len;
     uint8_t key[];
 };
@@ -145,6 +146,7 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
     struct wrapped wrapped;
     bool decoded = payload.len && wrapped_decode(row, payload, &wrapped) == KV_OK;
     lock->stamp = ballot;
+    lock->primary_token = decoded ? key_token(wrapped.lock.primary.len ? wrapped.lock.primary : key) : 0;
     lock->guarded = row_is_guarded(row);
     lock->acquired_hlc = decoded ? wrapped.lock.acquired_hlc : row->stamp.hlc;
     lock->unconfirmed = decoded && hlc_is_older(row->stamp.hlc, hlc_now(n), LOCK_SWEEP_AFTER_US / 1000);
@@ -154,6 +156,15 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
 bool lock_sweep_has(const struct lock_sweep *sweep, uint64_t token)
 {
     return map_get(&sweep->by_token, token) != NULL;
+}
+
+void lock_sweep_each(const struct lock_sweep *sweep,
+                     void (*visit)(struct bytes key, const uint64_t *primary_token, void *arg), void *arg)
+{
+    list_each (it, &sweep->all) {
+        const struct stored_lock *lock = container_of(it, struct stored_lock, link);
+        visit(key_of(lock), lock->primary_token ? &lock->primary_token : NULL, arg);
+    }
 }
 
 void lock_sweep_write_failed(struct node *n)

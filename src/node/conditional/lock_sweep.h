@@ -55,6 +55,10 @@ void lock_sweep_note(struct node *n, struct bytes key, const struct row *row, st
 /* Whether this node stores a lock on a key with this token. */
 bool lock_sweep_has(const struct lock_sweep *sweep, uint64_t token);
 
+/* Visits the locks of this node. `primary_token` is that of the key that holds the outcome, or NULL if it is not known. */
+void lock_sweep_each(const struct lock_sweep *sweep,
+                     void (*visit)(struct bytes key, const uint64_t *primary_token, void *arg), void *arg);
+
 /* A failed write may have left a lock in the store that the sweep has already forgotten. */
 void lock_sweep_write_failed(struct node *n);
 

@@ -58,7 +58,8 @@ static void close_gap(struct node *n, uint32_t first, uint32_t last)
 bool damaged_repairs(const struct node *n, uint32_t partition)
 {
     struct ring_sources others;
-    return gaps_in(&n->damaged.gaps, run_of(n, partition, partition)) && is_read_home(n, partition, &others);
+    return gaps_in(&n->damaged.gaps, run_of(n, partition, partition)) && !recover_running(n) &&
+           is_read_home(n, partition, &others);
 }
 
 /* Only a home that is read compares. It does so before it streams the partition for a ring change, because the other homes
@@ -173,7 +174,8 @@ void damaged_tick(struct node *n)
         close_mended(n); /* also while it stops, lest it be stepped for this again and again */
     if (damaged_deadline_us(n) > n->now.mono_us)
         return;
-    if (n->ring && !snapshot_waiting(n) && hlc_now(n) >= d->lost_hlc + hlc_from_ms(ENTROPY_YOUNG_MS))
+    if (n->ring && !snapshot_waiting(n) && !recover_running(n) &&
+        hlc_now(n) >= d->lost_hlc + hlc_from_ms(ENTROPY_YOUNG_MS))
         see_to_gaps(n);
     else
         d->look_us = n->now.mono_us + LOOK_US;

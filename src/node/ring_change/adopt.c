@@ -82,7 +82,7 @@ static int set_value(struct node *n, struct blob *value)
     uint32_t i = 0;
     while (i < v->member_count && !v->members[i].aside_ms)
         i++;
-    if (i == v->member_count)
+    if (i == v->member_count && !ring_value_recovers(v))
         return KV_OK;
     if (ring_value_encode_plain(v, &plain) == KV_OK)
         n->adopt.plain = blob_copy(buf_bytes(&plain));
@@ -213,7 +213,13 @@ static bool replaced_in_place(const struct node *n, const struct ring_value *v)
 {
     const struct member *successor = ring_value_find_name(v, n->name);
     return successor && successor->id != n->adopt.member && addr_eq(&successor->addr, &n->addr) &&
-           v->replicas > 1;
+           v->replicas > 1 && !centre_is_here(n);
+}
+
+/* A blank node with the hub's name and --join waits for the recovery that makes it the hub. */
+static bool is_unwanted_hub(const struct node *n)
+{
+    return centre_is_here(n) && !n->join.count;
 }
 
 /* The new ring does not contain this node: `old` is the one before, NULL after a start. */
@@ -241,11 +247,11 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         node_exit(n, KV_OK, "left the ring");
         return;
     }
-    if (centre_is_here(n)) {
+    if (centre_is_here(n) && !n->adopt.member) {
         node_exit(n, KV_E_NOT_MEMBER,
-                  "this node is the hub, but this data directory does not hold its data, and a hub cannot be "
-                  "replaced. Start it with its original data directory. If that is lost, create a new "
-                  "cluster; 'kvcli get --local' still reads from the other nodes");
+                  "this node is the hub, but this data directory does not hold its data. Start it with its "
+                  "original data directory. If that is lost, start it with an empty one and --join, and run "
+                  "'kvcli recover --plan'");
         return;
     }
     if (replaced_in_place(n, &next->value)) {
@@ -332,6 +338,15 @@ static int tell_members(struct node *n, const struct ring *old)
     return KV_OK;
 }
 
+/* What the lost hub said of the members is void, so this node meets them anew. */
+static int follow_new_hub(struct node *n)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++)
+        peers_leave_alone(n, &n->peers.items[i], RING_FETCH_US);
+    membership_deinit(n);
+    return membership_create(n);
+}
+
 /* Tells all parts of the ring in n->ring; `old` is the one before, or NULL. */
 static int tell_all(struct node *n, const struct ring *old)
 {
@@ -340,7 +355,10 @@ static int tell_all(struct node *n, const struct ring *old)
         rc = peers_set(n);
     if (rc != KV_OK || !n->self)
         return rc;
-    rc = tell_members(n, old);
+    if (old && old->value.hub != n->ring->value.hub)
+        rc = follow_new_hub(n);
+    if (rc == KV_OK)
+        rc = tell_members(n, old);
     return rc == KV_OK ? parts_ring_set(n) : rc;
 }
 
@@ -349,7 +367,7 @@ static void put_in_force(struct node *n, struct ring *next, struct blob *value)
     struct ring *old = n->ring;
     bool founding = form_active(n);
     const struct member *self = find_self(n, next);
-    bool gone = too_late(self) || (!self && (n->self || n->adopt.member || centre_is_here(n)));
+    bool gone = too_late(self) || (!self && (n->self || n->adopt.member || is_unwanted_hub(n)));
     if (gone || (n->self && given_up(self))) {
         leave(n, old, next);
         ring_destroy(next);
@@ -484,7 +502,7 @@ void adopt_start(struct node *n)
     if (!n->ring)
         return;
     const struct member *self = find_self(n, n->ring);
-    if (too_late(self) || ((n->adopt.member || centre_is_here(n)) && !self)) {
+    if (too_late(self) || ((n->adopt.member || is_unwanted_hub(n)) && !self)) {
         leave(n, NULL, n->ring);
         return;
     }

@@ -1,7 +1,7 @@
 /* When a member has been away for --replace-after, the others set it aside: the ring goes on without it, so that strict
  * requests work again everywhere, and the next failure finds full majorities. ring/next.c says when that loses nothing.
  * Here is who may judge that it was away for so long: a node that has itself been awake, and in touch with a majority,
- * all that time, under one ring. So members are set aside one by one, and never by a node that has just started, was
+ * all that time, under one ring. So no member is set aside by a node that has just started, was
  * suspended or was cut off. Each return of a member doubles the wait before it is set aside again, so that an unstable
  * machine does not move data for ever.
  *
@@ -206,7 +206,9 @@ static void judge_next(struct node *n)
     for (uint32_t i = 0; i < v->member_count; i++) {
         uint32_t id = v->members[i].id;
         words[i] = (struct ring_word){.member = id, .alive = id == n->self || membership_alive(n, id)};
-        situation = words[i].alive ? situation : hash64_mix(situation + id);
+        const struct peer *p = words[i].alive ? NULL : peers_find(n, id);
+        words[i].overdue_ms = p ? aside_overdue_ms(n, p) : 0;
+        situation = words[i].alive ? situation : hash64_mix(situation + id) + (words[i].overdue_ms != 0);
     }
     if (situation != all->situation)
         all->count = 0;
@@ -218,7 +220,9 @@ static void judge_next(struct node *n)
         if (ring_change_obstacle(n->ring, words, v->member_count, verdict.member, &verdict.obstacle) != KV_OK)
             return;
         all->items[all->count++] = verdict;
-        if (verdict.obstacle.kind != RING_NO_OBSTACLE)
+        /* A member that is not overdue yet is no news, because the two may soon be evicted together. */
+        const struct peer *other = peers_find(n, verdict.obstacle.member);
+        if (verdict.obstacle.kind != RING_NO_OBSTACLE && (!other || aside_overdue_ms(n, other)))
             outbox_log(n->out, LOG_WARN, "event=eviction_blocked name=%s text=\"%s\"",
                        peers_name(n, verdict.member), aside_obstacle_text(n, verdict.member));
         return;
@@ -284,15 +288,6 @@ int aside_ring_set(struct node *n)
     return KV_OK;
 }
 
-/* A change of factor may be waiting for the very member that is to be evicted. Other changes come first. */
-static bool may_overtake(const struct ring_value *v)
-{
-    for (uint32_t i = 0; i < v->queue_count; i++)
-        if (v->queue[i].kind != RING_REPLICATION && v->queue[i].kind != RING_RETIRE)
-            return false;
-    return true;
-}
-
 void aside_tick(struct node *n)
 {
     struct aside *a = &n->aside;
@@ -305,8 +300,8 @@ void aside_tick(struct node *n)
         give(n);
     if (n->ring->value.phase != RING_STABLE)
         return;
-    if (may_overtake(&n->ring->value))
-        judge_next(n);
+
+    judge_next(n);
     change_look(n);
 }
 

@@ -35,6 +35,7 @@ const char *ask_text(struct node *n, const struct ring_change *c)
         if (c->replication.count == 1 && ring_value_datacenters(&n->ring->value) == 1)
             return arena_printf(arena, "replication %u", c->replication.factors[0].replicas);
         return arena_printf(arena, "replication %s", replication_format(&c->replication, factors));
+    case RING_RECOVER: return "recover";
     case RING_RETIRE: return arena_printf(arena, "retire %s", c->datacenter);
     case RING_RENAME: return arena_printf(arena, "rename %s %s", c->datacenter, c->name);
     case RING_WEIGHT: return arena_printf(arena, "weight %s %u", name, c->weight);
@@ -50,7 +51,7 @@ static int resolve(const struct node *n, const struct ring_change *asked, struct
                    char error[TEXT_MAX])
 {
     *c = *asked;
-    if (c->kind == RING_JOIN || c->kind >= RING_REPLICATION)
+    if (c->kind == RING_JOIN || ring_change_is_of_datacenter(c))
         return KV_OK;
     const struct member *m = ring_value_find_name(&n->ring->value, asked->name);
     if (asked->name[0] && !m) {
@@ -143,7 +144,8 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
     if (!votes)
         snprintf(error, TEXT_MAX, "this node is still joining and has no vote: ask another node");
     else
-        snprintf(error, TEXT_MAX, "%u of %u members can be reached, but a ring change needs a majority",
+        snprintf(error, TEXT_MAX,
+                 "%u of %u members can be reached, but a ring change needs a majority; see 'kvcli health'",
                  reached, voters);
     return KV_E_UNAVAILABLE;
 }

@@ -7,8 +7,9 @@
  * was asked for it. */
 #include "node/internal.h"
 
-#define LOOK_US UINT64_C(100000) /* while something is to be done */
-#define LEAD_US UINT64_C(300000)
+#define LOOK_US         UINT64_C(100000) /* while something is to be done */
+#define BLOCKED_LOOK_US UINT64_C(1000000)
+#define LEAD_US         UINT64_C(300000)
 /* A removal whose member is alive in this node's view is not dropped sooner: the node that accepted it saw
  * the member dead, and the news may not have arrived here yet. */
 #define DROP_US     UINT64_C(10000000)
@@ -29,8 +30,11 @@ static uint64_t whole(const struct node *n)
 static struct ring_word word_of(const struct node *n, uint32_t member)
 {
     if (member == n->self)
-        return (struct ring_word){
-            .member = member, .epoch = adopt_epoch(n), .whole_epoch = whole(n), .alive = true};
+        return (struct ring_word){.member = member,
+                                  .epoch = adopt_epoch(n),
+                                  .whole_epoch = whole(n),
+                                  .alive = true,
+                                  .doubts_upgrade = !support_allows(&n->support, FEATURES_ORDERING)};
     struct ring_word w = {.member = member, .alive = membership_alive(n, member)};
     const struct peer *p = peers_find(n, member);
     if (!p) { /* it is given up: once back it answers under no older ring than it says */
@@ -177,6 +181,14 @@ static bool restless(const struct node *n)
            paxos_accepted(n->paxos) || paxos_decided(n->paxos);
 }
 
+/* Each look at a change that cannot begin computes a placement. */
+static bool is_blocked(const struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    return v->phase == RING_STABLE && v->queue_count && n->change.step == RING_WAIT && !n->asks.count &&
+           !paxos_accepted(n->paxos);
+}
+
 static void say_progress(struct node *n)
 {
     struct change *c = &n->change;
@@ -208,7 +220,8 @@ void change_look(struct node *n)
         if (!paxos_proposing(n->paxos))
             propose_orphan(n);
     }
-    n->change.due_us = restless(n) ? n->now.mono_us + LOOK_US : UINT64_MAX;
+    n->change.due_us =
+        restless(n) ? n->now.mono_us + (is_blocked(n) ? BLOCKED_LOOK_US : LOOK_US) : UINT64_MAX;
 }
 
 /* ---- events */

@@ -38,13 +38,14 @@ int datacenters_check_member(const struct node *n, const struct member *self, ch
 {
     const struct ring_value *v = &n->ring->value;
     const char *given = n->datacenter_settings.name, *own = ring_value_datacenter_name(v, self->datacenter);
-    if (!given[0] || ring_value_find_datacenter_alias(v, given) == self->datacenter)
+    /* An unknown name may come from a renaming that this node has missed. */
+    uint32_t named = ring_value_find_datacenter_alias(v, given);
+    if (named == DATACENTER_NONE || named == self->datacenter)
         return KV_OK;
-    (void)snprintf(
-        error, 256,
-        "this node is in data centre %s, not in %s. Start it without --datacenter, also after 'kvcli "
-        "datacenter rename'. To move it, let it leave, and join with an empty data directory",
-        own, given);
+    (void)snprintf(error, 256,
+                   "this node is in data centre %s, not in %s. Start it without --datacenter. "
+                   "To move it, let it leave, and join with an empty data directory",
+                   own, given);
     return KV_E_INVALID;
 }
 
@@ -92,6 +93,8 @@ void datacenters_use(struct node *n, const struct ring_value *v)
 {
     if (ring_value_has_datacenters(v))
         support_use(n, FEATURES_MERGEABLE);
+    if (ring_value_recovers(v) || ring_factor_levels(v))
+        support_use(n, FEATURES_ORDERING);
 }
 
 static bool factors_are(const struct replication *r, const struct ring_value *v, uint32_t own)

@@ -87,6 +87,31 @@ static bool same_change(const struct node *n, uint64_t epoch)
     return epoch && epoch >= n->ring->value.since && epoch <= n->ring->value.source_epoch;
 }
 
+/* A member of 0.4.0 gives only the partitions that it is a replica of. */
+static bool salvages(const struct node *n, uint32_t partition)
+{
+    return ring_salvages(n->ring, partition) && support_allows(&n->support, FEATURES_ORDERING);
+}
+
+/* A member that is down is waited for, unless it has been given up or evicted. */
+static bool is_source(const struct node *n, const struct member *m)
+{
+    return m->id != n->self && m->store_id && !m->dead &&
+           (!ring_value_aside(m) || membership_alive(n, m->id));
+}
+
+static struct ring_sources salvage_sources(const struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    struct ring_sources from = {0};
+    for (uint32_t i = (n->gains.round - 1) * REPLICAS_MAX;
+         i < v->member_count && i < n->gains.round * REPLICAS_MAX; i++)
+        if (is_source(n, &v->members[i]))
+            from.members[from.count++] = v->members[i].id;
+    from.needed = from.count;
+    return from;
+}
+
 /* What is done stays so within a change. */
 static void count(struct node *n)
 {
@@ -94,7 +119,7 @@ static void count(struct node *n)
     uint64_t epoch = n->ring->value.source_epoch;
     bool goes_on = same_change(n, g->source_epoch), restarted = same_change(n, g->noted_epoch);
     uint32_t lost = 0;
-    g->total = g->done_count = 0;
+    g->total = g->done_count = g->round = 0;
     for (uint32_t p = 0; p < n->partitions; p++) {
         struct ring_sources from;
         bool done = (goes_on && is_done(g, p)) || (restarted && g->noted_whole);
@@ -103,7 +128,7 @@ static void count(struct node *n)
             continue;
         g->total++;
         lost += from.lossy;
-        if (done)
+        if (done && (!salvages(n, p) || (g->noted_whole && g->noted_epoch == epoch)))
             set_done(g, p);
     }
     g->whole = restarted && g->noted_whole && g->noted_epoch == epoch ? epoch : 0;
@@ -146,8 +171,11 @@ static void want_all(struct node *n)
     bool frugal = ring_value_has_datacenters(&n->ring->value);
     for (uint32_t p = 0; p < n->partitions; p++) {
         struct takeover t = {.urgency = URGENCY, .filled = g->begun_before, .frugal = frugal};
-        if (!is_done(g, p) && !damaged_repairs(n, p) && ring_takes_over(n->ring, p, n->self, &t.from) &&
-            takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
+        if (is_done(g, p) || damaged_repairs(n, p) || !ring_takes_over(n->ring, p, n->self, &t.from))
+            continue;
+        if (g->round)
+            t.from = salvage_sources(n);
+        if (takeover_want(n->entropy, n->now, p, &t) != KV_OK) {
             g->note_us = n->now.mono_us + META_RETRY_US; /* all over again */
             return;
         }
@@ -217,6 +245,20 @@ static void say_if_stuck(struct node *n)
                    waiting, first);
 }
 
+static void begin_next_round(struct node *n)
+{
+    struct gains *g = &n->gains;
+    if (g->round * REPLICAS_MAX >= n->ring->value.member_count)
+        return;
+    g->round++;
+    for (uint32_t p = 0; p < n->partitions; p++) {
+        if (!is_done(g, p) || !salvages(n, p))
+            continue;
+        g->done[p / 8] &= (uint8_t) ~(1u << p % 8);
+        g->done_count--;
+    }
+}
+
 void gains_tick(struct node *n)
 {
     struct gains *g = &n->gains;
@@ -224,6 +266,8 @@ void gains_tick(struct node *n)
     while (n->entropy && n->ring->value.phase != RING_STABLE && takeover_whole(n->entropy, &partition))
         set_done(g, partition);
     bool all = g->done_count == g->total && g->done_count > before;
+    if (all)
+        begin_next_round(n);
     if (all || g->note_us <= n->now.mono_us)
         note(n);
     if (g->log_us <= n->now.mono_us)

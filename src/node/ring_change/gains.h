@@ -12,6 +12,8 @@ struct gains {
     bool noted_whole;      /* and of `whole` */
     uint8_t *done;         /* a bit for each partition that was taken over */
     uint32_t done_count, total;
+    uint32_t
+        round; /* 0: the usual sources are read. Each later round salvages from REPLICAS_MAX more members. */
     uint32_t serial;  /* of the note on its way */
     uint64_t note_us; /* when it is written again; UINT64_MAX: it need not be */
     uint64_t log_us;  /* when to say that nothing can move */

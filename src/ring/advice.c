@@ -1,0 +1,74 @@
+/* See advice.h. */
+#include "ring/advice.h"
+
+#include <stdio.h>
+
+#include "ring/view.h"
+
+static bool has_voters(const struct view *w)
+{
+    uint32_t voters = 0, alive = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        bool votes = ring_value_votes(w->v, &w->v->members[i]);
+        voters += votes;
+        alive += votes && w->words[i]->alive;
+    }
+    return !no_majority(alive, voters);
+}
+
+static bool is_missed(const struct view *w, uint32_t member)
+{
+    return !w->words[member]->alive && !ring_value_aside(&w->v->members[member]);
+}
+
+static bool is_all_down(const struct view *w, uint32_t datacenter)
+{
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        if (w->v->members[i].datacenter == datacenter && w->words[i]->alive)
+            return false;
+    return true;
+}
+
+static void advise_ordinary_change(const struct view *w, struct ring_advice *out)
+{
+    for (uint32_t i = 0; i < w->v->member_count && out->datacenter == DATACENTER_NONE; i++)
+        if (is_missed(w, i) && !view_is_abandoned(w, i) && is_all_down(w, w->v->members[i].datacenter))
+            out->datacenter = w->v->members[i].datacenter;
+    bool retires = out->datacenter != DATACENTER_NONE;
+    for (uint32_t i = 0; i < w->v->member_count; i++)
+        if (is_missed(w, i) && !view_is_abandoned(w, i) &&
+            (!retires || w->v->members[i].datacenter == out->datacenter))
+            out->members[out->count++] = (uint16_t)i;
+    out->command = retires ? ADVISE_RETIRE : out->count ? ADVISE_REMOVE : ADVISE_NOTHING;
+}
+
+static bool would_be_accepted(const struct ring_value *v, const struct ring_advice *advice)
+{
+    struct ring_change change = {.kind = RING_REMOVE, .member = v->members[advice->members[0]].id};
+    char error[128];
+    bool known;
+    if (advice->command == ADVISE_RETIRE) {
+        change = (struct ring_change){.kind = RING_RETIRE, .dead = true};
+        (void)snprintf(change.datacenter, sizeof change.datacenter, "%s",
+                       ring_value_datacenter_name(v, advice->datacenter));
+    } else if (v->queue_count + advice->count > RING_QUEUE_MAX) {
+        return false;
+    }
+    return ring_change_check(v, &change, &known, error) == KV_OK;
+}
+
+/* If a partition has no replica left, the operator should see the plan of a recovery before giving it up. */
+void ring_advise(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                 struct ring_advice *out)
+{
+    struct view w;
+    view_init(&w, ring, words, count);
+    *out = (struct ring_advice){.datacenter = DATACENTER_NONE};
+    advise_ordinary_change(&w, out);
+    if (has_voters(&w) && (!out->count || (view_fewest_alive(&w) > 0 && would_be_accepted(w.v, out))))
+        return;
+    *out = (struct ring_advice){.command = ADVISE_RECOVER};
+    for (uint32_t i = 0; i < w.v->member_count; i++)
+        if (is_missed(&w, i))
+            out->members[out->count++] = (uint16_t)i;
+}

@@ -1,0 +1,18 @@
+/* The command with which an operator gives up the members that are down. `kvcli health` prints it, and the simulator's operator
+ * follows it. */
+#ifndef RING_ADVICE_H
+#define RING_ADVICE_H
+
+#include "ring/change.h"
+
+struct ring_advice {
+    enum { ADVISE_NOTHING, ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER } command;
+    uint32_t datacenter; /* For ADVISE_RETIRE. */
+    uint32_t count;
+    uint16_t members[MEMBERS_MAX]; /* The indexes of the members that the command gives up. */
+};
+
+void ring_advise(const struct ring *ring, const struct ring_word *words, uint32_t count,
+                 struct ring_advice *out);
+
+#endif

@@ -1,0 +1,108 @@
+/* See view.h. */
+#include "ring/view.h"
+
+#include <string.h>
+
+static const struct ring_word not_known = {0};
+
+void view_init(struct view *w, const struct ring *ring, const struct ring_word *words, uint32_t count)
+{
+    w->ring = ring;
+    w->v = &ring->value;
+    ring_movers(ring, w->movers);
+    uint32_t at = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        while (at < count && words[at].member < w->v->members[i].id)
+            at++;
+        bool known = at < count && words[at].member == w->v->members[i].id;
+        w->words[i] = known ? &words[at] : &not_known;
+    }
+}
+
+/* When most of a data centre is unreachable, the likely cause is its link. Its nodes may then be serving local quorums, and
+ * may hold the only copies of those writes. Members that have been given up do not count. */
+bool view_datacenter_is_down(const struct view *w, uint32_t datacenter)
+{
+    uint32_t members = 0, alive = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        if (m->datacenter != datacenter || !m->weight || !m->store_id || m->dead)
+            continue;
+        members++;
+        alive += w->words[i]->alive;
+    }
+    return w->v->datacenter_count > 1 && 2 * alive < members;
+}
+
+/* A retirement does not wait for single members. It waits for a whole data centre, unless that is declared dead. */
+bool view_retires_without(const struct view *w, uint32_t member)
+{
+    uint32_t datacenter = w->v->members[member].datacenter;
+    const struct ring_change *retirement = ring_value_retirement(w->v, datacenter);
+    return retirement && (retirement->dead || !view_datacenter_is_down(w, datacenter));
+}
+
+bool view_is_abandoned(const struct view *w, uint32_t member)
+{
+    const struct member *m = &w->v->members[member];
+    if (w->words[member]->alive)
+        return false;
+    for (uint32_t i = 0; i < w->v->queue_count; i++) {
+        const struct ring_change *c = &w->v->queue[i];
+        if ((c->kind == RING_REMOVE && c->member == m->id) ||
+            (c->kind == RING_JOIN && strcmp(c->name, m->name) == 0 && c->store_id != m->store_id))
+            return true;
+    }
+    const struct ring_change *retirement = ring_value_retirement(w->v, m->datacenter);
+    return retirement && retirement->dead;
+}
+
+bool view_gains_vote(const struct view *w, uint32_t member)
+{
+    const struct member *m = &w->v->members[member];
+    bool voted = m->old_weight && ring_value_factor(w->v, m->datacenter, true);
+    return w->v->phase != RING_STABLE && !w->v->hub && !voted && m->weight &&
+           ring_value_factor(w->v, m->datacenter, false);
+}
+
+uint32_t view_fewest_alive(const struct view *w)
+{
+    uint32_t fewest = w->ring->homes;
+    for (uint32_t p = 0; p < w->v->partitions; p++) {
+        const uint16_t *list = w->ring->table + (size_t)p * w->ring->width;
+        uint32_t alive = 0;
+        for (uint32_t i = 0; i < w->ring->homes; i++)
+            alive += w->words[list[i]]->alive;
+        fewest = alive < fewest ? alive : fewest;
+    }
+    return fewest;
+}
+
+/* Without `lost`, enough of a partition's homes before are left to take over from and to be past it. */
+static bool sources_left(const struct view *w, uint32_t partition, uint32_t lost)
+{
+    const struct ring_pair *pairs = w->ring->pairs + (size_t)partition * w->ring->twin_width;
+    uint32_t homes = 0, left = 0;
+    bool concerned = false, needed = false;
+    for (uint32_t i = 0; i < w->ring->twin_width; i++) {
+        uint16_t from = pairs[i].from;
+        bool gone = from == RING_NOBODY || from == lost || w->v->members[from].dead;
+        needed = needed || (gone && from != pairs[i].to);
+        concerned = concerned || from == lost;
+        homes += from != RING_NOBODY;
+        left += !gone && w->words[from]->alive;
+    }
+    return !concerned || !needed || left >= majority_of(homes);
+}
+
+/* Its new homes take over from the others, and must find there all that it has ever helped to acknowledge:
+ * else it has to be waited for, unless it will not come back. */
+bool view_can_do_without(const struct view *w, uint32_t member)
+{
+    if ((w->movers[member] & RING_LOSES) && view_datacenter_is_down(w, w->v->members[member].datacenter))
+        return false;
+    for (uint32_t p = 0; p < w->v->partitions; p++)
+        if (!sources_left(w, p, member))
+            return false;
+    return true;
+}

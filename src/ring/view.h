@@ -1,0 +1,57 @@
+/* A ring together with what one node knows of its members. Members are given by their index. Inside ring/ only. */
+#ifndef RING_VIEW_H
+#define RING_VIEW_H
+
+#include "kv_error.h"
+#include "model/majority.h"
+#include "ring/change.h"
+#include "ring/step.h"
+
+struct view {
+    const struct ring *ring;
+    const struct ring_value *v;
+    uint8_t movers[MEMBERS_MAX];
+    const struct ring_word *words[MEMBERS_MAX];
+};
+
+void view_init(struct view *w, const struct ring *ring, const struct ring_word *words, uint32_t count);
+
+static inline bool view_dead_for(const struct view *w, uint32_t member, uint64_t us)
+{
+    return !w->words[member]->alive && w->words[member]->dead_us >= us;
+}
+
+/* Of this epoch, or of one that is not ours yet. */
+static inline bool view_adopted(const struct view *w, uint32_t member)
+{
+    return w->words[member]->epoch >= w->v->epoch;
+}
+
+/* Who counts: a home that moves in this way and is not given up. */
+static inline bool view_moves(const struct view *w, uint32_t member, uint8_t how)
+{
+    return (w->movers[member] & how) && !w->v->members[member].dead;
+}
+
+static inline bool no_majority(uint32_t some, uint32_t of)
+{
+    return some < majority_of(of);
+}
+
+bool view_datacenter_is_down(const struct view *w, uint32_t datacenter);
+bool view_retires_without(const struct view *w, uint32_t member);
+bool view_can_do_without(const struct view *w, uint32_t member);
+
+/* Whether the member is down, and a change in the queue says that it will not come back. */
+bool view_is_abandoned(const struct view *w, uint32_t member);
+
+/* Whether the end of the change in progress would give the member a vote that it did not have before. */
+bool view_gains_vote(const struct view *w, uint32_t member);
+
+/* The fewest live replicas that any partition has, among those that are read. */
+uint32_t view_fewest_alive(const struct view *w);
+
+/* ring_change_next for a STABLE ring (begin.c). */
+int ring_next_of_stable(const struct view *w, enum ring_step *step, struct ring_value *out);
+
+#endif

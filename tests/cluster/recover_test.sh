@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# After the loss of members for good, the command that `kvcli health` names brings the cluster back.
+# shellcheck source-path=SCRIPTDIR source=lib.sh
+. "$(dirname "$0")/lib.sh"
+
+EXPECTED_ERRORS='five/.*(event=takeover_loss|is out of the ring)'
+seq 500 | awk '{ print "item/" $1 "\t" $1 }' >"$TMP/items.tsv"
+
+fill() { # REPLICAS
+    within 30 kvcli counter add -w "$1" hits 0 || die "the cluster accepts mergeable keys"
+    must kvcli load -w "$1" "$TMP/items.tsv"
+    must kvcli counter add -w "$1" hits 7
+}
+lose() { must cluster kill "$@" && must cluster wait dead "$@"; }
+advice_is() { [[ $(kvcli health 2>&1) == *"next: "*"$1" ]]; }
+is_back() {
+    soon "$1: health is good" 60 kvcli health
+    exits "$1: every key is there" 0 '^500 equal' kvcli check "$TMP/items.tsv"
+    equals "$1: so is the counter" 7 "$(kvcli get hits)"
+    check "$1: conditional writes work" kvcli add visits 1
+}
+
+up five
+fill 3
+lose 4 5
+soon "health advises one removal of both dead nodes" 30 advice_is 'kvcli node remove n4 n5'
+exits "a list with a live node is refused" 6 'n3 is not a dead member' kvcli node remove n4 n3
+must kvcli node remove n4 --no-wait
+soon_exits "a removal that waits can be cancelled" 0 '^remove n4: cancelled' kvcli node cancel n4
+exits "both are removed" 0 '^remove n4 n5: done' kvcli node remove n4 n5
+is_back "three of five"
+
+exits "there is nothing to recover from" 6 'every member answers' kvcli recover --plan
+lose 2 3
+soon "health advises a recovery" 30 advice_is 'kvcli recover --plan'
+exits "the plan shows the stale partitions and the command" 0 '4096 may lack.*kvcli recover --dead n2,n3' kvcli recover --plan
+exits "a recovery must be confirmed" 2 'confirm with --dead' kvcli recover n2 n3
+exits "it needs every survivor" 3 'n3 is not running' kvcli recover --dead n2
+exits "one node continues" 0 'recover: done' kvcli recover --dead n2 n3
+is_back "one of three"
+run cluster start 2
+soon "a lost member is refused" 30 grep -q 'event=exit status=not_member' "$(log_of 2)"
+must cluster down
+
+up sites --datacenters eu:2,us:2
+fill 4
+must cluster partition eu/us
+exits "a site that is only cut off is not given up" 6 'n3 still answers' kvcli --via n1 recover --dead us
+lose us
+exits "one of two sites continues" 0 'recover: done' kvcli recover --dead us
+is_back "one site"
+must cluster down
+
+up hub --nodes 3 --topology directory
+fill 3
+must cluster kill 1
+soon "health says how to replace the hub" 30 advice_is 'kvcli recover --plan'
+rm -r "$DIR/n1/data"
+must cluster start 1
+soon_exits "the plan names the new hub" 0 'becomes the hub' kvcli recover --plan
+exits "the hub is replaced" 0 'recover: done' kvcli recover --dead n1
+is_back "a new hub"
+done_testing
