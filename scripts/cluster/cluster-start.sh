@@ -271,7 +271,7 @@ serving() {
         WHY="n$i does not serve requests yet"
         ask "$i" stats --tsv >/dev/null || return 1
         takes_requests "$i" || joining "$i" || return 1
-        [ "$TOPOLOGY" = ring ] || [ "$i" != "$HUB" ] || hub_sees_all || return 1
+        [ "$TOPOLOGY" = ring ] || [ "$i" != "$HUB" ] || hub_sees_all || joining "$i" || return 1
     done
 }
 

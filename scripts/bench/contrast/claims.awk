@@ -37,7 +37,7 @@ function all_states(t) { return f["protocol.states", t] + f["protocol.phases", t
 function states(t) { return f["protocol.phases", t] == "-" ? "-" : all_states(t) ": " f["protocol.states", t] " of a member, " f["protocol.phases", t] " of a node" }
 
 # Nothing at all is a dash.
-function tidy(x) { return x ~ /(^|[ ])-([,; ]|$)/ && x !~ /[0-9]|yes|impossible/ ? "-" : x }
+function tidy(x) { return x ~ /(^|[ ])-([,; ]|$)/ && x !~ /[0-9]|yes|forced recovery/ ? "-" : x }
 function say(letter, claim, ring, central, directory, verdict, rule) {
     print letter, claim, tidy(ring), tidy(central), tidy(directory), verdict, rule
 }
@@ -91,8 +91,8 @@ END {
         "holds if the hub protocol has fewer in total; enum values are counted, but not flags, counters or deadlines")
     say("a", "Number of commands that an operator needs", steps(R), steps(C), steps(D),
         judged(known("steps.restart"), f["steps.add", C] == f["steps.add", R] && f["steps.restart", C] == f["steps.restart", R],
-            f["steps.replace", C] == "impossible" ? "no difference, until the hub is lost" : "no difference", "differs"),
-        "compared command by command; a replacement that no command achieves is marked impossible")
+            f["steps.replace", C] == "forced recovery" ? "no difference, until the hub is lost" : "no difference", "differs"),
+        "compared command by command; a replacement that remove and add cannot achieve needs a forced recovery")
     say("a", "Where to query the member list", "any of 5 nodes, each with its own view", "only the hub, with a single view", "only the hub, with a single view",
         "holds by definition: the hub is the single source of truth", "not measured, because it follows from the definition")
     say("b", "The hub is a single point of failure: requests answered while it is down",
