@@ -13,7 +13,8 @@
 #include "sim/look.h"
 #include "sim/run_internal.h"
 
-#define PATIENCE_US UINT64_C(8000000) /* The operator looks this often. */
+#define PATIENCE_US  UINT64_C(8000000) /* The operator looks this often. */
+#define DETECTION_US UINT64_C(4000000)
 #define CHANGES                                                                                     \
     (FAULT_BIT(JOIN) | FAULT_BIT(LEAVE) | FAULT_BIT(WEIGHT) | FAULT_BIT(REMOVE) | FAULT_BIT(WIPE) | \
      FAULT_OF_SITES)
@@ -49,6 +50,12 @@ static uint32_t replicas_with(struct sim *s, struct bytes key, const struct row 
 static struct row *owed_by(const struct disaster *d, uint32_t key, uint32_t node)
 {
     return &d->owed[(size_t)key * d->run->nodes + node - 1];
+}
+
+static void forgive(struct disaster *d, uint32_t key, uint32_t node)
+{
+    row_release(owed_by(d, key, node));
+    *owed_by(d, key, node) = row_absent();
 }
 
 static void note_owed(struct disaster *d, uint32_t node, uint32_t least_replicas)
@@ -102,10 +109,22 @@ static void lose_some(struct disaster *d, uint64_t percent)
         s->tally.counts[TALLY_ABANDONED]++;
         d->run->faults->lost[node] = true;
         sim_kill(s, node);
-        for (uint32_t k = 0; k < d->keys; k++) {
-            row_release(owed_by(d, k, node));
-            *owed_by(d, k, node) = row_absent();
-        }
+        for (uint32_t k = 0; k < d->keys; k++)
+            forgive(d, k, node);
+    }
+}
+
+/* Until it notices the deaths, a node acts on what the lost nodes have acknowledged: it deletes a delivered hint, or completes its
+ * departure. Those copies have not survived. */
+static void await_detection(struct disaster *d)
+{
+    sim_run(d->sim, DETECTION_US);
+    for (uint32_t node = 1; node <= d->run->nodes; node++) {
+        int status;
+        bool has_left = sim_exited(d->sim, node, &status) && status == KV_OK;
+        for (uint32_t k = 0; k < d->keys; k++)
+            if (has_left || !sim_store_row(sim_store(d->sim, node), run_key(d->run, k)))
+                forgive(d, k, node);
     }
 }
 
@@ -289,6 +308,7 @@ void run_disaster(struct run *r)
     operator_forget(faults_operator(r->faults));
     loads_end(r);
     faults_heal(r->faults);
+    await_detection(&d);
     operate(&d);
     if (!run_failed(r))
         verify_owed(&d);

@@ -100,10 +100,11 @@ exits "a store of one topology is not started as another" 1 "topology of this cl
 exits "nor with another hub" 1 "topology of this cluster is directory with hub n1" \
     kvd --name n2 --data "$DIR/n2/data" --listen "$(addr_of 2)" --topology directory --hub n2
 
-# Who else loses its disk joins as new; the hub would wait for itself.
+# Who else loses its disk joins as new; the hub waits for the operator.
 must cluster stop 1
 rm -r "${DIR:?}/n1/data"
-exits "a hub that lost its disk says that nobody can take it in" 1 'this node is the hub, but this data directory does not hold its data' cluster start 1
+must cluster start 1
+soon_exits "a hub that lost its disk says how it can be replaced" 5 'The hub has no data.*kvcli recover' kvcli health
 EXPECTED_ERRORS='event=start_failed|event=exit status=not_member'
 must cluster down
 
