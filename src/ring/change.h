@@ -45,7 +45,7 @@ struct ring_word {
 /* Times after which a driver gives a member up. */
 #define RING_GIVE_UP_US  UINT64_C(20000000) /* a displaced home that is dead */
 #define RING_UNDO_US     UINT64_C(60000000) /* a new home that is dead */
-#define RING_BLOCKING_US UINT64_C(10000000) /* a dead new home that costs a partition its majority */
+#define RING_BLOCKING_US UINT64_C(10000000) /* a dead joiner that costs a partition its majority */
 #define RING_CONFIRM_US  UINT64_C(1000000)  /* a dead member that an operator has written off */
 
 enum ring_step {

@@ -133,8 +133,10 @@ static bool new_home_lost(const struct view *w)
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         if (!view_moves(w, i, RING_GAINS) && !view_gains_vote(w, i))
             continue;
-        if (view_dead_for(w, i, RING_UNDO_US) || (is_newcomer(w, i) && is_written_off(w, i)) ||
-            (view_dead_for(w, i, RING_BLOCKING_US) && blocks_quorums(w)))
+        if (view_dead_for(w, i, RING_UNDO_US))
+            return true;
+        if (is_newcomer(w, i) &&
+            (is_written_off(w, i) || (view_dead_for(w, i, RING_BLOCKING_US) && blocks_quorums(w))))
             return true;
     }
     return false;

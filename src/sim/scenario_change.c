@@ -189,8 +189,9 @@ static void given_up_and_another_lost(struct run *r)
     expect_phase(r, RING_PENDING, 60000);
     uint32_t home = displaced(r);
     crash(r, home);
+    rest(r, 17000);
     crash(r, joiner);
-    rest(r, 30000);
+    rest(r, 9000);
     lose(r, home == 1 ? 2 : 1);
     start(r, joiner);
     start(r, home);

@@ -63,15 +63,15 @@ static void note_completeness(const struct kv_scan_page *page, void *complete)
     *(bool *)complete = page->status == KV_OK && page->complete;
 }
 
-static void expect_incomplete_scan(struct run *r)
+static void expect_scan(struct run *r, bool is_complete)
 {
-    bool complete = true;
+    bool complete = !is_complete;
     struct sim_kv *kv = sim_kv_create(r->sim);
     struct client_order scan = {
         .op = CLIENT_SCAN, .limit = 100, .callback.scan = note_completeness, .arg = &complete};
     KV_ASSERT(sim_kv_submit(kv, &scan) == KV_OK);
     rest(r, 10000);
-    expect(r, !complete, "a scan is incomplete");
+    expect(r, complete == is_complete, is_complete ? "a scan is complete" : "a scan is incomplete");
     sim_kv_destroy(kv);
 }
 
@@ -83,7 +83,7 @@ static void one_replica_answers(struct run *r)
     expect(r, put(r, "key", "value", false) != KV_OK, "a put that only one node has stored fails");
     crash(r, 2);
     crash(r, 3);
-    expect_incomplete_scan(r);
+    expect_scan(r, false);
 }
 
 /* Finds a key with one moving slot, which becomes slots[0], and of which `bystander` is no replica. */
@@ -130,15 +130,6 @@ static void moving_slot_counts_once(struct run *r)
            "the old replica does not count without the new one");
 }
 
-static void ask_for_factor(struct run *r, uint32_t factor)
-{
-    struct ring_change change = {.kind = RING_REPLICATION};
-    expect(r,
-           replication_set(&change.replication, DATACENTER_DEFAULT, factor) &&
-               operator_ask_for(faults_operator(r->faults), &change),
-           "the operator asks for another factor");
-}
-
 static void factor_falls_and_rises(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX];
@@ -148,14 +139,14 @@ static void factor_falls_and_rises(struct run *r)
     for (uint32_t i = 0; i < REPLICAS_DEFAULT && !run_failed(r); i++)
         if (i != seed_of(r) % REPLICAS_DEFAULT)
             damage(r, at[i], "key");
-    ask_for_factor(r, 2);
+    set_factor(r, "", 2);
     expect_phase(r, RING_PENDING, 30000);
     run_verify_ring(r);
     expect_value(r, "key", "value", true);
     crash(r, 1);
-    expect_incomplete_scan(r);
+    expect_scan(r, true);
     start(r, 1);
-    ask_for_factor(r, 4);
+    set_factor(r, "", 4);
     expect_phase(r, RING_SWITCH, 60000);
     expect(r, sim_ring(r->sim)->homes == 3, "the next factor is 3, whose majorities overlap those of 2");
 }

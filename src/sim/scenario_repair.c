@@ -127,13 +127,11 @@ static void torn_leaver(struct run *r)
     uint32_t at[PREFERENCE_MAX];
     places_of(r, "key", at);
     crash(r, at[0]);
-    expect_dead(r, at[0], 30000);
+    rest(r, 50); /* The leave would not begin once this node is known to be dead. */
     expect_put(r, "key", "value", false);
+    expect_rows(r, "key", 3, 300);
     say(r, "n%u keeps it for n%u, and cannot read it any more when it is to leave", at[3], at[0]);
-    hold(r, at[3]);
     leave(r, at[3]);
-    rest(r, 2000);
-    resume(r, at[3]);
     expect_phase(r, RING_PENDING, 30000);
     tear(r, at[3], NULL);
     start(r, at[0]);

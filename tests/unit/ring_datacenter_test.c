@@ -169,6 +169,27 @@ static void half_of_a_changed_factor_proves_nothing(void **state)
     bench_end(&b);
 }
 
+static void half_is_enough_once_each_replica_has_read_a_majority(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(4);
+    struct ring_sources from;
+    ask(&b, factors("4"));
+    assert_step(&b, RING_BEGIN);
+    assert_step(&b, RING_TO_SWITCH);
+    assert_step(&b, RING_FINISH);
+    assert_step(&b, RING_BEGIN);
+    for (uint32_t id = 1; id <= 4; id++)
+        assert_true(ring_takes_over(b.ring, 0, id, &from) && from.needed == 2);
+    b.partial[2] = true;
+    assert_step(&b, RING_WAIT);
+    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    b.partial[2] = false;
+    settle(&b);
+    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 2);
+    bench_end(&b);
+}
+
 static void a_plan_adds_up_the_passes(void **state)
 {
     (void)state;
@@ -424,6 +445,7 @@ int main(void)
         cmocka_unit_test(factors_are_parsed_and_printed),
         cmocka_unit_test(the_factor_returns_to_the_released_format_and_placement),
         cmocka_unit_test(half_of_a_changed_factor_proves_nothing),
+        cmocka_unit_test(half_is_enough_once_each_replica_has_read_a_majority),
         cmocka_unit_test(a_plan_adds_up_the_passes),
         cmocka_unit_test(a_later_command_replaces_the_target),
         cmocka_unit_test(a_new_site_holds_nothing_and_serves_only_when_full),
