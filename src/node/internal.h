@@ -157,6 +157,7 @@ struct peer {
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
     uint64_t dead_since_us;       /* as membership says; 0: it is not */
     struct msg_progress progress; /* the last it sent */
+    uint64_t progress_epoch;      /* The epoch of its ring at that time. */
     struct peer_health health;
     enum peer_support support[FEATURES_COUNT];
     struct peer_timing timing;

@@ -106,7 +106,9 @@ static bool awaits_drain(const struct node *n, const struct ring_word *words)
     for (uint32_t i = 0; i < v->member_count; i++) {
         const struct member *m = &v->members[i];
         bool leaves = m->weight == 0 && m->old_weight > 0 && !m->dead && words[i].alive;
-        if (leaves && (words[i].epoch < v->epoch || words[i].whole_epoch != v->source_epoch))
+        const struct peer *p = peers_find(n, m->id);
+        /* Another message of the new epoch may precede the report that replaces the one from before the switch. */
+        if (leaves && ((p && p->progress_epoch < v->epoch) || words[i].whole_epoch != v->source_epoch))
             return true;
     }
     return false;
@@ -252,6 +254,7 @@ void change_progress(struct node *n, const struct message *m)
     if (!p || m->progress.source_epoch < p->progress.source_epoch)
         return;
     p->progress = m->progress;
+    p->progress_epoch = m->ring_epoch;
     if (n->ring && n->ring->value.phase != RING_STABLE)
         change_look(n);
 }
