@@ -335,10 +335,14 @@ struct entropy_counters entropy_counters(const struct entropy *e)
     uint32_t slices = round_slices(e), all = e->ring ? e->ring->value.partitions : 0;
     if (slices && e->pass.active && e->pass.repair)
         c.repair_left = (uint64_t)(slices - e->pass.next) * (all / slices);
+    if (slices)
+        c.repair_left += (uint64_t)e->crosschecks_left * (all / slices);
     if (e->repair_wanted)
         c.repair_left += all;
     for (uint32_t i = 0; e->again_count && i < e->partition_count; i++)
         c.repair_left += e->partitions[i].again == AGAIN_WITH_ALL;
+    for (uint32_t i = 0; e->slice.state != SLICE_NONE && i < e->slice.count; i++)
+        c.repair_left += e->slice.trees[i].again == AGAIN_WITH_ALL;
     return c;
 }
 

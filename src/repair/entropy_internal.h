@@ -65,8 +65,10 @@ enum slice_state { SLICE_NONE, SLICE_HASHING, SLICE_COMPARING };
 
 enum slice_kind {
     SLICE_OF_ROUND,
-    SLICE_OF_PASS, /* out of turn */
-    SLICE_AGAIN,   /* partitions that were engaged when their turn was */
+    SLICE_OF_PASS,  /* out of turn */
+    SLICE_OF_LINKS, /* The second half of a pass: the partitions that this node compares as a delegate. */
+    SLICE_OF_CROSSCHECK, /* The end of an operator's order: all replicas in other data centres. */
+    SLICE_AGAIN,         /* partitions that were engaged when their turn was */
 };
 
 struct slice {
@@ -92,6 +94,7 @@ struct pass {
     bool repair;   /* everything, with all peers, hashed anew */
     bool catch_up; /* everything, with one home each */
     uint32_t next;
+    uint32_t next_linked; /* The partition with which the next SLICE_OF_LINKS begins. */
     uint64_t due_us;
 };
 
@@ -113,6 +116,7 @@ struct partition_state {
         next_member; /* Of those that the engagement has turned away, the one whose turn is next; 0: none. */
     uint32_t engaged_with;
     uint64_t engaged_until_us;
+    uint64_t again_us;
 };
 
 /* ---- a session (entropy_session.c) ----
@@ -238,8 +242,10 @@ struct entropy {
     struct partition_state *partitions;
     uint32_t partition_count;
     uint32_t again_count;
-    uint64_t again_us; /* when those are looked at */
-    bool aside;        /* this node is set aside */
+    uint64_t again_us;         /* when those are looked at */
+    uint32_t next_again;       /* The partition with which the next SLICE_AGAIN begins. */
+    uint32_t crosschecks_left; /* Slices. */
+    bool aside;                /* this node is set aside */
     bool foreground;
     bool defers_remote;
     uint64_t serial;
@@ -308,12 +314,14 @@ uint64_t round_deadline_us(const struct entropy *e);
 void round_tree(struct entropy *e, const struct event *in, const struct step *t);
 void round_drop(struct entropy *e); /* the slice at hand */
 void round_again(struct entropy *e, uint32_t partition, uint64_t now_us);
+void round_spread(struct entropy *e, uint32_t partition, uint64_t now_us);
 /* A session is over; what it has not compared, and why, is tried again or not. */
 void round_session_over(struct entropy *e, const struct step *t, uint32_t member, uint64_t left, int why);
 bool round_busy(const struct entropy *e, uint32_t partition);
 
 /* ---- entropy_links.c ---- */
 
+bool entropy_has_links(const struct entropy *e);
 bool entropy_is_remote(const struct entropy *e, uint32_t member);
 
 /* False if the member is in another data centre, and the link is left to another pair of replicas. */

@@ -5,6 +5,8 @@
 #include "base/assert.h"
 #include "kv_error.h"
 
+#define SWEEP_PAUSE_US (ENTROPY_AGAIN_US / 4)
+
 uint32_t round_slices(const struct entropy *e)
 {
     uint32_t partitions = e->ring ? e->ring->value.partitions : 0;
@@ -24,7 +26,33 @@ static bool pair_wanted(const struct entropy *e, const struct partner *p, bool e
     switch ((enum slice_kind)e->slice.kind) {
     case SLICE_OF_ROUND: return earlier;
     case SLICE_OF_PASS: return p->at_once && (earlier || e->pass.repair || e->pass.catch_up);
+    case SLICE_OF_LINKS: return p->at_once && earlier;
+    case SLICE_OF_CROSSCHECK: return true;
     case SLICE_AGAIN: return earlier || again != AGAIN_IN_ROUND;
+    }
+    return false;
+}
+
+static bool slice_is_ordered(const struct entropy *e)
+{
+    return e->slice.kind == SLICE_OF_CROSSCHECK || (e->slice.kind == SLICE_OF_PASS && e->pass.repair);
+}
+
+static bool only_catches_up(const struct pass *p)
+{
+    return p->catch_up && !p->repair;
+}
+
+/* False if another kind of slice, or another pair of replicas, takes care of the member (entropy_links.c). */
+static bool slice_covers(const struct entropy *e, const struct tree *tree, uint32_t member)
+{
+    bool remote = entropy_is_remote(e, member);
+    switch ((enum slice_kind)e->slice.kind) {
+    case SLICE_OF_ROUND: return true;
+    case SLICE_OF_PASS: return !remote || only_catches_up(&e->pass);
+    case SLICE_OF_LINKS: return remote && entropy_pair_crosses_once(e, tree->partition, member);
+    case SLICE_OF_CROSSCHECK: return remote;
+    case SLICE_AGAIN: return tree->ordered || entropy_pair_crosses_once(e, tree->partition, member);
     }
     return false;
 }
@@ -47,11 +75,10 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool
         self++;
     if (self == count)
         return;
-    tree.ordered = again == AGAIN_WITH_ALL || (e->slice.kind == SLICE_OF_PASS && e->pass.repair);
-    bool one = e->slice.kind == SLICE_OF_PASS && e->pass.catch_up && !e->pass.repair;
-    bool all_pairs = one || tree.ordered || e->slice.kind == SLICE_OF_ROUND;
+    tree.ordered = again == AGAIN_WITH_ALL || slice_is_ordered(e);
+    bool one = e->slice.kind == SLICE_OF_PASS && only_catches_up(&e->pass);
     for (uint32_t i = 0; i < count; i++) {
-        if (i == self || !(all_pairs || entropy_pair_crosses_once(e, partition, homes[i])))
+        if (i == self || !slice_covers(e, &tree, homes[i]))
             continue;
         if (pair_wanted(e, entropy_peer(e, homes[i]), self < i || spreads, again))
             tree.pairs[tree.pair_count++] = homes[i];
@@ -68,14 +95,29 @@ static void slice_add(struct entropy *e, uint32_t partition, uint8_t again, bool
 
 /* ---- partitions that were engaged */
 
+/* A partition that is marked later does not postpone the others. */
+static void mark_again(struct entropy *e, struct partition_state *p, uint64_t now_us)
+{
+    if (p->again != AGAIN_NO)
+        return;
+    p->again = AGAIN_IN_ROUND;
+    p->again_us = now_us + ENTROPY_AGAIN_US;
+    if (e->again_count++ == 0)
+        e->again_us = p->again_us;
+}
+
+void round_spread(struct entropy *e, uint32_t partition, uint64_t now_us)
+{
+    mark_again(e, &e->partitions[partition], now_us);
+    e->partitions[partition].spreads = true;
+}
+
 void round_again(struct entropy *e, uint32_t partition, uint64_t now_us)
 {
     struct partition_state *p = &e->partitions[partition];
-    bool all = e->slice.kind == SLICE_OF_PASS && e->pass.repair;
-    e->again_count += p->again == AGAIN_NO;
-    if (all || p->again == AGAIN_NO)
-        p->again = all ? AGAIN_WITH_ALL : AGAIN_IN_ROUND;
-    e->again_us = now_us + ENTROPY_AGAIN_US;
+    mark_again(e, p, now_us);
+    if (e->slice.state != SLICE_NONE && slice_is_ordered(e))
+        p->again = AGAIN_WITH_ALL;
     for (uint32_t i = 0; e->slice.state != SLICE_NONE && e->slice.kind == SLICE_AGAIN && i < e->slice.count;
          i++) {
         const struct tree *tree = &e->slice.trees[i];
@@ -98,17 +140,23 @@ void entropy_again(struct entropy *e, struct now now, uint32_t partition)
     takeover_again(e, partition, now.mono_us);
 }
 
-static void fill_again(struct entropy *e)
+/* The slices sweep over all partitions, and then pause so that those of the next sweep are well filled. */
+static void fill_again(struct entropy *e, uint64_t now_us)
 {
-    for (uint32_t i = 0; i < e->partition_count && e->slice.count < ENTROPY_SLICE_MAX; i++) {
+    while (e->next_again < e->partition_count && e->slice.count < ENTROPY_SLICE_MAX) {
+        uint32_t i = e->next_again++;
         uint8_t again = e->partitions[i].again;
-        if (again == AGAIN_NO)
+        if (again == AGAIN_NO || e->partitions[i].again_us > now_us)
             continue;
         e->partitions[i].again = AGAIN_NO;
         e->again_count--;
         slice_add(e, i, again, e->partitions[i].spreads);
         e->partitions[i].spreads = false;
     }
+    if (e->next_again < e->partition_count)
+        return;
+    e->next_again = 0;
+    e->again_us = now_us + SWEEP_PAUSE_US;
 }
 
 /* ---- a slice: its hashes, then sessions, each partition with one peer; and so on until all had theirs */
@@ -136,15 +184,29 @@ static void slice_hash(struct entropy *e, const struct step *t)
         slice_compare(e, t);
 }
 
-static void slice_fill(struct entropy *e, enum slice_kind kind)
+static void fill_in_order(struct entropy *e, uint32_t slice)
 {
     uint32_t size = e->ring->value.partitions / round_slices(e);
-    uint32_t first = size * (kind == SLICE_OF_ROUND ? e->round.next : e->pass.next);
+    for (uint32_t i = 0; i < size; i++)
+        slice_add(e, size * slice + i, AGAIN_NO, false);
+}
+
+static void fill_linked(struct entropy *e)
+{
+    while (e->pass.next_linked < e->partition_count && e->slice.count < ENTROPY_SLICE_MAX)
+        slice_add(e, e->pass.next_linked++, AGAIN_NO, false);
+}
+
+static void slice_fill(struct entropy *e, enum slice_kind kind)
+{
     e->slice.count = 0;
-    if (kind == SLICE_AGAIN)
-        fill_again(e);
-    for (uint32_t i = 0; kind != SLICE_AGAIN && i < size; i++)
-        slice_add(e, first + i, AGAIN_NO, false);
+    switch (kind) {
+    case SLICE_OF_ROUND: fill_in_order(e, e->round.next); break;
+    case SLICE_OF_PASS: fill_in_order(e, e->pass.next); break;
+    case SLICE_OF_LINKS: fill_linked(e); break;
+    case SLICE_OF_CROSSCHECK: fill_in_order(e, round_slices(e) - e->crosschecks_left); break;
+    case SLICE_AGAIN: fill_again(e, e->slice.began_us); break;
+    }
 }
 
 static void slice_begin(struct entropy *e, enum slice_kind kind, const struct step *t)
@@ -304,7 +366,9 @@ void round_drop(struct entropy *e)
 /* The first begins when hints have had their time; a new ring begins the one at hand again. */
 void round_start(struct entropy *e, uint64_t now_us)
 {
-    e->pass.next = 0;
+    e->pass.next = e->pass.next_linked = 0;
+    if (e->crosschecks_left || (e->pass.active && e->pass.repair))
+        e->crosschecks_left = entropy_has_links(e) ? round_slices(e) : 0;
     e->pass.due_us = now_us;
     if (e->pass.repair)
         missed_reset(e);
@@ -337,7 +401,9 @@ static void pass_advance(struct entropy *e, uint64_t now_us)
 {
     struct pass *p = &e->pass;
     p->due_us = e->foreground && !e->config.scheduled ? now_us + (now_us - e->slice.began_us) : now_us;
-    if (++p->next < round_slices(e))
+    p->next += e->slice.kind == SLICE_OF_PASS;
+    bool links_left = entropy_has_links(e) && !only_catches_up(p) && p->next_linked < e->partition_count;
+    if (p->next < round_slices(e) || links_left)
         return;
     p->active = p->repair = p->catch_up = false;
     for (uint32_t i = 0; i < e->peer_count; i++)
@@ -347,8 +413,10 @@ static void pass_advance(struct entropy *e, uint64_t now_us)
 static void slice_end(struct entropy *e, uint64_t now_us)
 {
     e->slice.state = SLICE_NONE;
-    if (e->slice.kind == SLICE_OF_PASS)
+    if (e->slice.kind == SLICE_OF_PASS || e->slice.kind == SLICE_OF_LINKS)
         pass_advance(e, now_us);
+    else if (e->slice.kind == SLICE_OF_CROSSCHECK)
+        e->crosschecks_left--;
     else if (e->slice.kind == SLICE_OF_ROUND)
         round_advance(e, now_us);
 }
@@ -357,7 +425,9 @@ static void slice_end(struct entropy *e, uint64_t now_us)
 static void pass_begin(struct entropy *e, uint64_t now_us)
 {
     struct pass *pass = &e->pass;
-    *pass = (struct pass){.repair = e->repair_wanted, .catch_up = e->catch_up_wanted, .due_us = now_us};
+    /* With links, the pass of an order may meet no replica at all, so it cannot serve for catching up. */
+    bool repair = e->repair_wanted && !(e->catch_up_wanted && entropy_has_links(e));
+    *pass = (struct pass){.repair = repair, .catch_up = e->catch_up_wanted, .due_us = now_us};
     for (uint32_t i = 0; i < e->peer_count; i++) {
         struct partner *p = e->peers[i];
         bool due = p->due_us <= now_us;
@@ -366,13 +436,20 @@ static void pass_begin(struct entropy *e, uint64_t now_us)
             p->due_us = UINT64_MAX;
         pass->active |= p->at_once;
     }
-    if (pass->active && pass->repair)
+    if (pass->active && pass->repair) {
         missed_reset(e);
-    e->repair_wanted &= !pass->active;
+        e->repair_wanted = false;
+        e->crosschecks_left = entropy_has_links(e) ? round_slices(e) : 0;
+    }
     e->catch_up_wanted &= !pass->active;
 }
 
-/* What is due in its turn goes first: it is little. */
+static bool crosscheck_due(const struct entropy *e)
+{
+    return e->crosschecks_left && !e->pass.active && !e->defers_remote;
+}
+
+/* What is due in its turn goes first: it is little. A pass takes turns with the partitions that are compared again. */
 void round_tick(struct entropy *e, const struct step *t)
 {
     if (e->slice.state == SLICE_COMPARING)
@@ -380,12 +457,16 @@ void round_tick(struct entropy *e, const struct step *t)
     for (uint32_t i = 0; i < ENTROPY_SLICES && e->slice.state == SLICE_NONE; i++) {
         if (!e->pass.active)
             pass_begin(e, t->now.mono_us);
+        bool pass_due = e->pass.active && e->pass.due_us <= t->now.mono_us;
         if (e->round.due_us <= t->now.mono_us)
             slice_begin(e, SLICE_OF_ROUND, t);
-        else if (e->again_count && e->again_us <= t->now.mono_us)
+        else if (e->again_count && e->again_us <= t->now.mono_us &&
+                 !(pass_due && e->slice.kind == SLICE_AGAIN))
             slice_begin(e, SLICE_AGAIN, t);
-        else if (e->pass.active && e->pass.due_us <= t->now.mono_us)
-            slice_begin(e, SLICE_OF_PASS, t);
+        else if (pass_due)
+            slice_begin(e, e->pass.next < round_slices(e) ? SLICE_OF_PASS : SLICE_OF_LINKS, t);
+        else if (crosscheck_due(e))
+            slice_begin(e, SLICE_OF_CROSSCHECK, t);
         else
             return;
     }
@@ -416,6 +497,8 @@ uint64_t round_deadline_us(const struct entropy *e)
         return retry_us(e);
     if (e->slice.state == SLICE_HASHING)
         return UINT64_MAX; /* the store always answers */
+    if (crosscheck_due(e))
+        return 0;
     uint64_t at = earlier(e->round.due_us, e->again_count ? e->again_us : UINT64_MAX);
     if (e->pass.active)
         return earlier(at, e->pass.due_us);

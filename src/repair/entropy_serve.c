@@ -344,8 +344,10 @@ static int begin_merge(struct entropy *e, struct serve *v, const struct message 
                  : KV_E_MALFORMED;
     if (rc != KV_OK)
         return rc;
-    for (uint32_t p = facts.first; p <= facts.last; p++)
-        if (e->partitions[p].engaged_with == m->from)
+    /* The session has yet to send the rows of its later partitions. */
+    for (uint32_t p = facts.first; p < e->partition_count; p++)
+        if (e->partitions[p].engaged_with == m->from &&
+            (p <= facts.last || e->partitions[p].engaged_until_us > t->now.mono_us))
             entropy_engage(e, p, m->from, t->now.mono_us);
     e->counters.rows_received += facts.rows;
     v->state = SERVE_MERGE;
