@@ -406,6 +406,8 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     p->up = true;
     p->guest = false;
     p->store_id = w->store_id;
+    if (n->purge && p->generation != w->generation)
+        purge_peer_restarted(n->purge, step_of(n), p->id);
     p->generation = w->generation;
     p->gives_rows = w->gives_rows;
     p->recalls = w->recalls;

@@ -33,9 +33,11 @@ void purge_destroy(struct purge *p)
 {
     if (!p)
         return;
-    for (uint32_t i = 0; i < PURGE_ROUNDS_MAX; i++) {
-        if (p->rounds[i])
-            buf_deinit(&p->rounds[i]->keys);
+    for (uint32_t i = 0; i < p->rounds_used; i++) {
+        if (!p->rounds[i])
+            continue;
+        buf_deinit(&p->rounds[i]->keys);
+        free(p->rounds[i]->rows);
         free(p->rounds[i]);
     }
     guards_clear(p);
@@ -245,7 +247,7 @@ void purge_check(const struct purge *p)
 {
     uint32_t count = 0, talking = 0, listing = 0;
     uint64_t bytes = 0;
-    for (uint32_t i = 0; i < PURGE_ROUNDS_MAX; i++) {
+    for (uint32_t i = 0; i < p->rounds_used; i++) {
         const struct round *r = p->rounds[i];
         if (!r)
             continue;

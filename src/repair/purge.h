@@ -23,7 +23,8 @@
  * that never goes back (it is below the floor on disk). A row that was read later was read at a member that
  * had it later. So after the last STILL there is no older row, and none can ever be taken again: DELETE may
  * come as late as it wants. So no member has to be asked for unfinished requests; its own clock is the proof,
- * not the time that was waited, and clocks may differ.
+ * not the time that was waited, and clocks may differ. The relay alone gives an old row a new `began_hlc`, and its node
+ * refuses STILL while such a row could be accepted (coord/relay.h).
  *
  * What each step rules out: SAME: a home that missed the delete, or has a newer put. NONE: what waits at a
  * fallback, however long. The watch: a row that moves between members between two questions: a fallback
@@ -40,7 +41,7 @@
  *
  * Where dead rows are is not searched for: each that is written marks its partition with the time from which
  * on it is dead. A start, or a ring under which this node drives other partitions than before, marks those to
- * be looked at once, spread over PURGE_SPREAD intervals or a minute. Bounded: rounds, the bytes of their keys, rounds
+ * be looked at once, spread over PURGE_SPREAD intervals or a minute; after a restart, without delay. Bounded: rounds, the bytes of their keys, rounds
  * that talk at once, pages read a second; keys watched, holds of a partition. */
 #ifndef REPAIR_PURGE_H
 #define REPAIR_PURGE_H
@@ -54,6 +55,7 @@
     UINT64_C(60000000)                       /* or a node that restarts often never gets to all partitions */
 #define PURGE_PACE_US        UINT64_C(10000) /* between two pages of headers, or looks */
 #define PURGE_ANSWER_US      UINT64_C(5000000)   /* after this a member is silent */
+#define PURGE_RETRY_US       UINT64_C(2000000)   /* After an interrupted round, or a restart. */
 #define PURGE_LAG_US         UINT64_C(500000)    /* a member whose clock is not there yet is asked again */
 #define PURGE_LAG_MAX_US     UINT64_C(30000000)  /* ... not longer than this */
 #define PURGE_WATCH_US       UINT64_C(150000000) /* a watch that no round asks for again is dropped */
@@ -61,11 +63,11 @@
 #define PURGE_HOLDS_MAX      64u /* of one partition: rounds that ended before their DELETE leave one */
 #define PURGE_MARGIN_MS      (2 * CLOCK_DRIFT_MAX_MS) /* that two clocks may differ by, and more */
 #define PURGE_PAGE_BYTES     (32u << 10)              /* of keys in one round */
-#define PURGE_ROUNDS_MAX     1024u
-#define PURGE_HELD_MAX_BYTES (UINT64_C(8) << 20) /* of keys in all rounds */
-#define PURGE_TALKING_MAX    8u                  /* rounds with something under way; the others wait */
-#define PURGE_ASKS_MAX       256u                /* questions that the store is looking into */
-#define PURGE_WATCHED_MAX    (1u << 20)          /* keys */
+#define PURGE_ROUNDS_MAX     8192u
+#define PURGE_HELD_MAX_BYTES (UINT64_C(64) << 20) /* of keys in all rounds */
+#define PURGE_TALKING_MAX    8u                   /* rounds with something under way; the others wait */
+#define PURGE_ASKS_MAX       256u                 /* questions that the store is looking into */
+#define PURGE_WATCHED_MAX    (1u << 23)           /* keys */
 #define PURGE_BACKOFF_MAX    4u /* a partition where nothing can be purged is looked at half as often, .. */
 
 struct purge;
@@ -74,6 +76,7 @@ struct purge_config {
     uint32_t self;
     uint64_t interval_us;    /* 0: PURGE_INTERVAL_US */
     uint32_t row_age_max_ms; /* every member refuses rows read longer ago than this: the same for all */
+    bool restarted;          /* The store may have dead rows that have waited for their interval already. */
 };
 
 int purge_create(const struct purge_config *config, struct purge **out);
@@ -84,6 +87,9 @@ int purge_ring_set(struct purge *p, const struct step *t, const struct ring *rin
 
 /* All other members must be reachable for a round. */
 void purge_peer_set(struct purge *p, const struct step *t, uint32_t member, bool reachable);
+
+/* Ends the rounds whose STILL the member can no longer confirm, so that they begin again without waiting for it. */
+void purge_peer_restarted(struct purge *p, const struct step *t, uint32_t member);
 
 /* A row on its way into this store, from any sender: called for each, when it is given to the store. `row`
  * may be without its payload. */

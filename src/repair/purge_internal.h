@@ -18,8 +18,8 @@
 
 /* The serial of an id: which side, its index in that side's table, and what was asked for, so that an answer
  * to a former question is told apart. */
-#define SERIAL_BITS 44u
-#define INDEX_BITS  11u
+#define SERIAL_BITS 42u
+#define INDEX_BITS  13u
 _Static_assert(PURGE_ROUNDS_MAX <= 1u << INDEX_BITS && PURGE_ASKS_MAX <= 1u << INDEX_BITS, "an index fits");
 _Static_assert(1 + INDEX_BITS + SERIAL_BITS == ID_SERIAL_BITS, "the parts are the whole");
 
@@ -62,6 +62,9 @@ void mark_set(struct purge *p, const struct step *t, uint32_t partition, uint64_
 /* Rows were left over, or the look was broken off: another one later, the later the more of them were in vain
  * (`idle`). */
 void mark_again(struct purge *p, const struct step *t, uint32_t partition);
+
+/* A round was interrupted for a reason that passes quickly. */
+void mark_retry(struct purge *p, const struct step *t, uint32_t partition);
 
 /* What a ring makes of the marks. KV_E_NO_MEMORY. */
 int marks_ring_set(struct purge *p, const struct step *t);
@@ -107,7 +110,7 @@ struct round {
     uint64_t after_hlc;  /* of the step at hand */
     uint64_t clock_hlc;  /* the largest that was answered, and the latest death of a row */
     uint32_t count;
-    struct round_row rows[STORE_KEYS_MAX];
+    struct round_row *rows; /* While the round lists, there is room for STORE_KEYS_MAX. */
     struct buf keys;
     uint64_t missing[MEMBER_WORDS]; /* members, by index, that have not done the step at hand */
     uint64_t pending[MEMBER_WORDS]; /* ... whose answer to the latest message is awaited */
@@ -199,6 +202,7 @@ struct purge {
     uint64_t look_us;     /* when it does */
     struct heap timers;
     struct round *rounds[PURGE_ROUNDS_MAX]; /* NULL: free */
+    uint32_t rounds_used;                   /* No round has had this index or a higher one. */
     uint32_t round_count, talking, listing;
     uint64_t held_bytes;
     uint64_t last_name;

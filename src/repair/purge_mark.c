@@ -49,6 +49,19 @@ void mark_again(struct purge *p, const struct step *t, uint32_t partition)
     purge_look(p, m->look_us);
 }
 
+static uint64_t retry_us(const struct purge *p, const struct step *t)
+{
+    return t->now.mono_us + (p->config.interval_us < PURGE_RETRY_US ? p->config.interval_us : PURGE_RETRY_US);
+}
+
+void mark_retry(struct purge *p, const struct step *t, uint32_t partition)
+{
+    struct mark *m = &p->marks[partition];
+    m->due_hlc = DUE_NOW;
+    m->look_us = retry_us(p, t);
+    purge_look(p, m->look_us);
+}
+
 static int tables_make(struct purge *p)
 {
     if (p->marks)
@@ -90,6 +103,7 @@ static void mark_ring_set(struct purge *p, const struct step *t, uint32_t partit
 
 int marks_ring_set(struct purge *p, const struct step *t)
 {
+    bool resumes = !p->marks && p->config.restarted;
     int rc = tables_make(p);
     if (rc != KV_OK)
         return rc;
@@ -97,6 +111,11 @@ int marks_ring_set(struct purge *p, const struct step *t)
         p->driven_count = p->next_driven = 0;
     for (uint32_t i = 0; i < p->partitions; i++)
         mark_ring_set(p, t, i);
+    for (uint32_t i = 0; resumes && i < p->driven_count; i++)
+        mark_retry(p, t, p->driven[i]);
+    /* A node that never stays up for a whole pass must not begin with the same partitions each time. */
+    if (resumes && p->driven_count)
+        p->next_driven = (uint32_t)(hash64_mix(t->hlc) % p->driven_count);
     purge_look(p, t->now.mono_us);
     return KV_OK;
 }

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#define STAGGER_STEPS 256u
+
 #define BIT(state) (1u << (state))
 
 static const uint16_t follows[ROUND_STATES] = {
@@ -61,6 +63,7 @@ static void round_free(struct purge *p, const struct step *t, struct round *r)
     p->round_count--;
     p->rounds[r->index] = NULL;
     buf_deinit(&r->keys);
+    free(r->rows);
     free(r);
     purge_look(p, t->now.mono_us + PURGE_PACE_US);
 }
@@ -73,7 +76,9 @@ void round_end(struct purge *p, const struct step *t, struct round *r, enum purg
         m->looking = false; /* it begins again */
     if (why == PURGE_DONE)
         m->idle = 0;
-    if (why != PURGE_DONE || r->left)
+    if (why == PURGE_SILENCE || why == PURGE_BUSY || why == PURGE_FORGOTTEN)
+        mark_retry(p, t, r->partition);
+    else if (why != PURGE_DONE || r->left)
         mark_again(p, t, r->partition);
     if (why == PURGE_EMPTY && m->idle < PURGE_BACKOFF_MAX)
         m->idle++;
@@ -82,7 +87,7 @@ void round_end(struct purge *p, const struct step *t, struct round *r, enum purg
 
 void rounds_end(struct purge *p, const struct step *t, enum purge_end why)
 {
-    for (uint32_t i = 0; i < PURGE_ROUNDS_MAX; i++) {
+    for (uint32_t i = 0; i < p->rounds_used; i++) {
         if (p->rounds[i])
             round_end(p, t, p->rounds[i], why);
     }
@@ -123,9 +128,14 @@ static uint32_t free_place(const struct purge *p)
 bool round_begin(struct purge *p, const struct step *t, uint32_t partition)
 {
     struct round *r = calloc(1, sizeof *r);
-    if (!r)
+    struct round_row *rows = r ? malloc(STORE_KEYS_MAX * sizeof *rows) : NULL;
+    if (!rows) {
+        free(r);
         return false;
+    }
+    r->rows = rows;
     r->index = free_place(p);
+    p->rounds_used += r->index == p->rounds_used;
     KV_ASSERT(r->index < PURGE_ROUNDS_MAX);
     r->partition = partition;
     r->name = t->hlc > p->last_name ? t->hlc : p->last_name + 1;
@@ -207,6 +217,8 @@ static void page_listed(struct purge *p, const struct step *t, struct round *r, 
         move(p, r, ROUND_PAUSED);
         wake(p, r, t->now.mono_us + PURGE_PACE_US);
     } else if (r->count) {
+        if (!has_room(r)) /* The pace limits the search for dead rows, and not their collection. */
+            purge_look(p, t->now.mono_us);
         ask_same(p, t, r);
     } else if (finished) {
         p->counters.ends[PURGE_EMPTY]++;
@@ -326,6 +338,9 @@ static void send(struct purge *p, const struct step *t, struct round *r)
 
 static void ask_same(struct purge *p, const struct step *t, struct round *r)
 {
+    /* Thousands of rounds may wait at once, and most have few keys. */
+    struct round_row *fitted = realloc(r->rows, r->count * sizeof *fitted);
+    r->rows = fitted ? fitted : r->rows;
     r->clock_hlc = r->after_hlc;
     move(p, r, ROUND_SAME);
     (void)whom(p, r);
@@ -458,9 +473,20 @@ void rounds_member_lost(struct purge *p, const struct step *t, uint32_t member)
     if (!p->ring || p->talking == 0)
         return;
     uint32_t index = member_index(p, member);
-    for (uint32_t i = 0; i < PURGE_ROUNDS_MAX && index < p->ring->value.member_count; i++) {
+    for (uint32_t i = 0; i < p->rounds_used && index < p->ring->value.member_count; i++) {
         if (p->rounds[i] && bit_get(p->rounds[i]->pending, index))
             round_end(p, t, p->rounds[i], PURGE_SILENCE);
+    }
+}
+
+/* A replica keeps nothing in memory for a round, unless it has a relay. */
+void purge_peer_restarted(struct purge *p, const struct step *t, uint32_t member)
+{
+    for (uint32_t i = 0; i < p->rounds_used; i++) {
+        struct round *r = p->rounds[i];
+        if (r && r->state == ROUND_WAITING &&
+            (!is_home(p, r, member) || ring_value_datacenters(&p->ring->value) > 1))
+            round_end(p, t, r, PURGE_FORGOTTEN);
     }
 }
 
@@ -477,7 +503,8 @@ static void waited(struct purge *p, const struct step *t, struct round *r)
         else
             wake(p, r, t->now.mono_us + PURGE_LAG_US);
     } else if (p->talking >= PURGE_TALKING_MAX) {
-        wake(p, r, t->now.mono_us + PURGE_PACE_US * (1 + r->index)); /* not all of them at once */
+        wake(p, r,
+             t->now.mono_us + PURGE_PACE_US * (1 + r->index % STAGGER_STEPS)); /* not all of them at once */
     } else {
         move(p, r, ROUND_STILL);
         if (!bit_any(r->missing))
