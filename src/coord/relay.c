@@ -38,6 +38,7 @@ struct relay {
     const struct ring *ring;
     struct map reachable; /* The keys are member ids. */
     uint64_t serial;
+    uint64_t renewed_hlc;
     struct link slots[DATACENTERS_MAX];
     struct link *links[DATACENTERS_MAX]; /* By the ring's index. NULL for this node's own data centre. */
     uint32_t count;                      /* The ring's data centres, or 0 if there is only one. */
@@ -351,14 +352,24 @@ void relay_answer(struct relay *r, const struct step *at, const struct message *
 
 /* ---- time ---- */
 
-static void expire(const struct relay *r, const struct step *at, struct link *l)
+/* Only the durable part of the clock is used, because the next process must know a bound on it. */
+static bool needs_renewal(const struct relay *r, const struct step *at, uint64_t began_hlc)
+{
+    return hlc_is_older(began_hlc, at->said, r->age_max_ms / 2);
+}
+
+static void expire(struct relay *r, const struct step *at, struct link *l)
 {
     l->expiry_us = at->now.mono_us + EXPIRY_LOOK_US;
-    if (l->queue.open.rows && is_too_old(r, at, l->queue.open.began_hlc))
+    if (l->queue.open.rows && hlc_is_older(l->queue.open.began_hlc, at->hlc, r->age_max_ms / 2))
         relay_queue_seal(&l->queue);
-    list_each_safe (it, &l->queue.waiting)
-        if (is_too_old(r, at, relay_batch_of(it)->began_hlc))
-            relay_queue_drop(&l->queue, relay_batch_of(it));
+    list_each_safe (it, &l->queue.waiting) {
+        struct relay_batch *b = relay_batch_of(it);
+        if (is_too_old(r, at, b->began_hlc))
+            relay_queue_drop(&l->queue, b);
+        else if (!is_reachable(l) && needs_renewal(r, at, b->began_hlc))
+            b->began_hlc = r->renewed_hlc = at->said;
+    }
 }
 
 void relay_tick(struct relay *r, const struct step *at)
@@ -391,6 +402,11 @@ uint64_t relay_deadline_us(const struct relay *r)
 }
 
 /* ---- reports ---- */
+
+uint64_t relay_renewed_hlc(const struct relay *r)
+{
+    return r->renewed_hlc;
+}
 
 bool relay_delivering(const struct relay *r)
 {

@@ -6,7 +6,10 @@
  *
  * The queue never makes a writer wait. It drops its oldest batches when it is full, and every batch before the replicas
  * would refuse it for its age. It then remembers since when the data centre may lack writes, until the caller reports
- * that anti-entropy has repaired them. Times named `since_ms` are on the cluster's clock. */
+ * that anti-entropy has repaired them. Times named `since_ms` are on the cluster's clock.
+ *
+ * Batches do not age while their link is down: the relay *renews* their `began_hlc`. The age limit exists for tombstone garbage
+ * collection, which needs this node's consent. The caller withholds that consent according to relay_renewed_hlc. */
 #ifndef COORD_RELAY_H
 #define COORD_RELAY_H
 
@@ -41,6 +44,9 @@ void relay_answer(struct relay *r, const struct step *at, const struct message *
 
 void relay_tick(struct relay *r, const struct step *at);
 uint64_t relay_deadline_us(const struct relay *r);
+
+/* No renewed batch has a later `began_hlc`. A batch that has once been too old is never renewed. */
+uint64_t relay_renewed_hlc(const struct relay *r);
 
 /* Whether rows are queued for a data centre that takes them. */
 bool relay_delivering(const struct relay *r);

@@ -120,6 +120,9 @@ void health_note_write(struct node *n, const struct message *m)
 
 static void look_at_lone_writes(struct node *n)
 {
+    if (n->doubts.inherited.doubts & DOUBT_LONE_WRITES)
+        n->health.lone_write_us = n->now.mono_us + 1;
+    n->doubts.inherited.doubts &= ~(uint32_t)DOUBT_LONE_WRITES;
     if (!n->health.lone_write_us || n->now.mono_us < n->health.lone_write_us + LONE_WRITE_US ||
         audit_anywhere(n))
         return;
@@ -267,11 +270,36 @@ static void limit_copies(uint32_t copies[REPLICAS_MAX + 1], uint32_t most)
     }
 }
 
+/* The smallest default quorum. has_lone_writes covers the data centres that have one replica. */
+static uint32_t least_quorum(const struct node *n)
+{
+    uint32_t least = majority_of(n->ring->homes);
+    for (uint32_t d = 0; links_exist(n) && d < ring_value_datacenters(&n->ring->value); d++)
+        if (n->ring->local_homes[d] > 1 && majority_of(n->ring->local_homes[d]) < least)
+            least = majority_of(n->ring->local_homes[d]);
+    return least;
+}
+
+/* A data centre fails as a whole, and its members are declared dead only one by one. Their reports of hints are void at once. */
+static uint32_t count_losses(const struct node *n)
+{
+    uint32_t silent = 0, undeclared = 0;
+    for (uint32_t i = 0; links_exist(n) && n->entropy_round_us && i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        const struct member *m = ring_value_find(&n->ring->value, p->id);
+        if (!m || ring_value_aside(m) || !(peer_problems(n, p) & (PROBLEM_SUSPECTED | PROBLEM_UNREACHABLE)))
+            continue;
+        silent++;
+        undeclared += membership_alive(n, p->id);
+    }
+    return undeclared ? silent : audit_unaudited_losses(n);
+}
+
 /* The members that are down may have been part of a write's quorum, and have had the hints for the other replicas. Counts
  * that promise no more than the rest of that quorum are left alone, because they show the extent of the failure. */
 static void allow_for_losses(const struct node *n, uint32_t copies[REPLICAS_MAX + 1])
 {
-    uint32_t lost = audit_unaudited_losses(n), quorum = majority_of(n->ring->homes);
+    uint32_t lost = count_losses(n), quorum = majority_of(n->ring->homes);
     uint32_t certain = lost < quorum ? quorum - lost : 1;
     MUTANT(health_ignores_lost_hints, return);
     for (uint32_t k = 0; k <= certain; k++)
@@ -299,7 +327,7 @@ void health_count_copies(const struct node *n, uint32_t copies[REPLICAS_MAX + 1]
     }
     /* With a larger factor, several replicas may lack such a row: only a write quorum is sure to have it. */
     if (homes > 3 && (seen & PROBLEM_VERIFYING))
-        limit_copies(copies, majority_of(homes));
+        limit_copies(copies, least_quorum(n));
     if ((seen & PROBLEM_VERIFYING) && has_lone_writes(n))
         limit_copies(copies, 1);
     allow_for_losses(n, copies);

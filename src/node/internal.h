@@ -32,6 +32,7 @@
  *     comparing.c  anti-entropy                       audit.c      a full comparison after a failure
  *     damaged.c    rows lost to disk damage           purging.c    tombstone garbage collection
  *     stores.c     detection of rolled-back stores    snapshot.c   starting from disk snapshots
+ *     doubts.c     doubts that survive a restart
  *
  * Every function here runs inside node_step: `n->now` and `n->out` are that step's. */
 #ifndef NODE_INTERNAL_H
@@ -67,6 +68,7 @@
 #include "node/recovery/damaged.h"
 #include "node/conditional/forward.h"
 #include "node/conditional/held.h"
+#include "node/recovery/doubts.h"
 #include "node/recovery/snapshot.h"
 #include "node/recovery/standin.h"
 #include "node/conditional/lock_sweep.h"
@@ -111,6 +113,7 @@ enum node_op {
     OP_ADDRESSES,
     OP_WHOLE,
     OP_PROMISES,
+    OP_DOUBTS,
     OP_GAINS,
     OP_SNAPSHOT,
     OP_SUPPORT,
@@ -536,6 +539,7 @@ struct node {
     struct catchup catchup;
     struct snapshot snapshot;
     struct health health;
+    struct doubts doubts;
     struct gateways gateways;
     struct prune *prune;
     struct purge *purge;

@@ -57,6 +57,7 @@ static void take_config(struct node *n, const struct node_config *c)
     prng_init(&n->prng, c->seed);
     actors_init(&n->actors, c->seed);
     support_restore(n, c->support);
+    doubts_restore(n, c->doubts);
     lock_sweep_init(&n->lock_sweep, c->locks);
     clock_init(&n->clock, c->hlc_floor);
     MUTANT(clock_back, clock_init(&n->clock, 0));
@@ -252,6 +253,7 @@ void node_written(struct node *n, const struct event *in)
     case OP_RETURNS: break; /* on a full disk it is written with the next change */
     case OP_ADDRESSES: addresses_written(n, in->written.status); break;
     case OP_PROMISES: promises_noted(n, in->written.status); break;
+    case OP_DOUBTS: doubts_written(n, in->written.status); break;
     case OP_WHOLE: damaged_whole_written(n, in); break;
     case OP_GAINS: gains_noted(n, in); break;
     case OP_SUPPORT: support_written(n, in->written.status); break;

@@ -29,8 +29,9 @@
 #define META_RETURNS    "returns"    /* which members came back after a long absence (aside.c) */
 #define META_SNAPSHOT   "snapshot"   /* 1 byte: enum snapshot_stage (recovery/snapshot.h) */
 #define META_SUPPORT    "support"    /* 1 byte for each gate: enum support_level (support.h) */
-#define META_LOCKS      "locks" /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
-#define META_LABEL      "label" /* the last label of --from-snapshots that was applied (shell) */
+#define META_LOCKS      "locks"  /* Exists once the store has had a locked row (conditional/lock_sweep.h). */
+#define META_DOUBTS     "doubts" /* struct doubt_record (recovery/doubts.h) */
+#define META_LABEL      "label"  /* the last label of --from-snapshots that was applied (shell) */
 
 enum snapshot_stage {
     SNAPSHOT_NONE = 0,
@@ -109,6 +110,7 @@ struct node_config {
     struct bytes promises;  /* META_PROMISES; empty: none */
     struct bytes returns;   /* META_RETURNS; empty: none */
     struct bytes snapshot;  /* META_SNAPSHOT; empty: none */
+    struct bytes doubts;    /* META_DOUBTS; empty: none */
     struct bytes locks;     /* META_LOCKS; empty: none */
     struct bytes support;   /* META_SUPPORT; empty: none */
 };

@@ -125,7 +125,7 @@ static int check_write(struct node *n, const struct message *m)
         n->replica.stale++;
         return KV_E_STALE;
     }
-    return promise_allows(n, w) ? KV_OK : KV_E_AGAIN;
+    return promise_admit(n, w) ? KV_OK : KV_E_AGAIN;
 }
 
 /* The members for which a hint has to be kept: not this node itself, which has the row. */
@@ -404,7 +404,8 @@ static void answer_read(struct node *n, struct replica_op *op, const struct even
     struct replica *r = &n->replica;
     struct row row = row_ref(&in->read.row);
     int status = in->read.status;
-    bool rejected = op->type == MSG_READ && status == KV_OK && verdicts_reject_read(n, op->token, &row);
+    bool rejected = op->type == MSG_READ && status == KV_OK &&
+                    (verdicts_reject_read(n, op->token, &row) || promise_rejects_read(n, op->token, &row));
     bool for_client = op->type != MSG_READ || is_client(n, op->from);
     bool locked = for_client && (rejected || row_is_locked(&row));
     if (for_client && row_shows_state(row_view_of(&row)) && row_unwrap(&row) != KV_OK)

@@ -478,6 +478,7 @@ int sim_start(struct sim *s, uint32_t node)
         .returns = sim_store_meta(p->store, META_RETURNS),
         .snapshot = sim_store_meta(p->store, META_SNAPSHOT),
         .support = sim_store_meta(p->store, META_SUPPORT),
+        .doubts = sim_store_meta(p->store, META_DOUBTS),
         .locks = sim_store_meta(p->store, META_LOCKS),
     };
     /* All simulated nodes run one release, so a run without mergeable keys has nothing to negotiate. */

@@ -1,6 +1,8 @@
 /* The time bounds that the manual states, with the default timers of kvd. Tests of real processes must allow for a busy
  * machine, so only virtual time can check these bounds. The figures are the manual's, and deliberately not the constants of the
  * code. */
+#include <stdio.h>
+
 #include "node/internal.h"
 #include "sim/run_internal.h"
 #include "sim/scenario_table.h"
@@ -21,6 +23,8 @@ void scenario_set_timers(const struct scenario *scenario, struct sim_config *wor
         world->standin_us = STANDIN_AFTER_US;
         world->aside_us = ASIDE_AFTER_US;
     }
+    if (scenario == &scenario_bound_link_repair || scenario == &scenario_bound_many_tombstones)
+        world->partitions = 4096; /* These bounds depend on the default number of partitions. */
 }
 
 /* The seed chooses where the periodic timers stand when the script begins. */
@@ -74,12 +78,39 @@ static void bound_tombstones(struct run *r)
     rest(r, 1000);
     crash(r, at[seed_of(r) % REPLICAS_DEFAULT]);
     start(r, at[seed_of(r) % REPLICAS_DEFAULT]);
-    expect_rows(r, "key", 0, 3 * MINUTE_MS);
+    expect_rows(r, "key", 0, MINUTE_MS + 62000);
     write_key(r, at);
     expect(r, del(r, "key", true) == KV_OK, "a delete is acknowledged");
     uint64_t deleted_us = sim_now_us(r->sim);
     expect_rows(r, "key", 0, 3 * MINUTE_MS);
     expect_elapsed(r, "the collection", deleted_us, 62000, MINUTE_MS + 62000 + 1000);
+}
+
+/* The member is the driver of the collection, another replica or a fallback node, and restarts at any step of a round. */
+static void bound_restarting_member(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    write_key(r, at);
+    expect(r, del(r, "key", true) == KV_OK, "a delete is acknowledged");
+    rest(r, sim_between(r->sim, MINUTE_MS, 2 * MINUTE_MS));
+    crash(r, at[seed_of(r) % r->founders]);
+    rest(r, 2000);
+    start(r, at[seed_of(r) % r->founders]);
+    expect_rows(r, "key", 0, 70000);
+}
+
+/* One node drives all rounds, and nearly every tombstone needs a round of its own. */
+static void bound_many_tombstones(struct run *r)
+{
+    enum { KEYS = 2000 };
+    char key[16];
+    rest(r, 3 * MINUTE_MS);
+    for (uint32_t i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof key, "key-%u", i);
+        expect(r, del(r, key, false) == KV_OK, "a delete is acknowledged");
+    }
+    rest(r, MINUTE_MS + 62000 + 20000);
+    expect(r, purge_counters(sim_node(r->sim, 1)->purge).purged == KEYS, "all tombstones are collected");
 }
 
 static bool gives_up_member(struct sim *s, void *unused)
@@ -136,8 +167,13 @@ const struct scenario scenario_bound_anti_entropy = {
     "bound_anti_entropy", "replicas compare their data within ten minutes, and seconds after one returns", 3,
     bound_anti_entropy};
 const struct scenario scenario_bound_tombstones = {
-    "bound_tombstones", "a tombstone is collected after 122 s, or within 3 min of a restart", 3,
-    bound_tombstones};
+    "bound_tombstones", "a tombstone is collected after 122 s, even after a restart", 3, bound_tombstones};
+const struct scenario scenario_bound_restarting_member = {
+    "bound_restarting_member", "tombstones are collected if a member stays up for 70 s", 4,
+    bound_restarting_member};
+const struct scenario scenario_bound_many_tombstones = {
+    "bound_many_tombstones", "the tombstones of all partitions wait out their minute together", 1,
+    bound_many_tombstones};
 const struct scenario scenario_bound_ring_change = {
     "bound_ring_change", "a ring change leaves out a member that has been down for 20 s", 5,
     bound_ring_change};

@@ -132,7 +132,7 @@ static void append(struct run *r, uint32_t client, const char *key)
            "an append succeeds");
 }
 
-/* A restarted replica rejects the rows of earlier rounds for a minute, because it has forgotten its exact promises. */
+/* A restarted replica has forgotten its exact promises, so the rows of all earlier rounds are late. */
 static void repair_meets_promise(struct run *r)
 {
     uint32_t at[PREFERENCE_MAX], client = sim_client(r->sim), number = 0;
@@ -155,8 +155,8 @@ static void repair_meets_promise(struct run *r)
     damage(r, restarted, "list");
     damage(r, restarted, neighbour);
     expect(r, sim_wait(r->sim, sim_repair(r->sim, client, other))->status == KV_OK, "a repair begins");
-    expect_rows(r, neighbour, 3, 15000);
-    expect_rows(r, "list", 3, 60000);
+    expect_rows(r, neighbour, 3, 1500);
+    expect_rows(r, "list", 3, 7000);
 }
 
 /* A strict put reads and writes under one id, and a slow replica answers both late, possibly under another ring. */
@@ -223,7 +223,7 @@ const struct scenario scenario_all_moved_before_return = {
     "all_moved_before_return", "a node returns too late, and no member has its original address", 4,
     all_moved_before_return};
 const struct scenario scenario_repair_meets_promise = {
-    "repair_meets_promise", "a Paxos promise delays the repair of one row, and of no other", 3,
+    "repair_meets_promise", "a Paxos promise delays the repair of one row by seconds, and of no other", 3,
     repair_meets_promise};
 const struct scenario scenario_slow_replica_in_change = {
     "slow_replica_in_change", "a replica answers reads and writes late while the ring changes", 3,

@@ -5,27 +5,29 @@
 #include "sim/run_internal.h"
 #include "sim/scenario_table.h"
 
-/* The founders are the three replicas of the default data centre, and one more node is the replica of "us". */
+/* The founders are the three replicas of the default data centre, and the nodes from REMOTE on are those of "us". */
 #define FOUNDERS   3u
 #define REMOTE     (FOUNDERS + 1)
 #define ONE_WAY_MS UINT64_C(60)
 #define LOCAL_MS   UINT64_C(3) /* This covers the disks and the messages within a data centre. */
 
-static void add_site(struct run *r)
+static void add_site(struct run *r, uint8_t replicas)
 {
-    struct sim_setup *setup = sim_setup(r->sim, REMOTE);
     struct ring_change change = {.kind = RING_REPLICATION};
-    (void)snprintf(setup->datacenter, sizeof setup->datacenter, "us");
-    r->sim->config.site_delay_us = ONE_WAY_MS * 1000;
-    sites_spread_out(r->sim);
-    expect(r, join(r) == REMOTE, "the first spare node joins");
-    expect_members(r, REMOTE, 60000);
+    for (uint32_t node = REMOTE; node < REMOTE + replicas; node++) {
+        struct sim_setup *setup = sim_setup(r->sim, node);
+        (void)snprintf(setup->datacenter, sizeof setup->datacenter, "us");
+        expect(r, join(r) == node, "the next spare node joins");
+        expect_members(r, node, 60000);
+    }
     expect(r,
-           replication_set(&change.replication, "us", 1) &&
+           replication_set(&change.replication, "us", replicas) &&
                operator_ask_for(faults_operator(r->faults), &change),
-           "the operator gives the new data centre a replica");
+           "the operator gives the new data centre its replicas");
     expect_phase(r, RING_PENDING, 30000);
     run_verify_ring(r);
+    r->sim->config.site_delay_us = ONE_WAY_MS * 1000;
+    sites_spread_out(r->sim);
     rest(r, sim_between(r->sim, 15000, 25000));
 }
 
@@ -92,30 +94,28 @@ static uint64_t queued(struct run *r)
     return relay_link(n->links.relay, ring_value_find_datacenter(&n->ring->value, "us")).queued;
 }
 
-static void outlast_the_queue(struct run *r, struct sim_kv *kv)
+static void cut_the_link(struct run *r, struct sim_kv *kv)
 {
     split(r, 1U << REMOTE);
-    put_locally(r, kv, "dropped-write");
+    put_locally(r, kv, "early-write");
     uint64_t written_us = sim_now_us(r->sim);
     rest(r, 5000);
     expect_lag(r, written_us);
-    rest(r, 44000 - (sim_now_us(r->sim) - written_us) / 1000);
-    expect(r, queued(r) == 1, "the write is queued after 44 s");
-    rest(r, 3000);
-    expect(r, queued(r) == 0, "the write is dropped after 47 s");
+    rest(r, sim_between(r->sim, 45000, 150000));
+    expect(r, queued(r) == 1, "the write stays queued while the link is down");
     expect_lag(r, written_us);
-    put_locally(r, kv, "queued-write");
+    put_locally(r, kv, "late-write");
     heal(r);
     uint64_t healed_us = sim_now_us(r->sim);
-    expect_arrival(r, "queued-write", healed_us, 5000);
-    expect_arrival(r, "dropped-write", healed_us, 15000);
+    expect_arrival(r, "late-write", healed_us, 5000);
+    expect_arrival(r, "early-write", healed_us, 5000);
     rest(r, 15000);
     expect(r, lag_ms(r) == 0, "the lag has ended");
 }
 
 static void bound_datacenters(struct run *r)
 {
-    add_site(r);
+    add_site(r, 1);
     if (run_failed(r))
         return;
     struct sim_kv *kv = sim_kv_create(r->sim);
@@ -123,7 +123,7 @@ static void bound_datacenters(struct run *r)
     put_locally(r, kv, "relayed-write");
     expect_arrival(r, "relayed-write", sim_now_us(r->sim), ONE_WAY_MS + 10 + LOCAL_MS);
     rest(r, 1000);
-    outlast_the_queue(r, kv);
+    cut_the_link(r, kv);
     put_locally(r, kv, "write-before-stop");
     uint64_t stopped_us = sim_now_us(r->sim);
     stop(r, 1);
@@ -136,3 +136,51 @@ const struct scenario scenario_bound_datacenters = {
     "bound_datacenters",
     "a local write crosses a link after 10 ms, or within seconds of the end of an outage", FOUNDERS,
     bound_datacenters};
+
+#define LOST_KEYS 2000u
+
+static const char *lost_key(char key[16], uint32_t number)
+{
+    (void)snprintf(key, 16, "key-%u", number);
+    return key;
+}
+
+static void lose_the_queues(struct run *r)
+{
+    char key[16];
+    struct sim_kv *kv = sim_kv_create(r->sim);
+    sim_kv_set_datacenter(kv, DATACENTER_DEFAULT);
+    uint64_t written_us = sim_now_us(r->sim);
+    for (uint32_t i = 0; i < LOST_KEYS; i++)
+        put_locally(r, kv, lost_key(key, i));
+    sim_kv_destroy(kv);
+    rest(r, 10000);
+    for (uint32_t node = 1; node <= FOUNDERS; node++)
+        crash(r, node);
+    for (uint32_t node = 1; node <= FOUNDERS; node++)
+        start(r, node);
+    rest(r, 10000);
+    expect(r, lag_ms(r) + 1000 >= (sim_now_us(r->sim) - written_us) / 1000, "the lag survives the restart");
+}
+
+static void bound_link_repair(struct run *r)
+{
+    char key[16];
+    add_site(r, FOUNDERS);
+    if (run_failed(r))
+        return;
+    split(r, 7U << REMOTE);
+    lose_the_queues(r);
+    heal(r);
+    sites_spread_out(r->sim);
+    uint64_t healed_us = sim_now_us(r->sim);
+    rest(r, 2000);
+    for (uint32_t node = 1; seed_of(r) % 2 && node <= 2 * FOUNDERS; node++)
+        (void)sim_repair(r->sim, sim_client(r->sim), node);
+    for (uint32_t i = 0; i < LOST_KEYS; i++)
+        expect_rows(r, lost_key(key, i), 2 * FOUNDERS, 120000);
+    expect_elapsed(r, "anti-entropy", healed_us, 0, 18000);
+}
+const struct scenario scenario_bound_link_repair = {
+    "bound_link_repair", "anti-entropy replaces lost queues within seconds, with or without kvcli repair",
+    FOUNDERS, bound_link_repair};

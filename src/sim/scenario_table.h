@@ -127,6 +127,9 @@
     X(repair_meets_promise)          \
     X(quorum_member_dies)            \
     X(bound_datacenters)             \
+    X(bound_link_repair)             \
+    X(bound_restarting_member)       \
+    X(bound_many_tombstones)         \
     X(bound_node_down)               \
     X(bound_anti_entropy)            \
     X(bound_tombstones)              \

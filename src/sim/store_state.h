@@ -7,7 +7,7 @@
 #include "sim/store.h"
 #include "sim/table.h"
 
-#define META_MAX 16u
+#define META_MAX 20u
 struct meta {
     char name[32];
     struct buf value;

@@ -11,6 +11,7 @@ for name in "${names[@]}"; do
     number=$((number + 1))
     seeds=10
     [ "$name:${KV_LONG:-}" = killed_at_message:1 ] && seeds=400 # every message
+    [[ $name = bound_@(link_repair|many_tombstones) ]] && seeds=2 # They have 4,096 partitions.
     size=()
     if [ "$name" = metadata_stays_bounded ]; then
         seeds=1

@@ -40,7 +40,7 @@ static void collect(void)
 static void set_time(uint64_t mono_us)
 {
     f.at.now.mono_us = mono_us;
-    f.at.hlc = hlc_from_ms(START_MS + mono_us / 1000);
+    f.at.said = f.at.hlc = hlc_from_ms(START_MS + mono_us / 1000);
 }
 
 static void wait_us(uint64_t us)
@@ -216,10 +216,30 @@ static void old_rows_are_never_sent(void **state)
     assert_true(us().dropped == 1 && us().queued == 0);
     set_link(false);
     add(100, 1000);
-    wait_us(ROW_AGE_MAX_MS * UINT64_C(1000));
+    set_time(f.at.now.mono_us + ROW_AGE_MAX_MS * UINT64_C(1000)); /* The process was paused. */
+    wait_us(SECOND_US);
     set_link(true);
     wait_us(SECOND_US);
     assert_true(f.sent_count == 0 && us().dropped == 101 && us().queued == 0);
+}
+
+static void rows_do_not_age_while_the_link_is_down(void **state)
+{
+    set_link(false);
+    add(100, 1000);
+    wait_us(600 * SECOND_US);
+    set_link(true);
+    deliver_all();
+    assert_int_equal(us().delivered, 100);
+    assert_in_range(f.sent[0].began_hlc, f.at.hlc - hlc_from_ms(ROW_AGE_MAX_MS / 2),
+                    relay_renewed_hlc(f.relay));
+}
+
+static void rows_expire_if_a_reachable_site_never_takes_them(void **state)
+{
+    add(100, 1000);
+    wait_us(ROW_AGE_MAX_MS * UINT64_C(1000));
+    assert_true(us().dropped == 100 && relay_renewed_hlc(f.relay) == 0);
 }
 
 static void a_loss_counts_until_an_undisturbed_repair(void **state)
@@ -266,6 +286,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_queue_drops_the_oldest_rows_and_remembers_it, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(old_rows_are_never_sent, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rows_do_not_age_while_the_link_is_down, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(rows_expire_if_a_reachable_site_never_takes_them, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_loss_counts_until_an_undisturbed_repair, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_queue_follows_its_data_centre_through_rings, set_up, tear_down),
     };

@@ -379,11 +379,59 @@ static void health_counts_a_write_quorum_during_an_audit(void **state)
     finish_catching_up();
     assert_true(verifies_after_a_missed_write());
     health_count_copies(b.node, copies);
-    assert_int_equal(copies[4], b.node->partitions);
+    assert_int_equal(copies[2], b.node->partitions);
     health_note_write(b.node, &(struct message){.type = MSG_REQUEST, .request.w = 1});
     health_count_copies(b.node, copies);
     assert_int_equal(copies[1], b.node->partitions);
     assert_true(health_condition(b.node).lone_writes);
+}
+
+static void health_allows_for_a_site_before_it_is_declared_dead(void **state)
+{
+    uint32_t copies[REPLICAS_MAX + 1];
+    start(3, 6);
+    finish_catching_up();
+    for (uint32_t id = 4; id <= 6; id++)
+        peers_find(b.node, id)->reachable = false;
+    assert_int_equal(audit_unaudited_losses(b.node), 0);
+    health_count_copies(b.node, copies);
+    assert_int_equal(copies[1], b.node->partitions);
+}
+
+static void lone_writes_survive_a_restart(void **state)
+{
+    uint8_t record[8];
+    start(3, 6);
+    health_note_write(b.node, &(struct message){.type = MSG_REQUEST, .request.w = 1});
+    tick_at(&b, b.now.mono_us + 1);
+    memcpy(record, meta_write(&b, META_DOUBTS)->meta.value.data, sizeof record);
+    bench_destroy(&b);
+    start(3, 6);
+    doubts_restore(b.node, bytes_of(record, sizeof record));
+    tick_at(&b, b.now.mono_us + 1);
+    assert_true(health_condition(b.node).lone_writes);
+}
+
+static bool vetoes_collection(uint64_t round_hlc)
+{
+    struct endpoint from = member(&b, 2);
+    struct message m = message_of(&b, MSG_PURGE);
+    m.purge = (struct msg_purge){.step = PURGE_STILL,
+                                 .after_hlc = hlc_add_ms(round_hlc, ROW_AGE_MAX_MS + PURGE_MARGIN_MS)};
+    say(&b, from, &m);
+    return sent(&b, MSG_PURGE_REPLY)->purge_reply.status == KV_E_BUSY;
+}
+
+static void a_renewed_batch_vetoes_earlier_rounds_of_garbage_collection(void **state)
+{
+    start(3, 3);
+    write_directly(KV_OK);
+    uint64_t written_hlc = hlc_now(b.node);
+    assert_false(vetoes_collection(written_hlc));
+    clock_floor_written(&b.node->clock, hlc_add_ms(written_hlc, ROW_AGE_MAX_MS));
+    tick_at(&b, b.now.mono_us + UINT64_C(500) * ROW_AGE_MAX_MS);
+    assert_true(vetoes_collection(written_hlc));
+    assert_false(vetoes_collection(hlc_now(b.node)));
 }
 
 int main(void)
@@ -408,6 +456,9 @@ int main(void)
         cmocka_unit_test_teardown(the_last_member_stops_catching_up, stop),
         cmocka_unit_test_teardown(a_write_that_a_second_replica_missed_is_audited, stop),
         cmocka_unit_test_teardown(health_counts_a_write_quorum_during_an_audit, stop),
+        cmocka_unit_test_teardown(health_allows_for_a_site_before_it_is_declared_dead, stop),
+        cmocka_unit_test_teardown(lone_writes_survive_a_restart, stop),
+        cmocka_unit_test_teardown(a_renewed_batch_vetoes_earlier_rounds_of_garbage_collection, stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,6 +157,74 @@ static void repair_respects_the_promises_of_the_previous_process(void **state)
     bench_destroy(&b);
 }
 
+static struct endpoint upgraded_member(struct bench *b)
+{
+    struct endpoint at = to_conn(++b->next_conn);
+    struct message m = member_hello(b, 2);
+    m.hello.support = m.hello.ordering = SUPPORT_IN_USE;
+    say(b, at, &m);
+    return at;
+}
+
+static bool stores(struct bench *b, const struct row *row, uint8_t flags)
+{
+    struct endpoint from = upgraded_member(b);
+    struct message m = write_of(b, "k", "v");
+    row_release(&m.write.row);
+    m.write.row = row_ref(row);
+    m.write.flags = flags;
+    say(b, from, &m);
+    return effect(b, EF_STORE_WRITE) != NULL;
+}
+
+static bool read_is_rejected(struct bench *b, const char *key, const struct row *stored)
+{
+    struct endpoint from = upgraded_member(b);
+    struct message m = message_of(b, MSG_READ);
+    m.read.key = bytes_str(key);
+    say(b, from, &m);
+    step(b, &(struct event){.type = EV_STORE_READ,
+                            .read = {.op = effect(b, EF_STORE_READ)->op, .row = *stored}});
+    return sent(b, MSG_READ_REPLY)->read_reply.rejected;
+}
+
+static void a_late_row_is_stored_but_not_accepted(void **state)
+{
+    struct bench b;
+    struct row late = guarded_row(visible_row("v", SOON_HLC)),
+               next = guarded_row(visible_row("w", SOON_HLC + 2));
+    uint8_t bound[8], record[8];
+    be64_put(bound, SOON_HLC + 1);
+    begin(&b);
+    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
+    assert_false(stores(&b, &late, WRITE_HANDOFF));
+    if (!meta_write(&b, META_DOUBTS))
+        tick_at(&b, b.now.mono_us + 1);
+    uint64_t op = meta_write(&b, META_DOUBTS)->op;
+    memcpy(record, meta_write(&b, META_DOUBTS)->meta.value.data, sizeof record);
+    assert_false(stores(&b, &late, WRITE_HANDOFF));
+    written(&b, op, KV_OK);
+    assert_false(stores(&b, &late, WRITE_BACK));
+    assert_true(stores(&b, &late, WRITE_HANDOFF));
+    assert_true(read_is_rejected(&b, "k", &late));
+    assert_false(read_is_rejected(&b, "k", &next));
+    assert_false(read_is_rejected(&b, "other", &late));
+    b.node->support.level[FEATURES_ORDERING] = SUPPORT_NONE;
+    assert_false(promise_admit(
+        b.node, &(struct msg_write){.key = bytes_str("k"), .row = late, .flags = WRITE_HANDOFF}));
+    bench_destroy(&b);
+
+    begin(&b);
+    doubts_restore(b.node, bytes_of(record, sizeof record));
+    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
+    assert_true(read_is_rejected(&b, "k", &late));
+    tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
+    assert_false(promise_rejects_read(b.node, TOKEN, &late));
+    row_release(&late);
+    row_release(&next);
+    bench_destroy(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +235,7 @@ int main(void)
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
+        cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
         cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

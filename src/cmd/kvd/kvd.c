@@ -144,6 +144,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
         .returns = buf_bytes(&boot->returns),
         .snapshot = buf_bytes(&boot->snapshot),
         .support = buf_bytes(&boot->support),
+        .doubts = buf_bytes(&boot->doubts),
         .locks = buf_bytes(&boot->locks),
     };
     return node_create(&config, out, error);

@@ -1,4 +1,5 @@
 #include "base/mutant.h"
+#include "model/guarded.h"
 #include "model/pack.h"
 #include "node/internal.h"
 
@@ -42,6 +43,10 @@ int promises_restore(struct node *n, struct bytes noted)
     if (noted.len)
         n->promises.before = (struct stamp){be64_get(noted.data), UINT64_MAX};
     MUTANT(promise_forgotten, n->promises.before = (struct stamp){0});
+    if (n->doubts.inherited.doubts & DOUBT_LATE_ROWS) {
+        n->promises.all_late = n->promises.before;
+        n->promises.late_hlc = n->promises.before.hlc;
+    }
     return KV_OK;
 }
 
@@ -75,42 +80,48 @@ struct bare {
     struct stamp stamp;
 };
 
-static void bare_drop(struct promises *all, struct bare *b)
+static void bare_drop(struct ballots *all, struct bare *b)
 {
-    map_remove(&all->bare, b->token);
+    map_remove(&all->by_token, b->token);
     list_remove(&b->link);
-    all->bare_count--;
     free(b);
 }
 
-static int bare_keep(struct node *n, uint64_t token, struct stamp stamp)
+static void ballots_deinit(struct ballots *all)
 {
-    struct promises *all = &n->promises;
+    while (map_count(&all->by_token))
+        bare_drop(all, container_of(all->by_age.next, struct bare, link));
+    map_deinit(&all->by_token);
+}
+
+static int bare_keep(const struct node *n, struct ballots *all, uint64_t token, struct stamp stamp)
+{
+    if (!map_count(&all->by_token))
+        list_init(&all->by_age);
     while (!list_empty(&all->by_age)) {
         struct bare *oldest = container_of(all->by_age.next, struct bare, link);
         if (!is_over(n, oldest->stamp))
             break;
         bare_drop(all, oldest);
     }
-    struct bare *b = map_get(&all->bare, token);
+    struct bare *b = map_get(&all->by_token, token);
     if (!b) {
-        b = all->bare_count < BARE_MAX ? calloc(1, sizeof *b) : NULL;
-        if (!b || map_set(&all->bare, token, b) != KV_OK) {
+        b = map_count(&all->by_token) < BARE_MAX ? calloc(1, sizeof *b) : NULL;
+        if (!b || map_set(&all->by_token, token, b) != KV_OK) {
             free(b);
             return KV_E_OVERLOADED;
         }
-        all->bare_count++;
     }
     list_remove(&b->link);
     list_push_back(&all->by_age, &b->link);
     b->token = token;
-    b->stamp = stamp;
+    if (stamp_cmp(stamp, b->stamp) > 0)
+        b->stamp = stamp;
     return KV_OK;
 }
 
 static bool begin(struct promises *all)
 {
-    list_init(&all->by_age);
     all->table = calloc(PROMISES, sizeof *all->table);
     return all->table;
 }
@@ -157,7 +168,7 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp)
     struct promise *p = slot(n, token);
     if (is_refused(n, token, stamp) || stamp.hlc > all->until || p->writing)
         return KV_E_AGAIN;
-    int rc = bare_keep(n, token, stamp);
+    int rc = bare_keep(n, &all->bare, token, stamp);
     if (rc)
         return rc;
     hlc_heard(n, stamp.hlc);
@@ -176,21 +187,56 @@ bool promise_is_last(void *node, uint64_t token, struct stamp stamp)
 
 bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put)
 {
-    const struct bare *b = map_get(&n->promises.bare, token);
+    const struct bare *b = map_get(&n->promises.bare.by_token, token);
     return (b && stamp_cmp(put, b->stamp) < 0) || stamp_cmp(put, n->promises.before) <= 0;
 }
 
-bool promise_allows(const struct node *n, const struct msg_write *w)
+/* The higher of the key's promise and the one for all keys, if it is in force and above the ballot; otherwise zero. */
+static struct stamp promise_above(const struct node *n, const struct ballots *by_key, struct stamp for_all,
+                                  uint64_t token, struct stamp ballot)
+{
+    const struct bare *b = map_get(&by_key->by_token, token);
+    struct stamp promise = b && stamp_cmp(b->stamp, for_all) > 0 ? b->stamp : for_all;
+    return stamp_cmp(ballot, promise) < 0 && !is_over(n, promise) ? promise : (struct stamp){0};
+}
+
+static struct stamp promise_against(const struct node *n, uint64_t token, const struct row *row)
+{
+    MUTANT(repair_ignores_promise, return (struct stamp){0});
+    return promise_above(n, &n->promises.bare, n->promises.before, token, row->stamp);
+}
+
+static bool admit_repair(struct node *n, uint64_t token, const struct row *row)
+{
+    struct promises *all = &n->promises;
+    if (!(row->flags & ROW_UPDATED))
+        return true;
+    struct stamp promise = promise_against(n, token, row);
+    if (stamp_is_zero(promise))
+        return true;
+    if (!support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    all->late_hlc = hlc_merge(all->late_hlc, promise.hlc);
+    if (!doubts_durable(n, DOUBT_LATE_ROWS))
+        return false;
+    if (bare_keep(n, &all->late, token, promise) != KV_OK && stamp_cmp(promise, all->all_late) > 0)
+        all->all_late = promise;
+    return true;
+}
+
+bool promise_admit(struct node *n, const struct msg_write *w)
 {
     const struct promises *all = &n->promises;
     struct stamp stamp = w->row.stamp;
     if (!(w->row.flags & ROW_UPDATED))
         return true;
     uint64_t token = key_token(w->key);
-    if (w->flags & (WRITE_HANDOFF | WRITE_BACK)) {
-        const struct bare *b = map_get(&all->bare, token);
+    if (w->flags & WRITE_HANDOFF)
+        return admit_repair(n, token, &w->row);
+    if (w->flags & WRITE_BACK) { /* The reader counts the acknowledgement towards its majority. */
+        const struct bare *b = map_get(&all->bare.by_token, token);
         bool by_its_holder = b && !stamp_is_zero(w->base) && stamp_cmp(b->stamp, w->base) == 0;
-        return by_its_holder || promise_allows_repair(n, token, &w->row);
+        return by_its_holder || stamp_is_zero(promise_against(n, token, &w->row));
     }
     MUTANT(no_promise, return true);
     bool before = !is_over(n, all->before) && stamp_cmp(stamp, all->before) <= 0;
@@ -198,17 +244,18 @@ bool promise_allows(const struct node *n, const struct msg_write *w)
            (!all->table || stamp_cmp(stamp, latest(slot(n, token), token)) >= 0);
 }
 
-bool promise_allows_repair(const struct node *n, uint64_t token, const struct row *row)
+bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row)
 {
-    const struct promises *all = &n->promises;
-    struct stamp stamp = row->stamp;
-    MUTANT(repair_ignores_promise, return true);
-    if (!(row->flags & ROW_UPDATED))
-        return true;
-    if (!is_over(n, all->before) && stamp_cmp(stamp, all->before) < 0)
+    if (!promises_expect_late_rows(n))
         return false;
-    const struct bare *b = map_get(&all->bare, token);
-    return !b || is_over(n, b->stamp) || stamp_cmp(stamp, b->stamp) >= 0;
+    struct stamp ballot = row_ballot(row_view_of(row));
+    return !stamp_is_zero(ballot) &&
+           !stamp_is_zero(promise_above(n, &n->promises.late, n->promises.all_late, token, ballot));
+}
+
+bool promises_expect_late_rows(const struct node *n)
+{
+    return n->promises.late_hlc && !replica_too_old(n, n->promises.late_hlc);
 }
 
 /* A row of the key comes in, with or without a promise. */
@@ -232,10 +279,10 @@ void promise_writing(struct node *n, uint64_t token, const struct row *row)
 
 void promise_written(struct node *n, uint64_t token, struct stamp stamp, int status)
 {
-    struct bare *b = map_get(&n->promises.bare, token);
+    struct bare *b = map_get(&n->promises.bare.by_token, token);
     slot(n, token)->writing--;
     if (b && status == KV_OK && stamp_cmp(stamp, b->stamp) >= 0)
-        bare_drop(&n->promises, b);
+        bare_drop(&n->promises.bare, b);
 }
 
 static void count_pack(struct node *n, const struct blob *pack, bool begins)
@@ -268,18 +315,18 @@ void promise_pack_written(struct node *n, uint64_t op)
     blob_unref(pack);
 }
 
-bool promises_hold(const struct node *n, const struct blob *pack)
+bool promises_hold(struct node *n, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct packed_row p;
     bool has_promised = n->promises.table || !is_over(n, n->promises.before);
     while (has_promised && rest.len && pack_take(&rest, &p) == KV_OK)
-        if (!promise_allows_repair(n, key_token(p.key), &p.row))
+        if (!admit_repair(n, key_token(p.key), &p.row))
             return true;
     return false;
 }
 
-struct blob *promises_pass(const struct node *n, const struct blob *pack)
+struct blob *promises_pass(struct node *n, const struct blob *pack)
 {
     struct bytes rest = blob_bytes(pack);
     struct blob *allowed = blob_create(rest.len);
@@ -289,7 +336,7 @@ struct blob *promises_pass(const struct node *n, const struct blob *pack)
         const uint8_t *row = rest.data;
         if (pack_take(&rest, &p) != KV_OK)
             break;
-        if (!promise_allows_repair(n, key_token(p.key), &p.row)) {
+        if (!admit_repair(n, key_token(p.key), &p.row)) {
             entropy_again(n->entropy, n->now, token_partition(key_token(p.key), n->partitions));
             continue;
         }
@@ -311,9 +358,8 @@ static void drop_pack(uint64_t op, void *pack, void *arg)
 
 void promises_deinit(struct node *n)
 {
-    while (n->promises.bare_count)
-        bare_drop(&n->promises, container_of(n->promises.by_age.next, struct bare, link));
-    map_deinit(&n->promises.bare);
+    ballots_deinit(&n->promises.bare);
+    ballots_deinit(&n->promises.late);
     free(n->promises.table);
     map_each(&n->promises.packs, drop_pack, NULL);
     map_deinit(&n->promises.packs);

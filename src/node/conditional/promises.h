@@ -1,5 +1,9 @@
 /* What this node has promised to updates (coord/update.h): to accept none of a key below a stamp. Part of
- * internal.h. */
+ * internal.h.
+ *
+ * A row that hinted handoff or anti-entropy brings below a promise is *late*. The replica stores it, but has not accepted it in
+ * the sense of Paxos: the promised round may yet replace the row without having seen it. Reads therefore report the row as
+ * rejected while the promise lasts, so it never counts towards the majority that makes a row decided. */
 #ifndef NODE_PROMISES_H
 #define NODE_PROMISES_H
 
@@ -17,6 +21,12 @@ struct promise {
     uint32_t writing;   /* rows of these keys on their way to the disk */
 };
 
+/* A ballot for each of some keys, until no round can use that ballot any more. */
+struct ballots {
+    struct map by_token;
+    struct list by_age; /* Valid only while the map has entries. */
+};
+
 struct promises {
     struct promise *table; /* NULL: none was ever asked for */
     uint64_t until;        /* none is given above; on disk */
@@ -24,9 +34,10 @@ struct promises {
     bool unnoted;          /* the disk has refused that: nobody waits for it */
     struct stamp before;   /* of an earlier life: for all keys */
     struct map packs;      /* blobs of rows, on their way to the disk: by operation */
-    struct map bare;       /* by token of the key: promised, and no row as new as that is here */
-    struct list by_age;    /* the same */
-    uint32_t bare_count;
+    struct ballots bare;   /* promised, and no row as new as that is here */
+    struct ballots late;   /* The promises that late rows have passed. */
+    struct stamp all_late; /* The same for all keys, if `late` was full or has been lost in a restart. */
+    uint64_t late_hlc;     /* The highest promise that a late row has met. */
 };
 
 int promises_restore(struct node *n, struct bytes noted); /* KV_E_CORRUPT */
@@ -41,10 +52,13 @@ bool promise_holds_up(struct node *n, const struct msg_write *w);
  * the newest that was. */
 int promise_give(struct node *n, uint64_t token, struct stamp stamp);
 
-/* Whether a row of an update may come in by WRITE; by repair it is held back only where a newer one was
- * promised and is not here. Rows of puts always may. */
-bool promise_allows(const struct node *n, const struct msg_write *w);
-bool promise_allows_repair(const struct node *n, uint64_t token, const struct row *row);
+/* Whether a row may come in by WRITE; puts always may. A late row is recorded as such. It is held back until
+ * DOUBT_LATE_ROWS is on disk, and while a member runs a release that does not know rejected rows. */
+bool promise_admit(struct node *n, const struct msg_write *w);
+
+/* Whether the stored row may be late. */
+bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row);
+bool promises_expect_late_rows(const struct node *n);
 
 /* Whether a round may have been promised that it need not see this put. */
 bool promise_covers_put(const struct node *n, uint64_t token, struct stamp put);
@@ -58,10 +72,12 @@ void promise_written(struct node *n, uint64_t token, struct stamp stamp, int sta
 
 void promise_pack(struct node *n, uint64_t op, struct blob *pack);
 void promise_pack_written(struct node *n, uint64_t op);
-bool promises_hold(const struct node *n, const struct blob *pack); /* a row of it may not come in by repair */
+
+/* Admits the rows of a repair, as promise_admit does. Returns true if a row is held back. */
+bool promises_hold(struct node *n, const struct blob *pack);
 
 /* The others. NULL: there are none, or no memory. Partitions of those that are held back are compared again soon. */
-struct blob *promises_pass(const struct node *n, const struct blob *pack);
+struct blob *promises_pass(struct node *n, const struct blob *pack);
 
 void promises_noted(struct node *n, int status);
 void promises_deinit(struct node *n);

@@ -55,6 +55,7 @@ static uint64_t now_ms(const struct node *n)
 
 int links_create(struct node *n)
 {
+    n->links.restart_hlc = n->generation > 1 ? n->clock.floor : 0;
     relay_inbox_init(&n->links.inbox, n->coord);
     return relay_create(n->self, n->row_age_max_ms, &n->links.relay);
 }
@@ -147,6 +148,12 @@ void links_receive(struct node *n, struct endpoint from, const struct message *m
         relay_inbox_receive(&n->links.inbox, step_of(n), from, m);
     else
         outbox_send(n->out, from, MSG_RELAYED, m->id)->merged.status = status;
+}
+
+bool links_outlive(const struct node *n, uint64_t hlc)
+{
+    uint64_t renewed_hlc = hlc_merge(relay_renewed_hlc(n->links.relay), n->links.restart_hlc);
+    return links_exist(n) && renewed_hlc && !hlc_is_older(renewed_hlc, hlc, n->row_age_max_ms);
 }
 
 bool links_busy(const struct node *n)
@@ -278,6 +285,16 @@ static void repair_losses(struct node *n)
         relay_repaired(n->links.relay, n->now.mono_us - AUDIT_HEARD_US);
 }
 
+/* The previous process has recorded its backlogs and losses, except for those of its last moments. */
+static uint64_t inherited_since_ms(const struct node *n)
+{
+    uint64_t recorded_ms = n->doubts.inherited.behind_since_s * UINT64_C(1000);
+    uint64_t ended_ms = hlc_to_ms(n->links.restart_hlc), unrecorded_ms = HLC_RESERVE_MS + BACKLOG_MS;
+    if (recorded_ms)
+        return recorded_ms;
+    return ended_ms > unrecorded_ms ? ended_ms - unrecorded_ms : now_ms(n);
+}
+
 void links_tick(struct node *n)
 {
     struct links *l = &n->links;
@@ -288,7 +305,7 @@ void links_tick(struct node *n)
     if (!links_exist(n) || l->look_us > n->now.mono_us)
         return;
     if (!l->look_us && n->generation > 1 && n->entropy_round_us) /* The previous process had queues. */
-        relay_doubt(l->relay, n->now, now_ms(n));
+        relay_doubt(l->relay, n->now, inherited_since_ms(n));
     l->look_us = n->now.mono_us + LOOK_US;
     defer_to_backlog(n);
     repair_losses(n);

@@ -15,6 +15,8 @@ struct links {
     struct map unstored; /* The rows that clients have sent with WRITE_RELAY, by their storage operation. */
     uint64_t look_us;    /* When the repairs and the backlog are next looked at; 0 before the first time. */
     uint64_t backlog_us; /* Some relay has had a backlog ever since; 0 if none has. */
+    uint64_t
+        restart_hlc; /* The clock of the previous process did not exceed this value; 0 if there was none. */
 };
 
 /* Whether the ring has more than one data centre. */
@@ -54,6 +56,9 @@ struct message links_temper_gossip(struct node *n, const struct message *m);
 /* The part of the limit for hints that a write with these hints must leave unused. A data centre that is down for long
  * would otherwise use up the room that the hints of local quorums need. */
 uint64_t links_hint_reserve_bytes(const struct node *n, const struct msg_write *w);
+
+/* Whether a replica whose clock is past `hlc` could still accept a batch that this node has renewed (coord/relay.h). */
+bool links_outlive(const struct node *n, uint64_t hlc);
 
 /* Whether a node that stops should wait for batches that it is sending or storing. */
 bool links_busy(const struct node *n);

@@ -17,8 +17,10 @@ static void pass_on_holds(struct node *n)
 
 int purging_create(struct node *n)
 {
-    struct purge_config config = {
-        .self = n->self, .interval_us = n->purge_interval_us, .row_age_max_ms = n->row_age_max_ms};
+    struct purge_config config = {.self = n->self,
+                                  .interval_us = n->purge_interval_us,
+                                  .row_age_max_ms = n->row_age_max_ms,
+                                  .restarted = n->generation > 1};
     return purge_create(&config, &n->purge);
 }
 
@@ -42,6 +44,10 @@ void purging_question(struct node *n, struct endpoint from, const struct message
     if (m->ring_epoch != adopt_epoch(n)) {
         struct message *r = outbox_send(n->out, from, MSG_PURGE_REPLY, m->id);
         r->purge_reply.status = KV_E_WRONG_RING;
+        return;
+    }
+    if (m->purge.step == PURGE_STILL && links_outlive(n, m->purge.after_hlc)) {
+        outbox_send(n->out, from, MSG_PURGE_REPLY, m->id)->purge_reply.status = KV_E_BUSY;
         return;
     }
     bool busy = n->ring->value.phase != RING_STABLE || m->purge.partition >= n->partitions ||
