@@ -230,7 +230,7 @@ bool ring_value_votes(const struct ring_value *v, const struct member *m)
 {
     if (v->hub)
         return m->id == v->hub;
-    if (ring_value_expelled(m) || ring_value_aside(m) || stores_nothing(v, m))
+    if (ring_value_expelled(m) || ring_value_aside(m) || !m->store_id || stores_nothing(v, m))
         return false;
     return v->phase == RING_STABLE || m->old_weight > 0 || joiner_votes(v);
 }

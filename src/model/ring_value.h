@@ -153,7 +153,8 @@ static inline bool ring_value_recovers(const struct ring_value *v)
 /* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is one. Exactly
  * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
  * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
- * the one that is given up, which never answers them: their majorities and these have a member in common. */
+ * the one that is given up, which never answers them: their majorities and these have a member in common. The same
+ * holds for a member without a store, which 0.4.0 and older count. */
 bool ring_value_votes(const struct ring_value *v, const struct member *m);
 
 /* ---- data centres ----

@@ -351,6 +351,7 @@ struct change {
     enum ring_step step;  /* that is next */
     uint64_t step_us;     /* when this node may propose it: it leaves others a lead */
     uint64_t orphan_us;   /* ... what another node proposed and did not finish */
+    uint64_t minority_us; /* When this node last saw most voters dead during a change. */
     uint64_t announced;   /* epoch that was decided here and told to the peers */
     uint64_t progress_us; /* PROGRESS is said again */
     struct msg_progress said;

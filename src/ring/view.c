@@ -61,7 +61,7 @@ bool view_gains_vote(const struct view *w, uint32_t member)
 {
     const struct member *m = &w->v->members[member];
     bool voted = m->old_weight && ring_value_factor(w->v, m->datacenter, true);
-    return w->v->phase != RING_STABLE && !w->v->hub && !voted && m->weight &&
+    return w->v->phase != RING_STABLE && !w->v->hub && !voted && m->weight && m->store_id &&
            ring_value_factor(w->v, m->datacenter, false);
 }
 

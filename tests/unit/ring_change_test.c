@@ -301,6 +301,7 @@ static void nobody_is_given_up_who_is_needed(void **state)
     /* It has gained homes that it has never filled: a node that comes back under its name is another member.
      */
     assert_true(member(&b, 2)->store_id == 0 && !member(&b, 2)->dead);
+    assert_false(ring_value_votes(value(&b), member(&b, 2)));
     settle(&b);
     assert_null(member(&b, 2));
     bench_end(&b);

@@ -45,7 +45,9 @@ static struct ring_word word_of(const struct node *n, uint32_t member)
     w.whole_epoch = p->progress.whole ? p->progress.source_epoch : 0;
     if (w.alive || !p->dead_since_us)
         return w;
-    w.dead_us = n->now.mono_us - p->dead_since_us;
+    /* A minority's proposal would be decided when the network partition ends, so its view of the others must not count. */
+    w.dead_us = n->now.mono_us -
+                (p->dead_since_us > n->change.minority_us ? p->dead_since_us : n->change.minority_us);
     w.overdue_ms = aside_unhindered(n, member) ? aside_overdue_ms(n, p) : 0;
     return w;
 }
@@ -58,6 +60,19 @@ static uint32_t rank(const struct node *n)
     for (uint32_t i = 0; i < v->member_count && v->members[i].id < n->self; i++)
         before += ring_value_votes(v, &v->members[i]) && membership_alive(n, v->members[i].id);
     return before;
+}
+
+static bool sees_most_voters(const struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    uint32_t voters = 0, alive = 0;
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        if (!ring_value_votes(v, &v->members[i]))
+            continue;
+        voters++;
+        alive += v->members[i].id == n->self || membership_alive(n, v->members[i].id);
+    }
+    return alive >= majority_of(voters);
 }
 
 static bool votes(const struct node *n)
@@ -118,6 +133,8 @@ static bool awaits_drain(const struct node *n, const struct ring_word *words)
 static void propose_step(struct node *n)
 {
     struct change *c = &n->change;
+    if (n->ring->value.phase != RING_STABLE && !sees_most_voters(n))
+        c->minority_us = n->now.mono_us;
     struct ring_word *words = list_words(n);
     struct ring_value next;
     enum ring_step step = RING_WAIT;
