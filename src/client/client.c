@@ -396,7 +396,7 @@ static void check_request(const struct client *c, const struct client_request *r
     for (uint32_t i = 0; i < CLIENT_TRIES_MAX; i++) {
         const struct try *t = &r->tries[i];
         KV_ASSERT((t->state != TRY_NONE) == list_linked(&t->link));
-        KV_ASSERT(t->state == TRY_NONE || (t->request == r && t->number >= 1 && t->number <= r->sends));
+        KV_ASSERT(t->state == TRY_NONE || (t->request == r && t->number >= 1 && t->number <= r->numbered));
         KV_ASSERT(t->state != TRY_SENT || t->node->state == NODE_READY);
         tries += t->state != TRY_NONE;
     }

@@ -224,8 +224,10 @@ struct client_request {
     uint64_t retry_us; /* UINT64_MAX: nothing to be tried again */
     struct coordination coordination;
     struct try tries[CLIENT_TRIES_MAX];
-    uint32_t sends;                                   /* tries begun */
-    uint32_t sent;                                    /* of them and of coordinator.c, really */
+    uint32_t sends; /* tries begun */
+    uint32_t
+        numbered;  /* Numbers the tries of all rounds, so that a late answer cannot match a later round. */
+    uint32_t sent; /* of them and of coordinator.c, really */
     uint32_t unavailable, overloaded, again, invalid; /* answers of the kind in this round */
     uint32_t unanswered;                              /* sent in this round, and then lost */
     enum write_fate fate;

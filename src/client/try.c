@@ -66,7 +66,8 @@ void client_try_begin(struct client *c, uint64_t now_us, struct client_request *
         t++;
     KV_ASSERT(t < r->tries + CLIENT_TRIES_MAX);
     *t = (struct try){.request = r, .node = p, .state = TRY_QUEUED, .begun_us = now_us};
-    t->number = (uint8_t)++r->sends;
+    r->sends++;
+    t->number = (uint8_t)(r->numbered++ % UINT8_MAX + 1);
     r->tried[r->tried_count++] = p->slot;
     if (client_step_is_urgent(r->step))
         list_push_front(&p->queued, &t->link);

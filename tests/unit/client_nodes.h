@@ -65,9 +65,11 @@ static void answer_rows(struct world *w, uint32_t node, const struct message *m)
     const struct row *row = write ? &m->write.row : find_row(w, m->read.key, false);
     assert_true(w->takes_rows && m->ring_epoch > 0);
     uint8_t flags = write ? m->write.flags : m->read.local_quorum ? REQ_LOCAL_QUORUM : 0;
-    note(w,
-         (struct seen){
-             .type = m->type, .node = node, .flags = flags, .stamp = write ? row->stamp : (struct stamp){0}});
+    note(w, (struct seen){.id = m->id,
+                          .type = m->type,
+                          .node = node,
+                          .flags = flags,
+                          .stamp = write ? row->stamp : (struct stamp){0}});
     if (write && n->say_row == KV_OK)
         put_row(w, m->write.key, row);
     if (n->say_row == ANSWER_NOTHING)
@@ -126,7 +128,8 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     bool applied = q->op == OP_PUT && (say == 0 || n->say_applied);
     if (applied)
         put_row(w, q->key, &q->row);
-    note(w, (struct seen){.type = MSG_REQUEST,
+    note(w, (struct seen){.id = question->id,
+                          .type = MSG_REQUEST,
                           .node = node,
                           .op = q->op,
                           .flags = q->flags,

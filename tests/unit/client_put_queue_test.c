@@ -83,6 +83,9 @@ static void a_put_is_confirmed_although_other_nodes_have_refused_it(void **state
     world_finish(&w, &outcomes[0]);
     assert_int_equal(outcomes[0].status, KV_OK);
     assert_int_equal(w.seen[w.seen_count - 1].op, OP_UPDATE);
+    /* With a repeated id, a late answer to one round would pass for the answer to the next. */
+    for (uint32_t i = 0; i + 1 < w.seen_count; i++)
+        assert_int_not_equal(w.seen[i].id, w.seen[w.seen_count - 1].id);
     world_deinit(&w);
 }
 

@@ -33,6 +33,7 @@ enum node_mode {
 /* A request that a node was sent, or a row or the question for one; the first SEEN_MAX are kept. */
 struct seen {
     enum message_type type;
+    uint64_t id;
     uint32_t node;
     uint8_t op;
     uint8_t flags, r, w;
