@@ -54,11 +54,18 @@ const char *client_session_refusal(const struct client *c, const struct client_o
 
 /* The end. */
 
+static void release_room(struct session_op *op)
+{
+    op->session->reserved_bytes -= op->reserved_bytes;
+    op->reserved_bytes = 0;
+}
+
 static void destroy(struct client *c, struct session_op *op)
 {
     heap_remove(&c->sessions.timers, &op->timer);
     list_remove(&op->link);
     session_entry_release(&op->entry);
+    release_room(op);
     op->session->pending--;
     session_unref(op->session);
     free(op);
@@ -162,11 +169,30 @@ void session_op_tidy(struct client *c, uint64_t now_us, struct session_op *op)
     look_for_majority(c, now_us, op, min_u64(op->deadline_us, now_us + TIDY_US + op->distance_us), on_tidied);
 }
 
+/* Whether an unsettled entry of this size fits beside those of the other writes in flight. A mergeable write need not
+ * replace the key's entry. */
+static bool fits(const struct session_op *op, size_t bytes)
+{
+    const struct kv_session *s = op->session;
+    const struct session_entry *old = session_token_unsettled(&s->token, blob_bytes(op->request->key));
+    size_t freed =
+        op->reserved_bytes + (old && !client_is_causal_write(op->request) ? session_entry_bytes(old) : 0);
+    return session_token_unsettled_bytes(&s->token) + s->reserved_bytes + bytes <=
+           SESSION_ENTRIES_BYTES + freed;
+}
+
 static int add_entry(struct session_op *op)
 {
     const struct client_request *r = op->request;
-    return session_token_add(&op->session->token, &op->entry,
-                             client_is_causal_write(r) ? &r->causal.state : NULL);
+    size_t bytes = session_entry_bytes(&op->entry);
+    bool competes = op->session->reserved_bytes > op->reserved_bytes && bytes > op->reserved_bytes;
+    if (!op->entry.settled && competes && !fits(op, bytes))
+        return KV_E_OVERLOADED;
+    int rc = session_token_add(&op->session->token, &op->entry,
+                               client_is_causal_write(r) ? &r->causal.state : NULL);
+    if (rc == KV_OK)
+        release_room(op);
+    return rc;
 }
 
 static void fail_to_record(struct client *c, uint64_t now_us, struct session_op *op, int status)
@@ -183,6 +209,12 @@ static void on_own_settled(struct client *c, uint64_t now_us, struct lookup_resu
     struct session_op *op = arg;
     op->entry.settled = result->verdict == LOOKUP_MET;
     int rc = add_entry(op);
+    if (rc == KV_E_OVERLOADED && op->entry.context) {
+        /* Without its version vector, the entry is met by this very state, or by the merge of all members' states. */
+        blob_unref(op->entry.context);
+        op->entry.context = NULL;
+        rc = add_entry(op);
+    }
     if (rc == KV_OK)
         session_op_tidy(c, now_us, op);
     else
@@ -208,8 +240,18 @@ bool session_op_has_room(const struct session_op *op)
 {
     const struct session_token *token = &op->session->token;
     struct bytes key = blob_bytes(op->request->key);
-    return session_token_unsettled(token, key) ||
-           session_token_unsettled_bytes(token) + key.len + NEW_ENTRY_BYTES <= SESSION_ENTRIES_BYTES;
+    return session_token_unsettled(token, key) || fits(op, key.len + NEW_ENTRY_BYTES);
+}
+
+bool session_op_reserve(struct session_op *op)
+{
+    size_t bytes =
+        session_entry_bytes(&(struct session_entry){.key = op->request->key, .expires_hlc = SESSION_DEAD});
+    if (!session_op_has_room(op) || !fits(op, bytes))
+        return false;
+    op->reserved_bytes = bytes;
+    op->session->reserved_bytes += bytes;
+    return true;
 }
 
 /* The beginning. */

@@ -18,6 +18,7 @@ struct kv_session {
     uint32_t pending;            /* requests, all of them on `client` */
     const struct client *client; /* only compared */
     uint32_t tidying;            /* requests that are settling an older entry */
+    size_t reserved_bytes;       /* The room in the token that is kept for writes in flight. */
 };
 
 /* Receives a finished request in place of the application, and then owns it. It is called from client_tick, so it may

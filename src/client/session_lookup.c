@@ -86,10 +86,12 @@ void session_lookups_destroy(struct list *lookups)
 /* Judging. */
 
 /* Whether the row is what remains if the version was deleted and collected. A key that was written again has a later
- * stamp, which satisfies a plain version anyway. */
+ * stamp, which satisfies a plain version anyway. An entry that lacks its version vector is judged in the same way, but
+ * a merge need not advance its time. */
 static bool may_be_collected(const struct session_entry *need, const struct row *row)
 {
-    return row_is_absent(row) || row->stamp.hlc > need->stamp.hlc;
+    bool merged = !need->context && row_is_mergeable(row) && row->stamp.hlc == need->stamp.hlc;
+    return row_is_absent(row) || row->stamp.hlc > need->stamp.hlc || merged;
 }
 
 /* A round supersedes the undecided rounds below its ballot, so no replica will return their versions. */
@@ -303,6 +305,9 @@ static bool proof_holds(const struct client *c, const struct lookup *l)
 {
     bool same_ring = c->ring_value.epoch == l->epoch && !c->ring_stale && c->ring_value.phase == RING_STABLE;
     MUTANT(session_skips_silent, return meets_all(l, EVIDENCE_ALL_MEMBERS));
+    if (l->order.goal == LOOKUP_SETTLE && !l->needs[0].context && row_is_mergeable(&l->result.row) &&
+        stamp_cmp(l->majority_stamp, l->result.row.stamp) != 0)
+        return false; /* The version may be part of what the majority lacks. */
     return l->unanswered == 0 && same_ring && meets_all(l, EVIDENCE_ALL_MEMBERS);
 }
 
@@ -341,8 +346,10 @@ static enum lookup_step next_step(const struct client *c, const struct lookup *l
     case STEP_STATUS: return proof_holds(c, l) ? STEP_RECHECK : STEP_OVER;
     case STEP_RECHECK: *verdict = proof_holds(c, l) ? LOOKUP_MET : *verdict; break;
     case STEP_CONFIRM:
-        return l->proofs < PROOFS_MAX ? STEP_CONFIRM
-                                      : STEP_OVER; /* The version may be on its way to a majority. */
+        if (l->proofs >= PROOFS_MAX)
+            break;
+        /* The version may have been collected since a single node returned it, or may be on its way to a majority. */
+        return !l->unanswered && meets_all(l, EVIDENCE_ALL_MEMBERS) ? STEP_MEMBERS : STEP_CONFIRM;
     case STEP_OVER: break;
     }
     return STEP_OVER;

@@ -35,6 +35,7 @@ struct session_op {
     lookup_fn *settled;         /* the `done` of session_op_settle */
     uint64_t settle_until_us;
     uint32_t tidied;
+    size_t reserved_bytes; /* This write's share of kv_session.reserved_bytes. */
 };
 
 /* session.c. Delivering or failing frees the op. A NULL `why` stands for the usual text of the status. */
@@ -44,6 +45,10 @@ void session_op_wake_at(struct client *c, struct session_op *op, uint64_t at_us)
 
 /* Whether a new unsettled version of the key is likely to fit. If not, the request uses a majority from the start. */
 bool session_op_has_room(const struct session_op *op);
+
+/* Keeps room for the version of a write, so that the session can record the write even if no majority confirms it. Returns
+ * false if there is no room. */
+bool session_op_reserve(struct session_op *op);
 
 /* Adds the row to the token, and goes on as session_op_tidy. */
 void session_op_record(struct client *c, uint64_t now_us, struct session_op *op, const struct row *row,

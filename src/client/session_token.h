@@ -17,7 +17,8 @@
 struct session_entry {
     struct blob *key;
     struct stamp stamp;
-    struct blob *context; /* the version vector of a mergeable row; NULL for a plain row */
+    struct blob
+        *context; /* the version vector of a mergeable row; NULL for a plain row, or if it did not fit */
     uint64_t expires_hlc; /* 0: never */
     bool settled;
     bool complete; /* It includes whatever the summary stands for, so its key needs no majority. */

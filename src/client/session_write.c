@@ -59,14 +59,14 @@ static void use_majority(const struct client *c, struct client_request *r)
         r->round = ROUND_STAMP;
 }
 
-static const char *why_majority(const struct session_op *op)
+static const char *why_majority(struct session_op *op)
 {
     const struct client_request *r = op->request;
     if (client_is_update(r))
         return NULL;
     if (reads_first(r) && session_token_knows(&op->session->token, blob_bytes(r->key)))
         return "this removal must observe what the session has seen";
-    return session_op_has_room(op) ? NULL : "the session token has no room for this write";
+    return session_op_reserve(op) ? NULL : "the session token has no room for this write";
 }
 
 static void launch(struct client *c, uint64_t now_us, struct session_op *op)

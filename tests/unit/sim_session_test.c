@@ -332,6 +332,85 @@ static void the_proof_of_a_deletion_survives_an_outdated_ring(void **state)
     assert_int_equal(get(u, "k"), KV_E_NOT_FOUND);
 }
 
+static void drop_rows_before_confirmation(const struct message *m, void *sim)
+{
+    for (uint32_t node = 1; m->request.r == 3 && node <= NODES; node++)
+        if (sim_store_row(sim_store(sim, node), bytes_str("k")))
+            sim_store_damage(sim_store(sim, node), bytes_str("k"));
+}
+
+static void a_strict_read_survives_the_collection_of_its_tombstone(void **state)
+{
+    struct user *u = *state;
+    uint32_t at[PREFERENCE_MAX];
+    places(u->sim, "k", at);
+    assert_int_equal(put(u, "k", "v", &ONE), KV_OK);
+    sim_run(u->sim, 15 * SECOND_US);
+    expect_status(u->sim, sim_wait(u->sim, sim_delete(u->sim, sim_client(u->sim), 1, "k", NULL)), KV_OK);
+    sim_run(u->sim, SECOND_US);
+    sim_store_damage(sim_store(u->sim, at[0]), bytes_str("k"));
+    sim_store_damage(sim_store(u->sim, at[1]), bytes_str("k"));
+    struct sim_link *link = sim_link(u->sim, at[0], at[2]);
+    link->delay_min_us = link->delay_max_us = 50000;
+    sim_kv_tap(u->kv, drop_rows_before_confirmation, u->sim);
+    struct kv_request strict = {.flags = KV_STRICT, .via = sim_setup(u->sim, at[0])->name};
+    submit(u, (struct client_order){.op = CLIENT_GET, .key = bytes_str("k"), .request = &strict});
+    assert_int_equal(await(u), KV_E_NOT_FOUND);
+}
+
+static void writes_in_flight_are_acknowledged_or_not_stored(void **state)
+{
+    struct user *u = *state;
+    uint32_t stored = 0;
+    assert_int_equal(put(u, "k", "v", NULL), KV_OK);
+    kill_all(u, (uint32_t[]){1, 2, 3, 4}, 4);
+    for (uint32_t i = 0; i < MANY_KEYS; i++)
+        begin_put(u, key_of(i), "v", &ONE);
+    await(u);
+    for (uint32_t i = 0; i < MANY_KEYS; i++)
+        stored += sim_store_row(sim_store(u->sim, 5), bytes_str(key_of(i))) != NULL;
+    assert_in_range(stored, 50, 100);
+    assert_int_equal(stored + u->failed, MANY_KEYS);
+}
+
+static void on_causal_result(const struct kv_causal_result *r, void *arg)
+{
+    on_result(&r->result, arg);
+}
+
+static int add_one(struct user *u, const char *key, struct kv_session *session)
+{
+    static const struct kv_causal_op ADD = {.action = KV_COUNTER_ADD, .amount = 1};
+    struct client_order order = client_causal_order(bytes_str(key), &ADD, &ONE, on_causal_result, u);
+    order.session = session;
+    u->pending++;
+    assert_int_equal(sim_kv_submit(u->kv, &order), KV_OK);
+    return await(u);
+}
+
+static void a_write_succeeds_although_its_version_vector_does_not_fit(void **state)
+{
+    struct user *u = *state;
+    char key[1781] = "";
+    uint32_t at[PREFERENCE_MAX];
+    memset(key, 'k', sizeof key - 1);
+    places(u->sim, key, at);
+    assert_int_equal(add_one(u, key, NULL), KV_OK);
+    kill_all(u, at + 1, 2);
+    for (uint32_t i = 0; i < 10; i++) {
+        sim_kill(u->sim, at[0]);
+        start_all(u, at, 1);
+        assert_int_equal(add_one(u, key, NULL), KV_OK);
+    }
+    assert_int_equal(add_one(u, key, u->session), KV_OK);
+    assert_int_equal(get(u, key), KV_OK);
+    assert_string_equal(u->value, "12");
+    assert_int_equal(add_one(u, key, NULL), KV_OK);
+    start_all(u, at + 1, 2);
+    assert_int_equal(get(u, key), KV_OK);
+    assert_string_equal(u->value, "13");
+}
+
 #define SESSION_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -348,6 +427,9 @@ int main(void)
         SESSION_TEST(a_handle_can_be_closed_at_any_moment),
         SESSION_TEST(a_strict_read_returns_only_what_a_majority_holds),
         SESSION_TEST(the_proof_of_a_deletion_survives_an_outdated_ring),
+        SESSION_TEST(a_strict_read_survives_the_collection_of_its_tombstone),
+        SESSION_TEST(writes_in_flight_are_acknowledged_or_not_stored),
+        SESSION_TEST(a_write_succeeds_although_its_version_vector_does_not_fit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
