@@ -67,8 +67,11 @@ partition() {
     local contexts
     must kvcli <<<"$(each_key 'put --causal -w 3 cart/% base'; each_key 'set add -w 3 basket/% base old')"
     contexts=$(each_key '--json get cart/%' | kvcli | grep -Po '"context":"\K[^"]+')
+    must kvcli --via n1 <<<"$(each_key 'counter add --strict -w 3 reset/% 100')"
     must cluster partition 1,2/3,4,5
     must cluster wait dead 1 2 3 4 5
+    must kvcli --via n4 <<<"$(each_key 'del -w 3 reset/%'; each_key 'del -w 3 reset/%')"
+    must kvcli --via n1 <<<"$(each_key 'counter add reset/% 1')"
     for side in n1:milk:3 n4:eggs:40; do
         IFS=: read -r node item amount <<<"$side"
         check "the side of $node accepts every write" kvcli --via "$node" <<<"$(
@@ -81,6 +84,7 @@ partition() {
     must cluster wait alive 1 2 3 4 5
     soon "$KEYS of $KEYS carts keep both items" 60 all_keys_are cart/ base,eggs base,milk
     soon "every counter adds up exactly" 60 all_keys_are visits/ 43
+    soon "only the addition after a plain delete remains" 60 all_keys_are reset/ 1
     soon "every set has the members of both sides" 60 all_keys_are basket/ base eggs milk old
 }
 

@@ -136,11 +136,16 @@ def redis_without_prefix():
             ("DEL @", 1), ("UNLINK @ @x", 1), ("DEL @; PING; DEL @ @x; DEL @", 0), ("GETDEL @; GET @; DEL @", 1),
             ("MULTI; EXISTS @; DEL @; EXEC", [1, 1]), ("MULTI; GET @x; DEL @; EXEC", [None, 1]),
             ("EVAL return(redis.call('DEL',KEYS[1])) 1 @", 1), ("GUREUM.CONSISTENCY STRICT; DEL @", 1),
-            ("EXPIRE @ 0", 1)]):
+            ("EXPIRE @ 0", 1), ("FLUSHDB", "OK")]):
         reply = on_new_counter(f"deleted{i}", commands)
         states = sum(copy.get("type") == "counter" for copy in send("GET", f"/copies/deleted{i}")[1]["copies"])
         equals(f"{commands} removes the observed additions", (expected, None, True),
                (reply, redis(f"GET deleted{i}"), states >= 2))
+    for i, query in enumerate(["", "?strict=1"]):
+        send("PATCH", f"/counter/erased{i}", {"add": 3})
+        statuses = [send(method, f"/kv/erased{i}{query}")[0] for method in ("DELETE", "DELETE", "GET")]
+        states = sum(copy.get("type") == "counter" for copy in send("GET", f"/copies/erased{i}")[1]["copies"])
+        equals(f"DELETE /kv{query} removes the observed additions", ([204, 204, 404], True), (statuses, states >= 2))
 
 
 for cases in http_causal_keys, http_counters_and_sets, redis_commands, redis_refusals, redis_without_prefix:

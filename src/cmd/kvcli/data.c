@@ -120,9 +120,18 @@ int cmd_del(struct cli *cli)
     if (!kv)
         return EXIT_USAGE;
     struct kv_request request = cli_request(cli);
-    struct kv_result r;
-    kv_del_wait(kv, cli->key.data, cli->key.len, &request, &r);
-    return cli_finish(cli, &r, false);
+    struct kv_causal_result r;
+    struct kv_request type_read = delete_type_read(request);
+    kv_causal_wait(kv, cli->key.data, cli->key.len, &(struct kv_causal_op){.action = KV_CAUSAL_GET},
+                   &type_read, &r);
+    if (r.kind == KV_KIND_COUNTER) {
+        request.r = type_read.r;
+        kv_causal_wait(kv, cli->key.data, cli->key.len, &(struct kv_causal_op){.action = KV_COUNTER_DEL},
+                       &request, &r);
+    } else {
+        kv_del_wait(kv, cli->key.data, cli->key.len, &request, &r.result);
+    }
+    return cli_finish(cli, &r.result, false);
 }
 
 void cli_print_single_value(const struct cli *cli, struct bytes value)

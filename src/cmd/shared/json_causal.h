@@ -18,6 +18,15 @@ static inline enum kv_causal_action kind_delete_action(enum kv_kind mergeable)
                                         : KV_CAUSAL_DEL;
 }
 
+/* The options of the read with which a delete looks for a counter, whose additions could outlive a plain tombstone. The read
+ * needs no more nodes than the delete, and waits for no lock. */
+static inline struct kv_request delete_type_read(struct kv_request request)
+{
+    request.flags = (request.flags & ~(uint32_t)(KV_STRICT | KV_EXPLAIN)) | KV_SLOPPY;
+    request.r = request.w;
+    return request;
+}
+
 /* Returns the value of the field "type". */
 const char *kind_word(enum kv_kind kind);
 

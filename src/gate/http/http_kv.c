@@ -205,7 +205,24 @@ static bool is_abandoned(struct http_request *q)
     return info && stall_outlasted_client(&q->gate->stall, info->connect_fd);
 }
 
-static void write_key(struct http_request *q, struct kv_update u)
+static void write_key(struct http_request *q, struct kv_update u, const struct kv_causal_result *found);
+
+/* A failed read must not stop the delete, which may still find its quorum. */
+static void on_type_read(const struct kv_causal_result *found, void *arg)
+{
+    struct http_request *q = arg;
+    struct gate *g = q->gate;
+    if (!g->kv) {
+        http_fail(q, KV_E_CLOSED, kv_error_text(KV_E_CLOSED), NULL);
+        return;
+    }
+    gate_use_session(g, q->kv_session);
+    write_key(q, (struct kv_update){.what = KV_REMOVE}, found);
+    gate_use_session(g, NULL);
+}
+
+/* `found` is NULL until a delete has read the key's type. */
+static void write_key(struct http_request *q, struct kv_update u, const struct kv_causal_result *found)
 {
     struct kv_request request;
     struct kv *kv = q->gate->kv;
@@ -215,7 +232,8 @@ static void write_key(struct http_request *q, struct kv_update u)
     if (!http_take_request(q, &request) || !take_condition(q) ||
         !http_number(q, "causal", 1, context != NULL, &causal))
         return;
-    reads_note_size(q->gate, key, u.value_len);
+    if (u.what == KV_SET || found)
+        reads_note_size(q->gate, key, u.value_len);
     if (is_abandoned(q)) {
         http_fail(q, KV_E_UNAVAILABLE, "the client hung up while the gateway was paused; nothing was written",
                   NULL);
@@ -227,6 +245,13 @@ static void write_key(struct http_request *q, struct kv_update u)
         q->update = u;
         q->request = request;
         update_if(q);
+    } else if (u.what == KV_REMOVE && !found) {
+        request = delete_type_read(request);
+        http_sent(q, gate_get_state(q->gate, key, KV_CAUSAL_GET, &request, NULL, on_type_read, q));
+    } else if (found && found->kind == KV_KIND_COUNTER) {
+        request.r = request.w;
+        http_sent(q, kv_causal(kv, key.data, key.len, &(struct kv_causal_op){.action = KV_COUNTER_DEL},
+                               &request, on_causal_write, q));
     } else if ((request.flags & KV_STRICT) && !q->explain) {
         http_sent(q, kv_update(kv, key.data, key.len, &u, &request, on_written, q));
     } else if (u.what == KV_SET) {
@@ -247,15 +272,17 @@ void http_put(struct http_request *q)
         http_fail(q, KV_E_INVALID, "ttl must be at least 1 second; omit it to store the value without a TTL",
                   NULL);
     else
-        write_key(q, (struct kv_update){.what = KV_SET,
-                                        .value = q->body.data,
-                                        .value_len = q->body.len,
-                                        .ttl_ms = ttl_s == FOR_EVER ? 0 : ttl_s * 1000});
+        write_key(q,
+                  (struct kv_update){.what = KV_SET,
+                                     .value = q->body.data,
+                                     .value_len = q->body.len,
+                                     .ttl_ms = ttl_s == FOR_EVER ? 0 : ttl_s * 1000},
+                  NULL);
 }
 
 void http_delete(struct http_request *q)
 {
-    write_key(q, (struct kv_update){.what = KV_REMOVE});
+    write_key(q, (struct kv_update){.what = KV_REMOVE}, NULL);
 }
 
 /* ---- GET /kv?prefix=&limit=&cursor= ---- */

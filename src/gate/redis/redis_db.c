@@ -131,13 +131,32 @@ static void on_deleted(const struct kv_result *r, void *arg)
     delete_page(f);
 }
 
+static void on_counter_deleted(const struct kv_causal_result *r, void *arg)
+{
+    struct kv_result result = r->result;
+    if (result.status == KV_E_WRONG_TYPE) /* A write has replaced the counter since the scan. */
+        result.status = KV_E_NOT_FOUND;
+    on_deleted(&result, arg);
+}
+
+/* The additions to a counter could outlive a plain tombstone. */
+static int delete_next(struct flush *f)
+{
+    static const struct kv_causal_op COUNTER_DEL = {.action = KV_COUNTER_DEL};
+    struct kv *kv = f->command->gate->kv;
+    struct kv_request request = command_request(f->command);
+    enum kv_kind kind = walk_next_kind(f->left);
+    struct bytes key = {0};
+    (void)walk_key(&f->left, &key);
+    if (kind == KV_KIND_COUNTER)
+        return kv_causal(kv, key.data, key.len, &COUNTER_DEL, &request, on_counter_deleted, f);
+    return kv_del(kv, key.data, key.len, &request, on_deleted, f);
+}
+
 static void delete_page(struct flush *f)
 {
-    struct gate *g = f->command->gate;
-    struct kv_request request = command_request(f->command);
-    struct bytes key;
-    while (f->status == KV_OK && f->in_flight < AT_ONCE && walk_key(&f->left, &key)) {
-        f->status = kv_del(g->kv, key.data, key.len, &request, on_deleted, f);
+    while (f->status == KV_OK && f->in_flight < AT_ONCE && f->left.len) {
+        f->status = delete_next(f);
         f->in_flight += f->status == KV_OK;
     }
     if (f->in_flight)

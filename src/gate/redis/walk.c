@@ -48,7 +48,8 @@ static void note(struct walk *w, const struct glob *pattern, const struct kv_sca
     reads_note_size(w->gate, key, e->value_len);
     if (w->sizes)
         count(&w->sizes[database_of(key)], e);
-    else if (buf_append_be32(&w->keys, (uint32_t)key.len) || buf_append(&w->keys, key))
+    else if (buf_append_byte(&w->keys, e->kind) || buf_append_be32(&w->keys, (uint32_t)key.len) ||
+             buf_append(&w->keys, key))
         w->wanted = UINT64_MAX; /* out of memory is too many */
 }
 
@@ -143,5 +144,12 @@ void walk_deinit(struct walk *w)
 bool walk_key(struct bytes *keys, struct bytes *out)
 {
     uint32_t len;
-    return keys->len && bytes_take_be32(keys, &len) == KV_OK && bytes_take(keys, len, out) == KV_OK;
+    struct bytes kind;
+    return bytes_take(keys, 1, &kind) == KV_OK && bytes_take_be32(keys, &len) == KV_OK &&
+           bytes_take(keys, len, out) == KV_OK;
+}
+
+enum kv_kind walk_next_kind(struct bytes keys)
+{
+    return keys.len ? keys.data[0] : KV_KIND_NONE;
 }

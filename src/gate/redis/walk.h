@@ -39,7 +39,7 @@ struct walk {
     uint64_t seen;   /* looked at */
     uint64_t wanted; /* of them match */
     uint64_t next;   /* where to go on; 0: there are no more */
-    struct buf keys; /* of those that match, as they are stored: each with its length in front (walk_key) */
+    struct buf keys; /* of those that match, as they are stored: each behind its kind and length (walk_key) */
     /* Private. */
     uint64_t begun_us;
     uint32_t pages;
@@ -56,5 +56,8 @@ void walk_deinit(struct walk *w);
 
 /* Takes the next key from the front of `keys`, which is a copy of w->keys as bytes; false: there is none. */
 bool walk_key(struct bytes *keys, struct bytes *out);
+
+/* The kind of the key that walk_key takes next. */
+enum kv_kind walk_next_kind(struct bytes keys);
 
 #endif
