@@ -7,6 +7,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/mutant.h"
+#include "coord/scan_rows.h"
 #include "coord/scope.h"
 #include "kv_error.h"
 #include "model/flatten.h"
@@ -39,14 +40,6 @@ struct asked {
     bool behind;
 };
 
-/* A row that a member has, header only. The key is at `offset` of scan.keys. */
-struct found {
-    uint64_t token;
-    size_t offset;
-    uint32_t len;
-    struct row row;
-};
-
 struct scan {
     struct heap_node timer; /* in the heap while in progress */
     uint64_t generation;    /* tells answers to a former scan of this slot apart */
@@ -62,9 +55,7 @@ struct scan {
     uint64_t after_token;
     struct asked *asked;
     uint32_t asked_count, waiting;
-    struct found *found;
-    size_t found_count, found_cap;
-    struct buf keys;
+    struct scan_rows rows;
     struct buf front_key; /* the frontier: what all answers cover, up to and with it */
     uint64_t front_token;
     bool front_end;
@@ -102,9 +93,14 @@ static struct place front_of(const struct scan *s)
     return (struct place){s->front_token, buf_bytes(&s->front_key), s->front_end};
 }
 
-static struct bytes key_of(const struct scan *s, const struct found *f)
+static struct place place_of(const struct scan *s, size_t index)
 {
-    return bytes_of(s->keys.data + f->offset, f->len);
+    return (struct place){s->rows.at[index].token, scan_rows_key(&s->rows, index), false};
+}
+
+static uint64_t serial_of(const struct scans *all, const struct scan *s)
+{
+    return s->generation << SLOT_BITS | (uint64_t)(s - all->slots);
 }
 
 /* ---- create and destroy */
@@ -129,10 +125,9 @@ static void scan_clear(struct scan *s)
 {
     buf_deinit(&s->after_key);
     buf_deinit(&s->prefix);
-    buf_deinit(&s->keys);
     buf_deinit(&s->front_key);
     free(s->asked);
-    free(s->found);
+    scan_rows_deinit(&s->rows);
     *s = (struct scan){.generation = s->generation + 1};
 }
 
@@ -164,9 +159,8 @@ static int page_begin(struct scan *s)
 {
     s->generation++;
     s->asked_count = s->waiting = 0;
-    s->found_count = 0;
+    scan_rows_deinit(&s->rows);
     s->retry_us = UINT64_MAX;
-    buf_clear(&s->keys);
     s->front_token = s->after_token;
     s->front_end = true;
     return buf_set(&s->front_key, buf_bytes(&s->after_key));
@@ -204,7 +198,7 @@ static void set_cursor(struct arena *arena, struct cursor *out, uint64_t token, 
 /* Asks those that are to be asked. */
 static void ask(struct scans *all, struct scan *s, struct outbox *out)
 {
-    uint64_t serial = s->generation << SLOT_BITS | (uint64_t)(s - all->slots);
+    uint64_t serial = serial_of(all, s);
     struct cursor after;
     struct bytes prefix = arena_copy(&out->arena, buf_bytes(&s->prefix));
     set_cursor(&out->arena, &after, s->after_token, buf_bytes(&s->after_key));
@@ -265,15 +259,6 @@ static bool complete(const struct scans *all, const struct scan *s)
            scope_covered(ring, ring_cover(ring, s->scope), caught_up, first, last);
 }
 
-/* By place, the newest row of a key first. */
-static int found_cmp(const void *a, const void *b, void *scan)
-{
-    const struct found *x = a, *y = b;
-    int c = place_cmp((struct place){x->token, key_of(scan, x), false},
-                      (struct place){y->token, key_of(scan, y), false});
-    return c ? c : stamp_cmp(y->row.stamp, x->row.stamp);
-}
-
 /* The frontier is the last key that a member looked at, which may lie outside the prefix. Neither that key nor its token
  * may reach a client that is limited to the prefix. So the cursor names no key, and its token is rounded down to a few
  * bits. The next page then looks again at no more than 1/64 of the rows that follow the last entry. */
@@ -292,43 +277,19 @@ static void conceal_cursor(const struct scan *s, struct msg_scan_page *page)
     }
 }
 
-/* The header that stands for a key, whose versions begin at `first`; NULL: the key is dead. A mergeable tombstone does not
- * prove that it has seen an older version, and headers cannot be merged. Such a key is listed until the replicas agree. */
-static const struct row *live_version(const struct scan *s, size_t first, uint64_t hlc)
-{
-    struct bytes key = key_of(s, &s->found[first]);
-    for (size_t i = first; i < s->found_count && (i == first || bytes_eq(key_of(s, &s->found[i]), key));
-         i++) {
-        const struct row *row = &s->found[i].row;
-        if (!row_is_dead(row, hlc))
-            return row;
-        if (!row_is_mergeable(row))
-            break;
-    }
-    return NULL;
-}
-
 /* Live keys up to the frontier, or until the page is full: then it ends at the last key looked at. */
 static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct msg_scan_page *page)
 {
     struct scan_entry *entries = arena_alloc(arena, s->limit * sizeof *entries);
-    struct bytes last = {NULL, 0};
     size_t bytes = 0;
     if (!entries)
         return KV_E_OVERLOADED;
-    if (s->found_count)
-        qsort_r(s->found, s->found_count, sizeof *s->found, found_cmp, s);
     page->entries = entries;
     page->done = s->front_end;
     set_cursor(arena, &page->next, s->front_token, buf_bytes(&s->front_key));
-    for (size_t i = 0; i < s->found_count; i++) {
-        struct found *f = &s->found[i];
-        struct bytes key = key_of(s, f);
-        if (place_cmp((struct place){f->token, key, false}, front_of(s)) > 0)
-            break;
-        bool older = i > 0 && bytes_eq(last, key);
-        last = key;
-        const struct row *live = older ? NULL : live_version(s, i, hlc);
+    for (size_t i = 0; i < s->rows.count; i = scan_rows_next_key(&s->rows, i)) {
+        struct bytes key = scan_rows_key(&s->rows, i);
+        const struct row *live = scan_rows_live(&s->rows, i, hlc);
         if (!live)
             continue;
         bytes += key.len;
@@ -339,9 +300,9 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
         (void)row_flatten(&header); /* A header cannot fail. */
         entries[page->count++] = (struct scan_entry){kept, header};
         if (page->count == s->limit || bytes >= SCAN_PAGE_MAX_BYTES) {
-            page->done = s->front_end && i + 1 == s->found_count;
+            page->done = s->front_end && i + 1 == s->rows.count;
             MUTANT(scan_full_ends, page->done = s->front_end);
-            page->next = (struct cursor){f->token, kept};
+            page->next = (struct cursor){s->rows.at[i].token, kept};
             break;
         }
     }
@@ -386,13 +347,39 @@ static void finish(struct scans *all, struct scan *s, const struct step *at)
 /* All have answered, and none has found anything: what lies behind that is the same page. */
 static bool goes_on(struct scans *all, struct scan *s, const struct step *at)
 {
-    if (s->waiting || s->found_count || s->front_end || at->now.mono_us >= s->began_us + SCAN_GOES_ON_US ||
+    if (s->waiting || s->rows.count || s->front_end || at->now.mono_us >= s->began_us + SCAN_GOES_ON_US ||
         outbox_room(at->out) <= MEMBERS_MAX || !complete(all, s))
         return false;
     if (buf_set(&s->after_key, buf_bytes(&s->front_key)) != KV_OK)
         return false;
     s->after_token = s->front_token;
     return page_begin(s) == KV_OK && ask_everybody(all, s, at->out) == KV_OK;
+}
+
+/* Ends the listing, and answers unless states must be read first. Their members have just answered, so the wait for them
+ * is short. */
+static void close_page(struct scans *all, struct scan *s, const struct step *at)
+{
+    struct scan_rows *rows = &s->rows;
+    for (uint32_t i = 0; i < s->asked_count; i++)
+        if (s->asked[i].state != ASKED_ANSWERED)
+            s->asked[i].state = ASKED_FAILED;
+    s->waiting = 0;
+    scan_rows_sort(rows);
+    while (rows->count && place_cmp(place_of(s, rows->count - 1), front_of(s)) > 0)
+        rows->count--;
+    size_t end =
+        scan_rows_read_states(rows, at, s->limit, id_make(ID_SCAN, serial_of(all, s) * SCAN_STATES_MAX));
+    if (end < rows->count && rows->awaited && buf_set(&s->front_key, scan_rows_key(rows, end - 1)) == KV_OK) {
+        s->front_token = rows->at[end - 1].token;
+        s->front_end = false;
+        rows->count = end;
+    }
+    uint64_t due_us = at->now.mono_us + (at->now.mono_us - s->began_us) + SCAN_PATIENCE_US;
+    if (rows->awaited)
+        wake(all, s, due_us < s->deadline_us ? due_us : s->deadline_us);
+    else
+        finish(all, s, at);
 }
 
 /* Answers when all members have, or when it is not worth waiting any longer; else sets the timer. */
@@ -403,7 +390,7 @@ static void scan_run(struct scans *all, struct scan *s, const struct step *at)
     bool patient = now_us < patience_us;
     bool over = s->waiting == 0 || now_us >= s->deadline_us || (!patient && complete(all, s));
     if (over && !goes_on(all, s, at)) {
-        finish(all, s, at);
+        close_page(all, s, at);
         return;
     }
     if (now_us >= s->retry_us)
@@ -462,29 +449,9 @@ void scans_request(struct scans *s, const struct step *at, struct endpoint from,
 
 /* ---- answers */
 
-static int found_add(struct scan *s, uint64_t token, const struct scan_entry *e)
-{
-    if (s->found_count == s->found_cap) {
-        size_t cap = s->found_cap ? s->found_cap * 2 : SCAN_PAGE_MAX;
-        struct found *grown = realloc(s->found, cap * sizeof *grown);
-        if (!grown)
-            return KV_E_NO_MEMORY;
-        s->found = grown;
-        s->found_cap = cap;
-    }
-    size_t offset = s->keys.len;
-    int status = buf_append(&s->keys, e->key);
-    if (status != KV_OK)
-        return status;
-    struct row row = e->row;
-    row.payload = NULL;
-    s->found[s->found_count++] = (struct found){token, offset, (uint32_t)e->key.len, row};
-    return KV_OK;
-}
-
 /* Takes one member's rows in, as far as the others cover them too. A page that does not move forward would
  * make the client ask for ever: it is none. */
-static int page_add(struct scan *s, const struct msg_range_page *page)
+static int page_add(struct scan *s, uint32_t member, const struct msg_range_page *page)
 {
     struct place next = {page->next.token, page->next.key, page->done};
     if (place_cmp(next, after_of(s)) <= 0)
@@ -498,7 +465,7 @@ static int page_add(struct scan *s, const struct msg_range_page *page)
             return KV_E_MALFORMED;
         if (place_cmp(at, after_of(s)) <= 0 || place_cmp(at, next) > 0)
             return KV_E_MALFORMED;
-        int status = place_cmp(at, front_of(s)) <= 0 ? found_add(s, at.token, e) : KV_OK;
+        int status = place_cmp(at, front_of(s)) <= 0 ? scan_rows_add(&s->rows, member, at.token, e) : KV_OK;
         if (status != KV_OK)
             return status;
     }
@@ -523,16 +490,22 @@ static struct asked *asked_of(struct scan *s, uint32_t member)
 
 void scans_answer(struct scans *s, const struct step *at, uint32_t member, const struct message *m)
 {
-    uint64_t serial = id_serial(m->id);
+    uint64_t serial = id_serial(m->id) / (m->type == MSG_READ_REPLY ? SCAN_STATES_MAX : 1);
     struct scan *scan = &s->slots[serial & (SCANS_MAX - 1)];
-    if (m->type != MSG_RANGE_PAGE || !in_progress(scan) || scan->generation != serial >> SLOT_BITS)
+    if (!in_progress(scan) || scan->generation != serial >> SLOT_BITS)
         return;
+    if (m->type == MSG_READ_REPLY && scan->rows.awaited) {
+        scan_rows_take_state(&scan->rows, (uint32_t)(m->id % SCAN_STATES_MAX), &m->read_reply);
+        if (!scan->rows.awaited)
+            finish(s, scan, at);
+        return;
+    }
     struct asked *asked = asked_of(scan, member);
-    if (!asked || asked->state != ASKED_SENT)
+    if (m->type != MSG_RANGE_PAGE || !asked || asked->state != ASKED_SENT)
         return;
     int status = m->range_page.status;
     if (status == KV_OK)
-        status = page_add(scan, &m->range_page);
+        status = page_add(scan, member, &m->range_page);
     if (status == KV_E_WRONG_RING) {
         asked->state = ASKED_HELD;
         if (scan->retry_us == UINT64_MAX)
@@ -571,7 +544,10 @@ void scans_tick(struct scans *s, const struct step *at)
         struct scan *scan = container_of(heap_first(&s->timers), struct scan, timer);
         if (scan->outdated)
             (void)ask_everybody(s, scan, at->out); /* no memory: no member is asked, and that is the answer */
-        scan_run(s, scan, at);
+        if (scan->rows.awaited)
+            finish(s, scan, at);
+        else
+            scan_run(s, scan, at);
     }
 }
 
@@ -592,7 +568,8 @@ void scans_check(const struct scans *s)
         uint32_t waiting = 0;
         for (uint32_t a = 0; a < scan->asked_count; a++)
             waiting += scan->asked[a].state == ASKED_SENT || scan->asked[a].state == ASKED_HELD;
-        KV_ASSERT(waiting == scan->waiting && in_progress(scan) == (waiting > 0 || scan->outdated));
-        KV_ASSERT(in_progress(scan) || (!scan->asked && !scan->found && !scan->keys.data));
+        KV_ASSERT(waiting == scan->waiting &&
+                  in_progress(scan) == (waiting > 0 || scan->outdated || scan->rows.awaited));
+        KV_ASSERT(in_progress(scan) || (!scan->asked && !scan->rows.at));
     }
 }

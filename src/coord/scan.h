@@ -1,6 +1,6 @@
 /* The coordinator of scans: pages of live keys in token order. Every reachable member is asked for its next
- * rows behind the cursor; the page ends at the smallest place that all answers cover; of each key the newest
- * row decides whether it is there. A page is `complete` when N-W+1 homes (W: a majority) of every partition
+ * rows behind the cursor; the page ends at the smallest place that all answers cover; scan_rows.h
+ * decides which keys are live. A page is `complete` when N-W+1 homes (W: a majority) of every partition
  * it covers answered. Pages are bounded by rows found and looked at, not by keys returned, so tombstones cannot
  * stall a scan: a page may be empty and not `done`. When no member has found anything, as is usual for a rare
  * prefix, the next rows are asked for at once, and the client waits for one page instead of many.
@@ -36,7 +36,7 @@ void scans_peer_set(struct scans *s, const struct step *at, uint32_t member, boo
 
 /* MSG_SCAN; answered with MSG_SCAN_PAGE, maybe at once. The caller has checked the cursor and the prefix. */
 void scans_request(struct scans *s, const struct step *at, struct endpoint from, const struct message *m);
-/* MSG_RANGE_PAGE, id ID_SCAN's; late and duplicate ones are ignored. */
+/* MSG_RANGE_PAGE or MSG_READ_REPLY, id ID_SCAN's; late and duplicate ones are ignored. */
 void scans_answer(struct scans *s, const struct step *at, uint32_t member, const struct message *m);
 void scans_tick(struct scans *s, const struct step *at);
 uint64_t scans_deadline_us(const struct scans *s);

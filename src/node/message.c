@@ -125,6 +125,8 @@ static void answer_message(struct node *n, struct endpoint from, struct message 
             updates_answer(n->updates, step_of(n), m->from, m);
         else if (n->prune && id_owner(m->id) == ID_PRUNE)
             prune_answer(n->prune, step_of(n), m->from, m);
+        else if (n->scans && id_owner(m->id) == ID_SCAN)
+            scans_answer(n->scans, step_of(n), m->from, m);
         else if (n->coord)
             coord_answer(n->coord, step_of(n), m->from, m);
         break;

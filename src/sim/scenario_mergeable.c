@@ -99,6 +99,46 @@ static void read_merges_replicas(struct run *r)
 const struct scenario scenario_read_merges_replicas = {
     "read_merges_replicas", "a read meets two concurrent states before any repair", 5, read_merges_replicas};
 
+static void note_count(const struct kv_scan_page *page, void *count)
+{
+    *(int *)count = page->status == KV_OK && page->done ? (int)page->count : -1;
+}
+
+static int count_by_scan(struct run *r, const char *prefix, uint32_t via)
+{
+    int count = -1;
+    struct sim_kv *kv = sim_kv_create(r->sim);
+    struct client_order order = {.op = CLIENT_SCAN,
+                                 .key = bytes_str(prefix),
+                                 .request = &(struct kv_request){.via = sim_setup(r->sim, via)->name},
+                                 .callback.scan = note_count,
+                                 .arg = &count};
+    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
+    rest(r, 100);
+    sim_kv_destroy(kv);
+    return count;
+}
+
+static void scan_merges_states(struct run *r)
+{
+    const char *key = any_key(r);
+    int concurrent = (int)(seed_of(r) % 2);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, key, at);
+    expect_write(r, key, VERB_BLIND, 0);
+    rest(r, 15000);
+    cut(r, at[0], at[1]);
+    cut(r, at[0], at[2]);
+    if (concurrent)
+        (void)perform(r, key, (struct plan_step){.verb = VERB_BLIND, .via = at[0], .quorum = 1});
+    (void)perform(r, key, (struct plan_step){.verb = VERB_CLEAR, .via = at[1], .strict = true});
+    expect(r, count_by_scan(r, key, at[3]) == concurrent,
+           "a scan lists the key only if a write has survived the delete");
+}
+const struct scenario scenario_scan_merges_states = {
+    "scan_merges_states", "a scan meets a replica that has missed the delete of a mergeable key", 5,
+    scan_merges_states};
+
 static void actor_loses_its_row(struct run *r)
 {
     const char *key = any_key(r);

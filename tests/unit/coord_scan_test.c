@@ -218,6 +218,37 @@ static void scans_are_limited_and_answers_belong_to_theirs(void **state)
     world_destroy(w);
 }
 
+static void give_up_reads(struct world *w)
+{
+    w->now.mono_us += SCAN_PATIENCE_US;
+    scans_tick(w->scans, &(struct step){.now = w->now, .hlc = w->hlc, .out = &w->out});
+    collect(w);
+    assert_true(w->answered);
+}
+
+static void many_differing_states_shorten_the_pages(void **state)
+{
+    struct world *w = world_create();
+    uint32_t listed = 0;
+    fill(w, 500);
+    for (uint32_t i = 0; i < w->item_count; i++)
+        for (uint32_t id = 1; id <= MEMBERS; id++)
+            if (!row_is_absent(&w->items[i].rows[id]))
+                w->items[i].rows[id] = (struct row){.kind = ROW_SET, .raw_size = 30, .stamp = {id, 1}};
+    while (!w->page.done) {
+        w->state_reads = 0;
+        ask_next(w, "", 0);
+        serve_all(w, "");
+        give_up_reads(w);
+        assert_int_equal(w->state_reads, 3 * w->page.count);
+        assert_in_range(w->state_reads, 1, 256);
+        for (uint32_t k = 0; k < w->page.count; k++)
+            assert_string_equal(w->keys[k], w->items[listed++].text);
+    }
+    assert_int_equal(listed, w->item_count);
+    world_destroy(w);
+}
+
 /* One replica has a live counter. The others have a later tombstone, which may be concurrent only if it is mergeable. */
 static void a_mergeable_tombstone_hides_no_live_version(void **state)
 {
@@ -233,6 +264,7 @@ static void a_mergeable_tombstone_hides_no_live_version(void **state)
         }
         ask(w, "", 10);
         serve_all(w, "");
+        give_up_reads(w);
         assert_int_equal(w->page.count, kind == ROW_COUNTER);
         world_destroy(w);
     }
@@ -241,6 +273,7 @@ static void a_mergeable_tombstone_hides_no_live_version(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(many_differing_states_shorten_the_pages),
         cmocka_unit_test(a_mergeable_tombstone_hides_no_live_version),
         cmocka_unit_test(all_keys_come_once_and_in_order),
         cmocka_unit_test(a_prefix_selects),

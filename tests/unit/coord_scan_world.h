@@ -43,6 +43,7 @@ struct world {
     uint32_t item_count;
     struct letter letters[SCANS_MAX * MEMBERS + MEMBERS];
     uint32_t letter_count;
+    uint32_t state_reads; /* These reads are never answered. */
     /* The last page. */
     bool answered;
     struct msg_scan_page page;
@@ -111,6 +112,10 @@ static inline void collect(struct world *w)
         const struct effect *e = &w->out.effects[i];
         assert_int_equal(e->type, EF_SEND);
         const struct message *m = &e->send.message;
+        if (m->type == MSG_READ) {
+            w->state_reads++;
+            continue;
+        }
         if (e->send.to.conn == 0) {
             assert_int_equal(m->type, MSG_RANGE);
             struct letter *l = &w->letters[w->letter_count++];
