@@ -184,3 +184,73 @@ static void bound_link_repair(struct run *r)
 const struct scenario scenario_bound_link_repair = {
     "bound_link_repair", "anti-entropy replaces lost queues within seconds, with or without kvcli repair",
     FOUNDERS, bound_link_repair};
+
+static void note_total(const struct kv_causal_result *result, void *total)
+{
+    *(int64_t *)total = result->result.status == KV_OK ? result->total : -1;
+}
+
+/* Begins to add 1 to a counter at the only node of "us". `*total` becomes the counter's value, or -1 after a failure. */
+static void begin_addition(struct sim_kv *kv, uint32_t flags, int64_t *total)
+{
+    static const struct kv_causal_op ADD = {.action = KV_COUNTER_ADD, .amount = 1};
+    struct kv_request request = {.flags = flags, .via = "n4"};
+    struct client_order order = client_causal_order(bytes_str("views"), &ADD, &request, note_total, total);
+    *total = 0;
+    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
+}
+
+static void expect_addition(struct run *r, uint32_t flags, int64_t wanted)
+{
+    int64_t total;
+    struct sim_kv *kv = sim_kv_create(r->sim);
+    sim_kv_set_datacenter(kv, "us");
+    begin_addition(kv, flags, &total);
+    (void)sim_run_until(r->sim, is_idle, kv, DRAIN_LIMIT_US);
+    expect(r, total == wanted, "an addition succeeds, and the total includes all earlier additions");
+    sim_kv_destroy(kv);
+}
+
+static void local_beside_global(struct run *r)
+{
+    int64_t global, local;
+    add_site(r, 1);
+    struct sim_kv *kv = sim_kv_create(r->sim);
+    sim_kv_set_datacenter(kv, "us");
+    begin_addition(kv, KV_LOCAL_QUORUM, &local);
+    rest(r, 3000);
+    begin_addition(kv, KV_GLOBAL_QUORUM, &global);
+    begin_addition(kv, KV_LOCAL_QUORUM, &local);
+    rest(r, ONE_WAY_MS);
+    expect(r, local > 0 && global == 0, "the local addition ends before the global one");
+    rest(r, 3000);
+    expect_addition(r, KV_GLOBAL_QUORUM, 4);
+    sim_kv_destroy(kv);
+}
+const struct scenario scenario_local_beside_global = {
+    "local_beside_global", "a local addition to a counter does not wait for a global one", FOUNDERS,
+    local_beside_global};
+
+static void lone_site_starts(struct run *r)
+{
+    add_site(r, 1);
+    for (int64_t total = 1; total <= 5; total++) { /* So many actors are pruned. */
+        expect_addition(r, KV_LOCAL_QUORUM, total);
+        crash(r, REMOTE);
+        start(r, REMOTE);
+        rest(r, 5000);
+    }
+    rest(r, 400000);
+    crash(r, REMOTE);
+    split(r, 1U | 1U << REMOTE);
+    rest(r, 120000);
+    start(r, REMOTE);
+    rest(r, 5000);
+    expect_addition(r, KV_LOCAL_QUORUM, 6);
+    heal(r);
+    rest(r, 60000);
+    expect_addition(r, KV_GLOBAL_QUORUM, 7);
+}
+const struct scenario scenario_lone_site_starts = {
+    "lone_site_starts", "the only node of a data centre starts while the link is down, and adds to a counter",
+    FOUNDERS, lone_site_starts};

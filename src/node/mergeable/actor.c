@@ -41,7 +41,7 @@ static void key_free(struct actors *a, struct actor_key *k)
     list_splice(&k->queue, &k->batch);
     list_each_safe (it, &k->queue)
         actor_op_free(a, actor_op_of(it));
-    map_remove(&a->keys, actor_key_id(k->token));
+    map_remove(&a->keys, actor_key_id(k->token, k->lane));
     row_release(&k->own);
     row_release(&k->unsaved);
     row_release(&k->answer.row);
@@ -94,7 +94,7 @@ static void begin_read(struct node *n, struct actor_key *k)
         actor_retire_token(n, k->token);
     }
     struct effect *e = outbox_add(n->out, EF_STORE_READ);
-    e->op = actor_key_id(k->token);
+    e->op = actor_key_id(k->token, k->lane);
     e->read.key = actor_key_bytes(k);
 }
 
@@ -121,7 +121,7 @@ static uint32_t time_left_us(const struct node *n, const struct actor_key *k)
 static void ask_coordinator(struct node *n, struct actor_key *k, enum op op, uint32_t timeout_us)
 {
     const struct actor_op *first = actor_op_of(k->batch.next);
-    struct message m = {.type = MSG_REQUEST, .id = actor_key_id(k->token)};
+    struct message m = {.type = MSG_REQUEST, .id = actor_key_id(k->token, k->lane)};
     m.hlc = row_is_absent(&k->unsaved) ? k->read_hlc : k->unsaved_hlc;
     m.request = (struct msg_request){.op = (uint8_t)op,
                                      .flags = first->flags,
@@ -292,11 +292,11 @@ static int allocate_tables(struct actors *a)
 }
 
 /* Returns NULL if memory is short, or if another key with the same id has operations. */
-static struct actor_key *key_for(struct node *n, struct bytes key)
+static struct actor_key *key_for(struct node *n, struct bytes key, enum actor_lane lane)
 {
     struct actors *a = &n->actors;
     uint64_t token = key_token(key);
-    struct actor_key *k = map_get(&a->keys, actor_key_id(token));
+    struct actor_key *k = map_get(&a->keys, actor_key_id(token, lane));
     bool same = k && bytes_eq(actor_key_bytes(k), key);
     if (k && k->phase != ACTOR_IDLE)
         return same ? k : NULL;
@@ -307,15 +307,21 @@ static struct actor_key *key_for(struct node *n, struct bytes key)
     if (k)
         evict(n, k);
     k = malloc(sizeof *k + key.len);
-    if (!k || map_set(&a->keys, actor_key_id(token), k) != KV_OK) {
+    if (!k || map_set(&a->keys, actor_key_id(token, lane), k) != KV_OK) {
         free(k);
         return NULL;
     }
-    *k = (struct actor_key){.phase = ACTOR_IDLE, .token = token, .key_len = (uint32_t)key.len};
+    *k = (struct actor_key){.phase = ACTOR_IDLE, .lane = lane, .token = token, .key_len = (uint32_t)key.len};
     memcpy(k->key, key.data, key.len);
     list_init(&k->queue);
     list_init(&k->batch);
     return k;
+}
+
+static enum actor_lane lane_of(const struct node *n, const struct msg_request *q)
+{
+    bool local = (q->flags & REQ_LOCAL_QUORUM) && !(q->flags & REQ_STRICT);
+    return local && links_exist(n) ? LANE_LOCAL : LANE_GLOBAL;
 }
 
 static int admit(struct node *n, const struct msg_request *q)
@@ -323,8 +329,9 @@ static int admit(struct node *n, const struct msg_request *q)
     if (q->row.kind != ROW_REGISTER || q->row.flags || q->row.expires_hlc ||
         q->operation.context_len > q->row.raw_size)
         return KV_E_INVALID;
-    /* A birth time must lie above every pruned floor, which a clock that no peer has confirmed cannot ensure. */
-    if (hlc_report(n).unconfirmed)
+    /* A birth time must lie above every pruned floor. Pruning has seen this node's persistent clock pass the floor, but
+     * only a peer can rule out that the disk was rolled back since. A local quorum must not depend on such a peer. */
+    if (hlc_report(n).unconfirmed && lane_of(n, q) == LANE_GLOBAL)
         return KV_E_UNAVAILABLE;
     if (n->ring->value.phase == RING_SWITCH && adopt_leaving(n) && !(q->flags & REQ_AGAIN))
         return KV_E_WRONG_RING; /* This node is about to exit, which would leave the outcome unknown. */
@@ -340,7 +347,7 @@ int actors_request(struct node *n, struct endpoint client, const struct message 
     if (status != KV_OK)
         return status;
     struct actor_op *op = malloc(sizeof *op);
-    struct actor_key *k = op ? key_for(n, q->key) : NULL;
+    struct actor_key *k = op ? key_for(n, q->key, lane_of(n, q)) : NULL;
     if (!k) {
         free(op);
         return KV_E_OVERLOADED;
@@ -399,10 +406,9 @@ void actors_answer(struct node *n, const struct message *m)
     run_ready(n);
 }
 
-void actors_stored(void *node, uint64_t token, struct stamp stamp)
+static void note_stored(struct actors *a, uint64_t token, enum actor_lane lane, struct stamp stamp)
 {
-    struct actors *a = &((struct node *)node)->actors;
-    struct actor_key *k = map_get(&a->keys, actor_key_id(token));
+    struct actor_key *k = map_get(&a->keys, actor_key_id(token, lane));
     if (k && k->phase == ACTOR_WRITING && stamp_cmp(k->own.stamp, stamp) == 0)
         k->own_is_stored = true;
     /* In the other phases `unsaved` must stay, because the current read may have preceded the write. */
@@ -410,6 +416,13 @@ void actors_stored(void *node, uint64_t token, struct stamp stamp)
         leave_idle(a, k);
         key_free(a, k);
     }
+}
+
+void actors_stored(void *node, uint64_t token, struct stamp stamp)
+{
+    struct actors *a = &((struct node *)node)->actors;
+    note_stored(a, token, LANE_GLOBAL, stamp);
+    note_stored(a, token, LANE_LOCAL, stamp);
 }
 
 void actors_tick(struct node *n)

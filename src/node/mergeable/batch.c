@@ -168,8 +168,7 @@ static int apply(struct node *n, const struct actor_key *k, const struct actor_o
         causal.values = members;
         causal.value_count = split_members(argument, members);
     }
-    struct causal_author author = {n->self, actor_nonce(&n->actors, k->token), hlc_now(n),
-                                   state_max_bytes(n)};
+    struct causal_author author = {n->self, actor_nonce(&n->actors, k), hlc_now(n), state_max_bytes(n)};
     int status = causal_apply(&k->own, observed, &causal, &author, out);
     if (out->refusal == CAUSAL_STATE_TOO_LARGE)
         out->number = author.state_max_bytes;
@@ -215,9 +214,8 @@ static bool apply_new(struct node *n, struct actor_key *k, struct actor_op *op, 
             (struct msg_response){.status = status == KV_E_NO_MEMORY ? KV_E_OVERLOADED : KV_E_UNAVAILABLE});
         return false;
     }
-    outcomes_add(n->actors.outcomes,
-                 &(struct write_outcome){op->request.stamp, actor_nonce(&n->actors, k->token), out.number,
-                                         status, (uint8_t)out.refusal});
+    outcomes_add(n->actors.outcomes, &(struct write_outcome){op->request.stamp, actor_nonce(&n->actors, k),
+                                                             out.number, status, (uint8_t)out.refusal});
     if (status != KV_OK) {
         answer(n, op,
                (struct msg_response){.status = status,
@@ -244,7 +242,7 @@ static bool replay(struct node *n, const struct actor_key *k, struct actor_op *o
         answer(n, op,
                (struct msg_response){
                    .status = known->status, .refusal = known->refusal, .number = known->number});
-    } else if (known->nonce != actor_nonce(&n->actors, k->token)) {
+    } else if (known->nonce != actor_nonce(&n->actors, k)) {
         answer(n, op, (struct msg_response){.status = KV_E_TIMEOUT});
     } else {
         op->replayed = true;

@@ -29,10 +29,15 @@ enum actor_phase { ACTOR_IDLE, ACTOR_READING, ACTOR_OBSERVING, ACTOR_WRITING };
 /* A batch waits once for a lock whose transaction is about to write a plain value. If that fails, it proceeds beside the lock. */
 enum actor_lock { ACTOR_LOCK_NONE, ACTOR_LOCK_SEEN, ACTOR_LOCK_AWAITED, ACTOR_LOCK_PASSED };
 
+/* A node has separate queues and actors for the global and the local-quorum writes of a key, so that a local write never
+ * waits for another data centre. The two actors are as independent as those of two nodes. */
+enum actor_lane { LANE_GLOBAL, LANE_LOCAL };
+
 struct actor_key {
     struct list link; /* In actors.ready, in actors.idle, or in neither. */
     enum actor_phase phase;
     enum actor_lock lock;
+    enum actor_lane lane;
     uint64_t token;
     struct list queue, batch;
     struct row own;     /* The node's state of the key. In ACTOR_WRITING it is the state that is being put. */
@@ -55,9 +60,9 @@ static inline struct bytes actor_key_bytes(const struct actor_key *k)
     return bytes_of(k->key, k->key_len);
 }
 
-static inline uint64_t actor_key_id(uint64_t token)
+static inline uint64_t actor_key_id(uint64_t token, enum actor_lane lane)
 {
-    return id_make(ID_ACTOR, token);
+    return id_make(ID_ACTOR, token << 1 | lane);
 }
 
 static inline struct actor_op *actor_op_of(const struct list *link)
@@ -92,7 +97,7 @@ void actor_op_free(struct actors *a, struct actor_op *op);
 
 /* retire.c */
 
-uint64_t actor_nonce(const struct actors *a, uint64_t token);
+uint64_t actor_nonce(const struct actors *a, const struct actor_key *k);
 void actor_retire_token(struct node *n, uint64_t token);
 
 #endif

@@ -12,10 +12,10 @@ static uint64_t retired_hlc(const struct actors *a, uint64_t token)
     return hlc_merge(*bucket_of(a, token), a->all_retired_hlc);
 }
 
-uint64_t actor_nonce(const struct actors *a, uint64_t token)
+uint64_t actor_nonce(const struct actors *a, const struct actor_key *k)
 {
-    MUTANT(actor_survives_restart, return hash64_mix(retired_hlc(a, token) + 1));
-    return hash64_mix(a->process ^ retired_hlc(a, token));
+    MUTANT(actor_survives_restart, return hash64_mix(retired_hlc(a, k->token) + 1) + k->lane);
+    return hash64_mix(a->process ^ retired_hlc(a, k->token)) + k->lane;
 }
 
 /* The clock advances, so each retirement has its own time, and later actors are born after it. */
