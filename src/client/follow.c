@@ -94,6 +94,7 @@ static void follower_free(struct client *c, struct kv_follower *f)
         if (!f->feeds[i])
             continue;
         buf_deinit(&f->feeds[i]->after);
+        buf_deinit(&f->feeds[i]->view.down);
         free(f->feeds[i]->bits);
         free(f->feeds[i]);
     }

@@ -15,6 +15,7 @@
  *     known.c          what is known of the keys, and what of it is still to be told
  *     follow.c         followers come and go; time; events for the caller
  *     follow_feed.c    which node tells of what, and what it says
+ *     follow_view.c    network partitions and evicted members, as the nodes report them
  *     follow_doubt.c   keys that are asked for */
 #ifndef CLIENT_FOLLOW_H
 #define CLIENT_FOLLOW_H
@@ -39,11 +40,19 @@ struct client_node;
 struct message;
 struct ring;
 
+/* A node's view of the members, from its last heartbeat. See struct msg_followed. */
+struct feed_view {
+    uint64_t epoch;
+    struct buf down;
+    uint32_t evicted, evicted_up;
+};
+
 /* What one node tells one follower. */
 struct feed {
     enum { FEED_NONE, FEED_BEGUN, FEED_LISTS, FEED_TELLS } state;
     bool begins; /* with the next tick: its partitions are others */
-    bool probes; /* The feed stays open without partitions, to learn when its node has caught up. */
+    bool
+        probes; /* The feed stays open without partitions, to learn when its node has caught up, or its view. */
     uint64_t id; /* of its BEGIN: of answers to earlier ones only refusals count */
     uint64_t round;
     uint64_t told, taken;
@@ -54,6 +63,7 @@ struct feed {
     uint64_t shun_us;  /* it has refused: not to be asked before */
     int refusal;       /* KV_E_OVERLOADED or KV_E_NOT_PERMITTED, which a quick retry cannot cure; or KV_OK. */
     struct buf after;
+    struct feed_view view;
     uint8_t *bits; /* partitions, then those to be listed */
 };
 
@@ -70,7 +80,8 @@ struct kv_follower {
     uint32_t number;
     uint32_t flags;
     bool ended;
-    bool look; /* who tells it of what has to be looked at again */
+    bool look;  /* who tells it of what has to be looked at again */
+    bool split; /* The watcher reaches both sides of a network partition, so every node reports its rows. */
     struct buf prefix;
     kv_event_fn told;
     void *arg;
@@ -132,6 +143,18 @@ void client_follow_stood_still(struct client *c, uint64_t now_us);
 bool client_follow_all_tell(const struct client *c, const struct kv_follower *f); /* KV_EVERY_COPY */
 /* Whether every reachable node has refused the watch; see `refusal`. */
 bool client_follow_all_full(const struct client *c, const struct kv_follower *f);
+
+/* follow_view.c */
+void client_follow_take_view(struct client *c, struct kv_follower *f, struct feed *feed,
+                             const struct message *m);
+/* Whether a node with an open feed regards the member as down. */
+bool client_follow_reported_down(const struct kv_follower *f, uint32_t member);
+/* Whether two nodes with open feeds regard each other as down. */
+bool client_follow_is_split(const struct client *c, const struct kv_follower *f);
+
+/* The state of the evicted members, which may hold versions although a client's ring omits them. */
+enum follow_evicted { EVICTED_NONE, EVICTED_UNREACHABLE, EVICTED_RETURNING };
+enum follow_evicted client_follow_evicted(const struct client *c, const struct kv_follower *f);
 
 /* follow_doubt.c */
 void client_follow_doubt(struct client *c, struct kv_follower *f, struct bytes key);

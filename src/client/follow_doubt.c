@@ -182,6 +182,10 @@ static const struct client_node *next_to_search(struct client *c, struct doubt *
     if (s->epoch != ring->value.epoch)
         s->asked = 0;
     s->epoch = ring->value.epoch;
+    enum follow_evicted evicted = client_follow_evicted(c, d->follower);
+    s->incomplete |= evicted != EVICTED_NONE;
+    if (evicted == EVICTED_RETURNING)
+        s->patience_us = c->follow.now_us + FOLLOW_UNREACHABLE_US;
     uint32_t members[PREFERENCE_MAX];
     uint32_t count = ring_preference(ring, ring_partition(ring, key_token(blob_bytes(d->key))), members);
     for (; s->asked < 2 * ring->value.member_count + count; s->asked++) {

@@ -63,7 +63,7 @@ struct candidate {
     uint32_t teller; /* its slot and one */
     uint8_t fit;     /* as a home */
     bool opening;    /* it is being dialled for the first time */
-    bool awaited;    /* It is a replica of a partition whose reachable replicas are all catching up. */
+    bool awaited;    /* The node needs an open feed, even if no partition is assigned to it. */
 };
 
 static struct candidate candidate_of(const struct client *c, const struct kv_follower *f, uint32_t member)
@@ -203,6 +203,32 @@ static void probe(struct client *c, struct kv_follower *f, const struct candidat
     feed->probes = m->awaited;
 }
 
+/* A version that another node than the assigned one has reported may never reach the assigned node. A listing puts such a
+ * version in doubt. */
+static void relist_all(struct kv_follower *f)
+{
+    for (uint32_t p = f->first; p < f->end; p++)
+        client_follow_relist(f, p);
+}
+
+/* Each side of a network partition takes writes, on replicas or on fallbacks, so a watcher that reaches both sides needs every
+ * node. A node that is reachable but reported as down is asked for its own view first. */
+static void span_sides(struct client *c, struct kv_follower *f, const struct ring *ring,
+                       struct candidate *members)
+{
+    bool split = client_follow_is_split(c, f);
+    if (split != f->split) {
+        relist_all(f);
+        for (uint32_t i = 0; i < f->feed_count; i++)
+            if (f->feeds[i] && f->feeds[i]->state != FEED_NONE)
+                f->feeds[i]->begins = true;
+    }
+    f->split = split;
+    for (uint32_t i = 0; i < ring->value.member_count; i++)
+        members[i].awaited |=
+            members[i].fit != FIT_NOT && (split || client_follow_reported_down(f, ring->value.members[i].id));
+}
+
 void client_follow_assign(struct client *c, struct kv_follower *f, const struct ring *ring)
 {
     if (!know_partitions(f, ring))
@@ -221,6 +247,7 @@ void client_follow_assign(struct client *c, struct kv_follower *f, const struct 
         if (teller != f->tellers[p] && (!teller || feed_make(f, c->nodes[teller - 1])))
             hand_over(f, p, teller);
     }
+    span_sides(c, f, ring, members);
     for (uint32_t i = 0; i < ring->value.member_count; i++)
         probe(c, f, &members[i]);
     f->unsettled = true;
@@ -235,6 +262,8 @@ void client_follow_lost(struct client *c, struct client_node *p)
         for (uint32_t i = 0; feed && i < f->partitions; i++)
             if (f->tellers[i] == p->slot + 1)
                 hand_over(f, i, 0);
+        if (feed && feed->state != FEED_NONE && f->split)
+            relist_all(f);
         if (feed) {
             feed->state = FEED_NONE;
             feed->begins = feed->probes = false;
@@ -244,9 +273,17 @@ void client_follow_lost(struct client *c, struct client_node *p)
     client_follow_look(c);
 }
 
+static bool is_assigned(const struct kv_follower *f, const struct feed *feed, uint32_t partition)
+{
+    return (f->flags & KV_EVERY_COPY) ||
+           (f->tellers[partition] && f->feeds[f->tellers[partition] - 1] == feed);
+}
+
+/* Only the listing of the assigned node shows which keys are missing. */
 static bool is_listed(const struct kv_follower *f, const struct feed *feed, uint32_t partition)
 {
-    return feed->bits[(f->partitions + 7) / 8 + partition / 8] & 1u << partition % 8;
+    return is_assigned(f, feed, partition) &&
+           (feed->bits[(f->partitions + 7) / 8 + partition / 8] & 1u << partition % 8);
 }
 
 /* Tells a node what it is to tell from now on. */
@@ -258,11 +295,12 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
     feed->begins = false;
     memset(feed->bits, 0, 2 * bytes);
     for (uint32_t p = 0; p < f->partitions; p++) {
-        if (f->tellers[p] != slot + 1 && !(f->flags & KV_EVERY_COPY))
+        bool assigned = is_assigned(f, feed, p);
+        if (!assigned && !(f->split && feed->probes && p >= f->first && p < f->end))
             continue;
         any = true;
         feed->bits[p / 8] |= (uint8_t)(1u << p % 8);
-        if (!(f->listed[p] & LISTED_NOW))
+        if (!assigned || !(f->listed[p] & LISTED_NOW))
             feed->bits[bytes + p / 8] |= (uint8_t)(1u << p % 8);
     }
     if (!any && !feed->probes) {
@@ -271,8 +309,10 @@ static void begin(struct client *c, struct kv_follower *f, uint32_t slot)
         feed->state = FEED_NONE;
         return;
     }
-    if (feed->state == FEED_NONE)
-        feed->told = feed->taken = 0;
+    if (feed->state == FEED_NONE) {
+        feed->told = feed->taken = feed->view.epoch = 0;
+        buf_clear(&feed->view.down);
+    }
     feed->id = ++c->follow.last_id;
     feed->state = FEED_BEGUN;
     feed->round = ++f->known.round;
@@ -308,6 +348,9 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
         struct stamp ballot = take_ballot(&ballots);
         if (f->flags & KV_ONE_KEY && !bytes_eq(p.key, buf_bytes(&f->prefix)))
             continue;
+        bool assigned = is_assigned(f, feed, partition);
+        if (!assigned && !f->split)
+            continue; /* The row was under way when the partition moved, and the new listing takes its place. */
         bool first = m->step == FOLLOW_LIST && !(f->listed[partition] & LISTED_EVER);
         struct known_row row = {.key = p.key,
                                 .row = p.row,
@@ -318,7 +361,7 @@ static void take_rows(struct client *c, struct kv_follower *f, struct feed *feed
                                 .relisted = m->step == FOLLOW_LIST,
                                 .merged = m->merged,
                                 .ballot = ballot,
-                                .listed = f->rounds[partition - f->first]};
+                                .listed = assigned ? f->rounds[partition - f->first] : 0};
         int rc = known_take(&f->known, &row, client_follow_hlc(c));
         if (rc != KV_OK && f->flags & KV_EVERY_COPY)
             feed->begins = true;
@@ -364,6 +407,7 @@ static void take_page(struct client *c, struct kv_follower *f, uint32_t slot, co
 static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int status)
 {
     struct feed *feed = f->feeds[slot];
+    bool had_begun = feed->view.epoch != 0;
     feed->state = FEED_NONE;
     feed->probes = false;
     feed->refusal = status == KV_E_OVERLOADED || status == KV_E_NOT_PERMITTED ? status : KV_OK;
@@ -372,6 +416,8 @@ static void refused(struct client *c, struct kv_follower *f, uint32_t slot, int 
     for (uint32_t p = 0; p < f->partitions; p++)
         if (f->tellers[p] == slot + 1)
             hand_over(f, p, 0);
+    if (f->split && had_begun)
+        relist_all(f);
     client_follow_look_at(c, f);
 }
 
@@ -428,6 +474,8 @@ void client_follow_told(struct client *c, uint64_t now_us, struct client_node *p
     else
         refused(c, f, p->slot, m->status);
     bool says = m->status == KV_OK && (m->step == FOLLOW_BEGIN || m->step == FOLLOW_TAKEN);
+    if (says)
+        client_follow_take_view(c, f, feed, message);
     if (says && p->misses != m->misses) {
         p->misses = m->misses;
         client_follow_look(c);

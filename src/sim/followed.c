@@ -69,18 +69,6 @@ static bool is_superseded(struct sim *s, struct bytes key, struct stamp stamp)
     return outbid;
 }
 
-/* Clients receive the ring without its evicted members, so a search cannot find a version that one of those is yet to hand back. */
-static bool is_on_evicted_member(struct sim *s, struct bytes key, struct stamp stamp)
-{
-    for (uint32_t i = 1; i <= s->config.nodes; i++) {
-        const struct member *m = ring_value_find(&sim_ring(s)->value, sim_member(s, i));
-        const struct row *row = m && ring_value_aside(m) ? sim_store_row(sim_store(s, i), key) : NULL;
-        if (row && stamp_cmp(row_visible_stamp(row), stamp) == 0)
-            return true;
-    }
-    return false;
-}
-
 /* A watch may give up a reported version only if no disk has that version, or after it has waited for
  * unreachable nodes. KV_EVENT_CUT_OFF comes FOLLOW_SAY_US into that wait. */
 static bool may_give_up(const struct follower *f, struct bytes key, struct stamp stamp)
@@ -88,7 +76,7 @@ static bool may_give_up(const struct follower *f, struct bytes key, struct stamp
     struct sim *s = f->all->sim;
     if (!f->ready && s->now_us - f->cut_off_us >= FOLLOW_UNREACHABLE_US - FOLLOW_SAY_US)
         return true;
-    if (is_superseded(s, key, stamp) || is_on_evicted_member(s, key, stamp))
+    if (is_superseded(s, key, stamp))
         return true;
     for (uint32_t i = 1; i <= s->config.nodes; i++) {
         const struct row *row =

@@ -116,6 +116,7 @@
     X(watched_hint_meets_lock)       \
     X(watched_round_superseded)      \
     X(watched_doubt_ends)            \
+    X(watched_on_both_sides)         \
     KVD_TIMERS_SCENARIO_TABLE(X)     \
     MERGEABLE_SCENARIO_TABLE(X)
 
@@ -130,6 +131,9 @@
     X(bound_link_repair)             \
     X(bound_restarting_member)       \
     X(bound_many_tombstones)         \
+    X(local_beside_global)           \
+    X(lone_site_starts)              \
+    X(scan_merges_states)            \
     X(bound_node_down)               \
     X(bound_anti_entropy)            \
     X(bound_tombstones)              \
@@ -177,6 +181,7 @@
     X(all_moved_before_return, 10, 20)  \
     X(rollback_to_old_ring, 20, 600)    \
     X(evicted_outlives_delete, 10, 600) \
+    X(watched_holder_evicted, 10, 600)  \
     X(away_for_days, 600, 259200)
 
 #define SCENARIO_DECLARE(name, ...) extern const struct scenario scenario_##name;

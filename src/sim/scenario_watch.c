@@ -47,12 +47,17 @@ static void expect_watched(struct run *r, struct watcher *w, const char *value)
     expect(r, sim_run_until(sim_of(r), has_wanted, w, SETTLED_US), what);
 }
 
-static void watch(struct run *r, struct watcher *w)
+static void watch_with(struct run *r, struct watcher *w, uint32_t flags)
 {
     *w = (struct watcher){.kv = sim_kv_create(sim_of(r))};
     places_of(r, KEY, w->at);
-    sim_kv_follow(w->kv, &(struct client_following){bytes_str(KEY), KV_REPORT_RESET, on_event, w});
+    sim_kv_follow(w->kv, &(struct client_following){bytes_str(KEY), flags, on_event, w});
     expect_watched(r, w, "");
+}
+
+static void watch(struct run *r, struct watcher *w)
+{
+    watch_with(r, w, KV_REPORT_RESET);
 }
 
 /* A failed write reaches only the watched replica, which then loses it and stays connected. The other disks are full and
@@ -277,6 +282,74 @@ static void watched_holder_dies(struct run *r)
 const struct scenario scenario_watched_holder_dies = {
     "watched_holder_dies", "the only nodes that hold a version which a watcher knows stay down", 5,
     watched_holder_dies};
+
+static void put_via(struct run *r, uint32_t node, const char *value)
+{
+    struct sim *s = sim_of(r);
+    struct sim_kv *kv = sim_kv_create(s);
+    struct client_order order = {.op = CLIENT_PUT,
+                                 .key = bytes_str(KEY),
+                                 .value = bytes_str(value),
+                                 .request = &(struct kv_request){.w = 1, .via = sim_setup(s, node)->name},
+                                 .callback.result = ignore_result};
+    KV_ASSERT(sim_kv_submit(kv, &order) == KV_OK);
+    rest(r, 500);
+    sim_kv_destroy(kv);
+}
+
+/* The seed selects the two nodes of the smaller side, and the kind of watch. */
+static void watched_on_both_sides(struct run *r)
+{
+    struct watcher w;
+    watch_with(r, &w, KV_REPORT_RESET | (seed_of(r) % 2 ? (uint32_t)KV_ONE_KEY : 0));
+    uint32_t first = w.at[seed_of(r) % 5], second = w.at[(seed_of(r) + 1) % 5];
+    split(r, 1u << first | 1u << second);
+    clients_reach(r, UINT32_MAX);
+    put_via(r, first, "early");
+    rest(r, 20000);
+    expect(r, strcmp(w.value, "early") == 0,
+           "the watcher has the write from before the partition was noticed");
+    for (uint32_t i = 0; i < 5; i++) {
+        const char *name = sim_setup(sim_of(r), w.at[i])->name;
+        put_via(r, w.at[i], name);
+        expect(r, strcmp(w.value, name) == 0, "the watcher reports a write through each node at once");
+    }
+    put_via(r, w.at[(seed_of(r) + 2) % 5], "kept");
+    put_via(r, first, "unreachable");
+    crash(r, first);
+    crash(r, second);
+    if (seed_of(r) % 5 > 1) /* A majority of the replicas is left. */
+        expect_watched(r, &w, "kept");
+    heal(r);
+    start(r, first);
+    start(r, second);
+    expect_watched(r, &w, "unreachable");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_on_both_sides = {
+    "watched_on_both_sides", "a watcher reaches both sides of a network partition", 5, watched_on_both_sides};
+
+static void watched_holder_evicted(struct run *r)
+{
+    struct watcher w;
+    watch(r, &w);
+    split(r, 1u | 1u << w.at[0]);
+    rest(r, 5000);
+    expect(r, put_once(r, KEY, "alone") == KV_OK, "one replica takes the write");
+    rest(r, 15000); /* The connections that hold the write back have broken by then. */
+    expect_aside(r, w.at[0], 120000);
+    expect(r, strcmp(w.value, "alone") == 0, "the watcher reports the write");
+    clients_reach(r, UINT32_MAX);
+    rest(r, 20000);
+    heal(r);
+    expect_home(r, w.at[0], 120000);
+    expect_watched(r, &w, "alone");
+    expect(r, w.counts[KV_EVENT_RESET] == 0, "the watcher has waited for the evicted node");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_watched_holder_evicted = {
+    "watched_holder_evicted", "only an evicted node has the version that a watcher knows", 5,
+    watched_holder_evicted};
 
 static void watched_node_hangs(struct run *r)
 {
