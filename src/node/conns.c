@@ -103,6 +103,11 @@ static struct verdict judge_by_ring(struct node *n, const struct message *hello,
 {
     const struct msg_hello *h = &hello->hello;
     const struct member *m = ring_value_find_name(&n->ring->value, h->name);
+    for (uint32_t i = 0; i < n->ring->value.member_count;
+         i++) /* A member shares its name with its replacement. */
+        if (n->ring->value.members[i].store_id == h->store_id &&
+            strcmp(n->ring->value.members[i].name, h->name) == 0)
+            m = &n->ring->value.members[i];
     if (m && ring_value_expelled(m) && m->store_id == h->store_id) {
         stores_adopted(n, m->store_id, hello->ring_epoch);
         return (struct verdict){

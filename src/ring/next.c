@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include <string.h>
+
 #include "base/mutant.h"
 #include "kv_error.h"
 #include "model/majority.h"
@@ -123,6 +125,15 @@ static bool is_newcomer(const struct view *w, uint32_t member)
     return view_gains_vote(w, member) || (w->v->members[member].weight && !w->v->members[member].old_weight);
 }
 
+/* The member that a dead joiner was to replace has called since, so it can keep its place. */
+static bool predecessor_is_back(const struct view *w, uint32_t joiner)
+{
+    for (uint32_t i = 0; i < joiner && view_dead_for(w, joiner, RING_CONFIRM_US); i++)
+        if (strcmp(w->v->members[i].name, w->v->members[joiner].name) == 0)
+            return w->words[i]->epoch >= w->v->since && w->v->phase == RING_PENDING && !w->v->switched;
+    return false;
+}
+
 /* A new home has been dead for too long: it may never become whole. After a SWITCH a member that is being set aside
  * could not be one again as it is (ring/step.c, settle); what only it has would be lost. */
 static bool new_home_lost(const struct view *w)
@@ -135,8 +146,8 @@ static bool new_home_lost(const struct view *w)
             continue;
         if (view_dead_for(w, i, RING_UNDO_US))
             return true;
-        if (is_newcomer(w, i) &&
-            (is_written_off(w, i) || (view_dead_for(w, i, RING_BLOCKING_US) && blocks_quorums(w))))
+        if (is_newcomer(w, i) && (is_written_off(w, i) || predecessor_is_back(w, i) ||
+                                  (view_dead_for(w, i, RING_BLOCKING_US) && blocks_quorums(w))))
             return true;
     }
     return false;

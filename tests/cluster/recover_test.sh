@@ -24,7 +24,7 @@ up five
 fill 3
 lose 4 5
 soon "health advises one removal of both dead nodes" 30 advice_is 'kvcli node remove n4 n5'
-exits "a list with a live node is refused" 6 'n3 is not a dead member' kvcli node remove n4 n3
+exits "a list with a live node is refused" 6 "'n3' is not a dead member" kvcli node remove n4 n3
 must kvcli node remove n4 --no-wait
 soon_exits "a removal that waits can be cancelled" 0 '^remove n4: cancelled' kvcli node cancel n4
 exits "both are removed" 0 '^remove n4 n5: done' kvcli node remove n4 n5
@@ -33,7 +33,8 @@ is_back "three of five"
 exits "there is nothing to recover from" 6 'every member answers' kvcli recover --plan
 lose 2 3
 soon "health advises a recovery" 30 advice_is 'kvcli recover --plan'
-exits "the plan shows the stale partitions and the command" 0 '4096 may lack.*kvcli recover --dead n2,n3' kvcli recover --plan
+exits "the plan shows the stale partitions and the command" 0 '4096 of 4096 partitions may lack.*kvcli recover --dead n2,n3' kvcli recover --plan
+exits "a removal points to the recovery" 6 'recover --plan' kvcli node remove n2 n3
 exits "a recovery must be confirmed" 2 'confirm with --dead' kvcli recover n2 n3
 exits "it needs every survivor" 3 'n3 is not running' kvcli recover --dead n2
 exits "one node continues" 0 'recover: done' kvcli recover --dead n2 n3
@@ -54,10 +55,11 @@ must cluster down
 up hub --nodes 3 --topology directory
 fill 3
 must cluster kill 1
-soon "health says how to replace the hub" 30 advice_is 'kvcli recover --plan'
-rm -r "$DIR/n1/data"
-must cluster start 1
-soon_exits "the plan names the new hub" 0 'becomes the hub' kvcli recover --plan
-exits "the hub is replaced" 0 'recover: done' kvcli recover --dead n1
+soon "health says how to replace the hub" 30 advice_is 'kvcli --nodes ITS_ADDRESS recover --plan'
+hub=$(addr_of 3)
+hub=${hub%:*}:$((${hub##*:} + 1))
+start_job kvd --name n1 --data "$TMP/hub-data" --listen "$hub" --topology directory --hub n1 --join "$(addr_of 2)" 2>"$TMP/hub.log"
+soon_exits "the plan names the new hub" 0 "becomes the hub.*--nodes $hub" kvcli --nodes "$hub" recover --plan
+exits "the hub is replaced at another address" 0 'recover: done' kvcli --nodes "$hub" recover --dead n1
 is_back "a new hub"
 done_testing

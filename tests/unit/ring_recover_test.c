@@ -89,6 +89,21 @@ static void a_joiner_that_is_down_gets_no_vote(void **state)
     bench_end(&b);
 }
 
+static void a_member_that_returns_outlasts_its_dead_replacement(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(5);
+    b.dead_us[3] = b.dead_us[6] = RING_CONFIRM_US;
+    b.behind[3] = value(&b)->epoch;
+    ask(&b, join("n3", 60));
+    assert_step(&b, RING_BEGIN);
+    assert_step(&b, RING_WAIT);
+    b.behind[3] = 0;
+    assert_step(&b, RING_UNDO);
+    assert_true(member(&b, 3)->store_id && !member(&b, 6));
+    bench_end(&b);
+}
+
 static void one_of_two_removals_is_cancelled(void **state)
 {
     (void)state;
@@ -119,6 +134,7 @@ int main(void)
         cmocka_unit_test(a_recovery_keeps_a_joiner_and_needs_every_survivor),
         cmocka_unit_test(the_fate_follows_the_surviving_replicas),
         cmocka_unit_test(a_joiner_that_is_down_gets_no_vote),
+        cmocka_unit_test(a_member_that_returns_outlasts_its_dead_replacement),
         cmocka_unit_test(one_of_two_removals_is_cancelled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

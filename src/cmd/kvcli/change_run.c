@@ -13,6 +13,7 @@
 #define LOOK_MS     300u               /* between looks at a change that is made */
 #define PATIENCE_MS 1000u              /* for one look */
 #define LINE_US     UINT64_C(5000000)  /* a plain line this often, and whenever the phase changes */
+#define ADVICE_US   UINT64_C(3000000)  /* New members count as down until they have been heard. */
 #define NOBODY_US   UINT64_C(30000000) /* no node has answered for so long: gives up */
 
 static uint64_t now_us(void)
@@ -36,9 +37,12 @@ static bool is_entry(const struct change_run *r, const char *entry)
 static void show_advice(struct change_run *r, const struct kv_status *s)
 {
     uint64_t hash = hash64(bytes_str(s->advice));
-    if (r->over || r->cli->json || s->advice[0] != '\'' || hash == r->advice_hash)
-        return;
+    if (hash != r->advice_hash)
+        r->advice_us = now_us() + ADVICE_US;
     r->advice_hash = hash;
+    if (r->over || r->cli->json || s->advice[0] != '\'' || now_us() < r->advice_us)
+        return;
+    r->advice_us = UINT64_MAX;
     fprintf(stderr, "%skvcli: note: %s\n", isatty(STDERR_FILENO) ? "\r\033[K" : "", s->advice);
 }
 
@@ -46,7 +50,8 @@ static void on_look(const struct kv_status *s, void *arg)
 {
     struct change_run *r = arg;
     uint64_t done = 0, total = 0, bytes = 0;
-    r->heard = s->status == KV_OK && s->epoch >= r->epoch; /* else: a node that does not know of it yet */
+    r->answered = s->status == KV_OK;
+    r->heard = r->answered && s->epoch >= r->epoch; /* else: a node that does not know of it yet */
     if (!r->heard)
         return;
     r->heard_us = now_us();
@@ -74,7 +79,7 @@ static void describe(const struct change_run *r, char *out, size_t size)
     char percent[HUMAN_MAX], bytes[HUMAN_MAX], left[HUMAN_MAX], pace[2 * HUMAN_MAX] = "";
     const struct progress *p = &r->progress;
     if (!r->heard) {
-        (void)snprintf(out, size, "%s: no node answers", r->words);
+        (void)snprintf(out, size, "%s: %s", r->words, r->answered ? "queued" : "no node answers");
     } else if (r->before > 0) {
         (void)snprintf(out, size, "%s: %swaits for %u other %s (%s%s)", r->words, r->detail, r->before,
                        human_word(r->before, "change", "changes"), r->before > 1 ? "first: " : "", r->first);

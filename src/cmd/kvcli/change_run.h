@@ -33,8 +33,9 @@ struct change_run {
     struct progress progress;
     uint64_t moved_bytes; /* Kept here because the nodes stop reporting it when the change is over. */
     uint64_t heard_us, line_us;
-    uint64_t advice_hash; /* Of the advice that was shown last. */
-    char line[768];       /* The last line that was shown. */
+    uint64_t advice_hash, advice_us; /* The latest advice, and when it is to be shown. */
+    bool answered;                   /* A node has answered, though perhaps under an older ring. */
+    char line[768];                  /* The last line that was shown. */
 };
 
 /* The callback for kv_change and kv_datacenter_change; `arg` is the run. */

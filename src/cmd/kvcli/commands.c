@@ -315,7 +315,8 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "recover",
      .arguments = "--plan | --dead NAME...",
      .summary = "Continue without members that are lost for good.",
-     .help = "Use this when half of the members or more are lost, or the hub. Each NAME is a lost member or "
+     .help = "Use this when half of the members or more are lost, or the hub, or all replicas of a key. Each "
+             "NAME is a lost member or "
              "data centre. "
              "All other members must be running. They serve no requests until they have collected their "
              "data. Writes that only the lost members held are gone.\n\n"

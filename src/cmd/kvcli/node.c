@@ -59,6 +59,11 @@ static int say_over(const struct change_run *r)
 
 /* ---- asking for it ---- */
 
+static bool needs_recovery(const struct kv_status *s)
+{
+    return strstr(s->advice, "kvcli recover") != NULL;
+}
+
 static void on_first_look(const struct kv_status *s, void *arg)
 {
     struct node_run *r = arg;
@@ -68,6 +73,12 @@ static void on_first_look(const struct kv_status *s, void *arg)
     }
     const struct kv_member *m = find(s, 0, r->change.name);
     r->id = m ? m->id : 0;
+    if (m && r->change.kind == KV_CHANGE_REMOVE && !r->run.cli->json && needs_recovery(s) && s->copy_count &&
+        s->copies[0])
+        fprintf(
+            stderr,
+            "kvcli: warning: %u partitions have no live replica; removing their members loses their keys\n",
+            s->copies[0]);
     if (!m && r->change.kind != KV_CHANGE_JOIN) {
         char text[128];
         (void)snprintf(text, sizeof text, "no member of the ring is named %s", r->change.name);
@@ -265,10 +276,14 @@ static void check_removals(const struct kv_status *s, void *arg)
     struct change_run *run = arg;
     if (s->status != KV_OK)
         run->exit = cli_fail_status(run->cli, s->status, s->message);
+    else if (needs_recovery(s))
+        run->exit = cli_fail_status(
+            run->cli, KV_E_INVALID,
+            "too many members are down for a safe removal; 'kvcli recover --plan' shows what would be lost");
     for (int i = 2; i < run->cli->argc && run->exit == EXIT_OK; i++) {
         const struct kv_member *m = find(s, 0, run->cli->argv[i]);
         char text[128];
-        (void)snprintf(text, sizeof text, "%.64s is not a %smember; nothing was changed", run->cli->argv[i],
+        (void)snprintf(text, sizeof text, "'%.64s' is not a %smember; nothing was changed", run->cli->argv[i],
                        m ? "dead " : "");
         if (!m || (m->state != KV_DEAD && m->state != KV_LEFT))
             run->exit = cli_fail_status(run->cli, KV_E_INVALID, text);
@@ -340,8 +355,10 @@ static void find_cancelled(const struct kv_status *s, void *arg)
         if (sscanf(s->queue[i], "%15s %31s", kind, name) == 2 && strcmp(name, wanted) == 0 &&
             strcmp(kind, "set_aside") != 0)
             (void)snprintf(c->entry, sizeof c->entry, "%s", s->queue[i]);
-    (void)snprintf(text, sizeof text,
-                   "no change of a member named %s is unfinished; 'kvcli status' shows the queue", wanted);
+    (void)snprintf(
+        text, sizeof text,
+        "there is no change of %s to cancel; to keep a data centre, use 'kvcli replication set NAME=N'",
+        wanted);
     if (s->status != KV_OK)
         c->run.exit = cli_fail_status(c->run.cli, s->status, s->message);
     else if (!s->orders_writes)
@@ -369,8 +386,8 @@ static int say_cancelled(const struct change_run *run)
 {
     if (!run->made)
         return cli_fail_status(run->cli, KV_E_INVALID,
-                               "the change had finished already; a node that has left must join again with "
-                               "an empty data directory");
+                               "the change had finished already; reverse it with 'kvcli node leave', "
+                               "'weight' or 'zone', or let the node join with an empty data directory");
     if (run->cli->json)
         json_print(
             json_pack("{s:s, s:s, s:s}", "status", "ok", "change", run->words, "cancelled", run->entry));

@@ -76,7 +76,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"ok-to-stop", KEY(OPT_OK_TO_STOP), 0, 0,
      "Exit with 0 only if quorum operations would still succeed with the named nodes stopped.", 0},
     {"to", KEY(OPT_TO), "NODE", 0, "Inject the fault into this node only.", 0},
-    {"plan", KEY(OPT_PLAN), 0, 0, "Show how much data would move, and change nothing.", 0},
+    {"plan", KEY(OPT_PLAN), 0, 0, "Show what would move or be lost, and change nothing.", 0},
     {"no-wait", KEY(OPT_NO_WAIT), 0, 0,
      "Do not wait for the operation to finish (node, replication, datacenter, repair), or for nodes that are "
      "down (backup, restore).",

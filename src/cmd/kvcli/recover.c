@@ -33,6 +33,11 @@ struct recovery {
     uint32_t count;
     struct candidate *proposer; /* The node whose status lists the others. */
     bool replaces_hub, has_datacenters;
+    enum {
+        NEED_USUAL,
+        NEED_NONE,
+        NEED_AGAIN
+    } need; /* Whether a ring change would do, or a recovery is unfinished. */
     uint64_t epoch;
     uint32_t queued;
     struct buf lost; /* The names, separated by commas. */
@@ -67,7 +72,11 @@ static void on_status(const struct kv_status *s, void *arg)
         return;
     }
     r->epoch = s->epoch;
-    r->queued = s->queue_count;
+    r->need =
+        strstr(s->advice, "node remove") || strstr(s->advice, "datacenter retire") ? NEED_NONE : NEED_USUAL;
+    if (s->queue_count && strcmp(s->queue[0], "recover") == 0)
+        r->need = NEED_AGAIN;
+    r->queued = r->need == NEED_AGAIN ? 0 : s->queue_count;
     r->replaces_hub = s->hub[0] && !s->seen_by_id;
     r->has_datacenters = s->datacenters->count > 1;
     for (uint32_t i = 0; i < s->count; i++) {
@@ -189,6 +198,8 @@ static int choose_lost(struct recovery *r)
         if (it->role == ROLE_LOST && buf_printf(&r->lost, "%s%s", r->lost.len ? "," : "", it->name) != KV_OK)
             return refuse(r, KV_E_NO_MEMORY, "", kv_error_text(KV_E_NO_MEMORY));
     }
+    if (!r->lost.len && cli->argc > 1)
+        return cli_usage(cli, "recover: the list of lost members is empty");
     return r->lost.len
                ? EXIT_OK
                : refuse(r, KV_E_INVALID, "", "every member answers, so there is nothing to recover from");
@@ -253,14 +264,19 @@ static void print_plan(const struct recovery *r)
     print_names(r, "Lost:     ", ROLE_LOST);
     print_names(r, "Survivors:", ROLE_SURVIVOR);
     if (r->replaces_hub)
-        printf("The empty node %s at %s becomes the hub.\n", r->proposer->name, r->proposer->address);
-    printf("%u of %u partitions have every write that a majority acknowledged.\n",
-           plan->total - plan->lost - plan->stale, plan->total);
-    if (plan->stale)
-        printf("%u may lack their latest writes and deletes.\n", plan->stale);
+        printf("The new, empty %s at %s becomes the hub; keep it running.\n", r->proposer->name,
+               r->proposer->address);
+    if (r->need == NEED_AGAIN)
+        printf("The previous recovery has not finished, so the loss cannot be counted: any partition may "
+               "lack keys, or be empty.\n");
+    else if (plan->stale)
+        printf("%u of %u partitions may lack their latest writes and deletes.\n", plan->stale, plan->total);
+    else if (!plan->lost)
+        printf("Every write that a majority acknowledged has survived.\n");
     if (plan->lost)
-        printf("%u have no replica left. Their keys are lost, unless a survivor has a temporary copy.\n",
-               plan->lost);
+        printf("%u of %u partitions have no replica left. Their keys are lost, unless a survivor has a "
+               "temporary copy.\n",
+               plan->lost, plan->total);
     if (r->has_datacenters)
         printf("Local-quorum writes that had reached only the lost members are lost.\n");
     if (plan->stale || plan->lost)
@@ -272,7 +288,10 @@ static void print_plan(const struct recovery *r)
                    it->plan.locks, human_word(it->plan.locks, "lock", "locks"), it->text);
     }
     if (r->queued)
-        printf("The ring changes in the queue are dropped; 'kvcli status' lists them.\n");
+        printf("A recovery cancels the queued changes that 'kvcli status' lists.\n");
+    if (r->need == NEED_NONE)
+        printf("A majority is alive, so the command that 'kvcli health' names would do, and without an "
+               "outage.\n");
 }
 
 /* ---- The recovery ---- */
@@ -291,6 +310,10 @@ static int report(const struct change_run *run)
     else
         printf("recover: done; the cluster refuses the old data directories of %s\n",
                (const char *)r->lost.data);
+    if (!run->cli->json)
+        printf("Add nodes in their place.%s\n", r->proposer->plan.lost || r->need == NEED_AGAIN
+                                                    ? " 'kvcli restore' fills in lost keys from a backup."
+                                                    : "");
     return EXIT_OK;
 }
 
@@ -299,6 +322,7 @@ static int recover(struct recovery *r)
     struct cli *cli = r->run.cli;
     struct kv_change change = {.kind = KV_CHANGE_RECOVER, .name = (const char *)r->lost.data};
     struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = r->proposer->address};
+    const char *nodes = r->replaces_hub ? r->proposer->address : NULL;
     ask_all(r, change.name);
     int exit = check_answers(r);
     if (exit != EXIT_OK)
@@ -306,15 +330,20 @@ static int recover(struct recovery *r)
     if (!cli->json)
         print_plan(r);
     (void)fflush(stdout);
-    if (!(cli->given & OPT_PLAN))
-        return change_run_finish(&r->run,
-                                 kv_change(r->run.kv, &change, &request, change_run_answered, &r->run));
+    if (!(cli->given & OPT_PLAN)) {
+        const char *via = cli->via;
+        cli->via = nodes ? nodes : via; /* The handle may still look for the hub at its old address. */
+        exit =
+            change_run_finish(&r->run, kv_change(r->run.kv, &change, &request, change_run_answered, &r->run));
+        cli->via = via;
+        return exit;
+    }
     if (cli->json)
         print_json(r);
     else
         printf("Nothing was changed. Make sure that the lost members are stopped for good, and then run:\n  "
-               "kvcli recover --dead %s\n",
-               change.name);
+               "kvcli %s%s%srecover --dead %s\n",
+               nodes ? "--nodes " : "", nodes ? nodes : "", nodes ? " " : "", change.name);
     return EXIT_OK;
 }
 

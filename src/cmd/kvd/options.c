@@ -362,7 +362,7 @@ static const char DOC[] =
     "membership. The address may change between starts. If all nodes move at once,\n"
     "give each node the new address of one other node with --join.\n\n"
     "To replace a lost disk, start the node under its old name with an empty data\n"
-    "directory and --join. A hub cannot be replaced in this way.\n\n"
+    "directory and --join. A hub also needs 'kvcli recover'.\n\n"
     "Signals:\n"
     "  SIGTERM  finish the requests in flight, sync the data and exit\n"
     "  SIGHUP   reload the TLS certificates, if there are any\n\n"

@@ -32,7 +32,7 @@ static void put_way_out(struct node *n, const struct ring_advice *advice, struct
 {
     const struct ring_value *v = &n->ring->value;
     if (v->queue_count)
-        (void)buf_printf(out, "'%s' may wait for the members that are down. ", ask_text(n, &v->queue[0]));
+        (void)buf_printf(out, "'%s' is unfinished, and members are down.  ", ask_text(n, &v->queue[0]));
     (void)buf_printf(out, "Start ");
     put_names(v, advice, NAMED_MAX, ", ", out);
     (void)buf_printf(out, ". If %s lost for good, run: kvcli ", advice->count == 1 ? "it is" : "they are");
