@@ -6,7 +6,7 @@
 #include "node/node.h"
 
 enum doubt {
-    DOUBT_LATE_ROWS = 1 << 0,   /* Repair may have brought a row below a promise (conditional/promises.h). */
+    DOUBT_LATE_ROWS = 1 << 0,   /* Repair may have brought a row below a promise (promises.h). */
     DOUBT_LONE_WRITES = 1 << 1, /* A write may be on a single disk (health.h). */
 };
 
