@@ -69,8 +69,10 @@ static void on_hangup(uv_signal_t *signal, int number)
         return;
     }
     bool ok = !g->keys || reload_certificates(g);
-    if (g->keys && tls_revocations_reload(g->keys, &g->log))
+    if (g->keys) {
+        (void)tls_revocations_reload(g->keys, &g->log);
         close_invalid_sessions(g);
+    }
     if (g->users)
         ok &= reload_users(g);
     if (ok)

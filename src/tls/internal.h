@@ -36,6 +36,7 @@ struct tls_keys {
     struct revocations revocations;
     char dir[TLS_PATH_BYTES];
     SSL_CTX *context;
+    struct map authorities; /* The CAs of `context`: a set of digests, as in tls_chain.root. */
     struct identity own;
     int64_t end_s;        /* when the first of its certificates ends, */
     const char *end_file; /* and where that one is */
@@ -66,6 +67,9 @@ int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX]);
 void tls_revocations_use(struct tls_keys *k); /* a connection is about to send or receive */
 /* `certificates` is a verified chain that ends with its root. False: it is too long, or memory ran out. */
 bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out);
+bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain);
+/* Replaces k->authorities by the CAs of `context`. False: memory ran out, and nothing has changed. */
+bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context);
 
 /* As logs write it; "?" for what is no time. */
 const char *tls_time_text(const ASN1_TIME *t, char out[TLS_TIME_BYTES]);

@@ -214,6 +214,11 @@ static int read_keys(struct tls_keys *k, bool may_ask, char error[TLS_ERROR_MAX]
     SSL_CTX *c = load(k->dir, may_ask, &own, error);
     if (!c)
         return KV_E_INVALID;
+    if (!tls_authorities_read(k, c)) {
+        snprintf(error, TLS_ERROR_MAX, "out of memory");
+        SSL_CTX_free(c);
+        return KV_E_NO_MEMORY;
+    }
     SSL_CTX_free(k->context); /* open connections have references */
     k->context = c;
     k->own = own;
@@ -273,6 +278,7 @@ void tls_keys_free(struct tls_keys *k)
     if (!k || --k->references > 0)
         return;
     map_deinit(&k->revocations.revoked);
+    map_deinit(&k->authorities);
     X509_free(k->revocations.rejected);
     SSL_CTX_free(k->context);
     free(k);

@@ -26,6 +26,32 @@ static bool id_of(const X509 *issuer, const ASN1_INTEGER *serial, uint64_t *out)
     return ok;
 }
 
+/* A CA that was renewed with the same key keeps its id, and so its connections. */
+static bool authority_id(const X509 *authority, uint64_t *out)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    bool ok = X509_pubkey_digest(authority, EVP_sha256(), digest, NULL);
+    *out = ok ? be64_get(digest) | 1 : 0;
+    return ok;
+}
+
+bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context)
+{
+    STACK_OF(X509_OBJECT) *trusted = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    struct map ids = {0};
+    for (int i = 0; i < sk_X509_OBJECT_num(trusted); i++) {
+        const X509 *authority = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(trusted, i));
+        uint64_t id;
+        if (authority && (!authority_id(authority, &id) || map_set(&ids, id, k) != KV_OK)) {
+            map_deinit(&ids);
+            return false;
+        }
+    }
+    map_deinit(&k->authorities);
+    k->authorities = ids;
+    return true;
+}
+
 bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out)
 {
     *out = (struct tls_chain){0};
@@ -34,7 +60,12 @@ bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out)
             !id_of(sk_X509_value(certificates, i + 1), X509_get0_serialNumber(sk_X509_value(certificates, i)),
                    &out->ids[out->count++]))
             return false;
-    return true;
+    return authority_id(sk_X509_value(certificates, sk_X509_num(certificates) - 1), &out->root);
+}
+
+bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain)
+{
+    return chain->root && !map_get(&k->authorities, chain->root);
 }
 
 bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain)
@@ -42,7 +73,7 @@ bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chai
     for (uint32_t i = 0; i < chain->count; i++)
         if (map_get(&k->revocations.revoked, chain->ids[i]))
             return true;
-    return false;
+    return tls_chain_lacks_authority(k, chain);
 }
 
 const struct tls_chain *tls_peer_chain(const struct tls *t)
@@ -53,6 +84,11 @@ const struct tls_chain *tls_peer_chain(const struct tls *t)
 bool tls_peer_is_revoked(const struct tls *t)
 {
     return tls_chain_is_revoked(t->keys, &t->chain);
+}
+
+const char *tls_peer_revocation_word(const struct tls *t)
+{
+    return tls_chain_lacks_authority(t->keys, &t->chain) ? "authority_removed" : "certificate_revoked";
 }
 
 /* ---- reading ---- */
@@ -193,9 +229,25 @@ static bool own_is_revoked(const struct tls_keys *k)
     return revoked;
 }
 
+/* A list is named by $KV_TLS_CRL, or by a symbolic link in the TLS directory. Its absence is no error, because the systemd units
+ * name a list before the first certificate is revoked. */
+static void report_missing_lists(const struct revocations *r, const struct log *log)
+{
+    for (size_t i = 0; i < CRL_FILES; i++) {
+        const struct crl_file *f = &r->files[i];
+        struct stat link;
+        if (f->path[0] && !f->seen.st_mode && (i > 0 || lstat(f->path, &link) == 0))
+            log_line(log, LOG_WARN,
+                     "event=crl_missing text=\"the revocation list %.200s does not exist; install it if you "
+                     "have revoked a certificate\"",
+                     f->path);
+    }
+}
+
 void tls_revocations_report(const struct tls_keys *k, const struct log *log)
 {
     const struct revocations *r = &k->revocations;
+    report_missing_lists(r, log);
     if (map_count(&r->revoked) == 0)
         return;
     log_line(log, LOG_INFO, "event=crl_read revoked=%zu", map_count(&r->revoked));
@@ -243,6 +295,7 @@ bool tls_revocations_poll(struct tls_keys *k, const struct log *log)
 void tls_revocations_poll_on_use(struct tls_keys *k, struct log log)
 {
     k->revocations.on_use = log;
+    report_missing_lists(&k->revocations, &log);
 }
 
 void tls_revocations_use(struct tls_keys *k)

@@ -15,6 +15,8 @@ struct tls_keys;
 struct tls_chain {
     uint64_t ids[TLS_CHAIN_MAX];
     uint32_t count;
+    uint64_t
+        root; /* A digest of the public key of the CA that the chain ends with; 0 if there is no chain. */
 };
 
 /* Reads the files again and logs the outcome. True: further certificates are revoked, so check the open connections. */
@@ -26,16 +28,20 @@ bool tls_revocations_poll(struct tls_keys *k, const struct log *log);
 /* For a program without a timer: the connections poll, at most once per second, whenever they send or receive. */
 void tls_revocations_poll_on_use(struct tls_keys *k, struct log log);
 
-/* Logs how many certificates are revoked, unless none is. */
+/* Logs a list that is named but missing, and how many certificates are revoked, unless none is. */
 void tls_revocations_report(const struct tls_keys *k, const struct log *log);
 
 /* Whether a node has rejected the certificate that is now in use as revoked. */
 bool tls_own_is_rejected(const struct tls_keys *k);
 
+/* Removing a CA from authority.pem revokes its certificates too, until the CA is added again. */
 bool tls_chain_is_revoked(const struct tls_keys *k, const struct tls_chain *chain);
 
 /* Empty until the peer's certificate has been verified. */
 const struct tls_chain *tls_peer_chain(const struct tls *t);
 bool tls_peer_is_revoked(const struct tls *t);
+
+/* For the audit log: "authority_removed" or "certificate_revoked". */
+const char *tls_peer_revocation_word(const struct tls *t);
 
 #endif

@@ -60,6 +60,8 @@ static int check_revocation(struct tls *t, X509_STORE_CTX *c)
     struct tls_chain chain;
     if (!tls_chain_read(X509_STORE_CTX_get0_chain(c), &chain))
         return X509_V_ERR_CERT_CHAIN_TOO_LONG;
+    if (tls_chain_lacks_authority(t->keys, &chain)) /* The handshake began before the CA was removed. */
+        return X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY;
     if (tls_chain_is_revoked(t->keys, &chain))
         return X509_V_ERR_CERT_REVOKED;
     t->chain = chain;
@@ -72,7 +74,10 @@ static bool refuses_peer(struct tls *t)
     tls_revocations_use(t->keys);
     if (!tls_peer_is_revoked(t))
         return false;
-    (void)snprintf(t->why, sizeof t->why, "%s", PEER_REVOKED);
+    (void)snprintf(t->why, sizeof t->why, "%s",
+                   tls_chain_lacks_authority(t->keys, &t->chain)
+                       ? "the peer's CA was removed from authority.pem"
+                       : PEER_REVOKED);
     return true;
 }
 

@@ -22,7 +22,7 @@ struct tls_keys;
 
 int tls_keys_load(const char *dir, struct tls_keys **out, char error[TLS_ERROR_MAX]);
 
-/* Reads the folder again. When it fails, what was there stays. Connections that are open go on as they are. */
+/* Reads the folder again. When it fails, what was there stays. Open connections go on, unless their CA was removed. */
 int tls_keys_reload(struct tls_keys *k, char error[TLS_ERROR_MAX]);
 const struct identity *tls_keys_own(const struct tls_keys *k);
 

@@ -46,6 +46,6 @@ void audit_revoked(struct shell *s, const struct conn *c)
 {
     char host[HOST_MAX_BYTES + 1];
     log_rated(&s->options.log, &s->revoked_rate, shell_now_us(), LOG_INFO,
-              "event=access_ended host=%s user=\"%s\" reason=certificate_revoked", tcp_remote_host(c, host),
-              user_of(c));
+              "event=access_ended host=%s user=\"%s\" reason=%s", tcp_remote_host(c, host), user_of(c),
+              tls_peer_revocation_word(c->stream.tls));
 }

@@ -36,8 +36,10 @@ static void on_new_keys(uv_signal_t *signal, int number)
         shell_log(s, LOG_INFO, "event=keys_read text=\"%s\"", tls_keys_news(tls_keys_dir(s->options.keys)));
     else
         shell_log(s, LOG_ERROR, "event=keys_kept text=\"the previous certificates stay in use: %s\"", error);
-    if (s->options.keys && tls_revocations_reload(s->options.keys, &s->options.log))
+    if (s->options.keys) {
+        (void)tls_revocations_reload(s->options.keys, &s->options.log);
         drop_revoked_peers(s);
+    }
     s->keys_said_us = 0;
 }
 

@@ -70,4 +70,23 @@ kill -HUP "$(pid_of 3)" "$(cat "$DIR/n3/gate.pid")"
 soon "with a new certificate, it returns without a restart" 60 cluster wait alive 3
 soon "and so does its gateway" 30 curl -sf --cacert "$KEYS/authority.pem" -u "admin:$(cat "$KEYS/password")" \
     -X PUT -d five "https://localhost:$(http_port 3)/kv/news%2F5?w=3"
+
+# A second CA is trusted for a while. Its clients are idle when it is removed.
+must "$TOP/scripts/keys.sh" init --dir "$TMP/second"
+must "$TOP/scripts/keys.sh" client guest --role write --dir "$TMP/second"
+GUEST=$TMP/second/guest
+cp "$KEYS/authority.pem" "$GUEST/"
+trust() { cat "$@" >"$KEYS/n2/authority.pem" && kill -HUP "$(pid_of 2)" "$(cat "$DIR/n2/gate.pid")" "$(cat "$DIR/n2/dns.pid")"; }
+must trust "$KEYS/authority.pem" "$TMP/second/authority.pem"
+for log in log gate.log dns.log; do soon "SIGHUP reloads the certificates ($log)" 20 grep -q event=keys_read "$DIR/n2/$log"; done
+start_job kvcli --tls-dir "$GUEST" --nodes "$(addr_of 2)" follow news/ >"$TMP/guest" 2>/dev/null
+start_job redis-cli -p "$(redis_port 2)" --tls --cacert "$GUEST/authority.pem" --cert "$GUEST/cert.pem" --key "$GUEST/key.pem" \
+    subscribe channel >"$TMP/subscriber" 2>&1
+soon "a client of the second CA watches keys" 20 grep -q news/ "$TMP/guest"
+soon "another one subscribes" 20 grep -q channel "$TMP/subscriber"
+must trust "$KEYS/authority.pem"
+for log in log gate.log; do
+    soon "removing the CA closes their connections ($log)" 20 grep -q 'event=access_ended.*user="guest".*authority_removed' "$DIR/n2/$log"
+done
+exits "kvcli warns of a list that is named but missing" 0 'absent.pem does not exist' env KV_TLS_CRL="$TMP/absent.pem" kvcli get news/4
 done_testing

@@ -474,6 +474,60 @@ static void an_expired_list_refuses_only_what_it_lists(void **state)
     hang_up(&l);
 }
 
+static void removing_an_authority_ends_its_connections(void **state)
+{
+    struct line l;
+    char error[TLS_ERROR_MAX];
+    struct bytes text = bytes_str("secret");
+    EVP_PKEY *other_key = EVP_EC_gen("P-256");
+    X509 *renewed = issue("authority", authority_key, -HOUR_S, DAY_S),
+         *other = issue("authority", other_key, -HOUR_S, DAY_S);
+    make_keys(-HOUR_S, DAY_S);
+    connect_ends(&l);
+    struct line late = {.ends = {tls_create(l.keys, false), tls_create(l.keys, true)}};
+
+    write_cert(at("authority.pem"), renewed);
+    assert_int_equal(tls_keys_reload(l.keys, error), KV_OK);
+    say(&l, 0, "the CA has the same key");
+
+    write_cert(at("authority.pem"), other);
+    assert_int_equal(tls_keys_reload(l.keys, error), KV_OK);
+    assert_int_equal(tls_send(l.ends[0], &text, 1, &l.on_way[1]), KV_E_NOT_PERMITTED);
+    assert_int_equal(tls_receive(l.ends[1], text, &l.heard[1], &l.on_way[0]), KV_E_NOT_PERMITTED);
+    assert_string_equal(tls_why(l.ends[1]), "the peer's CA was removed from authority.pem");
+
+    late.status[0] = tls_receive(late.ends[0], bytes_str(""), &late.heard[0], &late.on_way[1]);
+    carry(&late);
+    assert_non_null(strstr(tls_why(late.ends[1]), "unknown ca"));
+    hang_up(&late);
+    hang_up(&l);
+    X509_free(renewed);
+    X509_free(other);
+    EVP_PKEY_free(other_key);
+}
+
+static bool reports_missing_list(void)
+{
+    struct line l;
+    last_log[0] = 0;
+    connect_ends(&l);
+    tls_revocations_report(l.keys, &LOG);
+    hang_up(&l);
+    return strstr(last_log, "event=crl_missing") != NULL;
+}
+
+static void a_named_list_that_is_missing_is_reported(void **state)
+{
+    make_keys(-HOUR_S, DAY_S);
+    assert_false(reports_missing_list());
+    setenv("KV_TLS_CRL", at("absent.pem"), 1);
+    assert_true(reports_missing_list());
+    unsetenv("KV_TLS_CRL");
+    assert_int_equal(symlink("absent.pem", at("crl.pem")), 0);
+    assert_true(reports_missing_list());
+    unlink(at("crl.pem"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -485,6 +539,8 @@ int main(void)
         cmocka_unit_test(both_sides_know_why_a_certificate_is_refused),
         cmocka_unit_test(what_is_no_tls_is_called_so),
         cmocka_unit_test(a_revocation_ends_connections_and_is_never_forgotten),
+        cmocka_unit_test(removing_an_authority_ends_its_connections),
+        cmocka_unit_test(a_named_list_that_is_missing_is_reported),
         cmocka_unit_test(an_expired_list_refuses_only_what_it_lists),
     };
     return cmocka_run_group_tests(tests, begin, end);

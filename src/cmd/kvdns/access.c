@@ -132,7 +132,7 @@ void access_reload(struct server *s)
     char why[2 * PROBLEM_BYTES];
     if (!s->o->update_keys) {
         log_line(&s->log, LOG_INFO,
-                 "event=sighup text=\"nothing was reloaded, because there is no --update-keys file\"");
+                 "event=sighup text=\"no TSIG keys were reloaded, because there is no --update-keys file\"");
     } else if (access_load(s->access, s->o, why, sizeof why) != KV_OK) {
         log_line(&s->log, LOG_WARN,
                  "event=reload_failed text=\"%s; the previous keys and policy stay in use\"", why);

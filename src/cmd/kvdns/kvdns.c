@@ -14,6 +14,8 @@
 #include "cmd/shared/keys.h"
 #include "cmd/shared/output.h"
 #include "cmd/shared/stop.h"
+#include "kv_keys.h"
+#include "tls/tls.h"
 
 /* What libkv says of nodes that fail. */
 static void log_node(const char *line, void *arg)
@@ -79,8 +81,16 @@ static void on_stop(int times, void *arg)
 
 static void on_hangup(uv_signal_t *signal, int number)
 {
+    struct server *s = signal->data;
     (void)number;
-    access_reload(signal->data);
+    access_reload(s);
+    if (!s->kv || !keys_dir())
+        return;
+    if (kv_use_keys(s->kv, keys_dir()) == KV_OK)
+        log_line(&s->log, LOG_INFO, "event=keys_read text=\"%s\"", tls_keys_news(keys_dir()));
+    else
+        log_line(&s->log, LOG_ERROR, "event=keys_kept text=\"the previous certificates stay in use: %s\"",
+                 kv_reason());
 }
 
 static void on_kv_closed(void *arg)

@@ -139,7 +139,8 @@ static const char DOC[] = "Authoritative DNS server for the zones stored in a Gu
                           "The server keeps all zones in memory and sees changes within a second. If no\n"
                           "node is reachable, it serves each zone until the expire time of the zone's SOA\n"
                           "record has passed, and then returns SERVFAIL.\n\n"
-                          "SIGTERM stops the server. SIGHUP reloads the TSIG keys and their policy.\n\n"
+                          "SIGTERM stops the server. SIGHUP reloads the TLS certificates, the TSIG keys\n"
+                          "and their policy.\n\n"
                           "Exit status: 0 stopped by a signal, 1 could not start, 2 usage error.";
 
 static const struct argp PARSER = {OPTIONS, parse, NULL, DOC, NULL, NULL, NULL};

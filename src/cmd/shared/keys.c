@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cmd/shared/locality.h"
 #include "kv_keys.h"
@@ -16,7 +17,20 @@ const char *keys_dir(void)
     return dir && *dir ? dir : NULL;
 }
 
-static int use(struct kv *kv)
+/* libkv reports this through the log of a handle. A program whose first handle has no log warns on standard error instead. */
+static void warn_of_missing_list(const struct kv_options *options)
+{
+    static bool looked;
+    const char *list = getenv("KV_TLS_CRL");
+    if (!list || !*list || looked)
+        return;
+    looked = true;
+    if (!options->log && access(list, F_OK) != 0 && errno == ENOENT)
+        fprintf(stderr, "%s: warning: the revocation list %s does not exist; check KV_TLS_CRL\n",
+                program_invocation_short_name, list);
+}
+
+static int use(struct kv *kv, const struct kv_options *options)
 {
     static bool warned;
     const char *dir = keys_dir(), *alias = getenv("KV_KEYS");
@@ -25,6 +39,8 @@ static int use(struct kv *kv)
         fprintf(stderr, "%s: warning: KV_TLS_DIR and KV_KEYS differ; using KV_TLS_DIR (%s)\n",
                 program_invocation_short_name, dir);
     }
+    if (dir)
+        warn_of_missing_list(options);
     const struct kv_locality *locality = locality_settings();
     int rc = locality ? kv_use_datacenter(kv, locality) : KV_OK;
     return rc == KV_OK && dir ? kv_use_keys(kv, dir) : rc;
@@ -44,7 +60,7 @@ int keys_open(struct uv_loop_s *loop, const struct kv_options *options, struct k
 {
     const struct kv_options o = with_cluster(options);
     int rc = kv_open(loop, &o, out);
-    if (rc == KV_OK && (rc = use(*out)) != KV_OK)
+    if (rc == KV_OK && (rc = use(*out, &o)) != KV_OK)
         kv_close(*out, NULL, NULL);
     return rc;
 }
@@ -53,7 +69,7 @@ int keys_connect(const struct kv_options *options, struct kv **out)
 {
     const struct kv_options o = with_cluster(options);
     int rc = kv_connect(&o, out);
-    if (rc == KV_OK && (rc = use(*out)) != KV_OK) {
+    if (rc == KV_OK && (rc = use(*out, &o)) != KV_OK) {
         kv_disconnect(*out);
         *out = NULL;
     }

@@ -76,7 +76,7 @@ static const char *why_invalid(const struct redis_conn *conn)
 {
     uint64_t credential = conn->session.credential;
     if (conn->stream.tls && tls_peer_is_revoked(conn->stream.tls))
-        return "certificate_revoked";
+        return tls_peer_revocation_word(conn->stream.tls);
     return credential && !users_still_valid(conn->gate->users, conn->who.name, credential) ? "user_changed"
                                                                                            : NULL;
 }
