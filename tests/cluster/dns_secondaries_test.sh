@@ -15,6 +15,11 @@ PORT=$(($(addr_of 1 | cut -d: -f2) + 250))
 BIND=127.0.0.1 ONE=127.0.0.2 THREE=127.0.0.3 KNOT=127.0.0.4 TESTER=127.0.0.9
 declare -A PIDS
 
+# The first primary signs NOTIFY, and Knot accepts no other NOTIFY from it.
+SECRET=$(head -c 32 /dev/urandom | base64)
+(umask 077 && echo "key shared { algorithm hmac-sha256; secret \"$SECRET\"; };" >"$TMP/tsig.keys")
+exits "a secondary's key must exist" 2 "the TSIG key 'typo'" kvdns --listen "$ONE:$PORT" --secondary "$KNOT:$PORT/typo"
+
 mkdir "$TMP/named" "$TMP/knotd"
 cat >"$TMP/named.conf" <<CONF
 options {
@@ -29,6 +34,7 @@ options {
     notify no;
 };
 controls { };
+include "$TMP/tsig.keys";
 zone "example.lab" { type secondary; file "example.lab"; primaries port $PORT { $ONE; $THREE; }; };
 CONF
 cat >"$TMP/knot.conf" <<CONF
@@ -40,6 +46,10 @@ database:
 log:
   - target: stderr
     any: info
+key:
+  - id: shared
+    algorithm: hmac-sha256
+    secret: $SECRET
 remote:
   - id: one
     address: $ONE@$PORT
@@ -48,8 +58,12 @@ remote:
     address: $THREE@$PORT
     via: $KNOT
 acl:
-  - id: primaries
-    address: [$ONE, $THREE]
+  - id: signed
+    address: $ONE
+    key: shared
+    action: notify
+  - id: unsigned
+    address: $THREE
     action: notify
   - id: tester
     address: $TESTER
@@ -58,13 +72,15 @@ zone:
   - domain: example.lab
     storage: "$TMP/knotd"
     master: [one, three]
-    acl: [primaries, tester]
+    acl: [signed, unsigned, tester]
 CONF
 
 # start_primary ADDRESS NODE: a server that shares the node's side of a network partition.
 start_primary() {
+    local key=
+    [ "$1" != "$ONE" ] || key=/shared
     start_job kvdns --listen "$1:$PORT" --nodes "$(addr_of "$2")" --lab-reach "$DIR/n$2/reach" \
-        --secondary "$BIND:$PORT,$KNOT:$PORT" 2>>"$TMP/$1.log"
+        --log debug --update-keys "$TMP/tsig.keys" --secondary "$BIND:$PORT$key,$KNOT:$PORT$key" 2>>"$TMP/$1.log"
     PIDS[$1]=$job
     within 30 content "$1" || die "kvdns starts" "$(tail -n 5 "$TMP/$1.log")"
 }
@@ -83,7 +99,7 @@ tear_down() { [ "$FAILED" = 0 ] || tail -n 25 "$TMP"/*.log | sed 's/^/#   /'; }
 ask() { dig -b "$TESTER" "@$1" -p "$PORT" +tries=1 +time=$((2 * PATIENCE)) "${@:2}"; }
 content() { ask "$1" +noall +answer +onesoa example.lab AXFR | sort | grep -v '^;'; }
 serial() { ask "$1" +short example.lab SOA | cut -d' ' -f3; }
-update() { printf '%s\n' "server $1 $PORT" "zone example.lab" "${@:2}" send | nsupdate -v; }
+update() { printf '%s\n' "server $1 $PORT" "zone example.lab" "${@:2}" send | nsupdate -v -k "$TMP/tsig.keys"; }
 
 # agree PRIMARY PRESENT [ABSENT]: the primary's zone matches one pattern and not the other, and both secondaries have it.
 agree() {
@@ -117,11 +133,14 @@ must kvcli dns add api.example.lab 5 A 192.0.2.10 --expires 1
 soon "and its end" 30 agree "$ONE" www api
 for i in $(seq 10); do must update "$ONE" 'del burst.example.lab' "add burst.example.lab 60 TXT change$i"; done
 soon "a burst of changes" 30 agree "$ONE" change10
+bad_answers() { grep -c 'no valid signature' "$TMP/$ONE.log"; }
+during_start=$(bad_answers)
 must kvcli backup "$TMP/backup"
 must kvcli dns del www.example.lab
 soon "a deleted name" 30 agree "$ONE" burst www
 must kvcli restore "$TMP/backup" --replace
 soon "and its restore" 30 agree "$ONE" www
+equals "the signatures of their answers to NOTIFY are accepted" "$during_start" "$(bad_answers)"
 equals "only the first transfer was a whole zone" "1 1" "$(transfers "$ONE" whole)"
 
 # ---- a network partition gives one serial two meanings ----

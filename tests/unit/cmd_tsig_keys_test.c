@@ -1,11 +1,11 @@
-/* Files of TSIG keys. */
+/* Files of TSIG keys, and the requests that the server signs with them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "cmd/kvdns/tsig_keys.h"
+#include "cmd/kvdns/tsig.h"
 #include "kv_error.h"
 
 #define KEY(name, secret) "key \"" name "\" { algorithm hmac-sha256; secret \"" secret "\"; };\n"
@@ -71,11 +71,33 @@ static void a_reload_keeps_keys_that_requests_still_use(void **state)
     tsig_keys_deinit(&keys);
 }
 
+static void only_the_signed_answer_acknowledges_a_request(void **state)
+{
+    enum { NOW_S = 1000000, HEADER = DNS_HEADER_BYTES };
+    struct tsig_keys keys = {0};
+    struct tsig secondary;
+    uint8_t message[HEADER + TSIG_ROOM] = {0}, answer[HEADER + TSIG_ROOM] = {0};
+    (void)state;
+    load(&keys, KEY("k", "MTIz") KEY("m", "NDU2"));
+    struct tsig_request request = {.key = find(&keys, "\1k")};
+    struct bytes sent = bytes_of(message, tsig_sign_request(&request, message, HEADER, NOW_S));
+    assert_int_equal(tsig_check(&keys, sent, &(struct dns_question){.signature = HEADER}, NOW_S, &secondary),
+                     DNS_NOERROR);
+    size_t len = tsig_sign(&secondary, answer, HEADER, NOW_S);
+    for (size_t part = 0; part <= len; part++)
+        assert_int_equal(tsig_answers(&keys, &request, bytes_of(answer, part), HEADER, NOW_S), part == len);
+    assert_false(tsig_answers(&keys, &request, sent, HEADER, NOW_S));
+    request.key = find(&keys, "\1m");
+    assert_false(tsig_answers(&keys, &request, bytes_of(answer, len), HEADER, NOW_S));
+    tsig_keys_deinit(&keys);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comments_and_secrets_are_told_apart),
         cmocka_unit_test(mistakes_name_their_line),
+        cmocka_unit_test(only_the_signed_answer_acknowledges_a_request),
         cmocka_unit_test(a_reload_keeps_keys_that_requests_still_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

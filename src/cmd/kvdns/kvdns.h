@@ -22,6 +22,10 @@ struct dns_options {
     const char *listen[DNS_LISTEN_MAX]; /* [HOST:]PORT */
     uint32_t listen_count;
     struct sockaddr_storage secondaries[DNS_SECONDARY_MAX];
+    struct notify_key {
+        uint8_t name[DNS_NAME_MAX];
+        size_t name_len; /* 0: NOTIFY is not signed. */
+    } notify_keys[DNS_SECONDARY_MAX];
     uint32_t secondary_count;
     const char *update_keys, *update_policy; /* files, or NULL */
     const char *metrics;                     /* [HOST:]PORT, or NULL */

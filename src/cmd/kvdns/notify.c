@@ -19,6 +19,7 @@
 struct secondary {
     struct server *server;
     const struct sockaddr *address;
+    struct bytes key_name; /* Empty if NOTIFY is not signed. */
     uv_udp_t socket;
     bool bound;
     bool failing;             /* The last failure was logged, and no NOTIFY has succeeded since. */
@@ -32,6 +33,7 @@ struct notification {
     struct secondary *secondary;
     uint16_t id; /* Each change gets a new ID, so that a late answer cannot acknowledge a later change. */
     uint64_t retry_ms, sent_ms;
+    struct tsig_request signature; /* Of the last message sent. */
     size_t name_len;
     uint8_t name[];
 };
@@ -100,6 +102,14 @@ static void on_answer(uv_udp_t *socket, ssize_t len, const uv_buf_t *buf, const 
     unsigned rcode = secondary->answer[3] & 0xfU;
     if (rcode == DNS_SERVFAIL) /* A secondary that is still starting may accept the next attempt. */
         return;
+    if (secondary->key_name.len &&
+        !tsig_answers(&secondary->server->access->keys, &n->signature,
+                      bytes_of(secondary->answer, (size_t)len), DNS_HEADER_BYTES + n->name_len + 4,
+                      server_now_ms() / 1000)) {
+        report_failure(n,
+                       "the answer has no valid signature; check the secondary's zone, TSIG key and clock");
+        return;
+    }
     uv_timer_stop(&n->timer);
     if (rcode == DNS_NOERROR)
         secondary->failing = false;
@@ -163,14 +173,23 @@ static int bind_socket(struct secondary *secondary)
 
 /* ---- sending ---- */
 
-static int send_notify(const struct notification *n)
+static int send_notify(struct notification *n)
 {
     struct secondary *to = n->secondary;
-    uint8_t out[DNS_HEADER_BYTES + DNS_NAME_MAX + 4] = {
+    uint8_t out[DNS_HEADER_BYTES + DNS_NAME_MAX + 4 + TSIG_ROOM] = {
         (uint8_t)(n->id >> 8), (uint8_t)n->id, DNS_OP_NOTIFY << 3 | FLAG_AA, 0, 0, 1};
     memcpy(out + DNS_HEADER_BYTES, n->name, n->name_len);
     memcpy(out + DNS_HEADER_BYTES + n->name_len, (uint8_t[]){0, DNS_SOA, 0, DNS_CLASS_IN}, 4);
-    uv_buf_t message = uv_buf_init((char *)out, (unsigned)(DNS_HEADER_BYTES + n->name_len + 4));
+    size_t len = DNS_HEADER_BYTES + n->name_len + 4;
+    if (to->key_name.len) {
+        n->signature.key = tsig_keys_find(&to->server->access->keys, to->key_name);
+        if (!n->signature.key) {
+            report_failure(n, "its TSIG key is no longer in the file of --update-keys");
+            return 0;
+        }
+        len = tsig_sign_request(&n->signature, out, len, server_now_ms() / 1000);
+    }
+    uv_buf_t message = uv_buf_init((char *)out, (unsigned)len);
     int rc = to->bound ? 0 : bind_socket(to);
     return rc ? rc : uv_udp_try_send(&to->socket, &message, 1, to->address);
 }
@@ -244,6 +263,7 @@ int notify_open(struct server *s, struct notify **out)
         struct secondary *secondary = &all->secondaries[i];
         secondary->server = s;
         secondary->address = (const struct sockaddr *)&s->o->secondaries[i];
+        secondary->key_name = bytes_of(s->o->notify_keys[i].name, s->o->notify_keys[i].name_len);
         secondary->socket.data = secondary;
         uv_udp_init(s->loop, &secondary->socket);
     }

@@ -35,9 +35,9 @@ static const struct argp_option OPTIONS[] = {
      "Connect to the nodes with the TLS certificate in DIR (default: $KV_TLS_DIR)", 0},
     {"keys", 0, NULL, OPTION_ALIAS, NULL, 0},
     LOCALITY_OPTIONS,
-    {"secondary", KEY_SECONDARY, "HOST:PORT,...", 0,
+    {"secondary", KEY_SECONDARY, "HOST:PORT[/KEY],...", 0,
      "Secondary servers, which receive NOTIFY and may transfer zones (AXFR, IXFR). Without TLS, clients on "
-     "loopback may also transfer zones",
+     "loopback may also transfer zones. KEY names the key of --update-keys that signs NOTIFY",
      0},
     {"update-keys", KEY_SIGN, "FILE", 0,
      "Accept dynamic updates signed with a TSIG key in FILE (nsupdate -k FILE). Without this option and "
@@ -67,6 +67,18 @@ static const struct argp_option OPTIONS[] = {
     {0},
 };
 
+static void add_secondary(struct argp_state *state, char *text, struct dns_options *o)
+{
+    const char *address = strsep(&text, "/");
+    struct notify_key *key = &o->notify_keys[o->secondary_count];
+    if (address_parse(address, &o->secondaries[o->secondary_count++]) != KV_OK)
+        argp_error(state, "--secondary '%s': expected HOST:PORT, where HOST is an IP address", address);
+    key->name_len = text && *text ? dns_policy_name(bytes_str(text), key->name) : 0;
+    if (text && !key->name_len)
+        argp_error(state, "--secondary '%s/%s': expected the name of a TSIG key after the slash", address,
+                   text);
+}
+
 static void add_secondaries(struct argp_state *state, const char *arg, struct dns_options *o)
 {
     char *copy = flag_keep(arg), *rest = copy;
@@ -74,8 +86,8 @@ static void add_secondaries(struct argp_state *state, const char *arg, struct dn
     for (char *one; (one = strsep(&rest, ",")) != NULL;) {
         if (o->secondary_count == DNS_SECONDARY_MAX)
             argp_error(state, "--secondary accepts at most %u addresses", DNS_SECONDARY_MAX);
-        else if (address_parse(one, &o->secondaries[o->secondary_count++]) != KV_OK)
-            argp_error(state, "--secondary '%s': expected HOST:PORT, where HOST is an IP address", one);
+        else
+            add_secondary(state, one, o);
     }
     free(copy);
 }
@@ -151,6 +163,20 @@ static _Noreturn void refuse(const char *text)
     exit(2);
 }
 
+static void check_notify_keys(const struct dns_options *o, const struct tsig_keys *keys)
+{
+    for (uint32_t i = 0; i < o->secondary_count; i++) {
+        struct bytes key = bytes_of(o->notify_keys[i].name, o->notify_keys[i].name_len);
+        char name[DNS_NAME_TEXT_MAX], why[DNS_NAME_TEXT_MAX + 80];
+        if (!key.len || tsig_keys_find(keys, key))
+            continue;
+        dns_name_print(key, name);
+        snprintf(why, sizeof why, "--secondary names the TSIG key '%s'; add it to the file of --update-keys",
+                 name);
+        refuse(why);
+    }
+}
+
 void dns_options_parse(int argc, char **argv, struct dns_options *out, struct dns_access *access)
 {
     char why[LOG_LINE_MAX_BYTES];
@@ -162,6 +188,7 @@ void dns_options_parse(int argc, char **argv, struct dns_options *out, struct dn
         refuse("--update-policy limits TSIG keys, so it needs --update-keys FILE");
     if (access_load(access, out, why, sizeof why) != KV_OK)
         refuse(why);
+    check_notify_keys(out, &access->keys);
     if (out->listen_count == 0)
         refuse("--listen [HOST:]PORT is required; the standard DNS port is 53");
     out->secure |= keys_dir() != NULL;

@@ -69,14 +69,12 @@ static const struct tsig_key *find_key(const struct tsig_keys *keys, const struc
     return NULL;
 }
 
-unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct dns_question *q,
-                    uint64_t now_s, struct tsig *t)
+/* `t` is empty, except that for an answer it has the MAC of the request. */
+static unsigned check(const struct tsig_keys *keys, struct bytes in, size_t signature, uint64_t now_s,
+                      struct tsig *t)
 {
     struct dns_wire_record r;
-    size_t at = q->signature;
-    *t = (struct tsig){0};
-    if (q->signature == 0)
-        return DNS_NOERROR;
+    size_t at = signature;
     if (!dns_wire_record_read(in, &at, &r))
         return DNS_FORMERR;
     size_t algorithm = dns_name_length(r.data);
@@ -102,7 +100,7 @@ unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct 
     uint8_t found[HMAC_BYTES_MAX];
     struct buf message = {0};
     size_t len = 0;
-    if (buf_append(&message, bytes_of(in.data, q->signature)) == KV_OK) {
+    if (buf_append(&message, bytes_of(in.data, signature)) == KV_OK) {
         memcpy(message.data, mac + mac_len, 2);
         put16(message.data + ARCOUNT_AT, dns_be16(message.data + ARCOUNT_AT) - 1u);
         len = sign(t, buf_bytes(&message), numbers, (struct bytes){0}, found);
@@ -119,6 +117,37 @@ unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct 
     if (!t->error && mac_len < t->key->mac_bytes_min)
         t->error = TSIG_BADTRUNC;
     return t->error ? DNS_NOTAUTH : DNS_NOERROR;
+}
+
+unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct dns_question *q,
+                    uint64_t now_s, struct tsig *t)
+{
+    *t = (struct tsig){0};
+    return q->signature ? check(keys, in, q->signature, now_s, t) : DNS_NOERROR;
+}
+
+bool tsig_answers(const struct tsig_keys *keys, const struct tsig_request *request, struct bytes in,
+                  size_t at, uint64_t now_s)
+{
+    struct dns_wire_record r;
+    struct tsig t = {.mac_len = request->mac_len};
+    memcpy(t.mac, request->mac, sizeof t.mac);
+    for (size_t begin = at; at < in.len && dns_wire_record_read(in, &at, &r); begin = at)
+        if (r.type == DNS_TSIG)
+            return at == in.len && check(keys, in, begin, now_s, &t) == DNS_NOERROR && t.key == request->key;
+    return false;
+}
+
+size_t tsig_sign_request(struct tsig_request *request, uint8_t *message, size_t len, uint64_t now_s)
+{
+    const struct tsig_key *key = request->key;
+    struct tsig t = {
+        .key = key, .name_len = key->name_len, .algorithm_len = strlen(key->algorithm->wire_name) + 1};
+    memcpy(t.name, key->name, t.name_len);
+    memcpy(t.algorithm, key->algorithm->wire_name, t.algorithm_len);
+    len = tsig_sign(&t, message, len, now_s);
+    memcpy(request->mac, t.mac, request->mac_len = t.mac_len);
+    return len;
 }
 
 size_t tsig_sign(struct tsig *t, uint8_t *answer, size_t len, uint64_t now_s)

@@ -31,4 +31,18 @@ unsigned tsig_check(const struct tsig_keys *keys, struct bytes in, const struct 
 /* Signs an answer of `len` bytes, behind which there are TSIG_ROOM more. Its new length. */
 size_t tsig_sign(struct tsig *t, uint8_t *answer, size_t len, uint64_t now_s);
 
+/* What is needed to check the answer to a request of this server. */
+struct tsig_request {
+    const struct tsig_key *key;
+    uint8_t mac[HMAC_BYTES_MAX];
+    size_t mac_len;
+};
+
+/* As tsig_sign, for a request. The caller sets request->key. */
+size_t tsig_sign_request(struct tsig_request *request, uint8_t *message, size_t len, uint64_t now_s);
+
+/* Whether the last record of `in`, whose records begin at `at`, signs it as the answer to the request. */
+bool tsig_answers(const struct tsig_keys *keys, const struct tsig_request *request, struct bytes in,
+                  size_t at, uint64_t now_s);
+
 #endif
