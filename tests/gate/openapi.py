@@ -53,6 +53,17 @@ def violations(schema, instance):
     return [error.message for error in jsonschema.Draft202012Validator(closed(schema)).iter_errors(instance)]
 
 
+def narrow_integers(node):
+    """Code generators give an integer 32 bits unless its format says otherwise."""
+    if isinstance(node, dict):
+        largest = max(node.get("enum", [node.get("maximum", 2**63)])) if node.get("type") == "integer" else 0
+        if largest >= 2**31 and node.get("format") != "int64":
+            yield node
+        node = list(node.values())
+    for child in node if isinstance(node, list) else []:
+        yield from narrow_integers(child)
+
+
 def described_routes():
     for path, operations in DOCUMENT["paths"].items():
         for method, operation in operations.items():
@@ -182,6 +193,7 @@ def outage():
 
 equals("the document has exactly the routes and query parameters of the gateway", set(),
        set(described_routes()) ^ set(implemented_routes()))
+equals("every integer has a small maximum or 64 bits", [], list(narrow_integers(DOCUMENT)))
 for cases in keys, transactions, mergeable_keys, watch, cluster_and_page, outage:
     cases()
 equals("every operation was sent", set(),
