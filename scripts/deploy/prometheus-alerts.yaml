@@ -3,14 +3,22 @@
 groups:
   - name: gureum
     rules:
-      # A job counts as a cluster if it has had a gateway within the last day. Its name therefore does not matter, and
-      # targets that have vanished from service discovery are noticed too.
+      # A job counts as a cluster if it has had a gateway within the last day. Its name therefore does not matter.
       - alert: GureumGatewayDown
         expr: up == 0 and on (job) group by (job) (last_over_time(gureum_gate_info[1d]))
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "The gateway {{ $labels.instance }} does not answer."
+      # A target that has left service discovery has no series `up`. The targets are counted, because a new pod has a new
+      # address. A count must have held for several minutes, because an old and a new target can overlap.
+      - alert: GureumGatewayMissing
+        expr: >-
+          max_over_time(min_over_time((count by (job) (gureum_gate_info))[10m:5m])[1d:5m]) - count by (job) (up) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Service discovery has lost {{ $value }} of the gateways of {{ $labels.job }}."
       - alert: GureumNodeDown
         expr: gureum_node_up == 0
         for: 2m

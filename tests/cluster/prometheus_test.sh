@@ -50,8 +50,11 @@ alerts_are() {
     [ "$found" = "$*" ]
 }
 soon "a healthy cluster has no alert" 30 alerts_are
+nodes_are() { python3 "$TOP/tests/deploy/queries.py" "$DEPLOY" "$PORT" "Nodes up" "$1"; }
+soon "and its dashboard is green" 30 nodes_are green
 must cluster kill 2
 must kill -KILL "$(pid_of 3)"
 soon "the loss of a machine and of a node is noticed" 30 \
     alerts_are GureumDatacenterUnreachable GureumGatewayDown GureumNoRedundancy GureumNodeDown GureumReplicasMissing
+soon "the dashboard is red with one of three nodes" 30 nodes_are red
 done_testing

@@ -28,6 +28,23 @@ tests:
           - exp_labels: {severity: warning, job: gureum, instance: c}
             exp_annotations: {summary: The node beside the gateway c does not answer.}
 
+  - name: a gateway that vanishes from service discovery is an alert, but one that changes its address is not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="gureum", instance="a"}', values: 1x30 stale}
+      - {series: 'gureum_gate_info{job="gureum", instance="a"}', values: 1x30 stale}
+      - {series: 'up{job="gureum", instance="b"}', values: 1x15 stale}
+      - {series: 'gureum_gate_info{job="gureum", instance="b"}', values: 1x15 stale}
+      - {series: 'up{job="gureum", instance="c"}', values: _x14 1x60}
+      - {series: 'gureum_gate_info{job="gureum", instance="c"}', values: _x14 1x60}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: GureumGatewayMissing}
+      - eval_time: 70m
+        alertname: GureumGatewayMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gureum}
+            exp_annotations: {summary: Service discovery has lost 1 of the gateways of gureum.}
+
   - name: a cluster is down if its gateways have vanished or have no node, and a healthy cluster does not hide it
     interval: 1m
     input_series:

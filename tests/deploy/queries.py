@@ -1,6 +1,7 @@
 """Exits with 0 if a running Prometheus has data for every query of the dashboard and every series of the alert rules.
 
-Usage: queries.py DEPLOY_DIR PROMETHEUS_PORT
+Usage: queries.py DEPLOY_DIR PROMETHEUS_PORT [PANEL COLOUR]
+With PANEL, it checks only that the panel of that title has this colour.
 """
 import json
 import math
@@ -9,7 +10,7 @@ import sys
 import urllib.parse
 import urllib.request
 
-DEPLOY_DIR, PORT = sys.argv[1:]
+DEPLOY_DIR, PORT, *PANEL_AND_COLOUR = sys.argv[1:]
 
 
 def api(path, **query):
@@ -48,5 +49,15 @@ def rule_faults():
             yield from faults_of(f'{{__name__=~"{name}"}}')
 
 
-faults = [*dashboard_faults(), *rule_faults()]
+def colour_faults(title, expected):
+    with open(f"{DEPLOY_DIR}/grafana-dashboard.json") as file:
+        [panel] = (panel for panel in json.load(file)["panels"] if panel["title"] == title)
+    [series] = api("query", query=panel["targets"][0]["expr"].replace("$job", "gureum"))["result"]
+    value = float(series["value"][1])
+    steps = panel["fieldConfig"]["defaults"]["thresholds"]["steps"]
+    colour = [step["color"] for step in steps if step["value"] is None or step["value"] <= value][-1]
+    return [] if colour == expected else [f"{title} is {colour} at {value}"]
+
+
+faults = colour_faults(*PANEL_AND_COLOUR) if PANEL_AND_COLOUR else [*dashboard_faults(), *rule_faults()]
 sys.exit("\n".join(faults) if faults else 0)
