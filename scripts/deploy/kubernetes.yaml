@@ -66,7 +66,8 @@ spec:
   serviceName: gureum
   replicas: 5
   podManagementPolicy: Parallel # The first ring needs all founders at once.
-  minReadySeconds: 30 # A restarted node receives its hints before an update stops the next one.
+  # A rolling update of parallel pods would stop a pod while another is down, whatever the disruption budget says.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: gureum}
   template:
@@ -97,11 +98,16 @@ spec:
           image: gureum
           imagePullPolicy: IfNotPresent
           # The first five pods found the cluster, and later pods join it. The data is in a subdirectory, because the
-          # root of a new volume is not empty.
+          # root of a new volume is not empty. A pod whose node has left the ring idles, because Kubernetes restarts every exit.
           command:
             - sh
             - -c
             - |
+              if [ -e /data/store/DEPARTED ]; then
+                echo "$POD is no longer a member. Scale down, or delete its volume claim and the pod to join again."
+                trap 'exit 0' TERM
+                sleep infinity & wait
+              fi
               founders= addresses=
               for i in 0 1 2 3 4; do
                 founders=$founders,gureum-$i=gureum-$i.gureum:7600
@@ -122,7 +128,7 @@ spec:
             - {name: gossip, containerPort: 7600, protocol: UDP}
           # The probes ask only this node. `kvcli health` would fail in every pod as soon as one node is down.
           startupProbe:
-            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            exec: {command: [sh, -c, "test -e /data/store/DEPARTED || kvcli stats 127.0.0.1:7600"]}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 300
@@ -130,7 +136,7 @@ spec:
             exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
             timeoutSeconds: 5
           livenessProbe:
-            exec: {command: [kvcli, stats, "127.0.0.1:7600"]}
+            exec: {command: [sh, -c, "test -e /data/store/DEPARTED || kvcli stats 127.0.0.1:7600"]}
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
@@ -179,7 +185,9 @@ spec:
             tcpSocket: {port: http}
           resources:
             requests: {cpu: 100m, memory: 256Mi}
-            limits: {memory: 1Gi}
+            # The sum of docs/limits.md, in MiB: 256 of --memory, 400 of buffers, 768 for scripts, 256 for the links to other
+            # gateways, and 2,500 for 20,000 connections. Lower --connections if you lower the limit.
+            limits: {memory: 4200Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
