@@ -14,7 +14,7 @@ Runs the named parts, or all parts, and then lists those that failed. $BUILD is 
   upgrades    rolling upgrades from the older releases
   browser     the web pages and the playground
   course      the exercises, the assignments and every page of the manual
-  container   the container image, Compose and Kubernetes
+  container   the container image, the systemd units, Compose and Kubernetes
   debian      the README's commands in a minimal Debian 13, as root and as a user; this part needs root
   cluster     all other cluster tests, in the release build
   sanitizers  all rounds of the unit tests, kvcli and generated Redis commands with ASan, and `make tsan-test`

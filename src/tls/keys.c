@@ -258,8 +258,9 @@ const char *tls_keys_news(const char *path)
 {
     const char *copies = getenv("CREDENTIALS_DIRECTORY");
     return copies && *copies && strncmp(path, copies, strlen(copies)) == 0
-               ? "reloaded the copies that systemd made when the service started; restart the service to use "
-                 "new certificates"
+               ? "reloaded the copies that systemd made; after you change the originals, use 'systemctl "
+                 "reload' or "
+                 "restart the service"
                : "the TLS certificates were reloaded, and new connections use them";
 }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The image of scripts/Containerfile: it is built, five nodes run from it with 256 MiB each and more data than that, and
-# `gureum up` starts a cluster inside one container. Then the Compose and Kubernetes files are started.
+# `gureum up` starts a cluster inside one container. Then the systemd units and the Compose and Kubernetes files are started.
 # No registry is asked: the base is made from Debian's packages.
 # modes: none
 # long
@@ -93,6 +93,8 @@ must pod rm --force --time 0 n1
 exits "gureum up works in it" 0 'hello, cloud' pod run --rm "${LIMITS[@]}" --network none --entrypoint bash gureum -c \
     'gureum up --timeout 120 && eval "$(gureum env)" && kvcli --timeout 20000 put a "hello, cloud" && gureum kill 1 && kvcli --timeout 20000 get a'
 
+# shellcheck source=../deploy/systemd.sh
+. "$TOP/tests/deploy/systemd.sh"
 # shellcheck source=../deploy/started.sh
 . "$TOP/tests/deploy/started.sh"
 

@@ -141,7 +141,7 @@ web() { curl -s --cacert "$AUTHORITY" --resolve "kv.example.org:$port:127.0.0.1"
 soon "curl accepts the certificate of a client with host names" 10 web https -f -X PUT -d here
 equals "plain HTTP is told why it gets no answer" "This port requires HTTPS. Use an address that begins with https://" "$(web http)"
 kill -HUP "$job"
-soon "a service says that only a restart brings new keys" 10 grep -q 'event=keys_read .*systemd.* restart the service' "$TMP/web.log"
+soon "a service says how new certificates reach it" 10 grep -q 'event=keys_read .*systemd.* restart the service' "$TMP/web.log"
 kill "$job"
 
 # Another authority's certificate takes over without a stop.

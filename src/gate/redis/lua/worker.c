@@ -1,6 +1,7 @@
 #include "gate/redis/lua/worker.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -138,6 +139,16 @@ static void serve_one_script(void)
     shrink(&result);
 }
 
+/* When memory runs out, the kernel should kill a worker, which fails one script, rather than the larger gateway. */
+static void volunteer_for_oom_killer(void)
+{
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)!write(fd, "1000", 4);
+    (void)close(fd);
+}
+
 static void prepare_process(void)
 {
     /* A terminal and systemd signal all of the gateway's processes, but a stopping gateway still finishes its scripts. */
@@ -149,6 +160,7 @@ static void prepare_process(void)
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)prctl(PR_SET_NAME, "kvgate-lua");
+    volunteer_for_oom_killer();
     closefrom(STDERR_FILENO + 1);
 }
 
