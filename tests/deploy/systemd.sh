@@ -2,7 +2,7 @@
 # Runs the package's three units under a real systemd, with TLS. tests/cluster/container_test.sh sources this file once it has
 # built the image. The container has no network. systemd needs the two added capabilities to sandbox its services.
 
-on_machine() { pod exec -i -w /root -e KV_NODES=127.0.0.1:7601 -e KV_TLS_DIR=/root/keys/admin machine "$@"; }
+on_machine() { pod exec -i -w /srv -e KV_NODES=127.0.0.1:7601 -e KV_TLS_DIR=/srv/keys/admin machine "$@"; }
 has_booted() { [[ $(on_machine systemctl is-system-running) =~ running|degraded ]]; }
 journal_has() { on_machine journalctl -u "$1" -o cat | grep -E "$2"; }
 unit_property() { on_machine systemctl show --value -p "$2" "$1"; }
@@ -54,7 +54,7 @@ test_new_password() {
         soon_exits "systemd: a successful reload has applied the new credentials" 0 '^hello$' gateway --user new --pass word get greeting
     fi
     must on_machine sh -c 'mkdir "$0" && cat >"$0/stale.conf"' /etc/systemd/system/gureum-gate@.service.d \
-        <<<$'[Service]\nLoadCredential=users:/root/old-users'
+        <<<$'[Service]\nLoadCredential=users:/srv/old-users'
     must on_machine systemctl daemon-reload
     exits "systemd: a reload fails if a copy stays out of date" 1 '' on_machine systemctl reload gureum-gate@web
     soon "systemd: the journal names the remedy" 30 eval 'on_machine journalctl | grep "users has changed.*restart gureum-gate@web"'

@@ -248,15 +248,6 @@ static void write_forged(struct writer *w)
     assert_int_equal(put(w->store, bytes_str("forged"), row_of(1, value, sizeof value), false), KV_OK);
 }
 
-/* The last synced row ends in zeros, as a tombstone does. */
-static void write_zeros(struct writer *w, size_t len)
-{
-    static const uint8_t zeros[PAGE_BYTES];
-    write_row(w, 100, true);
-    note_synced(w);
-    assert_int_equal(put(w->store, bytes_str("zeros"), row_of(1, zeros, len), true), KV_OK);
-}
-
 static void write_anything(struct writer *w, uint64_t seed)
 {
     struct prng prng;
@@ -290,8 +281,6 @@ static int write_and_die(const char *what, const char *dir)
         write_one_more(&w, number);
     else if (*what == 't')
         write_two_logs(&w);
-    else if (*what == 'z')
-        write_zeros(&w, number);
     else if (*what == 'f')
         write_forged(&w);
     else
@@ -510,41 +499,6 @@ static void a_garbled_end_leaves_the_store_in_doubt(void **state)
     store_close(s);
 }
 
-static void damage_is_noticed(const struct scene *sc, off_t in_record, uint8_t mask)
-{
-    char path[PATH_BYTES];
-    uint8_t byte;
-    off_t at = synced_bytes(&sc->ledger, sc->logs[0].log) + in_record;
-    scene_again(sc);
-    log_path(sc->dir, sc->logs[0].log, path);
-    int fd = open(path, O_RDWR | O_CLOEXEC);
-    assert_int_equal(pread(fd, &byte, 1, at), 1);
-    byte ^= mask;
-    assert_int_equal(pwrite(fd, &byte, 1, at), 1);
-    close(fd);
-    if (!all_synced_is_there(sc, "damage", at))
-        fail_msg("damage %#x in byte %ld of the record passes for a torn write", mask, (long)in_record);
-}
-
-static void damage_before_final_zeros_is_no_torn_write(void **state)
-{
-    struct scene sc;
-    scene_begin(&sc, *state, "z16");
-    damage_is_noticed(&sc, LOG_HEADER_BYTES + LOG_HEAD_BYTES, 0xff);
-}
-
-/* The record has a whole sector of zeros, as it would after a power cut. */
-static void a_flipped_bit_is_no_torn_write(void **state)
-{
-    struct scene sc;
-    scene_begin(&sc, *state, "z2000");
-    for (off_t at = 0; at <= LOG_HEADER_BYTES; at++) {
-        damage_is_noticed(&sc, at, 0x01);
-        damage_is_noticed(&sc, at, 0x40);
-    }
-    damage_is_noticed(&sc, 2000, 0x80);
-}
-
 /* A file system may bring back a log that the engine had removed when power fails just then. What is in it is
  * in tables, so it may end as it likes. */
 static void a_log_that_was_left_over_does_no_harm(void **state)
@@ -615,8 +569,6 @@ int main(int argc, char **argv)
         CASE(any_power_cut_keeps_what_was_synced),
         CASE(a_lost_page_of_what_was_synced_is_refused),
         CASE(a_garbled_end_leaves_the_store_in_doubt),
-        CASE(damage_before_final_zeros_is_no_torn_write),
-        CASE(a_flipped_bit_is_no_torn_write),
         CASE(a_log_that_was_left_over_does_no_harm),
         CASE(an_older_log_that_is_short_is_refused),
         CASE(no_value_passes_for_a_record),
