@@ -19,6 +19,7 @@
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "client/scan.h"
 #include "kv.h"
 #include "kv_causal.h"
 #include "kv_activity.h"
@@ -162,6 +163,7 @@ struct client_done {
         struct kv_causal_result causal; /* It begins with `result`. */
         struct kv_txn_result txn;
         struct kv_scan_page scan;
+        struct client_scan_page whole_scan; /* It begins with `scan`. */
         struct kv_status status;
         struct kv_stats stats;
         struct kv_activity_report activity;

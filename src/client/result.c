@@ -179,40 +179,6 @@ void client_result_coordinated(struct client *c, struct client_request *r, const
 
 /* ---- lists ---- */
 
-int client_result_scan(struct client *c, struct client_request *r, const struct client_node *p,
-                       const struct msg_scan_page *m, uint64_t now_us)
-{
-    struct kv_scan_page *out = &r->done.scan;
-    struct kv_scan_entry *entries = array(r, m->count, sizeof *entries);
-    if (!entries)
-        return KV_E_NO_MEMORY;
-    for (uint32_t i = 0; i < m->count; i++) {
-        const struct scan_entry *from = &m->entries[i];
-        struct bytes key = arena_copy(&r->arena, from->key);
-        if (from->key.len && !key.data)
-            return KV_E_NO_MEMORY;
-        entries[i] = (struct kv_scan_entry){
-            .key = key.data,
-            .key_len = key.len,
-            .stamp = public_stamp(from->row.stamp),
-            .value_len = from->row.raw_size,
-            .kind = (uint8_t)client_kind_of(&from->row),
-            .ttl_ms = told_ttl_ms(c, r, from->row.expires_hlc, now_us),
-        };
-    }
-    struct bytes next = arena_copy(&r->arena, m->next.key);
-    if (m->next.key.len && !next.data)
-        return KV_E_NO_MEMORY;
-    out->done = m->done;
-    out->complete = m->complete;
-    out->all_answered = m->all_answered;
-    out->next = (struct kv_cursor){m->next.token, next.data, next.len};
-    out->count = m->count;
-    out->entries = entries;
-    out->coordinator = client_node_name(p);
-    return KV_OK;
-}
-
 static const char *keep_addr(struct client_request *r, const struct addr *addr)
 {
     char text[ADDR_TEXT_MAX];

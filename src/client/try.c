@@ -248,6 +248,9 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
             .strict_complete = (r->flags & KV_STRICT) != 0,
             .timeout_us = time_left_us(r, now_us),
             .local_quorum = client_wants_local_quorum(r),
+            .locked_keys = r->flags & CLIENT_SCAN_LOCKED_KEYS,
+            .lock_log = r->flags & CLIENT_SCAN_LOCK_LOG,
+            .lock_images = r->flags & CLIENT_SCAN_LOCK_IMAGES,
         };
     else if (m->type == MSG_STATUS_GET)
         m->status_get.gateway = blob_bytes(r->key);

@@ -48,7 +48,7 @@ struct scan {
     uint64_t began_us, deadline_us;
     uint64_t retry_us; /* when those that are held are asked again; UINT64_MAX: there are none */
     uint32_t limit;    /* rows to return */
-    bool strict_complete, local_quorum;
+    bool strict_complete, local_quorum, locked_keys;
     uint32_t scope; /* Of the members that were asked. */
     bool outdated;  /* the ring has changed: the page is begun anew with the next tick */
     struct buf after_key, prefix;
@@ -290,14 +290,16 @@ static int fill_page(struct scan *s, uint64_t hlc, struct arena *arena, struct m
     for (size_t i = 0; i < s->rows.count; i = scan_rows_next_key(&s->rows, i)) {
         struct bytes key = scan_rows_key(&s->rows, i);
         const struct row *live = scan_rows_live(&s->rows, i, hlc);
-        if (!live)
+        bool locked = s->locked_keys && scan_rows_locked(&s->rows, i);
+        if (!live && !locked)
             continue;
         bytes += key.len;
         struct bytes kept = arena_copy(arena, key);
         if (kept.len != key.len)
             return KV_E_OVERLOADED;
-        struct row header = *live;
+        struct row header = live ? *live : row_locked_absence();
         (void)row_flatten(&header); /* A header cannot fail. */
+        header.under_lock = locked;
         entries[page->count++] = (struct scan_entry){kept, header};
         if (page->count == s->limit || bytes >= SCAN_PAGE_MAX_BYTES) {
             page->done = s->front_end && i + 1 == s->rows.count;
@@ -423,6 +425,7 @@ static int scan_begin(struct scan *s, uint64_t now_us, struct endpoint from, con
     s->limit = q->limit && q->limit < SCAN_PAGE_MAX ? q->limit : SCAN_PAGE_MAX;
     s->strict_complete = q->strict_complete;
     s->local_quorum = q->local_quorum;
+    s->locked_keys = q->locked_keys;
     s->after_token = q->after.token;
     if (buf_set(&s->after_key, q->after.key) || buf_set(&s->prefix, q->prefix) || page_begin(s))
         return KV_E_OVERLOADED;

@@ -103,6 +103,14 @@ const struct row *scan_rows_live(const struct scan_rows *rows, size_t first, uin
     return NULL;
 }
 
+bool scan_rows_locked(const struct scan_rows *rows, size_t first)
+{
+    for (size_t i = first, end = scan_rows_next_key(rows, first); i < end; i++)
+        if (rows->at[i].header.under_lock)
+            return true;
+    return false;
+}
+
 static bool differ(const struct scan_rows *rows, size_t a, size_t b)
 {
     return stamp_cmp(rows->at[a].header.stamp, rows->at[b].header.stamp) != 0;

@@ -48,6 +48,9 @@ size_t scan_rows_next_key(const struct scan_rows *rows, size_t first);
  * live state keeps the key alive. */
 const struct row *scan_rows_live(const struct scan_rows *rows, size_t first, uint64_t hlc);
 
+/* Whether any member has locked the key that begins at `first`. */
+bool scan_rows_locked(const struct scan_rows *rows, size_t first);
+
 /* Reads the differing states among the first `limit` keys that may be live. Read number i has the id `first_id` + i.
  * Returns the index at which the page must end, because later keys are not examined. */
 size_t scan_rows_read_states(struct scan_rows *rows, const struct step *at, uint32_t limit,

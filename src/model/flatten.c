@@ -29,7 +29,14 @@ struct row row_visible_header(const struct row *row, struct bytes payload)
     header.payload = NULL;
     if (row_is_wrapped(row) && wrapped_visible_header(payload, &header) != KV_OK)
         return row_absent();
+    header.under_lock = row_is_locked(row);
     return header;
+}
+
+struct row row_locked_absence(void)
+{
+    return (struct row){
+        .kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .under_lock = true, .stamp = {.hlc = 1}};
 }
 
 struct row row_stamp_header(const struct row *row)

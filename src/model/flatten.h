@@ -13,6 +13,9 @@ int row_flatten(struct row *row);
 /* The header that readers see, without a payload. It is absent if a wrapped row is damaged or contains no row. */
 struct row row_visible_header(const struct row *row, struct bytes payload);
 
+/* The header that stands for a locked key without a value in a scan. It is a tombstone that is older than every write. */
+struct row row_locked_absence(void);
+
 /* The answer to a client that asks only for the version. A wrapped row yields its outer stamp, because a write must
  * exceed that stamp to replace the row. */
 struct row row_stamp_header(const struct row *row);

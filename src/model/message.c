@@ -81,7 +81,8 @@ size_t message_weight(const struct message *m)
     case MSG_RESPONSE: return row_weight(&m->response.row);
     case MSG_SCAN: return m->scan.after.key.len + m->scan.prefix.len;
     case MSG_SCAN_PAGE:
-        return m->scan_page.next.key.len + entries_weight(m->scan_page.entries, m->scan_page.count);
+        return m->scan_page.next.key.len + m->scan_page.lock_log.bytes.len +
+               entries_weight(m->scan_page.entries, m->scan_page.count);
     case MSG_WRITE: return m->write.key.len + row_weight(&m->write.row);
     case MSG_READ: return m->read.key.len;
     case MSG_READ_REPLY: return row_weight(&m->read_reply.row);

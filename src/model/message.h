@@ -15,6 +15,7 @@
 #include "model/follow.h"
 #include "model/handshake.h"
 #include "model/lock.h"
+#include "model/lock_log.h"
 #include "model/membership.h"
 #include "model/operation.h"
 #include "model/ring_value.h"
@@ -209,7 +210,9 @@ struct msg_scan {
     uint32_t limit;          /* rows to return at most; 0: SCAN_PAGE_MAX */
     uint8_t strict_complete; /* refuse (unavailable) unless every partition is covered by N-W+1 homes */
     uint32_t timeout_us;
-    bool local_quorum; /* As REQ_LOCAL_QUORUM. */
+    bool local_quorum;          /* As REQ_LOCAL_QUORUM. */
+    bool locked_keys;           /* Locked keys are marked, and listed even if they are dead. */
+    bool lock_log, lock_images; /* See node/conditional/lock_log.h. */
 };
 
 struct scan_entry {
@@ -225,6 +228,7 @@ struct msg_scan_page {
     struct cursor next;
     uint32_t count;
     const struct scan_entry *entries;
+    struct lock_log_page lock_log;
 };
 
 struct stat_value {

@@ -61,6 +61,7 @@ struct row {
     uint8_t flags;
     /* In an answer to a client: the kind of the mergeable row that this plain row stands for, or 0. Never stored. */
     uint8_t flattened_from;
+    bool under_lock;      /* In a scan: this is the visible header of a locked row. Never stored. */
     uint32_t raw_size;    /* of the value, uncompressed, bytes */
     struct stamp stamp;   /* {0, 0}: no row at all (row_absent) */
     uint64_t expires_hlc; /* dead from this hybrid time on; 0: never */

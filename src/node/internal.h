@@ -71,6 +71,7 @@
 #include "node/recovery/doubts.h"
 #include "node/recovery/snapshot.h"
 #include "node/recovery/standin.h"
+#include "node/conditional/lock_log.h"
 #include "node/conditional/lock_sweep.h"
 #include "node/conditional/promises.h"
 #include "node/conditional/reservations.h"
@@ -508,6 +509,7 @@ struct node {
     struct deeds deeds;
     struct reservations reservations;
     struct verdicts verdicts;
+    struct lock_log lock_log;
     struct lock_sweep lock_sweep;
     struct actors actors;
     struct support support;

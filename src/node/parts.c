@@ -193,6 +193,7 @@ static const struct part parts[] = {
     {NULL, aside_ring_set, NULL, aside_tick, aside_deadline_us, NULL, NULL},
     {NULL, gains_ring_set, NULL, gains_tick, gains_deadline_us, NULL, gains_deinit},
     {NULL, NULL, NULL, NULL, NULL, replica_check, replica_deinit},
+    {NULL, NULL, NULL, lock_log_tick, lock_log_deadline_us, NULL, lock_log_deinit},
     {NULL, NULL, NULL, lock_sweep_tick, lock_sweep_deadline_us, NULL, lock_sweep_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, promises_deinit},
     {NULL, NULL, NULL, NULL, NULL, NULL, held_deinit},

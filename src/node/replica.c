@@ -494,9 +494,10 @@ void replica_page(struct node *n, const struct event *in)
     uint32_t count = 0;
     for (uint32_t i = 0; i < in->page.count; i++) {
         const struct page_entry *entry = &in->page.entries[i];
-        if (row_is_absent(&entry->row)) /* The stored row wraps an absent key. */
+        bool absent = row_is_absent(&entry->row); /* The stored row wraps an absent key. */
+        if (absent && !entry->row.under_lock)
             continue;
-        entries[count] = (struct scan_entry){entry->key, entry->row};
+        entries[count] = (struct scan_entry){entry->key, absent ? row_locked_absence() : entry->row};
         entries[count].row.flags &= (uint8_t)~ROW_GUARDED;
         entries[count++].row.payload = NULL; /* a page of keys: values are fetched one by one */
     }

@@ -254,7 +254,9 @@ static void scan(struct node *n, struct inbound *c, struct message *m)
 void requests_check(struct node *n, struct inbound *c, struct message *m)
 {
     c->requests++; /* until its answer leaves: node.c */
-    if (m->type == MSG_SCAN)
+    if (m->type == MSG_SCAN && m->scan.lock_log)
+        lock_log_read(n, to_conn(c->id), m);
+    else if (m->type == MSG_SCAN)
         scan(n, c, m);
     else
         request(n, c, m);

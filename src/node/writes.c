@@ -12,6 +12,7 @@ struct effect *node_write_row(struct node *n, uint64_t op, struct bytes key, con
     support_use_row(n, row);
     purge_wrote(n->purge, step_of(n), key, row);
     follow_write(n, op, key, row);
+    lock_log_note(n, key, row, blob_bytes(row->payload));
     lock_sweep_note(n, key, row, blob_bytes(row->payload));
     struct effect *e = outbox_add(n->out, EF_STORE_WRITE);
     e->op = op;
@@ -31,6 +32,7 @@ void write_pack(void *node, uint64_t op, struct blob *pack)
         support_use_row(n, &p.row);
         (void)verdicts_arrive(n, key_token(p.key), (struct row_view){p.row, p.payload});
         purge_wrote(n->purge, step_of(n), p.key, &p.row);
+        lock_log_note(n, p.key, &p.row, p.payload);
         lock_sweep_note(n, p.key, &p.row, p.payload);
         if (hlc > newest && clock_accepts(&n->clock, n->now.wall_ms, hlc))
             newest = hlc;

@@ -12,6 +12,7 @@ static void entries_encode(struct encoder *e, const struct scan_entry *entries, 
         Gureum__Entry item = GUREUM__ENTRY__INIT;
         item.key = wire_key(e, entries[i].key);
         item.row = wire_row(&header, &row);
+        item.locked = header.under_lock;
         wire_put_item(e, &item);
     }
 }
@@ -19,11 +20,13 @@ static void entries_encode(struct encoder *e, const struct scan_entry *entries, 
 static struct scan_entry *entries_decode(struct decoder *d, Gureum__Entry *const *items, size_t count)
 {
     struct scan_entry *entries = wire_take_list(d, count, SCAN_PAGE_MAX, sizeof *entries);
-    for (size_t i = 0; entries && i < count; i++)
+    for (size_t i = 0; entries && i < count; i++) {
         entries[i] = (struct scan_entry){
             .key = wire_take_key(d, items[i]->key),
             .row = wire_take_row(d, items[i]->row, WIRE_ROW_HEADER),
         };
+        entries[i].row.under_lock = items[i]->locked != 0;
+    }
     return entries;
 }
 
@@ -38,6 +41,9 @@ static void scan_encode(struct encoder *e, const struct message *m)
     body.strict_complete = scan->strict_complete;
     body.timeout_us = scan->timeout_us;
     body.local_quorum = scan->local_quorum;
+    body.locked_keys = scan->locked_keys;
+    body.lock_log = scan->lock_log;
+    body.lock_images = scan->lock_images;
     wire_put_body(e, &body);
 }
 
@@ -51,6 +57,35 @@ static void scan_decode(struct decoder *d, const void *body, struct message *m)
         .strict_complete = b->strict_complete != 0,
         .timeout_us = b->timeout_us,
         .local_quorum = b->local_quorum != 0,
+        .locked_keys = b->locked_keys != 0,
+        .lock_log = b->lock_log != 0,
+        .lock_images = b->lock_images != 0,
+    };
+}
+
+static Gureum__LockLogPage lock_log_encode(const struct lock_log_page *page)
+{
+    Gureum__LockLogPage out = GUREUM__LOCK_LOG_PAGE__INIT;
+    out.id = page->id;
+    out.position = page->from;
+    out.end = page->end;
+    out.highest_hlc = page->highest_hlc;
+    out.epoch = page->epoch;
+    out.records = wire_bytes(page->bytes);
+    return out;
+}
+
+static struct lock_log_page lock_log_decode(const Gureum__LockLogPage *page)
+{
+    if (!page || !page->id)
+        return (struct lock_log_page){0};
+    return (struct lock_log_page){
+        .id = page->id,
+        .from = page->position,
+        .end = page->end,
+        .highest_hlc = page->highest_hlc,
+        .epoch = page->epoch,
+        .bytes = bytes_of(page->records.data, page->records.len),
     };
 }
 
@@ -58,11 +93,13 @@ static void scan_page_encode(struct encoder *e, const struct message *m)
 {
     const struct msg_scan_page *page = &m->scan_page;
     Gureum__Cursor next = wire_cursor(e, &page->next);
+    Gureum__LockLogPage lock_log = lock_log_encode(&page->lock_log);
     Gureum__ScanPage body = GUREUM__SCAN_PAGE__INIT;
     body.status = page->status;
     body.done = page->done;
     body.complete = page->complete;
     body.all_answered = page->all_answered;
+    body.lock_log = lock_log.id ? &lock_log : NULL;
     body.next = &next;
     wire_put_body(e, &body);
     entries_encode(e, page->entries, page->count);
@@ -77,6 +114,7 @@ static void scan_page_decode(struct decoder *d, const void *body, struct message
         .done = b->done != 0,
         .complete = b->complete != 0,
         .all_answered = b->all_answered != 0,
+        .lock_log = lock_log_decode(b->lock_log),
         .next = wire_take_cursor(d, b->next),
         .count = entries ? (uint32_t)b->n_entries : 0,
         .entries = entries,

@@ -135,7 +135,8 @@ static void random_scan(struct maker *k, struct message *m)
     struct bytes prefix = any_bytes(p, k->arena, 0, k->key_max);
     switch (m->type) {
     case MSG_SCAN:
-        m->scan = (struct msg_scan){cursor, prefix, any_u32(p), any_u8(p, 1), any_u32(p), any_u8(p, 1)};
+        m->scan = (struct msg_scan){cursor,       prefix,       any_u32(p),   any_u8(p, 1), any_u32(p),
+                                    any_u8(p, 1), any_u8(p, 1), any_u8(p, 1), any_u8(p, 1)};
         break;
     case MSG_SCAN_PAGE:
         m->scan_page = (struct msg_scan_page){
