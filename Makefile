@@ -222,8 +222,9 @@ $(foreach s,$(wildcard tests/unit/*_support.c),$(eval \
 
 # Programs that tests of real clusters use: tests/cluster/NAME.c.
 TOOLS := $(patsubst %.c,$(OUT)/%,$(sort $(wildcard tests/cluster/*.c)))
+$(OUT)/tests/cluster/transfers: $(LIBCLIENT)
 $(TOOLS): $(LIBWIRE) $(LIBCORE)
-$(TOOLS): LDLIBS := $(WIRE_LIBS)
+$(TOOLS): LDLIBS := $(UV_LIBS) $(WIRE_LIBS)
 $(OUT)/tests/cluster/rows: $(LIBSTORE)
 $(OUT)/tests/cluster/rows: LDLIBS := $(ROCKSDB_LIBS) $(WIRE_LIBS) -lpthread
 $(OUT)/tests/cluster/turn: $(LIBKVKEYS)

@@ -9,7 +9,7 @@
 #define CLIENT_SCAN_LOCKED_KEYS (1u << 29) /* The page also reports the keys that any replica has locked. */
 #define CLIENT_SCAN_LOCK_LOG \
     (1u << 30) /* Reads the lock log of the node `via`, from the position `after.token`. */
-#define CLIENT_SCAN_LOCK_IMAGES (1u << 31) /* The node also logs images from now on. */
+#define CLIENT_SCAN_LOCK_IMAGES (1u << 31) /* The node also logs images for a few seconds. */
 
 /* The page that the callback of kv_scan receives is the first member of this structure. */
 struct client_scan_page {

@@ -14,6 +14,7 @@
 #define MAGIC_STEM    "gureum backup "
 #define MAGIC_PLAIN   MAGIC_STEM "1\n"
 #define MAGIC_STATES  MAGIC_STEM "2\n"
+#define DRAFT         "part.tmp"
 #define KIND_SHIFT    24
 #define NAME_BYTES    32
 #define FILE_MAX      (1u << 30) /* a page of values above a part that is nearly full, and one large value */
@@ -61,7 +62,7 @@ static int put_part(struct buf *out, const struct archive_part *p)
         return rc;
     buf_append(out, bytes_str(p->has_states ? MAGIC_STATES : MAGIC_PLAIN));
     buf_append_be32(out, p->number);
-    buf_append_be32(out, p->last && p->coverage != COVERAGE_GAPS);
+    buf_append_be32(out, p->last && p->coverage != COVERAGE_GAPS ? 1 + (uint32_t)p->consistency : 0);
     buf_append_be64(out, p->begun_ms);
     buf_append_be64(out, p->keys);
     put_place(out, &p->from);
@@ -96,10 +97,9 @@ static bool write_all(int fd, struct bytes b)
 int archive_write(int dir, struct archive_part *p)
 {
     char name[NAME_BYTES];
-    static const char DRAFT[] = "part.tmp";
     int rc = put_part(&p->file, p);
-    if (rc != KV_OK)
-        return rc;
+    if (rc != KV_OK || p->file.len > FILE_MAX)
+        return rc ? rc : KV_E_TOO_LARGE;
     int fd = openat(dir, DRAFT, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd < 0)
         return KV_E_IO;
@@ -125,6 +125,26 @@ int archive_write(int dir, struct archive_part *p)
     return buf_set(&p->from.key, buf_bytes(&p->to.key));
 }
 
+int archive_open_spool(int dir)
+{
+    int fd = openat(dir, DRAFT, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0 || unlinkat(dir, DRAFT, 0) == 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+int archive_remove(int dir, uint32_t last)
+{
+    char name[NAME_BYTES];
+    for (; last > 0; last--) {
+        name_part(last, name);
+        if (unlinkat(dir, name, 0) != 0)
+            return KV_E_IO;
+    }
+    return KV_OK;
+}
+
 /* ---- reading ---- */
 
 static int take_place(struct bytes *in, struct archive_place *out)
@@ -148,6 +168,7 @@ static void take_trailer(struct archive_part *p)
         return;
     p->coverage = end.left.data[0] == COVERAGE_LIVE_NODES ? COVERAGE_LIVE_NODES : COVERAGE_GAPS;
     p->last = end.left.data[1];
+    p->consistency = INCONSISTENT_DEGRADED;
     p->left.len -= TRAILER_SIZE;
 }
 
@@ -168,6 +189,7 @@ static int take_part(struct bytes in, struct archive_part *p)
     rc = rc ? rc : take_place(&in, &p->to);
     rc = rc ? rc : bytes_take_be32(&in, &p->count);
     p->last = last;
+    p->consistency = last ? (enum consistency)(last - 1) : CONSISTENCY_UNRECORDED;
     p->left = in;
     if (rc == KV_OK)
         take_trailer(p);
@@ -239,8 +261,7 @@ int archive_last(int dir, uint32_t *number, bool *other)
             name_part(n, again);
         if (n > 0 && strcmp(again, e->d_name) == 0)
             *number = n > *number ? n : *number;
-        else if (strcmp(e->d_name, "part.tmp") != 0 && strcmp(e->d_name, ".") != 0 &&
-                 strcmp(e->d_name, "..") != 0)
+        else if (strcmp(e->d_name, DRAFT) != 0 && strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
             *other = true;
     }
     closedir(d);

@@ -6,6 +6,7 @@
  *     "gureum backup 1\n", or "gureum backup 2\n" if the part has mergeable keys. Releases up to 0.3.0 reject the
  *       latter, so they cannot take a key's state for its value.
  *     number u32 | last u32 | begun u64, of the backup, in ms since 1970 | keys u64, up to and with this part
+ *       last: 0, or in the last part 1 + enum consistency. Releases before 0.5.0 write 1, and accept any number.
  *     from: token u64, length u32, key | to: the same
  *     rows u32, each: kind u8 (enum archive_kind) | length of key u24 | length of value u32 | expires u64 | key | value
  *       expires: in ms since 1970; 0: never
@@ -14,7 +15,7 @@
  *       0.3.0 also asks for --partial.
  *     checksum u64: XXH3 of everything before
  *
- * Numbers are big-endian. */
+ * Keys that transactions created during the backup follow all others. Numbers are big-endian. */
 #ifndef CMD_KVCLI_ARCHIVE_H
 #define CMD_KVCLI_ARCHIVE_H
 
@@ -36,6 +37,18 @@ enum coverage {
     COVERAGE_GAPS = 2,       /* any key may be missing or out of date */
 };
 
+/* Whether a backup holds each transaction entirely or not at all, or why it may not. The numbers are stored. */
+enum consistency {
+    CONSISTENCY_UNRECORDED = 0,
+    CONSISTENT = 1,
+    INCONSISTENT_RESUMED = 2,
+    INCONSISTENT_LOCAL = 3,
+    INCONSISTENT_DEGRADED = 4,
+    INCONSISTENT_MIXED = 5,
+    INCONSISTENT_LOST_TRACK = 6,
+    INCONSISTENT_TOO_BUSY = 7,
+};
+
 /* The numbers are stored. */
 enum archive_kind {
     ARCHIVE_PLAIN = 0,
@@ -51,7 +64,8 @@ struct archive_row {
 struct archive_part {
     uint32_t number; /* from 1 */
     bool last;
-    enum coverage coverage; /* up to and with this part */
+    enum coverage coverage;       /* up to and with this part */
+    enum consistency consistency; /* Only the last part records it. */
     uint64_t begun_ms, keys;
     struct archive_place from, to;
     uint32_t count;
@@ -65,6 +79,17 @@ struct archive_part {
 void archive_part_deinit(struct archive_part *p);
 
 int archive_add(struct archive_part *p, const struct archive_row *row);
+
+static inline bool archive_is_full(const struct archive_part *p)
+{
+    return p->rows.len >= ARCHIVE_PART_BYTES || p->count >= ARCHIVE_PART_ROWS;
+}
+
+/* Opens a file without a name on the backup's disk. Returns -1 (errno). */
+int archive_open_spool(int dir);
+
+/* Deletes the parts from `last` down to the first. Returns KV_E_IO (errno). */
+int archive_remove(int dir, uint32_t last);
 
 /* Writes the part, syncs it, and empties it for the next one, which begins where this one ends. KV_E_IO
  * (errno). */

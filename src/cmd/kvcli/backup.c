@@ -1,6 +1,6 @@
 /* backup: every key, value and time to live into a directory (archive.h). Meanwhile nodes may die and
  * clients may write: a page that cannot be read whole is waited for, and of each key the newest write is
- * taken. */
+ * taken. backup_txn.h then corrects the keys of transactions. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -16,18 +16,22 @@
 #include "cmd/kvcli/archive.h"
 #include "cmd/kvcli/backup.h"
 #include "cmd/kvcli/backup_dns.h"
+#include "cmd/kvcli/backup_txn.h"
 #include "cmd/kvcli/progress.h"
 #include "cmd/kvcli/sweep.h"
 
 #define PATIENCE_MS   60000u /* with a page that cannot be read */
 #define PART_MS       10000u /* a part is closed after this: a crash loses no more */
 #define RETRY_WAIT_US 200000u
+#define RESTARTS_MAX  2u
+#define RESTART_MS    60000u /* A backup that has run for longer is too expensive to repeat. */
 
 struct backup {
     struct cli *cli;
     const char *path;
-    int dir;
+    int dir, spool;
     struct archive_part part;
+    struct backup_txn txn;
     struct cli_progress progress;
     uint64_t bytes, keys_before;
     uint64_t unreadable; /* keys whose values could not be read */
@@ -48,6 +52,30 @@ int backup_open(const char *path, bool write)
         return -1;
     }
     return dir;
+}
+
+static const char *reason_of(enum consistency consistency)
+{
+    switch (consistency) {
+    case INCONSISTENT_RESUMED: return "it was resumed";
+    case INCONSISTENT_LOCAL: return "it used local quorums";
+    case INCONSISTENT_DEGRADED: return "too many nodes were unreachable";
+    case INCONSISTENT_MIXED: return "not every member was known to run 0.5.0 or later";
+    case INCONSISTENT_LOST_TRACK:
+        return "too many nodes failed, joined or dropped their lock logs while it ran";
+    case INCONSISTENT_TOO_BUSY:
+        return "the transactions that ran meanwhile exceeded its memory or disk space";
+    default: return "it is unfinished, or was taken by a release before 0.5.0";
+    }
+}
+
+void backup_warn_if_inconsistent(enum consistency consistency)
+{
+    if (consistency != CONSISTENT)
+        fprintf(
+            stderr,
+            "kvcli: warning: the backup is not consistent, because %s; it may hold part of a transaction\n",
+            reason_of(consistency));
 }
 
 static const char *date(uint64_t ms, char out[32])
@@ -106,22 +134,21 @@ static int add_page(struct backup *b, const struct sweep *s)
             b->unreadable++;
             continue;
         }
-        int rc =
-            archive_add(&b->part, &(struct archive_row){row->key, row->value, row->expires_ms,
-                                                        row->is_mergeable ? ARCHIVE_STATE : ARCHIVE_PLAIN});
+        struct archive_row saved = {row->key, row->value, row->expires_ms, ARCHIVE_PLAIN};
+        if (row->state.len)
+            saved = (struct archive_row){.key = row->key, .value = row->state, .kind = ARCHIVE_STATE};
+        int rc = archive_add(&b->part, &saved);
         if (rc != KV_OK)
             return rc;
-        b->bytes += row->key.len + row->value.len;
+        b->bytes += saved.key.len + saved.value.len;
     }
-    b->part.to.token = s->token;
-    b->part.last = s->done;
+    b->part.to.token = s->done ? UINT64_MAX : s->token;
     b->part.coverage = s->coverage;
     return buf_set(&b->part.to.key, buf_bytes(&s->after));
 }
 
-static int write_part(struct backup *b)
+static int report_disk(struct backup *b, int rc)
 {
-    int rc = archive_write(b->dir, &b->part);
     if (rc != KV_OK) {
         cli_progress_clear(&b->progress);
         fprintf(stderr, "kvcli: %s: %s\n", b->path, rc == KV_E_IO ? strerror(errno) : kv_error_text(rc));
@@ -129,11 +156,16 @@ static int write_part(struct backup *b)
     return rc;
 }
 
+static bool is_local(const struct backup *b)
+{
+    const struct kv_locality *locality = locality_settings();
+    return b->cli->local_quorum || (locality && locality->local_quorum);
+}
+
 /* The environment may have asked for local quorums, so the user may not expect this limit. */
 static void note_local_scope(const struct backup *b, const struct kv *kv)
 {
-    const struct kv_locality *locality = locality_settings();
-    if (b->cli->local_quorum || (locality && locality->local_quorum))
+    if (is_local(b))
         fprintf(stderr,
                 "kvcli: note: with local quorums, the backup lacks any writes that have not reached the data "
                 "centre %s\n",
@@ -142,11 +174,7 @@ static void note_local_scope(const struct backup *b, const struct kv *kv)
 
 static int report_coverage(const struct backup *b, const struct sweep *s)
 {
-    if (s->coverage == COVERAGE_LIVE_NODES)
-        fprintf(stderr,
-                "kvcli: warning: %s %s down; the backup lacks any writes that reached no other node\n",
-                s->outage.down_count ? s->outage.down : "some nodes",
-                human_word(s->outage.down_count, "is", "are"));
+    sweep_warn_of_outage(s, "backup");
     if (s->coverage != COVERAGE_GAPS)
         return EXIT_OK;
     if (*s->obstacle)
@@ -175,24 +203,51 @@ static int add_final_bases(struct backup *b, const struct sweep *s)
     }
 }
 
+static void on_locked(struct bytes key, void *arg)
+{
+    struct backup_txn *txn = arg;
+    if (txn->consistency == CONSISTENT)
+        cut_note_locked(&txn->cut, key);
+}
+
+static int begin_sweep(struct backup *b, struct sweep *s)
+{
+    sweep_deinit(s);
+    *s = (struct sweep){.cli = b->cli,
+                        .patience_ms = PATIENCE_MS,
+                        .waits = !(b->cli->given & OPT_NO_WAIT),
+                        .needs_all_sides = true,
+                        .on_locked = on_locked,
+                        .arg = &b->txn,
+                        .token = b->part.from.token,
+                        .coverage = b->part.coverage};
+    return buf_set(&s->after, buf_bytes(&b->part.from.key));
+}
+
 /* Page by page. Whatever ends it, what was read is written first. */
 static int copy(struct backup *b, struct sweep *s, struct kv *kv)
 {
     uint64_t part_begun = cli_now_ms();
-    int rc = KV_OK, written = KV_OK;
+    int rc = begin_sweep(b, s), written = KV_OK;
     while (rc == KV_OK && written == KV_OK && !s->done) {
         rc = stop_signal() ? KV_E_CLOSED : sweep_next(s, kv);
         if (rc == KV_OK && s->done)
             rc = add_final_bases(b, s);
         int added = rc == KV_OK ? add_page(b, s) : KV_OK;
         rc = rc ? rc : added;
-        bool full = b->part.rows.len >= ARCHIVE_PART_BYTES || b->part.count >= ARCHIVE_PART_ROWS ||
-                    cli_now_ms() - part_begun >= PART_MS;
+        bool full = archive_is_full(&b->part) || cli_now_ms() - part_begun >= PART_MS;
         if (added == KV_OK && (full || s->done || (rc != KV_OK && b->part.count > 0))) {
-            written = write_part(b);
+            written = report_disk(b, archive_write(b->dir, &b->part));
             part_begun = cli_now_ms();
         }
         cli_progress_draw(&b->progress, s->done ? 1 : (double)s->token / 0x1p64, b->part.keys, "keys");
+        if (s->coverage != COVERAGE_ALL)
+            b->txn.consistency = INCONSISTENT_DEGRADED;
+        backup_txn_follow(&b->txn);
+    }
+    if (rc == KV_OK && written == KV_OK) {
+        backup_txn_resolve(&b->txn);
+        rc = stop_signal() ? KV_E_CLOSED : KV_OK;
     }
     cli_progress_clear(&b->progress);
     if (written != KV_OK)
@@ -208,7 +263,54 @@ static int copy(struct backup *b, struct sweep *s, struct kv *kv)
                 (unsigned long long)b->part.keys, human_word(b->part.keys, "key is", "keys are"));
         return cli_exit_of(rc);
     }
+    return EXIT_OK;
+}
+
+/* Whether failures have spoiled the copy, and a new one can be consistent. If so, its transactions are being followed. */
+static bool may_restart(struct backup *b, const struct sweep *s)
+{
+    enum consistency before = b->txn.consistency;
+    if (s->coverage != COVERAGE_ALL || (before != INCONSISTENT_LOST_TRACK && before != INCONSISTENT_DEGRADED))
+        return false;
+    backup_txn_deinit(&b->txn);
+    backup_txn_begin(&b->txn, b->cli, b->spool);
+    if (b->txn.consistency != CONSISTENT)
+        b->txn.consistency = before;
+    return b->txn.consistency == CONSISTENT;
+}
+
+static int restart(struct backup *b, struct sweep *s, struct kv *kv)
+{
+    fprintf(stderr,
+            "kvcli: nodes have failed, returned or joined; starting again to get a consistent backup\n");
+    if (report_disk(b, archive_remove(b->dir, b->part.number - 1)) != KV_OK)
+        return EXIT_REFUSED;
+    archive_part_deinit(&b->part);
+    b->part = (struct archive_part){.number = 1, .begun_ms = b->part.begun_ms};
+    b->bytes = 0;
+    return copy(b, s, kv);
+}
+
+static int take(struct backup *b, struct sweep *s, struct kv *kv)
+{
+    uint64_t begun_ms = cli_now_ms();
+    if (b->part.number > 1)
+        b->txn.consistency = INCONSISTENT_RESUMED;
+    else if (is_local(b))
+        b->txn.consistency = INCONSISTENT_LOCAL;
+    else
+        backup_txn_begin(&b->txn, b->cli, b->spool);
+    int status = copy(b, s, kv);
+    for (uint32_t i = 0;
+         i < RESTARTS_MAX && status == EXIT_OK && cli_now_ms() - begun_ms < RESTART_MS && may_restart(b, s);
+         i++)
+        status = restart(b, s, kv);
+    if (status != EXIT_OK)
+        return status;
+    if (report_disk(b, backup_txn_finish(&b->txn, b->dir, &b->part, &b->bytes)) != KV_OK)
+        return EXIT_REFUSED;
     note_local_scope(b, kv);
+    backup_warn_if_inconsistent(b->txn.consistency);
     return report_coverage(b, s);
 }
 
@@ -217,10 +319,11 @@ static void summary(const struct backup *b, int status, double seconds)
     char bytes[HUMAN_MAX];
     uint64_t keys = b->part.keys;
     if (b->cli->json)
-        json_print(json_pack("{s:s, s:I, s:i, s:I, s:f, s:b}", "status", status == EXIT_OK ? "ok" : "failed",
-                             "keys", (json_int_t)keys, "parts", (int)b->part.number - 1, "bytes",
-                             (json_int_t)b->bytes, "seconds", seconds, "complete",
-                             status == EXIT_OK && b->part.coverage == COVERAGE_ALL));
+        json_print(json_pack("{s:s, s:I, s:i, s:I, s:f, s:b, s:b}", "status",
+                             status == EXIT_OK ? "ok" : "failed", "keys", (json_int_t)keys, "parts",
+                             (int)b->part.number - 1, "bytes", (json_int_t)b->bytes, "seconds", seconds,
+                             "complete", status == EXIT_OK && b->part.coverage == COVERAGE_ALL, "consistent",
+                             status == EXIT_OK && b->txn.consistency == CONSISTENT));
     else if (status == EXIT_OK)
         printf("%llu %s in %s, %s, %.1f s, %.0f/s\n", (unsigned long long)keys,
                human_word(keys, "key", "keys"), b->path, human_bytes((double)b->bytes, bytes), seconds,
@@ -236,20 +339,17 @@ int cmd_backup(struct cli *cli)
         return EXIT_USAGE;
     int status = resume(&b);
     if (status == EXIT_OK) {
-        s = (struct sweep){.cli = cli,
-                           .patience_ms = PATIENCE_MS,
-                           .waits = !(cli->given & OPT_NO_WAIT),
-                           .needs_all_sides = true,
-                           .wants_states = true,
-                           .token = b.part.from.token,
-                           .coverage = b.part.coverage};
         b.progress.shown = isatty(STDERR_FILENO) && !cli->json;
         uint64_t begun = cli_now_ms();
         buf_clear(&cli->key); /* no prefix */
         stop_hold();
-        status = buf_set(&s.after, buf_bytes(&b.part.from.key)) == KV_OK ? copy(&b, &s, kv) : EXIT_REFUSED;
+        b.spool = archive_open_spool(b.dir);
+        status = report_disk(&b, b.spool < 0 ? KV_E_IO : KV_OK) ? EXIT_REFUSED : take(&b, &s, kv);
         summary(&b, status, (double)(cli_now_ms() - begun) / 1000);
         sweep_deinit(&s);
+        backup_txn_deinit(&b.txn);
+        if (b.spool >= 0)
+            close(b.spool);
     }
     archive_part_deinit(&b.part);
     close(b.dir);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/list.h"
 #include "cmd/kvcli/import/url.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/shared/file.h"
@@ -16,6 +17,7 @@
 #include "cmd/kvcli/key.h"
 #include "cmd/kvcli/progress.h"
 #include "cmd/kvcli/records.h"
+#include "cmd/kvcli/restore_state.h"
 #include "cmd/shared/human.h"
 
 #define BULK_WINDOW       512u        /* requests in flight */
@@ -27,7 +29,10 @@ struct bulk {
     struct kv *kv;
     const char *verb; /* "loaded" */
     struct records records;
-    bool reading; /* there is more in the file */
+    bool reading;              /* there is more in the file */
+    bool pumping;              /* A state can fail inside bulk_pump, which must not recurse then. */
+    bool postponed;            /* The current record waits for an earlier one of its key. */
+    struct list states, plain; /* The items in flight. */
     FILE *failed;
     bool failed_begun;
     uint64_t size;                        /* of the file; 0: unknown */
@@ -47,6 +52,8 @@ struct item {
     struct bulk *bulk;
     uint64_t number;
     size_t key_len, value_len, raw_len;
+    struct list link;
+    struct archive_row state;
     uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
 };
 
@@ -116,6 +123,7 @@ static void bulk_pump(struct bulk *b);
 static void item_done(struct item *it)
 {
     struct bulk *b = it->bulk;
+    list_remove(&it->link);
     b->in_flight--;
     b->in_flight_bytes -= it->value_len + it->raw_len;
     free(it);
@@ -169,15 +177,52 @@ static bool apply_ttl(const struct bulk *b, struct kv_request *request)
     return expires_ms == 0 || expires_ms > kv_time_ms(b->kv);
 }
 
+static void on_state_loaded(enum restore_state_outcome outcome, int status, const char *message, void *arg)
+{
+    (void)outcome;
+    on_put(&(struct kv_result){.status = status, .message = message}, arg);
+}
+
+/* Like a put, a loaded state replaces the key's value. */
+static void load_state(struct item *it)
+{
+    it->state = (struct archive_row){.key = item_key(it), .value = item_value(it), .kind = ARCHIVE_STATE};
+    restore_state_begin(&(struct restore_state_job){.kv = it->bulk->kv,
+                                                    .request = it->bulk->request,
+                                                    .row = &it->state,
+                                                    .replace = true,
+                                                    .trusts_absence = true,
+                                                    .done = on_state_loaded,
+                                                    .arg = it});
+}
+
+static bool has_key(struct list *items, struct bytes key)
+{
+    list_each (link, items)
+        if (bytes_eq(item_key(container_of(link, struct item, link)), key))
+            return true;
+    return false;
+}
+
 static void bulk_send(struct bulk *b)
 {
     struct records *from = &b->records;
-    struct bytes key = buf_bytes(&from->lines.key), value = buf_bytes(&from->lines.value);
+    bool is_state = from->state.len && bulk_is_load(b);
+    struct bytes key = buf_bytes(&from->lines.key),
+                 value = buf_bytes(is_state ? &from->state : &from->lines.value);
     struct bytes raw = b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0);
     struct kv_request request = b->request;
+    /* A state takes several requests, so the handle cannot keep it in order with other records of its key. */
+    b->postponed = has_key(&b->states, key) || (is_state && has_key(&b->plain, key));
+    if (b->postponed)
+        return;
     if (!apply_ttl(b, &request)) {
         b->done++;
         b->expired++;
+        return;
+    }
+    if (is_state && request.ttl_ms) {
+        record_failed(b, from->number, key, raw, "a causal key, counter or set cannot have a TTL");
         return;
     }
     struct item *it = malloc(sizeof *it + key.len + value.len + raw.len);
@@ -185,29 +230,40 @@ static void bulk_send(struct bulk *b)
         record_failed(b, from->number, key, raw, kv_error_text(KV_E_NO_MEMORY));
         return;
     }
-    *it = (struct item){b, from->number, key.len, value.len, raw.len};
+    *it = (struct item){
+        .bulk = b, .number = from->number, .key_len = key.len, .value_len = value.len, .raw_len = raw.len};
     memcpy(it->data, key.data, key.len);
     if (value.len)
         memcpy(it->data + key.len, value.data, value.len);
     if (raw.len)
         memcpy(it->data + key.len + value.len, raw.data, raw.len);
+    list_push_back(is_state ? &b->states : &b->plain, &it->link);
+    b->in_flight++;
+    b->in_flight_bytes += value.len + raw.len;
+    if (is_state) {
+        load_state(it);
+        return;
+    }
     int rc = bulk_is_load(b)
                  ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
                  : kv_get(b->kv, it->data, key.len, &request, on_get, it);
-    if (rc == KV_OK) {
-        b->in_flight++;
-        b->in_flight_bytes += value.len + raw.len;
+    if (rc == KV_OK)
         return;
-    }
     record_failed(b, it->number, key, raw, kv_error_text(rc));
-    free(it);
+    item_done(it);
 }
 
 /* Keeps the window full; after Ctrl-C what is in it ends. */
 static void bulk_pump(struct bulk *b)
 {
+    if (b->pumping)
+        return;
+    b->pumping = true;
     b->reading &= !stop_signal();
-    while (b->in_flight < BULK_WINDOW && b->in_flight_bytes < BULK_WINDOW_BYTES && b->reading) {
+    if (b->postponed)
+        bulk_send(b);
+    while (b->in_flight < BULK_WINDOW && b->in_flight_bytes < BULK_WINDOW_BYTES && b->reading &&
+           !b->postponed) {
         int rc = records_next(&b->records);
         if (rc == 1) {
             bulk_send(b);
@@ -222,6 +278,7 @@ static void bulk_pump(struct bulk *b)
                          (unsigned long long)b->records.lines.text.number, strerror(errno));
         }
     }
+    b->pumping = false;
     draw_progress(b);
 }
 
@@ -370,6 +427,8 @@ static int bulk_run(struct cli *cli, const char *verb)
             stop_hold();
         b.progress.shown = isatty(STDERR_FILENO) && b.size > 0 && !cli->json;
         b.reading = true;
+        list_init(&b.states);
+        list_init(&b.plain);
         bulk_pump(&b);
         while (b.in_flight > 0)
             kv_wait(b.kv);

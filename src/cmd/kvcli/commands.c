@@ -166,9 +166,9 @@ const struct cli_command CLI_COMMANDS[] = {
      .arguments = "[PREFIX]",
      .summary = "Print keys, values and TTLs for load.",
      .help = "With --json, each key is one line of JSON. Causal keys, counters and sets are printed as plain "
-             "values, with a warning; kvcli backup keeps their state.",
+             "values, with a warning, unless --types is given.",
      .most = 1,
-     .options = OPT_QUORUM,
+     .options = OPT_TYPES | OPT_QUORUM,
      .run = cmd_dump},
     {.name = "check",
      .arguments = "FILE",
@@ -183,6 +183,7 @@ const struct cli_command CLI_COMMANDS[] = {
      .summary = "Save all keys in a directory.",
      .help =
          "The backup holds values, TTLs and checksums. Clients may write and nodes may fail while it runs. "
+         "Each transaction is saved entirely or not at all, unless a warning says otherwise. "
          "To resume an interrupted backup, run the same command again. If too many nodes are down, backup "
          "waits up to 60 s for them or for re-replication. Then it saves the keys that it can read and exits "
          "with 3.",

@@ -50,6 +50,9 @@ static int key_and_value(struct records *r, const json_t *o)
         return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
     if (read_time(o, r) != KV_OK)
         return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
+    const json_t *state = json_object_get(o, "mergeable_state");
+    if (state && (json_to_bytes(state, &r->state) != KV_OK || r->state.len == 0))
+        return malformed(r, "\"mergeable_state\" must be as kvcli dump --types printed it");
     return 1;
 }
 
@@ -67,6 +70,7 @@ static int object(struct records *r)
     enum record_format format = r->guessing ? exports_format(o) : r->format;
     r->exports.undecoded |= r->guessing && format == FORMAT_JSON && json_object_get(o, "flags");
     r->lines.expires_ms = r->ttl_ms = 0;
+    buf_clear(&r->state);
     int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
              : format == FORMAT_CONSUL ? exports_consul(r, o)
              : format == FORMAT_ETCD   ? exports_etcd(r, o)

@@ -52,6 +52,7 @@
 #define OPT_CHECK      OPT_BIT(29)
 #define OPT_QUORUM     OPT_BIT(30) /* -r, -w, --strict */
 #define OPT_HOT        OPT_BIT(40)
+#define OPT_TYPES      OPT_BIT(43)
 #define OPT_INTO       OPT_BIT(45)
 #define OPT_DEAD       OPT_BIT(46)
 #define OPT_CAUSAL     OPT_BIT(31)

@@ -64,6 +64,7 @@ const struct argp_option CLI_OPTIONS[] = {
     {"encoding", KEY(OPT_ENCODING), "NAME", 0,
      "Convert the file from this encoding (see iconv -l); none reads raw bytes.", 0},
     {"replace", KEY(OPT_REPLACE), 0, 0, "Overwrite existing keys with the backup's values.", 0},
+    {"types", KEY(OPT_TYPES), 0, 0, "Print JSON that keeps causal keys, counters and sets.", 0},
     {"partial", KEY(OPT_PARTIAL), 0, 0, "Accept an unfinished or incomplete backup.", 0},
     {"from", KEY(OPT_FROM), "NODE", 0, "Affect only messages from this node.", 0},
     {"from-now", KEY(OPT_FROM_NOW), 0, 0, "Skip the existing keys and print only later changes.", 0},
@@ -235,6 +236,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY(OPT_DEAD):
     case KEY(OPT_PLAN):
     case KEY(OPT_REPLACE):
+    case KEY(OPT_TYPES):
     case KEY(OPT_PARTIAL):
     case KEY(OPT_NO_WAIT): break;
     case ARGP_KEY_INIT: state->child_inputs[0] = c; break;

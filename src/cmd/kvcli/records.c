@@ -273,6 +273,7 @@ void records_deinit(struct records *r)
 {
     lines_deinit(&r->lines);
     buf_deinit(&r->raw);
+    buf_deinit(&r->state);
     csv_deinit(&r->csv);
     json_deinit(&r->json);
     exports_deinit(&r->exports);

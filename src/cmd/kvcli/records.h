@@ -86,6 +86,7 @@ struct records {
     struct lines lines; /* its key, value and expires_ms are the record's */
     enum record_format format;
     uint64_t ttl_ms;   /* of a record that gives a duration instead of expires_ms; 0: none */
+    struct buf state;  /* The state of a mergeable key from dump --types; otherwise empty. */
     uint64_t number;   /* of the record's first line */
     struct buf raw;    /* the record as it stands in the file, in UTF-8 */
     char problem[300]; /* why a record, or the rest of the file, cannot be read */

@@ -14,6 +14,7 @@
 #include "cmd/kvcli/restore_dns.h"
 #include "cmd/kvcli/restore_state.h"
 #include "cmd/shared/human.h"
+#include "kv_update.h"
 
 #define BATCH_ROWS    1000u       /* at once */
 #define BATCH_BYTES   (32u << 20) /* and their values; one more fits always */
@@ -37,7 +38,8 @@ struct restore {
     struct archive_part part;
     uint64_t count[FATES]; /* FATE_OPEN: given up */
     uint64_t unordered;    /* The puts that no majority has ordered. */
-    int why;               /* the last request that failed did */
+    enum consistency consistency;
+    int why; /* the last request that failed did */
     char message[200];
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
     uint64_t unproven;    /* gets that found no key, but could not prove its absence */
@@ -56,7 +58,7 @@ static void failed(struct item *it, int status, const char *message)
     r->why = status;
     snprintf(r->message, sizeof r->message, "%s", message);
     if (status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT || status == KV_E_OVERLOADED ||
-        status == KV_E_NO_NODE)
+        status == KV_E_NO_NODE || status == KV_E_BUSY)
         return;
     it->fate = FATE_FAILED;
     if (r->count[FATE_FAILED]++ >= SHOWN_MAX)
@@ -103,18 +105,52 @@ static void restore_state(struct item *it, bool trusts_absence)
                                                     .arg = it});
 }
 
+static bool skip_if_expired(struct item *it)
+{
+    if (it->row.expires_ms && it->row.expires_ms <= kv_time_ms(it->restore->kv))
+        it->fate = FATE_EXPIRED;
+    return it->fate == FATE_EXPIRED;
+}
+
 static void put(struct item *it)
 {
     const struct archive_row *row = &it->row;
     struct kv_request request = cli_request(it->restore->cli);
-    if (row->expires_ms && row->expires_ms <= kv_time_ms(it->restore->kv)) {
-        it->fate = FATE_EXPIRED;
+    if (skip_if_expired(it))
         return;
-    }
     request.flags |= KV_UNTIL;
     request.ttl_ms = row->expires_ms;
     int rc = kv_put(it->restore->kv, row->key.data, row->key.len, row->value.data, row->value.len, &request,
                     on_put, it);
+    if (rc != KV_OK)
+        failed(it, rc, kv_error_text(rc));
+}
+
+/* A key without its majority cannot take a conditional write, so the get that found it absent has to suffice. */
+static void on_created(const struct kv_result *result, void *arg)
+{
+    struct item *it = arg;
+    if (result->status == KV_E_CONDITION || result->status == KV_E_WRONG_TYPE)
+        it->fate = FATE_KEPT;
+    else if (result->status == KV_E_UNAVAILABLE)
+        put(it);
+    else
+        on_put(result, it);
+}
+
+/* A client may have written the key since the get. The get is still needed, because only it sees unordered puts. */
+static void create(struct item *it)
+{
+    const struct archive_row *row = &it->row;
+    struct kv_request request = cli_request(it->restore->cli);
+    struct kv_update update = {.condition = KV_IF_ABSENT,
+                               .value = row->value.data,
+                               .value_len = row->value.len,
+                               .ttl_ms = row->expires_ms};
+    if (skip_if_expired(it))
+        return;
+    request.flags |= KV_UNTIL;
+    int rc = kv_update(it->restore->kv, row->key.data, row->key.len, &update, &request, on_created, it);
     if (rc != KV_OK)
         failed(it, rc, kv_error_text(rc));
 }
@@ -133,7 +169,7 @@ static void on_unproven(struct item *it)
     if (it->row.kind == ARCHIVE_STATE)
         restore_state(it, true);
     else
-        put(it);
+        create(it);
 }
 
 static void on_get(const struct kv_result *result, void *arg)
@@ -144,7 +180,7 @@ static void on_get(const struct kv_result *result, void *arg)
     else if (result->status != KV_E_NOT_FOUND)
         failed(it, result->status, result->message);
     else if (result->proven)
-        put(it);
+        create(it);
     else
         on_unproven(it);
 }
@@ -317,8 +353,11 @@ static uint32_t look(struct restore *r)
                 "kvcli: warning: %s was taken while nodes were down, and lacks any writes that reached no "
                 "other node\n",
                 r->path);
-    if ((r->part.last && r->part.coverage != COVERAGE_GAPS) || (r->cli->given & OPT_PARTIAL))
+    if ((r->part.last && r->part.coverage != COVERAGE_GAPS) || (r->cli->given & OPT_PARTIAL)) {
+        r->consistency = r->part.consistency;
+        backup_warn_if_inconsistent(r->consistency);
         return last;
+    }
     fprintf(stderr, "kvcli: %s %s. --partial restores the %llu %s that it has\n", r->path,
             r->part.last ? "is incomplete, because too many nodes were down"
                          : "is not finished; kvcli backup resumes it",
@@ -351,11 +390,12 @@ static int report(const struct restore *r, int rc, uint32_t lost, double seconds
         status = EXIT_NOT_FOUND;
     }
     if (r->cli->json)
-        json_print(json_pack(
-            "{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I}", "status", status == EXIT_OK ? "ok" : "failed",
-            "restored", (json_int_t)n[FATE_RESTORED], "kept", (json_int_t)n[FATE_KEPT], "expired",
-            (json_int_t)n[FATE_EXPIRED], "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost,
-            "seconds", seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered", (json_int_t)r->unordered));
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:I, s:i, s:f, s:I, s:I, s:b}", "status",
+                             status == EXIT_OK ? "ok" : "failed", "restored", (json_int_t)n[FATE_RESTORED],
+                             "kept", (json_int_t)n[FATE_KEPT], "expired", (json_int_t)n[FATE_EXPIRED],
+                             "failed", (json_int_t)n[FATE_FAILED], "parts_lost", (int)lost, "seconds",
+                             seconds, "skipped", (json_int_t)n[FATE_OPEN], "unordered",
+                             (json_int_t)r->unordered, "consistent", r->consistency == CONSISTENT && !lost));
     else
         printf("%llu restored, %llu already present, %llu expired, %llu failed, %.1f s, %.0f/s\n",
                (unsigned long long)n[FATE_RESTORED], (unsigned long long)n[FATE_KEPT],

@@ -52,7 +52,8 @@ static struct row_view view_of_state(struct bytes state)
 
 static int decode(struct run *run)
 {
-    int rc = causal_decode(view_of_state(run->job.row->value), &run->saved);
+    struct row_view row = view_of_state(run->job.row->value);
+    int rc = row_is_mergeable(&row.head) ? causal_decode(row, &run->saved) : KV_E_CORRUPT;
     if (rc != KV_OK)
         return rc;
     const struct causal_state *s = &run->saved;
@@ -208,5 +209,6 @@ void restore_state_begin(const struct restore_state_job *job)
     if (rc == KV_OK)
         submit(run, (struct kv_causal_op){.action = KV_CAUSAL_GET}, on_first_read);
     else
-        finish(run, RESTORE_STATE_FAILED, rc, kv_error_text(rc));
+        finish(run, RESTORE_STATE_FAILED, rc,
+               rc == KV_E_NO_MEMORY ? kv_error_text(rc) : "the saved state is damaged");
 }

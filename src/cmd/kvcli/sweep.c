@@ -4,6 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/scan.h"
+#include "cmd/shared/human.h"
 #include "cmd/shared/json_causal.h"
 #include "cmd/shared/stop.h"
 #include "model/key.h"
@@ -28,6 +30,8 @@ static void on_page(const struct kv_scan_page *page, void *arg)
         fail(s, page->status, page->message);
         return;
     }
+    for (uint32_t i = 0; s->on_locked && i < client_scan_page_of(page)->locked_count; i++)
+        s->on_locked(client_scan_page_of(page)->locked[i], s->arg);
     s->page_coverage = page->complete       ? COVERAGE_ALL
                        : page->all_answered ? COVERAGE_LIVE_NODES
                                             : COVERAGE_GAPS;
@@ -64,24 +68,22 @@ static void on_row(const struct kv_causal_result *read, void *arg)
         fail(s, r->status, r->message);
         return;
     }
-    row->is_mergeable = kind_is_mergeable(read->kind);
-    if (row->is_mergeable && s->asks_one_replica) {
-        row->status =
-            KV_E_UNAVAILABLE; /* Even the newest replica may lack concurrent writes, so a quorum is asked next. */
-        return;
-    }
+    bool mergeable = kind_is_mergeable(read->kind);
     bool newest = r->stamp.hlc > row->seen.hlc ||
                   (r->stamp.hlc == row->seen.hlc && r->stamp.origin >= row->seen.origin);
-    if (!newest) {
-        row->status = fail(s, KV_E_UNAVAILABLE, "the replicas with the newest version do not answer");
-        return;
-    }
-    struct bytes value = row->is_mergeable && s->wants_states ? bytes_of(read->state.data, read->state.len)
-                                                              : bytes_of(r->value, r->value_len);
+    struct bytes state = bytes_of(read->state.data, mergeable ? read->state.len : 0);
+    row->kind = read->kind;
     row->value_at = s->bytes.len;
-    row->value_len = value.len;
+    row->value_len = r->value_len;
     row->expires_ms = r->ttl_ms; /* KV_UNTIL */
-    row->status = buf_append(&s->bytes, value);
+    row->status = buf_append(&s->bytes, bytes_of(r->value, r->value_len));
+    row->status = row->status ? row->status : buf_append(&s->bytes, state);
+    row->state_len = row->status ? 0 : state.len;
+    /* Even the newest replica may lack concurrent writes, so a quorum is asked next. */
+    if (mergeable && s->asks_one_replica)
+        row->status = KV_E_UNAVAILABLE;
+    else if (!newest)
+        row->status = fail(s, KV_E_UNAVAILABLE, "the replicas with the newest version do not answer");
 }
 
 /* Asks for all that have no value yet. Returns how many are left without. */
@@ -122,6 +124,7 @@ static int read_page(struct sweep *s, struct kv *kv, uint32_t *left)
     struct kv_request scan = {.timeout_ms = s->cli->timeout_ms, .via = s->cli->via};
     struct kv_request get = cli_request(s->cli);
     struct kv_cursor after = {s->token, s->after.data, s->after.len};
+    scan.flags = s->on_locked ? CLIENT_SCAN_LOCKED_KEYS : 0;
     get.flags |= KV_UNTIL;
     s->count = 0;
     s->bytes.len = 0;
@@ -182,7 +185,12 @@ static uint32_t settle(struct sweep *s)
         struct sweep_row *row = &s->rows[i];
         if (row->gone)
             continue;
-        left += row->status != KV_OK;
+        /* Without a quorum, one replica's state is better than none, but the page then counts as having gaps. */
+        bool lacks_quorum = row->state_len && row->status != KV_OK && row->status != KV_E_NOT_FOUND;
+        left += lacks_quorum ? s->page_coverage != COVERAGE_GAPS : row->status != KV_OK;
+        if (lacks_quorum)
+            row->status = KV_OK;
+        row->state = bytes_of(s->bytes.data + row->value_at + row->value_len, row->state_len);
         row->key = bytes_of(s->bytes.data + row->key_at, row->key_len);
         row->value = bytes_of(s->bytes.data + row->value_at, row->value_len);
         s->rows[kept++] = *row;
@@ -255,6 +263,14 @@ int sweep_next(struct sweep *s, struct kv *kv)
         }
         usleep(RETRY_WAIT_US);
     }
+}
+
+void sweep_warn_of_outage(const struct sweep *s, const char *result)
+{
+    if (s->coverage == COVERAGE_LIVE_NODES)
+        fprintf(stderr, "kvcli: warning: %s %s down; the %s lacks any writes that reached no other node\n",
+                s->outage.down_count ? s->outage.down : "some nodes",
+                human_word(s->outage.down_count, "is", "are"), result);
 }
 
 void sweep_deinit(struct sweep *s)

@@ -7,18 +7,21 @@
 
 #include "cmd/kvcli/archive.h"
 #include "cmd/kvcli/outage.h"
+#include "kv_causal.h"
 
 #define SWEEP_ROWS_MAX 1000u
 
 struct sweep_row {
     struct bytes key, value;
     uint64_t expires_ms; /* since 1970, by the cluster's clock; 0: never */
-    bool is_mergeable;   /* The value is the key's plain view, or with `wants_states` its whole state. */
-    int status;          /* KV_OK, or why there is no value */
+    enum kv_kind kind;
+    struct bytes
+        state; /* The whole state of a mergeable key, whose `value` is its plain view. Otherwise it is empty. */
+    int status; /* KV_OK, or why there is no value */
     /* Private. */
     struct sweep *sweep;
     struct kv_stamp seen; /* by the scan */
-    size_t key_at, key_len, value_at, value_len, size;
+    size_t key_at, key_len, value_at, value_len, state_len;
     bool gone;
 };
 
@@ -27,7 +30,9 @@ struct sweep {
     uint32_t patience_ms; /* for one page, while `waits` */
     bool waits;           /* for nodes that are down; cleared when patience has run out once */
     bool needs_all_sides; /* During a network partition, even a complete scan counts as having gaps. */
-    bool wants_states;
+    void (*on_locked)(struct bytes key,
+                      void *arg); /* Receives the keys that a replica has locked. May be NULL. */
+    void *arg;
     /* Behind the rows: where the next page begins. Set it to go on with an earlier sweep. */
     uint64_t token;
     struct buf after;
@@ -55,5 +60,8 @@ struct sweep {
  * or why it failed: s->message, and the page can be asked for again. */
 int sweep_next(struct sweep *s, struct kv *kv);
 void sweep_deinit(struct sweep *s);
+
+/* Warns if the sweep has relied on re-replication. `result` is "backup" or "dump". */
+void sweep_warn_of_outage(const struct sweep *s, const char *result);
 
 #endif

@@ -40,7 +40,7 @@ static int fill_page(struct node *n, const struct msg_scan *request, struct lock
         log->id = hlc_merge(log->id + 1, hlc_said(n));
     log->ends_us = n->now.mono_us + LOCK_LOG_LEASE_US;
     if (request->lock_images)
-        log->images_end_us = log->ends_us;
+        log->images_end_us = n->now.mono_us + LOCK_LOG_IMAGES_US;
     uint64_t from = request->after.token, end = log->first_position + log->bytes.len;
     *page = (struct lock_log_page){.id = log->id,
                                    .from = end,

@@ -9,6 +9,7 @@
 
 #define LOCK_LOG_MAX_BYTES (32u << 20)         /* A larger log keeps only the newest half of this size. */
 #define LOCK_LOG_LEASE_US  UINT64_C(120000000) /* The log ends when nobody has read it for this time. */
+#define LOCK_LOG_IMAGES_US UINT64_C(5000000)   /* How long a request for images lasts. */
 
 struct node;
 
