@@ -3,6 +3,7 @@
 # node down at a time. The test takes two backups under transfers, and twenty with KV_LONG=1.
 # modes: release
 # shellcheck disable=SC2154 # lib.sh sets out, err and status
+# shellcheck disable=SC2317 # The helpers of lib.sh call the functions.
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
 BACKUPS=2 NEEDED=1
@@ -20,7 +21,8 @@ restored() (
 
 # ---- dead clients ----
 
-soon_exits "a backup of an idle cluster is consistent" 0 '"consistent":true' eval 'kvcli --json backup "$(mktemp -d -p "$TMP")"'
+new_backup() { kvcli --json backup "$(mktemp -d -p "$TMP")"; }
+soon_exits "a backup of an idle cluster is consistent" 0 '"consistent":true' new_backup
 for step in locks commit writes; do
     must kvcli txn put $step/b old put $step/c old
     run kvcli txn --crash-after $step put $step/a new put $step/b new del $step/c
@@ -92,10 +94,12 @@ start_job abandon_transactions 2>/dev/null
 within 30 test -e "$TMP/gap/part-000001" || die "the backup writes a part"
 kill -STOP "$backup"
 kill "$job"
+cp -r "$TMP/gap" "$TMP/interrupted"
 must cluster kill 1
 must cluster start 1
 kill -CONT "$backup"
 wait "$backup"
 matches "a backup that may have missed a commit starts again" 'starting again.*"consistent":true' "$(cat "$TMP/gap.report")"
+exits "a resumed backup is not consistent" 0 '"consistent":false.*because it was resumed' kvcli --json backup "$TMP/interrupted"
 
 done_testing

@@ -39,7 +39,6 @@ wait "$job"
 equals "Ctrl-C ends a backup" 130 "$?"
 matches "which says how to go on" 'not finished: interrupted. [0-9]+ keys are saved; run the same command' "$(cat "$TMP/backup.err")"
 if [ -e "$backup/part-000001" ]; then
-    resumed=yes
     exits "what is there is no whole backup" 2 'is not finished; kvcli backup resumes' kvcli restore "$backup"
 fi
 must kvcli fault clear
@@ -52,7 +51,6 @@ must cluster start 3
 wait "$job"
 equals "a backup while nodes die" 0 "$?"
 matches "tells what it has" '^[0-9]+ keys in .*/backup, ' "$(cat "$TMP/backup.out" "$TMP/backup.err")"
-[ -z "${resumed:-}" ] || matches "a resumed backup says that it is not consistent" 'is not consistent' "$(cat "$TMP/backup.err")"
 kill "$writer"
 wait "$writer" 2>/dev/null
 exits "a whole backup is not written over" 2 'already holds a finished backup from .*name another directory' kvcli backup "$backup"
