@@ -34,7 +34,7 @@ rm -r "$DATA"
 mv "$TMP/disk" "$DATA"
 mkdir "$DATA/lost+found"
 touch "$DATA/n3.conf"
-must cluster start 3
+run cluster start 3 # The script may look just while the node starts itself again.
 soon "on its volume, the node becomes a member again" 60 has_id 5
 exits "it has its keys" 0 '^value$' kvcli --via n3 get --local item/1
 exits "without the key that was deleted meanwhile" 1 '' kvcli --via n3 get --local deleted
@@ -48,6 +48,7 @@ mv "$DATA/CURRENT" "$DATA/late-0"
 KVD_ARGS="--join $(addr_of 1)" must cluster start 3
 soon "a node that crashed while it moved its store finishes the move" 60 has_id 6
 
+must cluster wait alive 3
 must kvcli replication set 1
 must cluster stop 3
 exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'" \
@@ -56,6 +57,7 @@ must cluster start 3
 soon_exits "which returns with the volume" 0 '^200 equal' kvcli check "$TMP/items.tsv"
 
 check "a member's directory is not marked" test ! -e "$DATA/DEPARTED"
+must cluster wait alive 3
 must kvcli node leave n3
 soon "until the member has left" 30 test -e "$DATA/DEPARTED"
 done_testing
