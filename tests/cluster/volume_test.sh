@@ -12,7 +12,12 @@ must kvcli load "$TMP/items.tsv"
 must kvcli put deleted value
 must kvcli node zone n3 rack1
 
-has_id() { [ "$(kvcli --via n3 status --tsv | awk -F'\t' '$1 == "n3" { print $2, $5, $6 }')" = "$1 alive normal" ]; }
+has_id() {
+    local node
+    for node in n1 n2 n3; do
+        [ "$(kvcli --via $node status --tsv | awk -F'\t' '$1 == "n3" { print $2, $5, $6 }')" = "$1 alive normal" ] || return
+    done
+}
 placement() { kvcli --json ring | grep -o '{[^{]*"n3"[^}]*}' | grep -oE '"(zone|weight)":[^,}]*' | xargs; }
 # n3_on DATA ADDRESS: runs in the foreground, and is expected to exit by itself.
 n3_on() { timeout $((30 * PATIENCE)) kvd --name n3 --data "$1" --listen "$2" --join "$(addr_of 1)" --lab; }
@@ -48,7 +53,6 @@ mv "$DATA/CURRENT" "$DATA/late-0"
 KVD_ARGS="--join $(addr_of 1)" must cluster start 3
 soon "a node that crashed while it moved its store finishes the move" 60 has_id 6
 
-must cluster wait alive 3
 must kvcli replication set 1
 must cluster stop 3
 exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'" \
@@ -57,7 +61,7 @@ must cluster start 3
 soon_exits "which returns with the volume" 0 '^200 equal' kvcli check "$TMP/items.tsv"
 
 check "a member's directory is not marked" test ! -e "$DATA/DEPARTED"
-must cluster wait alive 3
+must within 30 has_id 6
 must kvcli node leave n3
 soon "until the member has left" 30 test -e "$DATA/DEPARTED"
 done_testing
