@@ -12,10 +12,11 @@ must kvcli load "$TMP/items.tsv"
 must kvcli put deleted value
 must kvcli node zone n3 rack1
 
+# A refused store is listed for a while too, without an id.
 has_id() {
     local node
     for node in n1 n2 n3; do
-        [ "$(kvcli --via $node status --tsv | awk -F'\t' '$1 == "n3" { print $2, $5, $6 }')" = "$1 alive normal" ] || return
+        [ "$(kvcli --via $node status --tsv | awk -F'\t' '$1 == "n3" && $2 > 0 { print $2, $5, $6 }')" = "$1 alive normal" ] || return
     done
 }
 placement() { kvcli --json ring | grep -o '{[^{]*"n3"[^}]*}' | grep -oE '"(zone|weight)":[^,}]*' | xargs; }
