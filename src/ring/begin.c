@@ -87,6 +87,9 @@ static bool gives_up_members(const struct ring_value *v, const struct ring_chang
 static struct ring_obstacle mover_obstacle(const struct view *w)
 {
     MUTANT(aside_loops, return (struct ring_obstacle){0});
+    uint32_t down = view_holds_up_leaver(w);
+    if (down)
+        return (struct ring_obstacle){RING_NO_QUORUM, down};
     for (uint32_t i = 0; i < w->v->member_count; i++) {
         if (w->words[i]->alive)
             continue;

@@ -74,7 +74,7 @@ static bool may_switch(const struct view *w)
         if (view_moves(w, i, RING_LOSES) && (!view_adopted(w, i) || !word->alive))
             return false;
     }
-    return !new_voter_is_down(w);
+    return !new_voter_is_down(w) && !view_holds_up_leaver(w);
 }
 
 /* Every displaced home has adopted SWITCH: none is read from under PENDING any more, so it need not be
@@ -247,8 +247,21 @@ static bool is_back(const struct view *w)
     return false;
 }
 
+/* A departure makes way for the removal of the members that hold it up. */
+static bool must_yield(const struct view *w)
+{
+    for (uint32_t i = 0; i < w->v->member_count && !w->v->undo; i++)
+        if (w->v->members[i].weight && (w->v->members[i].dead || is_written_off(w, i)))
+            return view_holds_up_leaver(w) && may_undo(w);
+    return false;
+}
+
 static int next_of_pending(const struct view *w, enum ring_step *step, struct ring_value *out)
 {
+    if (must_yield(w)) {
+        *step = RING_UNDO;
+        return ring_step_postpone(w->ring, out);
+    }
     const struct member *lost = w->v->undo ? NULL : next_given_up(w);
     if (lost) {
         *step = RING_GIVE_UP;

@@ -360,7 +360,7 @@ int ring_step_finish(const struct ring *r, struct ring_value *out)
     return KV_OK;
 }
 
-int ring_step_undo(const struct ring *r, struct ring_value *out)
+int ring_step_postpone(const struct ring *r, struct ring_value *out)
 {
     uint8_t movers[MEMBERS_MAX];
     KV_ASSERT(r->value.phase == RING_PENDING);
@@ -369,8 +369,15 @@ int ring_step_undo(const struct ring *r, struct ring_value *out)
     if (status != KV_OK)
         return status;
     settle(out, true, movers, r->value.switched ? RING_LOSES : 0);
-    end_pass(out);
     return KV_OK;
+}
+
+int ring_step_undo(const struct ring *r, struct ring_value *out)
+{
+    int status = ring_step_postpone(r, out);
+    if (status == KV_OK)
+        end_pass(out);
+    return status;
 }
 
 int ring_step_settled(const struct ring_value *v, struct ring_value *out)

@@ -20,6 +20,7 @@ int ring_step_finish(const struct ring *r, struct ring_value *out);
 int ring_step_give_up(const struct ring_value *v, uint32_t member, struct ring_value *out);
 int ring_step_back(const struct ring_value *v, struct ring_value *out);
 int ring_step_undo(const struct ring *r, struct ring_value *out);
+int ring_step_postpone(const struct ring *r, struct ring_value *out); /* An undo that keeps the request. */
 
 /* A member that is away for long becomes one that is set aside; one that is back gets its weight again. Both are
  * changes like others, and pass the same phases. */

@@ -65,6 +65,29 @@ bool view_gains_vote(const struct view *w, uint32_t member)
            ring_value_factor(w->v, m->datacenter, false);
 }
 
+uint32_t view_holds_up_leaver(const struct view *w)
+{
+    bool any_leaves = false;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        any_leaves = any_leaves || (m->old_weight && !m->weight && !m->dead && w->words[i]->alive);
+    }
+    for (uint32_t p = 0; any_leaves && p < w->v->partitions; p++) {
+        uint32_t homes = 0, alive = 0, down = 0;
+        for (uint32_t i = 0; i < w->ring->twin_width; i++) {
+            uint16_t to = w->ring->pairs[(size_t)p * w->ring->twin_width + i].to;
+            if (to == RING_NOBODY)
+                continue;
+            homes++;
+            alive += w->words[to]->alive;
+            down = w->words[to]->alive ? down : w->v->members[to].id;
+        }
+        if (no_majority(alive, homes))
+            return down;
+    }
+    return 0;
+}
+
 uint32_t view_fewest_alive(const struct view *w)
 {
     uint32_t fewest = w->ring->homes;

@@ -48,6 +48,10 @@ bool view_is_abandoned(const struct view *w, uint32_t member);
 /* Whether the end of the change in progress would give the member a vote that it did not have before. */
 bool view_gains_vote(const struct view *w, uint32_t member);
 
+/* A live member may hold the last copy of a row, so it must not leave while a partition's future replicas have no live majority.
+ * Returns the id of such a replica that is down, or 0. */
+uint32_t view_holds_up_leaver(const struct view *w);
+
 /* The fewest live replicas that any partition has, among those that are read. */
 uint32_t view_fewest_alive(const struct view *w);
 

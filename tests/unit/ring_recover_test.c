@@ -104,6 +104,24 @@ static void a_member_that_returns_outlasts_its_dead_replacement(void **state)
     bench_end(&b);
 }
 
+static void a_member_leaves_only_after_the_dead_are_removed(void **state)
+{
+    (void)state;
+    struct bench b = bench_of(7);
+    ask(&b, of_member(RING_LEAVE, 1));
+    assert_step(&b, RING_BEGIN);
+    for (uint32_t id = 5; id <= 7; id++) {
+        b.dead_us[id] = RING_CONFIRM_US;
+        ask(&b, of_member(RING_REMOVE, id));
+    }
+    assert_step(&b, RING_UNDO);
+    assert_step(&b, RING_BEGIN);
+    assert_true(member(&b, 1)->weight && !member(&b, 7)->weight);
+    settle(&b);
+    assert_int_equal(value(&b)->member_count, 3);
+    bench_end(&b);
+}
+
 static void one_of_two_removals_is_cancelled(void **state)
 {
     (void)state;
@@ -135,6 +153,7 @@ int main(void)
         cmocka_unit_test(the_fate_follows_the_surviving_replicas),
         cmocka_unit_test(a_joiner_that_is_down_gets_no_vote),
         cmocka_unit_test(a_member_that_returns_outlasts_its_dead_replacement),
+        cmocka_unit_test(a_member_leaves_only_after_the_dead_are_removed),
         cmocka_unit_test(one_of_two_removals_is_cancelled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
