@@ -214,8 +214,11 @@ void loads_lost(struct bytes key, bool wiped, void *arg)
     if (r->bank && may_lose_commits(r->sim))
         bank_lost(r->bank, key);
     ordering_lost(r->bank, key);
-    if (r->mergeable)
-        mergeable_lost(r->mergeable, key, wiped);
+    /* A tombstone that was collected between two snapshots is missing from all of them. */
+    bool is_total = r->mergeable && r->sim->tally.counts[TALLY_SNAPSHOTS] && loses_many_disks(r->sim) &&
+                    witness_may_be_purged(&r->witness, key, (struct stamp){0});
+    for (uint32_t i = 0; r->mergeable && i < (is_total ? REPLICAS_MAX : 1); i++)
+        mergeable_lost(r->mergeable, key, wiped || is_total);
     if (r->sessions)
         sessions_lost(r->sessions, key);
     if (r->sites_load)

@@ -161,8 +161,8 @@ void sites_load_look(struct sites_load *l)
         uint32_t lacking = replica_without(l->sim, key);
         if (key->state < KEY_OLD && is_abandoned(&ring->value, key))
             key->state = KEY_LOST;
-        if (key->state == KEY_ACKNOWLEDGED && !lacking && ring->value.phase == RING_STABLE &&
-            is_intact(l->sim, key)) {
+        if (key->state == KEY_ACKNOWLEDGED && !lacking && !sim_unmended(l->sim) &&
+            ring->value.phase == RING_STABLE && is_intact(l->sim, key)) {
             key->state = KEY_OLD;
             key->copies = key->losses ? key->copies : ring->homes;
         }
