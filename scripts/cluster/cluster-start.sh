@@ -175,7 +175,7 @@ seen_as() {
     for j in $(observers); do
         [ "$j" = "$i" ] && [ "$pattern" != alive ] && continue
         [ -n "$CUT" ] && [ "$pattern" != alive ] && find_pid "$i" && together "$i" "$j" && continue
-        state=$(ask "$j" status --tsv | awk -F'\t' -v n="n$i" '$1==n{print $5}')
+        state=$(ask "$j" status --tsv | awk -F'\t' -v n="n$i" '$1==n && (!s || $6=="normal"){s=$5} END{print s}')
         WHY="n$j $([ -n "$state" ] && echo "reports $state" || echo "does not answer")"
         [[ $state =~ ^($pattern)$ ]] || return 1
     done
