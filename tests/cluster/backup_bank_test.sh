@@ -32,6 +32,11 @@ equals "it has nothing of an uncommitted transaction" "locks/b old locks/c old" 
 for step in commit writes; do
     equals "and all of one whose client died after its $step" "$step/a new $step/b new" "$(restored dead $step/ | xargs)"
 done
+must kvcli txn put gone/a 1 put gone/b 1
+must kvcli backup "$TMP/gone"
+run kvcli txn --crash-after commit del gone/a del gone/b
+exits "a restore sees a committed delete that is still locked" 0 '2 restored' kvcli restore --prefix gone/ "$TMP/gone"
+must kvcli txn del gone/a del gone/b
 exits "the backup records that it is consistent" 0 '"consistent":true}$' kvcli --json restore "$TMP/dead"
 exits "a local backup says that it is not" 0 '"consistent":false.*not consistent, because it used local' \
     kvcli --json --local-quorum backup "$TMP/local"

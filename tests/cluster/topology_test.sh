@@ -104,7 +104,7 @@ exits "nor with another hub" 1 "topology of this cluster is directory with hub n
 must cluster stop 1
 rm -r "${DIR:?}/n1/data"
 must cluster start 1
-soon_exits "a hub that lost its disk says how it can be replaced" 5 'The hub has no data.*kvcli recover' kvcli health
+soon_exits "a hub that lost its disk says how it can be replaced" 5 'The hub has no data.*recover --plan' kvcli health
 EXPECTED_ERRORS='event=start_failed|event=exit status=not_member'
 must cluster down
 

@@ -61,7 +61,7 @@ static int say_over(const struct change_run *r)
 
 static bool needs_recovery(const struct kv_status *s)
 {
-    return strstr(s->advice, "kvcli recover") != NULL;
+    return strstr(s->advice, "recover --plan") != NULL;
 }
 
 static void on_first_look(const struct kv_status *s, void *arg)

@@ -153,6 +153,9 @@ static int survey(struct recovery *r)
             return r->run.exit;
         ask_all(r, "");
         const struct candidate *best = with_newest_ring(r);
+        for (uint32_t i = 0; !best && i < r->count; i++)
+            if (r->nodes[i].answer == ANSWER_OBJECTS)
+                return refuse(r, KV_E_INVALID, "", r->nodes[i].text);
         if (!best)
             return refuse(r, KV_E_UNAVAILABLE, "", "no member that runs 0.5.0 or later answers");
         if (best == r->proposer && best->plan.epoch == r->epoch)
@@ -275,7 +278,7 @@ static void print_plan(const struct recovery *r)
         printf("Every write that a majority acknowledged has survived.\n");
     if (plan->lost)
         printf("%u of %u partitions have no replica left. Their keys are lost, unless a survivor has a "
-               "temporary copy.\n",
+               "temporary replica.\n",
                plan->lost, plan->total);
     if (r->has_datacenters)
         printf("Local-quorum writes that had reached only the lost members are lost.\n");
@@ -311,9 +314,10 @@ static int report(const struct change_run *run)
         printf("recover: done; the cluster refuses the old data directories of %s\n",
                (const char *)r->lost.data);
     if (!run->cli->json)
-        printf("Add nodes in their place.%s\n", r->proposer->plan.lost || r->need == NEED_AGAIN
-                                                    ? " 'kvcli restore' fills in lost keys from a backup."
-                                                    : "");
+        printf("Add nodes if too few remain for the replication factor.%s\n",
+               r->proposer->plan.lost || r->need == NEED_AGAIN
+                   ? " 'kvcli restore' fills in lost keys from a backup."
+                   : "");
     return EXIT_OK;
 }
 

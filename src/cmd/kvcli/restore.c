@@ -185,6 +185,34 @@ static void on_get(const struct kv_result *result, void *arg)
         on_unproven(it);
 }
 
+static void get(struct item *it, uint32_t flags, kv_result_fn done)
+{
+    struct kv_request request = cli_request(it->restore->cli);
+    request.flags |= flags;
+    int rc = kv_get(it->restore->kv, it->row.key.data, it->row.key.len, &request, done, it);
+    if (rc != KV_OK)
+        failed(it, rc, kv_error_text(rc));
+}
+
+/* Without a majority, the plain get stands. A strict get does not see unordered puts, so an absence needs a plain get again. */
+static void on_confirmed(const struct kv_result *result, void *arg)
+{
+    struct item *it = arg;
+    if (result->status == KV_E_NOT_FOUND)
+        get(it, 0, on_get);
+    else
+        it->fate = FATE_KEPT;
+}
+
+/* A plain get shows the old value of a key that a committed transaction has deleted but still locks. */
+static void on_first_get(const struct kv_result *result, void *arg)
+{
+    if (result->status == KV_OK)
+        get(arg, KV_STRICT, on_confirmed);
+    else
+        on_get(result, arg);
+}
+
 static void begin(struct item *it)
 {
     struct restore *r = it->restore;
@@ -196,10 +224,7 @@ static void begin(struct item *it)
         put(it);
         return;
     }
-    struct kv_request request = cli_request(r->cli);
-    int rc = kv_get(r->kv, it->row.key.data, it->row.key.len, &request, on_get, it);
-    if (rc != KV_OK)
-        failed(it, rc, kv_error_text(rc));
+    get(it, 0, on_first_get);
 }
 
 /* Whether the row is to be put as it is. */

@@ -111,9 +111,9 @@ int survey_fail(const struct cli *cli, int status, const char *message)
 {
     int exit = cli_fail_status(cli, status, message);
     if (status == KV_E_UNAVAILABLE && strncmp(message, "the hub ", strlen("the hub ")) == 0 && !cli->json)
-        (void)fprintf(
-            stderr,
-            "next: Start the hub. If its disk is lost for good, start it with an empty data directory, "
-            "--topology, --hub and --join, and run: kvcli --nodes ITS_ADDRESS recover --plan\n");
+        (void)fprintf(stderr,
+                      "next: Start the hub. If its disk is lost for good, start a node of that name with an "
+                      "empty data directory, "
+                      "--topology, --hub and --join, and run: kvcli --nodes ITS_ADDRESS recover --plan\n");
     return exit;
 }

@@ -32,10 +32,11 @@ static void put_way_out(struct node *n, const struct ring_advice *advice, struct
 {
     const struct ring_value *v = &n->ring->value;
     if (v->queue_count)
-        (void)buf_printf(out, "'%s' is unfinished, and members are down.  ", ask_text(n, &v->queue[0]));
+        (void)buf_printf(out, "'%s' is unfinished, and members are down. ", ask_text(n, &v->queue[0]));
     (void)buf_printf(out, "Start ");
     put_names(v, advice, NAMED_MAX, ", ", out);
-    (void)buf_printf(out, ". If %s lost for good, run: kvcli ", advice->count == 1 ? "it is" : "they are");
+    (void)buf_printf(out, ", or repair the network. If %s lost for good, run: kvcli ",
+                     advice->count == 1 ? "it is" : "they are");
     if (advice->command == ADVISE_REMOVE) {
         (void)buf_printf(out, "node remove ");
         put_names(v, advice, RING_QUEUE_MAX, " ", out);
@@ -68,10 +69,14 @@ const char *advice_text(struct node *n)
 {
     struct ring_advice advice;
     struct buf text = {0};
+    char address[ADDR_TEXT_MAX];
     if (!n->ring || (!n->adopt.member && !centre_is_here(n)))
         return NULL;
     if (!n->self && centre_is_here(n))
-        return "The hub has no data. If its disk is lost for good, run: kvcli recover --plan";
+        return arena_printf(
+            &n->out->arena,
+            "The hub has no data. If its disk is lost for good, run: kvcli --nodes %s recover --plan",
+            addr_format(&n->addr, address));
     advice_find(n, &advice);
     if (advice.command == ADVISE_NOTHING)
         return way_back(n);
