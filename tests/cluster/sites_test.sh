@@ -60,7 +60,7 @@ soon_exits "the minority knows that global quorums fail" 5 'are unavailable: con
 soon_exits "a plan to retire an unreachable data centre warns" 0 "cannot begin now: 1 member of data centre 'us' .* add --dead" \
     in_eu datacenter retire us --plan
 for dead in '' --dead; do
-    soon_exits "without a majority, retire $dead points to the manual" 3 'only 1 of 4 members .* even with --dead.* lost for good' \
+    soon_exits "without a majority, retire $dead points to the recovery" 3 'only 1 of 4 members .* even with --dead.* recover --plan' \
         in_us datacenter retire eu $dead
 done
 soon_exits "the gateway's status has the same facts" 0 '"name":"us","nodes":1,"nodes_up":0,"unreachable":true' \
