@@ -263,6 +263,7 @@ static void operate(struct disaster *d)
 
 /* ---- The verdict ---- */
 
+/* The origin of a merged row is a hash, so only the clock value shows whether a collected tombstone covered a row. */
 static const struct row *find_missing(const struct disaster *d, struct bytes *key, uint32_t *node)
 {
     for (uint32_t k = 0; k < d->keys; k++) {
@@ -270,7 +271,7 @@ static const struct row *find_missing(const struct disaster *d, struct bytes *ke
         for (*node = 1; *node <= d->run->nodes; ++*node) {
             const struct row *row = owed_by(d, k, *node);
             if (!row_is_absent(row) && replicas_with(d->sim, *key, row) < sim_ring(d->sim)->homes &&
-                !witness_may_be_purged(&d->run->witness, *key, row->stamp))
+                !witness_may_be_purged(&d->run->witness, *key, (struct stamp){.hlc = row->stamp.hlc}))
                 return row;
         }
     }
