@@ -188,10 +188,14 @@ static bool is_wrong_type(const struct modify_base *base, const struct modify *c
            (u->before && modify_condition_holds(base, u));
 }
 
+static bool reads_state(const struct modify *c)
+{
+    return c->wants_state && c->update.what == UPDATE_READ;
+}
+
 static void flatten_answer(struct modify *c)
 {
-    bool keeps_state = c->wants_state && c->update.what == UPDATE_READ;
-    if (!keeps_state && row_flatten(&c->answer) != KV_OK)
+    if (!reads_state(c) && row_flatten(&c->answer) != KV_OK)
         c->status = KV_E_TIMEOUT; /* The change may have been made. */
 }
 
@@ -279,6 +283,16 @@ static void remove_absent(struct modify_base *base, const struct update *u)
         modify_renew_tombstone(base);
 }
 
+/* As in a get, a reader of the state also receives a tombstone or an expired row. */
+static struct row current_answer(const struct modify_base *base, const struct modify *c)
+{
+    if (!base->there && !reads_state(c))
+        return row_absent();
+    if (!base->there && base->version)
+        return (struct row){.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE};
+    return row_ref(&base->row);
+}
+
 void modify_apply(struct modify *c, struct modify_base *base)
 {
     if (c->update.what == UPDATE_PUT) {
@@ -312,7 +326,7 @@ void modify_apply(struct modify *c, struct modify_base *base)
     }
     row_release(&before);
     c->found_dead = is_dead(base);
-    c->answer = base->there ? row_ref(&base->row) : row_absent();
+    c->answer = current_answer(base, c);
     if (c->status == KV_OK && c->update.what == UPDATE_SET)
         drop_payload(&c->answer);
     c->version = base->version;

@@ -145,6 +145,24 @@ static void a_remove_if_absent_writes_a_tombstone(void **state)
     modify_deinit(&m);
 }
 
+/* A session needs the tombstone, in order to know that the key is not older than what it has seen. */
+static void a_read_of_the_state_returns_the_tombstone(void **state)
+{
+    struct row none = row_absent();
+    struct row tombstone = {.kind = ROW_REGISTER, .flags = ROW_TOMBSTONE, .stamp = {NOW - 1, 1}};
+    struct modify m;
+    modify_init(&m, &(struct update){.what = UPDATE_READ}, &none);
+    m.wants_state = true;
+    struct modify_base base = modify_begin(&tombstone, NOW, VALUE_MAX);
+    modify_apply(&m, &base);
+    assert_int_equal(m.status, KV_E_NOT_FOUND);
+    struct row then = end_of(&base), answer = modify_answer(&m, tombstone.stamp, base.version);
+    assert_true(answer.flags & ROW_TOMBSTONE);
+    assert_int_equal(stamp_cmp(answer.stamp, tombstone.stamp), 0);
+    row_release(&then);
+    modify_deinit(&m);
+}
+
 static void a_time_to_live_is_kept_or_given(void **state)
 {
     struct row there = row_of("5"), none = row_absent(), until = row_of(NULL);
@@ -244,6 +262,7 @@ int main(void)
         cmocka_unit_test(each_change_alone),
         cmocka_unit_test(a_remove_if_absent_writes_a_tombstone),
         cmocka_unit_test(several_in_one_round),
+        cmocka_unit_test(a_read_of_the_state_returns_the_tombstone),
         cmocka_unit_test(a_time_to_live_is_kept_or_given),
         cmocka_unit_test(what_was_put_packed_is_appended_to),
         cmocka_unit_test(a_compressed_answer_is_not_recalled_as_raw_bytes),
