@@ -153,6 +153,7 @@
     X(order_release_discards_put, "a release overwrites the put beside its lock")         \
     X(order_put_applied_twice, "a round does not record the put that it absorbs")         \
     X(order_unknown_applied, "a put that may have been chosen is applied again")          \
+    X(order_old_put_not_late, "an old put counts although it has bypassed a promise")     \
     X(order_read_ignores_verdict, "a strict read returns a put that was rejected")        \
     X(order_counts_fallbacks, "a put that needed fallback nodes counts as ordered")       \
     X(order_delete_leaves_nothing, "a delete of an absent key writes no tombstone")       \

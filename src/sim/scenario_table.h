@@ -76,6 +76,7 @@
     X(clients_miss_a_home)           \
     X(promiser_restarts)             \
     X(undecided_row_repaired)        \
+    X(old_put_meets_round)           \
     X(update_reaches_stand_in)       \
     X(full_disk_is_reported)         \
     X(hint_dies_with_node)           \

@@ -134,6 +134,36 @@ const struct scenario scenario_undecided_row_repaired = {
     "repair copies an undecided Paxos value to a replica that promised to reject it", 5,
     undecided_row_repaired};
 
+static void old_put_meets_round(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    struct duel d = {.client = sim_client(s)};
+    places_of(r, "list", d.homes);
+    split(r, 1u << d.homes[2]);
+    clients_reach(r, UINT32_MAX);
+    struct sim_call *old = sim_put(s, d.client, d.homes[2], "list", "old", &(struct sim_options){.w = 1});
+    expect(r, sim_wait(s, old)->status == KV_OK, "one replica stores a put");
+    power_cut(r, d.homes[2]);
+    rest(r, ROW_AGE_MAX_MS + 5000);
+    heal(r);
+    rest(r, 1000);
+    late(r, d.homes[0], d.homes[1]);
+    late(r, d.homes[1], d.homes[0]);
+    cut(r, d.homes[1], d.homes[2]);
+    append(r, &d, 1, "new");
+    rest(r, LATE_MS + 10);
+    say(r, "the put reaches n%u between the prepare and the accept", d.homes[0]);
+    start(r, d.homes[2]);
+    rest(r, LATE_MS);
+    const struct sim_reply *seen =
+        sim_wait(s, sim_get(s, d.client, d.homes[2], "list", &(struct sim_options){.strict = true}));
+    expect(r, seen->status == KV_OK, "a strict get succeeds");
+    expect_in_the_end(r, &d, strstr((const char *)seen->value.data, "old") ? "old" : "new");
+}
+const struct scenario scenario_old_put_meets_round = {
+    "old_put_meets_round", "a put from over a minute ago arrives during a round that has not seen it", 5,
+    old_put_meets_round};
+
 static void slow_home_is_updated(struct run *r)
 {
     struct duel d = {.client = sim_client(sim_of(r))};

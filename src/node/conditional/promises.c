@@ -206,6 +206,25 @@ static struct stamp promise_against(const struct node *n, uint64_t token, const 
     return promise_above(n, &n->promises.bare, n->promises.before, token, row->stamp);
 }
 
+static void keep_late(struct node *n, uint64_t token, struct stamp promise)
+{
+    struct promises *all = &n->promises;
+    if (bare_keep(n, &all->late, token, promise) != KV_OK && stamp_cmp(promise, all->all_late) > 0)
+        all->all_late = promise;
+}
+
+void promise_meets_old_put(struct node *n, uint64_t token, struct stamp put)
+{
+    struct promises *all = &n->promises;
+    struct stamp promise = promise_above(n, &all->bare, all->before, token, put);
+    MUTANT(order_old_put_not_late, return);
+    if (stamp_is_zero(promise))
+        return;
+    keep_late(n, token, promise);
+    all->late_hlc = hlc_merge(all->late_hlc, promise.hlc);
+    doubts_tick(n); /* A put is never held back, so the record goes to the store ahead of it. */
+}
+
 static bool admit_repair(struct node *n, uint64_t token, const struct row *row)
 {
     struct promises *all = &n->promises;
@@ -219,8 +238,7 @@ static bool admit_repair(struct node *n, uint64_t token, const struct row *row)
     all->late_hlc = hlc_merge(all->late_hlc, promise.hlc);
     if (!doubts_durable(n, DOUBT_LATE_ROWS))
         return false;
-    if (bare_keep(n, &all->late, token, promise) != KV_OK && stamp_cmp(promise, all->all_late) > 0)
-        all->all_late = promise;
+    keep_late(n, token, promise);
     return true;
 }
 
@@ -244,13 +262,15 @@ bool promise_admit(struct node *n, const struct msg_write *w)
            (!all->table || stamp_cmp(stamp, latest(slot(n, token), token)) >= 0);
 }
 
+bool promise_finds_late(const struct node *n, uint64_t token, struct stamp stamp)
+{
+    return promises_expect_late_rows(n) && !stamp_is_zero(stamp) &&
+           !stamp_is_zero(promise_above(n, &n->promises.late, n->promises.all_late, token, stamp));
+}
+
 bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row)
 {
-    if (!promises_expect_late_rows(n))
-        return false;
-    struct stamp ballot = row_ballot(row_view_of(row));
-    return !stamp_is_zero(ballot) &&
-           !stamp_is_zero(promise_above(n, &n->promises.late, n->promises.all_late, token, ballot));
+    return promises_expect_late_rows(n) && promise_finds_late(n, token, row_ballot(row_view_of(row)));
 }
 
 bool promises_expect_late_rows(const struct node *n)

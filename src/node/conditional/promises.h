@@ -56,7 +56,11 @@ int promise_give(struct node *n, uint64_t token, struct stamp stamp);
  * DOUBT_LATE_ROWS is on disk, and while a member runs a release that does not know rejected rows. */
 bool promise_admit(struct node *n, const struct msg_write *w);
 
-/* Whether the stored row may be late. */
+/* A put that is too old for a verdict is recorded as late if it arrives below a promise. */
+void promise_meets_old_put(struct node *n, uint64_t token, struct stamp put);
+
+/* Whether the ballot or put, or the stored row, may be late. */
+bool promise_finds_late(const struct node *n, uint64_t token, struct stamp stamp);
 bool promise_rejects_read(const struct node *n, uint64_t token, const struct row *row);
 bool promises_expect_late_rows(const struct node *n);
 

@@ -8,12 +8,13 @@ static bool may_be_forgotten(const struct verdicts *all, struct stamp put)
 }
 
 /* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
- * can no longer be offered or confirmed, so only its row matters. */
+ * can no longer be offered or confirmed, so it gets no new verdict, but a round in progress may still have missed it. */
 static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put, enum put_verdict verdict)
 {
     struct verdicts *all = &n->verdicts;
     if (replica_too_old(n, put.hlc))
-        return verdict;
+        return recent_has(&all->rejected, token, put) || promise_finds_late(n, token, put) ? PUT_REJECTED
+                                                                                           : verdict;
     if (put.hlc <= all->restart_hlc || recent_has(&all->rejected, token, put))
         return PUT_REJECTED;
     if (verdict == PUT_IN_ORDER && may_be_forgotten(all, put))
@@ -57,6 +58,8 @@ bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
     MUTANT(order_ignores_promise, promised = false);
     if (is_overtaken(&n->verdicts, token, put) || promised)
         (void)settle(n, token, put, PUT_REJECTED);
+    if (promised && replica_too_old(n, put.hlc))
+        promise_meets_old_put(n, token, put);
     return reserved;
 }
 
