@@ -102,6 +102,8 @@ void session_op_fail(struct client *c, uint64_t now_us, struct session_op *op, i
 
 /* Recording what was seen. */
 
+static lookup_fn on_tidied;
+
 static void look_for_majority(struct client *c, uint64_t now_us, struct session_op *op, uint64_t deadline_us,
                               lookup_fn *done)
 {
@@ -111,6 +113,7 @@ static void look_for_majority(struct client *c, uint64_t now_us, struct session_
                                  .token = &op->session->token,
                                  .only = &op->entry,
                                  .deadline_us = deadline_us,
+                                 .optional = done == on_tidied,
                                  .done = done,
                                  .arg = op};
     MUTANT(session_settles_blindly, done(c, now_us, &(struct lookup_result){.verdict = LOOKUP_MET}, op); return);
@@ -121,6 +124,8 @@ static void look_for_majority(struct client *c, uint64_t now_us, struct session_
 static void on_settle_attempt(struct client *c, uint64_t now_us, struct lookup_result *result, void *arg)
 {
     struct session_op *op = arg;
+    if (result->deadline_us > op->deadline_us)
+        op->deadline_us = result->deadline_us;
     if (result->verdict == LOOKUP_TOO_OLD && now_us + SETTLE_PAUSE_US < op->settle_until_us) {
         op->stage = STAGE_SETTLE_AGAIN;
         session_op_wake_at(c, op, now_us + SETTLE_PAUSE_US);

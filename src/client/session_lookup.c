@@ -136,6 +136,7 @@ static void conclude(struct client *c, uint64_t now_us, struct lookup *l, enum l
 {
     l->step = STEP_OVER;
     l->result.verdict = verdict;
+    l->result.deadline_us = l->order.deadline_us;
     l->result.by_majority = l->has_majority && stamp_cmp(l->majority_stamp, l->result.row.stamp) == 0;
     l->order.done(c, now_us, &l->result, l->order.arg);
 }
@@ -217,7 +218,7 @@ static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uin
     request.flags = own ? like->flags & (KV_EXPLAIN | KV_LOCAL | KV_THROUGH_NODE) : 0;
     request.flags |= l->step == STEP_MAJORITY || (like->flags & KV_STRICT) ? KV_STRICT : KV_SLOPPY;
     request.flags |= like->flags & KV_LOCAL_QUORUM ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM;
-    request.flags |= own && waits_for_locks(c, like) ? KV_PATIENT : 0u;
+    request.flags |= !l->order.optional && waits_for_locks(c, like) ? KV_PATIENT : 0u;
     bool majority = l->step == STEP_MAJORITY && (request.r <= session_majority(c) || c->ring_stale);
     read_row(c, now_us, l, &request, (struct session_route){.like = like, .majority = majority});
 }

@@ -37,6 +37,7 @@ struct lookup_result {
     struct row row;
     bool by_majority;              /* A majority read returned `row`. */
     uint64_t hlc;                  /* `row` is dead if it has expired by this time. */
+    uint64_t deadline_us;          /* The order's deadline, extended by any wait for a lock. */
     int refusal;                   /* why a request could not even be made; KV_OK: all could */
     struct client_request *source; /* The last request that contributed or failed; may be NULL. */
 };
@@ -51,6 +52,7 @@ struct lookup_order {
     const struct session_token *token; /* The versions to meet are its entries of the key, */
     const struct session_entry *only;  /* or only this one, unless it is NULL. */
     uint64_t deadline_us;
+    bool optional;   /* The request does not depend on the result, so the lookup waits for no lock. */
     lookup_fn *done; /* called once, maybe before session_lookup returns */
     void *arg;
 };

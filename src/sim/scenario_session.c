@@ -79,3 +79,37 @@ static void session_changes_sides(struct run *r)
 const struct scenario scenario_session_changes_sides = {
     "session_changes_sides", "a session moves to the side of a network partition that lacks its version", 5,
     session_changes_sides};
+
+static void ignore_txn(const struct kv_txn_result *result, void *arg)
+{
+    (void)result;
+    (void)arg;
+}
+
+static void session_waits_for_lock(struct run *r)
+{
+    static const struct kv_txn_write WRITES[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
+                                                 {.key = {"b", 1}, .value = "1", .value_len = 1}};
+    struct kv_session *session;
+    struct client_order order = {.key = bytes_str("b"), .request = &(struct kv_request){.w = 1}};
+    KV_ASSERT(session_open(bytes_str(KV_SESSION_NEW), &session) == KV_OK);
+    rest(r, 3000);
+    expect(r, perform(r, order, CLIENT_PUT, session) == KV_OK, "the session writes a key with W = 1");
+    say(r, "a transaction locks the key, and is abandoned");
+    struct sim_kv *rival = sim_kv_create(r->sim);
+    struct client_order txn = {.op = CLIENT_TXN,
+                               .txn = &(struct kv_txn){.writes = WRITES, .write_count = 2},
+                               .callback.txn = ignore_txn};
+    sim_kv_stop_after(rival, KV_TXN_STEP_LOCKED);
+    KV_ASSERT(sim_kv_submit(rival, &txn) == KV_OK);
+    rest(r, 50);
+    order.request = &(struct kv_request){.flags = KV_PATIENT, .timeout_ms = 200};
+    order.update = &(struct kv_update){.what = KV_REMOVE};
+    expect(r, perform(r, order, CLIENT_UPDATE, session) == KV_OK,
+           "the session's conditional write waits for the lock");
+    sim_kv_destroy(rival);
+    session_unref(session);
+}
+const struct scenario scenario_session_waits_for_lock = {
+    "session_waits_for_lock", "a session must confirm its version of a locked key before a conditional write",
+    5, session_waits_for_lock};

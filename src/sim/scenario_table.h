@@ -77,6 +77,7 @@
     X(promiser_restarts)             \
     X(undecided_row_repaired)        \
     X(old_put_meets_round)           \
+    X(session_waits_for_lock)        \
     X(update_reaches_stand_in)       \
     X(full_disk_is_reported)         \
     X(hint_dies_with_node)           \
