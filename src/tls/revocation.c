@@ -254,8 +254,8 @@ void tls_revocations_report(const struct tls_keys *k, const struct log *log)
     if (r->unlisted)
         log_line(
             log, LOG_WARN,
-            "event=crl_incomplete missing=%zu text=\"crl.pem no longer lists some revoked certificates; they "
-            "stay revoked until this process restarts, so install the newest list\"",
+            "event=crl_incomplete missing=%zu text=\"crl.pem is missing, or no longer lists some revoked "
+            "certificates; they stay revoked until this process restarts, so install the newest list\"",
             r->unlisted);
     if (r->expired)
         log_line(log, LOG_WARN,
