@@ -153,6 +153,7 @@ void node_count_traffic(struct node *n, uint32_t member, uint64_t bytes_out, uin
 /* What becomes of the store after the node has ended. */
 enum node_fate {
     NODE_RESTARTS, /* The store can be started again. */
+    NODE_WAITS, /* A ring change excludes the member. The node restarts at once, and waits for the change to end. */
     NODE_REJOINS, /* The store is outdated, but its name is still in the ring. The node joins with an empty store. */
     NODE_DEPARTED, /* The member has left, or was removed or replaced. */
 };

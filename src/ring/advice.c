@@ -4,16 +4,12 @@
 #include <stdio.h>
 
 #include "ring/view.h"
+#include "ring/voters.h"
 
-static bool has_voters(const struct view *w)
+static bool is_alive(const struct member *m, const void *view)
 {
-    uint32_t voters = 0, alive = 0;
-    for (uint32_t i = 0; i < w->v->member_count; i++) {
-        bool votes = ring_value_votes(w->v, &w->v->members[i]);
-        voters += votes;
-        alive += votes && w->words[i]->alive;
-    }
-    return !no_majority(alive, voters);
+    const struct view *w = view;
+    return w->words[m - w->v->members]->alive;
 }
 
 static bool is_missed(const struct view *w, uint32_t member)
@@ -65,7 +61,8 @@ void ring_advise(const struct ring *ring, const struct ring_word *words, uint32_
     view_init(&w, ring, words, count);
     *out = (struct ring_advice){.datacenter = DATACENTER_NONE};
     advise_ordinary_change(&w, out);
-    if (has_voters(&w) && (!out->count || (view_fewest_alive(&w) > 0 && would_be_accepted(w.v, out))))
+    if (ring_voters_suffice(ring_count_voters(w.v, is_alive, &w)) &&
+        (!out->count || (view_fewest_alive(&w) > 0 && would_be_accepted(w.v, out))))
         return;
     *out = (struct ring_advice){.command = ADVISE_RECOVER};
     for (uint32_t i = 0; i < w.v->member_count; i++)

@@ -5,8 +5,10 @@
 
 #include "ring/change.h"
 
+enum ring_advice_command { ADVISE_NOTHING, ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER };
+
 struct ring_advice {
-    enum { ADVISE_NOTHING, ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER } command;
+    enum ring_advice_command command;
     uint32_t datacenter; /* For ADVISE_RETIRE. */
     uint32_t count;
     uint16_t members[MEMBERS_MAX]; /* The indexes of the members that the command gives up. */

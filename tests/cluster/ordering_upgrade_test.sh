@@ -32,6 +32,10 @@ if command -v redis-cli >/dev/null; then
     }
     soon "the gateway runs MSET key by key" 30 mset_falls_back
 fi
+exits "a refused cancellation names the next step" 6 'Upgrade the members' kvcli node cancel n2
+must cluster stop 2
+soon_exits "health gives advice through the old node" 5 'next: Start n2.*kvcli --via n3 node remove n2' kvcli --via n3 health
+must cluster start 2
 
 restart_with "$KV_BIN" 3
 for i in 1 2 3; do soon "n$i learns that the last member is upgraded" 30 support_is "$i" 2; done
@@ -50,4 +54,16 @@ exits "the old kvd refuses the store" 1 'needs-release-0.5.0' \
     "$OLD/kvd" --name n2 --data "$DIR/n2/data" --listen "$(addr_of 2)"
 must cluster start 2
 soon_exits "that store is undamaged" 0 '^30$' kvcli --via n2 get --local count3
+must cluster down
+
+up outsider --nodes 2
+restart_with "$OLD" 2
+must cluster stop 2
+soon_exits "a recovery gives up a member of 0.4.0" 0 'recover: done' kvcli recover --dead n2
+soon "the survivor orders puts" 30 put_is_ordered plain 1
+must kvcli add count 1
+soon "and keeps 0.4.0 out" 30 support_is 1 3
+start_job "$OLD/kvd" --name n2 --data "$DIR/n2/data" --listen "$(addr_of 2)" --cluster "$KV_CLUSTER" 2>"$TMP/outsider.log"
+soon_exits "health says to stop that node when it returns" 0 '^every key.*next: n2 is no longer a member.*Stop it.* health$' \
+    kvcli --nodes "$(addr_of 2)" --via "$(addr_of 2)" health
 done_testing

@@ -27,18 +27,20 @@ soon "health advises one removal of both dead nodes" 30 advice_is 'kvcli node re
 exits "a list with a live node is refused" 6 "'n3' is not a dead member" kvcli node remove n4 n3
 must kvcli node remove n4 --no-wait
 soon_exits "a removal that waits can be cancelled" 0 '^remove n4: cancelled' kvcli node cancel n4
-exits "both are removed" 0 '^remove n4 n5: done' kvcli node remove n4 n5
+exits "both are removed" 0 '^remove n4 n5: done' kvcli node remove n4,n5
 is_back "three of five"
 
 exits "there is nothing to recover from" 6 'every member answers' kvcli recover --plan
 lose 2 3
 soon "health advises a recovery" 30 advice_is 'kvcli recover --plan'
 exits "the plan shows the stale partitions and the command" 0 '4096 of 4096 partitions may lack.*kvcli recover --dead n2,n3' kvcli recover --plan
+exits "the command has the user's options" 0 "kvcli --nodes $(addr_of 1) recover --dead n2,n3" kvcli -n "$(addr_of 1)" recover --plan
 exits "a removal points to the recovery" 6 'recover --plan' kvcli node remove n2 n3
 exits "a recovery must be confirmed" 2 'confirm with --dead' kvcli recover n2 n3
 exits "it needs every survivor" 3 'n3 is not running' kvcli recover --dead n2
 exits "one node continues" 0 'recover: done' kvcli recover --dead n2 n3
 is_back "one of three"
+soon_exits "health says how to add a node" 0 "only 1 member for a replication factor of 3.*kvd .*--join $(addr_of 1)" kvcli health
 run cluster start 2
 soon "a lost member is refused" 30 grep -q 'event=exit status=not_member' "$(log_of 2)"
 must cluster down
@@ -50,12 +52,14 @@ exits "a site that is only cut off is not given up" 6 'n3 still answers' kvcli -
 lose us
 exits "one of two sites continues" 0 'recover: done' kvcli recover --dead us
 is_back "one site"
+soon_exits "health does not claim that nothing is lost" 0 'may die, and the data that is stored now survives' kvcli health
 must cluster down
 
 up hub --nodes 3 --topology directory
 fill 3
 must cluster kill 1
-soon "health says how to replace the hub" 30 advice_is 'kvcli --nodes ITS_ADDRESS recover --plan'
+soon "health says how to replace the hub" 30 advice_is "kvcli --nodes $(addr_of 1) recover --plan"
+soon_exits "with the hub's settings" 3 "kvd --name n1 --data DIR --listen $(addr_of 1).* --topology directory --hub n1 --join 127" kvcli health
 hub=$(addr_of 3)
 hub=${hub%:*}:$((${hub##*:} + 1))
 start_job kvd --name n1 --data "$TMP/hub-data" --listen "$hub" --topology directory --hub n1 --join "$(addr_of 2)" 2>"$TMP/hub.log"

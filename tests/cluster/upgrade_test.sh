@@ -46,7 +46,7 @@ redis_without_transactions() {
     wait "$gateway"
 }
 
-# On a slow machine, a node is down for 20 s and is left out of the join. It then exits once, and asks to be started again.
+# On a slow machine, a node is down for 20 s and is left out of the join. It then restarts itself once.
 EXPECTED_ERRORS='event=exit status=not_member .* excluded from the current ring change'
 export KVD_ARGS='--replace-after 3600'
 sed -i "s|^BIN=.*|BIN=$(printf %q "$KV_BIN")|" "$DIR/cluster.conf"

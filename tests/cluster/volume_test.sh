@@ -54,6 +54,21 @@ mv "$DATA/CURRENT" "$DATA/late-0"
 KVD_ARGS="--join $(addr_of 1)" must cluster start 3
 soon "a node that crashed while it moved its store finishes the move" 60 has_id 6
 
+# The large values keep the replacement busy until it is killed.
+for i in $(seq 40); do printf 'large/%s\t%s\n' "$i" "$(head -c 300000 /dev/urandom | base64 -w0)"; done >"$TMP/large.tsv"
+must kvcli load "$TMP/large.tsv"
+must cluster stop 3
+mv "$DATA" "$TMP/disk"
+KVD_ARGS='--transfer-rate 1' must cluster start 3
+is_replacing() { [ "$(kvcli --via n1 status --tsv | awk -F'\t' '$2 == 7 { print $5, $6 }')" = 'alive joining' ]; }
+within 30 is_replacing || die "the replacement begins"
+must cluster kill 3
+soon_exits "health leads back from a replacement that died" 5 '^n3 is down.*n3 can still return with its original' kvcli health
+rm -r "$DATA"
+mv "$TMP/disk" "$DATA"
+run cluster start 3
+soon "one start on the volume brings the member back with its data" 30 has_id 6
+
 must kvcli replication set 1
 must cluster stop 3
 exits "--join does not discard the only replica" 1 "Is the volume mounted\? If the data is lost, run 'kvcli node remove n3'" \

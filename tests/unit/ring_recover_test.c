@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "ring/advice.h"
+#include "ring/advice_text.h"
 #include "ring/recover.h"
 #include "ring_bench.h"
 
@@ -16,6 +16,51 @@ static struct ring_advice advice_of(const struct bench *b)
     struct ring_advice advice;
     ring_advise(b->ring, words, words_of(b, words), &advice);
     return advice;
+}
+
+static void assert_advice_has(const struct bench *b, const char *part)
+{
+    struct ring_advice advice = advice_of(b);
+    struct buf text = {0};
+    ring_advice_write(value(b), &advice, NULL, &text);
+    assert_non_null(strstr((const char *)text.data, part));
+    buf_deinit(&text);
+}
+
+static void kvcli_reads_the_advice_that_a_node_writes(void **state)
+{
+    (void)state;
+    static const enum ring_advice_command COMMANDS[] = {ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_RECOVER};
+    struct bench b = bench_of(3);
+    struct buf text = {0};
+    for (uint32_t i = 0; i < 6; i++) {
+        struct ring_advice advice = {.command = COMMANDS[i / 2], .count = 1};
+        ring_advice_write(value(&b), &advice, i % 2 ? "recover" : NULL, &text);
+        assert_int_equal(ring_advice_command_in((const char *)text.data), advice.command);
+        assert_int_equal(ring_advice_names_change((const char *)text.data), i % 2);
+        buf_clear(&text);
+    }
+    ring_advice_write_blank_hub("127.0.0.1:1", &text);
+    assert_int_equal(ring_advice_command_in((const char *)text.data), ADVISE_RECOVER);
+    assert_int_equal(ring_advice_command_in(""), ADVISE_NOTHING);
+    buf_deinit(&text);
+    bench_end(&b);
+}
+
+static void the_advice_ends_the_wait_of_an_undo(void **state)
+{
+    (void)state;
+    struct bench b = pending_join();
+    assert_step(&b, RING_TO_SWITCH);
+    b.dead_us[6] = RING_CONFIRM_US;
+    b.behind[6] = value(&b)->epoch;
+    ask(&b, of_member(RING_CANCEL, 6));
+    assert_true(value(&b)->undo);
+    assert_step(&b, RING_WAIT);
+    assert_advice_has(&b, "run: kvcli node remove n6");
+    ask(&b, of_member(RING_REMOVE, 6));
+    assert_step(&b, RING_UNDO);
+    bench_end(&b);
 }
 
 static void the_advice_depends_on_the_majority(void **state)
@@ -98,6 +143,10 @@ static void a_member_that_returns_outlasts_its_dead_replacement(void **state)
     ask(&b, join("n3", 60));
     assert_step(&b, RING_BEGIN);
     assert_step(&b, RING_WAIT);
+    assert_advice_has(&b, "n3 can still return with its original data directory. Start n3, or");
+    b.dead_us[4] = b.dead_us[5] = 1;
+    assert_advice_has(&b, "Start n3, n4, n5, or");
+    b.dead_us[4] = b.dead_us[5] = 0;
     b.behind[3] = 0;
     assert_step(&b, RING_UNDO);
     assert_true(member(&b, 3)->store_id && !member(&b, 6));
@@ -148,6 +197,8 @@ static void one_of_two_removals_is_cancelled(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(kvcli_reads_the_advice_that_a_node_writes),
+        cmocka_unit_test(the_advice_ends_the_wait_of_an_undo),
         cmocka_unit_test(the_advice_depends_on_the_majority),
         cmocka_unit_test(a_recovery_keeps_a_joiner_and_needs_every_survivor),
         cmocka_unit_test(the_fate_follows_the_surviving_replicas),

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "cmd/kvcli/suggest.h"
 #include "cmd/shared/human.h"
 
 #define LOOK_MS     300u               /* between looks at a change that is made */
@@ -40,10 +41,10 @@ static void show_advice(struct change_run *r, const struct kv_status *s)
     if (hash != r->advice_hash)
         r->advice_us = now_us() + ADVICE_US;
     r->advice_hash = hash;
-    if (r->over || r->cli->json || s->advice[0] != '\'' || now_us() < r->advice_us)
+    if (r->over || !ring_advice_names_change(s->advice) || now_us() < r->advice_us)
         return;
     r->advice_us = UINT64_MAX;
-    fprintf(stderr, "%skvcli: note: %s\n", isatty(STDERR_FILENO) ? "\r\033[K" : "", s->advice);
+    suggest_print(r->cli, isatty(STDERR_FILENO) ? "\r\033[Kkvcli: note: " : "kvcli: note: ", s->advice);
 }
 
 static void on_look(const struct kv_status *s, void *arg)

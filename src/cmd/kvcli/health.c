@@ -1,6 +1,8 @@
 /* health: one node's report on the replicas, corrected by what the other members answer themselves (survey.h). */
 #include <stdlib.h>
 
+#include "cmd/kvcli/no_status.h"
+#include "cmd/kvcli/suggest.h"
 #include "cmd/kvcli/survey.h"
 #include "cmd/shared/health.h"
 #include "cmd/shared/health_datacenters.h"
@@ -13,9 +15,29 @@ struct report {
     struct buf text;
     struct buf datacenters; /* The lines after the first. */
     struct buf unordering;  /* The names of the members whose release cannot order writes. */
+    struct buf advice;
+    char adviser[NAME_MAX_BYTES + 1]; /* In a mixed cluster, a member that is new enough to give advice. */
+    enum {
+        ADVICE_COMPLETE,
+        ADVICE_IN_DOUBT,
+        ADVICE_MISSING
+    } advice_state; /* Nodes before 0.5.0 give no advice. */
+    struct no_status failure;
     json_t *json;
     int exit;
 };
+
+static void take_advice(struct report *r, const struct kv_status *s)
+{
+    bool any_down = false;
+    for (uint32_t i = 0; i < s->count; i++)
+        any_down |= health_is_down(&s->members[i]);
+    buf_clear(&r->advice);
+    (void)buf_printf(&r->advice, "%s", s->advice);
+    if (!r->advice.len && !any_down)
+        suggest_upkeep(s, &r->advice);
+    r->advice_state = !r->advice.len && any_down ? ADVICE_IN_DOUBT : ADVICE_COMPLETE;
+}
 
 static void take_status(struct report *r, const struct kv_status *s)
 {
@@ -25,7 +47,7 @@ static void take_status(struct report *r, const struct kv_status *s)
     datacenters_put_lines(s, &r->datacenters);
     json_decref(r->json);
     r->json = json_health(s);
-    json_object_set_new(r->json, "advice", json_string(s->advice));
+    take_advice(r, s);
 }
 
 static void on_stats(const struct kv_stats *s, void *arg)
@@ -33,9 +55,14 @@ static void on_stats(const struct kv_stats *s, void *arg)
     struct report *r = arg;
     if (s->status != KV_OK)
         return;
-    for (uint32_t i = 0; i < s->count; i++)
-        if (strcmp(s->stats[i].name, "ordering_support") == 0)
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (strcmp(s->stats[i].name, "ordering_support") == 0) {
+            (void)snprintf(r->adviser, sizeof r->adviser, "%s", s->node);
             return;
+        }
+    }
+    if (r->advice_state == ADVICE_IN_DOUBT && strcmp(s->node, r->survey.witness) == 0)
+        r->advice_state = ADVICE_MISSING;
     health_list_label(s->node, &r->unordering);
 }
 
@@ -56,7 +83,7 @@ static void on_first_status(const struct kv_status *s, void *arg)
 {
     struct report *r = arg;
     if (s->status != KV_OK)
-        r->exit = survey_fail(r->cli, s->status, s->message);
+        r->exit = no_status_fail(&r->failure, r->cli, s->status, s->message);
     else if (survey_init(&r->survey, s) != KV_OK)
         r->exit = cli_fail_status(r->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     else
@@ -93,6 +120,25 @@ static void add_old_releases(struct report *r, struct kv *kv)
         kv_wait(kv);
 }
 
+static void on_advice(const struct kv_status *s, void *arg)
+{
+    if (s->status == KV_OK)
+        take_advice(arg, s);
+}
+
+static void add_missing_advice(struct report *r, struct kv *kv)
+{
+    struct kv_request request = {.timeout_ms = r->cli->timeout_ms, .via = r->adviser};
+    if (r->advice_state == ADVICE_MISSING && r->adviser[0] && kv_status(kv, &request, on_advice, r) == KV_OK)
+        kv_wait(kv);
+    if (r->advice_state == ADVICE_MISSING)
+        (void)buf_printf(
+            &r->advice,
+            "Start the members that are down, or repair the network. If they are lost for good, upgrade "
+            "%s to 0.5.0 or later, and " ADVICE_RUN "health",
+            r->survey.witness);
+}
+
 static void add_partition(struct report *r)
 {
     json_t *cut_off = json_array();
@@ -102,12 +148,75 @@ static void add_partition(struct report *r)
     if (json_array_size(cut_off) > 0) {
         buf_clear(&r->text);
         survey_partition(&r->survey, &r->text);
-        json_object_set_new(r->json, "advice", json_string("")); /* The members that seem down are running. */
+        buf_clear(&r->advice); /* The members that seem down are running. */
         r->exit = EXIT_CONDITION;
         json_object_update_new(r->json, json_pack("{s:b, s:i, s:s%}", "whole", 0, "may_die", 0, "text",
                                                   r->text.data, r->text.len));
     }
     json_object_set_new(r->json, "cut_off", cut_off);
+}
+
+static void report_deinit(struct report *r)
+{
+    json_decref(r->json);
+    buf_deinit(&r->text);
+    buf_deinit(&r->datacenters);
+    buf_deinit(&r->unordering);
+    buf_deinit(&r->advice);
+    survey_deinit(&r->survey);
+}
+
+static void gather(struct report *r, struct kv *kv, const char *via)
+{
+    struct kv_request request = cli_request(r->cli);
+    request.via = via;
+    int rc = kv_status(kv, &request, on_first_status, r);
+    if (rc != KV_OK)
+        r->exit = cli_fail_status(r->cli, rc, kv_reason());
+    kv_wait(kv);
+    no_status_advise(&r->failure, r->cli);
+    if (r->text.len == 0)
+        return;
+    survey_run(&r->survey, kv, SURVEY_MS);
+    add_old_releases(r, kv);
+    add_missing_advice(r, kv);
+    add_partition(r);
+}
+
+static int print_report(const struct report *r)
+{
+    const char *advice = r->advice.len ? (const char *)r->advice.data : "";
+    if (r->text.len == 0)
+        return r->exit;
+    if (r->cli->json) {
+        json_object_set_new(r->json, "advice", json_string(advice));
+        json_print(json_incref(r->json));
+        return r->exit;
+    }
+    printf("%.*s%.*s\n", (int)r->text.len, (const char *)r->text.data, (int)r->datacenters.len,
+           r->datacenters.len ? (const char *)r->datacenters.data : "");
+    suggest_print(r->cli, "next: ", advice);
+    if (r->unordering.len)
+        fprintf(stderr,
+                "kvcli: warning: puts are unordered until every member runs 0.5.0 or later; upgrade %.*s\n",
+                (int)r->unordering.len, (const char *)r->unordering.data);
+    return r->exit;
+}
+
+/* The cluster refuses a node of 0.4.0 for its release, so that node never learns that it is no longer a member. */
+static int report_without(struct cli *cli, const char *outsider, const struct survey_member *member)
+{
+    struct report r = {.cli = cli, .exit = EXIT_REFUSED};
+    gather(&r, cli->kv, member->address);
+    buf_clear(&r.advice);
+    (void)buf_printf(
+        &r.advice,
+        "%s is no longer a member, but still answers clients with outdated data. Stop it, and " ADVICE_RUN
+        "--nodes %s health",
+        outsider, member->address);
+    int exit = print_report(&r);
+    report_deinit(&r);
+    return exit;
 }
 
 int cmd_health(struct cli *cli)
@@ -118,32 +227,9 @@ int cmd_health(struct cli *cli)
     if (!kv)
         return EXIT_USAGE;
     struct report r = {.cli = cli, .exit = EXIT_REFUSED};
-    struct kv_request request = cli_request(cli);
-    int rc = kv_status(kv, &request, on_first_status, &r);
-    if (rc != KV_OK)
-        return cli_fail_status(cli, rc, kv_reason());
-    kv_wait(kv);
-    if (r.text.len > 0) {
-        survey_run(&r.survey, kv, SURVEY_MS);
-        add_old_releases(&r, kv);
-        add_partition(&r);
-        if (cli->json)
-            json_print(json_incref(r.json));
-        else
-            printf("%.*s%.*s\n", (int)r.text.len, (const char *)r.text.data, (int)r.datacenters.len,
-                   r.datacenters.len ? (const char *)r.datacenters.data : "");
-    }
-    const char *advice = json_string_value(json_object_get(r.json, "advice"));
-    if (advice && *advice && !cli->json && fflush(stdout) == 0)
-        fprintf(stderr, "next: %s\n", advice);
-    if (r.unordering.len && !cli->json)
-        fprintf(stderr,
-                "kvcli: warning: puts are unordered until every member runs 0.5.0 or later; upgrade %.*s\n",
-                (int)r.unordering.len, (const char *)r.unordering.data);
-    buf_deinit(&r.unordering);
-    json_decref(r.json);
-    buf_deinit(&r.text);
-    buf_deinit(&r.datacenters);
-    survey_deinit(&r.survey);
-    return r.exit;
+    gather(&r, kv, cli->via);
+    const struct survey_member *disowner = survey_disowner(&r.survey);
+    int exit = disowner ? report_without(cli, r.survey.witness, disowner) : print_report(&r);
+    report_deinit(&r);
+    return exit;
 }

@@ -68,6 +68,8 @@ struct cli {
     /* The handle's. */
     const char *nodes;
     const char *via;
+    const char *tls_dir, *datacenter; /* These and allow_remote are kept only for suggested commands. */
+    bool allow_remote;
     uint8_t r, w;
     bool strict;
     bool local_quorum; /* From a line at the prompt. On the command line, it is a setting of the handle. */

@@ -1,13 +1,13 @@
 /* node: changes of the ring's members. change_run.c follows a change; the member shows whether it was made. */
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/list.h"
 #include "cmd/shared/datacenters.h"
 #include "cmd/shared/human.h"
 #include "cmd/shared/keys.h"
 #include "cmd/kvcli/change_run.h"
+#include "cmd/kvcli/suggest.h"
 #include "model/addr.h"
 
 #define WEIGHT_CEILING 16u
@@ -57,11 +57,21 @@ static int say_over(const struct change_run *r)
     return EXIT_OK;
 }
 
+/* While a member is being replaced, the nodes take its name to mean the replacement. */
+static int say_replacement_removed(const struct change_run *r)
+{
+    if (r->made)
+        return say_over(r);
+    return cli_fail_status(
+        r->cli, KV_E_UNAVAILABLE,
+        "the replacement was undone, but the original member remains; repeat the command to remove it");
+}
+
 /* ---- asking for it ---- */
 
 static bool needs_recovery(const struct kv_status *s)
 {
-    return strstr(s->advice, "recover --plan") != NULL;
+    return ring_advice_command_in(s->advice) == ADVISE_RECOVER;
 }
 
 static void on_first_look(const struct kv_status *s, void *arg)
@@ -73,6 +83,9 @@ static void on_first_look(const struct kv_status *s, void *arg)
     }
     const struct kv_member *m = find(s, 0, r->change.name);
     r->id = m ? m->id : 0;
+    for (uint32_t i = 0; m && r->change.kind == KV_CHANGE_REMOVE && i < s->count; i++)
+        if (s->members[i].in_ring && s->members[i].id != m->id && strcmp(s->members[i].name, m->name) == 0)
+            r->run.report = say_replacement_removed;
     if (m && r->change.kind == KV_CHANGE_REMOVE && !r->run.cli->json && needs_recovery(s) && s->copy_count &&
         s->copies[0])
         fprintf(
@@ -128,39 +141,6 @@ static int change(struct cli *cli, struct kv_change what, const char *words)
     return change_run_finish(&r.run, rc);
 }
 
-/* ---- how a node is started ---- */
-
-/* Its keys are beside those that kvcli uses, where 'gureum certs' puts them, or are to be made. */
-static void print_keys(const char *name)
-{
-    char path[4200];
-    const char *own = keys_dir();
-    if (!own || !*own)
-        return;
-    size_t len = strlen(own);
-    while (len > 1 && own[len - 1] == '/')
-        len--;
-    while (len && own[len - 1] != '/')
-        len--;
-    (void)snprintf(path, sizeof path, "%.*s%s/key.pem", (int)len, own, name);
-    if (!own[strcspn(own, " \t\n'\"\\$&;|<>()*?[]#~`!{}")] && access(path, F_OK) == 0)
-        printf(" --tls-dir %.*s%s", (int)len, own, name);
-    else
-        printf(" --tls-dir TLS_DIR");
-}
-
-/* All but where the others are; `address`: of a node that ran before. */
-static void print_start(const char *name, const char *address, const char *cluster)
-{
-    struct addr at;
-    printf("  kvd --name %s --data DIR --listen HOST:PORT", name);
-    print_keys(name);
-    if (!keys_dir() && addr_parse(address, &at) == KV_OK && !addr_is_loopback(&at))
-        printf(" --trust-network");
-    if (cluster && strcmp(cluster, "gureum") != 0)
-        printf(" --cluster %s", cluster);
-}
-
 /* ---- replace ---- */
 
 struct replacement {
@@ -171,7 +151,7 @@ struct replacement {
 static void on_replace(const struct kv_status *s, void *arg)
 {
     struct replacement *r = arg;
-    const char *name = r->cli->argv[2], *separator = "";
+    const char *name = r->cli->argv[2];
     const struct kv_member *m = s->status == KV_OK ? find(s, 0, name) : NULL;
     char text[160];
     if (s->status != KV_OK) {
@@ -184,24 +164,12 @@ static void on_replace(const struct kv_status *s, void *arg)
                        state_word(m->state));
         r->exit = cli_fail_status(r->cli, KV_E_INVALID, text);
     } else {
-        printf("Start the new node under the old node's name, with an empty data directory:\n");
-        print_start(name, m->address, s->cluster);
-        if (datacenters_are_named(s->datacenters))
-            printf(" --datacenter %s", datacenter_of_member(s->datacenters, (uint32_t)(m - s->members)));
-        if (*m->zone)
-            printf(" --zone %s", m->zone);
-        if (m->weight > 1)
-            printf(" --weight %u", m->weight);
-        printf(" --join ");
-        for (uint32_t i = 0; i < s->count; i++) {
-            if (s->members[i].state != KV_ALIVE || !s->members[i].in_ring)
-                continue;
-            printf("%s%s", separator, s->members[i].address);
-            separator = ",";
-        }
-        printf("\n"
+        struct buf command = {0};
+        suggest_join(s, m, datacenter_of_member(s->datacenters, (uint32_t)(m - s->members)), &command);
+        printf("Start the new node under the old node's name, with an empty data directory:\n  %s\n"
                "It streams the data of %s from the other replicas; 'kvcli top' shows its progress.\n",
-               name);
+               command.len ? (const char *)command.data : "", name);
+        buf_deinit(&command);
     }
 }
 
@@ -336,6 +304,10 @@ static int remove_dead(struct cli *cli)
 
 /* ---- cancel ---- */
 
+#define HOW_TO_REVERSE                                                                                 \
+    "reverse it with 'kvcli node leave', 'weight' or 'zone', or let the node join with an empty data " \
+    "directory"
+
 struct cancellation {
     struct change_run run;
     char entry[512]; /* The member's first change in the queue. */
@@ -362,8 +334,10 @@ static void find_cancelled(const struct kv_status *s, void *arg)
     if (s->status != KV_OK)
         c->run.exit = cli_fail_status(c->run.cli, s->status, s->message);
     else if (!s->orders_writes)
-        c->run.exit = cli_fail_status(c->run.cli, KV_E_UNSUPPORTED,
-                                      "a change can be cancelled only when every member runs 0.5.0 or later");
+        c->run.exit = cli_fail_status(
+            c->run.cli, KV_E_UNSUPPORTED,
+            "a change can be cancelled only when every member runs 0.5.0 or later. Upgrade the members that "
+            "'kvcli health' names, or let the change finish and " HOW_TO_REVERSE);
     else if (!c->entry[0])
         c->run.exit = cli_fail_status(c->run.cli, KV_E_INVALID, text);
 }
@@ -385,9 +359,7 @@ static bool is_cancelled(struct change_run *run, const struct kv_status *s)
 static int say_cancelled(const struct change_run *run)
 {
     if (!run->made)
-        return cli_fail_status(run->cli, KV_E_INVALID,
-                               "the change had finished already; reverse it with 'kvcli node leave', "
-                               "'weight' or 'zone', or let the node join with an empty data directory");
+        return cli_fail_status(run->cli, KV_E_INVALID, "the change had finished already; " HOW_TO_REVERSE);
     if (run->cli->json)
         json_print(
             json_pack("{s:s, s:s, s:s}", "status", "ok", "change", run->words, "cancelled", run->entry));
@@ -418,6 +390,23 @@ static int list(struct cli *cli)
     return cmd_status(cli);
 }
 
+/* `recover` prints lists such as n3,n4, so `node remove` takes them too. Returns false if there are too many names. */
+static bool split_names(struct cli *cli)
+{
+    char *lists[CLI_ARGS_MAX];
+    int count = cli->argc;
+    memcpy(lists, cli->argv, sizeof lists);
+    cli->argc = 2;
+    for (int i = 2; i < count; i++) {
+        while (lists[i]) {
+            if (cli->argc == CLI_ARGS_MAX - 1)
+                return false;
+            cli->argv[cli->argc++] = strsep(&lists[i], ",");
+        }
+    }
+    return true;
+}
+
 int cmd_node(struct cli *cli)
 {
     static const struct {
@@ -440,6 +429,8 @@ int cmd_node(struct cli *cli)
     for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++) {
         if (strcmp(word, WORDS[i].word) != 0)
             continue;
+        if (WORDS[i].run == remove_dead && !split_names(cli))
+            return cli_usage(cli, "node remove takes at most %d names", CLI_ARGS_MAX - 3);
         if (cli->argc != 2 + WORDS[i].words && (WORDS[i].run != remove_dead || cli->argc == 2))
             return cli_usage(cli, "node %s takes: %s", word,
                              WORDS[i].words ? WORDS[i].arguments : "no arguments");

@@ -163,6 +163,9 @@ static const char *nonempty(struct argp_state *state, const char *flag, const ch
 static error_t parse_locality(int key, const char *arg, struct argp_state *state)
 {
     struct cli *c = state->input;
+    if (key == LOCALITY_KEY_DATACENTER)
+        c->datacenter = arg;
+    c->allow_remote |= key == LOCALITY_KEY_ALLOW_REMOTE;
     if (!c->interactive)
         return locality_parse(key, arg, state);
     if (key == LOCALITY_KEY_LOCAL_QUORUM) {
@@ -185,6 +188,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         if (!*flag_tls_dir(state, arg))
             return EINVAL; /* At the prompt, the session must keep its credentials. */
         keys_set(arg);
+        c->tls_dir = arg;
         break;
     case KEY_TIMEOUT: c->timeout_ms = (uint32_t)number(state, "--timeout", arg, 1, 600000); break;
     case 'r': c->r = (uint8_t)number(state, "-r", arg, 1, 7); break;

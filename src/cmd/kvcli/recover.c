@@ -8,7 +8,8 @@
 
 #include "base/list.h"
 #include "cmd/kvcli/change_run.h"
-#include "cmd/kvcli/survey.h"
+#include "cmd/kvcli/suggest.h"
+#include "cmd/kvcli/no_status.h"
 #include "cmd/shared/datacenters.h"
 #include "cmd/shared/human.h"
 #include "cmd/shared/json.h"
@@ -29,6 +30,7 @@ struct candidate {
 
 struct recovery {
     struct change_run run;
+    struct no_status failure;
     struct candidate *nodes;
     uint32_t count;
     struct candidate *proposer; /* The node whose status lists the others. */
@@ -68,12 +70,13 @@ static void on_status(const struct kv_status *s, void *arg)
     r->proposer = NULL;
     r->count = 0;
     if (s->status != KV_OK || !r->nodes) {
-        r->run.exit = survey_fail(r->run.cli, r->nodes ? s->status : KV_E_NO_MEMORY, s->message);
+        r->run.exit =
+            no_status_fail(&r->failure, r->run.cli, r->nodes ? s->status : KV_E_NO_MEMORY, s->message);
         return;
     }
     r->epoch = s->epoch;
-    r->need =
-        strstr(s->advice, "node remove") || strstr(s->advice, "datacenter retire") ? NEED_NONE : NEED_USUAL;
+    enum ring_advice_command advised = ring_advice_command_in(s->advice);
+    r->need = advised == ADVISE_REMOVE || advised == ADVISE_RETIRE ? NEED_NONE : NEED_USUAL;
     if (s->queue_count && strcmp(s->queue[0], "recover") == 0)
         r->need = NEED_AGAIN;
     r->queued = r->need == NEED_AGAIN ? 0 : s->queue_count;
@@ -297,6 +300,18 @@ static void print_plan(const struct recovery *r)
                "outage.\n");
 }
 
+static void print_command(const struct recovery *r)
+{
+    struct buf options = {0};
+    suggest_options(r->run.cli, r->replaces_hub, &options);
+    if (r->replaces_hub)
+        (void)buf_printf(&options, "--nodes %s ", r->proposer->address);
+    printf("Nothing was changed. Make sure that the lost members are stopped for good, and then run:\n"
+           "  kvcli %srecover --dead %s\n",
+           options.len ? (const char *)options.data : "", (const char *)r->lost.data);
+    buf_deinit(&options);
+}
+
 /* ---- The recovery ---- */
 
 static bool is_made(struct change_run *run, const struct kv_status *s)
@@ -345,9 +360,7 @@ static int recover(struct recovery *r)
     if (cli->json)
         print_json(r);
     else
-        printf("Nothing was changed. Make sure that the lost members are stopped for good, and then run:\n  "
-               "kvcli %s%s%srecover --dead %s\n",
-               nodes ? "--nodes " : "", nodes ? nodes : "", nodes ? " " : "", change.name);
+        print_command(r);
     return EXIT_OK;
 }
 
@@ -367,6 +380,7 @@ int cmd_recover(struct cli *cli)
         exit = choose_lost(&r);
     if (exit == EXIT_OK && r.proposer)
         exit = recover(&r);
+    no_status_advise(&r.failure, cli);
     free(r.nodes);
     buf_deinit(&r.lost);
     return exit;

@@ -19,7 +19,8 @@ static bool witness_is_old(const struct kv_status *s)
 
 int survey_init(struct survey *v, const struct kv_status *s)
 {
-    *v = (struct survey){.members = calloc(s->count + 1, sizeof *v->members)};
+    *v = (struct survey){
+        .witness_id = s->seen_by_id, .epoch = s->epoch, .members = calloc(s->count + 1, sizeof *v->members)};
     if (!v->members)
         return KV_E_NO_MEMORY;
     uint32_t rtt_us = 0;
@@ -32,7 +33,7 @@ int survey_init(struct survey *v, const struct kv_status *s)
             continue;
         struct survey_member *it = &v->members[v->count++];
         *it = (struct survey_member){
-            .id = m->id, .address = strdup(m->address), .reported_down = health_is_absent(m)};
+            .survey = v, .id = m->id, .address = strdup(m->address), .reported_down = health_is_absent(m)};
         (void)snprintf(it->name, sizeof it->name, "%s", m->name);
         health_label(s, i, it->label);
         if (!it->address)
@@ -50,6 +51,14 @@ void survey_deinit(struct survey *v)
     *v = (struct survey){0};
 }
 
+static bool disowns_witness(const struct survey *v, const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->members[i].id == v->witness_id && strcmp(s->members[i].name, v->witness) == 0)
+            return false;
+    return v->witness_id && s->epoch > v->epoch;
+}
+
 /* Another node, such as a replacement with an empty disk, may answer at the member's address. */
 static void on_member(const struct kv_status *s, void *arg)
 {
@@ -58,6 +67,7 @@ static void on_member(const struct kv_status *s, void *arg)
         !health_is_serving(s))
         return;
     it->finding = it->reported_down ? SURVEY_CUT_OFF : SURVEY_UP;
+    it->disowns = disowns_witness(it->survey, s);
     it->old_release = witness_is_old(s);
 }
 
@@ -88,7 +98,7 @@ void survey_run(struct survey *v, struct kv *kv, uint32_t patience_ms)
     }
     kv_wait(kv);
     request.via = v->witness;
-    for (uint32_t i = 0; i < CONFIRMATIONS && any_cut_off(v); i++) {
+    for (uint32_t i = 0; i < CONFIRMATIONS && any_cut_off(v) && !survey_disowner(v); i++) {
         usleep(CONFIRMATION_US);
         if (kv_status(kv, &request, on_witness, v) == KV_OK)
             kv_wait(kv);
@@ -107,13 +117,10 @@ bool survey_partition(const struct survey *v, struct buf *out)
     return any_cut_off(v);
 }
 
-int survey_fail(const struct cli *cli, int status, const char *message)
+const struct survey_member *survey_disowner(const struct survey *v)
 {
-    int exit = cli_fail_status(cli, status, message);
-    if (status == KV_E_UNAVAILABLE && strncmp(message, "the hub ", strlen("the hub ")) == 0 && !cli->json)
-        (void)fprintf(stderr,
-                      "next: Start the hub. If its disk is lost for good, start a node of that name with an "
-                      "empty data directory, "
-                      "--topology, --hub and --join, and run: kvcli --nodes ITS_ADDRESS recover --plan\n");
-    return exit;
+    for (uint32_t i = 0; i < v->count; i++)
+        if (v->members[i].disowns)
+            return &v->members[i];
+    return NULL;
 }

@@ -15,17 +15,21 @@ enum survey_finding {
 };
 
 struct survey_member {
+    const struct survey *survey;
     uint32_t id;
     char name[NAME_MAX_BYTES + 1];
     char label[HEALTH_LABEL_BYTES];
     char *address; /* Clients cannot look up an evicted member by its name. */
     bool reported_down, old_release;
+    bool disowns; /* The member has a newer ring that does not contain the witness. */
     enum survey_finding finding;
 };
 
 struct survey {
     char witness[NAME_MAX_BYTES + 1]; /* The node whose status is checked. */
-    uint32_t travel_ms;               /* How long the network may delay the answer of a distant member. */
+    uint32_t witness_id;
+    uint64_t epoch;     /* Of the witness's ring. */
+    uint32_t travel_ms; /* How long the network may delay the answer of a distant member. */
     uint32_t count;
     struct survey_member *members;
 };
@@ -40,9 +44,7 @@ void survey_run(struct survey *v, struct kv *kv, uint32_t patience_ms);
 /* If some members are cut off from the witness, appends a clause that names them and returns true. */
 bool survey_partition(const struct survey *v, struct buf *out);
 
-struct cli;
-
-/* Reports that no status could be had, and returns the exit status. If the hub is the cause, it adds how to replace it. */
-int survey_fail(const struct cli *cli, int status, const char *message);
+/* Returns a member whose newer ring no longer contains the witness, or NULL. */
+const struct survey_member *survey_disowner(const struct survey *v);
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <unistd.h>
 
@@ -334,7 +335,7 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     struct store_options so = {
         .table_bytes = (size_t)o->table_kib << 10, .create = true, .compacts_later = true};
     uint64_t rows = 0;
-    bool anew = false;
+    enum node_fate fate = NODE_RESTARTS;
     int status = 1;
     struct file_budget files;
     int rc = files_claim(&files, error);
@@ -370,10 +371,10 @@ static int run(const struct kvd_options *o, const struct log *log, char **argv)
     status = serve(o, &addr, log, &files, store, node);
     if (node_stale(node))
         (void)boot_mark_stale(store); /* if that fails, the peers refuse the next start again */
-    if (node_fate(node) == NODE_DEPARTED)
+    fate = node_fate(node);
+    if (fate == NODE_DEPARTED)
         (void)anew_mark_departed(o->data); /* If that fails, the next start ends here again. */
-    anew = node_fate(node) == NODE_REJOINS;
-    if (anew) {
+    if (fate == NODE_REJOINS) {
         (void)store_count_rows(store, NULL, &rows);
         list_places(o, node, &others);
     }
@@ -386,7 +387,9 @@ out:
         node_destroy(node);
     if (store)
         store_close(store);
-    if (anew)
+    if (fate == NODE_WAITS)
+        (void)execv("/proc/self/exe", argv);
+    if (fate == NODE_REJOINS)
         begin_anew(o, &boot, log, rows, &others, argv);
     boot_deinit(&boot);
     return status;
@@ -395,6 +398,7 @@ out:
 int main(int argc, char **argv)
 {
     static struct kvd_options options; /* the founders' table is large */
+    (void)prctl(PR_SET_NAME, "kvd");   /* A process that has restarted itself would be named "exe". */
     output_guard("kvd", 1);
     kvd_options_parse(argc, argv, &options);
     signal(SIGPIPE, SIG_IGN);

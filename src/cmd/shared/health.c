@@ -8,6 +8,7 @@
 #include "cmd/shared/human.h"
 #include "cmd/shared/quorums.h"
 #include "model/condition.h"
+#include "ring/recover.h"
 
 #define SAME_BIT(name) \
     _Static_assert((int)KV_PROBLEM_##name == (int)PROBLEM_##name, "libkv passes the bits on")
@@ -140,13 +141,22 @@ static bool any_member(const struct kv_status *s, member_test test, uint32_t bit
     return false;
 }
 
+/* A member shares its name with its replacement until the ring change ends. */
+static bool is_named_already(const struct kv_status *s, member_test test, uint32_t index, uint32_t bit)
+{
+    for (uint32_t i = 0; i < index; i++)
+        if (strcmp(s->members[i].name, s->members[index].name) == 0 && test(s, i, bit))
+            return true;
+    return false;
+}
+
 /* Appends `lead` and a clause such as "n2, n4 are down", if any member passes the test. */
 static bool put_clause(const struct kv_status *s, member_test test, const struct health_problem *words,
                        const char *lead, struct buf *out)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < s->count; i++)
-        if (test(s, i, words->bit))
+        if (test(s, i, words->bit) && !is_named_already(s, test, i, words->bit))
             buf_printf(out, "%s%s", count++ ? ", " : lead, s->members[i].name);
     if (count)
         buf_printf(out, " %s", count == 1 ? words->one : words->many);
@@ -306,8 +316,11 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
         put_old_releases(s, "; ", out);
         return;
     }
-    buf_printf(out, "every key has %u replicas: any %u %s may die, and nothing is lost", full, full - 1,
-               human_word(full - 1, "node", "nodes"));
+    /* No node knows what a forced recovery has lost. */
+    bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
+    buf_printf(out, "every key has %u replicas: any %u %s may die, and %s", full, full - 1,
+               human_word(full - 1, "node", "nodes"),
+               recovered ? "the data that is stored now survives" : "nothing is lost");
 }
 
 static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)

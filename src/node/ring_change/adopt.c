@@ -222,6 +222,26 @@ static bool is_unwanted_hub(const struct node *n)
     return centre_is_here(n) && !n->join.count;
 }
 
+static void refuse_blank_hub(struct node *n, const struct ring_value *v)
+{
+    char other[ADDR_TEXT_MAX] = "HOST:PORT", own[ADDR_TEXT_MAX];
+    for (uint32_t i = 0; i < v->member_count; i++) {
+        const struct peer *p = peers_find(n, v->members[i].id);
+        if (v->members[i].id == v->hub)
+            continue;
+        addr_format(&v->members[i].addr, other);
+        if (p && (p->up || p->guest))
+            break;
+    }
+    node_exit(n, KV_E_NOT_MEMBER,
+              arena_printf(
+                  &n->out->arena,
+                  "this node is the hub, but this data directory does not hold its data. Start it with its "
+                  "original data directory. If that is lost, add --topology %s --hub %s --join %s, and run "
+                  "'kvcli --nodes %s recover --plan'",
+                  topology_name(n->topology), n->hub, other, addr_format(&n->addr, own)));
+}
+
 /* The new ring does not contain this node: `old` is the one before, NULL after a start. */
 static void leave(struct node *n, const struct ring *old, const struct ring *next)
 {
@@ -233,9 +253,10 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         return;
     }
     if (find_self(n, next)) {
+        n->fate = n->stopping ? NODE_RESTARTS : NODE_WAITS;
         node_exit(n, KV_E_NOT_MEMBER,
-                  "this node was unreachable, and is excluded from the current ring change. Start it again; "
-                  "it will wait until the change ends");
+                  "this node was unreachable, and is excluded from the current ring change. It restarts, "
+                  "and waits until the change ends");
         return;
     }
     const struct member *before = old ? ring_value_find(&old->value, n->self) : NULL;
@@ -248,10 +269,7 @@ static void leave(struct node *n, const struct ring *old, const struct ring *nex
         return;
     }
     if (centre_is_here(n) && !n->adopt.member) {
-        node_exit(n, KV_E_NOT_MEMBER,
-                  "this node is the hub, but this data directory does not hold its data. Start it with its "
-                  "original data directory. If that is lost, start it with an empty one and --join, and run "
-                  "'kvcli recover --plan'");
+        refuse_blank_hub(n, &next->value);
         return;
     }
     if (replaced_in_place(n, &next->value)) {

@@ -2,8 +2,8 @@
  * or put into the ring's queue by a new epoch, and answered when that is decided. The change itself is made
  * by the node that drives the ring (change.c): from then on it depends neither on this node nor on the client
  * that asked. */
-#include "model/majority.h"
 #include "node/internal.h"
+#include "ring/voters.h"
 
 #include <stdio.h>
 
@@ -119,21 +119,21 @@ static int check_support(const struct node *n, const struct ring_change *c, char
     return KV_E_UNSUPPORTED;
 }
 
+static bool is_reached(const struct member *m, const void *node)
+{
+    const struct node *n = node;
+    const struct peer *p = peers_find(n, m->id);
+    return m->id == n->self || (p && p->reachable);
+}
+
 /* No decision without a majority of the voters. */
 static int check_voters(const struct node *n, char error[TEXT_MAX])
 {
     const struct ring_value *v = &n->ring->value;
-    uint32_t voters = 0, reached = 0;
-    bool votes = false;
-    for (uint32_t i = 0; i < v->member_count; i++) {
-        if (!ring_value_votes(v, &v->members[i]))
-            continue;
-        const struct peer *p = peers_find(n, v->members[i].id);
-        voters++;
-        votes = votes || v->members[i].id == n->self;
-        reached += v->members[i].id == n->self || (p && p->reachable);
-    }
-    if (votes && reached >= majority_of(voters))
+    const struct member *self = ring_value_find(v, n->self);
+    struct ring_voters voters = ring_count_voters(v, is_reached, n);
+    bool votes = self && ring_value_votes(v, self);
+    if (votes && ring_voters_suffice(voters))
         return KV_OK;
     /* A client gives up after a few KV_E_UNAVAILABLE, and a whole data centre may be without a vote. */
     if (!votes && ring_value_factor(v, ring_datacenter_of(n->ring, n->self), true) == 0) {
@@ -146,7 +146,7 @@ static int check_voters(const struct node *n, char error[TEXT_MAX])
     else
         snprintf(error, TEXT_MAX,
                  "%u of %u members can be reached, but a ring change needs a majority; see 'kvcli health'",
-                 reached, voters);
+                 voters.up, voters.all);
     return KV_E_UNAVAILABLE;
 }
 

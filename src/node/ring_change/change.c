@@ -6,6 +6,7 @@
  * lower id. This only saves messages: no change depends on a particular node, least of all on the one that
  * was asked for it. */
 #include "node/internal.h"
+#include "ring/voters.h"
 
 #define LOOK_US         UINT64_C(100000) /* while something is to be done */
 #define BLOCKED_LOOK_US UINT64_C(1000000)
@@ -62,17 +63,15 @@ static uint32_t rank(const struct node *n)
     return before;
 }
 
+static bool is_seen(const struct member *m, const void *node)
+{
+    const struct node *n = node;
+    return m->id == n->self || membership_alive(n, m->id);
+}
+
 static bool sees_most_voters(const struct node *n)
 {
-    const struct ring_value *v = &n->ring->value;
-    uint32_t voters = 0, alive = 0;
-    for (uint32_t i = 0; i < v->member_count; i++) {
-        if (!ring_value_votes(v, &v->members[i]))
-            continue;
-        voters++;
-        alive += v->members[i].id == n->self || membership_alive(n, v->members[i].id);
-    }
-    return alive >= majority_of(voters);
+    return ring_voters_suffice(ring_count_voters(&n->ring->value, is_seen, n));
 }
 
 static bool votes(const struct node *n)

@@ -1,0 +1,160 @@
+/* See suggest.h. */
+#include "cmd/kvcli/suggest.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/shared/datacenters.h"
+#include "cmd/shared/health.h"
+#include "cmd/shared/human.h"
+#include "cmd/shared/keys.h"
+#include "model/addr.h"
+
+#define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"
+
+static void put_quoted(const char *word, struct buf *out)
+{
+    const char *quote = word[strspn(word, SHELL_SAFE)] ? "'" : "";
+    (void)buf_printf(out, "%s", quote);
+    for (; *word; word++)
+        (void)buf_printf(out, *word == '\'' ? "'\\%c'" : "%c", *word);
+    (void)buf_printf(out, "%s", quote);
+}
+
+/* ---- kvcli ---- */
+
+static void put_option(const char *name, const char *value, struct buf *out)
+{
+    if (!value)
+        return;
+    (void)buf_printf(out, "--%s ", name);
+    put_quoted(value, out);
+    (void)buf_printf(out, " ");
+}
+
+void suggest_options(const struct cli *cli, bool has_nodes, struct buf *out)
+{
+    if (!has_nodes) {
+        put_option("nodes", cli->nodes, out);
+        put_option("via", cli->via, out);
+        put_option("datacenter", cli->datacenter, out);
+        if (cli->allow_remote)
+            (void)buf_printf(out, "--allow-remote ");
+    }
+    put_option("tls-dir", cli->tls_dir, out);
+}
+
+void suggest_text(const struct cli *cli, const char *text, struct buf *out)
+{
+    for (const char *run = strstr(text, ADVICE_RUN); run; run = strstr(text, ADVICE_RUN)) {
+        (void)buf_printf(out, "%.*s" ADVICE_RUN, (int)(run - text), text);
+        text = run + strlen(ADVICE_RUN);
+        suggest_options(cli, strncmp(text, "--nodes ", strlen("--nodes ")) == 0, out);
+    }
+    (void)buf_printf(out, "%s", text);
+}
+
+void suggest_print(const struct cli *cli, const char *lead, const char *text)
+{
+    struct buf line = {0};
+    suggest_text(cli, text, &line);
+    if (line.len && !cli->json && fflush(stdout) == 0)
+        (void)fprintf(stderr, "%s%.*s\n", lead, (int)line.len, (const char *)line.data);
+    buf_deinit(&line);
+}
+
+/* ---- kvd ---- */
+
+/* 'gureum certs' puts a node's credentials beside those that kvcli uses. */
+static void put_tls_dir(const char *own, const char *name, struct buf *out)
+{
+    char dir[4200], key[sizeof dir + sizeof "/key.pem"];
+    size_t len = strlen(own);
+    while (len > 1 && own[len - 1] == '/')
+        len--;
+    while (len && own[len - 1] != '/')
+        len--;
+    (void)snprintf(dir, sizeof dir, "%.*s%s", (int)len, own, name);
+    (void)snprintf(key, sizeof key, "%s/key.pem", dir);
+    (void)buf_printf(out, " --tls-dir ");
+    put_quoted(access(key, F_OK) == 0 ? dir : "TLS_DIR", out);
+}
+
+void suggest_kvd(const struct new_node *node, struct buf *out)
+{
+    struct addr at;
+    const char *credentials = keys_dir();
+    (void)buf_printf(out, "kvd --name %s --data DIR --listen ", node->name);
+    put_quoted(node->listen, out);
+    if (credentials)
+        put_tls_dir(credentials, node->name, out);
+    else if (addr_parse(node->neighbour, &at) == KV_OK && !addr_is_loopback(&at))
+        (void)buf_printf(out, " --trust-network");
+    if (node->cluster && *node->cluster && strcmp(node->cluster, "gureum") != 0)
+        (void)buf_printf(out, " --cluster %s", node->cluster);
+    if (node->hub && *node->hub)
+        (void)buf_printf(out, " --topology %s --hub %s", node->topology, node->hub);
+}
+
+void suggest_join(const struct kv_status *s, const struct kv_member *like, const char *datacenter,
+                  struct buf *out)
+{
+    const char *separator = "";
+    struct new_node node = {like->name, "HOST:PORT", like->address, s->cluster, s->topology, s->hub};
+    suggest_kvd(&node, out);
+    if (datacenters_are_named(s->datacenters))
+        (void)buf_printf(out, " --datacenter %s", datacenter);
+    if (*like->zone)
+        (void)buf_printf(out, " --zone %s", like->zone);
+    if (like->weight > 1)
+        (void)buf_printf(out, " --weight %u", like->weight);
+    (void)buf_printf(out, " --join ");
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (s->members[i].state != KV_ALIVE || !s->members[i].in_ring)
+            continue;
+        (void)buf_printf(out, "%s", separator);
+        put_quoted(s->members[i].address, out);
+        separator = ",";
+    }
+}
+
+/* ---- Upkeep ---- */
+
+static uint32_t put_evicted(const struct kv_status *s, const char *lead, const char *between, struct buf *out)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count && count < RING_QUEUE_MAX; i++)
+        if (s->members[i].ring == KV_RING_ASIDE && health_is_absent(&s->members[i]))
+            (void)buf_printf(out, "%s%s", count++ ? between : lead, s->members[i].name);
+    return count;
+}
+
+static void put_shortage(const struct kv_status *s, const struct kv_datacenter *d, struct buf *out)
+{
+    const struct kv_member any = {.name = "NAME", .address = s->members[0].address, .zone = ""};
+    bool named = datacenters_are_named(s->datacenters);
+    (void)buf_printf(out, "%s%s has only %u %s for a replication factor of %u. To add a node, run: ",
+                     named ? "Data centre " : "The cluster", named ? d->name : "", d->members,
+                     human_word(d->members, "member", "members"), d->replicas);
+    suggest_join(s, &any, d->name, out);
+}
+
+void suggest_upkeep(const struct kv_status *s, struct buf *out)
+{
+    if (s->queue_count || !health_is_serving(s))
+        return;
+    uint32_t evicted = put_evicted(s, "", ", ", out);
+    if (evicted) {
+        (void)buf_printf(out, " %s evicted and still down. Start %s lost for good, ",
+                         human_word(evicted, "is", "are"),
+                         human_word(evicted, "it. If it is", "them. If they are"));
+        put_evicted(s, ADVICE_RUN "node remove ", " ", out);
+        return;
+    }
+    for (uint32_t i = 0; i < s->datacenters->count; i++) {
+        if (s->datacenters->list[i].members < s->datacenters->list[i].replicas) {
+            put_shortage(s, &s->datacenters->list[i], out);
+            return;
+        }
+    }
+}

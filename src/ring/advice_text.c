@@ -1,0 +1,82 @@
+/* See advice_text.h. */
+#include "ring/advice_text.h"
+
+#include <string.h>
+
+#define NAMED_MAX  8U
+#define UNFINISHED "' is unfinished, and members are down. "
+#define REMOVE     ADVICE_RUN "node remove "
+#define RETIRE     ADVICE_RUN "datacenter retire "
+#define RECOVER    "recover --plan"
+
+struct names {
+    uint32_t count;
+    const char *list[MEMBERS_MAX];
+    const char *replaced; /* A name that a member shares with its unfinished replacement, or NULL. */
+};
+
+static void find_names(const struct ring_value *v, const struct ring_advice *advice, struct names *out)
+{
+    for (uint32_t i = 0; i < advice->count; i++) {
+        const struct member *m = &v->members[advice->members[i]];
+        uint32_t at = 0;
+        while (at < out->count && strcmp(out->list[at], m->name) != 0)
+            at++;
+        if (at == out->count)
+            out->list[out->count++] = m->name;
+        for (const struct member *older = v->members; older < m; older++)
+            if (strcmp(older->name, m->name) == 0)
+                out->replaced = m->name;
+    }
+}
+
+static void put_names(const struct names *names, uint32_t most, const char *between, struct buf *out)
+{
+    for (uint32_t i = 0; i < names->count && i < most; i++)
+        (void)buf_printf(out, "%s%s", i ? between : "", names->list[i]);
+    if (names->count > most)
+        (void)buf_printf(out, " and %u more", names->count - most);
+}
+
+void ring_advice_write(const struct ring_value *v, const struct ring_advice *advice, const char *unfinished,
+                       struct buf *out)
+{
+    struct names names = {0};
+    find_names(v, advice, &names);
+    if (unfinished)
+        (void)buf_printf(out, "'%s" UNFINISHED, unfinished);
+    if (names.replaced && v->phase == RING_PENDING && !v->switched)
+        (void)buf_printf(out, "%s can still return with its original data directory. ", names.replaced);
+    (void)buf_printf(out, "Start ");
+    put_names(&names, NAMED_MAX, ", ", out);
+    (void)buf_printf(out, ", or repair the network. If %s lost for good, ",
+                     names.count == 1 ? "it is" : "they are");
+    if (advice->command == ADVISE_REMOVE) {
+        (void)buf_printf(out, REMOVE);
+        put_names(&names, RING_QUEUE_MAX, " ", out);
+    } else if (advice->command == ADVISE_RETIRE) {
+        (void)buf_printf(out, RETIRE "%s --dead", ring_value_datacenter_name(v, advice->datacenter));
+    } else {
+        (void)buf_printf(out, ADVICE_RUN RECOVER);
+    }
+}
+
+void ring_advice_write_blank_hub(const char *address, struct buf *out)
+{
+    (void)buf_printf(
+        out, "The hub has no data. If its disk is lost for good, " ADVICE_RUN "--nodes %s " RECOVER, address);
+}
+
+enum ring_advice_command ring_advice_command_in(const char *text)
+{
+    if (strstr(text, REMOVE))
+        return ADVISE_REMOVE;
+    if (strstr(text, RETIRE))
+        return ADVISE_RETIRE;
+    return strstr(text, RECOVER) ? ADVISE_RECOVER : ADVISE_NOTHING;
+}
+
+bool ring_advice_names_change(const char *text)
+{
+    return strstr(text, UNFINISHED) != NULL;
+}
