@@ -233,12 +233,20 @@ def test_stranded():
             cluster("resume", 2, 3)
 
 
+def redirected_to(asked):
+    client = connect(asked + 50)
+    endings = {str(client(f"GET key-{i}")).rpartition(":")[2] for i in range(60)}
+    return [port for port in PORTS if str(port + 50) in endings]
+
+
 def test_cut_cable():
     named = agree("before a cable is cut, the gateways agree", PORTS)
     other = without(named)[0]
     rule = ["kvcli", "fault", "drop", "--from", f"n{node_of(named)}", "--to", f"n{node_of(other)}", "--percent"]
     subprocess.run(rule + ["100"], check=True, capture_output=True)
     equals("a cut cable closes one link", True, soon(lambda: metric(other, "gureum_gate_peer_links") == 1))
+    equals("a gateway redirects only over its remaining link", True,
+           soon(lambda: redirected_to(other) == without(named)[1:]))
     equals("the master stays", named, agree("the third gateway vouches for both", PORTS))
     subprocess.run(rule + ["0"], check=True, capture_output=True)
     equals("the link returns", True, soon(lambda: metric(other, "gureum_gate_peer_links") == 2))

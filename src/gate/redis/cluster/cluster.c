@@ -174,12 +174,22 @@ static bool refuses_listing(struct command *c)
     return true;
 }
 
+/* The other gateways may already have dropped such an owner. MOVED would make a client reload this gateway's older map, and
+ * node-redis would then try to connect to the dead gateway for ever. */
+static bool has_lost_owner(const struct cluster *cluster, struct bytes name)
+{
+    const struct peer *owner = &cluster->gateways[slot_map_owner(&cluster->map, slot_of(name))];
+    return cluster->role == CLUSTER_OWNER && !owner->self && !owner->linked;
+}
+
 bool cluster_redirects(struct command *c)
 {
     struct key_spec spec = key_spec_of(c->info);
     if (refuses_listing(c))
         return true;
-    return key_spec_count(spec, c->argv, c->argc) > 0 && cluster_redirects_key(c, c->argv[spec.first]);
+    return key_spec_count(spec, c->argv, c->argc) > 0 &&
+           !has_lost_owner(c->conn->redis->cluster, c->argv[spec.first]) &&
+           cluster_redirects_key(c, c->argv[spec.first]);
 }
 
 void cluster_limit_walk(const struct redis_conn *conn, struct walk *w)
