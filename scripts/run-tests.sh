@@ -69,7 +69,8 @@ ALLOWED_SKIPS=tests/allowed-skips.txt
 SLOW_UNIT_TESTS='^(store_(full|journal|mend)|uv_twin)_test$' # Each takes over 20 s, so `test` leaves them to `all`.
 
 RESULTS=$(mktemp -d)
-trap 'rm -rf "$RESULTS"' EXIT
+FAILURES=$(mktemp) # These are repeated at the end, because the middle of a long log is easily missed.
+trap 'rm -rf "$RESULTS" "$FAILURES"' EXIT
 
 # `test` leaves here what passed, and of which sources, so that `all` need not run it again.
 PASSED=$BUILD/passed
@@ -162,6 +163,7 @@ run_one() {
     [ "$skipped" = 0 ] || line+=$'\n'$(skips_of "$log" | sed 's/^/     /')
     [ "$failed" = 0 ] || line+=$'\n'$(failure_of "$log" | sed 's/^/     | /')
     printf '%s\n' "$line"
+    [ "$failed" = 0 ] || head -n 6 <<<"$line" | cut -c 1-200 >>"$FAILURES"
 }
 
 # A check whose tool is not here is skipped with the reason, never passed.
@@ -431,6 +433,7 @@ all)
     ;;
 esac
 
+[ ! -s "$FAILURES" ] || { echo "== the failed tests"; cat "$FAILURES"; }
 echo "== $((SECONDS - begin)) s"
 find "$RESULTS" -type f -exec cat {} + | awk '
     { passed += $1; failed += $2; skipped += $3 }
