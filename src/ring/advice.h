@@ -10,6 +10,7 @@ enum ring_advice_command { ADVISE_NOTHING, ADVISE_REMOVE, ADVISE_RETIRE, ADVISE_
 struct ring_advice {
     enum ring_advice_command command;
     uint32_t datacenter; /* For ADVISE_RETIRE. */
+    bool from_snapshots; /* The caller sets this if the members must start with --from-snapshots. */
     uint32_t count;
     uint16_t members[MEMBERS_MAX]; /* The indexes of the members that the command gives up. */
 };

@@ -45,12 +45,16 @@ void ring_advice_write(const struct ring_value *v, const struct ring_advice *adv
     find_names(v, advice, &names);
     if (unfinished)
         (void)buf_printf(out, "'%s" UNFINISHED, unfinished);
-    if (names.replaced && v->phase == RING_PENDING && !v->switched)
-        (void)buf_printf(out, "%s can still return with its original data directory. ", names.replaced);
     (void)buf_printf(out, "Start ");
     put_names(&names, NAMED_MAX, ", ", out);
-    (void)buf_printf(out, ", or repair the network. If %s lost for good, ",
-                     names.count == 1 ? "it is" : "they are");
+    (void)buf_printf(out, "%s, or repair the network. ",
+                     advice->from_snapshots ? " with --from-snapshots LABEL" : "");
+    if (names.replaced && v->phase == RING_PENDING && !v->switched)
+        (void)buf_printf(out,
+                         "%s can start with either its original data directory or that of its replacement. ",
+                         names.replaced);
+    (void)buf_printf(out, "If %s %s lost for good, ", names.count == 1 ? names.list[0] : "these members",
+                     names.count == 1 ? "is" : "are");
     if (advice->command == ADVISE_REMOVE) {
         (void)buf_printf(out, REMOVE);
         put_names(&names, RING_QUEUE_MAX, " ", out);

@@ -2,7 +2,7 @@
 # kvcli reports the writes that no majority has ordered.
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 . "$(dirname "$0")/lib.sh"
-up unordered --nodes 3
+up unordered --nodes 4
 
 put_is_ordered() {
     local out
@@ -20,5 +20,12 @@ exits "explain reports the mark" 0 'unordered: no majority' kvcli -w 1 explain p
 exits "explain --json reports the mark" 0 '"unordered":true' kvcli --json -w 1 explain put k v
 exits "load counts the marks" 0 '"unordered":2' kvcli --json -w 1 load "$TMP/rows.tsv"
 exits "restore counts the marks" 0 '"unordered":3' kvcli --json -w 1 restore --replace "$TMP/backup"
+
+on_terminal() { script -qec "$*" /dev/null </dev/null; }
+equals "a chosen quorum gets no note on a terminal" '' "$(on_terminal kvcli -w 1 put k v)"
+must cluster kill 3 4
+must cluster wait dead 3 4
+# Half of the keys have replicas on both dead nodes.
+exits "a default put that is unordered gets one" 0 'note: the write is unordered' on_terminal 'seq 12 | xargs -I@ kvcli put k@ v'
 
 done_testing

@@ -13,6 +13,7 @@ fill() { # REPLICAS
 }
 lose() { must cluster kill "$@" && must cluster wait dead "$@"; }
 advice_is() { [[ $(kvcli health 2>&1) == *"next: "*"$1" ]]; }
+health_says() { [[ $(kvcli health 2>&1) == *"$1"* ]]; }
 is_back() {
     soon "$1: health is good" 60 kvcli health
     exits "$1: every key is there" 0 '^500 equal' kvcli check "$TMP/items.tsv"
@@ -24,10 +25,12 @@ up five
 fill 3
 lose 4 5
 soon "health advises one removal of both dead nodes" 30 advice_is 'kvcli node remove n4 n5'
+soon "and says what only their disks hold" 10 health_says 'next: Writes that only n4, n5 acknowledged exist only on their disks'
 exits "a list with a live node is refused" 6 "'n3' is not a dead member" kvcli node remove n4 n3
-must kvcli node remove n4 --no-wait
+LOSS='warning: writes that only .*n4, n5 acknowledged'
+exits "the removal of one warns of the loss" 0 "$LOSS" kvcli node remove n4 --no-wait
 soon_exits "a removal that waits can be cancelled" 0 '^remove n4: cancelled' kvcli node cancel n4
-exits "both are removed" 0 '^remove n4 n5: done' kvcli node remove n4,n5
+exits "both are removed, with the same warning" 0 "^remove n4 n5: done.*$LOSS" kvcli node remove n4,n5
 is_back "three of five"
 
 exits "there is nothing to recover from" 6 'every member answers' kvcli recover --plan
@@ -50,6 +53,8 @@ fill 4
 must cluster partition eu/us
 exits "a site that is only cut off is not given up" 6 'n3 still answers' kvcli --via n1 recover --dead us
 lose us
+must cluster heal
+soon_exits "a client of the lost site is pointed to the others" 7 'next: .*--datacenter us --allow-remote health' kvcli --datacenter us health
 exits "one of two sites continues" 0 'recover: done' kvcli recover --dead us
 is_back "one site"
 soon_exits "health does not claim that nothing is lost" 0 'may die, and the data that is stored now survives' kvcli health

@@ -78,7 +78,8 @@ for i in 1 2 3 4; do restore "$i"; done
 export KVD_ARGS='--from-snapshots first'
 start_job cluster start 1 2 3 >/dev/null 2>&1 # This returns only when the nodes serve requests.
 soon_exits "health names the member that the cluster waits for" 5 \
-    '^the cluster is starting from snapshots, and serves no requests until n4 has started' kvcli --via "$(addr_of 1)" health
+    '^the cluster is starting from snapshots, and serves no requests until n4 has started.*Start n4 with --from-snapshots' \
+    kvcli --via "$(addr_of 1)" health
 must cluster start 4
 wait "$job" || die "n1, n2 and n3 start"
 compared() { for i in 1 2 3 4; do grep -q event=rows_back "$(log_of "$i")" || return; done; }

@@ -170,7 +170,7 @@ if [ -n "${KV_LONG:-}" ]; then
     exits "a site that is down is not retired by accident" 3 'add --dead' kvcli datacenter retire us
     start_job kvcli replication set us=0 2>"$TMP/stalled"
     soon "a change that waits for the site says how to go on" 10 grep -q "retire us --dead" "$TMP/stalled"
-    exits "but with --dead" 0 'done; the replication factor is 4' kvcli datacenter retire us --dead
+    exits "but with --dead" 0 'done; the replication factor is 4.*warning: writes that only .*n6 acknowledged' kvcli datacenter retire us --dead
     check "and no key is lost" kvcli check "$TMP/old.tsv" --strict
     must cluster down
     EXPECTED_ERRORS='lost/n6/log:.*this data directory is out of the ring'

@@ -57,17 +57,27 @@ soon "a node that crashed while it moved its store finishes the move" 60 has_id 
 # The large values keep the replacement busy until it is killed.
 for i in $(seq 40); do printf 'large/%s\t%s\n' "$i" "$(head -c 300000 /dev/urandom | base64 -w0)"; done >"$TMP/large.tsv"
 must kvcli load "$TMP/large.tsv"
-must cluster stop 3
-mv "$DATA" "$TMP/disk"
-KVD_ARGS='--transfer-rate 1' must cluster start 3
-is_replacing() { [ "$(kvcli --via n1 status --tsv | awk -F'\t' '$2 == 7 { print $5, $6 }')" = 'alive joining' ]; }
-within 30 is_replacing || die "the replacement begins"
-must cluster kill 3
-soon_exits "health leads back from a replacement that died" 5 '^n3 is down.*n3 can still return with its original' kvcli health
+is_joining() { [ "$(kvcli --via n1 status --tsv | awk -F'\t' -v id="$1" '$2 == id { print $5, $6 }')" = "$2 joining" ]; }
+lose_replacement() { # ID
+    must cluster stop 3
+    mv "$DATA" "$TMP/disk"
+    KVD_ARGS='--transfer-rate 1' must cluster start 3
+    within 30 is_joining "$1" alive || die "the replacement begins"
+    must cluster kill 3
+}
+lose_replacement 7
+soon_exits "health leads back from a replacement that died" 5 '^n3 is down.*n3 can start with either its original' kvcli health
 rm -r "$DATA"
 mv "$TMP/disk" "$DATA"
 run cluster start 3
 soon "one start on the volume brings the member back with its data" 30 has_id 6
+
+lose_replacement 8
+must within 30 is_joining 8 dead
+exits "one command removes a member and its dead replacement" 0 '^remove n3: done' kvcli --via n1 node remove n3
+rm -r "$DATA"
+must cluster start 3
+must within 60 has_id 9
 
 must kvcli replication set 1
 must cluster stop 3
@@ -77,7 +87,7 @@ must cluster start 3
 soon_exits "which returns with the volume" 0 '^200 equal' kvcli check "$TMP/items.tsv"
 
 check "a member's directory is not marked" test ! -e "$DATA/DEPARTED"
-must within 30 has_id 6
+must within 30 has_id 9
 must kvcli node leave n3
 soon "until the member has left" 30 test -e "$DATA/DEPARTED"
 done_testing

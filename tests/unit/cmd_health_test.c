@@ -54,6 +54,29 @@ static void copies_were_made_for_the_absent(void **state)
          "nothing is lost");
 }
 
+static void a_quorum_that_is_down_may_hold_writes(void **state)
+{
+    says(
+        3, (uint32_t[]){0, 0, 0, 64}, 3, 0, true,
+        "n2, n3 are down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, but "
+        "some writes may exist only on the nodes that are down");
+    says(
+        5, (uint32_t[]){0, 0, 0, 0, 0, 64}, 3, 0, true,
+        "n2, n3 are down; re-replication is complete, and every key has 5 replicas: any 4 nodes may die, and "
+        "nothing is lost");
+}
+
+static void a_replacement_is_told_from_its_member(void **state)
+{
+    const struct kv_member members[] = {
+        ALL[1], {.name = "n2", .in_ring = true, .state = KV_SUSPECT, .ring = KV_RING_JOINING}};
+    struct kv_status s = {.count = 2, .members = members, .problems = (uint32_t[]){0, KV_PROBLEM_SUSPECTED}};
+    struct buf out = {0};
+    health_causes(&s, "", &out);
+    assert_string_equal((const char *)out.data, "n2 is down; the replacement of n2 is suspected to be down");
+    buf_deinit(&out);
+}
+
 static void copies_that_are_made_now(void **state)
 {
     struct kv_status s = {.count = 2,
@@ -215,6 +238,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(whole_data),
         cmocka_unit_test(copies_were_made_for_the_absent),
+        cmocka_unit_test(a_quorum_that_is_down_may_hold_writes),
+        cmocka_unit_test(a_replacement_is_told_from_its_member),
         cmocka_unit_test(copies_that_are_made_now),
         cmocka_unit_test(the_partition_with_the_fewest_copies_decides),
         cmocka_unit_test(who_catches_up_has_no_whole_copies),

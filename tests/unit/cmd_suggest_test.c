@@ -34,10 +34,10 @@ static void commands_get_the_connection_options(void **state)
              "run: kvcli --tls-dir 'Jo'\\''s $certs' --nodes a:1 health");
 }
 
-static void upkeep_is(const struct kv_status *s, const char *expected)
+static void advice_is(const struct kv_status *s, const char *expected)
 {
     struct buf out = {0};
-    suggest_upkeep(s, &out);
+    assert_true(suggest_next(s, &out));
     expect_and_free(&out, expected);
 }
 
@@ -54,18 +54,52 @@ static void evicted_and_missing_members_are_named(void **state)
                           .count = 2,
                           .members = members,
                           .datacenters = &all,
+                          .advice = "",
                           .cluster = "shop",
                           .topology = "central",
                           .hub = "n1"};
     keys_set("");
-    upkeep_is(&s,
+    advice_is(&s,
               "n2 is evicted and still down. Start it. If it is lost for good, run: kvcli node remove n2");
     s.count = 1;
-    upkeep_is(&s, "Data centre eu has only 1 member for a replication factor of 3. To add a node, run: "
+    advice_is(&s, "Data centre eu has only 1 member for a replication factor of 3. To add a node, run: "
                   "kvd --name NAME --data DIR --listen HOST:PORT --trust-network --cluster shop "
                   "--topology central --hub n1 --datacenter eu --join 192.0.2.1:7600");
     eu.replicas = 1;
-    upkeep_is(&s, "");
+    advice_is(&s, "");
+}
+
+static void a_suspicion_defers_the_advice(void **state)
+{
+    (void)state;
+    struct kv_member members[] = {
+        {.name = "n3", .in_ring = true, .state = KV_DEAD},
+        {.name = "n4", .in_ring = true, .state = KV_DEAD},
+        {.name = "n5", .in_ring = true, .state = KV_SUSPECT},
+    };
+    struct kv_status s = {.count = 3, .members = members, .advice = "run: kvcli node remove n3 n4"};
+    advice_is(&s, "A member is suspected to be down. To check again in a few seconds, run: kvcli health");
+    members[2].state = KV_ALIVE;
+    advice_is(&s, s.advice);
+    s.problems = (uint32_t[]){0, 0, KV_PROBLEM_UNREACHABLE};
+    advice_is(&s, "A member is not responding, so check again in a few seconds before you act. run: kvcli "
+                  "node remove n3 n4");
+}
+
+static void a_local_quorum_that_is_down_may_hold_writes(void **state)
+{
+    (void)state;
+    const struct kv_member members[] = {{.name = "n1", .in_ring = true, .state = KV_DEAD},
+                                        {.name = "n2", .in_ring = true, .state = KV_DEAD}};
+    const struct kv_datacenter list[] = {{.name = "eu", .members = 3, .replicas = 3},
+                                         {.name = "us", .members = 3, .replicas = 3}};
+    const char *sites[] = {"eu", "us"};
+    const struct kv_datacenters all = {.count = 2, .list = list, .of_members = sites};
+    const struct kv_status s = {
+        .count = 2, .members = members, .datacenters = &all, .copy_count = 7, .advice = "Start them"};
+    advice_is(&s, "Start them");
+    sites[0] = "us";
+    advice_is(&s, "Writes that only n1, n2 acknowledged exist only on their disks. Start them");
 }
 
 int main(void)
@@ -73,6 +107,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(commands_get_the_connection_options),
         cmocka_unit_test(evicted_and_missing_members_are_named),
+        cmocka_unit_test(a_suspicion_defers_the_advice),
+        cmocka_unit_test(a_local_quorum_that_is_down_may_hold_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

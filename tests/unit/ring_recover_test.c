@@ -143,7 +143,7 @@ static void a_member_that_returns_outlasts_its_dead_replacement(void **state)
     ask(&b, join("n3", 60));
     assert_step(&b, RING_BEGIN);
     assert_step(&b, RING_WAIT);
-    assert_advice_has(&b, "n3 can still return with its original data directory. Start n3, or");
+    assert_advice_has(&b, "Start n3, or repair the network. n3 can start with either its original");
     b.dead_us[4] = b.dead_us[5] = 1;
     assert_advice_has(&b, "Start n3, n4, n5, or");
     b.dead_us[4] = b.dead_us[5] = 0;

@@ -177,7 +177,7 @@ static int follow(struct change_run *r)
     sigaction(SIGINT, &action, &before); /* no SA_RESTART: it ends the pause */
     while (!interrupted && !r->over && now_us() - r->heard_us < NOBODY_US) {
         look(r);
-        if (r->over)
+        if (r->over || r->exit != EXIT_OK)
             break;
         show(r);
         if (!interrupted)
@@ -185,6 +185,8 @@ static int follow(struct change_run *r)
     }
     sigaction(SIGINT, &before, NULL);
     show_end(r);
+    if (r->exit != EXIT_OK)
+        return r->exit;
     if (r->over)
         return r->report(r);
     if (interrupted)

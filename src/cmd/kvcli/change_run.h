@@ -13,7 +13,8 @@ struct change_run {
     char words[288];   /* The change as the user sees it, such as "weight n3 2". */
     const char *entry; /* How its entry in the queue begins; NULL means `words`. */
     const char *unit;  /* What the progress counts; NULL means "partitions". */
-    /* Returns whether the cluster is as the change wants it. It may set `detail` and `steps_left`. */
+    /* Returns whether the cluster is as the change wants it. It may set `detail` and `steps_left`.
+     * If it requests a further change, it clears `over`. */
     bool (*judge)(struct change_run *r, const struct kv_status *s);
     /* Prints the outcome once the change is over, and returns the exit status. */
     int (*report)(const struct change_run *r);

@@ -212,8 +212,9 @@ const struct cli_command CLI_COMMANDS[] = {
     {.name = "health",
      .arguments = "[--ok-to-stop NODE...]",
      .summary = "Report whether all data is fully replicated.",
-     .help =
-         "The report says how many more nodes may fail. The exit status is 5 while any replica is missing.",
+     .help = "The report says how many more nodes may fail. The exit status is 5 while a key lacks a replica "
+             "that the members could hold. Having fewer members than the replication factor does not by "
+             "itself cause that status.",
      .most = MANY,
      .options = OPT_OK_TO_STOP,
      .run = cmd_health},

@@ -5,6 +5,7 @@
 
 #include "collection/collection.h"
 #include "cmd/shared/file.h"
+#include "cmd/shared/locality.h"
 #include "cmd/kvcli/mergeable.h"
 #include "kv_update.h"
 
@@ -81,6 +82,18 @@ int cli_finish(struct cli *cli, const struct kv_result *r, bool with_value)
     return EXIT_OK;
 }
 
+/* A user who has chosen a quorum expects unordered writes, and scripts have --json. */
+static int finish_write(struct cli *cli, const struct kv_result *r)
+{
+    const struct kv_locality *locality = locality_settings();
+    bool chosen = cli->w || cli->local_quorum || (locality && locality->local_quorum);
+    if (r->status == KV_OK && r->unordered && !chosen && !cli->verbose && !cli->json && isatty(STDERR_FILENO))
+        (void)fputs(
+            "kvcli: note: the write is unordered: some reads may miss it for now, and the last write wins\n",
+            stderr);
+    return cli_finish(cli, r, false);
+}
+
 int cmd_put(struct cli *cli)
 {
     void *value = NULL;
@@ -105,7 +118,7 @@ int cmd_put(struct cli *cli)
     if (kv)
         kv_put_wait(kv, cli->key.data, cli->key.len, value, len, &request, &r);
     free(value);
-    return kv ? cli_finish(cli, &r, false) : EXIT_USAGE;
+    return kv ? finish_write(cli, &r) : EXIT_USAGE;
 }
 
 int cmd_del(struct cli *cli)
@@ -131,7 +144,7 @@ int cmd_del(struct cli *cli)
     } else {
         kv_del_wait(kv, cli->key.data, cli->key.len, &request, &r.result);
     }
-    return cli_finish(cli, &r.result, false);
+    return finish_write(cli, &r.result);
 }
 
 void cli_print_single_value(const struct cli *cli, struct bytes value)

@@ -29,14 +29,8 @@ struct report {
 
 static void take_advice(struct report *r, const struct kv_status *s)
 {
-    bool any_down = false;
-    for (uint32_t i = 0; i < s->count; i++)
-        any_down |= health_is_down(&s->members[i]);
     buf_clear(&r->advice);
-    (void)buf_printf(&r->advice, "%s", s->advice);
-    if (!r->advice.len && !any_down)
-        suggest_upkeep(s, &r->advice);
-    r->advice_state = !r->advice.len && any_down ? ADVICE_IN_DOUBT : ADVICE_COMPLETE;
+    r->advice_state = suggest_next(s, &r->advice) ? ADVICE_COMPLETE : ADVICE_IN_DOUBT;
 }
 
 static void take_status(struct report *r, const struct kv_status *s)
@@ -134,9 +128,9 @@ static void add_missing_advice(struct report *r, struct kv *kv)
     if (r->advice_state == ADVICE_MISSING)
         (void)buf_printf(
             &r->advice,
-            "Start the members that are down, or repair the network. If they are lost for good, upgrade "
+            "%sStart the members that are down, or repair the network. If they are lost for good, upgrade "
             "%s to 0.5.0 or later, and " ADVICE_RUN "health",
-            r->survey.witness);
+            r->advice.len ? " " : "", r->survey.witness);
 }
 
 static void add_partition(struct report *r)

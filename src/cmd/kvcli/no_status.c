@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/kvcli/suggest.h"
+#include "cmd/shared/locality.h"
 
 #define PROBE_MS 1000U
 
@@ -17,7 +18,7 @@ struct hub_settings {
 int no_status_fail(struct no_status *failure, const struct cli *cli, int status, const char *message)
 {
     if (status == KV_E_NO_NODE)
-        failure->cause = NO_STATUS_NO_NODE;
+        failure->cause = strstr(message, "--allow-remote") ? NO_STATUS_NO_LOCAL_NODE : NO_STATUS_NO_NODE;
     if (status == KV_E_UNAVAILABLE && strncmp(message, "the hub ", strlen("the hub ")) == 0)
         failure->cause = NO_STATUS_NO_HUB;
     return cli_fail_status(cli, status, message);
@@ -57,24 +58,31 @@ static void advise_new_hub(const struct cli *cli)
     (void)buf_printf(
         &text,
         "Start the hub %s with its data directory, at any address. If its disk is lost for good, start a new "
-        "hub with an empty DIR, and with the old hub's --cluster and --datacenter if it had any:\n  ",
-        hub.name);
+        "hub with an empty DIR. If the old hub had %s--datacenter, add the same to this command:\n  ",
+        hub.name, node.cluster && *node.cluster ? "" : "--cluster or ");
     suggest_kvd(&node, &text);
-    if (buf_printf(
-            &text,
-            " --join %s\nIf the new hub has another address, use that in both commands. Then " ADVICE_RUN
-            "--nodes %s recover --plan",
-            hub.member, hub.address) == KV_OK)
+    if (buf_printf(&text,
+                   " --join %s\nIf the new hub has another address, give it to --listen above and to --nodes "
+                   "below.\nThen " ADVICE_RUN "--nodes %s recover --plan",
+                   hub.member, hub.address) == KV_OK)
         suggest_print(cli, "next: ", (const char *)text.data);
     buf_deinit(&text);
 }
 
 void no_status_advise(const struct no_status *failure, const struct cli *cli)
 {
+    const struct kv_locality *locality = locality_settings();
     if (failure->cause == NO_STATUS_NO_NODE)
         suggest_print(cli, "next: ",
-                      "Start the nodes. If a member runs at another address, " ADVICE_RUN
-                      "--nodes HOST:PORT health");
+                      locality && locality->datacenter
+                          ? "Start the nodes. To ask a member of any data centre, " ADVICE_RUN
+                            "--nodes HOST:PORT --allow-remote health"
+                          : "Start the nodes. If a member runs at another address, " ADVICE_RUN
+                            "--nodes HOST:PORT health");
+    if (failure->cause == NO_STATUS_NO_LOCAL_NODE)
+        suggest_print(cli, "next: ",
+                      "Start the nodes of this data centre. To ask another data centre, " ADVICE_RUN
+                      "--allow-remote health");
     if (failure->cause == NO_STATUS_NO_HUB && !cli->json)
         advise_new_hub(cli);
 }

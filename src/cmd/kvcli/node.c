@@ -4,6 +4,7 @@
 
 #include "base/list.h"
 #include "cmd/shared/datacenters.h"
+#include "cmd/shared/health.h"
 #include "cmd/shared/human.h"
 #include "cmd/shared/keys.h"
 #include "cmd/kvcli/change_run.h"
@@ -15,7 +16,9 @@
 struct node_run {
     struct change_run run;
     struct kv_change change;
-    uint32_t id; /* of the member; 0: none has this name */
+    uint32_t id;          /* of the member; 0: none has this name */
+    const char *replaced; /* The name of a member to remove that has an unfinished replacement, or NULL. */
+    uint32_t replacement; /* The id of that replacement. */
 };
 
 static const char *const KINDS[] = {"", "join", "leave", "remove", "weight", "zone"};
@@ -28,10 +31,50 @@ static const struct kv_member *find(const struct kv_status *s, uint32_t id, cons
     return NULL;
 }
 
+/* Warns of what the removal of the members on the command line loses, and finds their unfinished replacement. */
+static void prepare_removal(struct node_run *r, const struct kv_status *s)
+{
+    const struct cli *cli = r->run.cli;
+    bool any_down = false;
+    for (int i = 2; i < cli->argc; i++) {
+        const struct kv_member *m = find(s, 0, cli->argv[i]);
+        if (!m)
+            continue;
+        any_down |= health_is_down(m);
+        while (++m < s->members + s->count) {
+            if (m->in_ring && strcmp(m->name, cli->argv[i]) == 0) {
+                r->replaced = cli->argv[i];
+                r->replacement = m->id;
+            }
+        }
+    }
+    if (any_down)
+        suggest_warn_of_loss(s);
+    if (r->replaced)
+        (void)fprintf(
+            stderr, "kvcli: note: the unfinished replacement of %s is removed first%s\n", r->replaced,
+            cli->given & OPT_NO_WAIT ? "; repeat the command afterwards to remove the original member" : "");
+}
+
+/* The nodes take a name to mean the replacement while there is one, so the original member needs a second request. */
+static void remove_original(struct node_run *r, const struct kv_status *s)
+{
+    struct kv_change what = {.kind = KV_CHANGE_REMOVE, .name = r->replaced};
+    struct kv_request request = {.timeout_ms = r->run.cli->timeout_ms, .via = r->run.cli->via};
+    if (!r->replaced || find(s, r->replacement, "") || !find(s, 0, r->replaced))
+        return;
+    r->replaced = NULL;
+    r->run.over = false;
+    int rc = kv_change(r->run.kv, &what, &request, change_run_answered, &r->run);
+    if (rc != KV_OK)
+        r->run.exit = cli_fail_status(r->run.cli, rc, kv_reason());
+}
+
 /* Whether the ring is as the change wants it. */
 static bool is_made(struct change_run *run, const struct kv_status *s)
 {
-    const struct node_run *r = container_of(run, struct node_run, run);
+    struct node_run *r = container_of(run, struct node_run, run);
+    remove_original(r, s);
     const struct kv_member *m = find(s, r->id, r->change.name);
     switch (r->change.kind) {
     case KV_CHANGE_WEIGHT: return m && m->weight == r->change.weight;
@@ -57,16 +100,6 @@ static int say_over(const struct change_run *r)
     return EXIT_OK;
 }
 
-/* While a member is being replaced, the nodes take its name to mean the replacement. */
-static int say_replacement_removed(const struct change_run *r)
-{
-    if (r->made)
-        return say_over(r);
-    return cli_fail_status(
-        r->cli, KV_E_UNAVAILABLE,
-        "the replacement was undone, but the original member remains; repeat the command to remove it");
-}
-
 /* ---- asking for it ---- */
 
 static bool needs_recovery(const struct kv_status *s)
@@ -83,9 +116,8 @@ static void on_first_look(const struct kv_status *s, void *arg)
     }
     const struct kv_member *m = find(s, 0, r->change.name);
     r->id = m ? m->id : 0;
-    for (uint32_t i = 0; m && r->change.kind == KV_CHANGE_REMOVE && i < s->count; i++)
-        if (s->members[i].in_ring && s->members[i].id != m->id && strcmp(s->members[i].name, m->name) == 0)
-            r->run.report = say_replacement_removed;
+    if (r->change.kind == KV_CHANGE_REMOVE)
+        prepare_removal(r, s);
     if (m && r->change.kind == KV_CHANGE_REMOVE && !r->run.cli->json && needs_recovery(s) && s->copy_count &&
         s->copies[0])
         fprintf(
@@ -256,10 +288,13 @@ static void check_removals(const struct kv_status *s, void *arg)
         if (!m || (m->state != KV_DEAD && m->state != KV_LEFT))
             run->exit = cli_fail_status(run->cli, KV_E_INVALID, text);
     }
+    if (run->exit == EXIT_OK)
+        prepare_removal(container_of(run, struct node_run, run), s);
 }
 
 static bool are_removed(struct change_run *run, const struct kv_status *s)
 {
+    remove_original(container_of(run, struct node_run, run), s);
     for (int i = 2; i < run->cli->argc; i++)
         if (find(s, 0, run->cli->argv[i]))
             return false;
@@ -281,25 +316,26 @@ static int remove_dead(struct cli *cli)
     if (cli->given & OPT_PLAN)
         return cli_usage(
             cli, "node remove --plan takes one name; 'kvcli recover --plan' shows what is lost with several");
-    struct change_run run = {.cli = cli,
-                             .kv = cli_kv(cli),
-                             .words = "remove",
-                             .entry = "remove",
-                             .judge = are_removed,
-                             .report = say_over};
+    struct node_run r = {.run = {.cli = cli,
+                                 .kv = cli_kv(cli),
+                                 .words = "remove",
+                                 .entry = "remove",
+                                 .judge = are_removed,
+                                 .report = say_over}};
     struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = cli->via};
-    if (!run.kv)
+    if (!r.run.kv)
         return EXIT_USAGE;
-    int rc = kv_status(run.kv, &request, check_removals, &run);
-    kv_wait(run.kv);
-    for (int i = 2; i < cli->argc && rc == KV_OK && run.exit == EXIT_OK; i++) {
-        size_t used = strlen(run.words);
+    int rc = kv_status(r.run.kv, &request, check_removals, &r.run);
+    kv_wait(r.run.kv);
+    for (int i = 2; i < cli->argc && rc == KV_OK && r.run.exit == EXIT_OK; i++) {
+        size_t used = strlen(r.run.words);
         what.name = cli->argv[i];
-        (void)snprintf(run.words + used, sizeof run.words - used, " %s", what.name);
-        rc = kv_change(run.kv, &what, &request, i + 1 < cli->argc ? on_queued : change_run_answered, &run);
-        kv_wait(run.kv);
+        (void)snprintf(r.run.words + used, sizeof r.run.words - used, " %s", what.name);
+        rc =
+            kv_change(r.run.kv, &what, &request, i + 1 < cli->argc ? on_queued : change_run_answered, &r.run);
+        kv_wait(r.run.kv);
     }
-    return change_run_finish(&run, rc);
+    return change_run_finish(&r.run, rc);
 }
 
 /* ---- cancel ---- */

@@ -34,7 +34,7 @@ struct recovery {
     struct candidate *nodes;
     uint32_t count;
     struct candidate *proposer; /* The node whose status lists the others. */
-    bool replaces_hub, has_datacenters;
+    bool replaces_hub, has_datacenters, lacks_members;
     enum {
         NEED_USUAL,
         NEED_NONE,
@@ -306,8 +306,9 @@ static void print_command(const struct recovery *r)
     suggest_options(r->run.cli, r->replaces_hub, &options);
     if (r->replaces_hub)
         (void)buf_printf(&options, "--nodes %s ", r->proposer->address);
-    printf("Nothing was changed. Make sure that the lost members are stopped for good, and then run:\n"
+    printf("Nothing was changed. Make sure that %s are stopped for good, and then run:\n"
            "  kvcli %srecover --dead %s\n",
+           r->replaces_hub ? "the old hub and any other lost members" : "the lost members",
            options.len ? (const char *)options.data : "", (const char *)r->lost.data);
     buf_deinit(&options);
 }
@@ -316,6 +317,10 @@ static void print_command(const struct recovery *r)
 
 static bool is_made(struct change_run *run, const struct kv_status *s)
 {
+    struct recovery *r = container_of(run, struct recovery, run);
+    r->lacks_members = false;
+    for (uint32_t i = 0; i < s->datacenters->count; i++)
+        r->lacks_members |= s->datacenters->list[i].members < s->datacenters->list[i].replicas;
     return s->epoch > run->epoch;
 }
 
@@ -328,11 +333,11 @@ static int report(const struct change_run *run)
     else
         printf("recover: done; the cluster refuses the old data directories of %s\n",
                (const char *)r->lost.data);
-    if (!run->cli->json)
-        printf("Add nodes if too few remain for the replication factor.%s\n",
-               r->proposer->plan.lost || r->need == NEED_AGAIN
-                   ? " 'kvcli restore' fills in lost keys from a backup."
-                   : "");
+    if (!run->cli->json && r->lacks_members)
+        printf(
+            "Too few members remain for the replication factor; 'kvcli health' shows how to add a node.\n");
+    if (!run->cli->json && (r->proposer->plan.lost || r->need == NEED_AGAIN))
+        printf("'kvcli restore' fills in lost keys from a backup.\n");
     return EXIT_OK;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/list.h"
 #include "cmd/kvcli/change_run.h"
+#include "cmd/kvcli/suggest.h"
 #include "cmd/shared/datacenters.h"
 #include "cmd/shared/human.h"
 #include "kv_locality.h"
@@ -453,6 +454,8 @@ static void on_status_before_retiring(const struct kv_status *s, void *arg)
         return;
     uint32_t down = d->retiring || (cli->given & OPT_DEAD) ? 0 : cut_off_members(s, d);
     check_majority(r, s);
+    if ((cli->given & OPT_DEAD) && down_members(s, d) && !r->no_majority[0])
+        suggest_warn_of_loss(s);
     (void)snprintf(
         text, sizeof text,
         "%u %s of data centre '%s' cannot be reached, and may hold writes that no other data centre has. "

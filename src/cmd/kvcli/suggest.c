@@ -118,7 +118,7 @@ void suggest_join(const struct kv_status *s, const struct kv_member *like, const
     }
 }
 
-/* ---- Upkeep ---- */
+/* ---- The next step ---- */
 
 static uint32_t put_evicted(const struct kv_status *s, const char *lead, const char *between, struct buf *out)
 {
@@ -139,7 +139,7 @@ static void put_shortage(const struct kv_status *s, const struct kv_datacenter *
     suggest_join(s, &any, d->name, out);
 }
 
-void suggest_upkeep(const struct kv_status *s, struct buf *out)
+static void put_upkeep(const struct kv_status *s, struct buf *out)
 {
     if (s->queue_count || !health_is_serving(s))
         return;
@@ -157,4 +157,40 @@ void suggest_upkeep(const struct kv_status *s, struct buf *out)
             return;
         }
     }
+}
+
+bool suggest_next(const struct kv_status *s, struct buf *out)
+{
+    bool any_down = false, any_silent = false;
+    for (uint32_t i = 0; i < s->count; i++) {
+        any_down |= health_is_down(&s->members[i]);
+        any_silent |=
+            s->members[i].state == KV_ALIVE && (health_problems_shown(s, i) & KV_PROBLEM_UNREACHABLE);
+        /* The node's advice counts on this member's vote. */
+        if (s->members[i].in_ring && s->members[i].state == KV_SUSPECT) {
+            (void)buf_printf(out,
+                             "A member is suspected to be down. To check again in a few seconds, " ADVICE_RUN
+                             "health");
+            return true;
+        }
+    }
+    /* Silence precedes a suspicion, but lasts if only one link has failed, so it must not hide the advice. */
+    if (any_silent && *s->advice)
+        (void)buf_printf(out, "A member is not responding, so check again in a few seconds before you act. ");
+    size_t start = out->len;
+    if (health_stranded_writes(s, "Writes ", out))
+        (void)buf_printf(out, ".");
+    if (*s->advice)
+        (void)buf_printf(out, "%s%s", out->len > start ? " " : "", s->advice);
+    else if (!any_down)
+        put_upkeep(s, out);
+    return *s->advice || !any_down;
+}
+
+void suggest_warn_of_loss(const struct kv_status *s)
+{
+    struct buf text = {0};
+    if (health_stranded_writes(s, "kvcli: warning: writes ", &text) && text.len)
+        (void)fprintf(stderr, "%s; removal loses those writes\n", (const char *)text.data);
+    buf_deinit(&text);
 }

@@ -28,7 +28,10 @@ void suggest_kvd(const struct new_node *node, struct buf *out);
 void suggest_join(const struct kv_status *s, const struct kv_member *like, const char *datacenter,
                   struct buf *out);
 
-/* Appends advice for a cluster that needs no rescue, but has evicted members that are down, or too few members. */
-void suggest_upkeep(const struct kv_status *s, struct buf *out);
+/* Appends what the operator should do next. Returns false if members are down and the node has given no advice. */
+bool suggest_next(const struct kv_status *s, struct buf *out);
+
+/* Warns on standard error if giving up the members that are down can lose acknowledged writes. */
+void suggest_warn_of_loss(const struct kv_status *s);
 
 #endif

@@ -8,6 +8,7 @@
 #include "cmd/shared/human.h"
 #include "cmd/shared/quorums.h"
 #include "model/condition.h"
+#include "model/majority.h"
 #include "ring/recover.h"
 
 #define SAME_BIT(name) \
@@ -150,6 +151,12 @@ static bool is_named_already(const struct kv_status *s, member_test test, uint32
     return false;
 }
 
+static bool is_in_ring(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    (void)bit;
+    return s->members[index].in_ring;
+}
+
 /* Appends `lead` and a clause such as "n2, n4 are down", if any member passes the test. */
 static bool put_clause(const struct kv_status *s, member_test test, const struct health_problem *words,
                        const char *lead, struct buf *out)
@@ -157,7 +164,9 @@ static bool put_clause(const struct kv_status *s, member_test test, const struct
     uint32_t count = 0;
     for (uint32_t i = 0; i < s->count; i++)
         if (test(s, i, words->bit) && !is_named_already(s, test, i, words->bit))
-            buf_printf(out, "%s%s", count++ ? ", " : lead, s->members[i].name);
+            buf_printf(out, "%s%s%s", count++ ? ", " : lead,
+                       is_named_already(s, is_in_ring, i, 0) ? "the replacement of " : "",
+                       s->members[i].name);
     if (count)
         buf_printf(out, " %s", count == 1 ? words->one : words->many);
     return count > 0;
@@ -213,6 +222,45 @@ bool health_is_mixed(const struct kv_status *s)
 static bool counts_unconfirmed(const struct kv_status *s)
 {
     return health_is_mixed(s) && any_member(s, is_down, 0);
+}
+
+/* ---- writes that no running member has ---- */
+
+/* A joining member acknowledges a write only together with an older replica, and an eviction has read a quorum. */
+static bool is_silent_replica(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    const struct kv_member *m = &s->members[index];
+    return m->in_ring && m->state != KV_ALIVE && m->ring != KV_RING_JOINING && !is_evicted(s, index, bit);
+}
+
+/* `datacenter` is NULL for a global quorum. Placement does not matter, because any members can form a sloppy quorum. */
+static bool quorum_is_silent(const struct kv_status *s, const char *datacenter, uint32_t replicas)
+{
+    uint32_t silent = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        silent += is_silent_replica(s, i, 0) &&
+                  (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
+    return replicas && silent >= majority_of(replicas);
+}
+
+static bool may_strand_writes(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < datacenters_count(s); i++) {
+        const struct kv_datacenter *d = &s->datacenters->list[i];
+        if (quorum_is_silent(s, d->name, d->members && d->members < d->replicas ? d->members : d->replicas))
+            return true;
+    }
+    return s->copy_count && quorum_is_silent(s, NULL, s->copy_count - 1);
+}
+
+bool health_stranded_writes(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    static const struct health_problem STRANDED = {.one = "acknowledged exist only on its disk",
+                                                   .many = "acknowledged exist only on their disks"};
+    if (!may_strand_writes(s))
+        return false;
+    buf_printf(out, "%s", lead);
+    return put_clause(s, is_silent_replica, &STRANDED, "that only ", out);
 }
 
 /* ---- counts ---- */
@@ -318,9 +366,11 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
     }
     /* No node knows what a forced recovery has lost. */
     bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
-    buf_printf(out, "every key has %u replicas: any %u %s may die, and %s", full, full - 1,
+    buf_printf(out, "every key has %u replicas: any %u %s may die, %s", full, full - 1,
                human_word(full - 1, "node", "nodes"),
-               recovered ? "the data that is stored now survives" : "nothing is lost");
+               may_strand_writes(s) ? "but some writes may exist only on the nodes that are down"
+               : recovered          ? "and the data that is stored now survives"
+                                    : "and nothing is lost");
 }
 
 static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
@@ -416,9 +466,8 @@ bool health_text(const struct kv_status *s, struct buf *out)
 {
     uint32_t full = s->copy_count - 1, least = fewest(s);
     if (s->copy_count < 2) {
-        buf_printf(out,
-                   "%s does not know the state of the data: it is not a member yet, or is older than 0.3.0",
-                   s->seen_by);
+        buf_printf(out, "%s does not know the state of the data, because it %s", s->seen_by,
+                   s->seen_by_id ? "runs a release before 0.3.0" : "is not a member yet");
         return false;
     }
     if (health_own_problems(s) & KV_PROBLEM_RESTORING) {

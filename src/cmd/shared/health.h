@@ -32,6 +32,10 @@ bool health_warns(const struct kv_status *s); /* Whether the sentence ends with 
 /* Appends `lead` and the reasons why members do not count as replicas, if there are any. */
 void health_causes(const struct kv_status *s, const char *lead, struct buf *out);
 
+/* If the members that are down could have formed a write quorum, appends `lead` and a clause such as "that only n2, n4
+ * acknowledged exist only on their disks", and returns true. */
+bool health_stranded_writes(const struct kv_status *s, const char *lead, struct buf *out);
+
 /* Appends one line for each problem that some member has. */
 void health_problem_lines(const struct kv_status *s, struct buf *out);
 

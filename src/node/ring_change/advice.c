@@ -16,6 +16,7 @@ void advice_find(const struct node *n, struct ring_advice *out)
         words[i] = (struct ring_word){.member = m->id, .alive = alive || m->store_id == n->store_id};
     }
     ring_advise(n->ring, words, v->member_count, out);
+    out->from_snapshots = snapshot_waiting(n) && !ring_value_recovers(v);
 }
 
 static const char *way_back(struct node *n)
