@@ -113,10 +113,12 @@ static bool blocks_quorums(const struct view *w)
     return false;
 }
 
-/* A node that has just started takes every member for dead, so even an operator's word needs a moment to be confirmed. */
+/* A node that has just started takes every member for dead, so even an operator's word needs a moment to be confirmed. A member
+ * that has been given up is past that moment, and is no longer watched. */
 static bool is_written_off(const struct view *w, uint32_t member)
 {
-    return view_dead_for(w, member, RING_CONFIRM_US) && view_is_abandoned(w, member);
+    return (w->v->members[member].dead || view_dead_for(w, member, RING_CONFIRM_US)) &&
+           view_is_abandoned(w, member);
 }
 
 /* A newcomer cannot be given up, because the change is there to bring it in. */

@@ -63,6 +63,26 @@ static void the_advice_ends_the_wait_of_an_undo(void **state)
     bench_end(&b);
 }
 
+/* No node watches a member that has been given up, so nobody knows for how long it has been dead. */
+static void an_undo_does_not_wait_for_removed_members_that_were_given_up(void **state)
+{
+    (void)state;
+    struct bench b = pending_join();
+    assert_step(&b, RING_TO_SWITCH);
+    for (uint32_t id = 4; id <= 5; id++) {
+        b.dead_us[id] = RING_CONFIRM_US;
+        b.behind[id] = value(&b)->epoch - 1;
+        ask(&b, of_member(RING_REMOVE, id));
+    }
+    assert_step(&b, RING_GIVE_UP);
+    b.unheard[4] = b.unheard[5] = true;
+    b.dead_us[6] = RING_CONFIRM_US;
+    b.behind[6] = value(&b)->epoch;
+    ask(&b, of_member(RING_REMOVE, 6));
+    assert_step(&b, RING_UNDO);
+    bench_end(&b);
+}
+
 static void the_advice_depends_on_the_majority(void **state)
 {
     (void)state;
@@ -199,6 +219,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kvcli_reads_the_advice_that_a_node_writes),
         cmocka_unit_test(the_advice_ends_the_wait_of_an_undo),
+        cmocka_unit_test(an_undo_does_not_wait_for_removed_members_that_were_given_up),
         cmocka_unit_test(the_advice_depends_on_the_majority),
         cmocka_unit_test(a_recovery_keeps_a_joiner_and_needs_every_survivor),
         cmocka_unit_test(the_fate_follows_the_surviving_replicas),
