@@ -11,8 +11,8 @@ void advice_find(const struct node *n, struct ring_advice *out)
     for (uint32_t i = 0; i < v->member_count; i++) {
         const struct member *m = &v->members[i];
         const struct peer *p = peers_find(n, m->id);
-        /* A node that is outside the ring takes no part in gossip, so only its connections count. */
-        bool alive = n->self ? membership_alive(n, m->id) : p && (p->up || p->guest);
+        /* A node that is outside the ring, or that no member has welcomed, detects no failures, so only its connections count. */
+        bool alive = n->self && n->peers.introduced ? membership_alive(n, m->id) : p && (p->up || p->guest);
         words[i] = (struct ring_word){.member = m->id, .alive = alive || m->store_id == n->store_id};
     }
     ring_advise(n->ring, words, v->member_count, out);
