@@ -450,8 +450,8 @@ struct faults *faults_create(struct sim *s, uint64_t enabled, uint64_t gap_us)
     f->sim = s;
     f->nodes = s->config.nodes;
     f->ring_operator = operator_create(s);
-    for (uint32_t i = 1; i <= s->config.founders; i++) {
-        f->born[i] = true;
+    for (uint32_t i = 1; i <= f->nodes; i++) {
+        f->born[i] = i <= s->config.founders;
         if (enabled & FAULT_BIT(MOVE)) /* all may have moved when they meet again */
             sim_setup(s, i)->told = SIM_ANYBODY;
     }

@@ -432,7 +432,7 @@ int sim_start(struct sim *s, uint32_t node)
         s->tally.counts[TALLY_RESTART]++;
     bool is_founder = node <= s->config.founders;
     bool anew = is_founder && p->others_count;
-    bool only_told = is_founder && (!p->wiped || p->setup.told.port);
+    bool only_told = p->setup.told.port || (is_founder && !p->wiped);
     struct node_config config = {
         .name = p->setup.name,
         .cluster = p->setup.cluster,

@@ -1,5 +1,6 @@
 #include "sim/rings.h"
 
+#include "ring/recover.h"
 #include "sim/internal.h"
 
 #define ALARM_MAX_US UINT64_C(200000)
@@ -79,6 +80,17 @@ static void note_retired(struct sim *s, const struct ring_value *v)
     }
 }
 
+/* A recovery is no consensus. If its ring is lost with the only disk that had it, the next one may have a lower epoch. */
+static bool replaces_lost_recovery(const struct sim *s, const struct ring_value *v)
+{
+    const struct ring_value *newest = &s->rings.newest->value;
+    for (uint32_t i = 1; i <= s->config.nodes; i++)
+        if (s->processes[i].node && s->processes[i].epoch_seen == newest->epoch)
+            return false;
+    return ring_value_recovers(newest) && ring_value_recovers(v) &&
+           v->epoch / RING_GENERATION_EPOCHS == newest->epoch / RING_GENERATION_EPOCHS;
+}
+
 void sim_rings_watch(struct sim *s, uint32_t node)
 {
     struct process *p = &s->processes[node];
@@ -89,7 +101,8 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     s->rings.changed_us = s->now_us;
     p->epoch_most = p->epoch_seen > p->epoch_most ? p->epoch_seen : p->epoch_most;
     compare(s, r);
-    if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch)
+    if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch &&
+        !replaces_lost_recovery(s, &r->value))
         return;
     s->tally.counts[TALLY_RING]++;
     if (s->config.ring_changes)
