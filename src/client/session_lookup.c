@@ -278,6 +278,7 @@ static void begin_step(struct client *c, uint64_t now_us, struct lookup *l, enum
         if (c->ring_stale) { /* The proof cannot wait for the random delay of a routine refresh. */
             c->ring_due_us = now_us;
             client_ring_want(c, now_us, NULL);
+            left_ms = (left_ms + 3) / 4; /* A removed member never answers, and the step will be repeated. */
         }
         for (uint32_t i = 0; i < c->ring_value.member_count; i++)
             read_member(c, now_us, l, c->ring_value.members[i].id, left_ms);
