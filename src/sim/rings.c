@@ -80,12 +80,12 @@ static void note_retired(struct sim *s, const struct ring_value *v)
     }
 }
 
-/* A recovery is no consensus. If its ring is lost with the only disk that had it, the next one may have a lower epoch. */
+/* A recovery is no consensus. If its ring is lost with the only member that had it, the next one may have a lower epoch. */
 static bool replaces_lost_recovery(const struct sim *s, const struct ring_value *v)
 {
     const struct ring_value *newest = &s->rings.newest->value;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
-        if (s->processes[i].node && s->processes[i].epoch_seen == newest->epoch)
+        if (s->processes[i].node && s->processes[i].epoch_seen == newest->epoch && sim_member(s, i))
             return false;
     return ring_value_recovers(newest) && ring_value_recovers(v) &&
            v->epoch / RING_GENERATION_EPOCHS == newest->epoch / RING_GENERATION_EPOCHS;
