@@ -80,15 +80,20 @@ static void note_retired(struct sim *s, const struct ring_value *v)
     }
 }
 
-/* A recovery is no consensus. If its ring is lost with the only member that had it, the next one may have a lower epoch. */
+/* A recovery is no consensus. If its ring is lost with the only disk that had it, the next one may have a lower epoch. */
 static bool replaces_lost_recovery(const struct sim *s, const struct ring_value *v)
 {
     const struct ring_value *newest = &s->rings.newest->value;
     for (uint32_t i = 1; i <= s->config.nodes; i++)
-        if (s->processes[i].node && s->processes[i].epoch_seen == newest->epoch && sim_member(s, i))
+        if (s->processes[i].node && s->processes[i].epoch_seen == newest->epoch)
             return false;
     return ring_value_recovers(newest) && ring_value_recovers(v) &&
            v->epoch / RING_GENERATION_EPOCHS == newest->epoch / RING_GENERATION_EPOCHS;
+}
+
+static bool is_waiting_joiner(const struct process *p, const struct ring_value *v)
+{
+    return !ring_value_find_name(v, p->setup.name) && !sim_store_meta(p->store, META_MEMBER).len;
 }
 
 void sim_rings_watch(struct sim *s, uint32_t node)
@@ -101,6 +106,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     s->rings.changed_us = s->now_us;
     p->epoch_most = p->epoch_seen > p->epoch_most ? p->epoch_seen : p->epoch_most;
     compare(s, r);
+    KV_ASSERT(!ring_value_recovers(&r->value) || !is_waiting_joiner(p, &r->value));
     if (s->rings.newest && s->rings.newest->value.epoch >= r->value.epoch &&
         !replaces_lost_recovery(s, &r->value))
         return;

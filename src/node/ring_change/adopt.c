@@ -140,6 +140,12 @@ static bool too_late(const struct member *self)
     return self && self->dead && ring_value_aside(self);
 }
 
+/* A recovery may be lost and repeated with a lower epoch. A joiner that had stored the lost one could never follow. */
+static bool is_premature(const struct node *n, const struct ring *next)
+{
+    return ring_value_recovers(&next->value) && join_active(n) && !centre_is_here(n) && !find_self(n, next);
+}
+
 void adopt_begin(struct node *n, struct bytes value)
 {
     if (n->adopt.next)
@@ -148,7 +154,7 @@ void adopt_begin(struct node *n, struct bytes value)
     if (rc == KV_OK &&
         (n->adopt.next->value.partitions != n->partitions || !centre_same(n, &n->adopt.next->value)))
         rc = KV_E_WRONG_CLUSTER;
-    if (rc == KV_OK && n->adopt.next->value.epoch > adopt_epoch(n)) {
+    if (rc == KV_OK && n->adopt.next->value.epoch > adopt_epoch(n) && !is_premature(n, n->adopt.next)) {
         n->adopt.next_value = blob_copy(value);
         rc = n->adopt.next_value ? KV_OK : KV_E_NO_MEMORY;
     }
