@@ -25,6 +25,7 @@ enum entry_flag {
     ENTRY_OFFENDS = 1 << 8, /* the beginning and the end of an operation that the checker or a remark names */
     ENTRY_COLLAPSED = 1 << 9, /* the beginning of an operation whose messages are not shown */
     ENTRY_ABRIDGED = 1 << 10, /* the beginning of a write of which only the first attempt is shown */
+    ENTRY_WRAPPED = 1 << 11,  /* a disk write that is decided by a ballot or a lock, not by `version` */
 };
 
 struct entry {

@@ -5,6 +5,7 @@
 #include "cmd/kvsim/explain/operation_text.h"
 #include "cmd/kvsim/explain/recorder.h"
 #include "model/key.h"
+#include "model/lock.h"
 #include "model/majority.h"
 #include "model/pack.h"
 #include "sim/internal.h"
@@ -112,11 +113,17 @@ static uint32_t holders_of(const struct recorder *recorder, struct stamp version
     return nodes;
 }
 
+/* A wrapped row has a timestamp of its own, but clients and labels name the version inside it. */
+static struct stamp version_of(const struct row *row)
+{
+    return row->payload ? row_visible_stamp(row) : row->stamp;
+}
+
 static void set_version(struct entry *entry, const struct row *row)
 {
     if (!row)
         return;
-    entry->version = row->stamp;
+    entry->version = version_of(row);
     entry->flags |= row->flags & ROW_TOMBSTONE || row->expires_hlc ? ENTRY_TOMBSTONE : 0;
 }
 
@@ -440,7 +447,9 @@ static void record_disk(struct recorder *recorder, const struct sim_event *e)
         recorder_add(recorder, e, e->type == SIM_ROW_READ ? key->coordinating[e->party] : 0);
     set_version(entry, e->row);
     const struct row *before = sim_store_row(sim_store(e->sim, e->party), e->key);
-    entry->previous = before ? before->stamp : (struct stamp){0};
+    entry->previous = before ? version_of(before) : (struct stamp){0};
+    if (before && e->row && (before->flags | e->row->flags) & ROW_WRAPPED)
+        entry->flags |= ENTRY_WRAPPED;
     if (e->type == SIM_ROW_STORED && !e->amount)
         key->unsynced |= node_bit(e->party);
 }
