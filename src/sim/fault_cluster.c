@@ -176,5 +176,7 @@ void cluster_fault_restart(struct faults *f)
         if (sim_store_meta(sim_store(s, i), META_RING).len)
             sim_from_snapshot(s, i);
     }
+    /* Restoring every disk takes no virtual time, but no real datagram would outlive it. */
+    net_expire_datagrams(s);
     faults_revive_exited(f);
 }

@@ -76,6 +76,7 @@ struct net {
     struct map by_id;
     uint64_t next_conn;
     uint64_t next_message;
+    uint64_t last_expired; /* Datagrams up to this id are no longer delivered. */
 };
 
 void net_init(struct sim *s);
@@ -85,6 +86,12 @@ struct sim_conn *net_find(struct sim *s, uint64_t id);
 void net_send(struct sim *s, struct sim_conn *c, int from, const struct message *m);
 void net_close(struct sim *s, struct sim_conn *c, int from);
 void net_datagram(struct sim *s, uint32_t from, const struct addr *to, const struct message *m);
+void net_expire_datagrams(struct sim *s); /* Drops all datagrams that are in flight. */
+size_t net_link_index(const struct sim *s, uint32_t from, uint32_t to);
+bool net_chance(struct sim *s, uint32_t percent);
+uint64_t net_delay_us(struct sim *s, uint32_t from, uint32_t to);
+bool net_interfere(struct sim *s, struct sim_timer *t, uint64_t id);
+void net_encode(const struct message *m, struct buf *out);
 void net_process_gone(struct sim *s, uint32_t node, uint64_t serial);
 bool net_is_cut(const struct sim *s, uint32_t from, uint32_t to);
 bool net_stalls(const struct sim *s, uint32_t from, uint32_t to); /* streams: cut or clogged */

@@ -1,13 +1,12 @@
-/* The network: links between nodes (0: all clients), connections that keep their order,
- * datagrams that do not. A message is bytes from the moment it is sent. */
+/* The network: links between nodes (0: all clients), and connections that keep their order.
+ * A message is bytes from the moment it is sent. */
 #include <stdlib.h>
 
 #include "sim/acks.h"
 #include "sim/internal.h"
 
-#define TAIL_MIN_US    UINT64_C(2000)
-#define TAIL_MAX_US    UINT64_C(1000000)
-#define REORDER_MAX_US UINT64_C(50000)
+#define TAIL_MIN_US UINT64_C(2000)
+#define TAIL_MAX_US UINT64_C(1000000)
 
 enum { TOWARDS_DIALLER = 0, TOWARDS_ACCEPTOR = 1 };
 
@@ -18,16 +17,6 @@ struct packet {
     int to;
     uint64_t id;
     size_t len; /* 0: the other end has closed */
-    uint8_t data[];
-};
-
-struct datagram {
-    struct sim_timer timer;
-    uint64_t id;
-    uint32_t from;
-    struct addr from_addr;
-    struct addr to;
-    size_t len;
     uint8_t data[];
 };
 
@@ -44,7 +33,7 @@ static size_t places(const struct sim *s)
     return s->config.nodes + 1;
 }
 
-static size_t link_index(const struct sim *s, uint32_t from, uint32_t to)
+size_t net_link_index(const struct sim *s, uint32_t from, uint32_t to)
 {
     return from * places(s) + to;
 }
@@ -75,23 +64,23 @@ void net_deinit(struct sim *s)
 
 bool net_is_cut(const struct sim *s, uint32_t from, uint32_t to)
 {
-    return s->net.links[link_index(s, from, to)].cut;
+    return s->net.links[net_link_index(s, from, to)].cut;
 }
 
 bool net_stalls(const struct sim *s, uint32_t from, uint32_t to)
 {
-    const struct sim_link *l = &s->net.links[link_index(s, from, to)];
+    const struct sim_link *l = &s->net.links[net_link_index(s, from, to)];
     return l->cut || l->clogged;
 }
 
 struct sim_link *sim_link(struct sim *s, uint32_t from, uint32_t to)
 {
-    return &s->net.links[link_index(s, from, to)];
+    return &s->net.links[net_link_index(s, from, to)];
 }
 
 void sim_cut(struct sim *s, uint32_t from, uint32_t to, bool cut)
 {
-    s->net.links[link_index(s, from, to)].cut = cut;
+    s->net.links[net_link_index(s, from, to)].cut = cut;
 }
 
 void sim_heal(struct sim *s)
@@ -99,19 +88,19 @@ void sim_heal(struct sim *s)
     memset(s->net.links, 0, places(s) * places(s) * sizeof *s->net.links);
 }
 
-static bool chance(struct sim *s, uint32_t percent)
+bool net_chance(struct sim *s, uint32_t percent)
 {
     return percent && prng_below(&s->prng, 100) < percent;
 }
 
 /* The tail is Pareto's with exponent 1, between 2 ms and TAIL_MAX_US: half are below 4 ms, one in 500 a
  * second. */
-static uint64_t delay_us(struct sim *s, uint32_t from, uint32_t to)
+uint64_t net_delay_us(struct sim *s, uint32_t from, uint32_t to)
 {
-    const struct sim_link *l = &s->net.links[link_index(s, from, to)];
+    const struct sim_link *l = &s->net.links[net_link_index(s, from, to)];
     uint64_t us = l->delay_max_us ? sim_between(s, l->delay_min_us, l->delay_max_us)
                                   : sim_between(s, s->config.delay_min_us, s->config.delay_max_us);
-    if (!l->delay_max_us && !chance(s, l->tail_percent))
+    if (!l->delay_max_us && !net_chance(s, l->tail_percent))
         return us;
     s->tally.counts[TALLY_DELAYED]++;
     if (!l->delay_max_us)
@@ -120,7 +109,7 @@ static uint64_t delay_us(struct sim *s, uint32_t from, uint32_t to)
 }
 
 /* Applies config.extra_delay_us to a scheduled message. Returns false if the message was dropped, and `t` freed. */
-static bool interfere(struct sim *s, struct sim_timer *t, uint64_t id)
+bool net_interfere(struct sim *s, struct sim_timer *t, uint64_t id)
 {
     uint64_t extra_us = s->config.extra_delay_us ? s->config.extra_delay_us(id, s->config.observer.arg) : 0;
     if (extra_us == SIM_DROP) {
@@ -135,7 +124,7 @@ static bool interfere(struct sim *s, struct sim_timer *t, uint64_t id)
 /* ---- bytes ---- */
 
 /* Header, body and payloads in one run. A message that cannot be encoded is a bug of its sender. */
-static void encode(const struct message *m, struct buf *out)
+void net_encode(const struct message *m, struct buf *out)
 {
     struct wire_frame frame;
     KV_ASSERT(wire_encode(m, out, &frame) == KV_OK);
@@ -387,7 +376,7 @@ static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, stru
     if (bytes.len)
         memcpy(p->data, bytes.data, bytes.len);
     struct end *e = &c->ends[to];
-    uint64_t at = s->now_us + after_us + delay_us(s, c->ends[1 - to].node, e->node);
+    uint64_t at = s->now_us + after_us + net_delay_us(s, c->ends[1 - to].node, e->node);
     e->last_us = at > e->last_us ? at : e->last_us;
     sim_schedule(s, &p->timer, e->last_us);
     return p;
@@ -461,13 +450,13 @@ void net_send(struct sim *s, struct sim_conn *c, int from, const struct message 
     watch_clock(s, c->ends[from].node, m->hlc);
     watch_epochs(s, c, from, m);
     struct buf bytes = {0};
-    encode(m, &bytes);
+    net_encode(m, &bytes);
     struct sim_usage *sent = &s->net.sent[c->ends[from].node];
     sent->messages++;
     sent->message_bytes += bytes.len;
     struct packet *p = send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
     observe_packet(s, SIM_MESSAGE_SENT, p, m);
-    if (interfere(s, &p->timer, p->id))
+    if (net_interfere(s, &p->timer, p->id))
         c->ends[1 - from].last_us = p->timer.at.at;
     buf_deinit(&bytes);
 }
@@ -493,107 +482,4 @@ void net_process_gone(struct sim *s, uint32_t node, uint64_t serial)
             send_bytes(s, c, 1 - i, (struct bytes){NULL, 0}, 0);
         }
     }
-}
-
-/* ---- datagrams ---- */
-
-static void fire_datagram(struct sim *s, struct sim_timer *t)
-{
-    struct datagram *d = (struct datagram *)t;
-    struct process *p = process_at(s, &d->to);
-    const struct sim_service *cost = &s->config.service;
-    if (p && process_defers(s, p->index, t, cost->message_ns + cost->socket_ns))
-        return;
-    struct sim_event fate = {
-        .type = SIM_MESSAGE_DROPPED, .party = d->from, .peer = p ? p->index : 0, .id = d->id};
-    if (!p || net_is_cut(s, d->from, p->index)) {
-        s->tally.counts[TALLY_CUT_DATAGRAM] += p != NULL;
-        fate.text = p ? "link is cut" : "node is down";
-        observe(s, fate);
-    } else {
-        struct message m;
-        arena_reset(&s->arena);
-        KV_ASSERT(wire_decode_datagram(bytes_of(d->data, d->len), &s->arena, &m) == KV_OK);
-        struct event in = {.type = EV_DATAGRAM};
-        in.datagram.from = d->from_addr;
-        in.datagram.message = &m;
-        in.datagram.bytes = (uint32_t)d->len;
-        sim_note(s, m.type, d->len);
-        fate.type = SIM_MESSAGE_DELIVERED;
-        fate.message = &m;
-        observe(s, fate);
-        process_step(s, p, &in);
-        message_release(&m);
-    }
-    free(d);
-}
-
-/* Gives a datagram its id. The receiver is looked up by address, because it may be down. */
-static struct sim_event announce_datagram(struct sim *s, uint32_t from, const struct addr *to,
-                                          const struct message *m)
-{
-    struct sim_event sent = {
-        .type = SIM_MESSAGE_SENT, .party = from, .id = ++s->net.next_message, .message = m};
-    for (uint32_t i = 1; s->observation && i <= s->config.nodes; i++)
-        if (addr_eq(&s->processes[i].setup.addr, to))
-            sent.peer = i;
-    observe(s, sent);
-    return sent;
-}
-
-static void send_datagram(struct sim *s, uint32_t from, const struct addr *to, const struct message *m,
-                          struct bytes bytes, uint64_t at_us)
-{
-    struct datagram *d = sim_must(calloc(1, sizeof *d + bytes.len));
-    d->timer.fire = fire_datagram;
-    d->id = announce_datagram(s, from, to, m).id;
-    d->from = from;
-    d->from_addr = s->processes[from].setup.addr;
-    d->to = *to;
-    d->len = bytes.len;
-    memcpy(d->data, bytes.data, bytes.len);
-    sim_schedule(s, &d->timer, at_us);
-    (void)interfere(s, &d->timer, d->id);
-}
-
-/* When a datagram sent now arrives; overtaking is counted. */
-static uint64_t arrival_us(struct sim *s, uint32_t from, uint32_t to)
-{
-    uint64_t at = s->now_us + delay_us(s, from, to);
-    if (chance(s, s->net.links[link_index(s, from, to)].reorder_percent))
-        at += sim_between(s, 1000, REORDER_MAX_US);
-    uint64_t *latest_us = &s->net.arrives_us[link_index(s, from, to)];
-    if (at < *latest_us)
-        s->tally.counts[TALLY_REORDERED]++;
-    else
-        *latest_us = at;
-    return at;
-}
-
-void net_datagram(struct sim *s, uint32_t from, const struct addr *to, const struct message *m)
-{
-    const struct process *p = process_at(s, to);
-    uint32_t index = p ? p->index : from;
-    const struct sim_service *cost = &s->config.service;
-    uint64_t after_us = thread_owes(s, &s->processes[from].loop, cost->message_ns + cost->socket_ns);
-    const struct sim_link *l = &s->net.links[link_index(s, from, index)];
-    if (chance(s, l->loss_percent)) {
-        s->tally.counts[TALLY_LOST]++;
-        struct sim_event fate = announce_datagram(s, from, to, m);
-        fate.type = SIM_MESSAGE_DROPPED;
-        fate.text = "packet loss";
-        observe(s, fate);
-        return;
-    }
-    struct buf bytes = {0};
-    encode(m, &bytes);
-    KV_ASSERT(bytes.len <= DATAGRAM_MAX_BYTES);
-    s->net.sent[from].datagrams++;
-    s->net.sent[from].datagram_bytes += bytes.len;
-    send_datagram(s, from, to, m, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
-    if (chance(s, l->duplicate_percent)) {
-        s->tally.counts[TALLY_DUPLICATED]++;
-        send_datagram(s, from, to, m, buf_bytes(&bytes), after_us + arrival_us(s, from, index));
-    }
-    buf_deinit(&bytes);
 }
