@@ -356,6 +356,29 @@ static void read_put_loses_a_verdict(struct run *r)
     sim_kv_destroy(w.kv);
 }
 
+static void put_outlasts_a_ring(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    link_of(r, 0, homes[4])->clogged = true;
+    begin_put(&w, homes[4], "k", "1");
+    leave(r, homes[3]);
+    expect_phase(r, RING_PENDING, 5000);
+    begin_put(&rival, homes[0], "k", "2");
+    expect(r, await(r, &rival) == KV_OK && w.busy, "another put overtakes the delayed put");
+    heal(r);
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "the delayed put is ordered");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+const struct scenario scenario_put_outlasts_a_ring = {
+    "put_outlasts_a_ring", "a put is overtaken by a ring change and by another put", 5, put_outlasts_a_ring};
+
 /* The writers put one key at the same moment, each through its own node. Returns whether all puts were ordered. */
 static bool race(struct run *r, struct writer *writers, uint32_t count, uint32_t flags, uint32_t key_number)
 {

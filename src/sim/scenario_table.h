@@ -98,6 +98,7 @@
     X(put_beside_full_disks)         \
     X(state_beside_lock)             \
     X(read_put_loses_a_verdict)      \
+    X(put_outlasts_a_ring)           \
     X(races_without_a_verdict)       \
     X(cold_start_wrong_clock)        \
     X(cluster_is_ahead)              \

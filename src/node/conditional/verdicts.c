@@ -1,10 +1,14 @@
 /* See verdicts.h. */
+#include <stdlib.h>
+
 #include "base/mutant.h"
 #include "node/internal.h"
 
-static bool may_be_forgotten(const struct verdicts *all, struct stamp put)
+static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp put)
 {
-    return put.hlc <= all->in_order.forgotten_hlc;
+    const struct verdicts *all = &n->verdicts;
+    return !all->tenures || put.hlc <= all->in_order.forgotten_hlc ||
+           put.hlc <= all->tenures[ring_partition(n->ring, token)].since_hlc;
 }
 
 /* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
@@ -17,7 +21,7 @@ static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put,
                                                                                            : verdict;
     if (put.hlc <= all->restart_hlc || recent_has(&all->rejected, token, put))
         return PUT_REJECTED;
-    if (verdict == PUT_IN_ORDER && may_be_forgotten(all, put))
+    if (verdict == PUT_IN_ORDER && may_be_forgotten(n, token, put))
         return verdict;
     if (recent_has(&all->in_order, token, put))
         return PUT_IN_ORDER;
@@ -30,7 +34,7 @@ static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put,
 
 static void note_read(struct node *n, uint64_t token, struct stamp put)
 {
-    if (!may_be_forgotten(&n->verdicts, put) && !replica_too_old(n, put.hlc))
+    if (!may_be_forgotten(n, token, put) && !replica_too_old(n, put.hlc))
         recent_add(&n->verdicts.read, token, put);
 }
 
@@ -82,7 +86,7 @@ enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp 
     if (offer->repairs && verdict == PUT_IN_ORDER)
         note_read(n, token, put);
     if (offer->repairs || verdict == PUT_UNJUDGED ||
-        (!may_be_forgotten(&n->verdicts, put) && !replica_too_old(n, put.hlc)))
+        (!may_be_forgotten(n, token, put) && !replica_too_old(n, put.hlc)))
         return verdict;
     return recent_has(&n->verdicts.in_order, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
 }
@@ -105,7 +109,7 @@ bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put)
     struct verdicts *all = &n->verdicts;
     bool read = put.hlc <= all->read.forgotten_hlc || recent_has(&all->read, token, put);
     MUTANT(order_read_put_withdrawn, read = false);
-    if (read || may_be_forgotten(all, put) || replica_too_old(n, put.hlc))
+    if (read || may_be_forgotten(n, token, put) || replica_too_old(n, put.hlc))
         return false;
     recent_add(&all->rejected, token, put);
     return true;
@@ -119,11 +123,36 @@ void verdicts_start(struct node *n)
     reservations_cover_all(n);
 }
 
-/* Earlier puts may have been judged by this node's previous process, or by the replica whose place this node takes. */
+static bool stays_replica(const struct node *n, uint32_t partition)
+{
+    struct ring_slot slots[REPLICAS_MAX];
+    bool stays = false;
+    for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;) {
+        if (!slots[i].from || !slots[i].to)
+            return false;
+        stays |= slots[i].from == n->self && slots[i].to == n->self;
+    }
+    return stays;
+}
+
 int verdicts_ring_set(struct node *n)
 {
-    struct recent *in_order = &n->verdicts.in_order;
-    in_order->forgotten_hlc = hlc_merge(in_order->forgotten_hlc, hlc_now(n));
+    struct verdicts *all = &n->verdicts;
+    const struct ring_value *ring = &n->ring->value;
+    if (!all->tenures)
+        all->tenures = calloc(ring->partitions, sizeof *all->tenures);
+    if (!all->tenures)
+        return KV_E_NO_MEMORY;
+    uint64_t now_hlc = hlc_now(n);
+    for (uint32_t partition = 0; partition < ring->partitions; partition++) {
+        struct tenure *tenure = &all->tenures[partition];
+        bool stayed = tenure->epoch && tenure->epoch + 1 == ring->epoch && all->homes == n->ring->homes;
+        MUTANT(order_ring_erases_verdicts, stayed = false);
+        tenure->epoch = stays_replica(n, partition) ? ring->epoch : 0;
+        if (!stayed || !tenure->epoch)
+            tenure->since_hlc = hlc_merge(tenure->since_hlc, now_hlc);
+    }
+    all->homes = n->ring->homes;
     return KV_OK;
 }
 
@@ -132,4 +161,5 @@ void verdicts_deinit(struct node *n)
     recent_deinit(&n->verdicts.in_order);
     recent_deinit(&n->verdicts.rejected);
     recent_deinit(&n->verdicts.read);
+    free(n->verdicts.tenures);
 }

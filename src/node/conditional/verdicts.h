@@ -11,7 +11,17 @@
 
 struct node;
 
+/* Earlier puts of a partition may have been judged by this node's previous process, by the replica whose place it has taken, or by
+ * a quorum of another size. */
+struct tenure {
+    uint64_t since_hlc;
+    uint64_t
+        epoch; /* The last ring in which this node was a replica that stays, under an unchanging factor; or 0. */
+};
+
 struct verdicts {
+    struct tenure *tenures; /* One for each partition. */
+    uint32_t homes;         /* The number of replicas in the last ring. */
     struct recent in_order, rejected;
     struct recent read;   /* The puts that a read has found in order. */
     uint64_t restart_hlc; /* The previous process may have rejected earlier puts for the sake of a round. */
