@@ -148,12 +148,27 @@ bool cluster_fault_begin(struct faults *f, const struct fault *one)
     }
 }
 
-/* The record of rings (sim/rings.h) cannot go back, so some disk that is not rolled back must have the newest ring. */
+static bool some_snapshot_knows(const struct faults *f, uint32_t node)
+{
+    bool known = false;
+    for (uint32_t i = 1; i <= f->nodes; i++) {
+        struct ring_value ring;
+        struct sim_store *snapshot = f->cluster.snapshots[i];
+        if (!snapshot || ring_value_decode(sim_store_meta(snapshot, META_RING), &ring) != KV_OK)
+            continue;
+        known |= ring_value_find(&ring, sim_member(f->sim, node)) != NULL;
+        ring_value_deinit(&ring);
+    }
+    return known;
+}
+
+/* The record of rings (sim/rings.h) cannot go back, so the restored nodes must know a member that keeps the newest ring. */
 static bool keeps_newest_ring(const struct faults *f)
 {
     uint64_t epoch = sim_ring(f->sim)->value.epoch;
     for (uint32_t i = 1; i <= f->nodes; i++)
-        if (!f->cluster.snapshots[i] && faults_is_staying(f, i) && f->sim->processes[i].epoch_most == epoch)
+        if (!f->cluster.snapshots[i] && faults_is_staying(f, i) && f->sim->processes[i].epoch_most == epoch &&
+            some_snapshot_knows(f, i))
             return true;
     return false;
 }

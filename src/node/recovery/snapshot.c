@@ -125,7 +125,8 @@ void snapshot_tick(struct node *n)
             n->out, LOG_WARN,
             "event=snapshots_waiting peer=%s text=\"no requests are served until %s runs with "
             "--from-snapshots too. If it has no snapshot, run 'kvcli node remove %s'. If only this disk was "
-            "restored, empty it and start with --join\"",
+            "restored, or this node joined after the other snapshots were taken, empty this data directory "
+            "and start with --join\"",
             name, name, name);
     }
 }
