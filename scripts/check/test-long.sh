@@ -8,6 +8,7 @@ usage() {
 usage: scripts/check/test-long.sh [PART...]
 
 Runs the named parts, or all parts, and then lists those that failed. $BUILD is the build directory (default build).
+Each part takes less than an hour on two cores.
 
   data        repair, eviction, ring changes, transactions and garbage collection, with more data and faults
   gateways    failover, Sentinel, watches, job queues, DNS and malformed input
@@ -19,9 +20,10 @@ Runs the named parts, or all parts, and then lists those that failed. $BUILD is 
   cluster     all other cluster tests, in the release build
   sanitizers  all rounds of the unit tests, kvcli and generated Redis commands with ASan, and `make tsan-test`
   checks      the source checks, with shellcheck following every sourced file
-  fuzz        every fuzzer for eight minutes, and those of DNS for three times as long
-  sim-NAME    tests/sim/NAME_test.sh with all its seeds
+  fuzz        each DNS fuzzer for 24 minutes and each other fuzzer for 8, four at a time
+  sim-NAME    tests/sim/NAME_test.sh with all its seeds; NAME is one of:
 TEXT
+    basename -s _test.sh tests/sim/*_test.sh | xargs -n 7 echo "             "
 }
 
 BUILD=${BUILD:-build}
@@ -80,7 +82,7 @@ run_part() {
     esac
 }
 
-[ "${1:-}" != --help ] || { usage; exit; }
+[[ ${1:-} != @(-h|--help) ]] || { usage; exit; }
 [ $# -gt 0 ] || set -- "${PARTS[@]}"
 for part; do
     [[ " ${PARTS[*]} " == *" $part "* ]] || { echo "test-long.sh: unknown part '$part'; the parts are: ${PARTS[*]}" >&2; exit 2; }
