@@ -19,6 +19,7 @@ from grammar import DATA_GROUPS, TEMPLATES, Grammar, integer
 
 LARGE_BATCH = 10000
 SHOWN = 10
+NEGATIVE_ZERO = ["ZADD zset0 0 a", "ZUNIONSTORE zset0 1 zset0 WEIGHTS -1", "ZSCORE zset0 a", "DEL zset0"]
 
 # The deliberate differences from Redis. First, the commands that may be refused, and the refusal.
 REFUSALS = [
@@ -304,6 +305,7 @@ class Comparison:
     def round(self, number):
         for run in run_plain, run_multi, run_script:
             self.flush()
+            self.compare(run, [line.split() for line in NEGATIVE_ZERO], ["zset0"])
             self.uncompared = []
             for i, group in enumerate(DATA_GROUPS):
                 self.large_batch(run, group, LARGE_BATCH if i == number % len(DATA_GROUPS) else 300)

@@ -131,6 +131,9 @@ class Grammar:
         if keys:
             for i in self.key_positions(words):
                 words[i] = r.choice(keys)
+        elif group == "lex":  # A mutated key could name a set with different scores.
+            for i in self.key_positions(words):
+                words[i] = words[i] if words[i] == "lex1" else "lex0"
         self.spread_times(words)
         self.shorten_timeout(words)
         return words

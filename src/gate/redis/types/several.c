@@ -225,12 +225,24 @@ static bool combine(struct type_call *t, struct combining *s)
     return true;
 }
 
+/* A negative weight can make a score -0, which Redis stores as 0. */
+static void clear_negative_zeros(struct items *items)
+{
+    for (uint32_t i = 0; i < items->count; i++) {
+        const struct collection_item *item = items_at(items, i);
+        if (item->score == 0 && signbit(item->score))
+            items_put(items, (struct collection_item){.name = item->name});
+    }
+}
+
 void type_combine(struct type_call *t)
 {
     struct combining s = {0};
     if (!combine(t, &s))
         return;
     if (t->stores) {
+        if (s.sorted)
+            clear_negative_zeros(&t->items);
         t->changed = true;
         reply_integer(t->reply, t->items.count);
         return;
