@@ -149,7 +149,7 @@ void damaged_whole_written(struct node *n, const struct event *in)
     gaps_remove(&d->gaps, run_of(n, (uint32_t)(partitions & 0xffffff), (uint32_t)(partitions >> 24)));
     hints_mended(n->hints, n->now);
     /* Hints that were unreadable arrive after the replicas' audit, and may bring one of them a row that the others lack. */
-    if (d->gaps.count == 0 && hints_waiting(n->hints, 0)) {
+    if (hints_waiting(n->hints, 0)) {
         n->health.audit.missed_writes++;
         audit_request(n);
     }
