@@ -239,6 +239,7 @@ class ZoneFiles:
             lines.append(rng.choice(STRICTER_FAULTS))
         elif fault < 0.2:
             lines.append(rng.choice(FAULTS))
+            self.must_fail = lines[-1] == '$INCLUDE main.zone'  # BIND recurses until it runs out of file descriptors.
         elif fault < 0.55:
             rrtype = rng.choice([name for name in LAYOUTS if name not in LAX_IN_BIND])
             lines.append(' '.join(['f', rrtype] + damage(rng, self.fields.data(rrtype))))
