@@ -5,11 +5,11 @@ its own keys and a bounded number of operations, so the cost of checking is line
 """
 import subprocess
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from pathlib import Path
-from typing import Optional
+from typing import NamedTuple, Optional, TypeVar
 
 KEYS = "abcd"
 ABSENT = "(absent)"  # As a written value, it stands for a delete.
@@ -17,8 +17,9 @@ NEW_TTL = "(new TTL)"
 SERIAL_ABSENT = 2**32 - 1
 SLOW_S = 1.0  # A request that takes this long may have run into one of the store's timeouts.
 LINGER_S = 5.0  # By then the nodes have resolved what an unfinished request left behind.
-EXCERPT_OPS = 40
 STARTED = time.monotonic()
+Read = tuple[int, str]  # The number of an operation, and a key that it read.
+Item = TypeVar("Item", int, Read)
 
 
 def now() -> float:
@@ -61,9 +62,9 @@ class Op:
         return [replace(self, reads={k: v for k, v in self.reads.items() if k == key},
                         writes={k: v for k, v in self.writes.items() if k == key}) for key in self.keys()]
 
-    def __str__(self) -> str:
+    def line(self, timestamps: bool = True) -> str:
         sides = ("read", self.reads, self.seen), ("write", self.writes, self.written)
-        accesses = [f"{word} {key}={value}" + (f"@{versions[key]:x}" if versions.get(key) else "")
+        accesses = [f"{word} {key}={value}" + (f"@{versions[key]:x}" if timestamps and versions.get(key) else "")
                     for word, values, versions in sides for key, value in values.items()]
         result = filter(None, (self.outcome.value, "key by key" * self.key_by_key, self.error))
         return (f"{self.start:9.4f} {self.end:9.4f}  {self.client:<9} {self.verb:<13} "
@@ -88,7 +89,7 @@ class Violation:
     rule: str
     text: str
     time: float
-    excerpt: list[str] = field(default_factory=list)
+    evidence: list[Op] = field(default_factory=list)
 
 
 @dataclass
@@ -115,61 +116,117 @@ class Round:
         return all(2 * len(self.replicas[key] - down) > len(self.replicas[key]) for key in keys)
 
 
-def violation(rule: str, text: str, ops: list[Op], key: str, culprits: list[Op]) -> Violation:
-    """The excerpt marks the culprits among their nearest neighbours on the key."""
-    near = sorted((op for op in ops if key in op.keys() or op in culprits),
-                  key=lambda op: min(abs(op.start - culprit.start) for culprit in culprits))[:EXCERPT_OPS]
-    lines = [f"{'>' if op in culprits else ' '}{op}" for op in sorted(near, key=lambda op: op.start)]
-    first = culprits[0]
-    subject = f"{first.verb} by {first.client} at {first.start:.4f} s" + (f" on key {key}" if key else "")
-    return Violation(rule, f"{subject} {text}", first.start, lines)
+def violation(rule: str, text: str, key: str, op: Op, *others: Op) -> Violation:
+    subject = f"{op.verb} by {op.client} at {op.start:.4f} s" + (f" on key {key}" if key else "")
+    return Violation(rule, f"{subject} {text}", op.start, sorted([op, *others], key=lambda o: o.start))
 
 
 def tokens(value: str) -> list[str]:
     return [] if value == ABSENT else value.replace(".", ".\n").splitlines() or [""]
 
 
-def check_order(history: Round, checker: Path) -> Optional[Violation]:
-    ops = sorted((part for op in history.ops for part in op.parts()), key=lambda op: op.start)
-    writers = {(key, value): number for number, op in enumerate(ops, 1) for key, value in op.writes.items()}
+class Verdict(NamedTuple):
+    rule: str
+    text: str
+    key: str
+    op: int
+    other: int
 
-    def writer(op: Op, key: str) -> int:
+
+def shrink(items: set[Item], suffices: Callable[[set[Item]], bool]) -> set[Item]:
+    """Drops ever smaller runs of the items for as long as the rest suffices (delta debugging)."""
+    size = 2 * len(items)
+    while size > 1:
+        size, ordered = (size + 1) // 2, sorted(items)
+        for first in range(0, len(ordered), size):
+            rest = items.difference(ordered[first:first + size])
+            if suffices(rest):
+                items = rest
+    return items
+
+
+class Ordering:
+    """A history as the ordering checker sees it. Its operations are numbered from 1."""
+
+    def __init__(self, history: Round, checker: Path) -> None:
+        parts = sorted((part for op in history.ops for part in op.parts()), key=lambda op: op.start)
+        self.checker, self.ops = checker, dict(enumerate(parts, 1))
+        self.audit = parts.index(history.audit) + 1 if history.audit else 0
+        self.reads = {(number, key) for number, op in self.ops.items() for key in op.reads}
+        self.writers = {(key, value): number for number, op in self.ops.items() for key, value in op.writes.items()}
+
+    def writer(self, op: Op, key: str) -> int:
         if key not in op.reads:
             return 0
-        return SERIAL_ABSENT if op.reads[key] == ABSENT else writers[key, tokens(op.reads[key])[-1]]
+        return SERIAL_ABSENT if op.reads[key] == ABSENT else self.writers[key, tokens(op.reads[key])[-1]]
 
-    numbers = [len(ops), ops.index(history.audit) + 1 if history.audit else 0]
-    for op in ops:
-        numbers += [list(Outcome).index(op.outcome), int(op.start * 1e6), int(op.end * 1e6), len(op.keys())]
-        for key in op.keys():
-            found = tokens(op.reads.get(key, ABSENT))
-            if any((key, token) not in writers or ops[writers[key, token] - 1].start > op.end for token in found):
-                return violation("isolated", "saw a value that no client had written", ops, key, [op])
-            if len(set(found)) < len(found):
-                return violation("serial", "saw an append that was applied twice", ops, key, [op])
-            write = {"": 0, ABSENT: 2, NEW_TTL: 3}.get(op.writes.get(key, ""), 1)
-            numbers += [KEYS.index(key), writer(op, key), write, op.seen.get(key, 0), op.written.get(key, 0)]
-    verdict = subprocess.check_output([checker], input=" ".join(map(str, numbers)), text=True).strip()
-    if verdict == "ok":
+    def check_values(self) -> Optional[Violation]:
+        for op in self.ops.values():
+            for key, value in op.reads.items():
+                found = tokens(value)
+                if any((key, t) not in self.writers or self.ops[self.writers[key, t]].start > op.end for t in found):
+                    return violation("isolated", "saw a value that no client had written", key, op)
+                if len(set(found)) < len(found):
+                    return violation("serial", "saw an append that was applied twice", key, op)
         return None
-    rule, first, index, other, text = verdict.split(" ", 4)
-    op, key = ops[int(first) - 1], KEYS[int(index)]
-    if "had been replaced" in text and ops[int(other) - 1].writes.get(key, NEW_TTL) != NEW_TTL:
-        text += ": an acknowledged write is " + ("lost" if op.outcome is Outcome.ORDERED else "not visible")
-    named = (int(first), int(other), writer(op, key))
-    return violation(rule, text, ops, key, [ops[number - 1] for number in named if 0 < number <= len(ops)])
+
+    def verdict(self, reads: set[Read], certain: set[int]) -> Optional[Verdict]:
+        """Only the given reads count, and an operation outside `certain` has an unknown outcome."""
+        numbers, outcomes = [len(self.ops), self.audit], list(Outcome)
+        for number, op in self.ops.items():
+            outcome = op.outcome if number in certain else Outcome.UNKNOWN
+            numbers += [outcomes.index(outcome), int(op.start * 1e6), int(op.end * 1e6), len(op.keys())]
+            for key in op.keys():
+                read, seen = (self.writer(op, key), op.seen.get(key, 0)) if (number, key) in reads else (0, 0)
+                write = {"": 0, ABSENT: 2, NEW_TTL: 3}.get(op.writes.get(key, ""), 1)
+                numbers += [KEYS.index(key), read, write, seen, op.written.get(key, 0)]
+        reply = subprocess.check_output([self.checker], input=" ".join(map(str, numbers)), text=True).strip()
+        if reply == "ok":
+            return None
+        rule, first, index, other, text = reply.split(" ", 4)
+        return Verdict(rule, text, KEYS[int(index)], int(first), int(other))
+
+    def explain(self, found: Verdict) -> tuple[Verdict, set[int]]:
+        """Finds the operations that contradict each other, by ignoring all reads and outcomes that are not needed."""
+        def persists(reads: set[Read], certain: set[int]) -> bool:
+            again = self.verdict(reads, certain)
+            # A search names only its dead end, which moves as the history shrinks.
+            return again is not None and (again == found or again.text == found.text == "fits into no serial order")
+
+        everything = set(self.ops)
+        reads = shrink(self.reads, lambda rest: persists(rest, everything))
+        readers = {n for n, _ in reads}
+        # Any earlier delete with an unknown outcome could explain an absent key, so all of them would seem needed.
+        absent = {key for n, key in reads if self.ops[n].reads[key] == ABSENT}
+        deletes = {n for n, op in self.ops.items() if any(op.writes.get(key) == ABSENT for key in absent)}
+        needed = readers | shrink(everything - readers, lambda rest: persists(reads, readers | deletes | rest))
+        final = self.verdict(reads, needed | deletes) or found
+        needed |= {final.op, final.other, *(self.writer(self.ops[n], key) for n, key in reads)} & everything
+        start, end = min(self.ops[n].start for n in needed), max(self.ops[n].end for n in needed)
+        return final, needed | {n for n in deletes if start <= self.ops[n].end and self.ops[n].start <= end}
+
+    def check(self) -> Optional[Violation]:
+        found = self.verdict(self.reads, set(self.ops))
+        if not found:
+            return None
+        needed = {found.op, found.other, self.writer(self.ops[found.op], found.key)} & set(self.ops)
+        if found.rule in ("serial", "fresh") and "gave up" not in found.text:
+            found, needed = self.explain(found)
+        op, text = self.ops[found.op], found.text
+        if "had been replaced" in text and self.ops[found.other].writes.get(found.key, NEW_TTL) != NEW_TTL:
+            text += ":\n  an acknowledged write is " + ("lost" if op.outcome is Outcome.ORDERED else "not visible")
+        return violation(found.rule, text, found.key, op, *(self.ops[n] for n in sorted(needed - {found.op})))
 
 
-def check_served(history: Round) -> Optional[Violation]:
+def overload(history: Round) -> list[Op]:
+    """The slow requests that suspend 'served' and 'marked'."""
+    return [op for op in history.ops if history.overloaded and op.end - op.start >= SLOW_S]
+
+
+def unserved(history: Round) -> list[Op]:
     """Before the round's first event, only overload excuses a failure, an unordered write or a fallback."""
-    calm_until = min((event.start for event in history.events), default=float("inf"))
-    if history.overloaded:
-        calm_until = min([calm_until] + [op.start for op in history.ops if op.end - op.start >= SLOW_S])
-    for op in history.ops:
-        if op.end < calm_until and op.degraded():
-            return violation("served", "failed, was unordered or fell back although there was no fault",
-                             history.ops, min(op.keys(), default=""), [op])
-    return None
+    calm_until = min([e.start for e in history.events] + [op.start for op in overload(history)], default=float("inf"))
+    return [op for op in history.ops if op.end < calm_until and op.degraded()]
 
 
 def may_degrade(history: Round, op: Op) -> bool:
@@ -184,11 +241,23 @@ def may_degrade(history: Round, op: Op) -> bool:
     return raced and not op.key_by_key and bool(history.unreachable(op) or not history.replicas)
 
 
-def check_marks(history: Round) -> Optional[Violation]:
-    for op in history.ops:
-        if op.degraded() and not op.error and not may_degrade(history, op):
-            return violation("marked", "was unordered or fell back although a majority of the replicas was reachable",
-                             history.ops, op.keys()[0], [op])
+def wrongly_marked(history: Round) -> list[Op]:
+    return [op for op in history.ops if op.degraded() and not op.error and not may_degrade(history, op)]
+
+
+def excused_by_overload(history: Round) -> int:
+    def offenders(h: Round) -> int:
+        return len({id(op) for op in unserved(h) + wrongly_marked(h)})
+    return offenders(replace(history, overloaded=False)) - offenders(history)
+
+
+def check_degraded(history: Round) -> Optional[Violation]:
+    for rule, ops, text in (
+            ("served", unserved(history), "failed, was unordered or fell back although there was no fault"),
+            ("marked", wrongly_marked(history),
+             "was unordered or fell back although a majority of the replicas was reachable")):
+        if ops:
+            return violation(rule, text, min(ops[0].keys(), default=""), ops[0])
     return None
 
 
@@ -196,4 +265,5 @@ def check(history: Round, checker: Path) -> Optional[Violation]:
     for op in history.ops:
         if op.outcome is Outcome.READ and not history.had_majority(op, op.keys()):
             op.outcome = Outcome.SLOPPY_READ
-    return check_order(history, checker) or check_served(history) or check_marks(history)
+    ordering = Ordering(history, checker)
+    return ordering.check_values() or ordering.check() or check_degraded(history)

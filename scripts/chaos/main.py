@@ -8,8 +8,12 @@ import shutil
 import signal
 import sys
 import textwrap
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Optional
 
 import faults
 import report
@@ -18,6 +22,8 @@ from history import KEYS, Round, Violation, check, now
 from workload import Workload
 
 STATIC_KEYS = 500  # They are written once, and every ring change and backup must preserve them.
+PROGRESS_S = 10
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 NAMES = list(dict.fromkeys(map(faults.title, faults.FAULTS + faults.ACTIONS)))
 EPILOG = f"""faults and actions:
 {textwrap.fill(", ".join(NAMES), 78, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)}
@@ -35,7 +41,8 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/chaos.sh", description=__doc__, epilog=EPILOG,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
-    add("--minutes", type=float, default=3, metavar="N", help="begin new rounds for N minutes (default: 3)")
+    add("--minutes", type=float, default=3, metavar="N",
+        help="begin new rounds for N minutes, and at least one with a fault or action (default: 3)")
     add("--seed", type=int, default=random.randrange(10**6), metavar="N",
         help="determines the faults and actions (default: random)")
     add("--rate", type=float, default=40, metavar="N", help="most operations per second (default: 40)")
@@ -48,6 +55,8 @@ def parse() -> argparse.Namespace:
     add("--base-port", type=int, default=int(os.environ.get("KV_BASE_FROM", 8000)), metavar="P",
         help="search for free ports from P upwards (default: %(default)s)")
     options = parser.parse_args()
+    build_advice = "run 'make chaos', or name a build that has the programs and the checker with --build"
+    bin_advice = "--bin must name a directory with the programs kvd, kvcli and kvgate" if options.bin else build_advice
     options.bin = (options.bin or options.build).resolve()
     options.checker = options.build.resolve() / "tests/cluster/chaos_check"
     options.out = (options.out or options.build.parent / "chaos" / time.strftime("%Y%m%d-%H%M%S")).resolve()
@@ -56,9 +65,10 @@ def parse() -> argparse.Namespace:
             parser.error(f"--{name}: expected a number from {least} to {most}")
     for name in set(options.only) - set(NAMES):
         parser.error(f"--only '{name}': expected some of {','.join(NAMES)}")
-    for program in (options.checker, *(options.bin / name for name in ("kvd", "kvcli", "kvgate"))):
-        if not program.exists():
-            parser.error(f"{program} does not exist; 'make chaos' builds the programs and the checker")
+    for program in (*(options.bin / name for name in ("kvd", "kvcli", "kvgate")), options.checker):
+        if not shutil.which(program):
+            problem = "is not executable" if os.path.exists(program) else "does not exist"
+            parser.error(f"{program} {problem}; {build_advice if program == options.checker else bin_advice}")
     try:
         options.out.mkdir(parents=True)
     except OSError as error:
@@ -70,6 +80,38 @@ def is_overloaded() -> bool:
     return os.getloadavg()[0] > len(os.sched_getaffinity(0))
 
 
+def progress(text: str) -> None:
+    print(f"{now():5.0f} s  {text}", flush=True)
+
+
+@contextmanager
+def step(text: str) -> Iterator[None]:
+    def remind() -> None:
+        while not done.wait(PROGRESS_S):
+            progress(f"still {text} (load average {os.getloadavg()[0]:.1f})")
+
+    done = threading.Event()
+    progress(text)
+    threading.Thread(target=remind, daemon=True).start()
+    try:
+        yield
+    finally:
+        done.set()
+
+
+def ignore_signals() -> None:
+    """A signal during the clean-up would leave nodes running, or lose the report."""
+    for number in SIGNALS:
+        signal.signal(number, signal.SIG_IGN)
+
+
+def interrupt(*_: object) -> None:
+    ignore_signals()
+    with suppress(OSError):  # After SIGHUP, the terminal is gone.
+        os.write(2, b"\nInterrupted. Stopping the clients and the cluster; an unfinished round is not checked.\n")
+    raise KeyboardInterrupt
+
+
 class Run:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
@@ -77,21 +119,25 @@ class Run:
         self.workload = Workload(self.cluster, options.seed, options.rate)
         self.static = options.out / "static.tsv"
         self.rounds: list[Round] = []
+        self.last_judged: Optional[Round] = None
 
     def start(self) -> None:
         (self.options.out / "history").mkdir()
         self.static.write_text("".join(f"static/{n}\t{n:0100}\n" for n in range(STATIC_KEYS)))
-        self.cluster.up(faults.NODES, "--secure")
-        self.cluster.kvcli("load", self.static)
-        self.cluster.settle()
+        with step(f"finding free ports and starting {faults.NODES} nodes"):
+            self.cluster.up(faults.NODES, "--secure")
+        with step(f"loading {STATIC_KEYS} keys"):
+            self.cluster.kvcli("load", self.static)
+        with step("waiting until the cluster is healthy"):
+            self.cluster.settle()
 
     def judge(self, history: Round) -> None:
+        self.last_judged = history
         if not history.violation:
             history.violation = check(history, self.options.checker)
             if history.violation:
                 print(report.evidence(history), flush=True)
-        lines = [*history.events, *sorted(history.ops, key=lambda op: op.start)]
-        (self.options.out / f"history/{history.number}.txt").write_text("".join(f"{line}\n" for line in lines))
+        (self.options.out / f"history/{history.number}.txt").write_text(report.history_file(history))
 
     def play_round(self, fault: faults.Disturbance, action: faults.Disturbance) -> None:
         history = Round(len(self.rounds) + 1, now())
@@ -105,17 +151,18 @@ class Run:
         history.overloaded |= is_overloaded()
         self.workload.read_all(history)
         self.judge(history)
-        print(f"{now():5.0f} s  round {history.number:<3} {'FAILED' if history.violation else 'ok':<6} "
-              f"{len(history.ops):4} operations  {report.events_of(history)}", flush=True)
+        progress(f"round {history.number:<3} {'FAILED' if history.violation else 'ok':<6} "
+                 f"{len(history.ops):4} operations  {report.events_of(history)}")
 
     def play(self) -> None:
         draw, only = random.Random(self.options.seed), self.options.only
         deadline = now() + 60 * self.options.minutes
+        progress("starting the rounds; the first is undisturbed")
         for fault, action in zip(faults.deck(faults.FAULTS, only, draw), faults.deck(faults.ACTIONS, only, draw)):
             self.play_round(fault, action)
-            if now() > deadline:
+            if now() > deadline and (any(history.events for history in self.rounds) or set(only) == {"nothing"}):
                 break
-        print(f"{now():5.0f} s  reading the keys of all rounds again", flush=True)
+        progress("reading the keys of all rounds again")
         for history in self.rounds:
             history.audit = self.workload.read_all(history)
             self.judge(history)
@@ -127,9 +174,13 @@ class Run:
         history.violation = history.violation or Violation("operable", str(failure), now())
         print(f"Round {history.number} ({report.events_of(history)}) violates 'operable': {failure}", flush=True)
 
+    def keep_finished_rounds(self) -> None:
+        if self.last_judged:
+            self.judge(self.last_judged)  # The signal may have interrupted the check that finds a violation.
+        self.rounds = [h for h in self.rounds if (self.options.out / f"history/{h.number}.txt").exists()]
+
     def stop(self) -> None:
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, signal.SIG_IGN)
+        ignore_signals()
         self.workload.close()
         self.cluster.end("down")
 
@@ -137,32 +188,38 @@ class Run:
 def main() -> int:
     options = parse()
     run, verdict, status = Run(options), "passed", 0
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
-    version = run.cluster.kvcli("--version").split()[-1]
-    setting = f"Seed {options.seed}, {options.minutes:g} min, Gureum {version} in {options.bin}."
-    print(f"{setting} Starting {faults.NODES} nodes.", flush=True)
+    setting = f"Seed {options.seed}, {options.minutes:g} min"
     try:
+        for number in SIGNALS:
+            signal.signal(number, interrupt)
+        setting += f", Gureum {run.cluster.kvcli('--version').split()[-1]} in {options.bin}."
+        print(setting, flush=True)
         run.start()
         run.play()
     except Failure as failure:
+        ignore_signals()
         if not run.rounds:
             print(f"chaos.sh: the cluster did not start: {failure}", file=sys.stderr)
             return 2
         run.abort(failure)
     except KeyboardInterrupt:
         verdict, status = "interrupted", 130
-        run.rounds = [h for h in run.rounds if (options.out / f"history/{h.number}.txt").exists()]
+        run.keep_finished_rounds()
     finally:
         run.stop()
     failed = sum(history.violation is not None for history in run.rounds)
     if failed:
-        verdict, status = f"FAILED in {failed} of {len(run.rounds)} rounds", 1
-        print(f"The nodes' data and logs are in {run.cluster.directory}")
+        verdict = f"FAILED in {failed} of {len(run.rounds)} rounds" + (", then interrupted" if status else "")
+        status = 1
+        print(report.LEGEND)
+        print(f"Full histories: {options.out}/history\nThe nodes' data and logs: {run.cluster.directory}")
     else:
         shutil.rmtree(run.cluster.directory, ignore_errors=True)
-    (options.out / "report.html").write_text(report.page(run.rounds, now(), verdict, setting), encoding="utf-8")
-    print(f"{report.shares(run.rounds)}\nReport: {options.out}/report.html\nchaos: {verdict} (seed {options.seed})")
+    summary = report.summary(run.rounds, options.only)
+    page = report.page(run.rounds, now(), verdict, [setting, *summary])
+    (options.out / "report.html").write_text(page, encoding="utf-8")
+    print(*map(report.wrap, summary), sep="\n")
+    print(f"Report: {options.out}/report.html\nchaos: {verdict} (seed {options.seed})")
     return status
 
 

@@ -45,7 +45,7 @@ class Client:
             request.op.error = request.op.error or f"connection lost: {error}"
             self.close()
         if request.op.degraded():
-            self.problem = str(request.op)
+            self.problem = request.op.line()
         elif op and op.outcome is Outcome.ORDERED:
             self.served_at = op.start
 

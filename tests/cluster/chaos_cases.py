@@ -2,11 +2,19 @@
 
 usage: chaos_cases.py CHECKER
 """
+import contextlib
+import io
 import itertools
 import random
+import signal
 import sys
+import tempfile
+from pathlib import Path
+from unittest import mock
 
 import faults
+import main
+import report
 from history import ABSENT, NEW_TTL, Event, Op, Outcome, Round, check
 from interfaces import Gateway, Rejected, Request
 
@@ -37,15 +45,17 @@ def case(text, rule, *ops, down=(), fault=(0, 100), audit=False, **fields):
     fields.setdefault("replicas", dict.fromkeys("ab", {1, 2, 3}))
     history = Round(1, 0, list(ops), [Event("", "", *fault, frozenset(down))], **fields)
     history.audit = ops[-1] if audit else None
-    found = check(history, sys.argv[1])
+    found = history.violation = check(history, sys.argv[1])
     equals(f"{'rejects' if rule else 'accepts'} {text}", rule, found and found.rule)
+    return history
 
 
 def stale():
     return write("a1"), write("a2"), read("a1", READ)
 
 
-case("a lost write", "serial", write("a1"), write("a2"), read("a1"))
+lost = case("a lost write", "serial", write("a1"), write("a2"), read("a1"))
+equals("and reports the loss in one line", True, "an acknowledged write is lost" in report.evidence(lost))
 case("either order of concurrent writes", None, write("a1", takes=2), write("a2"), read("a1"))
 case("a key that vanishes", "serial", write("a1"), read("a-"))
 case("a deleted key that returns", "serial", write("a1"), write("a-"), read("a1"))
@@ -92,6 +102,29 @@ case("a fallback without a fault", "served", write("a1 b1", key_by_key=True), **
 case("a timeout without a fault", "served", write("a1", UNKNOWN, takes=2, error="timeout"), **CALM)
 case("a timeout under overload", None, write("a1", UNKNOWN, takes=2, error="timeout"), overloaded=True, **CALM)
 
+for overloaded, rule, expected in ((True, None, "1 of 1 rounds. Operations excused: 1."), (False, "served", "never")):
+    slow = case(f"a slow unordered write, overloaded={overloaded}", rule,
+                write("a1", UNORDERED, takes=2), overloaded=overloaded, **CALM)
+    equals(f"the summary of overload has '{expected}'", True, expected in report.suspensions([slow]))
+
+
+def evidence(text, *ops):
+    """Exactly `ops` must be singled out among legal operations on the same keys."""
+    history = case(text, "serial", write("a90 b90"), write("a-"), read("a- b90"), write("a- b-"), *ops,
+                   write("c91"), write("a92 b92"), read("a92 b92"))
+    equals("and marks its evidence", [">" + op.line() for op in ops],
+           [line for line in report.history_file(history).splitlines() if line.startswith(">")])
+    lines = report.evidence(history).splitlines()
+    equals("in a few short lines", True, len(lines) < 12 and max(map(len, lines)) <= 120)
+
+
+evidence("a put that a later read misses",
+         write("a1"), write("a2", saw="a1", takes=1.2), write("a3"), write("a-", saw="a2"))
+evidence("readers that disagree on the order",
+         write("a1 b1"), write("a2", takes=4), write("b3", takes=3), read("a2 b1", takes=2), read("a1 b3"))
+evidence("a key that vanishes after earlier deletes", write("a1"), read("a-"))
+evidence("a value that returns", write("a1", UNKNOWN, error="timeout " * 30), read("a1"), write("a2"), read("a1"))
+
 
 class ScriptedGateway(Gateway):
     def __init__(self, reply, counters):
@@ -117,3 +150,30 @@ for verb, reply, counters, expected in [
 
 drawn = itertools.islice(faults.deck(faults.FAULTS, [], random.Random(1)), 1, len(faults.FAULTS) + 1)
 equals("every fault occurs before any is repeated", set(faults.FAULTS), set(drawn))
+
+
+def run_without_nodes(only, judge=lambda *_: None):
+    """Runs main() with a mock cluster, and a clock on which every round exceeds --minutes."""
+    with tempfile.TemporaryDirectory() as out, contextlib.redirect_stdout(io.StringIO()) as printed:
+        options = mock.Mock(out=Path(out), seed=7, minutes=0.1, only=only)
+        cluster = mock.MagicMock(members=[1, 2, 3, 4, 5], directory=Path(out, "cluster"))
+        with mock.patch("time.sleep"), mock.patch("os.write"), mock.patch.multiple(
+                main, parse=lambda: options, Cluster=lambda *_: cluster, Workload=mock.MagicMock(), check=judge,
+                now=itertools.count(0, 10).__next__):
+            status = main.main()
+        cluster.end.assert_called_once_with("down")
+        return status, printed.getvalue()
+
+
+for only, expected in ((["partition"], "Faults: 1 of 10 kinds ran (partition). --only excludes 9."),
+                       (["kill", "pause"], "A longer run adds: "), (["nothing"], "Faults: 0 of 10")):
+    equals(f"the shortest run of {only} reports '{expected}'", True, expected in run_without_nodes(only)[1])
+
+
+def impatient_check(*_):
+    signal.raise_signal(signal.SIGINT)
+    return slow.violation
+
+
+status, printed = run_without_nodes([], impatient_check)
+equals("repeated Ctrl-C during a check does not hide its violation", (1, True), (status, "then interrupted" in printed))

@@ -11,6 +11,7 @@ exits "a truncated history is refused" 2 malformed "$KV_BIN/tests/cluster/chaos_
 exits "--help has examples" 0 'make chaos MINUTES=30' chaos --help
 exits "an unknown fault is refused" 2 "'flood': expected some of kill," chaos --only flood
 exits "a run without a duration is refused" 2 'minutes: expected a number' chaos --minutes 0
-exits "missing programs are named" 2 'kvd does not exist' chaos --bin "$TMP"
+exits "a wrong --bin is named" 2 'kvd does not exist; --bin must name' chaos --bin "$TMP"
+exits "a missing build is named" 2 "kvd does not exist; run 'make chaos'" chaos --build "$TMP"
 exits "an existing directory is not overwritten" 2 'name a new directory' chaos
 done_testing
