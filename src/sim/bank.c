@@ -139,7 +139,7 @@ static void fire_mishap(struct sim *s, struct sim_timer *t)
 {
     struct bank_client *c = container_of(t, struct bank_client, mishap_timer);
     bool crashes = c->mishap == BANK_CRASH;
-    sim_say(s, 0, "bank client %u %s in operation %u", (unsigned)(c - c->bank->clients),
+    sim_say(s, 0, "bank client %u %s in operation %u", (unsigned)(c - c->bank->clients) + 1,
             crashes ? "crashes" : "pauses", c->op);
     s->tally.counts[crashes ? TALLY_CLIENT_CRASH : TALLY_CLIENT_PAUSE]++;
     c->mishap = BANK_NO_MISHAP;

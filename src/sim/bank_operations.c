@@ -28,7 +28,7 @@ static uint32_t draw(const struct bank_client *c, uint32_t below)
 
 static unsigned client_number(const struct bank_client *c)
 {
-    return (unsigned)(c - c->bank->clients);
+    return (unsigned)(c - c->bank->clients) + 1;
 }
 
 static struct serial_op *op_of(const struct bank_client *c)
@@ -82,6 +82,7 @@ static void begin_operation(struct bank_client *c, bool recorded)
     c->busy = true;
     c->op = recorded ? ++b->op_count : 0;
     b->counts.pending++;
+    observe_name(b->sim, sim_kv_party(c->kv), PLAN_SHARED, client_number(c), c->op);
     if (!recorded)
         return;
     b->ops = sim_must(realloc(b->ops, b->op_count * sizeof *b->ops));

@@ -92,6 +92,9 @@ void bank_begin_audit(struct bank_client *c);     /* A consistent read of all ke
 void bank_begin_hot_write(struct bank_client *c); /* A transaction that no condition can abort. */
 void bank_on_event(const struct kv_event *event, void *bank);
 
+/* bank_report.c */
+void bank_report(const struct bank *b, const struct serial_verdict *v, struct buf *out);
+
 /* bank_verdict.c */
 uint32_t bank_count_failing(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients);
 void bank_judge(struct run *r, uint64_t expiry_error_us);

@@ -101,10 +101,13 @@ void bank_judge(struct run *r, uint64_t expiry_error_us)
     } else if (v.what) {
         observe_violation(r->sim, "serial", bytes_str(bank_keys[v.key]), 0, 0);
         blame(b, v.other);
+        if (b->ops[v.op - 1].reads[v.key] != v.other)
+            blame(b, b->ops[v.op - 1].reads[v.key]);
         blame(b, v.op);
-        run_violated(r, "serial",
-                     "operation %u, which began at %.3f ms, %s; see %s and operation %u (0: none)", v.op,
-                     (double)b->ops[v.op - 1].start_us / 1e3, v.what, bank_keys[v.key], v.other);
+        struct buf text = {0};
+        bank_report(b, &v, &text);
+        run_violated(r, "serial", "%s", (const char *)text.data);
+        buf_deinit(&text);
     }
 }
 

@@ -143,6 +143,7 @@ void loads_destroy(struct run *r)
     if (r->mergeable) {
         out->ops += mergeable_counts(r->mergeable).done;
         out->ops_ok += mergeable_counts(r->mergeable).ok;
+        out->ops_wrong_type = mergeable_counts(r->mergeable).wrong_type;
         out->ops_judged += mergeable_counts(r->mergeable).judged;
     }
     workload_destroy(r->workload);

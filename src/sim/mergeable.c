@@ -119,6 +119,7 @@ static void finish(struct request *request, const struct kv_result *r)
     m->counts.pending--;
     m->counts.done++;
     m->counts.ok += answered;
+    m->counts.wrong_type += r->status == KV_E_WRONG_TYPE && request->key->is_mixed;
     m->counts.judged += answered && !request->key->is_mixed;
     sim_note(m->sim, op->view, (uint64_t)(int64_t)r->status);
     if (m->sim->config.log) {

@@ -51,6 +51,7 @@ void mergeable_lost(struct mergeable *m, struct bytes name, bool wiped);
 struct mergeable_counts {
     uint64_t judged; /* Answered requests for keys of one type. */
     uint32_t pending, done, ok;
+    uint32_t wrong_type; /* Refused requests for mixed keys. */
 };
 struct mergeable_counts mergeable_counts(const struct mergeable *m);
 

@@ -70,6 +70,13 @@ void observe_violation(struct sim *s, const char *invariant, struct bytes key, u
                    .type = SIM_VIOLATION, .text = invariant, .key = key, .party = node, .peer = peer});
 }
 
+void observe_name(struct sim *s, uint32_t party, enum plan_action action, uint32_t client, uint32_t number)
+{
+    observe(s,
+            (struct sim_event){
+                .type = SIM_OPERATION_NAMED, .party = party, .peer = client, .id = number, .amount = action});
+}
+
 void observe_offender(struct sim *s, uint32_t client, uint64_t began_us)
 {
     observe(s, (struct sim_event){

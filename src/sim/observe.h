@@ -3,6 +3,7 @@
 #define SIM_OBSERVE_H
 
 #include "sim/observer.h"
+#include "sim/plan.h"
 
 /* The last reported state of links, clocks and membership views. Any code may change these, so they are polled. */
 struct observation;
@@ -16,6 +17,7 @@ void observe(struct sim *s, struct sim_event event);
 void observe_node(struct sim *s, enum sim_event_type type, uint32_t node, const char *text);
 
 void observe_violation(struct sim *s, const char *invariant, struct bytes key, uint32_t node, uint32_t peer);
+void observe_name(struct sim *s, uint32_t party, enum plan_action action, uint32_t client, uint32_t number);
 void observe_offender(struct sim *s, uint32_t client, uint64_t began_us);
 
 /* The key of a violation that concerns no key. */

@@ -34,6 +34,9 @@ enum sim_event_type {
     /* Client operations of sim/kv.h. order->arg and done->arg are equal for the same operation. */
     SIM_OPERATION_BEGAN, /* order */
     SIM_OPERATION_ENDED, /* done */
+    /* Precedes a drawn operation of sim/plan.h. amount: its enum plan_action; peer: its client in a plan; id: its number in
+     * verdicts, or 0. */
+    SIM_OPERATION_NAMED,
 
     SIM_ROW_READ,    /* key, row: an absent row if the disk has none */
     SIM_ROW_WRITING, /* key, row: the write was handed to the disk */
@@ -60,7 +63,8 @@ enum sim_event_type {
     SIM_RING_ADOPTED, /* ring */
 
     /* A checker has found evidence against the invariant `text`. It sets what it knows: the key, the node at fault
-     * (party), the node that this node misjudges (peer), and the epoch of a ring (amount). */
+     * (party), the node that this node misjudges (peer), and the epoch of a ring (amount). If the node
+     * has discarded a put, `row` has the version of that put, and `amount` is the time in µs. */
     SIM_VIOLATION,
     SIM_OFFENDER, /* The last violation involves the operation that `party` began at `amount` µs. */
     SIM_VERDICT,  /* text: the invariant that the run reports as violated */

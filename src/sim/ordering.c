@@ -231,7 +231,7 @@ struct bank *ordering_create(struct sim *s, uint32_t ops, uint64_t us, bool calm
     for (uint32_t i = 1; i < BANK_CLIENTS; i++) {
         b->clients[i].place = (uint32_t)sim_between(s, 1, s->config.founders);
         sim_kv_place(b->clients[i].kv, b->clients[i].place);
-        sim_say(s, 0, "client %u shares the links of n%u", i, b->clients[i].place);
+        sim_say(s, 0, "bank client %u shares the links of n%u", i + 1, b->clients[i].place);
     }
     bool skewed = calm && sim_between(s, 0, 1);
     for (uint32_t i = 1; skewed && i <= s->config.founders; i++) {

@@ -43,9 +43,11 @@ void ordering_describe(const struct ordering_op *op, uint32_t number, struct buf
         [ORDERING_UNKNOWN] = "unknown",        [ORDERING_ORDERED] = "ordered",
         [ORDERING_UNORDERED] = "unordered",    [ORDERING_NOT_APPLIED] = "not applied",
         [ORDERING_MAJORITY_READ] = "majority", [ORDERING_SLOPPY_READ] = "sloppy"};
-    text_printf(out, "#%u client %u %.6f..", number, op->client, (double)op->serial.start_us / 1e6);
+    text_printf(out, "#%u bank client %u, %.3f", number, op->client + 1, (double)op->serial.start_us / 1e3);
     if (op->serial.end_us)
-        text_printf(out, "%.6f %s:", (double)op->serial.end_us / 1e6, OUTCOMES[op->outcome]);
+        text_printf(out, " to %.3f ms, %s:", (double)op->serial.end_us / 1e3, OUTCOMES[op->outcome]);
+    else
+        text_printf(out, " ms:");
     text_printf(out, " %s%s", op->verb, op->manner);
     if (op->serial.after)
         text_printf(out, " behind #%u", op->serial.after);

@@ -47,6 +47,7 @@ static struct ordering_call *begin_call(struct bank_client *c, const char *verb,
     b->judged_count += !b->excused;
     b->counts.pending += own->pending == 0;
     c->op = o->count;
+    observe_name(b->sim, sim_kv_party(c->kv), PLAN_SHARED, (uint32_t)(c - b->clients) + 1, c->op);
     c->busy = true;
     own->calls[own->pending] = (struct ordering_call){.client = c,
                                                       .op = c->op,

@@ -67,6 +67,9 @@ struct run_config {
     struct plan *record;     /* receives the random operations and faults; may be NULL */
 };
 
+/* Whether the run has a layout of sim/sites.h, by request or because its seed draws one. */
+bool run_has_datacenters(const struct run_config *config);
+
 struct run_result {
     const char *invariant; /* the violated one; NULL: none */
     struct buf story;      /* what shows it, in lines */
@@ -76,6 +79,8 @@ struct run_result {
     uint32_t nodes;
     uint64_t classes; /* chosen */
     uint64_t ops, ops_ok;
+    uint64_t
+        ops_wrong_type;  /* Those of `ops` that were refused because the workload mixes types on purpose. */
     uint64_t ops_judged; /* Those of `ops` whose result a checker could have found wrong. */
     uint64_t judged;     /* keys and gets that the checkers had something to say about */
     struct tally tally;

@@ -51,7 +51,7 @@ static void choose_factor(struct run *r, struct sim_config *world, struct prng *
         r->result->classes &= ~FAULT_LOSSY;
 }
 
-static bool has_datacenters(const struct run_config *config)
+bool run_has_datacenters(const struct run_config *config)
 {
     struct prng prng;
     prng_init(&prng, config->seed ^ UINT64_C(0xdc));
@@ -127,7 +127,7 @@ static const struct {
 void run_set_up(struct run *r)
 {
     const struct run_config *config = r->config;
-    bool datacenters = has_datacenters(config);
+    bool datacenters = run_has_datacenters(config);
     bool causal = config->workload != WORKLOAD_PLAIN && !config->scenario;
     struct prng prng; /* for the choice of a world; the world has its own */
     prng_init(&prng, config->seed ^ UINT64_C(0x9e3779b97f4a7c15));

@@ -153,6 +153,7 @@ static void submit(struct user *u, uint32_t key, enum session_verb verb, uint64_
     order.key = buf_bytes(&w->keys[key].name);
     order.session = u->session;
     order.arg = p;
+    observe_name(u->all->sim, sim_kv_party(u->kv), PLAN_SESSION, (uint32_t)(u - u->all->users) + 1, 0);
     KV_ASSERT(sim_kv_submit(u->kv, &order) == KV_OK);
 }
 

@@ -275,6 +275,7 @@ static void submit(struct sites_load *l, uint32_t site)
                                  .callback.result = on_result,
                                  .arg = request};
     l->pending++;
+    observe_name(s, sim_kv_party(l->clients[site]), PLAN_LOCAL, site + 1, 0);
     KV_ASSERT(sim_kv_submit(l->clients[site], &order) == KV_OK);
 }
 

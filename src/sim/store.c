@@ -361,8 +361,9 @@ static void merge_row(struct sim_store *st, struct bytes key, const struct row *
     if (st->witness && result == MERGE_NEW)
         witness_written(st->witness, key, &merged);
     if (st->witness) {
-        witness_merged(st->witness, key, &r->row, &merged);
-        witness_merged(st->witness, key, row, &merged);
+        uint64_t now_us = st->sim ? sim_now_us(st->sim) : 0;
+        witness_merged(st->witness, key, &r->row, &merged, st->node, now_us);
+        witness_merged(st->witness, key, row, &merged, st->node, now_us);
     }
     row_release(&r->row);
     r->row = merged;

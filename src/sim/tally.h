@@ -10,10 +10,10 @@
     X(LOST, "lost", "datagrams lost")                                                          \
     X(DUPLICATED, "duplicated", "datagrams delivered twice")                                   \
     X(REORDERED, "reordered", "datagrams that overtook an earlier one")                        \
-    X(CUT_DATAGRAM, "cut_datagrams", "datagrams that met a cut link")                          \
-    X(CUT_STREAM, "cut_streams", "packets of streams that met a cut link")                     \
-    X(CLOGGED, "clogged", "packets of streams that met a clogged link")                        \
-    X(STREAM_BROKEN, "streams_broken", "streams that broke after being held back")             \
+    X(CUT_DATAGRAM, "cut_datagrams", "datagrams dropped by a network partition")               \
+    X(CUT_STREAM, "cut_streams", "TCP packets held back by a network partition")               \
+    X(CLOGGED, "clogged", "TCP packets held back by a clogged link")                           \
+    X(STREAM_BROKEN, "streams_broken", "TCP connections that broke after being held back")     \
     X(DISK_SLOW, "disk_slow", "storage operations on a slow disk")                             \
     X(DISK_FULL, "disk_full", "writes refused by a full disk")                                 \
     X(DISK_REFUSED, "disk_refused", "starts refused because the store did not open")           \
@@ -21,7 +21,7 @@
     X(WRITE_LOST, "writes_lost", "acknowledged writes lost because they were unsynced")        \
     X(STORE_WIPED, "stores_wiped", "stores lost")                                              \
     X(ROWS_TORN, "rows_torn", "rows lost with blocks that could not be read")                  \
-    X(CLOCK_OFFSET, "clock_offsets", "wall clocks set apart")                                  \
+    X(CLOCK_OFFSET, "clock_offsets", "wall clocks given an offset")                            \
     X(CLOCK_DRIFT, "clock_drifts", "wall clocks that ran too fast or slow")                    \
     X(CLOCK_JUMP, "clock_jumps", "wall clocks that jumped, also backwards")                    \
     X(CRASH, "crashes", "processes killed")                                                    \
@@ -32,41 +32,41 @@
     X(RESTART, "restarts", "processes started again")                                          \
     X(MOVED, "moved", "processes started at another address")                                  \
     X(HEDGE, "hedges", "reads hedged")                                                         \
-    X(WRITE_BACK, "write_backs", "newest rows written back by a get")                          \
-    X(UPDATE_PAIR, "update_pairs", "pairs of rounds for updates")                              \
-    X(UPDATE_AGAIN, "update_again", "... after some that failed")                              \
-    X(UPDATE_SINGLE, "update_singles", "rounds alone for updates")                             \
-    X(HINT, "hints", "hints given")                                                            \
-    X(HANDED_OVER, "handed_over", "hinted rows handed over")                                   \
-    X(LATE_ANSWER, "late_answers", "answers that came after the request was over")             \
-    X(PUT_UNAVAILABLE, "unavailable", "requests answered unavailable")                         \
-    X(TIMEOUT, "timeouts", "requests answered timeout")                                        \
-    X(OVERLOADED, "overloaded", "requests refused as too much")                                \
-    X(RETRY, "retries", "client's requests sent to more than one node")                        \
-    X(STAMP_REFUSED, "stamps_refused", "stamps too far ahead")                                 \
-    X(CLOCK_REFUSED, "clocks_refused", "clocks too far ahead, not followed")                   \
+    X(WRITE_BACK, "write_backs", "read repairs")                                               \
+    X(UPDATE_PAIR, "update_pairs", "Paxos rounds with a prepare and an accept phase")          \
+    X(UPDATE_AGAIN, "update_again", "... that retried a failed round")                         \
+    X(UPDATE_SINGLE, "update_singles", "Paxos rounds that skipped the prepare phase")          \
+    X(HINT, "hints", "hints stored")                                                           \
+    X(HANDED_OVER, "handed_over", "rows delivered by hinted handoff")                          \
+    X(LATE_ANSWER, "late_answers", "replies that arrived after their request had ended")       \
+    X(PUT_UNAVAILABLE, "unavailable", "requests that failed as unavailable")                   \
+    X(TIMEOUT, "timeouts", "requests that timed out")                                          \
+    X(OVERLOADED, "overloaded", "requests refused by an overloaded node")                      \
+    X(RETRY, "retries", "client requests sent to more than one node")                          \
+    X(STAMP_REFUSED, "stamps_refused", "writes refused for a timestamp in the future")         \
+    X(CLOCK_REFUSED, "clocks_refused", "clock readings ignored as too far in the future")      \
     X(SUSPICION, "suspicions", "members suspected")                                            \
-    X(DEATH, "deaths", "members called dead")                                                  \
+    X(DEATH, "deaths", "members declared dead")                                                \
     X(REFUTATION, "refutations", "suspicions refuted")                                         \
     X(INDIRECT, "indirect_probes", "indirect probes")                                          \
     X(SYNC, "syncs", "push-pulls of the member table")                                         \
     X(RING, "rings", "epochs of the ring")                                                     \
     X(JOIN, "joins", "nodes that were started to join")                                        \
-    X(LEAVE, "leaves", "members told to leave")                                                \
-    X(REMOVE, "removals", "dead members told to be removed")                                   \
+    X(LEAVE, "leaves", "members asked to leave")                                               \
+    X(REMOVE, "removals", "removals of dead members requested")                                \
     X(WEIGHT, "weights", "members given another weight")                                       \
-    X(FACTOR, "factors", "replication factors that were to be changed")                        \
-    X(RETIRE, "retirements", "data centres that were to be retired")                           \
+    X(FACTOR, "factors", "changes of a replication factor requested")                          \
+    X(RETIRE, "retirements", "retirements of data centres requested")                          \
     X(ABANDONED, "abandoned", "machines that stayed dead without being removed")               \
     X(RECOVERY, "forced_recoveries", "recoveries that an operator forced")                     \
     X(SITE_LOST, "sites_lost", "data centres that stayed dead")                                \
     X(SNAPSHOTS, "snapshot_starts", "clusters started from snapshots")                         \
-    X(ASIDE, "set_aside", "members set aside since they were away for long")                   \
+    X(ASIDE, "set_aside", "members evicted after a long downtime")                             \
     X(TAKEN_BACK, "taken_back", "... that are members again")                                  \
-    X(TOO_LATE, "too_late", "... that were away for too long")                                 \
-    X(RESTORED, "restores", "stores put back to an older copy")                                \
-    X(PURGED, "purged", "dead rows purged")                                                    \
-    X(PURGE_SPARED, "purges_spared", "dead rows that stayed since a member had another")       \
+    X(TOO_LATE, "too_late", "... that were down for too long to return")                       \
+    X(RESTORED, "restores", "stores rolled back, by the fault 'snapshots' or 'restore'")       \
+    X(PURGED, "purged", "tombstones and expired rows garbage-collected")                       \
+    X(PURGE_SPARED, "purges_spared", "tombstones kept since a node had another version")       \
     X(PRUNED, "pruned", "version vectors pruned")                                              \
     X(TXN_COMMIT, "txn_commits", "transactions committed")                                     \
     X(TXN_RESTART, "txn_restarts", "transactions that libkv had to start again")               \

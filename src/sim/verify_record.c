@@ -1,5 +1,6 @@
 /* The invariants that are checked on the record of a run, without running the cluster any further. */
 #include "sim/describe.h"
+#include "sim/describe.h"
 #include "sim/run_internal.h"
 
 typedef int (*checker)(const struct history *h, const struct check_options *o, struct check_report *out);
@@ -81,15 +82,38 @@ static void verify_never(struct run *r, const struct table *seen, const char *in
     }
 }
 
+static void verify_kept(struct run *r)
+{
+    const struct undone_put *u = &r->witness.undone;
+    if (!u->key.len)
+        return;
+    observe(r->sim, (struct sim_event){.type = SIM_VIOLATION,
+                                       .text = "kept",
+                                       .key = buf_bytes(&u->key),
+                                       .party = u->node,
+                                       .row = &(struct row){.stamp = u->put},
+                                       .amount = (int64_t)u->at_us});
+    struct buf versions = {0};
+    describe_timestamp(u->put, &versions);
+    text_printf(&versions, " in favour of %s",
+                stamp_is_zero(u->kept) ? "a row without a value" : "the older version ");
+    if (!stamp_is_zero(u->kept))
+        describe_timestamp(u->kept, &versions);
+    run_violated(r, "kept", "at %.3f ms, n%u discarded the put of \"%.*s\" with version %s",
+                 (double)u->at_us / 1e3, u->node, (int)u->key.len, (const char *)u->key.data,
+                 (const char *)versions.data);
+    buf_deinit(&versions);
+}
+
 static void verify_witness(struct run *r)
 {
     const char *unsettled = workload_unsettled(r->workload);
     if (unsettled)
         run_violated(r, "settled", "%s", unsettled);
     verify_never(r, &r->witness.risen, "risen",
-                 "a node stored a version that is older than a collected tombstone");
+                 "a tombstone was collected, and then a node stored an older version");
     verify_never(r, &r->witness.twins, "stamped", "one put has two timestamps");
-    verify_never(r, &r->witness.undone, "kept", "a store discarded a put in favour of an older version");
+    verify_kept(r);
 }
 
 void run_verify_safety(struct run *r)

@@ -1,6 +1,8 @@
 #include "sim/witness.h"
 
+#include "base/assert.h"
 #include "base/hash.h"
+#include "kv_error.h"
 #include "model/lock.h"
 
 void witness_deinit(struct witness *w)
@@ -9,7 +11,7 @@ void witness_deinit(struct witness *w)
     table_deinit(&w->risen);
     table_deinit(&w->stamped);
     table_deinit(&w->twins);
-    table_deinit(&w->undone);
+    buf_deinit(&w->undone.key);
     table_deinit(&w->lost);
     dots_deinit(&w->dots);
 }
@@ -40,7 +42,8 @@ void witness_written(struct witness *w, struct bytes key, const struct row *row)
     look_for_twin(w, key, row);
 }
 
-void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged)
+void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged,
+                    uint32_t node, uint64_t now_us)
 {
     struct row visible = *input;
     if (!row_is_wrapped(merged) ||
@@ -48,8 +51,11 @@ void witness_merged(struct witness *w, struct bytes key, const struct row *input
         return;
     bool is_put = visible.kind == ROW_REGISTER && !(visible.flags & ROW_UPDATED);
     if (is_put && stamp_cmp(row_visible_stamp(merged), visible.stamp) < 0 &&
-        !witness_may_be_purged(w, key, visible.stamp) && !table_find(&w->undone, 0, key))
-        table_find_or_add(&w->undone, 0, key)->stamp = visible.stamp;
+        !witness_may_be_purged(w, key, visible.stamp) && !w->undone.key.len) {
+        w->undone = (struct undone_put){
+            .put = visible.stamp, .kept = row_visible_stamp(merged), .node = node, .at_us = now_us};
+        KV_ASSERT(buf_append(&w->undone.key, key) == KV_OK);
+    }
 }
 
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp)

@@ -9,8 +9,16 @@
 #ifndef SIM_WITNESS_H
 #define SIM_WITNESS_H
 
+#include "base/buf.h"
 #include "sim/dots.h"
 #include "sim/table.h"
+
+struct undone_put {
+    struct buf key; /* Empty if no put was undone. */
+    struct stamp put, kept;
+    uint32_t node;
+    uint64_t at_us;
+};
 
 struct witness {
     bool unique;          /* every value is put once */
@@ -18,15 +26,16 @@ struct witness {
     struct table risen;   /* by key: the first row that came later and is older */
     struct table stamped; /* by value: its first row's stamp */
     struct table twins;   /* by key: the second stamp of a value */
-    struct table undone;  /* by key: the stamp of the put */
     struct table lost;    /* The keys of witness_lost. */
     struct dots dots;
+    struct undone_put undone; /* The first one. */
 };
 
 void witness_deinit(struct witness *w);
 
 void witness_written(struct witness *w, struct bytes key, const struct row *row);
-void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged);
+void witness_merged(struct witness *w, struct bytes key, const struct row *input, const struct row *merged,
+                    uint32_t node, uint64_t now_us);
 void witness_purged(struct witness *w, struct bytes key, struct stamp stamp);
 
 /* The key has lost more than the guarantees cover, possibly a tombstone. From now on an older row of it may return. */

@@ -51,6 +51,23 @@ offenders() { grep -o "<td class='offender'>[^<]*" "$PAGE"; }
 explains txn_reader_ignores_lock 0 'transaction \(' "${SMALL[@]}" --workload bank
 matches "a transaction is marked as an offender" 'transaction \(' "$(offenders)"
 equals "the steps of a transaction are no retries" '' "$(grep -o 'This retry has a new timestamp' "$PAGE")"
+
+# first_seed BUG VERDICT OPTION...: the first seed whose verdict matches.
+first_seed() {
+    "$KVSIM" --bug "$1" --seeds 200 --json "${@:3}" | sed -n "/$2/ { s/^{\"seed\":\([0-9]*\).*/\1/p; q; }"
+}
+BANK=(--workload bank --ops 300 --seconds 5 --faults pause)
+explains txn_reader_ignores_lock 0 'saw the write of #[0-9]+ to bank/[a-z0-9-]+, but not the write of #[0-9]+ to bank/' \
+    "${BANK[@]}" --seed "$(first_seed txn_reader_ignores_lock 'but not the write' "${BANK[@]}")"
+operation=$(grep -oP '^  operation \K#[0-9]+' <<<"$explained")
+matches "the offender has the numbers of the plan and the verdict" "bank client [1-5]: transaction [^#]*$operation " "$(offenders)"
+matches "its reads of all keys are listed" ' sees .* sees ' "$(grep "^$operation," "$PAGE")"
+ORDERING=(--workload ordering --ops 100 --seconds 4 --faults none)
+explains order_put_replaces_lock 0 'n[0-9] discarded the put of "bank/item-[0-9]" with version t=' \
+    "${ORDERING[@]}" --seed "$(first_seed order_put_replaces_lock 'discarded the put' "${ORDERING[@]}")"
+matches "the discarded put is marked as an offender" 'bank client [1-5]: ' "$(offenders)"
+equals "the diagram and its header scale with the window" 2 "$(grep -c '<svg [^>]*viewBox' "$PAGE")"
+
 explains session_forgets_reads 0 'went back in time' --workload session --faults partition
 between "both operations of the session are marked" 2 "$(offenders | wc -l)" 4
 explains remote_counts_as_local 0 'replicas in the local data centre' "${SMALL[@]}" --datacenters --faults partition
@@ -68,5 +85,31 @@ exits "a full disk is reported" 2 'cannot write /dev/full' kvsim --ops 50 --seco
 exits "--json is refused" 2 'cannot be combined' kvsim --explain "$PAGE" --json
 exits "a bad plan is refused" 2 "step '5 put k'" kvsim --plan '5 put k'
 exits "a plan may end before a watcher begins" 0 'ok' kvsim --seed 6 --seconds 600 --plan '0 watch; 10 heal'
+
+TINY=(--ops 20 --seconds 1 --faults none)
+exits "--quiet prints one line for all passing runs" 0 '^3 runs, 0 failed[a-z, ]*$' kvsim "${TINY[@]}" --seeds 3 --quiet --explain "$PAGE"
+matches "the last passing run writes the page" 'Seed 3 violates no' "$(cat "$PAGE")"
+
+# interrupt SIGNAL OPTION...: sends the signal once a run has ended.
+interrupt() {
+    rm -f "$TMP/batch"
+    "$KVSIM" "${TINY[@]}" "${@:2}" >"$TMP/batch" &
+    local pid=$!
+    within 30 grep -q '^seed' "$TMP/batch"
+    kill "-$1" "$pid"
+    wait "$pid"
+}
+exits "an interrupted batch is no success" 130 'interrupted after [0-9]+ of 1000000 runs' interrupt INT --seeds 1000000
+exits "an interrupt is the normal end of --forever" 0 '' interrupt INT --forever
+echo earlier >"$PAGE"
+run interrupt TERM --seeds 1000000 --explain "$PAGE"
+equals "an interrupted search keeps the page" earlier "$(cat "$PAGE")"
+
+exits "a batch without seeds is refused" 2 'expected an integer from 1 ' kvsim --seeds 0
+exits "a bad number gets the range" 2 'from 0 to 9' kvsim --nodes 10
+exits "a bad workload gets the choices" 2 'one of plain.*swarm' kvsim --workload swam
+exits "a bad fault gets the choices" 2 ' crash .* snapshots' kvsim --faults kill
+exits "an unknown planted bug is refused" 2 "unknown planted bug 'nosuch'" "$KVSIM" mutants nosuch
+exits "mutants has a help text" 0 'Usage: kvsim mutants' "$KVSIM" mutants --help
 
 done_testing

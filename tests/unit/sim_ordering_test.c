@@ -118,10 +118,10 @@ static void the_witness_sees_a_ballot_hide_a_put(void **state)
                newer = {.kind = ROW_REGISTER, .stamp = {20, 1}}, wrapped;
     assert_int_equal(row_wrap(&older, NULL, &wrapped), KV_OK);
     wrapped.stamp = (struct stamp){30, 1};
-    witness_merged(&w, bytes_str("key"), &older, &wrapped);
-    assert_int_equal(w.undone.count, 0);
-    witness_merged(&w, bytes_str("key"), &newer, &wrapped);
-    assert_int_equal(w.undone.count, 1);
+    witness_merged(&w, bytes_str("key"), &older, &wrapped, 1, 0);
+    assert_int_equal(w.undone.key.len, 0);
+    witness_merged(&w, bytes_str("key"), &newer, &wrapped, 2, 0);
+    assert_int_equal(w.undone.node, 2);
     row_release(&wrapped);
     witness_deinit(&w);
 }

@@ -1,9 +1,11 @@
 #include "cmd/kvsim/explain.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cmd/kvsim/explain/guarantee.h"
 #include "cmd/kvsim/explain/page.h"
@@ -115,10 +117,33 @@ static int cannot_write(const char *path)
     return 2;
 }
 
+/* Leaves an existing page as it is, because the user may interrupt the search. */
+static bool can_write(const char *path)
+{
+    FILE *file = fopen(path, "wx");
+    if (file)
+        return fclose(file) == 0 && unlink(path) == 0;
+    return errno == EEXIST && (access(path, W_OK) == 0 || errno == ENOENT);
+}
+
+/* The path may name a device or a link, so the page is written in place while interrupts wait. */
+static bool write_page(const char *path, const struct buf *page)
+{
+    sigset_t interrupts, before;
+    sigemptyset(&interrupts);
+    sigaddset(&interrupts, SIGINT);
+    sigaddset(&interrupts, SIGTERM);
+    sigprocmask(SIG_BLOCK, &interrupts, &before);
+    FILE *file = fopen(path, "w");
+    bool written = file && fwrite(page->data, 1, page->len, file) == page->len;
+    written = file && fclose(file) == 0 && written;
+    sigprocmask(SIG_SETMASK, &before, NULL);
+    return written;
+}
+
 int kvsim_explain(const struct run_config *config, const struct explain_options *options)
 {
-    FILE *file = fopen(options->path, "w");
-    if (!file)
+    if (!can_write(options->path))
         return cannot_write(options->path);
     struct run_config plain = *config, recorded = *config;
     plain.record = NULL;
@@ -129,15 +154,17 @@ int kvsim_explain(const struct run_config *config, const struct explain_options 
     struct buf page = {0};
     if (outcome.invariant[0]) {
         explain_failure(&plain, config->plan ? config->plan : recorded.record, &outcome, options, &page);
-    } else {
+    } else if (!options->more_runs_follow) {
         page_write_success(config, &page);
+    }
+    if (!outcome.invariant[0] && !options->quiet) {
         print_run_name(config);
         printf("the run passes, so there is no failure to explain\n");
     }
     trial_unshare(recorded.record, plan_size(recorded.record->capacity));
-    bool written = fwrite(page.data, 1, page.len, file) == page.len;
+    bool written = !page.len || write_page(options->path, &page);
     buf_deinit(&page);
-    if (fclose(file) != 0 || !written)
+    if (!written)
         return cannot_write(options->path);
     if (!outcome.invariant[0])
         return 0;

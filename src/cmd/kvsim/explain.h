@@ -6,8 +6,10 @@
 
 struct explain_options {
     const char *path;
-    uint32_t seconds;    /* the CPU time for shrinking; 0: draw the run as it is */
-    const char *command; /* replays the run, without --plan and --timing; NULL: no command is shown */
+    uint32_t seconds;      /* the CPU time for shrinking; 0: draw the run as it is */
+    const char *command;   /* replays the run, without --plan and --timing; NULL: no command is shown */
+    bool quiet;            /* A passing run prints nothing. */
+    bool more_runs_follow; /* A passing run writes no page. */
 };
 
 /* Every run takes place in a child process, so a crash or an endless loop is explained like any other failure. The

@@ -45,11 +45,9 @@ struct options {
 static bool take_scaled(const char *text, double max, double scale, uint64_t *out)
 {
     char *end;
-    if (!strchr(".0123456789", *text))
-        return false;
     double v = strtod(text, &end);
-    if (end == text || *end || !(v >= 0 && v <= max))
-        return false;
+    if (!strchr(".0123456789", *text) || end == text || *end || !(v >= 0 && v <= max))
+        return kvsim_expected("a number from 0 to %.0f", max);
     *out = (uint64_t)llround(v * scale);
     return true;
 }
@@ -79,7 +77,8 @@ static bool take_sizes(const char *text, struct options *o)
         uint64_t nodes;
         more = strchr(text, ',');
         if (o->size_count == SIZES_MAX || !take_part(&text, more ? ',' : '\0', 1, SIM_NODES_MAX, &nodes))
-            return false;
+            return kvsim_expected("up to %u sizes from 1 to %u, separated by commas", SIZES_MAX,
+                                  SIM_NODES_MAX);
         o->sizes[o->size_count] = (uint32_t)nodes;
     }
     return true;
@@ -158,7 +157,9 @@ static bool take_option(int opt, const char *arg, void *to)
     case OPT_CLIENTS: return take_u32(arg, 0, 10000, &o->clients);
     case OPT_PIPELINE: return take_u32(arg, 1, 1024, &c->pipeline);
     case OPT_PUT_SHARE: return take_share(arg, &c->put_percent);
-    case OPT_SECONDS: return take_scaled(arg, 3600, SECOND_US, &c->load_us) && c->load_us > 0;
+    case OPT_SECONDS:
+        return take_scaled(arg, 3600, SECOND_US, &c->load_us) &&
+               (c->load_us > 0 || kvsim_expected("more than 0"));
     case OPT_QUIET: return take_scaled(arg, 86400, SECOND_US, &c->quiet_us);
     case OPT_RECORDS: return take_u32(arg, 1, 10000000, &o->records);
     case OPT_VALUE: return take_u32(arg, 0, 1u << 20, &c->value_bytes);

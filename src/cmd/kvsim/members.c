@@ -67,7 +67,8 @@ static bool take_pause(const char *text, struct options *o)
     uint64_t count, pause_s, duration_s;
     if (!take_part(&text, ',', 1, MEMBERS_SIM_MAX, &count) || !take_part(&text, ',', 1, 3600, &pause_s) ||
         !take_u64(text, 1, 86400, &duration_s))
-        return false;
+        return kvsim_expected("C,S,D with C from 1 to %u, S from 1 to 3600 and D from 1 to 86400",
+                              MEMBERS_SIM_MAX);
     o->pausing = (uint32_t)count;
     o->pause_us = pause_s * SECOND_US;
     o->fault_us = duration_s * SECOND_US;
@@ -82,7 +83,7 @@ static bool take_preset(const char *name, struct options *o)
     else if (strcmp(name, "memberlist") == 0)
         o->world.swim = members_memberlist_config();
     else
-        return false;
+        return kvsim_expected("default or memberlist");
     return true;
 }
 

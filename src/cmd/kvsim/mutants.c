@@ -12,6 +12,19 @@
 #include "sim/run.h"
 #include "sim/scenario.h"
 
+static const char usage[] = "Usage: kvsim mutants [NAME]\n"
+                            "Enables each planted bug in turn, or only NAME, and runs seeds until an\n"
+                            "invariant is violated. Needs a build with make MODE=mutants.\n\n"
+                            "Exit status: 0 every bug was found, 1 a bug escaped, 2 usage error.\n";
+
+static bool print_help(int argc, char **argv)
+{
+    bool wanted = argc > 1 && strcmp(argv[argc - 1], "--help") == 0;
+    if (wanted)
+        fputs(usage, stdout);
+    return wanted;
+}
+
 #ifdef MUTANTS
 
 #define SEEDS_MAX          500u
@@ -127,6 +140,14 @@ int kvsim_wake(const char *bug)
 int kvsim_mutants(int argc, char **argv)
 {
     const char *only = argc > 1 ? argv[1] : NULL;
+    if (print_help(argc, argv))
+        return 0;
+    if (argc > 2) {
+        fprintf(stderr, "kvsim: unexpected argument '%s'\n%s", argv[2], usage);
+        return 2;
+    }
+    if (only && kvsim_wake(only) != 0)
+        return 2;
     struct finding *f = mmap(NULL, sizeof *f, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     uint32_t escaped = 0;
     if (f == MAP_FAILED)
@@ -163,8 +184,8 @@ int kvsim_wake(const char *bug)
 
 int kvsim_mutants(int argc, char **argv)
 {
-    (void)argc;
-    (void)argv;
+    if (print_help(argc, argv))
+        return 0;
     fprintf(stderr, "usage: make mutants\nkvsim: this build has no planted bugs\n");
     return 2;
 }

@@ -1,7 +1,9 @@
 #include "cmd/kvsim/options.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct taking {
     kvsim_take *take;
@@ -9,11 +11,25 @@ struct taking {
     const struct argp_option *options;
 };
 
-static const char *option_name(const struct argp_option *o, int key)
+static char expected[512];
+
+bool kvsim_expected(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(expected, sizeof expected, format, args);
+    va_end(args);
+    return false;
+}
+
+static void refuse(const struct argp_state *state, const struct argp_option *o, int key, const char *value)
 {
     while (o->key != key)
         o++;
-    return o->name;
+    if (strchr(o->arg, '|'))
+        (void)kvsim_expected("one of %s", o->arg);
+    argp_error(state, "invalid value '%s' for --%s%s%s", value, o->name, expected[0] ? "; expected " : "",
+               expected);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -24,7 +40,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     if (key >= ARGP_KEY_END || key == ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
     if (!t->take(key, arg, t->to))
-        argp_error(state, "invalid value '%s' for --%s", arg, option_name(t->options, key));
+        refuse(state, t->options, key, arg);
     return 0;
 }
 
@@ -43,11 +59,10 @@ void kvsim_options(const char *name, const struct argp_option *options, const ch
 bool take_part(const char **text, char end_char, uint64_t min, uint64_t max, uint64_t *out)
 {
     char *end;
-    if (**text < '0' || **text > '9')
-        return false;
     *out = strtoull(*text, &end, 10);
-    if (*end != end_char || *out < min || *out > max)
-        return false;
+    if (**text < '0' || **text > '9' || *end != end_char || *out < min || *out > max)
+        return kvsim_expected("an integer from %llu to %llu", (unsigned long long)min,
+                              (unsigned long long)max);
     *text = *end ? end + 1 : end;
     return true;
 }

@@ -12,6 +12,9 @@ typedef bool kvsim_take(int option, const char *text, void *to);
 void kvsim_options(const char *name, const struct argp_option *options, const char *doc, kvsim_take *take,
                    int argc, char **argv, void *to);
 
+/* Notes what the option accepts, for the error message, and returns false. */
+bool kvsim_expected(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
 /* False: no number, or not in [min, max]. take_part takes the one at the start of *text, which ends with
  * `end_char`; *text is then behind that, or at the end. */
 bool take_part(const char **text, char end_char, uint64_t min, uint64_t max, uint64_t *out);

@@ -23,6 +23,14 @@
 static const char doc[] =
     "Deterministic simulator: runs the real node and client code on a simulated clock, network and disks, "
     "injects faults and checks invariants. The same seed always gives the same run.\v"
+    "Workloads:\n"
+    "  plain      gets, puts, conditional writes, scans and watches of plain keys\n"
+    "  causal     causal keys, counters and sets\n"
+    "  session    keys of all kinds in sessions\n"
+    "  bank       transactions\n"
+    "  ordering   all kinds of write race on the same keys\n"
+    "  swarm      each seed draws a mix of features and settings\n"
+    "  recovery   nodes are lost for good during a ring change\n\n"
     "Examples:\n"
     "  kvsim --seeds 100                       100 runs with five nodes each\n"
     "  kvsim --seed 42 --trace -               print the trace of one run\n"
@@ -30,12 +38,13 @@ static const char doc[] =
     "  kvsim --scenario split_brain_heals      run a named scenario\n"
     "  kvsim --seeds 50 --faults pause,clog    inject only these faults\n"
     "  kvsim --seeds 100 --workload causal     use causal keys, counters and sets\n"
-    "  kvsim --seeds 100 --workload swarm      mix all features, settings and faults\n"
-    "  kvsim --seeds 100 --datacenters         use several sites and changing factors\n"
+    "  kvsim --seeds 100 --workload swarm      mix features, settings and faults\n"
+    "  kvsim --seeds 100 --datacenters         use several data centres\n"
     "  kvsim members --nodes 1000              simulate only failure detection\n"
     "  kvsim growth                            throughput by cluster size\n"
     "  kvsim list                              list scenarios, faults, invariants\n\n"
-    "Exit status: 0 all invariants held, 1 one was violated, 2 usage error.";
+    "Exit status: 0 all invariants held, 1 one was violated, 2 usage error, 130 or 143 SIGINT or SIGTERM "
+    "ended the batch early. An interrupt is the normal end of --forever.";
 
 #define LONG(letter) (0x100 | (letter)) /* no short option */
 #define UNSET        UINT32_MAX
@@ -44,16 +53,16 @@ static const struct argp_option option_table[] = {
     {"seed", LONG('s'), "S", 0, "First seed (default: 1)", 0},
     {"seeds", LONG('S'), "N", 0, "Number of seeds to run (default: 1)", 0},
     {"forever", LONG('F'), 0, 0, "Run seeds until one fails or the program is interrupted", 0},
-    {"nodes", LONG('n'), "N", 0, "Number of nodes, 1 to 9; with 0 each seed chooses 3 to 9 (default: 5)", 0},
+    {"nodes", LONG('n'), "N", 0,
+     "Number of nodes, 1 to 9; with 0 each seed chooses 3 to 9 (default: 5). Does not apply to "
+     "scenarios or to seeds with data centres, which include a third of the seeds of swarm and recovery",
+     0},
     {"scenario", LONG('c'), "NAME", 0,
      "Run a named scenario instead of random faults; 'all' runs every scenario", 0},
     {"faults", LONG('f'), "NAME,...", 0,
      "Fault classes that a seed may choose from, or 'none' (default: all)", 0},
     {"workload", LONG('W'), "plain|causal|session|bank|ordering|swarm|recovery", 0,
-     "What the clients use: plain keys; causal keys, counters and sets; all of them in sessions; "
-     "transactions; all kinds of write on the same keys; or a mix of features and settings that each seed "
-     "draws. With recovery, nodes are lost for good during a ring change (default: plain)",
-     0},
+     "What the clients do; see Workloads below (default: plain)", 0},
     {"ops", LONG('o'), "N", 0,
      "Client requests per run (default: 1200; 300 with --workload causal or swarm, 600 with session or bank, "
      "400 with "
@@ -91,7 +100,7 @@ struct options {
     const struct scenario *scenario;
     enum topology topology;
     enum run_workload workload;
-    bool all_scenarios, datacenters, forever, twice, quiet, json;
+    bool nodes_given, all_scenarios, datacenters, forever, twice, quiet, json;
     const char *trace_path, *faults, *bug;
     struct plan plan; /* without `steps` unless --plan is given */
     struct explain_options explain;
@@ -102,7 +111,7 @@ static FILE *trace_file;
 static bool trace_json;
 static struct buf replay; /* how the current run is done again */
 
-static volatile sig_atomic_t interrupted;
+static volatile sig_atomic_t interrupted; /* The number of the signal, or 0. */
 
 /* ---- the trace ---- */
 
@@ -135,6 +144,16 @@ static void on_line(uint32_t node, uint64_t now_us, const char *text)
 }
 
 /* ---- options ---- */
+
+static bool expect_classes(void)
+{
+    struct buf words = {0};
+    for (uint32_t c = 0; c < FAULT_CLASSES; c++)
+        text_printf(&words, " %s", fault_word((enum fault_class)c));
+    (void)kvsim_expected("all, none, or some of these, separated by commas:%s", (const char *)words.data);
+    buf_deinit(&words);
+    return false;
+}
 
 static bool parse_classes(const char *list, uint64_t *out)
 {
@@ -184,15 +203,16 @@ static bool take_option(int letter, const char *value, void *to)
     struct options *o = to;
     switch (letter & 0xff) {
     case 's': return take_u64(value, 0, UINT64_MAX, &o->seed);
-    case 'S': return take_u64(value, 0, UINT64_MAX, &o->seeds);
-    case 'n': return take_u32(value, 0, 9, &o->nodes);
+    case 'S': return take_u64(value, 1, UINT64_MAX, &o->seeds);
+    case 'n': o->nodes_given = true; return take_u32(value, 0, 9, &o->nodes);
     case 'o': return take_u32(value, 0, 1000000, &o->ops);
     case 'v': return take_u32(value, 1, 1000000, &o->seconds);
-    case 'f': o->faults = value; return parse_classes(value, &o->classes);
+    case 'f': o->faults = value; return parse_classes(value, &o->classes) || expect_classes();
     case 'c':
         o->all_scenarios = strcmp(value, "all") == 0;
         o->scenario = scenario_find(value);
-        return o->scenario || o->all_scenarios;
+        return o->scenario || o->all_scenarios ||
+               kvsim_expected("all, or a scenario that 'kvsim list' names");
     case 'W': return take_workload(value, &o->workload);
     case 'T': return topology_parse(value, &o->topology) == KV_OK;
     case 'b': o->bug = value; return kvsim_wake(value) == 0;
@@ -228,13 +248,18 @@ static void print_result(const struct options *o, const struct run_config *c, co
         printf("}\n");
         return;
     }
+    char refused[64] = "";
+    if (r->ops_wrong_type)
+        (void)snprintf(refused, sizeof refused, " and %llu refused as intended (wrong_type)",
+                       (unsigned long long)r->ops_wrong_type);
     if (r->invariant || !o->quiet)
-        printf("seed %llu%s%s: %s%s, %u nodes, %.1f virtual s, %llu of %llu requests ok, settled in %.1f s, "
-               "trace %016llx\n",
-               (unsigned long long)c->seed, *name ? " " : "", name, r->invariant ? "VIOLATED " : "ok",
-               r->invariant ? r->invariant : "", r->nodes, (double)r->virtual_us / 1e6,
-               (unsigned long long)r->ops_ok, (unsigned long long)r->ops, (double)r->settled_us / 1e6,
-               (unsigned long long)r->trace);
+        printf(
+            "seed %llu%s%s: %s%s, %u nodes, %.1f virtual s, %llu of %llu requests ok%s, settled in %.1f s, "
+            "trace %016llx\n",
+            (unsigned long long)c->seed, *name ? " " : "", name, r->invariant ? "VIOLATED " : "ok",
+            r->invariant ? r->invariant : "", r->nodes, (double)r->virtual_us / 1e6,
+            (unsigned long long)r->ops_ok, (unsigned long long)r->ops, refused, (double)r->settled_us / 1e6,
+            (unsigned long long)r->trace);
     if (r->invariant)
         printf("%s  replay: %s --trace -\n", (const char *)r->story.data, (const char *)replay.data);
 }
@@ -268,19 +293,38 @@ static void on_abort(int number)
 
 static void on_interrupt(int number)
 {
-    (void)number;
-    interrupted = 1;
+    interrupted = number;
 }
 
 /* ---- all of them ---- */
 
 struct sum {
-    uint64_t runs, failed, virtual_us, ops, ops_judged, judged;
+    uint64_t runs, failed, virtual_us, ops, ops_judged;
     uint64_t classes; /* of faults that were enabled in some run */
     struct tally tally;
     struct coverage coverage;
     int explained; /* the result of kvsim_explain */
+    bool warned_of_nodes;
 };
+
+static uint64_t runs_wanted(const struct options *o)
+{
+    uint64_t per_seed = 1;
+    while (o->all_scenarios && scenarios[per_seed])
+        per_seed++;
+    return o->forever || o->seeds > UINT64_MAX / per_seed ? UINT64_MAX : o->seeds * per_seed;
+}
+
+static void warn_of_nodes(const struct options *o, const struct run_config *c, struct sum *sum)
+{
+    uint32_t founders = sites_layout_of(c->seed)->founders;
+    if (sum->warned_of_nodes || !o->nodes_given || !o->nodes || o->nodes == founders ||
+        !run_has_datacenters(c))
+        return;
+    sum->warned_of_nodes = true;
+    fprintf(stderr, "kvsim: --nodes %u does not apply to seeds with data centres; seed %llu has %u nodes\n",
+            o->nodes, (unsigned long long)c->seed, founders);
+}
 
 static bool run_one(const struct options *o, uint64_t seed, const struct scenario *scenario, struct sum *sum)
 {
@@ -299,9 +343,13 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
     };
     struct run_result r, again;
     note_replay(o, &config);
+    warn_of_nodes(o, &config, sum);
+    sum->runs++;
     if (o->explain.path) {
         struct explain_options explain = o->explain;
         explain.command = (const char *)replay.data;
+        explain.quiet = o->quiet;
+        explain.more_runs_follow = sum->runs < runs_wanted(o);
         sum->explained = kvsim_explain(&config, &explain);
         return sum->explained == 0;
     }
@@ -317,12 +365,10 @@ static bool run_one(const struct options *o, uint64_t seed, const struct scenari
     }
     print_result(o, &config, &r);
     fflush(stdout);
-    sum->runs++;
     sum->failed += r.invariant != NULL;
     sum->virtual_us += r.virtual_us;
     sum->ops += r.ops;
     sum->ops_judged += r.ops_judged;
-    sum->judged += r.judged;
     sum->classes |= r.classes;
     tally_add(&sum->tally, &r.tally);
     for (uint32_t i = 0; i < FEATURE_COUNT; i++)
@@ -340,7 +386,7 @@ static void run_all(const struct options *o, struct sum *sum)
                 return;
             continue;
         }
-        for (uint32_t k = 0; scenarios[k] && !sum->explained; k++)
+        for (uint32_t k = 0; scenarios[k] && !interrupted && !sum->explained; k++)
             (void)run_one(o, o->seed + i, scenarios[k], sum);
     }
 }
@@ -357,22 +403,40 @@ static double now_s(void)
 
 static void print_ordering_shares(FILE *f, const struct tally *tally)
 {
-    for (uint32_t i = TALLY_OP_ORDERED; i <= TALLY_OP_JUDGED && tally->counts[TALLY_OP]; i++)
-        fprintf(f, "%.1f %% %s%s", 100.0 * (double)tally->counts[i] / (double)tally->counts[TALLY_OP],
-                tally_word((enum tally_item)i), i < TALLY_OP_JUDGED ? ", " : "\n");
+    uint64_t all = tally->counts[TALLY_OP], exempt = all;
+    if (!all)
+        return;
+    fprintf(f, "outcomes of the %llu operations on the ordering workload's keys: ", (unsigned long long)all);
+    for (uint32_t i = TALLY_OP_ORDERED; i < TALLY_OP_JUDGED; i++) {
+        fprintf(f, "%.1f %% %s, ", 100.0 * (double)tally->counts[i] / (double)all,
+                tally_word((enum tally_item)i));
+        exempt -= tally->counts[i];
+    }
+    fprintf(f, "%.1f %% not recorded after a loss of data\n", 100.0 * (double)exempt / (double)all);
+}
+
+static void print_faults(FILE *f, uint64_t classes)
+{
+    for (uint32_t c = 0; classes >> c; c++)
+        if (classes >> c & 1)
+            fprintf(f, " %s%s", fault_word((enum fault_class)c), classes >> c == 1 ? "\n" : ",");
 }
 
 static void print_unmet_pairs(FILE *f, const struct coverage *coverage, uint64_t classes)
 {
     int pairs = FEATURE_COUNT * __builtin_popcountll(classes), met = 0;
+    uint64_t absent = classes;
+    for (uint32_t i = 0; i < FEATURE_COUNT; i++)
+        absent &= ~coverage->met[i];
+    if (absent)
+        fprintf(f, "faults that did not occur, or met no request:");
+    print_faults(f, absent);
     for (uint32_t i = 0; i < FEATURE_COUNT; i++) {
-        uint64_t unmet = classes & ~coverage->met[i];
+        uint64_t unmet = classes & ~absent & ~coverage->met[i];
         met += __builtin_popcountll(classes & coverage->met[i]);
         if (unmet)
             fprintf(f, "the feature '%s' never met:", feature_word((enum feature)i));
-        for (uint32_t c = 0; unmet >> c; c++)
-            if (unmet >> c & 1)
-                fprintf(f, " %s%s", fault_word((enum fault_class)c), unmet >> c == 1 ? "\n" : ",");
+        print_faults(f, unmet);
     }
     fprintf(f, "%d of %d pairs of feature and fault have met\n", met, pairs);
 }
@@ -383,12 +447,10 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
     if (sum->runs < 2 && !o->forever)
         return true;
     FILE *f = o->json ? stderr : stdout;
-    fprintf(
-        f,
-        "%llu %s, %llu failed, %.2f virtual hours, %llu requests, %llu judged, %.0f virtual s per second\n",
-        (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"), (unsigned long long)sum->failed,
-        (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops, (unsigned long long)sum->judged,
-        (double)sum->virtual_us / 1e6 / took_s);
+    fprintf(f, "%llu %s, %llu failed, %.2f virtual hours, %llu requests, %.0f virtual s per second\n",
+            (unsigned long long)sum->runs, human_word(sum->runs, "run", "runs"),
+            (unsigned long long)sum->failed, (double)sum->virtual_us / 3.6e9, (unsigned long long)sum->ops,
+            (double)sum->virtual_us / 1e6 / took_s);
     if (sum->ops)
         fprintf(f, "the checkers judged the results of %.1f %% of the requests\n",
                 100.0 * (double)sum->ops_judged / (double)sum->ops);
@@ -409,6 +471,23 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
     if (o->workload == WORKLOAD_SWARM && o->classes)
         print_unmet_pairs(f, &sum->coverage, o->classes);
     return fired;
+}
+
+static int finish(const struct options *o, const struct sum *sum, double took_s)
+{
+    if (o->explain.path) {
+        if (o->quiet && !sum->explained)
+            printf("%llu %s, 0 failed, so there is no failure to explain\n", (unsigned long long)sum->runs,
+                   human_word(sum->runs, "run", "runs"));
+        return sum->explained;
+    }
+    int status = !print_sum(o, sum, took_s) || sum->failed ? 1 : 0;
+    if (o->forever || sum->runs == runs_wanted(o))
+        return status;
+    fflush(stdout);
+    fprintf(stderr, "kvsim: interrupted after %llu of %llu runs\n", (unsigned long long)sum->runs,
+            (unsigned long long)runs_wanted(o));
+    return status ? status : 128 + interrupted;
 }
 
 int kvsim_run(int argc, char **argv)
@@ -451,10 +530,8 @@ int kvsim_run(int argc, char **argv)
     double began_s = now_s();
     run_all(&o, &sum);
     free(o.plan.steps);
-    if (o.explain.path)
-        return sum.explained;
-    bool fired = print_sum(&o, &sum, now_s() - began_s);
+    int status = finish(&o, &sum, now_s() - began_s);
     if (trace_file && trace_file != stdout)
         fclose(trace_file);
-    return sum.failed || !fired ? 1 : 0;
+    return status;
 }

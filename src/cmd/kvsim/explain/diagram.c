@@ -10,9 +10,9 @@
 #define LANES_MAX      24u
 #define COLOURS        6u /* classes v1 to v6 of the style sheet */
 #define GUTTER         92 /* All lengths are in pixels. */
-#define LANE_WIDTH_MIN 150
+#define LANE_WIDTH_MIN 136
 #define LANE_WIDTH_MAX 250
-#define PAGE_WIDTH     1280
+#define PAGE_WIDTH     1210 /* Fits a window of 1280 pixels. The browser scales a wider diagram down. */
 #define HEADER_HEIGHT  48
 #define CHAR_WIDTH     7
 #define ROW_HEIGHT     25
@@ -69,12 +69,14 @@ void html_text(const char *text, struct buf *out)
     html_bytes(text, strlen(text), out);
 }
 
-void diagram_party_name(uint32_t party, struct buf *out)
+void diagram_party_name(const struct journal *journal, uint32_t party, struct buf *out)
 {
     if (party >= SIM_PARTY_CALLER)
         text_printf(out, "client %c", 'a' + (int)((party - SIM_PARTY_CALLER - 1) % 26));
     else if (party == SIM_PARTY_CLIENT)
         text_printf(out, "test client");
+    else if (sim_party_is_client(party) && journal->client_names[party - SIM_PARTY_CLIENT][0])
+        text_printf(out, "%s", journal->client_names[party - SIM_PARTY_CLIENT]);
     else if (sim_party_is_client(party))
         text_printf(out, "client %u", party - SIM_PARTY_CLIENT);
     else
@@ -346,7 +348,7 @@ static void draw_note(struct diagram *d, const struct entry *e, struct lane *lan
         return;
     }
     struct buf text = {0}; /* A wide box can cover several lanes, so it names its node. */
-    diagram_party_name(e->party, &text);
+    diagram_party_name(d->journal, e->party, &text);
     text_printf(&text, " %s", e->text);
     draw_box(d, lane->x, note_class(e), colour_of(d, e), (const char *)text.data);
     buf_deinit(&text);
@@ -448,9 +450,10 @@ static const char *role_of(const struct journal *journal, uint32_t party)
 
 static void write_header(const struct diagram *d, struct buf *out)
 {
-    text_printf(out,
-                "<svg class='lanes' width='%d' height='%d'><text x='%d' y='30' class='time'>time (ms)</text>",
-                d->width, HEADER_HEIGHT, GUTTER - 8);
+    text_printf(
+        out,
+        "<svg class='lanes' width='%d' viewBox='0 0 %d %d'><text x='%d' y='30' class='time'>time (ms)</text>",
+        d->width, d->width, HEADER_HEIGHT, GUTTER - 8);
     for (const struct lane *lane = d->lanes; lane < d->lanes + d->lane_count; lane++) {
         const char *role = lane->overlap ? "concurrent operation" : role_of(d->journal, lane->party);
         text_printf(out,
@@ -458,7 +461,7 @@ static void write_header(const struct diagram *d, struct buf *out)
                     "class='boxed name'>",
                     lane->x - 66, sim_party_is_client(lane->party) ? "operation" : "disk", lane->x,
                     role[0] ? 22 : 30);
-        diagram_party_name(lane->party, out);
+        diagram_party_name(d->journal, lane->party, out);
         text_printf(out, "</text><text x='%d' y='38' class='boxed role'>%s</text>", lane->x, role);
     }
     text_printf(out, "</svg>\n");
@@ -473,7 +476,8 @@ void diagram_write(const struct journal *journal, const struct selection *select
     lay_out_lanes(d);
     draw_rows(d, selection, remarks, failure);
     write_header(d, out);
-    text_printf(out, "<svg width='%d' height='%d' role='img' aria-label='Sequence diagram'>", d->width, d->y);
+    text_printf(out, "<svg width='%d' viewBox='0 0 %d %d' role='img' aria-label='Sequence diagram'>",
+                d->width, d->width, d->y);
     for (uint32_t i = 0; i < d->lane_count; i++)
         text_printf(out, "<path d='M%d 0V%d' class='lane'/>", d->lanes[i].x, d->y);
     text_printf(out, "%s%s</svg>\n", (const char *)d->lines.data, (const char *)d->labels.data);

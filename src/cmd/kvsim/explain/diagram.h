@@ -13,6 +13,6 @@ void diagram_write(const struct journal *journal, const struct selection *select
 void html_text(const char *text, struct buf *out);
 
 /* Appends the name of a lane, such as "n3" or "client 2". */
-void diagram_party_name(uint32_t party, struct buf *out);
+void diagram_party_name(const struct journal *journal, uint32_t party, struct buf *out);
 
 #endif

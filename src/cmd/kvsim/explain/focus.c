@@ -172,7 +172,8 @@ static void note_violation(struct focus_finder *finder, const struct sim_event *
     focus.in_history = strcmp(e->text, "settled") != 0;
     focus.node = e->party;
     focus.subject = e->peer ? e->peer : e->party;
-    focus.at_us = e->at_us;
+    focus.at_us = e->row ? (uint64_t)e->amount : e->at_us;
+    focus.discarded = e->row ? e->row->stamp : (struct stamp){0};
     *finding = (struct finding){e->text, focus};
     finder->last_finding = finding;
 }

@@ -24,7 +24,8 @@ struct focus {
     char key[FOCUS_KEY_BYTES];
     uint32_t node, subject;
     uint64_t epoch;
-    uint64_t at_us; /* when the failure was detected */
+    struct stamp discarded; /* The version of a put that `node` discarded at `at_us`, or zero. */
+    uint64_t at_us;         /* when the failure was detected */
     bool
         in_history; /* The offenders prove the failure by themselves, however much later a checker noticed it. */
     uint32_t offender_count;

@@ -199,11 +199,21 @@ static void describe_fault(const struct plan *plan, const struct plan_step *step
         text_printf(out, " until %.3f ms", (double)end_us / 1e3);
 }
 
+const char *client_word(enum plan_action action)
+{
+    switch (action) {
+    case PLAN_SHARED: return "bank client";
+    case PLAN_SESSION: return "user";
+    case PLAN_LOCAL: return "local client";
+    default: return "client";
+    }
+}
+
 void describe_step(const struct plan *plan, const struct plan_step *step, const char *value,
                    const struct journal *journal, struct buf *out)
 {
     if (plan_is_operation(step))
-        text_printf(out, "client %u: %s", step->client, step->strict ? "strict " : "");
+        text_printf(out, "%s %u: %s", client_word(step->action), step->client, step->strict ? "strict " : "");
     switch (step->action) {
     case PLAN_GET: text_printf(out, "get %s", step->key); break;
     case PLAN_PUT: text_printf(out, "put %s = \"%s\"", step->key, value); break;

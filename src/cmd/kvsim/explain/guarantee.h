@@ -18,4 +18,7 @@ const struct guarantee *guarantee_of(const char *invariant);
 void describe_step(const struct plan *plan, const struct plan_step *step, const char *value,
                    const struct journal *journal, struct buf *out);
 
+/* Each of these kinds of client has its own numbers in a plan. */
+const char *client_word(enum plan_action action);
+
 #endif

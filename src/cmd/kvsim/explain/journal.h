@@ -54,6 +54,8 @@ struct journal {
     const char *invariant; /* the violated one; set by the caller */
     uint32_t replicas;     /* of the key, at the time of the failure */
     enum sim_sync sync;
+    char client_names[SIM_PARTY_CALLER - SIM_PARTY_CLIENT]
+                     [24]; /* Empty: the number of the party serves as its name. */
     uint32_t count;
     struct entry entries[JOURNAL_ENTRIES_MAX];
 };
@@ -66,6 +68,15 @@ static inline const struct entry *journal_end(const struct journal *journal)
 static inline bool journal_is_about(const struct journal *journal, const char *invariant)
 {
     return strcmp(journal->invariant, invariant) == 0;
+}
+
+/* Whether the entry is the disk write that discards the put of the focus. */
+static inline bool journal_is_discard(const struct journal *journal, const struct entry *e)
+{
+    const struct focus *focus = &journal->focus;
+    return (e->type == SIM_ROW_STORED || e->type == SIM_ROW_IGNORED) && e->party == focus->node &&
+           e->at_us == focus->at_us && !stamp_is_zero(focus->discarded) &&
+           stamp_cmp(e->type == SIM_ROW_STORED ? e->previous : e->version, focus->discarded) == 0;
 }
 
 /* Orders views as SWIM does: by generation, then incarnation, then state. */

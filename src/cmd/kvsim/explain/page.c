@@ -17,7 +17,8 @@ static const char style[] =
     "td:first-child{text-align:right;color:#556;font-variant-numeric:tabular-nums;white-space:nowrap}"
     "pre{white-space:pre-wrap;overflow-wrap:anywhere;background:#f3f4f6;padding:10px}a{color:inherit}"
     ".key span{padding:1px 6px;border:1px solid;border-radius:4px;white-space:nowrap;font-size:14px}"
-    "svg{display:block;font:13px system-ui,sans-serif}svg.lanes{position:sticky;top:0;background:#fff}"
+    "svg{display:block;max-width:100%;font:13px "
+    "system-ui,sans-serif}svg.lanes{position:sticky;top:0;background:#fff}"
     "text{fill:currentColor}.boxed,.number{text-anchor:middle}.end,.time{text-anchor:end}"
     ".name{font-weight:700;font-size:14px}.role,.time{font-size:11px;color:#556}text.pause{font-weight:700}"
     ".label,text.pause{stroke:#fff;stroke-width:5px;stroke-linejoin:round;paint-order:stroke}"
@@ -144,7 +145,7 @@ static void write_head(const char *title, const char *class, struct buf *out)
 {
     text_printf(
         out,
-        "<!doctype html>\n<html lang='en'><meta charset='utf-8'><meta name='viewport' content='width=1340'>"
+        "<!doctype html>\n<html lang='en'><meta charset='utf-8'><meta name='viewport' content='width=1280'>"
         "<title>%s</title>\n<style>%s</style>\n<h1 class='%s'>%s</h1>\n",
         title, style, class, title);
 }
@@ -184,7 +185,7 @@ static void write_offenders(const struct journal *journal, struct buf *out)
         if (end)
             text_printf(out, " to %.3f", (double)end->at_us / 1e3);
         text_printf(out, " ms<td class='offender'>&nbsp;");
-        diagram_party_name(e->party, out);
+        diagram_party_name(journal, e->party, out);
         text_printf(out, ": ");
         html_text(e->text, out);
         text_printf(out, " ");
@@ -204,6 +205,13 @@ static void write_findings(const struct explanation *x, struct buf *out)
     html_text(detail, out);
     text_printf(out, ".</p>\n");
     write_offenders(x->journal, out);
+    if (x->shrunk->outcome.evidence[0]) {
+        text_printf(out,
+                    "<p>The diagram shows one key. These are the reads and writes of all keys; <i>sees "
+                    "#7</i> means that the operation read the value that operation #7 wrote.</p>\n<pre>\n");
+        html_text(x->shrunk->outcome.evidence, out);
+        text_printf(out, "</pre>\n");
+    }
     for (uint32_t i = 0; i < x->remarks.count; i++) {
         const struct remark *remark = &x->remarks.items[i];
         text_printf(out, "%s<li><a href='#remark-%u'>At %.3f ms</a>: ", i ? "" : "<ol>", i + 1,

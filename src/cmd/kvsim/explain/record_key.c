@@ -1,7 +1,9 @@
 /* Records the operations, messages and disk writes of one key. Messages do not name the client operation that they
  * serve, so the recorder follows request ids from the client through the coordinator to the replicas. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "cmd/kvsim/explain/guarantee.h"
 #include "cmd/kvsim/explain/operation_text.h"
 #include "cmd/kvsim/explain/recorder.h"
 #include "model/key.h"
@@ -40,6 +42,7 @@ struct key_recorder {
     struct buf long_key; /* The whole key, if the focus has only its beginning. */
     struct client_operation pending[PENDING_MAX];
     struct clock_source clock_sources[SOURCES_MAX];
+    struct sim_event name; /* The SIM_OPERATION_NAMED of the operation that begins next. */
     uint32_t last_group;
     struct map requests; /* by sender and request id */
     uint32_t
@@ -135,6 +138,18 @@ static struct client_operation *find_operation(struct key_recorder *key, uint32_
     return NULL;
 }
 
+/* The users of sessions move between handles, so a user is named in its operations and not in a lane. */
+static void note_name(struct recorder *recorder, const struct sim_event *e)
+{
+    recorder->key->name = *e;
+    if (e->party >= SIM_PARTY_CALLER)
+        return;
+    uint32_t handle = e->party - SIM_PARTY_CLIENT;
+    bool moves = e->amount == PLAN_SESSION;
+    (void)snprintf(recorder->journal->client_names[handle], sizeof *recorder->journal->client_names, "%s %u",
+                   moves ? "handle" : client_word((enum plan_action)e->amount), moves ? handle : e->peer);
+}
+
 static void begin_operation(struct recorder *recorder, const struct sim_event *e, struct client_order order,
                             uint64_t handle)
 {
@@ -152,6 +167,10 @@ static void begin_operation(struct recorder *recorder, const struct sim_event *e
         op->flags |= order.op == CLIENT_GET ? ENTRY_READS : ENTRY_WRITES;
     op->value_hash = hash64_seeded(order.value, 0);
     describe_order(&order, focus_key(recorder), &recorder->text);
+    if (key->name.party == e->party && key->name.id)
+        text_printf(&recorder->text, " #%llu", (unsigned long long)key->name.id);
+    if (key->name.party == e->party && key->name.amount == PLAN_SESSION)
+        text_printf(&recorder->text, " by %s %u", client_word(PLAN_SESSION), key->name.peer);
     struct sim_event began = {.type = SIM_OPERATION_BEGAN, .party = e->party, .at_us = e->at_us};
     struct entry *entry = recorder_add(recorder, &began, op->group);
     entry->flags = op->flags;
@@ -473,7 +492,9 @@ void record_key(struct recorder *recorder, const struct sim_event *e)
         if (e->order->txn ? txn_names_key(e->order->txn, focus_key(recorder))
                           : bytes_eq(focus_operation_key(e->order), focus_key(recorder)))
             begin_operation(recorder, e, *e->order, (uintptr_t)e->order->arg);
+        recorder->key->name.party = 0;
         break;
+    case SIM_OPERATION_NAMED: note_name(recorder, e); break;
     case SIM_OPERATION_ENDED: end_operation(recorder, e->party, (uintptr_t)e->done->arg, e->done); break;
     case SIM_MESSAGE_SENT: record_message(recorder, e); break;
     case SIM_MESSAGE_DELIVERED: record_delivery(recorder, e); break;

@@ -241,8 +241,8 @@ static void two_timestamps(const struct journal *j, const struct entry *sent, st
 
 static void older_row_wins(const struct journal *j, const struct entry *e, struct buf *out)
 {
-    (void)j;
-    int order = e->flags & ENTRY_WRAPPED ? 0 : stamp_cmp(e->version, e->previous);
+    int order =
+        e->flags & ENTRY_WRAPPED && !journal_is_discard(j, e) ? 0 : stamp_cmp(e->version, e->previous);
     if (e->type == SIM_ROW_STORED && order < 0)
         text_printf(out,
                     "n%u replaces a newer version with an older one. The higher timestamp must win, whatever "

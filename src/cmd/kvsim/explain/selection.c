@@ -343,9 +343,24 @@ static void show_writers(struct selector *s)
     }
 }
 
+static void show_discarded_put(struct selector *s)
+{
+    if (stamp_is_zero(s->journal->focus.discarded))
+        return;
+    show_operation(s, writer_of(s, s->journal->focus.discarded), ENTRY_OFFENDS);
+    for (const struct entry *e = s->end; e-- > s->begin;) {
+        if (journal_is_discard(s->journal, e))
+            show(s, e);
+        /* The rival operation needs its arrows more than the earlier writes do. */
+        if (is_message(e) && s->operations < 2 && e->group)
+            show_operation(s, journal_find(s->journal, SIM_OPERATION_BEGAN, e->group), 0);
+    }
+}
+
 static void select_key(struct selector *s, bool scripted)
 {
     show_offenders(s);
+    show_discarded_put(s);
     show_false_refusal(s);
     show_writers(s);
     show_other_operations(s, scripted);

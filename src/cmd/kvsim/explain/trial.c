@@ -87,6 +87,17 @@ static void prepare_child(const struct run_config *config, uint64_t limit_ms, in
     set_timer(ITIMER_VIRTUAL, limit_ms);
 }
 
+static void take_evidence(const char *story, struct outcome *out)
+{
+    static const char MARK[] = "\n  > ";
+    for (const char *line = strstr(story, MARK); line; line = strstr(line, MARK)) {
+        size_t used = strlen(out->evidence);
+        line += strlen(MARK);
+        (void)snprintf(out->evidence + used, sizeof out->evidence - used, "%.*s\n", (int)strcspn(line, "\n"),
+                       line);
+    }
+}
+
 static void run_child(struct run_config config, struct journal *journal, struct report *report)
 {
     struct outcome *outcome = &report->outcome;
@@ -102,6 +113,7 @@ static void run_child(struct run_config config, struct journal *journal, struct 
         const char *story = (const char *)result.story.data;
         (void)snprintf(outcome->invariant, sizeof outcome->invariant, "%s", result.invariant);
         (void)snprintf(outcome->detail, sizeof outcome->detail, "%.*s", (int)strcspn(story, "\n"), story);
+        take_evidence(story, outcome);
     }
     report->finished = true;
     run_result_deinit(&result);

@@ -9,7 +9,8 @@ struct outcome {
     /* The violated invariant, or "assertion", "contract", "crash" or "endless". Empty if the run passed or was cut
      * short. */
     char invariant[24];
-    char detail[400]; /* one sentence on what was observed */
+    char detail[400];    /* one sentence on what was observed */
+    char evidence[2048]; /* The lines of the verdict that are marked with ">", without the mark. */
     struct focus focus;
 };
 
