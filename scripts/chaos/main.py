@@ -45,7 +45,7 @@ def parse() -> argparse.Namespace:
         help="begin new rounds for N minutes, and at least one with a fault or action (default: 3)")
     add("--seed", type=int, default=random.randrange(10**6), metavar="N",
         help="determines the faults and actions (default: random)")
-    add("--rate", type=float, default=40, metavar="N", help="most operations per second (default: 40)")
+    add("--rate", type=float, default=40, metavar="N", help="send at most N operations per second (default: 40)")
     add("--only", type=lambda text: text.split(","), default=[], metavar="LIST",
         help="use only these faults and actions")
     add("--build", type=Path, default=SCRIPT.parent.parent / "build/release", metavar="DIR",
