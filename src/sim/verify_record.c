@@ -1,6 +1,5 @@
 /* The invariants that are checked on the record of a run, without running the cluster any further. */
 #include "sim/describe.h"
-#include "sim/describe.h"
 #include "sim/run_internal.h"
 
 typedef int (*checker)(const struct history *h, const struct check_options *o, struct check_report *out);

@@ -36,16 +36,16 @@ matches "it shrinks to at most two operations" ' to [12] operations? and 0 fault
 explains drop_write_back $LIMIT 'The get did no read repair' "${SMALL[@]}" --faults full_disk,pause
 matches "it shrinks to a few operations and faults" ' to [1-5] operations? and [0-3] faults?' "$explained"
 matches "its faults are listed with their ends" ' until [0-9.]+ ms' "$(cat "$PAGE")"
-explains ack_before_sync $MAYBE 'acknowledges the write before it has stored it' "${SMALL[@]}"
+explains ack_before_sync "$MAYBE" 'acknowledges the write before it has stored it' "${SMALL[@]}"
 matches "a second acknowledgement is labelled" 'second reply to the same write' "$(cat "$PAGE")"
-explains no_stamp_round $MAYBE 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
+explains no_stamp_round "$MAYBE" 'did not first ask a quorum for the newest version' "${SMALL[@]}" --faults offset,jump
 matches "a skewed timestamp has its source" 'client [0-9]+ has the time [0-9]+ ' "$(cat "$PAGE")"
-explains resurrect_tombstone $MAYBE 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
+explains resurrect_tombstone "$MAYBE" 'even if it is a tombstone' "${SMALL[@]}" --faults full_disk
 # This bug more often makes a conditional write apply twice, which has another explanation.
 run "$KVSIM" --bug timeout_is_failure "${SMALL[@]}" --faults pause,crash --seeds 150 --quiet
 seed=$(sed -n '/VIOLATED linear/ { s/^seed \([0-9]*\).*/\1/p; q; }' <<<"$out")
-explains timeout_is_failure $MAYBE 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash --seed "$seed"
-explains no_refutation $MAYBE 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
+explains timeout_is_failure "$MAYBE" 'must be reported as unknown' "${SMALL[@]}" --faults pause,crash --seed "$seed"
+explains no_refutation "$MAYBE" 'has not raised its incarnation number' --ops 0 --seconds 10 --faults partition
 
 offenders() { grep -o "<td class='offender'>[^<]*" "$PAGE"; }
 explains txn_reader_ignores_lock 0 'transaction \(' "${SMALL[@]}" --workload bank
@@ -54,7 +54,7 @@ equals "the steps of a transaction are no retries" '' "$(grep -o 'This retry has
 
 # first_seed BUG VERDICT OPTION...: the first seed whose verdict matches.
 first_seed() {
-    "$KVSIM" --bug "$1" --seeds 200 --json "${@:3}" | sed -n "/$2/ { s/^{\"seed\":\([0-9]*\).*/\1/p; q; }"
+    "$KVSIM" --bug "$1" --seeds 1000 --json "${@:3}" | sed -n "/$2/ { s/^{\"seed\":\([0-9]*\).*/\1/p; q; }"
 }
 BANK=(--workload bank --ops 300 --seconds 5 --faults pause)
 explains txn_reader_ignores_lock 0 'saw the write of #[0-9]+ to bank/[a-z0-9-]+, but not the write of #[0-9]+ to bank/' \
@@ -91,6 +91,7 @@ exits "--quiet prints one line for all passing runs" 0 '^3 runs, 0 failed[a-z, ]
 matches "the last passing run writes the page" 'Seed 3 violates no' "$(cat "$PAGE")"
 
 # interrupt SIGNAL OPTION...: sends the signal once a run has ended.
+# shellcheck disable=SC2317
 interrupt() {
     rm -f "$TMP/batch"
     "$KVSIM" "${TINY[@]}" "${@:2}" >"$TMP/batch" &

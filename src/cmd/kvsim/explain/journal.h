@@ -95,6 +95,15 @@ static inline uint32_t node_bit(uint32_t party)
     return party <= JOURNAL_NODES_MAX ? UINT32_C(1) << party : 0;
 }
 
+/* The first entry of this type and group; NULL if the journal has none. */
+const struct entry *journal_find(const struct journal *journal, enum sim_event_type type, uint32_t group);
+
+/* The entry that reports the delivery or the loss of a sent message; NULL if the message never arrived. */
+const struct entry *journal_arrival(const struct journal *journal, const struct entry *sent);
+
+/* If `end` reports that a write did nothing, returns the first entry that stores this write nevertheless; else NULL. */
+const struct entry *journal_effect_of_refused(const struct journal *journal, const struct entry *end);
+
 struct recorder;
 struct recorder *recorder_create(struct journal *journal);
 void recorder_observe(struct recorder *recorder, const struct sim_event *event);

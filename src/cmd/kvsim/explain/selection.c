@@ -15,41 +15,9 @@ struct selector {
     uint32_t operations;
 };
 
-const struct entry *journal_find(const struct journal *journal, enum sim_event_type type, uint32_t group)
-{
-    for (const struct entry *e = journal->entries; e < journal_end(journal); e++)
-        if (e->type == type && e->group == group)
-            return e;
-    return NULL;
-}
-
-const struct entry *journal_arrival(const struct journal *journal, const struct entry *sent)
-{
-    for (const struct entry *e = sent; e < journal_end(journal); e++)
-        if ((e->type == SIM_MESSAGE_DELIVERED || e->type == SIM_MESSAGE_DROPPED) && e->id == sent->id)
-            return e;
-    return NULL;
-}
-
 static bool is_message(const struct entry *e)
 {
     return e->type == SIM_MESSAGE_SENT;
-}
-
-const struct entry *journal_effect_of_refused(const struct journal *journal, const struct entry *end)
-{
-    if (end->type != SIM_OPERATION_ENDED ||
-        (end->flags & (ENTRY_WRITES | ENTRY_FAILED | ENTRY_UNKNOWN)) != (ENTRY_WRITES | ENTRY_FAILED))
-        return NULL;
-    for (const struct entry *sent = journal->entries; sent < end; sent++) {
-        if (sent->group != end->group || !is_message(sent) || sent->party != end->party ||
-            stamp_is_zero(sent->version))
-            continue;
-        for (const struct entry *e = sent; e < journal_end(journal); e++)
-            if (e->type == SIM_ROW_STORED && stamp_cmp(e->version, sent->version) == 0)
-                return e;
-    }
-    return NULL;
 }
 
 static void show(struct selector *s, const struct entry *entry)

@@ -21,13 +21,4 @@ static inline bool entry_is_shown(const struct entry *entry)
     return entry->flags & ENTRY_SHOWN;
 }
 
-/* The first entry of this type and group; NULL if the journal has none. */
-const struct entry *journal_find(const struct journal *journal, enum sim_event_type type, uint32_t group);
-
-/* The entry that reports the delivery or the loss of a sent message; NULL if the message never arrived. */
-const struct entry *journal_arrival(const struct journal *journal, const struct entry *sent);
-
-/* If `end` reports that a write did nothing, returns the first entry that stores this write nevertheless; else NULL. */
-const struct entry *journal_effect_of_refused(const struct journal *journal, const struct entry *end);
-
 #endif
