@@ -47,18 +47,18 @@ static bool missed_write(const struct bank *b, const struct serial_op *op, uint3
            (op->reads[key] == SERIAL_ABSENT ? write != SERIAL_DELETE : op->reads[key] < writer);
 }
 
-/* Names both keys if the offender saw only a part of the transaction `writer`. One of them is the verdict's key. */
-static bool describe_fractured_read(const struct bank *b, const struct serial_verdict *v, uint32_t writer,
-                                    struct buf *out)
+/* Names both keys if `reader` saw only a part of the transaction `writer`. One of them is the verdict's key. */
+static bool describe_fractured_read(const struct bank *b, const struct serial_verdict *v, uint32_t reader,
+                                    uint32_t writer, struct buf *out)
 {
-    const struct serial_op *op = &b->ops[v->op - 1];
+    const struct serial_op *op = &b->ops[reader - 1];
     uint32_t seen = op->reads[v->key] == writer ? v->key : key_seen(op, writer);
     if (!writer || writer > b->judged_count || seen == BANK_KEYS)
         return false;
     for (uint32_t key = 0; key < BANK_KEYS; key++) {
         if ((key == v->key || seen == v->key) && missed_write(b, op, writer, key)) {
-            text_printf(out, ": it saw the write of #%u to %s, but not the write of #%u to %s", writer,
-                        bank_keys[seen], writer, bank_keys[key]);
+            text_printf(out, ": #%u saw the write of #%u to %s, but not the write of #%u to %s", reader,
+                        writer, bank_keys[seen], writer, bank_keys[key]);
             return true;
         }
     }
@@ -75,17 +75,30 @@ static bool is_involved(const struct bank *b, const struct serial_verdict *v, ui
            (v->other && op->writes[v->key] && other->reads[v->key] == v->other);
 }
 
-void bank_report(const struct bank *b, const struct serial_verdict *v, struct buf *out)
+/* The search can end at the reader or at the writer of a fractured read. Returns the reader, or 0. */
+static uint32_t describe_contradiction(const struct bank *b, const struct serial_verdict *v, struct buf *out)
+{
+    if (describe_fractured_read(b, v, v->op, v->other, out) ||
+        describe_fractured_read(b, v, v->op, b->ops[v->op - 1].reads[v->key], out))
+        return v->op;
+    for (uint32_t n = 1; n <= b->judged_count; n++)
+        if (b->ops[n - 1].outcome == SERIAL_DONE && b->ops[n - 1].reads[v->key] == v->other &&
+            describe_fractured_read(b, v, n, v->op, out))
+            return n;
+    text_printf(out, "; see %s", bank_keys[v->key]);
+    if (v->other)
+        text_printf(out, ", which #%u wrote", v->other);
+    return 0;
+}
+
+uint32_t bank_report(const struct bank *b, const struct serial_verdict *v, struct buf *out)
 {
     uint32_t seen = b->ops[v->op - 1].reads[v->key], bystanders = 0;
     text_printf(out, "operation #%u %s", v->op, v->what);
-    if (!describe_fractured_read(b, v, v->other, out) && !describe_fractured_read(b, v, seen, out)) {
-        text_printf(out, "; see %s", bank_keys[v->key]);
-        if (v->other)
-            text_printf(out, ", which #%u wrote", v->other);
-    }
+    uint32_t reader = describe_contradiction(b, v, out);
     for (uint32_t n = 1; n <= b->judged_count; n++)
-        if (n == v->op || n == v->other || n == seen ||
+        if (n == v->op || n == v->other || n == seen || n == reader ||
             (is_involved(b, v, n) && bystanders++ < BYSTANDERS_MAX))
             describe_operation(&b->ops[n - 1], n, out);
+    return reader;
 }

@@ -93,7 +93,8 @@ void bank_begin_hot_write(struct bank_client *c); /* A transaction that no condi
 void bank_on_event(const struct kv_event *event, void *bank);
 
 /* bank_report.c */
-void bank_report(const struct bank *b, const struct serial_verdict *v, struct buf *out);
+/* Returns the operation that saw only a part of a transaction, or 0. */
+uint32_t bank_report(const struct bank *b, const struct serial_verdict *v, struct buf *out);
 
 /* bank_verdict.c */
 uint32_t bank_count_failing(struct run *r, void (*begin)(struct bank_client *c), uint32_t clients);

@@ -105,7 +105,9 @@ void bank_judge(struct run *r, uint64_t expiry_error_us)
             blame(b, b->ops[v.op - 1].reads[v.key]);
         blame(b, v.op);
         struct buf text = {0};
-        bank_report(b, &v, &text);
+        uint32_t reader = bank_report(b, &v, &text);
+        if (reader != v.op)
+            blame(b, reader);
         run_violated(r, "serial", "%s", (const char *)text.data);
         buf_deinit(&text);
     }

@@ -54,12 +54,12 @@ equals "the steps of a transaction are no retries" '' "$(grep -o 'This retry has
 
 # first_seed BUG VERDICT OPTION...: the first seed whose verdict matches.
 first_seed() {
-    "$KVSIM" --bug "$1" --seeds 1000 --json "${@:3}" | sed -n "/$2/ { s/^{\"seed\":\([0-9]*\).*/\1/p; q; }"
+    "$KVSIM" --bug "$1" --seeds 200 --json "${@:3}" | sed -n "/$2/ { s/^{\"seed\":\([0-9]*\).*/\1/p; q; }"
 }
 BANK=(--workload bank --ops 300 --seconds 5 --faults pause)
 explains txn_reader_ignores_lock 0 'saw the write of #[0-9]+ to bank/[a-z0-9-]+, but not the write of #[0-9]+ to bank/' \
     "${BANK[@]}" --seed "$(first_seed txn_reader_ignores_lock 'but not the write' "${BANK[@]}")"
-operation=$(grep -oP '^  operation \K#[0-9]+' <<<"$explained")
+operation=$(grep -oP '#[0-9]+(?= saw the write)' <<<"$explained")
 matches "the offender has the numbers of the plan and the verdict" "bank client [1-5]: transaction [^#]*$operation " "$(offenders)"
 matches "its reads of all keys are listed" ' sees .* sees ' "$(grep "^$operation," "$PAGE")"
 ORDERING=(--workload ordering --ops 100 --seconds 4 --faults none)
