@@ -106,7 +106,7 @@ echo earlier >"$PAGE"
 run interrupt TERM --seeds 1000000 --explain "$PAGE"
 equals "an interrupted search keeps the page" earlier "$(cat "$PAGE")"
 
-exits "a batch without seeds is refused" 2 'expected an integer from 1 ' kvsim --seeds 0
+exits "a batch without seeds says so" 0 'runs no simulation' kvsim --seeds 0
 exits "a bad number gets the range" 2 'from 0 to 9' kvsim --nodes 10
 exits "a bad workload gets the choices" 2 'one of plain.*swarm' kvsim --workload swam
 exits "a bad fault gets the choices" 2 ' crash .* snapshots' kvsim --faults kill

@@ -203,7 +203,7 @@ static bool take_option(int letter, const char *value, void *to)
     struct options *o = to;
     switch (letter & 0xff) {
     case 's': return take_u64(value, 0, UINT64_MAX, &o->seed);
-    case 'S': return take_u64(value, 1, UINT64_MAX, &o->seeds);
+    case 'S': return take_u64(value, 0, UINT64_MAX, &o->seeds);
     case 'n': o->nodes_given = true; return take_u32(value, 0, 9, &o->nodes);
     case 'o': return take_u32(value, 0, 1000000, &o->ops);
     case 'v': return take_u32(value, 1, 1000000, &o->seconds);
@@ -475,6 +475,8 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
 
 static int finish(const struct options *o, const struct sum *sum, double took_s)
 {
+    if (runs_wanted(o) == 0)
+        fprintf(stderr, "kvsim: --seeds 0 runs no simulation\n");
     if (o->explain.path) {
         if (o->quiet && !sum->explained)
             printf("%llu %s, 0 failed, so there is no failure to explain\n", (unsigned long long)sum->runs,
