@@ -5,6 +5,7 @@
 holder() {
     local line
     if command -v ss >/dev/null; then
+        [ -n "$(ss -Hlntu "sport = :$1" 2>/dev/null)" ] || return 1 # With -p, ss reads the descriptors of every process.
         line=$(ss -Hlntup "sport = :$1" 2>/dev/null | sed -n 1p)
         [ -n "$line" ] || return 1
         if [[ $line =~ \(\(\"([^\"]+)\",pid=([0-9]+) ]]; then echo "${BASH_REMATCH[1]} (pid ${BASH_REMATCH[2]})"; else echo "another user's process"; fi
