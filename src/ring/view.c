@@ -34,12 +34,24 @@ bool view_datacenter_is_down(const struct view *w, uint32_t datacenter)
     return w->v->datacenter_count > 1 && 2 * alive < members;
 }
 
-/* A retirement does not wait for single members. It waits for a whole data centre, unless that is declared dead. */
+/* Any two nodes of a data centre may have acknowledged a write with a local quorum, since fallback nodes count. */
+static bool may_hide_writes(const struct view *w, uint32_t datacenter)
+{
+    uint32_t down = 0;
+    for (uint32_t i = 0; i < w->v->member_count; i++) {
+        const struct member *m = &w->v->members[i];
+        down += m->datacenter == datacenter && m->store_id && !w->words[i]->alive && !ring_value_aside(m) &&
+                !view_is_abandoned(w, i);
+    }
+    return (w->v->datacenter_count > 1 && down > 1) || view_datacenter_is_down(w, datacenter);
+}
+
+/* A retirement does not wait for a single member. It waits for more, unless the data centre is declared dead. */
 bool view_retires_without(const struct view *w, uint32_t member)
 {
     uint32_t datacenter = w->v->members[member].datacenter;
     const struct ring_change *retirement = ring_value_retirement(w->v, datacenter);
-    return retirement && (retirement->dead || !view_datacenter_is_down(w, datacenter));
+    return retirement && (retirement->dead || !may_hide_writes(w, datacenter));
 }
 
 bool view_is_abandoned(const struct view *w, uint32_t member)
@@ -122,7 +134,10 @@ static bool sources_left(const struct view *w, uint32_t partition, uint32_t lost
  * else it has to be waited for, unless it will not come back. */
 bool view_can_do_without(const struct view *w, uint32_t member)
 {
-    if ((w->movers[member] & RING_LOSES) && view_datacenter_is_down(w, w->v->members[member].datacenter))
+    uint32_t datacenter = w->v->members[member].datacenter;
+    bool is_emptied = ring_value_target(w->v, datacenter) == 0;
+    if ((w->movers[member] & RING_LOSES) &&
+        (is_emptied ? may_hide_writes(w, datacenter) : view_datacenter_is_down(w, datacenter)))
         return false;
     for (uint32_t p = 0; p < w->v->partitions; p++)
         if (!sources_left(w, p, member))

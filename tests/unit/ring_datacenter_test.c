@@ -321,6 +321,22 @@ static void a_retirement_does_not_wait_for_single_members(void **state)
     bench_end(&b);
 }
 
+static void a_site_is_not_emptied_while_a_local_quorum_is_down(void **state)
+{
+    (void)state;
+    const struct ring_change changes[] = {of_datacenter(RING_RETIRE, "us", ""), factors("us=0")};
+    for (size_t i = 0; i < 2; i++) {
+        struct bench b = two_sites();
+        ask(&b, changes[i]);
+        set_dead(&b, 5, 6, LONG_AGO_US);
+        assert_step(&b, RING_WAIT);
+        ask(&b, retire_dead("us"));
+        settle(&b);
+        assert_int_equal(value(&b)->member_count, 4);
+        bench_end(&b);
+    }
+}
+
 static void the_last_replica_of_a_site_that_is_down_is_not_dropped(void **state)
 {
     (void)state;
@@ -453,6 +469,7 @@ int main(void)
         cmocka_unit_test(a_dead_site_is_not_evicted_but_can_be_retired),
         cmocka_unit_test(a_retirement_waits_for_a_site_that_goes_down),
         cmocka_unit_test(a_retirement_does_not_wait_for_single_members),
+        cmocka_unit_test(a_site_is_not_emptied_while_a_local_quorum_is_down),
         cmocka_unit_test(the_last_replica_of_a_site_that_is_down_is_not_dropped),
         cmocka_unit_test(a_site_keeps_its_last_member_when_the_successor_fails_to_join),
         cmocka_unit_test(a_pass_waits_for_a_dead_member_and_resumes),
