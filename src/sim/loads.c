@@ -236,7 +236,7 @@ void loads_torn(struct bytes key, void *arg)
     const struct run *r = arg;
     ordering_lost(r->bank, key);
     if (r->mergeable)
-        mergeable_lost(r->mergeable, key, false);
+        mergeable_lost(r->mergeable, key, true);
     if (r->sessions)
         sessions_lost(r->sessions, key);
     if (r->sites_load)

@@ -80,6 +80,25 @@ static void note_retired(struct sim *s, const struct ring_value *v)
     }
 }
 
+static void report_abandoned_row(struct bytes key, const struct row *row, void *arg)
+{
+    const struct sim *s = arg;
+    (void)row;
+    s->config.torn(key, s->config.lost_arg);
+}
+
+/* With `datacenter retire --dead`, the operator gives up the disks of the members that could not hand over their rows. */
+static void note_abandoned(struct sim *s, const struct ring *last, const struct ring_value *v)
+{
+    for (uint32_t i = 0; i < last->value.member_count && s->config.torn; i++) {
+        const struct member *m = &last->value.members[i];
+        const struct ring_change *retirement = ring_value_retirement(&last->value, m->datacenter);
+        uint32_t node = sim_ring_process(s, last, m->id);
+        if (node && m->dead && retirement && retirement->dead && !ring_value_find(v, m->id))
+            sim_store_each(s->processes[node].store, report_abandoned_row, s);
+    }
+}
+
 /* A recovery is no consensus. If its ring is lost with the only disk that had it, the next one may have a lower epoch. */
 static bool replaces_lost_recovery(const struct sim *s, const struct ring_value *v)
 {
@@ -116,6 +135,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     note_retired(s, &r->value);
     struct ring *last = s->rings.newest;
     if (last) {
+        note_abandoned(s, last, &r->value);
         count_aside(s, &last->value, &r->value);
         count_undone(s, &last->value, &r->value);
     }
