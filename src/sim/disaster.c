@@ -93,6 +93,30 @@ static bool holds_data(struct sim *s, uint32_t node)
     return m && m->store_id == sim_store_id(sim_store(s, node)) && !ring_recover_loses(v, m, "");
 }
 
+static bool is_on_living_replica(struct sim *s, struct bytes key, const struct row *row)
+{
+    const struct ring *ring = sim_ring(s);
+    uint32_t homes[REPLICAS_MAX];
+    for (uint32_t i = ring_homes(ring, ring_partition(ring, key_token(key)), homes); i-- > 0;) {
+        uint32_t node = sim_ring_process(s, ring, homes[i]);
+        if (node && holds_data(s, node) && includes(sim_store_row(sim_store(s, node), key), row))
+            return true;
+    }
+    return false;
+}
+
+/* A copy that was handed over and dropped does not survive a later loss. The living replica owes that version instead. */
+static void forgive_handed_over(struct disaster *d, uint32_t node)
+{
+    for (uint32_t k = 0; k < d->keys; k++) {
+        struct bytes key = run_key(d->run, k);
+        const struct row *row = owed_by(d, k, node);
+        if (!row_is_absent(row) && !sim_store_row(sim_store(d->sim, node), key) &&
+            is_on_living_replica(d->sim, key, row))
+            forgive(d, k, node);
+    }
+}
+
 /* One member that is not leaving is spared, so that the subset is a proper one. */
 static void lose_some(struct disaster *d, uint64_t percent)
 {
@@ -179,8 +203,10 @@ static void force_recovery(struct disaster *d, uint32_t asked)
     sim_say(s, asked, "the operator recovers without %s", (const char *)lost.data);
     int status = sim_wait(s, sim_recover(s, d->client, asked, (const char *)lost.data))->status;
     buf_deinit(&lost);
-    for (uint32_t i = 0; status == KV_OK && i < count; i++)
+    for (uint32_t i = 0; status == KV_OK && i < count; i++) {
+        forgive_handed_over(d, survivors[i]);
         note_owed(d, survivors[i], 0);
+    }
     s->tally.counts[TALLY_RECOVERY] += status == KV_OK;
 
     /* A second failure strikes some recoveries. */
