@@ -256,10 +256,31 @@ static void the_versions_of_a_batch_rise_to_that_of_its_row(void **state)
     row_release(&there);
 }
 
+static void a_lock_reports_the_version_that_met_its_condition(void **state)
+{
+    struct row there = row_of("5"), none = row_absent();
+    struct modify m;
+    struct modify_base base = modify_begin(&there, NOW, VALUE_MAX);
+    base.ballot = (struct stamp){NOW, 1000};
+    modify_init(&m, &(struct update){.what = UPDATE_LOCK, .condition = UPDATE_IF_STAMP, .stamp = there.stamp},
+                &none);
+    m.lock = (struct lock_request){.txn = {NOW, 3}, .intent = LOCK_INTENT_READ};
+    modify_apply(&m, &base);
+    assert_int_equal(m.status, KV_OK);
+    /* Later requests of the batch abort the lock and make one change. */
+    struct row answer = modify_answer(&m, base.ballot, 1), then = modify_end(&base);
+    assert_int_equal(stamp_cmp(answer.stamp, there.stamp), 0);
+    row_release(&answer);
+    row_release(&then);
+    row_release(&there);
+    modify_deinit(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_change_alone),
+        cmocka_unit_test(a_lock_reports_the_version_that_met_its_condition),
         cmocka_unit_test(a_remove_if_absent_writes_a_tombstone),
         cmocka_unit_test(several_in_one_round),
         cmocka_unit_test(a_read_of_the_state_returns_the_tombstone),
