@@ -364,10 +364,11 @@ static void put_outlasts_a_ring(struct run *r)
     places_of(r, "k", homes);
     begin_put(&w, homes[4], "other", "0");
     (void)await(r, &w);
-    link_of(r, 0, homes[4])->clogged = true;
-    begin_put(&w, homes[4], "k", "1");
     leave(r, homes[3]);
     expect_phase(r, RING_PENDING, 5000);
+    link_of(r, 0, homes[4])->clogged = true;
+    begin_put(&w, homes[4], "k", "1");
+    expect_phase(r, RING_STABLE, 5000);
     begin_put(&rival, homes[0], "k", "2");
     expect(r, await(r, &rival) == KV_OK && w.busy, "another put overtakes the delayed put");
     heal(r);

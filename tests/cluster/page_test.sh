@@ -49,11 +49,13 @@ if [ -n "${KV_LONG:-}" ]; then
     must cluster clean
     KV_MEMINFO=/proc/meminfo up grown --nodes 2 --replicas 2
     must cluster add --datacenter us --nodes 2
+    eval "$(cluster env)"
+    port=$(($(http_port 1) + 8))
     must kvcli datacenter add us=2
     must cluster partition default/us
     tap node "$TMP/sites.mjs" "$browser" "$(sed -n 's/^In a browser: //p' "$TMP/grown.up")" cut
-    start_job "$KV_BIN/kvgate" --http="$(http_port 9)" --nodes "$(addr_of 3)" --datacenter us --local-quorum 2>"$TMP/local-gate.log"
-    soon "a gateway with local quorums starts" 30 curl -fsS -o /dev/null "http://localhost:$(http_port 9)/healthz"
-    tap node "$TMP/sites.mjs" "$browser" "http://localhost:$(http_port 9)/" cut
+    start_job "$KV_BIN/kvgate" --http="$port" --nodes "$(addr_of 3)" --datacenter us --local-quorum 2>"$TMP/local-gate.log"
+    soon "a gateway with local quorums starts" 30 curl -fsS -o /dev/null "http://localhost:$port/healthz"
+    tap node "$TMP/sites.mjs" "$browser" "http://localhost:$port/" cut
 fi
 done_testing
