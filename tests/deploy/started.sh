@@ -69,6 +69,7 @@ test_kubernetes() { # PYTHON
     soon "Kubernetes: a pod returns at a new address with its volume, and a sixth pod joins" 90 is_healthy gureum-1-node 6
     soon "Kubernetes: six gateways announce their pods' names" 30 lists_gateways 6 ' gureum-[0-5]\.gureum:6380@' redis_in gureum-1-gateway 6380
     equals "Kubernetes: the value is still there" hello "$(redis_in gureum-5-gateway 6379 get greeting)"
+    soon "Kubernetes: the first pod sees the sixth too" 30 is_healthy gureum-0-node 6
     must pod exec gureum-0-node kvcli node leave gureum-5
     idles() { pod logs gureum-5-node 2>&1 | grep 'is no longer a member'; }
     soon "Kubernetes: the pod of a node that has left idles" 60 idles
