@@ -91,7 +91,10 @@ exits "and overwrites none of them" 0 '^2000 equal' kvcli check "$TMP/live.tsv"
 
 # ---- a gap in the only lock log ----
 
-must kvcli fault delay 500
+# A part holds 100,000 keys, so the backup has only done half of its work when the first part appears.
+must kvcli fault clear
+seq -f 'bulk/%.0f	1' 200000 | must kvcli load -
+must kvcli fault slow-disk 20
 start_job kvcli --json backup "$TMP/gap" >"$TMP/gap.report" 2>&1
 backup=$job
 abandon_transactions() { while :; do kvcli txn --crash-after commit put "gap/$RANDOM" 1 put "gap/x$RANDOM" 1; done; }
