@@ -137,8 +137,7 @@ async function grow() {
     const page = await open();
     await order(page, '', 'add');
     await order(page, '', 'add');
-    await seen(page, 'n6', 'alive');
-    await seen(page, 'n7', 'alive');
+    // The tour has added and removed nodes, so the names of the new ones are not known.
     await page.waitForFunction(() => document.getElementById('summary')?.textContent === '7 nodes, 7 alive');
     check('two nodes are added, one right after the other', await page.locator('#ring .node').count(), 7);
     await page.context().close();
