@@ -111,22 +111,23 @@ $(OBJ)/tests/unit/%.o: BASE_CFLAGS += $(if $(filter debug,$(MODE)),,-Og)
 
 # ---- sources and libraries ------------------------------------------------------------------------------------
 
-PURE_DIRS := base model ring swim hub paxos coord repair node rows scheduler dns collection
+NODE_DIRS := base model ring $(addprefix server/,membership ring_paxos coord repair node storage/scheduler)
+PURE_DIRS := $(NODE_DIRS) server/storage/cache dns/zone dns/mirror
 src-of = $(foreach d,$(1),$(sort $(wildcard src/$(d)/*.c src/$(d)/*/*.c src/$(d)/*/*/*.c)))
 obj-of = $(addprefix $(OBJ)/,$(1:.c=.o))
 
 CORE_SRC   := $(call src-of,$(PURE_DIRS))
 WIRE_SRC   := $(call src-of,wire)
-STORE_SRC  := $(call src-of,store)
-UV_SRC     := $(call src-of,uv storage)
-SIM_SRC    := $(call src-of,sim)
+STORE_SRC  := $(call src-of,server/storage/engine)
+UV_SRC     := $(call src-of,server/shell server/storage/thread)
+SIM_SRC    := $(filter-out src/sim/explain/%,$(call src-of,sim))
 CLIENT_SRC := $(call src-of,client)
-CMD_SRC    := $(call src-of,cmd)
+CMD_SRC    := $(call src-of,app report dns/zonefile dns/server sim/explain cmd)
 GATE_SRC   := $(call src-of,gate)
-TLS_SRC    := $(call src-of,tls)
-STREAM_SRC := $(call src-of,stream)
-CHECK_SRC  := $(sort $(wildcard src/sim/check_*.c src/sim/history*.c))
-CLIENT_PURE_SRC := $(filter-out src/client/uv% src/client/blocking%,$(CLIENT_SRC))
+TLS_SRC    := $(call src-of,net/tls)
+STREAM_SRC := $(call src-of,net/stream)
+CHECK_SRC  := $(sort $(wildcard src/sim/check/check_*.c src/sim/check/history*.c))
+CLIENT_PURE_SRC := $(filter-out src/client/shell/%,$(CLIENT_SRC))
 PROTO      := $(sort $(wildcard proto/*.proto))
 GEN_SRC    := $(PROTO:proto/%.proto=$(GEN)/%.pb-c.c)
 GEN_HDR    := $(GEN_SRC:.c=.h)
@@ -154,9 +155,9 @@ $(LIBUV):    $(call obj-of,$(UV_SRC) $(STREAM_SRC))
 $(LIBSIM):   $(call obj-of,$(SIM_SRC))
 $(LIBPURE):  $(call obj-of,$(CLIENT_PURE_SRC))
 $(LIBCMD):   $(call obj-of,$(filter-out $(MAIN_SRC),$(CMD_SRC)))
-$(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/uv_keys.c)
+$(LIBTLS):   $(call obj-of,$(TLS_SRC) src/client/shell/uv_keys.c)
 $(LIBGATE):  $(call obj-of,$(GATE_SRC))
-$(LIBCLIENT): $(call obj-of,$(filter-out src/client/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
+$(LIBCLIENT): $(call obj-of,$(filter-out src/client/shell/uv_keys.c,$(CLIENT_SRC)) $(STREAM_SRC))
 
 ALL_LIBS := $(LIBCORE) $(LIBWIRE) $(LIBSTORE) $(LIBUV) $(LIBSIM) $(LIBPURE) $(LIBCMD) $(LIBGATE) $(LIBTLS) $(LIBCLIENT)
 
@@ -167,7 +168,7 @@ LIBKV := $(OUT)/libkv.a
 LIBKVKEYS := $(OUT)/libkvkeys.a
 
 # ---- what links what ------------------------------------------------------------------------------------------
-# The files of src/cmd/*/ but the main ones are an archive: each program takes from it what its main file calls for.
+# Each program takes from libcmd.a what its main file calls for.
 
 $(OUT)/kvd:     $(call main-obj,kvd) $(LIBCMD) $(LIBUV) $(LIBTLS) $(LIBSTORE) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvd:     LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
@@ -184,13 +185,14 @@ $(OUT)/kvdns:   LDLIBS := $(UV_LIBS) $(HTTP_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $
 $(OUT)/kvgate:  $(call main-obj,kvgate) $(LIBGATE) $(LIBCMD) $(LIBTLS) $(LIBCLIENT) $(LIBWIRE) $(LIBCORE)
 $(OUT)/kvgate:  LDLIBS := $(UV_LIBS) $(WIRE_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(TLS_LIBS) $(KVD_MALLOC)
 
-# Unit tests link by the folder their name begins with. tests/unit/FOLDER_support.c, where there is one, is linked
-# with each of its folder's tests.
+# tests/unit/ mirrors src/. A unit test links by the GROUP that its name begins with, and with GROUP_support.c if there is one.
 TEST_DIR := $(OUT)/tests/unit
-TESTS    := $(patsubst tests/unit/%.c,$(TEST_DIR)/%,$(sort $(wildcard tests/unit/*_test.c)))
+UNIT_SRC := $(sort $(shell find tests/unit/ -name '*.c' 2>/dev/null))
+TESTS    := $(patsubst %.c,$(TEST_DIR)/%,$(notdir $(filter %_test.c,$(UNIT_SRC))))
+$(foreach s,$(filter %_test.c,$(UNIT_SRC)),$(eval $(TEST_DIR)/$(notdir $(s:.c=)): $(OBJ)/$(s:.c=.o)))
 tests-of = $(filter $(addprefix $(TEST_DIR)/,$(addsuffix _%,$(1))),$(TESTS))
 
-PURE_TESTS   := $(call tests-of,$(filter-out dns,$(PURE_DIRS))) # those of dns/ read zones as kvcli does
+PURE_TESTS   := $(call tests-of,base model ring swim hub paxos coord repair node rows scheduler)
 WIRE_TESTS   := $(call tests-of,wire)
 STORE_TESTS  := $(call tests-of,store)
 SIM_TESTS    := $(call tests-of,sim)
@@ -217,7 +219,7 @@ $(TEST_DIR)/uv_twin_test: $(LIBSIM) $(LIBPURE)
 $(SHELL_TESTS):  LDLIBS := $(ROCKSDB_LIBS) $(UV_LIBS) $(WIRE_LIBS) $(CONFUSE_LIBS) $(CLI_LIBS) $(HTTP_LIBS) $(LUA_LIBS) $(LDNS_LIBS) $(TLS_LIBS)
 # A test named *_oom_test has the allocator in between: tests/unit/oom.h makes the n-th allocation fail.
 $(filter %_oom_test,$(TESTS)): LDFLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
-$(foreach s,$(wildcard tests/unit/*_support.c),$(eval \
+$(foreach s,$(filter %_support.c,$(UNIT_SRC)),$(eval \
   $(call tests-of,$(patsubst %_support.c,%,$(notdir $(s)))): $(OBJ)/$(s:.c=.o)))
 
 # Programs that tests of real clusters use: tests/cluster/NAME.c.
@@ -245,8 +247,8 @@ link = $(CC) $(LDFLAGS) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^
 $(call obj-of,$(WIRE_SRC)): CPPFLAGS += -I$(GEN)
 $(call obj-of,$(WIRE_SRC)): | $(GEN_HDR)
 $(call obj-of,$(CMD_SRC)): CPPFLAGS += $(EDIT_CPPFLAGS)
-$(call obj-of,$(GATE_SRC) tests/unit/gate_lua_test.c): CPPFLAGS += $(LUA_CPPFLAGS)
-$(call obj-of,src/store/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
+$(call obj-of,$(GATE_SRC) tests/unit/gate/gate_lua_test.c): CPPFLAGS += $(LUA_CPPFLAGS)
+$(call obj-of,src/server/storage/engine/format.c): CPPFLAGS += -DENGINE_VERSION='"$(ROCKSDB_VERSION)"'
 
 # The page's files are built into the gate.
 $(OBJ)/src/gate/lab/http_page.o: $(wildcard src/gate/lab/page/*)
@@ -289,7 +291,7 @@ $(PROGRAMS):
 	$(call say,LD,$@)
 	$(Q)$(call link)
 
-$(TESTS): $(TEST_DIR)/%: $(OBJ)/tests/unit/%.o
+$(TESTS):
 	@mkdir -p $(@D)
 	$(call say,LD,$@)
 	$(Q)$(call link,$(CMOCKA_LIBS))
@@ -345,6 +347,6 @@ help: ## print this list
 
 include scripts/check/develop.mk
 include scripts/packaging/install.mk
-include src/playground/playground.mk
+include src/course/playground/playground.mk
 
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)

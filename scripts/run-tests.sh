@@ -22,7 +22,7 @@ Runs a group of tests and prints one line per test program. The last line gives 
   unit      the programs DIR/MODE/tests/unit/*_test
   fuzz      every harness in tests/fuzz, each for $FUZZ_SECONDS seconds (default 8), four in parallel
   sim       tests/sim/*_test.sh
-  cluster   tests/cluster/*_test.sh, four in parallel. Their data is in /dev/shm if 2 GiB are free there; set $KV_TMP
+  cluster   tests/cluster/*/*_test.sh, four in parallel. Their data is in /dev/shm if 2 GiB are free there; set $KV_TMP
             to use another directory
 
 Options:
@@ -217,9 +217,9 @@ run_checks() {
     [ -z "${KV_LONG:-}" ] || follow=(-x)
     if wanted shellcheck; then
         if command -v shellcheck >/dev/null; then
-            mapfile -t scripts < <(find .ci/run scripts tests -name run -o -name '*.sh' ! -path 'tests/cluster/*_test.sh' | sort)
+            mapfile -t scripts < <(find .ci/run scripts tests -name run -o -name '*.sh' ! -path 'tests/cluster/*/*_test.sh' | sort)
             in_slots $SMALL_JOBS run_one shellcheck "$TIMEOUT_S" shellcheck -x --severity=warning "${scripts[@]}"
-            in_slots $SMALL_JOBS run_one shellcheck_tests "$TIMEOUT_S" shellcheck --severity=warning "${follow[@]}" tests/cluster/*_test.sh
+            in_slots $SMALL_JOBS run_one shellcheck_tests "$TIMEOUT_S" shellcheck --severity=warning "${follow[@]}" tests/cluster/*/*_test.sh
         else
             skip_one shellcheck "shellcheck is not installed"
         fi
@@ -228,7 +228,7 @@ run_checks() {
     ! wanted references || in_slots $SMALL_JOBS run_one references "$TIMEOUT_S" scripts/check/check-references.sh
     ! wanted checks_test || in_slots $SMALL_JOBS run_one checks_test "$TIMEOUT_S" tests/unit/checks_test.sh
     if wanted eslint && [ -e "$BUILD/node/node_modules/eslint" ]; then
-        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/playground/page tests/gate
+        in_slots $SMALL_JOBS run_one eslint "$TIMEOUT_S" "$BUILD/node/node_modules/.bin/eslint" --config tests/gate/eslint.config.mjs src/gate/lab/page src/course/playground/page tests/gate
     elif wanted eslint; then
         skip_one eslint "scripts/deps.sh --web installs it"
     fi
@@ -252,7 +252,7 @@ run_unit() {
         name=${tests[i]##*/}
         [[ $WHAT != test || ! $name =~ $SLOW_UNIT_TESTS ]] || continue
         # What is left of a test whose source is gone is no test.
-        if [ -x "${tests[i]}" ] && [ -e "tests/unit/$name.c" ] && wanted "$name"; then
+        if [ -x "${tests[i]}" ] && wanted "$name" && [ -n "$(find tests/unit -name "$name.c")" ]; then
             in_slots $SMALL_JOBS run_one "$name" "$TIMEOUT_S" "${prefix[@]}" "${tests[i]}"
         fi
     done
@@ -349,7 +349,7 @@ runs_in() {
 run_cluster() {
     local mode script long=() short=()
     for mode; do
-        for script in tests/cluster/*_test.sh; do
+        for script in tests/cluster/*/*_test.sh; do
             if [ "$WHAT" = all ] && { ! runs_in "$mode" "$script" || marked "$script" waits; }; then
                 continue
             elif [ "$WHAT" = test ] && ! marked "$script" 'make test'; then
@@ -366,7 +366,7 @@ run_cluster() {
 
 run_waiting() {
     local script waiting=()
-    for script in tests/cluster/*_test.sh; do ! marked "$script" waits || waiting+=("release:$script"); done
+    for script in tests/cluster/*/*_test.sh; do ! marked "$script" waits || waiting+=("release:$script"); done
     KV_TMP=${KV_TMP-$(lane_data || true)} run_lanes $CLUSTER_JOBS "${waiting[@]}"
 }
 

@@ -16,56 +16,73 @@ TEXT
 cd "${1:-$(dirname "$0")/../..}"
 
 MAX_LINES=600
-PURE="base model ring swim hub paxos coord repair node rows scheduler dns collection"
+MAX_FILES=52
+NODE_PARTS="server/membership/* server/ring_paxos server/coord server/repair"
+PURE="base model model/* ring $NODE_PARTS server/node server/storage/cache server/storage/scheduler dns/zone dns/mirror"
+PROGRAM="base model include app report" # What every program may use.
 
-# Folder -> the folders whose headers it may include, besides its own. include/ is open to all.
+# Layer -> the layers whose headers it may include, besides its own. A file belongs to the innermost folder that is listed.
+# The layer `include` is the interface of libkv. Its error codes are a layer of their own, below all others.
 declare -A MAY=(
+    [include/kv_error.h]=""
+    [include]=""
     [base]=""
     [model]="base"
+    [model/collection]="base"
     [ring]="base model"
-    [swim]="base model"
-    [hub]="base model"
-    [paxos]="base model"
-    [coord]="base model ring"
-    [repair]="base model ring"
-    [node]="base model ring swim hub paxos coord repair"
     [wire]="base model"
-    [scheduler]="base model"
-    [store]="base model scheduler"
-    [tls]="base"
-    [stream]="base tls"
-    [rows]="base model"
-    [dns]="base"
-    [collection]="base"
-    [storage]="base model rows scheduler store"
-    [uv]="base model node rows scheduler wire store storage tls stream"
-    [sim]="base model ring swim hub paxos coord repair node scheduler wire client"
-    [playground]="base model sim"
-    [client]="base model ring wire tls stream"
-    [cmd]="$PURE wire store storage uv sim client tls"
-    [gate]="base cmd collection tls stream"
-    [course]="$PURE wire sim client cmd"
-    [include]=""
+    [net/tls]="base"
+    [net/stream]="base net/tls"
+    [server/membership/swim]="base model"
+    [server/membership/hub]="base model"
+    [server/ring_paxos]="base model"
+    [server/coord]="base model ring"
+    [server/repair]="base model ring"
+    [server/node]="base model ring $NODE_PARTS"
+    [server/storage/scheduler]="base model"
+    [server/storage/cache]="base model"
+    [server/storage/engine]="base model server/storage/scheduler"
+    [server/storage/thread]="base model server/storage/*"
+    [server/shell]="base model wire net/* server/node server/storage/*"
+    [client]="base model ring wire include"
+    [client/shell]="base model ring wire include net/* client"
+    [app]="base model include"
+    [report]="base model model/collection ring include app"
+    [gate]="base model/collection net/* include app report"
+    [dns/zone]="base"
+    [dns/mirror]="base dns/zone"
+    [dns/zonefile]="base app dns/zone"
+    [dns/server]="base net/tls include app dns/zone dns/mirror"
+    [sim]="base model ring wire $NODE_PARTS server/node server/storage/scheduler client"
+    [sim/explain]="base model client app sim"
+    [course]="$PURE wire client sim sim/explain"
+    [course/playground]="base model sim"
+    [cmd/kvd]="$PROGRAM server/*"
+    [cmd/kvcli]="$PROGRAM model/collection ring net/* client client/shell dns/zone dns/mirror dns/zonefile"
+    [cmd/kvbench]="$PROGRAM sim"
+    [cmd/kvgate]="$PROGRAM net/tls gate"
+    [cmd/kvdns]="$PROGRAM net/tls dns/*"
+    [cmd/kvsim]="$PROGRAM sim sim/explain"
 )
 
-# System header (a glob) -> the folders that may include it. "client-shell" is src/client/uv*.[ch] and blocking*.[ch].
+# Library header (a glob) -> the layers that may include it.
 OWNED=(
-    "uv.h              uv storage stream client-shell cmd gate"
-    "rocksdb/*         store"
-    "openssl/*         tls"
+    "uv.h              net/stream */shell server/storage/thread app gate dns/server cmd/*"
+    "rocksdb/*         server/storage/engine"
+    "openssl/*         net/tls"
     "lz4*.h            model"
     "protobuf-c/*      wire"
     "google/protobuf*  wire"
     "*.pb-c.h          wire"
     "xxhash.h          base"
-    "jansson.h         cmd gate"
-    "microhttpd.h      gate cmd"
+    "jansson.h         report gate cmd/*"
+    "microhttpd.h      gate dns/server"
     "lua*.h            gate"
     "lauxlib.h         gate"
-    "confuse.h         cmd"
-    "argp.h            cmd"
-    "editline/*        cmd"
-    "histedit.h        cmd"
+    "confuse.h         app"
+    "argp.h            app cmd/*"
+    "editline/*        cmd/kvcli"
+    "histedit.h        cmd/kvcli"
 )
 
 # All that the pure folders may take from the system: nothing here knows a clock, a thread or a socket. stdio is for
@@ -74,7 +91,7 @@ PURE_HEADERS="alloca.h ctype.h errno.h float.h inttypes.h limits.h math.h stdali
     stdint.h stdio.h stdlib.h string.h uthash.h utlist.h"
 
 # The simulator and the client's pure part live in simulated time; wire knows none.
-CLOCKLESS="sim playground client wire"
+CLOCKLESS="sim course/playground client wire"
 WORLD_HEADERS="time.h sys/time.h unistd.h pthread.h threads.h poll.h netdb.h signal.h fcntl.h
     sys/* arpa/* netinet/*"
 
@@ -95,74 +112,59 @@ one_of() {
     return 1
 }
 
-is_client_shell() {
-    one_of "$1" 'src/client/uv*' 'src/client/blocking*'
+# find_layer PATH: sets $layer, or leaves it empty if no folder of the path is listed.
+find_layer() {
+    layer=${1#src/}
+    while [ -z "${MAY[$layer]+listed}" ]; do
+        [[ $layer == */* ]] || { layer=''; return; }
+        layer=${layer%/*}
+    done
 }
 
 check_own_header() {
-    local at=$1 file=$2 folder=$3 header=$4 target=${4%%/*}
-    case $header in
-    kv_error.h) return ;;
-    kv.h | kv_activity.h | kv_causal.h | kv_datacenter.h | kv_follow.h | kv_gateway.h | kv_health.h | kv_locality.h | kv_many.h | kv_session.h | kv_txn.h | kv_update.h | kv_keys.h | kv_lab.h)
-        one_of "$folder" client cmd gate include || breach "$at: $folder/ may not include $header, the client's front door"
-        return
-        ;;
-    *.pb-c.h)
-        [ "$folder" = wire ] || breach "$at: generated headers stay in wire/, not $folder/"
-        return
-        ;;
-    esac
-    if [ "$target" = "$header" ]; then
+    local at=$1 folder=$2 header=$3 layer
+    [ ! -e "include/$header" ] || header=include/$header
+    find_layer "$header"
+    if [[ $header == *.pb-c.h ]]; then
+        check_system_header "$@"
+    elif [[ $header != */* ]]; then
         breach "$at: write \"folder/$header\""
-    elif [ "$target" = gate ] && one_of "$file" 'src/cmd/kvgate/*'; then
-        return
-    elif [ "$target" != "$folder" ] && ! one_of "$target" ${MAY[$folder]}; then
-        breach "$at: $folder/ may not include $target/ (it may: ${MAY[$folder]:-nothing})"
-    fi
-    if [ "$target" = cmd ] && ! one_of "$folder:$header" course:cmd/kvsim/explain.h course:cmd/kvsim/explain/trial.h && ! one_of "$header" 'cmd/shared/*' "$(cut -d/ -f2,3 <<<"$file")/*"; then
-        breach "$at: $header belongs to another program; what programs share is in cmd/shared/"
-    fi
-    if [ "$target:$folder" = stream:client ] && ! is_client_shell "$file"; then
-        breach "$at: $header is for the client's shell; its pure part does without"
-    fi
-    if is_client_shell "src/$header" && [ "$folder" != cmd ] && ! is_client_shell "$file"; then
-        breach "$at: $header is the client's shell; its pure part and sim/ do without"
+    elif ! one_of "$layer" "$folder" 'include/*' ${MAY[$folder]}; then
+        breach "$at: $folder/ may not include ${layer:-${header%/*}}/ (it may: ${MAY[$folder]:-nothing})"
     fi
 }
 
 check_system_header() {
-    local at=$1 file=$2 folder=$3 header=$4 rule place=$3 glob owners
-    ! is_client_shell "$file" || place=client-shell
+    local at=$1 folder=$2 header=$3 rule glob owners
     for rule in "${OWNED[@]}"; do
         read -r glob owners <<<"$rule"
-        if one_of "$header" "$glob" && ! one_of "$place" $owners; then
-            breach "$at: <$header> belongs to $owners, not $place"
+        if one_of "$header" "$glob" && ! one_of "$folder" $owners; then
+            breach "$at: <$header> belongs to $owners, not $folder"
             return
         fi
     done
     if one_of "$folder" $PURE && ! one_of "$header" $PURE_HEADERS xxhash.h lz4.h; then
         breach "$at: <$header> in $folder/, which is pure"
-    elif one_of "$place" $CLOCKLESS && one_of "$header" $WORLD_HEADERS; then
-        breach "$at: <$header> in $place, which is given its time and its bytes"
+    elif one_of "$folder" $CLOCKLESS && one_of "$header" $WORLD_HEADERS; then
+        breach "$at: <$header> in $folder, which is given its time and its bytes"
     fi
 }
 
 check_includes() {
-    local line file rest number text folder at
+    local line file rest number text layer at
     while IFS= read -r line; do
         file=${line%%:*}
         rest=${line#*:}
         number=${rest%%:*}
         text=${rest#*:}
         at=$file:$number
-        folder=${file#src/}
-        folder=${folder%%/*}
-        if [ -z "${MAY[$folder]+known}" ]; then
-            breach "$at: the folder $folder/ is not in the table of scripts/check/check-includes.sh"
+        find_layer "$file"
+        if [ -z "$layer" ]; then
+            breach "$at: the folder ${file%/*}/ is not in the table of scripts/check/check-includes.sh"
         elif [[ $text =~ \"([^\"]+)\" ]]; then
-            check_own_header "$at" "$file" "$folder" "${BASH_REMATCH[1]}"
+            check_own_header "$at" "$layer" "${BASH_REMATCH[1]}"
         elif [[ $text =~ \<([^>]+)\> ]]; then
-            check_system_header "$at" "$file" "$folder" "${BASH_REMATCH[1]}"
+            check_system_header "$at" "$layer" "${BASH_REMATCH[1]}"
         else
             breach "$at: an include this check cannot read"
         fi
@@ -177,6 +179,13 @@ check_length() {
     done < <(find src include tests -name '*.[ch]' | sort)
 }
 
+check_folder_sizes() {
+    local count folder
+    while read -r count folder; do
+        [ "$count" -le "$MAX_FILES" ] || breach "$folder: $count files; split it by subject ($MAX_FILES at most)"
+    done < <(find src -type f -printf '%h\n' | sort | uniq -c)
+}
+
 # breach_lines MESSAGE PATTERN PATH...: every line that matches is a breach.
 breach_lines() {
     local message=$1 pattern=$2 line
@@ -189,6 +198,7 @@ breach_lines() {
 set -f # the tables hold globs
 check_includes
 check_length
+check_folder_sizes
 breach_lines "unfinished; finish it or delete it" '\b(TO''DO|FIX''ME)\b' src include tests proto
 breach_lines "the path of one machine" '(^|[^[:alnum:]_./-])/(home|root|work|Users)/' \
     src include tests proto scripts docs Makefile README.md .ci

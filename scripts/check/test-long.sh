@@ -29,7 +29,7 @@ TEXT
 BUILD=${BUILD:-build}
 export KV_LONG=1 KV_HOSTILE=100000
 
-# Patterns for the NAME in tests/cluster/NAME_test.sh.
+# Patterns for the NAME in tests/cluster/*/NAME_test.sh.
 declare -A CLUSTER_TESTS=(
     [data]='purge|bank|backup_bank|return|aside|last_node|grow|replication|local_quorum|sites|mergeable_repair|txn_readers|ordering'
     [gateways]='failover*|sentinel|follow|queues|hostile|careless|redis_*|dns_cut|dns_zonefile'
@@ -44,7 +44,7 @@ for script in tests/sim/*_test.sh; do PARTS+=("sim-$(basename "$script" _test.sh
 
 build() { env -u MAKEFLAGS -u MAKELEVEL make -s -j"$(nproc)" BUILD="$BUILD" "$@"; }
 run_tests() { scripts/run-tests.sh --build "$BUILD" "$@"; }
-run_cluster() { build all tools && run_tests --match "cluster/@($1)_test" cluster; }
+run_cluster() { build all tools && run_tests --match "cluster/*/@($1)_test" cluster; }
 
 install_for() { # PART
     local group groups=()

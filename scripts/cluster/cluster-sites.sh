@@ -260,7 +260,7 @@ write_links() {
     mv "$file.new" "$file"
 }
 
-# The pause is longer than WAN_RELOAD_US of src/uv/wan.h, so every later message meets the new links.
+# The pause is longer than WAN_RELOAD_US of src/server/shell/wan.h, so every later message meets the new links.
 apply_links() {
     local i
     [ -n "$SITES" ] || return 0

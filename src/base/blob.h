@@ -1,6 +1,6 @@
 /* A reference-counted, immutable run of bytes: a value on its way to N replicas is one blob, copied zero
  * times (h2o's shared chunks). The count is not atomic: only the loop's thread takes and drops references;
- * another thread may borrow the bytes until its completion event (storage/storage.h). NULL is the empty blob. */
+ * another thread may borrow the bytes until its completion event (server/storage/thread/storage.h). NULL is the empty blob. */
 #ifndef BASE_BLOB_H
 #define BASE_BLOB_H
 

@@ -1,4 +1,4 @@
-/* The bytes that begin every collection (collection/collection.h). They are all that a node knows of that format. */
+/* The bytes that begin every collection (model/collection/collection.h). They are all that a node knows of that format. */
 #ifndef BASE_COLLECTION_MAGIC_H
 #define BASE_COLLECTION_MAGIC_H
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "client/state.h"
-#include "model/causal.h"
+#include "model/causal/causal.h"
 
 /* After this many failed connections in a row, the process is presumed dead and the write is not held any longer. */
 #define ORPHAN_FAILURES 4u

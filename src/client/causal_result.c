@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "client/state.h"
-#include "model/causal.h"
+#include "model/causal/causal.h"
 #include "model/value.h"
 
 _Static_assert(KV_SIBLINGS_MAX == CAUSAL_SIBLINGS_MAX, "kv_causal.h states the limits of the model");

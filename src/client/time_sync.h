@@ -38,7 +38,7 @@ void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p)
 /* Takes the time from a WELCOME that answers a HELLO. */
 void client_time_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 
-/* Takes the time from a WELCOME that a node has sent because the cluster time has stepped (node/hlc.c). */
+/* Takes the time from a WELCOME that a node has sent because the cluster time has stepped (server/node/hlc.c). */
 void client_time_stepped(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m);
 
 /* Takes a message with the id CLIENT_TIME_ID. */

@@ -2,9 +2,9 @@
 
 #include <signal.h>
 
-#include "cmd/shared/keys.h"
+#include "app/keys.h"
 #include "gate/http/http_access.h"
-#include "gate/redis/redis_access.h"
+#include "gate/redis/conn/redis_access.h"
 #include "kv_keys.h"
 
 #define POLL_MS 1000u

@@ -6,14 +6,14 @@
 #include <uv.h>
 
 #include "base/log.h"
-#include "cmd/shared/address.h"
+#include "app/address.h"
 #include "gate/access.h"
 #include "gate/metrics.h"
 #include "gate/reads.h"
 #include "gate/stall.h"
 #include "kv.h"
 #include "kv_locality.h"
-#include "tls/tls.h"
+#include "net/tls/tls.h"
 
 #define GATE_HOSTS_MAX         16u
 #define GATE_CRDT_PREFIXES_MAX 64u
@@ -24,7 +24,7 @@ struct gate_announce {
     uint16_t redis_port, cluster_port;
 };
 
-enum gate_atomicity { ATOMICITY_PREFER, ATOMICITY_REQUIRE, ATOMICITY_OFF }; /* See redis/atomicity.h. */
+enum gate_atomicity { ATOMICITY_PREFER, ATOMICITY_REQUIRE, ATOMICITY_OFF }; /* See atomicity.h. */
 
 struct gate_options {
     const char *nodes; /* the first is the one whose counters /metrics has */
@@ -34,7 +34,7 @@ struct gate_options {
     struct gate_announce announce;
     const char *hosts[GATE_HOSTS_MAX]; /* names that browsers may call it by, besides localhost */
     uint32_t host_count;
-    struct bytes crdt_prefixes[GATE_CRDT_PREFIXES_MAX]; /* See redis/crdt.h. */
+    struct bytes crdt_prefixes[GATE_CRDT_PREFIXES_MAX]; /* See gate/redis/commands/crdt.h. */
     uint32_t crdt_prefix_count;
     uint8_t r, w;
     bool strict;

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "cmd/shared/series.h"
+#include "report/series.h"
 #include "gate/gate.h"
 #include "gate/peers/metrics.h"
 #include "gate/redis/pubsub/pubsub.h"

@@ -2,7 +2,7 @@
 #ifndef GATE_READINESS_H
 #define GATE_READINESS_H
 
-#include "cmd/shared/quorums.h"
+#include "report/quorums.h"
 
 struct gate;
 

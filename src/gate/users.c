@@ -7,7 +7,7 @@
 
 #include "base/hash.h"
 #include "base/map.h"
-#include "cmd/shared/file.h"
+#include "app/file.h"
 #include "gate/word.h"
 #include "kv_error.h"
 

@@ -6,8 +6,8 @@
 #ifndef GATE_USERS_H
 #define GATE_USERS_H
 
-#include "tls/identity.h"
-#include "tls/password.h"
+#include "net/tls/identity.h"
+#include "net/tls/password.h"
 
 #define USERS_LINE_MAX  1024u
 #define USERS_ERROR_MAX 320u

@@ -1,5 +1,5 @@
 /* What a node reports about its recent requests: the slow ones, and the busiest keys. The shell measures both
- * (uv/activity.h); the core of a node never sees them. */
+ * (server/shell/activity.h); the core of a node never sees them. */
 #ifndef MODEL_ACTIVITY_H
 #define MODEL_ACTIVITY_H
 

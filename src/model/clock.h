@@ -5,7 +5,7 @@
  * a node tells of it never goes back as long as the store exists, restarts included.
  *
  * What holds over a restart is the floor: a number on disk, synced, that nothing told ever exceeds (hlc_said in
- * node/hlc.c). A restarted node starts at it. It is raised in time, so that the clock need not stand still. */
+ * server/node/hlc.c). A restarted node starts at it. It is raised in time, so that the clock need not stand still. */
 #ifndef MODEL_CLOCK_H
 #define MODEL_CLOCK_H
 

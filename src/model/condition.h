@@ -34,7 +34,7 @@ struct condition {
     uint32_t missed_writes; /* Grows when a member has missed a write of the sender and has no hint for it. */
     uint32_t owed_count;
     uint32_t owed[CONDITION_OWED_MAX]; /* Members for which the sender keeps overdue hints. */
-    /* The sender's relay (node/datacenter/links.h). Both fields are indexed like the data centres of its ring. */
+    /* The sender's relay (server/node/datacenter/links.h). Both fields are indexed like the data centres of its ring. */
     uint32_t backlogs; /* A bit for each queue that has a backlog. */
     uint32_t behind_since_s
         [DATACENTERS_MAX]; /* The cluster time of the oldest write that is overdue there, or 0. */

@@ -1,5 +1,5 @@
 /* Updates as clients ask for them, and deeds: what became of an update. Homes of its key are told with the row that it is
- * in, and asked for it where a request may have come before (coord/recall.c). */
+ * in, and asked for it where a request may have come before (server/coord/conditional/recall.c). */
 #ifndef MODEL_DEED_H
 #define MODEL_DEED_H
 
@@ -80,7 +80,7 @@ struct deed {
 #define DEED_SLACK_HLC (UINT64_C(20) << 16) /* 20 ms */
 
 /* The stamp of an update's row is at most so much below the ids of the requests in it: clients' clocks run ahead of the
- * nodes', a request may join a round that began before it, and a streak keeps its first time (coord/streak.h). */
+ * nodes', a request may join a round that began before it, and a streak keeps its first time (server/coord/conditional/streak.h). */
 #define DEED_SPAN_HLC (UINT64_C(2000) << 16) /* 2 s */
 
 #endif

@@ -1,11 +1,11 @@
-/* The bodies of FOLLOW and FOLLOWED: a client is told of changes (node/follow.h). */
+/* The bodies of FOLLOW and FOLLOWED: a client is told of changes (server/node/follow.h). */
 #ifndef MODEL_FOLLOW_H
 #define MODEL_FOLLOW_H
 
 #include "base/blob.h"
 #include "model/key.h"
 
-/* What a client that follows says, and what it is answered with, in turn (node/follow.h). */
+/* What a client that follows says, and what it is answered with, in turn (server/node/follow.h). */
 enum follow_step {
     FOLLOW_CHANGES = 0, /* told unasked: rows that were written */
     FOLLOW_BEGIN = 1, /* tell me of these partitions from now on, and of no others; then: from now on I do */
@@ -32,7 +32,7 @@ struct msg_followed {
     uint64_t told;      /* bytes, all in all */
     uint8_t misses;     /* others may have newer rows: the sender was away, or reaches only a minority */
     uint8_t done;       /* LIST: nothing behind `next` */
-    bool merged;        /* CHANGES: the row is the flattened result of a merge. See node/follow_merged.h. */
+    bool merged;        /* CHANGES: the row is the flattened result of a merge. See follow_merged.h. */
     struct cursor next; /* LIST */
     struct blob *pack;  /* rows (model/pack.h); NULL: none */
     /* For each row of the pack, the outer stamp of the stored row if that is wrapped, and zeros otherwise. It is empty if

@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 #include "kv_error.h"
-#include "model/flatten.h"
+#include "model/causal/flatten.h"
 
 static bool is_unwrapped_round(const struct row *row)
 {

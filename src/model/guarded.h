@@ -4,13 +4,13 @@
  * If the put is newer than the value of that row, the result is an overlaid row, which shows the put and keeps the ballot
  * and the lock. The law applies if either row is ROW_GUARDED, so the rows of older releases merge as they always have.
  *
- * A mergeable state takes the place of the put, and merges with the value of the round by the law of model/causal.h.
+ * A mergeable state takes the place of the put, and merges with the value of the round by the law of model/causal/causal.h.
  *
  * The stamp of an overlaid row identifies both parts and exceeds both. It does not order two overlaid rows. */
 #ifndef MODEL_GUARDED_H
 #define MODEL_GUARDED_H
 
-#include "model/causal.h"
+#include "model/causal/causal.h"
 #include "model/lock.h"
 
 static inline bool row_is_put(const struct row *row)

@@ -18,7 +18,7 @@ struct msg_hello {
     uint64_t generation;
     struct addr addr; /* where the sender listens; port 0 for a client */
     uint64_t
-        sequence; /* of its store when the process started: tells a restored backup (node/recovery/stores.c) */
+        sequence; /* of its store when the process started: tells a restored backup (server/node/recovery/stores.c) */
     uint8_t topology;       /* enum topology, of a member */
     const char *hub;        /* its name, where there is one; "": none */
     uint8_t sets_aside;     /* it understands rings with members that are set aside; 0.2.0 and older do not */
@@ -45,9 +45,9 @@ struct msg_welcome {
     uint8_t takes_rows; /* WRITE and READ from clients, too: they may coordinate their own requests */
     uint64_t
         done_for; /* a hash of the members that are away, when the sender has all copies that it makes for
-                           them (node/recovery/standin.h); 0: not yet, or there are none */
+                           them (server/node/recovery/standin.h); 0: not yet, or there are none */
     uint8_t gives_rows; /* to members that take partitions over: 0.2.0 did it in another way */
-    uint8_t recalls;    /* an update that comes again is made once (coord/update.h) */
+    uint8_t recalls;    /* an update that comes again is made once (server/coord/conditional/update.h) */
     uint8_t follows;    /* it takes FOLLOW */
     uint8_t sets_aside; /* as in HELLO */
     uint8_t topology;   /* enum topology */

@@ -19,7 +19,7 @@
 #define CLOCK_WARN_MS         250u        /* a node this far ahead of its peers' median says so */
 #define HLC_RESERVE_MS        1000u  /* the clock's floor on disk runs this far ahead of the wall clock */
 #define HLC_RESERVE_AHEAD_MS  50u    /* ... of a clock that is itself ahead: restarts take longer */
-#define ROW_AGE_MAX_MS        60000u /* a row read longer ago than this is refused (repair/purge.h) */
+#define ROW_AGE_MAX_MS        60000u /* a row read longer ago than this is refused (server/repair/purge.h) */
 
 /* A node. */
 #define REQUESTS_MAX       16384u       /* coordinated at once; a power of two */
@@ -64,7 +64,7 @@
 #define STORE_KEYS_MAX      256u       /* keys of one delete or query: other writes wait meanwhile */
 #define TREE_LEAVES         64u        /* of a partition's hash tree; a power of two */
 
-/* The directory of gateways at a node: node/gateways.h. */
+/* The directory of gateways at a node: server/node/gateways.h. */
 #define GATEWAYS_MAX                   256u
 #define GATEWAY_ID_BYTES               20u
 #define GATEWAY_REGISTRATION_MAX_BYTES 512u

@@ -17,7 +17,7 @@
 #include "model/lock.h"
 #include "model/lock_log.h"
 #include "model/membership.h"
-#include "model/operation.h"
+#include "model/causal/operation.h"
 #include "model/ring_value.h"
 #include "model/row.h"
 #include "model/status.h"
@@ -35,7 +35,7 @@ enum message_type {
     /* The ring. */
     MSG_RING_GET = 4, /* asks for the ring */
     MSG_RING = 5,     /* answer to RING_GET, or pushed to a node that is behind */
-    MSG_FOUND = 6,    /* between founders while there is no ring (node/ring_change/form.c) */
+    MSG_FOUND = 6,    /* between founders while there is no ring (server/node/ring_change/form.c) */
     /* A client's requests. */
     MSG_REQUEST = 10,
     MSG_RESPONSE = 11,
@@ -47,7 +47,7 @@ enum message_type {
     MSG_STATS = 17,
     MSG_FAULT = 18, /* to a node started with --lab; handled in the shell */
     MSG_FAULT_REPLY = 19,
-    /* A client that is told of changes (node/follow.h). */
+    /* A client that is told of changes (server/node/follow.h). */
     MSG_FOLLOW = 20,
     MSG_FOLLOWED = 21,
     /* Between coordinator and replica. */
@@ -57,7 +57,7 @@ enum message_type {
     MSG_READ_REPLY = 33,
     MSG_RANGE = 34, /* one page of this node's own rows */
     MSG_RANGE_PAGE = 35,
-    MSG_RELAY = 36,   /* Local-quorum writes for another data centre (coord/relay.h). The body is `merge`. */
+    MSG_RELAY = 36,   /* Local-quorum writes for another data centre (relay.h). The body is `merge`. */
     MSG_RELAYED = 37, /* Local quorums have stored the writes. The body is `merged`. */
     /* Membership: the first four are datagrams, the push-pull travels over TCP. */
     MSG_PING = 50,
@@ -66,7 +66,7 @@ enum message_type {
     MSG_NACK = 53,
     MSG_SYNC = 54,
     MSG_SYNC_REPLY = 55,
-    /* Membership with a hub (hub/hub.h): the first two are datagrams, the list travels over TCP. */
+    /* Membership with a hub (server/membership/hub/hub.h): the first two are datagrams, the list travels over TCP. */
     MSG_HEARTBEAT = 60,     /* a member: I am here */
     MSG_HEARTBEAT_ACK = 61, /* the hub: my list is at this version */
     MSG_LIST_GET = 62,      /* a member: what is new in it since mine? */
@@ -93,7 +93,7 @@ enum message_type {
     /* An operator's: hash everything again and compare it with all other homes. */
     MSG_REPAIR = 106,
     MSG_REPAIR_REPLY = 107, /* it has begun */
-    /* Purging dead rows (repair/purge.h), from a partition's first home to the members, itself included. */
+    /* Purging dead rows (server/repair/purge.h), from a partition's first home to the members, itself included. */
     MSG_PURGE = 110, /* what have you of these rows? or: delete them */
     MSG_PURGE_REPLY = 111,
 };
@@ -126,8 +126,8 @@ enum op {
     OP_GET = 1,
     OP_PUT = 2,
     OP_STAMP = 3,  /* the newest stamp only: first round of a strict put */
-    OP_UPDATE = 4, /* a write that depends on what is there: coord/update.h */
-    OP_CAUSAL = 5, /* a write to a mergeable key: node/mergeable/actor.h */
+    OP_UPDATE = 4, /* a write that depends on what is there: server/coord/conditional/update.h */
+    OP_CAUSAL = 5, /* a write to a mergeable key: server/node/mergeable/actor.h */
 };
 
 enum request_flag {
@@ -147,7 +147,7 @@ struct msg_request {
     uint8_t flags;
     uint8_t r;
     uint8_t w;
-    bool wants_state;    /* A get returns the row as it is stored, even a dead one. See model/flatten.h. */
+    bool wants_state;    /* A get returns the row as it is stored, even a dead one. See flatten.h. */
     uint32_t timeout_us; /* what is left of the client's deadline */
     struct bytes key;
     struct row row; /* put: with the client's stamp. Update: so too, and that is the request's id */
@@ -177,7 +177,7 @@ struct trace_line {
     struct stamp stamp;
 };
 
-/* The numbers say how far the request got: coord/coord.h. */
+/* The numbers say how far the request got: server/coord/coord.h. */
 struct msg_response {
     int32_t status;
     uint8_t asked;
@@ -201,7 +201,7 @@ struct msg_response {
     bool plain_version;      /* A read of a transaction: no conditional write made the key's version. */
     uint8_t verdict;         /* enum put_verdict, for REQ_OFFER. */
     bool minority;           /* The request aimed at a majority of the replicas, but needed fallback nodes. */
-    bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (uv/conn.h). */
+    bool changed_nothing;    /* Not on the wire. The response may be replaced by a refusal (conn.h). */
 };
 
 struct msg_scan {
@@ -212,7 +212,7 @@ struct msg_scan {
     uint32_t timeout_us;
     bool local_quorum;          /* As REQ_LOCAL_QUORUM. */
     bool locked_keys;           /* Locked keys are marked, and listed even if they are dead. */
-    bool lock_log, lock_images; /* See node/conditional/lock_log.h. */
+    bool lock_log, lock_images; /* See server/node/conditional/lock_log.h. */
 };
 
 struct scan_entry {
@@ -246,9 +246,9 @@ struct msg_stats {
     const struct activity_report *activity; /* NULL in a reply with metrics. */
 };
 
-/* One order to the fault hook of a node (uv/fault.h). */
+/* One order to the fault hook of a node (server/shell/fault.h). */
 struct msg_fault {
-    uint8_t kind;  /* enum fault_kind of uv/fault.h */
+    uint8_t kind;  /* enum fault_kind of server/shell/fault.h */
     uint32_t from; /* member id; 0: any */
     uint32_t to;
     uint32_t percent; /* drop, duplicate: how often */
@@ -287,7 +287,7 @@ enum write_flag {
 struct msg_write_ack {
     int32_t status;
     uint8_t verdict;   /* enum put_verdict */
-    uint64_t sequence; /* the store's durable sequence: tells a restored backup (node/recovery/stores.c) */
+    uint64_t sequence; /* the store's durable sequence: tells a restored backup (stores.c) */
     struct replica_time time;
 };
 
@@ -379,7 +379,7 @@ struct partition_root {
 };
 
 struct msg_roots {
-    uint8_t takes_over; /* the asker compares only once, and need not be a home yet (repair/takeover.h) */
+    uint8_t takes_over; /* the asker compares only once, and need not be a home yet (takeover.h) */
     uint32_t count;
     const struct partition_root *roots;
 };
@@ -407,7 +407,7 @@ struct partition_leaf_set {
 
 /* Of the rows in these leaves, in token order, those behind `after`, up to `upto` and including it ({0, no
  * key}: to the end), and not younger than `until_hlc`, which may still be on their way. `digests`
- * (repair/digest.h) stand for what the asker has; all rows without one are wanted. With `fetch` they name
+ * (server/repair/digest.h) stand for what the asker has; all rows without one are wanted. With `fetch` they name
  * keys, and just those are wanted. One that takes over gets whatever is not the same, and no questions. */
 struct msg_compare {
     struct cursor after, upto;
@@ -452,7 +452,7 @@ struct msg_repair_reply {
     uint32_t partitions; /* that will be compared */
     uint32_t peers;      /* and with how many */
 };
-/* The steps of a purge, in order (repair/purge.h). */
+/* The steps of a purge, in order (server/repair/purge.h). */
 enum purge_step {
     PURGE_SAME = 1,   /* to the homes: are these rows yours, exactly so? */
     PURGE_NONE = 2,   /* to the others: have you nothing of these keys? And from now on watch them */

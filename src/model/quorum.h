@@ -1,4 +1,4 @@
-/* Rules for reading a quorum, shared by the two coordinators: a node's (coord/get.c) and libkv's
+/* Rules for reading a quorum, shared by the two coordinators: a node's (server/coord/get.c) and libkv's
  * (client/coordinator.c). A client must get the same answer from either. */
 #ifndef MODEL_QUORUM_H
 #define MODEL_QUORUM_H

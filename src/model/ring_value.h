@@ -150,7 +150,7 @@ static inline bool ring_value_recovers(const struct ring_value *v)
     return v->phase != RING_STABLE && v->queue[0].kind == RING_RECOVER;
 }
 
-/* The acceptors of the next epoch (paxos/): the members before the change, or the hub alone where there is one. Exactly
+/* The acceptors of the next epoch (ring_paxos/): the members before the change, or the hub alone where there is one. Exactly
  * one ring value has each epoch, so all nodes agree on them. Another member may be lost before the change has ended: so one
  * that is given up counts no more, and where that leaves two, the member that joins is the third. 0.2.0 and older count
  * the one that is given up, which never answers them: their majorities and these have a member in common. The same

@@ -1,6 +1,6 @@
 /* A row: one version of one key. And the merge law, which is the heart of the store: of two plain rows of one key,
  * the one with the larger stamp is the row (row_wins). If either row is mergeable or guarded, only equal stamps prove
- * anything, and model/causal.h merges the payloads. The laws are commutative, associative and idempotent. Replication, write-back,
+ * anything, and model/causal/causal.h merges the payloads. The laws are commutative, associative and idempotent. Replication, write-back,
  * hints, anti-entropy and the engine's merge operator all apply them.
  *
  * Encoded (disk and hash; big-endian), ROW_HEADER_BYTES then the payload:
@@ -39,14 +39,14 @@ static inline bool stamp_is_zero(struct stamp s)
     return s.hlc == 0 && s.origin == 0;
 }
 
-/* A register is a plain row. The other kinds are mergeable, and model/causal.h has their merge law. */
+/* A register is a plain row. The other kinds are mergeable, and model/causal/causal.h has their merge law. */
 enum row_kind { ROW_REGISTER = 1, ROW_CAUSAL = 2, ROW_COUNTER = 3, ROW_SET = 4 };
 
 enum row_flag {
     ROW_TOMBSTONE = 1 << 0, /* a delete; only a mergeable row then has a payload */
     ROW_LZ4 = 1 << 1,       /* the payload is one lz4 block of raw_size bytes */
-    ROW_UPDATED = 1 << 2,   /* written by an update (coord/update.h); clients are not told */
-    ROW_PRUNABLE = 1 << 3,  /* a mergeable row whose version vectors have grown (repair/prune.h) */
+    ROW_UPDATED = 1 << 2,   /* written by an update (update.h); clients are not told */
+    ROW_PRUNABLE = 1 << 3,  /* a mergeable row whose version vectors have grown (prune.h) */
     ROW_WRAPPED = 1 << 4,   /* The payload contains the row that clients see (model/lock.h). */
     ROW_LOCKED = 1 << 5,    /* A wrapped row that also contains the lock of a transaction. */
     ROW_GUARDED = 1 << 6,   /* A put does not replace the row's ballot or lock (model/guarded.h). */

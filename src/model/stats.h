@@ -1,7 +1,7 @@
 /* The definition of every statistic of a node: X(name, kind, value, help).
  *
  * `kvcli stats` shows the name, and the gateway derives the Prometheus series from it. The value is an expression in the
- * function that expands the group: in node/status.c, or in uv/effects.c for the last two. A name ends with its unit, and
+ * function that expands the group: in server/node/status.c, or in server/shell/effects.c for the last two. A name ends with its unit, and
  * never changes once it is released. Add each new row to docs/reference/metrics.md; a test compares the two. */
 #ifndef MODEL_STATS_H
 #define MODEL_STATS_H

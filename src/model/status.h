@@ -61,7 +61,7 @@ struct status_datacenter {
 };
 
 struct msg_status_get {
-    struct bytes gateway; /* The registration of the gateway that asks, or empty; see node/gateways.h. */
+    struct bytes gateway; /* The registration of the gateway that asks, or empty; see gateways.h. */
 };
 
 struct msg_status {

@@ -1,6 +1,6 @@
 /* How the ring changes: pure functions from one ring value to the next (docs/internals/ring-changes.md;
- * the phases are those of reconfiguration by an auxiliary ring, as in Vertical Paxos). paxos/ decides on the
- * next value; node/ring_change/change.c knows which member has adopted which epoch, and asks here for the next step.
+ * the phases are those of reconfiguration by an auxiliary ring, as in Vertical Paxos). ring_paxos/ decides on the
+ * next value; server/node/ring_change/change.c knows which member has adopted which epoch, and asks here for the next step.
  *
  *     STABLE(old) --begin--> PENDING --switch--> SWITCH --finish--> STABLE(target)
  *                             |  ^ \              |

@@ -8,7 +8,7 @@
 
 /* Part of the format of data at rest: another number is another ring, with every row in another place. Chosen
  * among tens of thousands: with it the bounds on balance and movement hold for clusters whose members are
- * numbered from 1 (tests/unit/ring_figures_test.c). */
+ * numbered from 1 (tests/unit/ring/ring_figures_test.c). */
 #define POINT_SEED 39317
 
 static uint64_t point_token(uint32_t member_id, uint32_t index)

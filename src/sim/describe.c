@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "kv_error.h"
 #include "model/lock.h"
-#include "sim/cluster.h"
+#include "sim/world/cluster.h"
 
 #define VALUE_SHOWN_BYTES 24u
 #define GOSSIP_SHOWN      2u

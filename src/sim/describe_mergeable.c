@@ -1,6 +1,6 @@
 /* The part of sim/describe.h that concerns mergeable keys. */
 #include "client/client.h"
-#include "model/causal.h"
+#include "model/causal/causal.h"
 #include "sim/describe.h"
 
 #define VALUES_SHOWN 4u

@@ -1,7 +1,7 @@
 /* See features.h. */
 #include "sim/features.h"
 
-#include "sim/kv.h"
+#include "sim/world/kv.h"
 
 static const struct {
     const char *word, *text;

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/internal.h"
-#include "sim/kv.h"
+#include "sim/world/internal.h"
+#include "sim/world/kv.h"
 
 #define FORM_LIMIT_US UINT64_C(120000000)
 #define SETTLE_US     UINT64_C(5000000) /* what is left to tell after the forming */

@@ -1,10 +1,10 @@
 /* How a cluster grows: the same nodes, the same closed-loop clients for each of them, and service times
- * (sim/service.h). Half a minute of quiet shows what the control of the cluster costs, then the clients show
+ * (sim/world/service.h). Half a minute of quiet shows what the control of the cluster costs, then the clients show
  * how much it does. No faults, no repair. */
 #ifndef SIM_GROWTH_H
 #define SIM_GROWTH_H
 
-#include "sim/cluster.h"
+#include "sim/world/cluster.h"
 
 struct growth_config {
     uint64_t seed;

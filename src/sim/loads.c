@@ -1,5 +1,5 @@
 /* Which clients work in a run. A workload of `kvsim --workload` is a preset of loads, except that `swarm` draws them. */
-#include "sim/ordering.h"
+#include "sim/workloads/ordering.h"
 #include "sim/run_internal.h"
 
 #define WATCHED_EVERY 5u /* Watchers are costly, so only one ordering run in this many has them. */

@@ -9,7 +9,7 @@
 #define SIM_MEMBERS_H
 
 #include "model/topology.h"
-#include "node/roster.h"
+#include "server/node/roster.h"
 
 #define MEMBERS_SIM_MAX 2000u
 #define MEMBERS_SIM_HUB 1u /* its id, where there is one */

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "sim/describe.h"
-#include "sim/internal.h"
-#include "sim/mergeable.h"
-#include "sim/updated.h"
+#include "sim/world/internal.h"
+#include "sim/workloads/mergeable.h"
+#include "sim/workloads/updated.h"
 
 #define STEP_TEXT_MAX 160u
 #define TIME_MAX_MS   INT64_C(2000000000)

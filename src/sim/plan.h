@@ -7,7 +7,7 @@
 #define SIM_PLAN_H
 
 #include "base/buf.h"
-#include "sim/fault.h"
+#include "sim/world/fault.h"
 
 #define PLAN_KEY_BYTES   24u
 #define PLAN_CLIENTS_MAX 8u
@@ -16,9 +16,9 @@ enum plan_action {
     PLAN_GET, /* The first three equal the values of enum history_kind. */
     PLAN_PUT,
     PLAN_DELETE,
-    PLAN_UPDATE,    /* a conditional write or a read of one of the keys of sim/updated.h */
-    PLAN_MERGEABLE, /* an operation on one of the keys of sim/mergeable.h */
-    /* Drawn operations of sim/bank.h, sim/sessions.h and sim/sites_load.h. `variant` seeds their random choices, and `key` may be a pattern. */
+    PLAN_UPDATE,    /* a conditional write or a read of one of the keys of sim/workloads/updated.h */
+    PLAN_MERGEABLE, /* an operation on one of the keys of sim/workloads/mergeable.h */
+    /* Drawn operations of sim/workloads/bank.h, sim/workloads/sessions.h and sim/workloads/sites_load.h. `variant` seeds their random choices, and `key` may be a pattern. */
     PLAN_SHARED,
     PLAN_SESSION,
     PLAN_LOCAL,

@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "sim/ordering.h"
+#include "sim/workloads/ordering.h"
 #include "sim/run_internal.h"
 
 #define FORM_LIMIT_US UINT64_C(60000000)

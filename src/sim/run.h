@@ -27,19 +27,19 @@
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
-#include "sim/fault.h"
+#include "sim/world/fault.h"
 #include "sim/features.h"
 
 struct scenario;
 
 enum run_workload {
-    WORKLOAD_PLAIN,    /* sim/workload.h */
-    WORKLOAD_CAUSAL,   /* sim/mergeable.h */
-    WORKLOAD_SESSION,  /* sim/sessions.h */
-    WORKLOAD_BANK,     /* sim/bank.h */
-    WORKLOAD_ORDERING, /* sim/ordering.h */
+    WORKLOAD_PLAIN,    /* sim/workloads/workload.h */
+    WORKLOAD_CAUSAL,   /* sim/workloads/mergeable.h */
+    WORKLOAD_SESSION,  /* sim/workloads/sessions.h */
+    WORKLOAD_BANK,     /* sim/workloads/bank.h */
+    WORKLOAD_ORDERING, /* sim/workloads/ordering.h */
     WORKLOAD_SWARM,    /* Each seed draws its features, its settings and some of the other workloads. */
-    WORKLOAD_RECOVERY, /* sim/disaster.c */
+    WORKLOAD_RECOVERY, /* sim/workloads/disaster.c */
     WORKLOAD_COUNT
 };
 
@@ -59,7 +59,7 @@ struct run_config {
     uint32_t seconds; /* of virtual time in which faults happen */
     enum topology topology;
     enum run_workload workload;
-    bool datacenters;                /* The seed chooses a layout of sim/sites.h, and `nodes` is ignored. */
+    bool datacenters;                /* The seed chooses a layout of sites.h, and `nodes` is ignored. */
     const struct scenario *scenario; /* NULL: faults instead */
     void (*log)(uint32_t node, uint64_t now_us, const char *text);
     struct sim_observer observer;
@@ -67,7 +67,7 @@ struct run_config {
     struct plan *record;     /* receives the random operations and faults; may be NULL */
 };
 
-/* Whether the run has a layout of sim/sites.h, by request or because its seed draws one. */
+/* Whether the run has a layout of sim/world/sites.h, by request or because its seed draws one. */
 bool run_has_datacenters(const struct run_config *config);
 
 struct run_result {

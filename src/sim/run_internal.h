@@ -2,18 +2,18 @@
 #ifndef SIM_RUN_INTERNAL_H
 #define SIM_RUN_INTERNAL_H
 
-#include "sim/bank.h"
-#include "sim/followed.h"
-#include "sim/internal.h"
-#include "sim/mergeable.h"
-#include "sim/operator.h"
+#include "sim/workloads/bank.h"
+#include "sim/workloads/followed.h"
+#include "sim/world/internal.h"
+#include "sim/workloads/mergeable.h"
+#include "sim/world/operator.h"
 #include "sim/plan.h"
-#include "sim/rings.h"
+#include "sim/world/rings.h"
 #include "sim/run.h"
-#include "sim/scenario.h"
-#include "sim/sessions.h"
-#include "sim/sites.h"
-#include "sim/sites_load.h"
+#include "sim/scenarios/scenario.h"
+#include "sim/workloads/sessions.h"
+#include "sim/world/sites.h"
+#include "sim/workloads/sites_load.h"
 
 #define SETTLE_LIMIT_US UINT64_C(60000000)  /* after healing: until all nodes see all others */
 #define RING_LIMIT_US   UINT64_C(600000000) /* … until all changes of the ring are made, or undone */
@@ -55,7 +55,7 @@ struct run {
     uint32_t features, loads; /* The bits of enum feature and enum load. */
     uint32_t founders;
     uint32_t nodes; /* processes: founders, and those that may join */
-    bool calm;      /* no faults, long round trips, and no request may fail (sim/served.h) */
+    bool calm;      /* no faults, long round trips, and no request may fail (sim/check/served.h) */
     bool early;     /* faults begin before the cluster is formed */
     bool purges;    /* rows grow old so soon that dead ones are purged while faults happen */
     bool repairs;   /* homes compare what they have all the time, and not only in the end, when asked */

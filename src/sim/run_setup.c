@@ -147,7 +147,7 @@ void run_set_up(struct run *r)
     /* What is compared all the time hides what was never written; so half the runs are without. */
     r->repairs = config->scenario || config->workload == WORKLOAD_RECOVERY || prng_below(&prng, 2);
     /* In real time a row may be a minute old, and a purge waits for longer: no run would see the end of one.
-     * Any age does for the proof, so long as it is the same everywhere (repair/purge.h). */
+     * Any age does for the proof, so long as it is the same everywhere (server/repair/purge.h). */
     r->purges = !config->scenario && prng_below(&prng, 2) && !r->calm;
     if (causal && !r->calm) /* Collection and pruning are the riskiest parts, so most runs have them. */
         r->purges = r->purges || prng_below(&prng, 2);

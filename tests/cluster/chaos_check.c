@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "sim/ordering_check.h"
+#include "sim/check/ordering_check.h"
 
 #define OPS_MAX 100000u
 

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "store/engine.h"
+#include "server/storage/engine/engine.h"
 
 static void die(const char *what, const char *why)
 {

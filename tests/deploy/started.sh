@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Starts scripts/deploy/compose.yaml and the pods of scripts/deploy/kubernetes.yaml. tests/cluster/container_test.sh sources this
+# Starts scripts/deploy/compose.yaml and the pods of scripts/deploy/kubernetes.yaml. tests/cluster/operations/container_test.sh sources this
 # file once it has built the image. The containers' bridges and published ports are in a network namespace of this test.
 
 DEPLOY=$TOP/scripts/deploy

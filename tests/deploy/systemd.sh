@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs the package's three units under a real systemd, with TLS. tests/cluster/container_test.sh sources this file once it has
+# Runs the package's three units under a real systemd, with TLS. tests/cluster/operations/container_test.sh sources this file once it has
 # built the image. The container has no network. systemd needs the two added capabilities to sandbox its services.
 
 on_machine() { pod exec -i -w /srv -e KV_NODES=127.0.0.1:7601 -e KV_TLS_DIR=/srv/keys/admin machine "$@"; }

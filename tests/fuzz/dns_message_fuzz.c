@@ -1,8 +1,8 @@
 /* Any datagram as a question to a DNS server. What is answered is a whole message, of the size that the client takes, with
  * its question as it was typed. */
 #include "base/assert.h"
-#include "dns/answer.h"
-#include "dns/update.h"
+#include "dns/zone/answer.h"
+#include "dns/zone/update.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

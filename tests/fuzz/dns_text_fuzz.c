@@ -1,7 +1,7 @@
 /* Any bytes as a zone file, and as the data of a record. Every record that is accepted is valid, and its printed form
  * parses to the same record. */
 #include "base/assert.h"
-#include "cmd/kvcli/dns_text.h"
+#include "dns/zonefile/dns_text.h"
 
 #define RECORDS_MAX 100 /* keeps $GENERATE from using up the time */
 

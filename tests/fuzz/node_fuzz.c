@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "fuzz/feed.h"
-#include "node/node.h"
+#include "server/node/node.h"
 
 #define MEMBERS 5u
 #define WALL_MS UINT64_C(1700000000000)

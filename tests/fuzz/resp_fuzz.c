@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "gate/redis/glob.h"
-#include "gate/redis/resp.h"
+#include "gate/redis/conn/resp.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

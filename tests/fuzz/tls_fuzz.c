@@ -6,7 +6,7 @@
 
 #include "base/assert.h"
 #include "kv_error.h"
-#include "tls/seal.h"
+#include "net/tls/seal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerInitialize(int *argc, char ***argv);

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "collection/expiry.h"
-#include "gate/redis/resp.h"
+#include "model/collection/expiry.h"
+#include "gate/redis/conn/resp.h"
 #include "gate/redis/types/type.h"
 #include "gate/word.h"
 #include "kv_error.h"

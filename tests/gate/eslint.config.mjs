@@ -24,7 +24,7 @@ export default [{
         'prefer-template': 'error',
     },
 }, {
-    files: ['src/playground/page/*.js', 'tests/gate/playground.mjs'],
+    files: ['src/course/playground/page/*.js', 'tests/gate/playground.mjs'],
     languageOptions: {
         globals: Object.fromEntries(['TextDecoder', 'TextEncoder', 'WebAssembly', 'cancelAnimationFrame', 'clearTimeout', 'performance',
             'requestAnimationFrame', 'window'].map((name) => [name, 'readonly'])),

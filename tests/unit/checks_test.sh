@@ -19,10 +19,11 @@ report() {
 
 fresh_tree() {
     rm -rf "${tree:?}"/*
-    mkdir -p "$tree"/{src/{base,model,coord,swim,node,wire,store,uv,client,sim,cmd},include,tests/unit,proto}
-    echo '#include "base/bytes.h"' >"$tree/src/coord/coord.c"
-    printf '#include <uv.h>\n#include "node/node.h"\n' >"$tree/src/uv/loop.c"
-    printf '#include <uv.h>\n' >"$tree/src/client/uv_conn.c"
+    mkdir -p "$tree"/{src/{base,model,server/{coord,shell},wire,client/shell},include,tests/unit,proto}
+    touch "$tree"/include/kv{,_error}.h
+    echo '#include "base/bytes.h"' >"$tree/src/server/coord/coord.c"
+    printf '#include <uv.h>\n#include "server/node/node.h"\n' >"$tree/src/server/shell/loop.c"
+    printf '#include <uv.h>\n' >"$tree/src/client/shell/uv_conn.c"
     printf '#include "msg.pb-c.h"\n' >"$tree/src/wire/pack.c"
     printf '#include <lz4.h>\n' >"$tree/src/model/value.c"
     printf '#include <stdio.h>\n#include "kv_error.h"\n' >"$tree/src/base/buf.c"
@@ -45,27 +46,27 @@ fresh_tree
 scripts/check/check-includes.sh "$tree" && clean=0 || clean=1
 report "$clean" "a clean tree passes"
 
-breach src/coord/coord.c '#include "swim/swim.h"' 'coord/ may not include swim/'
+breach src/server/coord/coord.c '#include "server/membership/swim/swim.h"' 'coord/ may not include server/membership/swim/'
 breach src/base/buf.c '#include "model/row.h"' 'base/ may not include model/'
-breach src/node/node.c '#include "wire/wire.h"' 'node/ may not include wire/'
-breach src/uv/loop.c '#  include "coord/coord.h"' 'uv/ may not include coord/'
-breach src/coord/coord.c '#include "coord.h"' 'write "folder/coord.h"'
-breach src/swim/swim.c '#include <time.h>' 'which is pure'
-breach src/node/node.c '#include <pthread.h>' 'which is pure'
-breach src/coord/coord.c '#include <sys/socket.h>' 'which is pure'
-breach src/node/node.c '#include <uv.h>' '<uv.h> belongs to'
+breach src/server/node/node.c '#include "wire/wire.h"' 'node/ may not include wire/'
+breach src/server/shell/loop.c '#  include "server/coord/coord.h"' 'server/shell/ may not include server/coord/'
+breach src/server/coord/coord.c '#include "coord.h"' 'write "folder/coord.h"'
+breach src/server/membership/swim/swim.c '#include <time.h>' 'which is pure'
+breach src/server/node/node.c '#include <pthread.h>' 'which is pure'
+breach src/server/coord/coord.c '#include <sys/socket.h>' 'which is pure'
+breach src/server/node/node.c '#include <uv.h>' '<uv.h> belongs to'
 breach src/client/route.c '#include <uv.h>' '<uv.h> belongs to'
-breach src/client/route.c '#include "client/uv_conn.h"' "the client's shell"
+breach src/client/route.c '#include "client/shell/uv_conn.h"' 'client/ may not include client/shell/'
 breach src/client/route.c '#include <time.h>' 'given its time'
-breach src/sim/world.c '#include <unistd.h>' 'given its time'
-breach src/uv/loop.c '#include <rocksdb/c.h>' '<rocksdb/c.h> belongs to'
-breach src/store/rocks.c '#include <lz4.h>' '<lz4.h> belongs to'
-breach src/uv/loop.c '#include "msg.pb-c.h"' 'generated headers'
+breach src/sim/world/world.c '#include <unistd.h>' 'given its time'
+breach src/server/shell/loop.c '#include <rocksdb/c.h>' '<rocksdb/c.h> belongs to'
+breach src/server/storage/engine/rocks.c '#include <lz4.h>' '<lz4.h> belongs to'
+breach src/server/shell/loop.c '#include "msg.pb-c.h"' 'belongs to wire'
 breach src/cmd/kvd/kvd.c '#include <protobuf-c/protobuf-c.h>' 'belongs to wire'
-breach src/cmd/kvd/kvd.c '#include "cmd/kvcli/key.h"' 'belongs to another program'
-breach src/gate/gate.c '#include "cmd/kvcli/key.h"' 'belongs to another program'
+breach src/cmd/kvd/kvd.c '#include "cmd/kvcli/key.h"' 'may not include cmd/kvcli/'
+breach src/gate/gate.c '#include "cmd/kvcli/key.h"' 'may not include cmd/kvcli/'
 breach include/kv.h '#include "base/bytes.h"' 'include/ may not include base/'
-breach src/model/row.c '#include "kv.h"' 'may not include kv.h'
+breach src/model/row.c '#include "kv.h"' 'model/ may not include include/'
 breach src/base/buf.c '/* TO''DO later */' 'unfinished'
 breach src/base/buf.c '/* see /ho''me/me/notes */' 'the path of one machine'
 breach src/extra/new.c '#include <stdint.h>' 'extra/ is not in the table'
@@ -74,6 +75,11 @@ fresh_tree
 seq -f '/* line %g */' 601 >"$tree/tests/unit/long_test.c"
 said=$(scripts/check/check-includes.sh "$tree") && long=1 || long=0
 report "$long" "a file of 601 lines: ${said%%$'\n'*}"
+
+fresh_tree
+touch "$tree"/src/base/part{1..52}.c
+said=$(scripts/check/check-includes.sh "$tree") && crowded=1 || crowded=0
+report "$crowded" "a folder of 53 files: ${said%%$'\n'*}"
 
 # check-references.sh: FILE with TEXT in it has this to say, or nothing.
 reference() {
@@ -89,7 +95,7 @@ reference() {
     report $found "$file: $text"
 }
 
-reference src/base/buf.c '/* as uv/loop.c says, and coord.c (src/README.md, "Changing the ring") */' ''
+reference src/base/buf.c '/* as server/shell/loop.c says, and coord.c (src/README.md, "Changing the ring") */' ''
 reference src/base/buf.c '/* see old.c */' 'src/base/buf.c:1: there is no file old.c'
 reference src/base/buf.c 'int a; // see node/old.h' 'there is no file node/old.h'
 reference src/base/buf.c '/* src/README.md, "Changing

@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "kv_error.h"
-#include "model/causal.h"
+#include "model/causal/causal.h"
 
 /* Applies an operation of `member` at the time `hlc` to `*row`. */
 static inline void apply_to(struct row *row, struct causal_op op, uint32_t member, uint64_t hlc)

@@ -1,16 +1,16 @@
 /* kvbench check: recorded histories, and what the store holds now, held against what the store promises. What
- * is looked for is in sim/check_history.h; here are the files, the reading of the final values, and the
+ * is looked for is in sim/check/check_history.h; here are the files, the reading of the final values, and the
  * words. */
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/keys.h"
-#include "cmd/shared/file.h"
-#include "cmd/shared/lines.h"
+#include "app/keys.h"
+#include "app/file.h"
+#include "app/lines.h"
 #include "cmd/kvbench/kvbench.h"
 #include "cmd/kvbench/history.h"
-#include "cmd/shared/human.h"
-#include "sim/check_history.h"
+#include "app/human.h"
+#include "sim/check/check_history.h"
 
 #define CHECK_WINDOW     256u
 #define CHECK_OPS_MAX    100000000u

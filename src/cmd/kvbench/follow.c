@@ -6,8 +6,8 @@
 #include <sys/resource.h>
 
 #include "cmd/kvbench/kvbench.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/stop.h"
+#include "app/keys.h"
+#include "app/stop.h"
 #include "kv_follow.h"
 
 #define FOLLOW_RATE    1000.0

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/file.h"
+#include "app/file.h"
 #include "kv_error.h"
 
 static const char *const OPS[] = {

@@ -1,4 +1,4 @@
-/* Histories as files: every operation of a run, one JSON object a line, for the checkers (sim/history.h).
+/* Histories as files: every operation of a run, one JSON object a line, for the checkers (sim/check/history.h).
  *
  *   {"client":3,"op":"put","key":"k7","value":"c3-12","start_ns":…,"end_ns":…,"status":"ok"}
  *
@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#include "sim/history.h"
+#include "sim/check/history.h"
 
 #define HISTORY_TAG_MAX 48
 

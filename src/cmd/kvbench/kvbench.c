@@ -6,13 +6,13 @@
 #include <string.h>
 
 #include "cmd/kvbench/contexts.h"
-#include "cmd/shared/exit.h"
-#include "cmd/shared/flag.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/locality.h"
-#include "cmd/shared/output.h"
-#include "cmd/shared/stop.h"
-#include "cmd/shared/version.h"
+#include "app/exit.h"
+#include "app/flag.h"
+#include "app/keys.h"
+#include "app/locality.h"
+#include "app/output.h"
+#include "app/stop.h"
+#include "app/version.h"
 
 enum {
     KEY_WORKLOAD = 0x100,

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <uv.h>
 
-#include "cmd/shared/histogram.h"
+#include "report/histogram.h"
 #include "cmd/kvbench/tally.h"
 #include "cmd/kvbench/workload.h"
 #include "kv.h"

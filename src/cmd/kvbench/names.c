@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "cmd/shared/keys.h"
+#include "app/keys.h"
 #include "cmd/kvbench/kvbench.h"
-#include "cmd/shared/stop.h"
+#include "app/stop.h"
 
 #define NAMES_NODES_MAX   128u
 #define NAMES_DEFAULT     10000u

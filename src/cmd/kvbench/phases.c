@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/file.h"
+#include "app/file.h"
 #include "cmd/kvbench/kvbench.h"
 #include "cmd/kvbench/history.h"
 #include "cmd/kvbench/timeline.h"

@@ -13,7 +13,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "cmd/kvbench/kvbench.h"
-#include "cmd/shared/stop.h"
+#include "app/stop.h"
 #include "model/addr.h"
 
 #define NODES_MAX    16u

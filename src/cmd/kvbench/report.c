@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "cmd/kvbench/kvbench.h"
-#include "cmd/shared/human.h"
+#include "app/human.h"
 
 static const struct {
     const char *json, *text;

@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "cmd/shared/keys.h"
+#include "app/keys.h"
 #include "cmd/kvbench/contexts.h"
 #include "cmd/kvbench/kvbench.h"
 #include "cmd/kvbench/history.h"
-#include "cmd/shared/stop.h"
+#include "app/stop.h"
 #include "kv_causal.h"
 #include "kv_update.h"
 #include "model/key.h"

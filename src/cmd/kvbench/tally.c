@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "cmd/shared/human.h"
+#include "app/human.h"
 #include "kv_error.h"
 
 const char *const BENCH_STATUS_WORDS[BS_COUNT] = {"ok",         "not_found", "unavailable", "timeout",

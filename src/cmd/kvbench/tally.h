@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
-#include "cmd/shared/exit.h"
+#include "app/exit.h"
 
 enum bench_status {
     BS_OK,

@@ -8,7 +8,7 @@
 #ifndef CMD_KVBENCH_TIMELINE_H
 #define CMD_KVBENCH_TIMELINE_H
 
-#include "sim/history.h"
+#include "sim/check/history.h"
 
 /* A phase is over its fault when nothing that began later failed, and so much of it was left to show that. */
 #define TIMELINE_QUIET_NS UINT64_C(500000000)

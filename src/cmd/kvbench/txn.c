@@ -7,9 +7,9 @@
 
 #include "base/prng.h"
 #include "cmd/kvbench/kvbench.h"
-#include "cmd/shared/exit.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/stop.h"
+#include "app/exit.h"
+#include "app/keys.h"
+#include "app/stop.h"
 #include "kv_txn.h"
 
 #define TXN_KEYS       2u

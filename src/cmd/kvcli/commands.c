@@ -2,10 +2,10 @@
  * that begins with a space is printed as it is. */
 #include <string.h>
 
-#include "cmd/kvcli/activity.h"
-#include "cmd/kvcli/mergeable.h"
-#include "cmd/kvcli/recover.h"
-#include "cmd/kvcli/replication.h"
+#include "cmd/kvcli/admin/activity.h"
+#include "cmd/kvcli/data/mergeable.h"
+#include "cmd/kvcli/admin/recover.h"
+#include "cmd/kvcli/admin/replication.h"
 
 #define MANY (CLI_ARGS_MAX - 2)
 

@@ -1,6 +1,6 @@
 #include "cmd/kvcli/key.h"
 
-#include "cmd/shared/utf8.h"
+#include "app/utf8.h"
 #include "kv_error.h"
 
 static const char NAMED[] = "a\ab\be\033E\033f\fn\nr\rt\tv\v\\\\''\"\"??"; /* letter, byte */

@@ -1,6 +1,6 @@
 /* kvcli: the command line of a Gureum cluster. Runs a command and reports how it ended. */
-#include "cmd/shared/json.h"
-#include "cmd/shared/keys.h"
+#include "report/json.h"
+#include "app/keys.h"
 #include "cmd/kvcli/kvcli.h"
 
 #include <argp.h>
@@ -11,11 +11,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cmd/shared/output.h"
-#include "cmd/shared/stop.h"
+#include "app/output.h"
+#include "app/stop.h"
 #include "cmd/kvcli/key.h"
-#include "cmd/kvcli/session.h"
-#include "cmd/shared/version.h"
+#include "cmd/kvcli/data/session.h"
+#include "app/version.h"
 #include "kv_locality.h"
 #include "model/limits.h"
 

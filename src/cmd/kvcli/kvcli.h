@@ -9,9 +9,9 @@
 #include <stdio.h>
 
 #include "base/buf.h"
-#include "cmd/shared/exit.h"
-#include "cmd/shared/json.h"
-#include "cmd/shared/words.h"
+#include "app/exit.h"
+#include "report/json.h"
+#include "report/words.h"
 #include "kv.h"
 
 #define CLI_ARGS_MAX 64
@@ -190,7 +190,7 @@ int cmd_node(struct cli *cli);
 int cmd_dns(struct cli *cli);
 int cmd_help(struct cli *cli);
 
-/* After all is said: what was told to stop (cmd/shared/stop.h) ends by the signal that said so. */
+/* After all is said: what was told to stop (app/stop.h) ends by the signal that said so. */
 void cli_end_stopped(void);
 
 /* A monotonic clock, for durations. kvcli never uses this machine's date for data, since it may be wrong. */

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/flag.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/locality.h"
+#include "app/flag.h"
+#include "app/keys.h"
+#include "app/locality.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/line.h"
-#include "cmd/kvcli/mergeable.h"
+#include "cmd/kvcli/data/mergeable.h"
 
 enum {
     KEY_STRICT = 0x100,

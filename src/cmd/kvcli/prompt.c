@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cmd/shared/output.h"
-#include "cmd/shared/text.h"
+#include "app/output.h"
+#include "app/text.h"
 #include "cmd/kvcli/kvcli.h"
 #include "cmd/kvcli/key.h"
 

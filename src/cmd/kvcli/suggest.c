@@ -4,10 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/shared/datacenters.h"
-#include "cmd/shared/health.h"
-#include "cmd/shared/human.h"
-#include "cmd/shared/keys.h"
+#include "report/datacenters.h"
+#include "report/health.h"
+#include "app/human.h"
+#include "app/keys.h"
 #include "model/addr.h"
 
 #define SHELL_SAFE "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,:/@"

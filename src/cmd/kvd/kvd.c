@@ -7,16 +7,16 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#include "cmd/shared/events.h"
-#include "cmd/shared/output.h"
+#include "app/events.h"
+#include "app/output.h"
 #include "cmd/kvd/anew.h"
 #include "cmd/kvd/options.h"
-#include "cmd/shared/version.h"
+#include "app/version.h"
 #include "kv_error.h"
-#include "repair/entropy.h"
-#include "uv/boot.h"
-#include "uv/files.h"
-#include "uv/own_addr.h"
+#include "server/repair/entropy.h"
+#include "server/shell/boot.h"
+#include "server/shell/files.h"
+#include "server/shell/own_addr.h"
 
 /* jemalloc's settings, which it looks for under this name. The engine's memtables are searched at random: in
  * pages of 2 MiB that costs a tenth less CPU for every request. Two arenas are enough for our few threads,
@@ -25,7 +25,7 @@ extern const char *malloc_conf;
 __attribute__((visibility("default"))) const char *malloc_conf = "narenas:2,thp:always";
 
 /* Of libuv's pool, which has four otherwise: clients' reads from the disk find one though some read in the background and
- * pause (store/pacer.h), and a disk gives more to several at a time. */
+ * pause (server/storage/engine/pacer.h), and a disk gives more to several at a time. */
 #define READING_THREADS "16"
 
 #define LAB_STANDIN_AFTER_US UINT64_C(5000000) /* soon enough to be watched */
@@ -151,7 +151,7 @@ static int make_node(const struct kvd_options *o, const struct boot *boot, const
     return node_create(&config, out, error);
 }
 
-/* The hub's are the same (node/membership.c). */
+/* The hub's are the same (server/node/membership.c). */
 static void log_detection(const struct kvd_options *o, const struct log *log)
 {
     struct swim_config c = swim_config_slow(swim_config_default(), o->slow_motion);

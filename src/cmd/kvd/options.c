@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/config.h"
-#include "cmd/shared/flag.h"
-#include "cmd/shared/version.h"
+#include "app/config.h"
+#include "app/flag.h"
+#include "app/version.h"
 #include "kv_error.h"
 
 enum {

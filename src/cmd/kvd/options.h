@@ -2,8 +2,8 @@
 #ifndef CMD_KVD_OPTIONS_H
 #define CMD_KVD_OPTIONS_H
 
-#include "node/node.h"
-#include "uv/shell.h"
+#include "server/node/node.h"
+#include "server/shell/shell.h"
 
 struct kvd_options {
     char name[NAME_MAX_BYTES + 1];

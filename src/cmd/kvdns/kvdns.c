@@ -1,5 +1,5 @@
 /* kvdns: opens its sockets and answers until it is told to stop. */
-#include "cmd/kvdns/kvdns.h"
+#include "dns/server/kvdns.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -7,15 +7,15 @@
 #include <sys/random.h>
 #include <time.h>
 
-#include "cmd/kvdns/source.h"
-#include "cmd/shared/address.h"
-#include "cmd/shared/descriptors.h"
-#include "cmd/shared/events.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/output.h"
-#include "cmd/shared/stop.h"
+#include "dns/server/source.h"
+#include "app/address.h"
+#include "app/descriptors.h"
+#include "app/events.h"
+#include "app/keys.h"
+#include "app/output.h"
+#include "app/stop.h"
 #include "kv_keys.h"
-#include "tls/tls.h"
+#include "net/tls/tls.h"
 
 /* What libkv says of nodes that fail. */
 static void log_node(const char *line, void *arg)

@@ -2,13 +2,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/kvdns/kvdns.h"
-#include "cmd/shared/address.h"
-#include "cmd/shared/config.h"
-#include "cmd/shared/flag.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/locality.h"
-#include "cmd/shared/version.h"
+#include "dns/server/kvdns.h"
+#include "app/address.h"
+#include "app/config.h"
+#include "app/flag.h"
+#include "app/keys.h"
+#include "app/locality.h"
+#include "app/version.h"
 #include "kv_error.h"
 
 enum {

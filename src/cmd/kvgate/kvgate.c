@@ -5,18 +5,18 @@
 #include <string.h>
 #include <time.h>
 
-#include "cmd/shared/descriptors.h"
-#include "cmd/shared/events.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/output.h"
-#include "cmd/shared/stop.h"
+#include "app/descriptors.h"
+#include "app/events.h"
+#include "app/keys.h"
+#include "app/output.h"
+#include "app/stop.h"
 #include "gate/http/http.h"
 #include "cmd/kvgate/options.h"
 #include "gate/peers/peers.h"
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/sentinel.h"
+#include "gate/redis/cluster/sentinel.h"
 
 /* jemalloc's settings, which it looks for under this name. Values come and go in large buffers, whose pages cost more
  * than their bytes: in pages of 2 MiB many large answers took a third of the time. */

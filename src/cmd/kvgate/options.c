@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/config.h"
-#include "cmd/shared/flag.h"
-#include "cmd/shared/locality.h"
-#include "cmd/shared/version.h"
+#include "app/config.h"
+#include "app/flag.h"
+#include "app/locality.h"
+#include "app/version.h"
 #include "gate/peers/protocol.h"
 #include "kv_error.h"
 

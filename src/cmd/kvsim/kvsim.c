@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cmd/shared/output.h"
-#include "cmd/shared/version.h"
+#include "app/output.h"
+#include "app/version.h"
 #include "sim/run.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 static const struct {
     const char *name;

@@ -10,7 +10,7 @@
 
 #include "base/mutant.h"
 #include "sim/run.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 static const char usage[] = "Usage: kvsim mutants [NAME]\n"
                             "Enables each planted bug in turn, or only NAME, and runs seeds until an\n"

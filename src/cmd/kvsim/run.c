@@ -1,6 +1,6 @@
 /* Seeds, one after the other, and what became of them. */
 #include "cmd/kvsim/kvsim.h"
-#include "cmd/kvsim/explain.h"
+#include "sim/explain/explain.h"
 #include "cmd/kvsim/options.h"
 
 #include <errno.h>
@@ -12,13 +12,13 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "cmd/shared/human.h"
+#include "app/human.h"
 #include "kv_error.h"
 #include "sim/describe.h"
 #include "sim/plan.h"
 #include "sim/run.h"
-#include "sim/scenario.h"
-#include "sim/sites.h"
+#include "sim/scenarios/scenario.h"
+#include "sim/world/sites.h"
 
 static const char doc[] =
     "Deterministic simulator: runs the real node and client code on a simulated clock, network and disks, "

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "course/harness/check.h"
-#include "sim/scenario_table.h"
+#include "sim/scenarios/scenario_table.h"
 
 #define AT(ms, counter) ((struct timestamp){ms, counter})
 #define TIME            "{%" PRIu64 ", %u}"

@@ -1,11 +1,11 @@
-/* Replaces swim/rules.c: the student's functions decide what a node believes about the other members, what it gossips,
+/* Replaces server/membership/swim/rules.c: the student's functions decide what a node believes about the other members, what it gossips,
  * and when it refutes. Each call copies a member to a table entry, and copies the student's changes back. */
 #include "course/gossip/gossip.h"
 
 #include <inttypes.h>
 
 #include "course/harness/student.h"
-#include "swim/internal.h"
+#include "server/membership/swim/internal.h"
 
 _Static_assert((int)ALIVE == MEMBER_ALIVE && (int)SUSPECT == MEMBER_SUSPECT && (int)DEAD == MEMBER_DEAD &&
                    (int)LEFT == MEMBER_LEFT,

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "course/harness/check.h"
-#include "sim/look.h"
-#include "sim/rings.h"
-#include "sim/scenario.h"
+#include "sim/world/look.h"
+#include "sim/world/rings.h"
+#include "sim/scenarios/scenario.h"
 
 #define CLAIM(status, incarnation) ((struct claim){1, incarnation, status})
 #define SECOND_US                  UINT64_C(1000000)

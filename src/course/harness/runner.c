@@ -12,13 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/kvsim/explain.h"
-#include "cmd/kvsim/explain/trial.h"
+#include "sim/explain/explain.h"
+#include "sim/explain/trial.h"
 #include "course/harness/check.h"
 #include "course/harness/steps.h"
 #include "course/harness/student.h"
 #include "model/outbox.h"
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 #define DEFAULT_OPS     400u
 #define DEFAULT_SECONDS 20u

@@ -2,7 +2,7 @@
 #ifndef COURSE_HUNT_CHECKS_H
 #define COURSE_HUNT_CHECKS_H
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 enum expectations { EXPECTATIONS_COUNT, EXPECTATIONS_IGNORED };
 

@@ -1,4 +1,4 @@
-/* Replaces repair/merkle.c: the student's functions decide which partitions, leaves and rows anti-entropy and streaming
+/* Replaces server/repair/merkle.c: the student's functions decide which partitions, leaves and rows anti-entropy and streaming
  * transfer. The protocol sends all leaves of a differing partition in one message, so the adapter rebuilds the peer's
  * tree from them, and remote_hash reads that copy. */
 #include "course/merkle/remote_tree.h"
@@ -8,7 +8,7 @@
 
 #include "base/assert.h"
 #include "course/harness/student.h"
-#include "repair/digest.h"
+#include "server/repair/digest.h"
 
 /* ---- trees ---- */
 

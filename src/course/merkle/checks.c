@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "course/harness/check.h"
-#include "sim/rings.h"
-#include "sim/scenario_table.h"
+#include "sim/world/rings.h"
+#include "sim/scenarios/scenario_table.h"
 
 #define LEAVES_MAX 1024
 #define ROWS_MAX   12

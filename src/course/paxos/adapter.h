@@ -1,4 +1,4 @@
-/* The adapter replaces all of src/paxos/. It does the I/O, and leaves every decision to the student's functions.
+/* The adapter replaces all of src/server/ring_paxos/. It does the I/O, and leaves every decision to the student's functions.
  *
  *     adapter.c            the instance, the table of values, and dispatch
  *     adapter_acceptor.c   persists the student's acceptor, and sends its replies
@@ -8,7 +8,7 @@
 
 #include "base/prng.h"
 #include "course/paxos/rules.h"
-#include "paxos/paxos.h"
+#include "server/ring_paxos/paxos.h"
 
 #define REQUEST_QUEUE_MAX 16u
 #define ROUND_MAX         (UINT64_MAX >> 8)

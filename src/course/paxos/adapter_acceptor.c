@@ -5,7 +5,7 @@
 #include "kv_error.h"
 #include "model/id.h"
 
-/* The format is that of src/paxos/acceptor.c: version, epoch, promised ballot, accepted ballot, value. */
+/* The format is that of src/server/ring_paxos/acceptor.c: version, epoch, promised ballot, accepted ballot, value. */
 #define STATE_VERSION    1u
 #define STATE_HEAD_BYTES (1u + 8u + 12u + 12u)
 

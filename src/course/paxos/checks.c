@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "course/harness/check.h"
-#include "sim/scenario_table.h"
+#include "sim/scenarios/scenario_table.h"
 
 #define NODES     5u
 #define CHANGE_MS UINT64_C(120000)

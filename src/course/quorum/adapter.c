@@ -1,4 +1,4 @@
-/* Lets the student's functions coordinate strict requests, in place of src/coord/put.c and src/coord/get.c.
+/* Lets the student's functions coordinate strict requests, in place of src/server/coord/put.c and src/server/coord/get.c.
  *
  * The table that the student sees is derived from the request's targets at every call. The production code can therefore
  * take a request over at any time, which it does for the cases that the assignment leaves out: sloppy quorums, partitions
@@ -10,9 +10,9 @@
 
 #include "base/map.h"
 #include "client/state.h"
-#include "coord/internal.h"
+#include "server/coord/internal.h"
 #include "course/harness/student.h"
-#include "model/flatten.h"
+#include "model/causal/flatten.h"
 #include "model/quorum.h"
 
 _Static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "course/harness/check.h"
-#include "sim/rings.h"
-#include "sim/scenario_table.h"
+#include "sim/world/rings.h"
+#include "sim/scenarios/scenario_table.h"
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 #define NODES_MAX    8

@@ -11,7 +11,7 @@
 #include "base/assert.h"
 #include "course/harness/student.h"
 #include "kv_error.h"
-#include "model/causal_internal.h"
+#include "model/causal/causal_internal.h"
 
 int __real_state_merge(struct causal_state *s, const struct causal_state *other);
 int __real_causal_apply(const struct row *own, const struct row *observed, const struct causal_op *op,

@@ -2,7 +2,7 @@
 #ifndef COURSE_VECTORS_CHECKS_H
 #define COURSE_VECTORS_CHECKS_H
 
-#include "sim/scenario.h"
+#include "sim/scenarios/scenario.h"
 
 extern const struct scenario scenario_partitioned_cart, scenario_stale_replica;
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "gate/watch_budget.h"
+#include "gate/watch/watch_budget.h"
 
 #define OVERSIZED_MAX 16u     /* Prefixes that are remembered as too large, */
 #define OVERSIZED_MS  300000u /* and for how long, so that clients that reconnect do not list them again. */

@@ -8,7 +8,7 @@
 #include "base/list.h"
 #include "gate/gate.h"
 #include "gate/http/feed.h"
-#include "gate/prefix_index.h"
+#include "gate/watch/prefix_index.h"
 
 enum feed_state {
     FEED_LISTING,

@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cmd/shared/file.h"
-#include "cmd/shared/json.h"
+#include "app/file.h"
+#include "report/json.h"
 #include "gate/http/http_access.h"
 #include "gate/http/http_slots.h"
 #include "gate/http/session_header.h"

@@ -1,5 +1,5 @@
 /* What kvcli --json tells of the cluster, and what Prometheus reads. */
-#include "cmd/shared/json.h"
+#include "report/json.h"
 #include "gate/http/http.h"
 
 #define HEALTH_TIMEOUT_MS 1000u

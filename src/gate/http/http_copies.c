@@ -1,7 +1,7 @@
 /* /copies/KEY: where a key lives, and what each of its homes and fallbacks has of it. */
 #include <stdlib.h>
 
-#include "cmd/shared/json_causal.h"
+#include "report/json_causal.h"
 #include "gate/http/http.h"
 
 #define PATIENCE_MS 500u

@@ -10,13 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/json.h"
-#include "cmd/shared/json_text.h"
-#include "cmd/shared/words.h"
+#include "report/json.h"
+#include "report/json_text.h"
+#include "report/words.h"
 #include "gate/http/event_id.h"
 #include "gate/http/feed_pool.h"
 #include "gate/http/http.h"
-#include "gate/watch_budget.h"
+#include "gate/watch/watch_budget.h"
 #include "kv_keys.h"
 
 #define BEAT_MS    15000u /* a line of no meaning, by which both sides notice that the other is gone */

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "cmd/shared/cursor.h"
-#include "cmd/shared/json_causal.h"
-#include "cmd/shared/trace.h"
-#include "cmd/shared/utf8.h"
+#include "app/cursor.h"
+#include "report/json_causal.h"
+#include "report/trace.h"
+#include "app/utf8.h"
 #include "gate/http/http_mergeable.h"
 #include "gate/http/http_tag.h"
 

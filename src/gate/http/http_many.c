@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/failure.h"
-#include "cmd/shared/json.h"
+#include "report/json.h"
 #include "gate/http/key_list.h"
 #include "kv_many.h"
 

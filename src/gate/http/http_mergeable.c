@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/json_causal.h"
+#include "report/json_causal.h"
 
 /* The body is parsed into a tree, which takes many times its size. No set can hold more than this anyway. */
 #define CHANGE_MAX_BYTES (1u << 20)

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 
 #include "gate/http/http.h"
-#include "tls/tls.h"
+#include "net/tls/tls.h"
 
 static const char ANSWER[] =
     "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nThis port requires "

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#include "cmd/shared/descriptors.h"
+#include "app/descriptors.h"
 
 #define CLOSING_MAX 16u /* Displaced connections that libmicrohttpd has not closed yet. */
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "cmd/shared/json.h"
+#include "report/json.h"
 
 struct tag {
     struct bytes text; /* between its quotes */

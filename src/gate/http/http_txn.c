@@ -1,7 +1,7 @@
 /* POST /txn: a transaction over several keys. */
 #include <stdlib.h>
 
-#include "cmd/shared/json_txn.h"
+#include "report/json_txn.h"
 #include "gate/http/http.h"
 
 #define SMALL_VALUES_BYTES (64U << 10) /* Values up to this size are returned even when memory is short. */

@@ -5,9 +5,9 @@
  * the middle of the chunked body, which every HTTP client reports. */
 #include <stdlib.h>
 
-#include "cmd/shared/cursor.h"
-#include "cmd/shared/json_causal.h"
-#include "cmd/shared/json_text.h"
+#include "app/cursor.h"
+#include "report/json_causal.h"
+#include "report/json_text.h"
 #include "gate/http/key_list.h"
 #include "gate/reads.h"
 #include "kv_many.h"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/json.h"
+#include "report/json.h"
 #include "gate/http/http.h"
 #include "gate/lab/http_playground.h"
 #include "gate/lab/lab_state.h"

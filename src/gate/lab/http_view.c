@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/watch.h"
+#include "report/watch.h"
 #include "gate/http/http.h"
 #include "gate/lab/lab_state.h"
 

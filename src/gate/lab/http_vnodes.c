@@ -1,7 +1,7 @@
 /* GET /vnodes: the virtual nodes of the ring. */
 #include <stdio.h>
 
-#include "cmd/shared/vnodes.h"
+#include "report/vnodes.h"
 #include "gate/http/http.h"
 
 static void on_ring(const struct kv_ring *ring, void *arg)

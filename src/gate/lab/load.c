@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cmd/shared/json.h"
-#include "cmd/shared/keys.h"
-#include "cmd/shared/trace.h"
+#include "report/json.h"
+#include "app/keys.h"
+#include "report/trace.h"
 #include "kv_locality.h"
 
 #define KEYS          500u

@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "gate/gate.h"
-#include "tls/digest.h"
+#include "net/tls/digest.h"
 
 static uint16_t port_of(const char *address)
 {

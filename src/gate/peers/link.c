@@ -7,7 +7,7 @@
 
 #include "gate/gate.h"
 #include "gate/peers/peers.h"
-#include "tls/hmac.h"
+#include "net/tls/hmac.h"
 
 #define CONNECT_TIMEOUT_MS   2000u
 #define HANDSHAKE_TIMEOUT_MS 5000u

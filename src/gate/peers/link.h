@@ -15,7 +15,7 @@
 
 #include "base/list.h"
 #include "gate/peers/protocol.h"
-#include "stream/stream.h"
+#include "net/stream/stream.h"
 
 struct gate;
 struct link;

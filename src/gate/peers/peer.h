@@ -2,7 +2,7 @@
 #ifndef GATE_PEERS_PEER_H
 #define GATE_PEERS_PEER_H
 
-#include "tls/identity.h"
+#include "net/tls/identity.h"
 
 #define PEER_ID_DIGITS 40u
 #define PEER_HOST_MAX  253u

@@ -1,6 +1,6 @@
 #include "gate/redis/key_expiry.h"
 
-#include "collection/expiry.h"
+#include "model/collection/expiry.h"
 
 static uint64_t time_of(uint64_t ttl_ms, bool until, uint64_t now_ms)
 {

@@ -1,5 +1,5 @@
 /* Translates between the TTL that clients see on a key and the TTL of the stored row. The two differ only for a hash
- * whose fields all expire before the key does: its row expires with the last field (collection/expiry.h).
+ * whose fields all expire before the key does: its row expires with the last field (model/collection/expiry.h).
  *
  * A TTL is in libkv's form: 0 means none, and `until` says whether it is a Unix time or a duration. */
 #ifndef GATE_KEY_EXPIRY_H

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Builds and starts the writers, one program for each Redis client library. Sourced by tests/cluster/failover_test.sh and
+# Builds and starts the writers, one program for each Redis client library. Sourced by tests/cluster/redis/failover_test.sh and
 # scripts/bench/bench-failover.sh.
 #
 # A writer takes the arguments `sentinel|cluster NAME PORT...`. Step I sets the key NAME:I to I and increments NAME:count, and

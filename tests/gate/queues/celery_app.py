@@ -1,4 +1,4 @@
-"""A Celery application with default settings. tests/cluster/queues_test.sh describes its interface."""
+"""A Celery application with default settings. tests/cluster/redis/queues_test.sh describes its interface."""
 import os
 import sys
 

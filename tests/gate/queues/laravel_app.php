@@ -1,5 +1,5 @@
 <?php
-// A Laravel application with the queue settings of a new project. tests/cluster/queues_test.sh describes its interface.
+// A Laravel application with the queue settings of a new project. tests/cluster/redis/queues_test.sh describes its interface.
 
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Foundation;

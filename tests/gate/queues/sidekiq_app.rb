@@ -1,4 +1,4 @@
-# A Sidekiq application with default settings. tests/cluster/queues_test.sh describes its interface.
+# A Sidekiq application with default settings. tests/cluster/redis/queues_test.sh describes its interface.
 ENV['REDIS_URL'] = "redis://127.0.0.1:#{ENV.fetch('GATEWAY_PORT')}/0"
 require 'sidekiq'
 

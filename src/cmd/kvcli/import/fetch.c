@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/arena.h"
-#include "collection/expiry.h"
+#include "model/collection/expiry.h"
 #include "kv.h"
 
 #define EXPIRY_MAX_MS ((UINT64_C(1) << 48) - 1) /* The latest time that libkv accepts. */
@@ -301,7 +301,7 @@ static void ask_for_field_ttls(struct source *s, const struct import_key *key)
         source_word(s, field.name);
 }
 
-/* If all fields expire before the key, the row must expire with the last field; see collection/expiry.h. */
+/* If all fields expire before the key, the row must expire with the last field; see model/collection/expiry.h. */
 static int attach_expiries(struct import_key *key, struct bytes table, uint64_t now_ms)
 {
     struct expiry_summary fields;

@@ -4,7 +4,7 @@
 #define CMD_KVCLI_IMPORT_FETCH_H
 
 #include "cmd/kvcli/import/source.h"
-#include "collection/collection.h"
+#include "model/collection/collection.h"
 
 enum import_state {
     IMPORT_LISTED,   /* Only the name is known. */

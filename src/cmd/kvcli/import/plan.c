@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "cmd/shared/exit.h"
+#include "app/exit.h"
 #include "kv_error.h"
 
 #define CLUSTER_SLOTS    16384

@@ -11,7 +11,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "cmd/shared/exit.h"
+#include "app/exit.h"
 #include "kv_error.h"
 
 #define LINE_MAX_BYTES 65536u

@@ -2,7 +2,7 @@
 #ifndef CMD_KVCLI_IMPORT_URL_H
 #define CMD_KVCLI_IMPORT_URL_H
 
-#include "tls/client.h"
+#include "net/tls/client.h"
 
 #define URL_ALL_DATABASES (-1)
 

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "gate/redis/key_spec.h"
+#include "gate/redis/cluster/key_spec.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/sentinel.h"
+#include "gate/redis/cluster/sentinel.h"
 
 /* A gateway redirects only to gateways that outrank it for the slot, so redirects cannot form a cycle even if all views
  * differ. A gateway that has withdrawn is the exception. It therefore waits this long before it gives up its slots, which

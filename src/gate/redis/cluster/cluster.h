@@ -9,7 +9,7 @@
 
 #include "gate/peers/peers.h"
 #include "gate/redis/cluster/slots.h"
-#include "gate/redis/walk.h"
+#include "gate/redis/commands/walk.h"
 
 struct command;
 struct redis;

@@ -2,7 +2,7 @@
 #include "gate/redis/cluster/cluster.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
-#include "gate/redis/sentinel.h"
+#include "gate/redis/cluster/sentinel.h"
 #include "gate/word.h"
 
 #define SUPPORTED "INFO, KEYSLOT, MYID, MYSHARDID, NODES, REPLICAS, SHARDS, SLAVES, SLOTS"

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "gate/word.h"
 #include "kv_error.h"
-#include "tls/digest.h"
+#include "net/tls/digest.h"
 
 static const char HEX[] = "0123456789abcdef";
 

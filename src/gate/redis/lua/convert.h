@@ -4,7 +4,7 @@
 
 #include <lua.h>
 
-#include "gate/redis/reply.h"
+#include "gate/redis/conn/reply.h"
 
 /* Pushes the table {name = text}, which represents an error or a status. */
 void convert_push_tagged(lua_State *lua, const char *name, struct bytes text);

@@ -9,8 +9,8 @@
 #include "gate/redis/lua/shebang.h"
 #include "gate/redis/redis.h"
 #include "gate/redis/refusal.h"
-#include "gate/redis/script_sharing.h"
-#include "gate/redis/step.h"
+#include "gate/redis/lua/script_sharing.h"
+#include "gate/redis/atomic/step.h"
 #include "gate/word.h"
 
 #define CACHE_MAX_COUNT 4096u

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
-#include "collection/database.h"
+#include "model/collection/database.h"
 #include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/protocol.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/transfer.h"
+#include "gate/redis/commands/transfer.h"
 #include "kv_txn.h"
 
 #define KEPT_REPLY_BYTES (64u << 10)

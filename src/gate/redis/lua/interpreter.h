@@ -6,7 +6,7 @@
 #include "gate/redis/lua/cache.h"
 #include "gate/redis/lua/heap.h"
 #include "gate/redis/lua/libraries.h"
-#include "gate/redis/reply.h"
+#include "gate/redis/conn/reply.h"
 
 struct interpreter {
     struct script_heap heap;

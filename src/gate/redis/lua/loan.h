@@ -6,7 +6,7 @@
 #define GATE_LUA_LOAN_H
 
 #include "base/buf.h"
-#include "gate/redis/step_state.h"
+#include "gate/redis/atomic/step_state.h"
 
 /* The commands on the keys that a worker may run. The worker sends all others to the gateway. */
 enum loan_rights { LOAN_NONE, LOAN_READ, LOAN_WRITE };

@@ -5,7 +5,7 @@
 #define GATE_PUBSUB_DIRECTORY_H
 
 #include "base/list.h"
-#include "gate/prefix_index.h"
+#include "gate/watch/prefix_index.h"
 #include "gate/redis/glob.h"
 #include "gate/redis/pubsub/channel.h"
 

@@ -3,7 +3,7 @@
 #include "gate/redis/pubsub/pubsub.h"
 #include "gate/redis/pubsub/relay.h"
 #include "gate/redis/redis.h"
-#include "gate/watch_budget.h"
+#include "gate/watch/watch_budget.h"
 #include "kv_keys.h"
 
 #define NO_MEMORY "OVERLOADED the gateway has reached its --memory limit; the message was not published"

@@ -4,7 +4,7 @@
 #define GATE_PUBSUB_PUBLISH_H
 
 #include "base/buf.h"
-#include "gate/redis/task.h"
+#include "gate/redis/conn/task.h"
 
 struct command;
 struct step;

@@ -5,7 +5,7 @@
 
 #include "gate/redis/pubsub/relay.h"
 #include "gate/redis/redis.h"
-#include "gate/watch_budget.h"
+#include "gate/watch/watch_budget.h"
 
 struct pubsub *pubsub_create(struct redis *redis)
 {

@@ -6,7 +6,7 @@
  *     relay.c            receives messages from the other gateways, and exchanges subscriber counts
  *     pacing.c           sends messages to the other gateways, at the pace of each link
  *     payloads.c         shares large messages between subscribers
- *     ../redis_notify.c  the SUBSCRIBE commands, and each connection's subscriptions */
+ *     redis_notify.c  the SUBSCRIBE commands, and each connection's subscriptions */
 #ifndef GATE_PUBSUB_PUBSUB_H
 #define GATE_PUBSUB_PUBSUB_H
 

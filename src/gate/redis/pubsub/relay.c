@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "gate/peers/peers.h"
-#include "gate/watch_budget.h"
+#include "gate/watch/watch_budget.h"
 
 #define RECORD_HEADER_BYTES 13u
 #define BATCH_BYTES         (128u << 10)

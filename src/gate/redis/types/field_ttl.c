@@ -1,4 +1,4 @@
-/* The commands on the TTLs of hash fields. collection/expiry.h describes how the TTLs are stored. */
+/* The commands on the TTLs of hash fields. model/collection/expiry.h describes how the TTLs are stored. */
 #include "gate/redis/types/field_ttl.h"
 
 #include "gate/word.h"

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "collection/expiry.h"
+#include "model/collection/expiry.h"
 #include "kv_error.h"
 
 #define BLOCK_ITEMS     64u

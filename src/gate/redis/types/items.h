@@ -10,7 +10,7 @@
 #define GATE_TYPES_ITEMS_H
 
 #include "base/arena.h"
-#include "collection/collection.h"
+#include "model/collection/collection.h"
 
 struct items_block;
 

@@ -13,7 +13,7 @@
 #define GATE_TYPES_TYPE_H
 
 #include "base/prng.h"
-#include "gate/redis/reply.h"
+#include "gate/redis/conn/reply.h"
 #include "gate/redis/types/items.h"
 
 /* A key's value, as it was read. */

@@ -1,0 +1,147 @@
+#include "app/config.h"
+
+#include <confuse.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "app/config_text.h"
+#include "app/file.h"
+#include "kv_error.h"
+
+#define SETTINGS_MAX 64u
+
+/* One setting of the file, and the flag that it stands for. */
+struct setting {
+    const char *flag;
+    bool takes_value;
+    char name[64]; /* the flag's, with '_' for '-' */
+};
+
+struct settings {
+    const char *program;
+    struct setting all[SETTINGS_MAX];
+    size_t count;
+};
+
+static _Noreturn void usage(const char *program, const char *text)
+{
+    fprintf(stderr, "%s: %s\nTry '%s --help'.\n", program, text, program);
+    exit(2);
+}
+
+static void list_settings(const struct argp_option *options, struct settings *s)
+{
+    bool takes_value = false;
+    for (const struct argp_option *o = options; o->name || o->doc; o++) {
+        if (!o->name) /* the heading of a group of options */
+            continue;
+        KV_ASSERT(s->count + 1 < SETTINGS_MAX);
+        if (!(o->flags & OPTION_ALIAS)) /* which takes what the one before it does */
+            takes_value = o->arg != NULL;
+        if (o->key == CONFIG_KEY)
+            continue;
+        struct setting *one = &s->all[s->count++];
+        *one = (struct setting){.flag = o->name, .takes_value = takes_value};
+        snprintf(one->name, sizeof one->name, "%s", o->name);
+        for (char *p = one->name; *p; p++)
+            if (*p == '-')
+                *p = '_';
+    }
+}
+
+/* Settings as the flags they stand for. Returns how many. */
+static int write_words(const struct settings *s, cfg_t *cfg, char **words)
+{
+    int n = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct setting *one = &s->all[i];
+        const char *text = one->takes_value ? cfg_getstr(cfg, one->name) : NULL;
+        if (!text && (one->takes_value || !cfg_getbool(cfg, one->name)))
+            continue;
+        if (asprintf(&words[n], "--%s%s%s", one->flag, text ? "=" : "", text ? text : "") < 0)
+            usage(s->program, "out of memory");
+        n++;
+    }
+    return n;
+}
+
+static _Noreturn void refuse(const struct settings *s, const char *path, const char *why)
+{
+    char text[4200];
+    snprintf(text, sizeof text, "--config %s %s", path, why);
+    usage(s->program, text);
+}
+
+/* The file as libconfuse reads it. */
+static FILE *open_config(const struct settings *s, const char *path, struct buf *content)
+{
+    const char *names[SETTINGS_MAX + 1] = {NULL};
+    char why[200];
+    FILE *f = file_open(path);
+    for (size_t i = 0; i < s->count; i++)
+        names[i] = s->all[i].name;
+    int rc = f ? config_text(f, names, content, why, sizeof why) : KV_E_IO;
+    if (rc == KV_E_MALFORMED || rc == KV_E_INVALID) {
+        fprintf(stderr, "%s:%s\n", path, why);
+        refuse(s, path, "is not understood");
+    }
+    if (rc == KV_OK)
+        fclose(f);
+    f = rc == KV_OK && buf_append_byte(content, '\n') == KV_OK ? fmemopen(content->data, content->len, "r")
+                                                               : NULL;
+    if (!f) {
+        snprintf(why, sizeof why, "cannot be read: %s", strerror(errno));
+        refuse(s, path, why);
+    }
+    return f;
+}
+
+static void read_config(const struct settings *s, const char *path, const struct argp *parser, void *input)
+{
+    cfg_opt_t table[SETTINGS_MAX], end = CFG_END();
+    char *words[SETTINGS_MAX + 1] = {(char *)s->program};
+    struct buf content = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        cfg_opt_t text = CFG_STR(s->all[i].name, NULL, CFGF_NODEFAULT),
+                  flag = CFG_BOOL(s->all[i].name, cfg_false, CFGF_NONE);
+        table[i] = s->all[i].takes_value ? text : flag;
+    }
+    table[s->count] = end;
+    cfg_t *cfg = cfg_init(table, CFGF_NONE);
+    FILE *f = open_config(s, path, &content);
+    cfg->filename = strdup(path);
+    int rc = cfg_parse_fp(cfg, f); /* prints line and reason of a mistake itself */
+    fclose(f);
+    buf_deinit(&content);
+    if (rc != CFG_SUCCESS)
+        refuse(s, path, "is not understood");
+    int count = write_words(s, cfg, words + 1);
+    argp_parse(parser, count + 1, words, ARGP_NO_HELP, NULL, input);
+    for (int i = 1; i <= count; i++)
+        free(words[i]);
+    cfg_free(cfg);
+}
+
+static error_t find_config(int key, char *arg, struct argp_state *state)
+{
+    if (key == CONFIG_KEY)
+        *(const char **)state->input = arg;
+    return key == ARGP_KEY_ARG || key > 0 ? 0 : ARGP_ERR_UNKNOWN;
+}
+
+void config_parse(const char *program, int argc, char **argv, const struct argp *parser, void *input)
+{
+    const char *path = NULL;
+    struct argp finder = *parser;
+    finder.parser = find_config;
+    argp_parse(&finder, argc, argv, ARGP_NO_ERRS | ARGP_NO_HELP | ARGP_SILENT, NULL, &path);
+    if (path) {
+        struct settings s = {.program = program};
+        list_settings(parser->options, &s);
+        read_config(&s, path, parser, input);
+    }
+    argp_parse(parser, argc, argv, 0, NULL, input);
+}

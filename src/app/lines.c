@@ -1,0 +1,174 @@
+#include "app/lines.h"
+
+#include <strings.h>
+
+#include "app/utf8.h"
+#include "kv_error.h"
+
+void lines_init(struct lines *l, FILE *file)
+{
+    *l = (struct lines){0};
+    text_init(&l->text, file, TEXT_BYTES);
+}
+
+void lines_deinit(struct lines *l)
+{
+    text_deinit(&l->text);
+    buf_deinit(&l->key);
+    buf_deinit(&l->value);
+}
+
+static int hex(uint8_t c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c |= 0x20;
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+int lines_unescape(struct bytes field, struct buf *out)
+{
+    int rc = buf_reserve(out, field.len);
+    for (size_t i = 0; i < field.len && rc == KV_OK; i++) {
+        uint8_t c = field.data[i];
+        if (c == '\\') {
+            uint8_t e = i + 1 < field.len ? field.data[i + 1] : 0;
+            i++;
+            if (e == 't' || e == 'n' || e == '\\') {
+                c = e == 't' ? '\t' : e == 'n' ? '\n' : '\\';
+            } else if (e == 'x' && i + 2 < field.len && hex(field.data[i + 1]) >= 0 &&
+                       hex(field.data[i + 2]) >= 0) {
+                c = (uint8_t)(hex(field.data[i + 1]) << 4 | hex(field.data[i + 2]));
+                i += 2;
+            } else {
+                return KV_E_MALFORMED;
+            }
+        }
+        rc = buf_append_byte(out, c);
+    }
+    return rc;
+}
+
+static const uint8_t MARK[] = {0xef, 0xbb, 0xbf}; /* of byte order: it means nothing inside a file */
+
+int lines_escape(struct bytes field, struct buf *out)
+{
+    int rc = KV_OK;
+    if (bytes_starts_with(field, bytes_of(MARK, sizeof MARK))) {
+        rc = buf_printf(out, "\\x%02x", field.data[0]);
+        field = bytes_of(field.data + 1, field.len - 1);
+    }
+    for (size_t i = 0; i < field.len && rc == KV_OK; i++) {
+        uint8_t c = field.data[i];
+        if (c == '\t')
+            rc = buf_append(out, bytes_str("\\t"));
+        else if (c == '\n')
+            rc = buf_append(out, bytes_str("\\n"));
+        else if (c == '\\')
+            rc = buf_append(out, bytes_str("\\\\"));
+        else if (c < 0x20 || c == 0x7f)
+            rc = buf_printf(out, "\\x%02x", c);
+        else
+            rc = buf_append_byte(out, c);
+    }
+    return rc;
+}
+
+/* A number of at most 18 digits and nothing else. */
+static bool parse_time(struct bytes field, uint64_t *out)
+{
+    *out = 0;
+    for (size_t i = 0; i < field.len; i++) {
+        if (field.data[i] < '0' || field.data[i] > '9')
+            return false;
+        *out = *out * 10 + (field.data[i] - '0');
+    }
+    return field.len > 0 && field.len <= 18;
+}
+
+int lines_parse(struct lines *l, struct bytes line)
+{
+    l->expires_ms = 0;
+    if (line.len == 0)
+        return 0;
+    const uint8_t *tab = memchr(line.data, '\t', line.len);
+    if (!tab && bytes_starts_with(line, bytes_str(LINES_MARK))) {
+        l->marked = true;
+        return 0;
+    }
+    if (!tab || tab == line.data)
+        return KV_E_MALFORMED;
+    struct bytes key = bytes_of(line.data, (size_t)(tab - line.data));
+    struct bytes value = bytes_of(tab + 1, line.len - key.len - 1);
+    const uint8_t *third = l->marked && value.len ? memchr(value.data, '\t', value.len) : NULL;
+    if (third) {
+        size_t n = (size_t)(third - value.data);
+        if (!parse_time(bytes_of(third + 1, value.len - n - 1), &l->expires_ms))
+            return KV_E_MALFORMED;
+        value.len = n;
+    }
+    buf_clear(&l->key);
+    buf_clear(&l->value);
+    int rc = lines_unescape(key, &l->key);
+    rc = rc ? rc : lines_unescape(value, &l->value);
+    return rc ? rc : 1;
+}
+
+int lines_next(struct lines *l)
+{
+    struct bytes line;
+    int rc;
+    while ((rc = text_next(&l->text, &line)) == 1 && (rc = lines_parse(l, line)) == 0)
+        ;
+    return rc;
+}
+
+/* Whether a field means the same in every format: with escapes, with quotes, and as plain text. */
+static bool is_plain(struct bytes field)
+{
+    if (field.len > 0 && (field.data[0] == '"' || bytes_starts_with(field, bytes_of(MARK, sizeof MARK))))
+        return false;
+    for (size_t i = 0; i < field.len; i++)
+        if (field.data[i] < 0x20 || field.data[i] == 0x7f || field.data[i] == '\\')
+            return false;
+    return utf8_ok(field);
+}
+
+bool lines_is_word(struct bytes field, const char *word)
+{
+    while (field.len > 0 && field.data[0] == ' ')
+        field = bytes_of(field.data + 1, field.len - 1);
+    while (field.len > 0 && field.data[field.len - 1] == ' ')
+        field.len--;
+    return field.len == strlen(word) && strncasecmp((const char *)field.data, word, field.len) == 0;
+}
+
+/* Without the mark, load would skip such a line as a header row. */
+static bool is_header(struct bytes key, struct bytes value)
+{
+    return (lines_is_word(key, "key") && lines_is_word(value, "value")) ||
+           (lines_is_word(key, "value") && lines_is_word(value, "key"));
+}
+
+int lines_write_mark(struct buf *out)
+{
+    return buf_append(
+        out,
+        bytes_str(LINES_MARK ": \\t \\n \\\\ \\xHH from here on; third column: expires, ms since 1970\n"));
+}
+
+int lines_write(struct bytes key, struct bytes value, uint64_t expires_ms, bool *marked, struct buf *out)
+{
+    int rc = KV_OK;
+    if (!*marked &&
+        (expires_ms || !is_plain(key) || !is_plain(value) || key.data[0] == '{' || is_header(key, value))) {
+        rc = lines_write_mark(out);
+        *marked = true;
+    }
+    rc = rc ? rc : lines_escape(key, out);
+    rc = rc ? rc : buf_append_byte(out, '\t');
+    rc = rc ? rc : lines_escape(value, out);
+    if (rc == KV_OK && expires_ms)
+        rc = buf_printf(out, "\t%llu", (unsigned long long)expires_ms);
+    return rc ? rc : buf_append_byte(out, '\n');
+}

@@ -1,0 +1,404 @@
+/* One connection to one node: names are looked up, the socket connected, frames cut out of what is received,
+ * and what a turn of the loop gathered is written in one go.
+ *
+ * Lengths are checked before anything is allocated.
+ *
+ * A closed connection stays allocated until libuv has called back for all its handles. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "client/shell/uv_handle.h"
+#include "wire/input.h"
+
+#define DIRECT_MIN_BYTES (16u << 10) /* a rest of payload above this is received in place */
+#define KEEP_BYTES       (1u << 20)  /* an output buffer larger than this is given back when it is empty */
+
+enum conn_state { CONN_OPENING, CONN_OPEN, CONN_CLOSED };
+
+struct kv_conn {
+    struct kv *kv;
+    uint32_t node;
+    enum conn_state state;
+    struct addr addr;
+    struct stream stream;
+    uv_connect_t connect;
+    uv_getaddrinfo_t lookup;
+    struct addrinfo *found; /* what its name stands for; NULL: a numeric address */
+    struct addrinfo *next;  /* is tried after this one */
+    bool again;             /* the socket is closed to be opened anew, for `next` */
+    bool cut;               /* what goes through it is lost (uv_reach.c) */
+    bool looking_up;
+    bool tcp_closed;
+    struct list dirty;
+    struct input in;
+};
+
+static struct kv_conn *conn_of(struct stream *stream)
+{
+    return container_of(stream, struct kv_conn, stream);
+}
+
+/* ---- the end of a connection ---- */
+
+static void free_when_over(struct kv_conn *c)
+{
+    struct kv *kv = c->kv;
+    if (!c->tcp_closed || c->looking_up)
+        return;
+    stream_deinit(&c->stream);
+    input_deinit(&c->in);
+    uv_freeaddrinfo(c->found);
+    free(c);
+    kv_conn_freed(kv);
+}
+
+static void try_next(struct kv_conn *c);
+
+static void on_tcp_closed(uv_handle_t *handle)
+{
+    struct kv_conn *c = handle->data;
+    if (c->again && c->state != CONN_CLOSED) {
+        try_next(c);
+        return;
+    }
+    if (c->looking_up && kv_inherited(c->kv)) {
+        kv_conn_freed(
+            c->kv); /* the thread that looks it up is the parent's: `c` stays, in case it had just ended */
+        return;
+    }
+    c->tcp_closed = true;
+    free_when_over(c);
+}
+
+static void shut(struct kv_conn *c)
+{
+    if (c->state == CONN_CLOSED)
+        return;
+    c->state = CONN_CLOSED;
+    c->kv->conns[c->node] = NULL;
+    list_remove(&c->dirty);
+    if (c->looking_up)
+        uv_cancel((uv_req_t *)&c->lookup);
+    if (!c->again)
+        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
+}
+
+/* It ended by itself: the core is told. */
+static void lost(struct kv_conn *c, const char *reason)
+{
+    struct kv *kv = c->kv;
+    if (c->state == CONN_CLOSED)
+        return;
+    uint32_t node = c->node;
+    shut(c);
+    client_lost(kv->core, kv_now_us(), node, reason);
+    kv_effects(kv);
+}
+
+/* It may have been cut: then not even that is heard. */
+static void failed(struct stream *stream, int status)
+{
+    struct kv_conn *c = conn_of(stream);
+    if (c->cut)
+        return;
+    if (status == STREAM_E_TLS && stream->tls)
+        lost(c, stream->all->tls->why(stream->tls));
+    else
+        lost(c, status == UV_EOF ? "it closed the connection" : uv_strerror(status));
+}
+
+void kv_conn_close(struct kv *kv, uint32_t node)
+{
+    if (node < kv->conn_cap && kv->conns[node])
+        shut(kv->conns[node]);
+}
+
+/* ---- receiving ---- */
+
+static int deliver(struct kv_conn *c)
+{
+    struct kv *kv = c->kv;
+    struct message m;
+    arena_reset(&kv->arena);
+    int rc = wire_decode(&c->in.header, c->in.whole, c->in.payload, VALUE_MAX_CEILING_BYTES, &kv->arena, &m);
+    input_reset(&c->in, KEEP_BYTES);
+    if (rc)
+        return rc;
+    client_message(kv->core, kv_now_us(), c->node, &m);
+    message_release(&m);
+    kv_effects(kv);
+    return KV_OK;
+}
+
+/* Takes what it can of one frame, and delivers it when it is whole. */
+static int take_frame(struct kv_conn *c, struct bytes *in)
+{
+    int rc = input_take(&c->in, in);
+    if (rc == INPUT_HEADER) {
+        rc = wire_decode_header(c->in.header_bytes, client_frame_max_bytes(c->kv->core, c->node),
+                                &c->in.header);
+        if (rc == KV_OK)
+            rc = input_begin(&c->in);
+        if (rc == KV_OK)
+            rc = input_take(&c->in, in);
+    }
+    return rc == INPUT_WHOLE ? deliver(c) : rc;
+}
+
+static uv_buf_t place(struct stream *stream)
+{
+    struct kv_conn *c = conn_of(stream);
+    struct bytes rest = stream->tls ? (struct bytes){NULL, 0} : input_place(&c->in, DIRECT_MIN_BYTES);
+    return rest.len ? uv_buf_init((char *)(uintptr_t)rest.data, (unsigned)rest.len)
+                    : uv_buf_init((char *)c->kv->received, KV_RECEIVE_BYTES);
+}
+
+static bool heard(struct stream *stream, struct bytes came)
+{
+    (void)came;
+    return !conn_of(stream)->cut;
+}
+
+static int take_frames(struct kv_conn *c, struct bytes in)
+{
+    int rc = KV_OK;
+    while (rc == KV_OK && in.len > 0 && c->state == CONN_OPEN)
+        rc = take_frame(c, &in);
+    return rc;
+}
+
+static void use(struct kv_conn *c)
+{
+    c->state = CONN_OPEN;
+    client_connected(c->kv->core, kv_now_us(), c->node);
+    kv_effects(c->kv);
+}
+
+static void secured(struct stream *stream)
+{
+    if (stream->all->tls->peer(stream->tls)->role == IDENTITY_MEMBER)
+        use(conn_of(stream));
+    else
+        lost(conn_of(stream), "its certificate is not a node certificate");
+}
+
+static void received(struct stream *stream, struct bytes plain)
+{
+    struct kv_conn *c = conn_of(stream);
+    struct kv *kv = c->kv;
+    int rc = KV_OK;
+    if (stream->sealed.len && !list_linked(&c->dirty))
+        list_push_back(&kv->dirty, &c->dirty);
+    if (stream->tls || plain.data == kv->received)
+        rc = take_frames(c, plain);
+    else if (input_received(&c->in, plain.len) == INPUT_WHOLE)
+        rc = deliver(c);
+    if (c->state != CONN_OPEN)
+        return;
+    if (rc) {
+        kv_log_line(kv, "node=%s event=bad_frame error=%s", client_node_label(kv->core, c->node),
+                    kv_error_word(rc));
+        lost(c, rc == KV_E_VERSION ? "it uses another protocol or protocol version"
+                                   : "it sent a malformed message");
+    } else if (c->in.header_have > 0) {
+        client_heard(kv->core, kv_now_us(), c->node);
+        kv_effects(kv);
+    }
+}
+
+/* ---- sending ---- */
+
+/* It is encoded once, for however many. */
+void kv_conn_send(struct kv *kv, const struct client_effect *e)
+{
+    struct wire_frame frame;
+    buf_clear(&kv->frame);
+    int encoded = wire_encode(&e->message, &kv->frame, &frame);
+    for (uint32_t i = 0; i <= e->more_count; i++) {
+        uint32_t node = i ? e->more[i - 1] : e->node;
+        struct kv_conn *c = node < kv->conn_cap ? kv->conns[node] : NULL;
+        if (!c || c->state != CONN_OPEN)
+            continue; /* it went down meanwhile, which the core hears or has heard */
+        struct output *out = &c->stream.out;
+        size_t head = out->bytes.len;
+        int rc = encoded ? encoded : buf_append(&out->bytes, buf_bytes(&kv->frame));
+        if (rc == KV_OK)
+            rc = output_add_payloads(out, head, frame.payloads, frame.payload_count);
+        if (rc)
+            kv_log_line(kv, "node=%s event=not_sent error=%s", client_node_label(kv->core, node),
+                        kv_error_word(rc));
+        else if (!list_linked(&c->dirty))
+            list_push_back(&kv->dirty, &c->dirty);
+    }
+}
+
+void kv_conn_flush(struct kv_conn *c)
+{
+    list_remove(&c->dirty);
+    if (c->cut)
+        stream_discard(&c->stream);
+    int rc = c->cut || c->state == CONN_CLOSED ? 0 : stream_flush(&c->stream);
+    if (rc != 0)
+        failed(&c->stream, rc);
+}
+
+static void written(struct stream *stream, int status)
+{
+    if (status < 0)
+        failed(stream, status);
+    kv_conn_flush(conn_of(stream));
+}
+
+void kv_conns_init(struct kv *kv)
+{
+    static const struct stream_calls calls = {place, heard, secured, received, failed, written};
+    kv->streams = (struct streams){.calls = &calls, .keep_bytes = KEEP_BYTES};
+}
+
+struct kv_conn *kv_conn_of_dirty(struct list *link)
+{
+    return container_of(link, struct kv_conn, dirty);
+}
+
+void kv_conn_reach(struct kv *kv, uint32_t node)
+{
+    struct kv_conn *c = kv->conns[node];
+    if (!c)
+        return;
+    bool was = c->cut;
+    c->cut = !kv_reaches(kv, &c->addr);
+    if (was && !c->cut)
+        lost(c, "an injected fault blocks the connection");
+}
+
+/* ---- connecting ---- */
+
+/* Its name may stand for another address, too. */
+static void not_there(struct kv_conn *c, int status)
+{
+    c->again = c->next != NULL;
+    if (c->again)
+        uv_close((uv_handle_t *)&c->stream.tcp, on_tcp_closed);
+    else
+        lost(c, uv_strerror(status));
+}
+
+static void on_connect(uv_connect_t *request, int status)
+{
+    struct kv_conn *c = request->data;
+    if (c->state == CONN_CLOSED || c->cut)
+        return;
+    if (status < 0) {
+        not_there(c, status);
+        return;
+    }
+    status = uv_tcp_nodelay(&c->stream.tcp, 1);
+    if (status == 0)
+        status = stream_read(&c->stream, true);
+    if (status < 0) {
+        lost(c, uv_strerror(status));
+        return;
+    }
+    if (!c->kv->keys) {
+        use(c);
+        return;
+    }
+    c->stream.tls = c->kv->streams.tls->create(c->kv->keys, false);
+    if (c->stream.tls)
+        stream_greet(&c->stream);
+    else
+        lost(c, "out of memory");
+}
+
+static void connect_to(struct kv_conn *c, const struct sockaddr *sa)
+{
+    c->connect.data = c;
+    int rc = uv_tcp_connect(&c->connect, &c->stream.tcp, sa, on_connect);
+    if (rc < 0)
+        not_there(c, rc);
+}
+
+static void open_socket(struct kv_conn *c)
+{
+    stream_init(&c->stream, &c->kv->streams, c->kv->loop);
+    uv_unref((uv_handle_t *)&c->stream.tcp); /* only requests keep the loop alive */
+    c->stream.tcp.data = c;
+}
+
+static void try_next(struct kv_conn *c)
+{
+    const struct sockaddr *to = c->next->ai_addr;
+    c->next = c->next->ai_next;
+    if (c->again)
+        open_socket(c);
+    c->again = false;
+    connect_to(c, to);
+}
+
+static void on_lookup(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+{
+    struct kv_conn *c = request->data;
+    c->looking_up = false;
+    c->found = c->next = found;
+    if (c->state == CONN_CLOSED)
+        free_when_over(c);
+    else if (status < 0)
+        lost(c, uv_strerror(status));
+    else
+        try_next(c);
+}
+
+static void look_up(struct kv_conn *c)
+{
+    char port[8];
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    (void)snprintf(port, sizeof port, "%u", c->addr.port);
+    c->lookup.data = c;
+    int rc = uv_getaddrinfo(c->kv->loop, &c->lookup, on_lookup, c->addr.host, port, &hints);
+    if (rc < 0)
+        lost(c, uv_strerror(rc));
+    else
+        c->looking_up = true;
+}
+
+static int reserve(struct kv *kv, uint32_t node)
+{
+    if (node < kv->conn_cap)
+        return KV_OK;
+    uint32_t cap = kv->conn_cap ? kv->conn_cap : 8;
+    while (cap <= node)
+        cap *= 2;
+    struct kv_conn **conns = realloc(kv->conns, cap * sizeof(struct kv_conn *));
+    if (!conns)
+        return KV_E_NO_MEMORY;
+    memset(conns + kv->conn_cap, 0, (cap - kv->conn_cap) * sizeof(struct kv_conn *));
+    kv->conns = conns;
+    kv->conn_cap = cap;
+    return KV_OK;
+}
+
+void kv_conn_dial(struct kv *kv, uint32_t node, const struct addr *addr)
+{
+    struct sockaddr_storage sa;
+    kv_conn_close(kv, node);
+    struct kv_conn *c = reserve(kv, node) == KV_OK ? calloc(1, sizeof *c) : NULL;
+    if (!c) {
+        client_lost(kv->core, kv_now_us(), node, "out of memory");
+        return;
+    }
+    c->kv = kv;
+    c->node = node;
+    c->addr = *addr;
+    c->cut = !kv_reaches(kv, addr);
+    open_socket(c);
+    kv->conns[node] = c;
+    kv->conn_count++;
+    if (c->cut)
+        return; /* no answer */
+    if (uv_ip4_addr(addr->host, addr->port, (struct sockaddr_in *)&sa) == 0 ||
+        uv_ip6_addr(addr->host, addr->port, (struct sockaddr_in6 *)&sa) == 0)
+        connect_to(c, (struct sockaddr *)&sa);
+    else
+        look_up(c);
+}

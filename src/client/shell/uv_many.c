@@ -1,0 +1,296 @@
+/* Many keys by one call (kv_many.h): a request for each, which the handle sends together. Answers are kept until the
+ * last has come, not copied. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/failure.h"
+#include "client/shell/uv_handle.h"
+#include "kv_many.h"
+#include "model/key.h"
+
+struct one {
+    struct client_done *answer;
+    struct kv_result refused; /* without an answer: it was not sent */
+};
+
+struct many {
+    struct kv *kv;
+    kv_many_fn done;
+    void *arg;
+    struct kv_request request;
+    char *via;
+    struct kv_update update; /* KV_READ: these are gets */
+    struct client_done *page;
+    struct buf key_bytes; /* when there is no page */
+    struct one *ones;
+    struct kv_key *keys;
+    const struct kv_result **results;
+    uint32_t count, left;
+    struct kv_many out;
+    char message[400];
+};
+
+static void many_free(struct many *m)
+{
+    for (uint32_t i = 0; i < m->count; i++)
+        if (m->ones[i].answer)
+            client_done_release(m->kv->core, m->ones[i].answer);
+    if (m->page)
+        client_done_release(m->kv->core, m->page);
+    buf_deinit(&m->key_bytes);
+    free(m->via);
+    free(m->ones);
+    free(m->keys);
+    free(m->results);
+    free(m);
+}
+
+static int many_make(struct kv *kv, const struct kv_request *request, kv_many_fn done, void *arg,
+                     struct many **out)
+{
+    struct many *m = calloc(1, sizeof *m);
+    const char *via = request ? request->via : NULL;
+    if (!m || (via && !(m->via = strdup(via)))) {
+        free(m);
+        return kv_refuse(KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    }
+    m->kv = kv;
+    m->done = done;
+    m->arg = arg;
+    m->request = request ? *request : (struct kv_request){0};
+    m->request.via = m->via;
+    m->update.what = KV_READ;
+    *out = m;
+    return KV_OK;
+}
+
+static bool make_room(struct many *m, uint32_t count)
+{
+    m->ones = calloc(count + 1, sizeof *m->ones);
+    m->keys = calloc(count + 1, sizeof *m->keys);
+    m->results = calloc(count + 1, sizeof *m->results);
+    m->count = m->ones && m->keys && m->results ? count : 0;
+    return m->count == count;
+}
+
+/* ---- the end ---- */
+
+static void say_failure(struct kv_many *out, int status, const char *message)
+{
+    if (out->status != KV_OK)
+        return;
+    out->status = status;
+    out->message = message;
+}
+
+/* The message of the first key that failed does not describe a call that renewed other keys. */
+static void say_renewed(struct many *m)
+{
+    struct kv_many *out = &m->out;
+    uint32_t renewed = 0;
+    for (uint32_t i = 0; i < out->count; i++)
+        renewed += m->results[i]->status == KV_OK;
+    if (renewed == 0)
+        return;
+    (void)snprintf(m->message, sizeof m->message, "renewed %u of %u keys; first failure: %.*s", renewed,
+                   out->count, failure_cause_len(out->message), out->message);
+    out->message = m->message;
+}
+
+static void finish(struct many *m)
+{
+    struct kv_many *out = &m->out;
+    if (out->status == KV_OK) /* else the page has said why */
+        out->message = "ok";
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct one *one = &m->ones[i];
+        const struct kv_result *r = one->answer ? &one->answer->result : &one->refused;
+        if (r->status != KV_OK && r->status != KV_E_NOT_FOUND)
+            say_failure(out, r->status, r->message);
+        if (m->page && r->status == KV_E_NOT_FOUND) {
+            /* The scan saw the key, so without a proof of absence its value may be on a node that is down. */
+            out->complete &= r->proven || m->update.what != KV_READ;
+            continue;
+        }
+        m->keys[out->count] = m->keys[i];
+        m->results[out->count++] = r;
+    }
+    if (out->status != KV_OK && m->update.what != KV_READ)
+        say_renewed(m);
+    out->keys = m->keys;
+    out->results = m->results;
+    if (m->done)
+        m->done(out, m->arg);
+    many_free(m);
+}
+
+/* Which one it is says its address. */
+struct one_of {
+    struct many *many;
+    uint32_t at;
+};
+
+static void on_one(const struct kv_result *r, void *arg)
+{
+    struct one_of *one = arg;
+    struct many *m = one->many;
+    struct client_done *done = container_of(r, struct client_done, result);
+    m->kv->keep = m->ones[one->at].answer = done;
+    free(one);
+    if (--m->left == 0)
+        finish(m);
+}
+
+/* ---- the beginning ---- */
+
+static int send_one(struct many *m, uint32_t at)
+{
+    struct one_of *one = malloc(sizeof *one);
+    const struct kv_key *key = &m->keys[at];
+    if (!one)
+        return KV_E_NO_MEMORY;
+    *one = (struct one_of){m, at};
+    int rc = m->update.what == KV_READ
+                 ? kv_get(m->kv, key->data, key->len, &m->request, on_one, one)
+                 : kv_update(m->kv, key->data, key->len, &m->update, &m->request, on_one, one);
+    if (rc != KV_OK)
+        free(one);
+    return rc;
+}
+
+/* Returns the status of the first that was refused. Answers only come in a later turn of the loop. */
+static int send_all(struct many *m)
+{
+    int first = KV_OK;
+    for (uint32_t i = 0; i < m->count; i++) {
+        int rc = send_one(m, i);
+        m->left += rc == KV_OK;
+        first = first ? first : rc;
+        m->ones[i].refused =
+            (struct kv_result){.status = rc, .message = kv_error_text(rc), .value = "", .coordinator = ""};
+    }
+    return first;
+}
+
+/* The keys of the call are the caller's. */
+static int take_keys(struct many *m, const struct kv_key *keys, uint32_t count)
+{
+    size_t at = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (buf_append(&m->key_bytes, bytes_of(keys[i].data, keys[i].len)) != KV_OK)
+            return KV_E_NO_MEMORY;
+    if (!make_room(m, count))
+        return KV_E_NO_MEMORY;
+    for (uint32_t i = 0; i < count; at += keys[i++].len)
+        m->keys[i] = (struct kv_key){m->key_bytes.data + at, keys[i].len};
+    return KV_OK;
+}
+
+static int begin(struct many *m, const struct kv_key *keys, uint32_t count)
+{
+    int rc = take_keys(m, keys, count);
+    if (rc == KV_OK)
+        rc = send_all(m);
+    else
+        (void)kv_refuse(rc, kv_error_text(rc));
+    if (m->left)
+        return KV_OK;
+    many_free(m);
+    return rc;
+}
+
+static int refuse_keys(void)
+{
+    return kv_refuse(KV_E_INVALID, "the call needs a handle and 1 to 65536 keys");
+}
+
+int kv_get_many(struct kv *kv, const struct kv_key *keys, uint32_t count, const struct kv_request *request,
+                kv_many_fn done, void *arg)
+{
+    struct many *m;
+    if (!kv || !keys || !count || count > KV_MANY_MAX)
+        return refuse_keys();
+    int rc = many_make(kv, request, done, arg, &m);
+    return rc ? rc : begin(m, keys, count);
+}
+
+int kv_renew(struct kv *kv, const struct kv_key *keys, uint32_t count, uint64_t ttl_ms,
+             const struct kv_request *request, kv_many_fn done, void *arg)
+{
+    struct many *m;
+    if (!kv || !keys || !count || count > KV_MANY_MAX)
+        return refuse_keys();
+    int rc = many_make(kv, request, done, arg, &m);
+    if (rc != KV_OK)
+        return rc;
+    m->update = (struct kv_update){.what = KV_EXPIRE, .ttl_ms = ttl_ms};
+    return begin(m, keys, count);
+}
+
+/* ---- pages ---- */
+
+/* How many of the page's keys fit, by the size of their values. */
+static uint32_t fitting(const struct many *m, const struct kv_scan_page *page)
+{
+    uint64_t bytes = 0;
+    uint32_t count = 0;
+    while (count < page->count && (m->update.what != KV_READ || bytes < KV_MANY_MAX_BYTES))
+        bytes += page->entries[count++].value_len;
+    return count;
+}
+
+static void on_page(const struct kv_scan_page *page, void *arg)
+{
+    struct many *m = arg;
+    m->kv->keep = m->page = container_of(page, struct client_done, scan);
+    uint32_t count = fitting(m, page);
+    m->out = (struct kv_many){.done = page->done, .complete = page->complete, .next = page->next};
+    if (page->status != KV_OK) {
+        say_failure(&m->out, page->status, page->message);
+    } else if (!make_room(m, count)) {
+        say_failure(&m->out, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
+    } else {
+        for (uint32_t i = 0; i < count; i++)
+            m->keys[i] = (struct kv_key){page->entries[i].key, page->entries[i].key_len};
+        if (count < page->count) {
+            const struct kv_key *last = &m->keys[count - 1];
+            m->out.next =
+                (struct kv_cursor){key_token(bytes_of(last->data, last->len)), last->data, last->len};
+            m->out.done = false;
+        }
+        (void)send_all(m);
+    }
+    if (m->left == 0)
+        finish(m);
+}
+
+static int begin_scan(struct many *m, struct bytes prefix, struct kv_cursor after, uint32_t limit)
+{
+    int rc = kv_scan(m->kv, prefix.data, prefix.len, after, limit, &m->request, on_page, m);
+    if (rc != KV_OK)
+        many_free(m);
+    return rc;
+}
+
+int kv_scan_values(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after,
+                   uint32_t limit, const struct kv_request *request, kv_many_fn done, void *arg)
+{
+    struct many *m;
+    int rc = many_make(kv, request, done, arg, &m);
+    return rc ? rc : begin_scan(m, bytes_of(prefix, prefix_len), after, limit);
+}
+
+int kv_scan_renew(struct kv *kv, const void *prefix, size_t prefix_len, struct kv_cursor after,
+                  uint32_t limit, uint64_t ttl_ms, const struct kv_request *request, kv_many_fn done,
+                  void *arg)
+{
+    struct many *m;
+    if (prefix_len == 0)
+        return kv_refuse(KV_E_INVALID, "the prefix is empty, which would change the TTL of every key");
+    int rc = many_make(kv, request, done, arg, &m);
+    if (rc != KV_OK)
+        return rc;
+    m->update = (struct kv_update){.what = KV_EXPIRE, .ttl_ms = ttl_ms};
+    return begin_scan(m, bytes_of(prefix, prefix_len), after, limit);
+}

@@ -1,0 +1,450 @@
+/* See txn_runner.h. */
+#include "client/txn/txn_runner.h"
+
+#include <stdlib.h>
+
+#include "client/session/session_lookup.h"
+#include "client/state.h"
+#include "client/txn/txn.h"
+#include "kv_gateway.h"
+
+#define TIMEOUT_US      UINT64_C(5000000) /* The default, which leaves time to wait for abandoned locks. */
+#define GRACE_MAX_US    UINT64_C(500000)
+#define REPEAT_PAUSE_US UINT64_C(10000)
+
+/* On a slow network, the default timeout grows by the allowance of this many requests: four rounds of the transaction, and
+ * as many of the transactions ahead of it. */
+#define ROUNDS 8u
+
+struct txn_step {
+    struct txn_run *run;
+    struct txn_key *key;
+    struct client_request *finished; /* The key's answer borrows from this request until the next round. */
+    size_t value_bytes;              /* The size of the key's latest value that has arrived. */
+};
+
+struct txn_run {
+    struct list link;
+    struct txn txn;
+    struct client_request *carrier;
+    struct kv_session *session;
+    struct txn_step *steps; /* One for each key. */
+    uint32_t pending;
+    size_t value_bytes; /* The sum over `steps`. */
+    uint64_t phase_deadline_us;
+    uint64_t patient_until_us; /* Until then, the timeout begins anew after each round. */
+};
+
+void client_txns_init(struct client_txns *txns)
+{
+    list_init(&txns->queued);
+    list_init(&txns->running);
+    list_init(&txns->answered);
+}
+
+/* Time. */
+
+static bool has_default_timeout(const struct txn_run *run)
+{
+    return run->carrier->distance_us != UINT64_MAX;
+}
+
+static uint64_t deadline_us(const struct client *c, const struct txn_run *run)
+{
+    const struct client_request *r = run->carrier;
+    return r->admitted_us + r->timeout_us + (has_default_timeout(run) ? ROUNDS * client_distance_us(c) : 0);
+}
+
+static uint64_t grace_us(const struct txn_run *run)
+{
+    return min_u64(run->carrier->timeout_us / 4, GRACE_MAX_US);
+}
+
+/* Giving up on a transaction that holds all its locks would leave the outcome unknown, so those phases may overrun the
+ * deadline. Discarding gets only the grace period, because the nodes remove abandoned locks anyway. */
+static uint64_t phase_deadline_us(const struct client *c, uint64_t now_us, const struct txn_run *run)
+{
+    uint64_t deadline = deadline_us(c, run), overrun = now_us + grace_us(run);
+    if (run->txn.phase == TXN_DISCARD)
+        return overrun;
+    if (run->txn.phase == TXN_PUBLISH)
+        return now_us + run->carrier->timeout_us;
+    return run->txn.phase >= TXN_COMMIT && overrun > deadline ? overrun : deadline;
+}
+
+/* Steps. */
+
+/* The put has the lock's id as its version. That is above the old value, and below the release and every later write, so the
+ * put changes nothing once the lock is gone. */
+static void describe_publication(const struct txn_key *key, struct client_request *r)
+{
+    uint64_t ttl_ms = key->update.ttl_ms;
+    r->row = row_ref(&key->row);
+    r->row.kind = ROW_REGISTER;
+    r->row.stamp = key->lock_id;
+    r->fate = FATE_UNKNOWN; /* A retry must keep the version. */
+    if (key->intent == LOCK_INTENT_DELETE)
+        r->row.flags = ROW_TOMBSTONE;
+    else if (ttl_ms == KV_TTL_KEEP)
+        r->row.expires_hlc = key->seen.found ? key->seen.expires_hlc : 0;
+    else if (ttl_ms && !r->row.expires_hlc)
+        r->row.expires_hlc = key->lock_id.hlc + hlc_from_ms(ttl_ms);
+}
+
+static void describe_step(const struct txn *t, const struct txn_key *key, struct client_request *r)
+{
+    switch (key->verb) {
+    case TXN_STEP_WRITE:
+    case TXN_STEP_TRY_LOCK:
+    case TXN_STEP_LOCK:
+        r->update = key->update;
+        r->update.what = key->verb != TXN_STEP_WRITE      ? UPDATE_LOCK
+                         : key->intent == LOCK_INTENT_PUT ? UPDATE_SET
+                                                          : UPDATE_REMOVE;
+        r->row = row_ref(&key->row);
+        r->row.kind = ROW_REGISTER;
+        break;
+    case TXN_STEP_COMMIT:
+        r->update.what = UPDATE_COMMIT;
+        r->fate = t->phase == TXN_COMMIT_AGAIN ? FATE_UNKNOWN : FATE_UNDONE;
+        r->row.payload = t->commit_record ? blob_ref(t->commit_record) : NULL;
+        r->row.raw_size = (uint32_t)blob_bytes(t->commit_record).len;
+        break;
+    case TXN_STEP_APPLY:
+    case TXN_STEP_DISCARD: r->update.what = UPDATE_RELEASE; break;
+    case TXN_STEP_PUBLISH: describe_publication(key, r); break;
+    case TXN_NO_STEP:
+    case TXN_STEP_SETTLE:
+    case TXN_STEP_TRY_READ:
+    case TXN_STEP_READ: break;
+    }
+}
+
+static bool never_waits(enum txn_verb verb)
+{
+    return verb == TXN_STEP_TRY_READ || verb == TXN_STEP_TRY_LOCK;
+}
+
+void client_step_fill(const struct txn_step *step, uint64_t now_us, struct msg_request *m)
+{
+    const struct txn *t = &step->run->txn;
+    const struct txn_key *key = step->key;
+    m->omits_value = key->omits_value;
+    m->lock = (struct lock_request){.txn = t->id, .id = key->lock_id, .applies = key->verb == TXN_STEP_APPLY};
+    m->lock.waits = !never_waits(key->verb);
+    if (m->update.what != UPDATE_LOCK)
+        return;
+    m->lock.intent = key->intent;
+    m->lock.age_us = (uint32_t)min_u64(now_us - step->run->carrier->began_us, UINT32_MAX);
+    m->lock.retries = t->lost_locks;
+    if (key != t->primary) {
+        m->lock.primary = t->primary->key;
+        m->lock.id = t->primary->lock_id;
+    }
+}
+
+void client_step_answered(struct txn_step *step, const struct msg_response *m)
+{
+    struct txn_answer *a = &step->key->answer;
+    bool found = !row_is_absent(&m->row) && !(m->row.flags & ROW_TOMBSTONE);
+    a->lock = m->lock;
+    a->mergeable = found && m->row.flattened_from && step->run->txn.phase == TXN_READ;
+    a->version = (struct txn_version){
+        found, m->plain_version, row_is_absent(&m->row) ? m->dead_stamp : m->row.stamp, m->row.expires_hlc};
+}
+
+bool client_step_is_urgent(const struct txn_step *step)
+{
+    return step && (never_waits(step->key->verb) || step->key->verb >= TXN_STEP_COMMIT);
+}
+
+void client_step_begin(struct client *c, uint64_t now_us, struct client_request *r)
+{
+    const struct txn *t = &r->step->run->txn;
+    r->admitted_us = now_us;
+    r->deadline_us = now_us + r->timeout_us;
+    if (t->phase >= TXN_COMMIT && t->repeats > 0) { /* The same step has just failed. */
+        client_request_move(r, REQUEST_READY);
+        client_request_retry(c, now_us, r, REPEAT_PAUSE_US, t->repeats);
+    } else {
+        client_request_begin(c, now_us, r);
+    }
+}
+
+static int send_step(struct client *c, uint64_t now_us, struct txn_step *step)
+{
+    static const struct kv_update READ = {.what = KV_READ};
+    const struct txn_run *run = step->run;
+    const struct client_request *carrier = run->carrier;
+    struct kv_request options = {.timeout_ms = session_timeout_ms(now_us, run->phase_deadline_us),
+                                 .flags = now_us < run->patient_until_us ? KV_PATIENT : 0};
+    struct client_order order = {
+        .op = CLIENT_UPDATE, .key = step->key->key, .update = &READ, .request = &options, .is_step = true};
+    if (step->key->verb == TXN_STEP_PUBLISH) {
+        order.op = CLIENT_PUT;
+        options.flags = (uint32_t)KV_SLOPPY | KV_THROUGH_NODE | KV_GLOBAL_QUORUM;
+    }
+    struct client_request *r;
+    int rc = client_request_create(c, now_us, &order, &r);
+    if (rc != KV_OK)
+        return rc;
+    describe_step(&run->txn, step->key, r);
+    r->step = step;
+    r->weight_bytes += blob_bytes(r->row.payload).len;
+    r->distance_us = has_default_timeout(run) ? 0 : UINT64_MAX;
+    r->via = carrier->via;
+    memcpy(r->via_name, carrier->via_name, sizeof r->via_name);
+    r->via_node = carrier->via_node || !r->via ? carrier->via_node : client_node_named(c, r->via_name);
+    rc = step->key->verb == TXN_STEP_SETTLE ? client_session_hold(c, now_us, run->session, r)
+                                            : client_request_launch(c, now_us, r);
+    if (rc != KV_OK)
+        client_request_destroy(r);
+    return rc;
+}
+
+/* A value beyond the limit is freed at once, because the round would otherwise hold the values of all its keys. */
+static void limit_values(struct client_request *r)
+{
+    struct txn_step *step = r->step;
+    struct txn_answer *a = &step->key->answer;
+    size_t total = step->run->value_bytes - step->value_bytes + r->value->len;
+    if (total <= KV_TXN_READ_MAX_BYTES) {
+        step->run->value_bytes = total;
+        step->value_bytes = r->value->len;
+        return;
+    }
+    blob_unref(r->value);
+    r->value = NULL;
+    *a = (struct txn_answer){.status = KV_E_TOO_LARGE,
+                             .unknown = true, /* The step may have taken a lock. */
+                             .message = "the stored values of its keys exceed the limit of 64 MiB"};
+}
+
+static void take_answer(struct client_request *r)
+{
+    struct txn_answer *a = &r->step->key->answer;
+    const struct kv_result *result = &r->done.result;
+    a->status = result->status;
+    a->unknown = result->unknown;
+    a->acked = result->acked;
+    a->message = result->message;
+    a->value = r->value;
+    r->step->finished = r;
+    if (r->value)
+        limit_values(r);
+}
+
+/* Rounds. */
+
+static void forget_answers(struct client *c, struct txn_run *run)
+{
+    for (struct txn_step *step = run->steps; step < run->steps + run->txn.key_count; step++) {
+        if (step->finished)
+            client_request_recycle(c, step->finished);
+        step->finished = NULL;
+        step->key->answer = (struct txn_answer){0};
+    }
+}
+
+static void send_round(struct client *c, uint64_t now_us, struct txn_run *run)
+{
+    if (run->txn.repeats == 0 || run->txn.phase < TXN_COMMIT)
+        run->phase_deadline_us = phase_deadline_us(c, now_us, run);
+    for (struct txn_step *step = run->steps; step < run->steps + run->txn.key_count; step++) {
+        if (step->key->verb == TXN_NO_STEP)
+            continue;
+        int rc = send_step(c, now_us, step);
+        if (rc == KV_OK)
+            run->pending++;
+        else
+            step->key->answer = (struct txn_answer){.status = rc, .message = kv_error_text(rc)};
+    }
+}
+
+static void leave_session(struct txn_run *run)
+{
+    if (run->session)
+        run->session->pending--;
+    session_unref(run->session);
+    run->session = NULL;
+}
+
+static void deliver(struct client *c, uint64_t now_us, struct txn_run *run)
+{
+    struct client_request *r = run->carrier;
+    uint64_t now_hlc = client_clock_peek(&c->clock, now_us);
+    if (run->session && run->txn.attempts > 0) {
+        for (uint32_t i = 0; i < run->txn.key_count; i++)
+            session_token_summarize(&run->session->token, run->txn.keys[i].key);
+        session_token_saw_time(&run->session->token, now_hlc);
+    }
+    leave_session(run);
+    txn_result(&run->txn, now_hlc, &r->done.txn);
+    r->done.txn.us = (uint32_t)(now_us - r->began_us);
+    list_remove(&run->link);
+    c->txns.count--;
+    c->txns.bytes -= r->weight_bytes;
+    client_request_move(r, REQUEST_DONE);
+    list_push_back(&c->done, &r->link);
+}
+
+static bool has_stalled(const struct txn_key *key)
+{
+    int status = key->answer.status;
+    return status == KV_E_TIMEOUT || status == KV_E_UNAVAILABLE ||
+           (status == KV_E_BUSY && !never_waits(key->verb));
+}
+
+/* A further attempt would make progress up to the key that has stalled, so that progress must not count for long. */
+static void renew_timeout(uint64_t now_us, struct txn_run *run)
+{
+    const struct txn *t = &run->txn;
+    if (now_us >= run->patient_until_us || t->phase == TXN_DISCARD)
+        return;
+    for (const struct txn_key *key = t->keys; key < t->keys + t->key_count; key++) {
+        if (has_stalled(key)) {
+            run->patient_until_us = min_u64(run->patient_until_us, now_us + run->carrier->timeout_us);
+            return;
+        }
+    }
+    run->carrier->admitted_us = now_us;
+}
+
+/* A round in which nothing could be sent took no time, so repeating it would never end. */
+static void advance(struct client *c, uint64_t now_us, struct txn_run *run)
+{
+    bool answered = !c->closed;
+    while (run->pending == 0) {
+        renew_timeout(now_us, run);
+        struct txn_moment moment = {.now_us = now_us,
+                                    .unused_id = {++c->txns.last_id, c->origin},
+                                    .may_restart = !c->closed && now_us + grace_us(run) < deadline_us(c, run),
+                                    .may_repeat =
+                                        answered && now_us + REPEAT_PAUSE_US < run->phase_deadline_us};
+        bool goes_on = txn_advance(&run->txn, &moment);
+        forget_answers(c, run);
+        if (!goes_on) {
+            c->txns.running_count--;
+            c->txns.running_keys -= run->txn.key_count;
+            deliver(c, now_us, run);
+            return;
+        }
+        send_round(c, now_us, run);
+        answered = false;
+    }
+}
+
+/* As in the window of requests, a transaction's time begins with its turn, unless the cluster has stopped answering. */
+static void admit(struct client *c, uint64_t now_us)
+{
+    struct client_txns *txns = &c->txns;
+    while (!list_empty(&txns->queued) && txns->running_count < TXN_RUNNING_MAX) {
+        struct txn_run *run = container_of(txns->queued.next, struct txn_run, link);
+        struct client_request *r = run->carrier;
+        if (txns->running_keys + run->txn.key_count > TXN_RUNNING_KEYS_MAX)
+            return;
+        uint64_t progress_us = client_window_of(c, true)->progress_us;
+        if (now_us >= (r->began_us > progress_us ? r->began_us : progress_us) + r->timeout_us) {
+            txn_decide(
+                &run->txn, KV_TXN_NOT_APPLIED, KV_E_UNAVAILABLE,
+                "the transaction timed out behind earlier ones, which got no answers; nothing was changed");
+            deliver(c, now_us, run);
+            continue;
+        }
+        list_remove(&run->link);
+        list_push_back(&txns->running, &run->link);
+        txns->running_count++;
+        txns->running_keys += run->txn.key_count;
+        r->admitted_us = now_us;
+        run->patient_until_us = r->flags & KV_PATIENT ? now_us + CLIENT_PATIENCE_US : 0;
+        advance(c, now_us, run);
+    }
+}
+
+void client_txns_continue(struct client *c, uint64_t now_us)
+{
+    struct list *link;
+    while ((link = list_pop_front(&c->txns.answered))) {
+        struct client_request *r = container_of(link, struct client_request, link);
+        struct txn_run *run = r->step->run;
+        take_answer(r);
+        run->pending--;
+        advance(c, now_us, run);
+        admit(c, now_us);
+    }
+}
+
+void client_txns_stood_still(struct client *c, uint64_t for_us)
+{
+    list_each (it, &c->txns.running) {
+        struct txn_run *run = container_of(it, struct txn_run, link);
+        run->carrier->admitted_us += for_us;
+        run->phase_deadline_us += for_us;
+    }
+}
+
+/* Creation and destruction. */
+
+int client_txn_check(const struct client_order *order, char *why, size_t why_size)
+{
+    return order->op == CLIENT_TXN ? txn_check(order->txn, why, why_size) : KV_OK;
+}
+
+int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
+                      struct client_request *request)
+{
+    struct client_txns *txns = &c->txns;
+    request->weight_bytes = txn_bytes(order->txn);
+    if (txns->count == KV_REQUESTS_MAX || txns->bytes + request->weight_bytes > KV_QUEUE_MAX_BYTES)
+        return KV_E_OVERLOADED;
+    struct txn_run *run = request->txn = calloc(1, sizeof *run);
+    if (!run || txn_init(&run->txn, order->txn) != KV_OK ||
+        !(run->steps = arena_alloc(&run->txn.arena, run->txn.key_count * sizeof *run->steps)))
+        return KV_E_NO_MEMORY;
+    for (uint32_t i = 0; i < run->txn.key_count; i++)
+        run->steps[i] = (struct txn_step){.run = run, .key = &run->txn.keys[i]};
+    run->carrier = request;
+    if (request->flags & (KV_TXN_PRELOCK | KV_TXN_CLAIM))
+        run->txn.role = request->flags & KV_TXN_CLAIM || run->txn.write_count ? TXN_CLAIMS : TXN_PRELOCKS;
+    run->txn.publishes = request->flags & KV_TXN_PUBLISH;
+    run->txn.stop_after = txns->stop_after;
+    run->txn.in_session = order->session != NULL;
+    run->session = session_ref(order->session);
+    if (run->session) {
+        run->session->pending++;
+        run->session->client = c;
+    }
+    if (has_default_timeout(run))
+        request->timeout_us = TIMEOUT_US + ((uint64_t)request->weight_bytes * TIMEOUT_PER_MIB_US >> 20);
+    list_push_back(&txns->queued, &run->link);
+    txns->count++;
+    txns->bytes += request->weight_bytes;
+    admit(c, now_us);
+    return KV_OK;
+}
+
+void client_txn_stop_after(struct client *c, enum kv_txn_step step)
+{
+    c->txns.stop_after = step;
+}
+
+void client_txn_free(struct txn_run *run)
+{
+    if (!run)
+        return;
+    for (uint32_t i = 0; run->steps && i < run->txn.key_count; i++)
+        if (run->steps[i].finished)
+            client_request_destroy(run->steps[i].finished);
+    leave_session(run);
+    txn_deinit(&run->txn);
+    free(run);
+}
+
+void client_txns_deinit(struct client *c)
+{
+    struct list *link;
+    while ((link = list_pop_front(&c->txns.answered)))
+        client_request_destroy(container_of(link, struct client_request, link));
+    while ((link = list_pop_front(&c->txns.queued)) || (link = list_pop_front(&c->txns.running)))
+        client_request_destroy(container_of(link, struct txn_run, link)->carrier);
+}

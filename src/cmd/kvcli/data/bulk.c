@@ -1,0 +1,460 @@
+/* load and check: many requests in flight on one handle. A handle's puts of one key keep their order, because
+ * their stamps are minted in the order of the calls. */
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "base/list.h"
+#include "cmd/kvcli/import/url.h"
+#include "cmd/kvcli/kvcli.h"
+#include "app/file.h"
+#include "app/stop.h"
+#include "cmd/kvcli/key.h"
+#include "app/progress_line.h"
+#include "cmd/kvcli/data/records.h"
+#include "cmd/kvcli/backup/restore_state.h"
+#include "app/human.h"
+
+#define BULK_WINDOW       512u        /* requests in flight */
+#define BULK_WINDOW_BYTES (32u << 20) /* and their values */
+#define BULK_SHOWN_MAX    20u         /* problems listed one by one */
+
+struct bulk {
+    struct cli *cli;
+    struct kv *kv;
+    const char *verb; /* "loaded" */
+    struct records records;
+    bool reading;              /* there is more in the file */
+    bool pumping;              /* A state can fail inside bulk_pump, which must not recurse then. */
+    bool postponed;            /* The current record waits for an earlier one of its key. */
+    struct list states, plain; /* The items in flight. */
+    FILE *failed;
+    bool failed_begun;
+    uint64_t size;                        /* of the file; 0: unknown */
+    uint64_t done, bad, missing, expired; /* records: all that are done with, and three kinds of them */
+    uint64_t unordered;                   /* The puts that no majority has ordered. */
+    int refused;                          /* why the rest of the file was not read; KV_OK */
+    uint32_t in_flight;
+    uint64_t in_flight_bytes;
+    double begun;
+    struct cli_progress progress;
+    struct kv_request request;
+    struct buf text;
+};
+
+/* One record on its way. */
+struct item {
+    struct bulk *bulk;
+    uint64_t number;
+    size_t key_len, value_len, raw_len;
+    struct list link;
+    struct archive_row state;
+    uint8_t data[]; /* key, value, and what it was read from if that may be written to --failed */
+};
+
+static struct bytes item_key(const struct item *it)
+{
+    return bytes_of(it->data, it->key_len);
+}
+
+static struct bytes item_value(const struct item *it)
+{
+    return bytes_of(it->data + it->key_len, it->value_len);
+}
+
+static struct bytes item_raw(const struct item *it)
+{
+    return bytes_of(it->data + it->key_len + it->value_len, it->raw_len);
+}
+
+static double seconds(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+static void draw_progress(struct bulk *b)
+{
+    double part = b->size ? (double)b->records.lines.text.bytes / (double)b->size : 0;
+    cli_progress_draw(&b->progress, part, b->done, "lines");
+}
+
+/* A record that came to nothing; its key is empty where none could be read. The first few are told of. */
+static void complain(struct bulk *b, uint64_t line, struct bytes key, const char *what)
+{
+    if (b->bad + b->missing > BULK_SHOWN_MAX)
+        return;
+    if (b->bad + b->missing == BULK_SHOWN_MAX) {
+        fprintf(stderr, "kvcli: ... and more\n");
+        return;
+    }
+    cli_progress_clear(&b->progress);
+    buf_clear(&b->text);
+    if (key.len == 0 ||
+        key_print(bytes_of(key.data, key.len > 200 ? 200 : key.len), false, &b->text) == KV_OK)
+        fprintf(stderr, "kvcli: line %llu: %.*s%s%s\n", (unsigned long long)line, (int)b->text.len,
+                (const char *)b->text.data, key.len ? ": " : "", what);
+}
+
+/* `raw`: as it stood in the file, for --failed. */
+static void record_failed(struct bulk *b, uint64_t line, struct bytes key, struct bytes raw, const char *what)
+{
+    complain(b, line, key, what);
+    b->done++;
+    b->bad++;
+    if (!b->failed)
+        return;
+    buf_clear(&b->text);
+    int rc = b->failed_begun ? KV_OK : records_head(&b->records, &b->text);
+    b->failed_begun = true;
+    rc = rc ? rc : buf_append(&b->text, raw);
+    if (rc == KV_OK && buf_append_byte(&b->text, '\n') == KV_OK)
+        fwrite(b->text.data, 1, b->text.len, b->failed);
+}
+
+static void bulk_pump(struct bulk *b);
+
+static void item_done(struct item *it)
+{
+    struct bulk *b = it->bulk;
+    list_remove(&it->link);
+    b->in_flight--;
+    b->in_flight_bytes -= it->value_len + it->raw_len;
+    free(it);
+    bulk_pump(b);
+}
+
+static void on_put(const struct kv_result *r, void *arg)
+{
+    struct item *it = arg;
+    struct bulk *b = it->bulk;
+    b->unordered += r->unordered;
+    if (r->status == KV_OK)
+        b->done++;
+    else
+        record_failed(b, it->number, item_key(it), item_raw(it), r->message);
+    item_done(it);
+}
+
+static void on_get(const struct kv_result *r, void *arg)
+{
+    struct item *it = arg;
+    struct bulk *b = it->bulk;
+    if (r->status == KV_E_NOT_FOUND) {
+        complain(b, it->number, item_key(it),
+                 r->proven ? "missing" : "missing (not proven, because too few replicas answered)");
+        b->done++;
+        b->missing++;
+    } else if (r->status != KV_OK) {
+        record_failed(b, it->number, item_key(it), item_raw(it), r->message);
+    } else if (!bytes_eq(bytes_of(r->value, r->value_len), item_value(it))) {
+        record_failed(b, it->number, item_key(it), item_raw(it), "the stored value differs");
+    } else {
+        b->done++;
+    }
+    item_done(it);
+}
+
+static bool bulk_is_load(const struct bulk *b)
+{
+    return strcmp(b->verb, "loaded") == 0;
+}
+
+/* Gives the request the record's TTL, unless --ttl overrides it. False: the record has expired. */
+static bool apply_ttl(const struct bulk *b, struct kv_request *request)
+{
+    uint64_t expires_ms = b->records.lines.expires_ms;
+    if (b->cli->given & OPT_TTL)
+        return true;
+    request->ttl_ms = expires_ms ? expires_ms : b->records.ttl_ms;
+    request->flags |= expires_ms ? (unsigned)KV_UNTIL : 0u;
+    return expires_ms == 0 || expires_ms > kv_time_ms(b->kv);
+}
+
+static void on_state_loaded(enum restore_state_outcome outcome, int status, const char *message, void *arg)
+{
+    (void)outcome;
+    on_put(&(struct kv_result){.status = status, .message = message}, arg);
+}
+
+/* Like a put, a loaded state replaces the key's value. */
+static void load_state(struct item *it)
+{
+    it->state = (struct archive_row){.key = item_key(it), .value = item_value(it), .kind = ARCHIVE_STATE};
+    restore_state_begin(&(struct restore_state_job){.kv = it->bulk->kv,
+                                                    .request = it->bulk->request,
+                                                    .row = &it->state,
+                                                    .replace = true,
+                                                    .trusts_absence = true,
+                                                    .done = on_state_loaded,
+                                                    .arg = it});
+}
+
+static bool has_key(struct list *items, struct bytes key)
+{
+    list_each (link, items)
+        if (bytes_eq(item_key(container_of(link, struct item, link)), key))
+            return true;
+    return false;
+}
+
+static void bulk_send(struct bulk *b)
+{
+    struct records *from = &b->records;
+    bool is_state = from->state.len && bulk_is_load(b);
+    struct bytes key = buf_bytes(&from->lines.key),
+                 value = buf_bytes(is_state ? &from->state : &from->lines.value);
+    struct bytes raw = b->failed ? buf_bytes(&from->raw) : bytes_of(NULL, 0);
+    struct kv_request request = b->request;
+    /* A state takes several requests, so the handle cannot keep it in order with other records of its key. */
+    b->postponed = has_key(&b->states, key) || (is_state && has_key(&b->plain, key));
+    if (b->postponed)
+        return;
+    if (!apply_ttl(b, &request)) {
+        b->done++;
+        b->expired++;
+        return;
+    }
+    if (is_state && request.ttl_ms) {
+        record_failed(b, from->number, key, raw, "a causal key, counter or set cannot have a TTL");
+        return;
+    }
+    struct item *it = malloc(sizeof *it + key.len + value.len + raw.len);
+    if (!it) {
+        record_failed(b, from->number, key, raw, kv_error_text(KV_E_NO_MEMORY));
+        return;
+    }
+    *it = (struct item){
+        .bulk = b, .number = from->number, .key_len = key.len, .value_len = value.len, .raw_len = raw.len};
+    memcpy(it->data, key.data, key.len);
+    if (value.len)
+        memcpy(it->data + key.len, value.data, value.len);
+    if (raw.len)
+        memcpy(it->data + key.len + value.len, raw.data, raw.len);
+    list_push_back(is_state ? &b->states : &b->plain, &it->link);
+    b->in_flight++;
+    b->in_flight_bytes += value.len + raw.len;
+    if (is_state) {
+        load_state(it);
+        return;
+    }
+    int rc = bulk_is_load(b)
+                 ? kv_put(b->kv, it->data, key.len, it->data + key.len, value.len, &request, on_put, it)
+                 : kv_get(b->kv, it->data, key.len, &request, on_get, it);
+    if (rc == KV_OK)
+        return;
+    record_failed(b, it->number, key, raw, kv_error_text(rc));
+    item_done(it);
+}
+
+/* Keeps the window full; after Ctrl-C what is in it ends. */
+static void bulk_pump(struct bulk *b)
+{
+    if (b->pumping)
+        return;
+    b->pumping = true;
+    b->reading &= !stop_signal();
+    if (b->postponed)
+        bulk_send(b);
+    while (b->in_flight < BULK_WINDOW && b->in_flight_bytes < BULK_WINDOW_BYTES && b->reading &&
+           !b->postponed) {
+        int rc = records_next(&b->records);
+        if (rc == 1) {
+            bulk_send(b);
+        } else if (rc == KV_E_MALFORMED) {
+            record_failed(b, b->records.number, bytes_of(NULL, 0), buf_bytes(&b->records.raw),
+                          b->records.problem);
+        } else {
+            b->reading = false;
+            b->refused = rc;
+            if (rc == KV_E_IO)
+                snprintf(b->records.problem, sizeof b->records.problem, "after line %llu: %s",
+                         (unsigned long long)b->records.lines.text.number, strerror(errno));
+        }
+    }
+    b->pumping = false;
+    draw_progress(b);
+}
+
+/* Reports what was guessed about the file, and what the file holds that Gureum does not store. */
+static void report_format(const struct bulk *b)
+{
+    const struct records *r = &b->records;
+    const char *path = b->cli->argv[1];
+    if (r->csv.passed)
+        fprintf(stderr, "kvcli: %s was read from line %llu on, which names the columns\n", path,
+                (unsigned long long)r->csv.passed);
+    if (r->tsv.header_line)
+        fprintf(stderr,
+                "kvcli: %s: line %llu is a header row, and only the rows below it were read; --format tsv "
+                "reads every row as data\n",
+                path, (unsigned long long)r->tsv.header_line);
+    if (r->assumed)
+        fprintf(stderr,
+                "kvcli: %s was read as a dump of version 0.1.0; if it is plain text, use --format tsv\n",
+                path);
+    if (r->exports.seen != FORMAT_TEXT && !b->cli->format)
+        fprintf(stderr, "kvcli: %s was read as an export of %s, and decoded from base64\n", path,
+                r->exports.seen == FORMAT_CONSUL ? "Consul" : "etcd");
+    if (r->exports.truncated)
+        fprintf(stderr, "kvcli: incomplete: %s is an incomplete export; its source has more keys\n", path);
+    if (r->exports.undecoded)
+        fprintf(stderr,
+                "kvcli: warning: %s looks like a Consul export, but some \"flags\" are not numbers, so those "
+                "values were not decoded from base64; choose with --format consul or --format json\n",
+                path);
+    if (r->exports.flagged && bulk_is_load(b))
+        fprintf(stderr, "kvcli: warning: the Consul flags of %llu %s were not stored\n",
+                (unsigned long long)r->exports.flagged, human_word(r->exports.flagged, "key", "keys"));
+    if (r->exports.leased && bulk_is_load(b) && !(b->cli->given & OPT_TTL))
+        fprintf(stderr,
+                "kvcli: warning: %llu %s had an etcd lease and will not expire here, because the export has "
+                "no TTLs\n",
+                (unsigned long long)r->exports.leased, human_word(r->exports.leased, "key", "keys"));
+}
+
+static void summary(struct bulk *b)
+{
+    if (stop_signal())
+        fprintf(stderr, "kvcli: interrupted after line %llu; later lines were not read\n",
+                (unsigned long long)b->records.lines.text.number);
+    if (b->refused)
+        fprintf(stderr, "kvcli: %s: %s. The rest of the file was not read\n", b->cli->argv[1],
+                b->refused == KV_E_NO_MEMORY ? kv_error_text(b->refused) : b->records.problem);
+    report_format(b);
+    if (b->expired && !b->cli->json)
+        fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
+                human_word(b->expired, "key was", "keys were"));
+    double took = seconds() - b->begun;
+    double rate = (double)b->done / (took + 1e-9);
+    if (b->cli->json) {
+        bool truncated = b->records.exports.truncated;
+        json_t *unordered = bulk_is_load(b) ? json_integer((json_int_t)b->unordered) : NULL;
+        json_print(json_pack("{s:s, s:I, s:I, s:I, s:f, s:I, s:o*, s:o*}", "status",
+                             b->bad + b->missing || b->refused || truncated ? "failed" : "ok", b->verb,
+                             (json_int_t)(b->done - b->bad - b->missing - b->expired), "failed",
+                             (json_int_t)b->bad, "missing", (json_int_t)b->missing, "seconds", took,
+                             "expired", (json_int_t)b->expired, "unordered", unordered, "complete",
+                             truncated ? json_false() : NULL));
+    } else if (bulk_is_load(b)) {
+        printf("%llu loaded, %llu failed, %.1f s, %.0f/s\n",
+               (unsigned long long)(b->done - b->bad - b->expired), (unsigned long long)b->bad, took, rate);
+    } else {
+        printf("%llu equal, %llu different or failed, %llu missing, %.1f s, %.0f/s\n",
+               (unsigned long long)(b->done - b->bad - b->missing - b->expired), (unsigned long long)b->bad,
+               (unsigned long long)b->missing, took, rate);
+    }
+}
+
+static FILE *open_input(const char *path, uint64_t *size)
+{
+    if (strcmp(path, "-") == 0)
+        return stdin;
+    FILE *f = file_open(path);
+    if (!f)
+        fprintf(stderr, "kvcli: cannot read %s: %m\n", path);
+    else if (fseek(f, 0, SEEK_END) == 0) {
+        long end = ftell(f);
+        *size = end > 0 ? (uint64_t)end : 0;
+        rewind(f);
+    }
+    return f;
+}
+
+static bool is_same_file(FILE *f, const char *path)
+{
+    struct stat a, b;
+    return fstat(fileno(f), &a) == 0 && S_ISREG(a.st_mode) && stat(path, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+/* Opens what is read and, in its format, what failed is written to. EXIT_OK, or after a message another
+ * status. */
+static int begin(struct bulk *b, FILE *f)
+{
+    struct cli *cli = b->cli;
+    enum record_format format = FORMAT_TEXT;
+    if (cli->format && !records_format(cli->format, &format))
+        return cli_usage(cli, "--format '%s': expected " RECORD_FORMATS, cli->format);
+    int rc = records_init(&b->records, f, cli->argv[1], format, cli->encoding);
+    if (rc != KV_OK) {
+        fprintf(stderr, "kvcli: %s: %s. Nothing was read\n", cli->argv[1],
+                rc == KV_E_INVALID ? b->records.problem
+                : rc == KV_E_IO    ? strerror(errno)
+                                   : kv_error_text(rc));
+        return EXIT_USAGE;
+    }
+    if (cli->failed && is_same_file(f, cli->failed))
+        return cli_usage(cli, "--failed %s would overwrite the input; name another file", cli->failed);
+    if (cli->failed && !(b->failed = fopen(cli->failed, "wb"))) {
+        fprintf(stderr, "kvcli: cannot write %s: %m\n", cli->failed);
+        return EXIT_USAGE;
+    }
+    b->kv = cli_kv(cli);
+    if (!b->kv)
+        return EXIT_USAGE;
+    (void)cli_cluster_ms(cli); /* apply_ttl needs the cluster's clock, and cannot wait for it in a callback */
+    return EXIT_OK;
+}
+
+static int bulk_status(const struct bulk *b)
+{
+    if (b->refused)
+        return b->refused == KV_E_INVALID ? EXIT_USAGE : EXIT_REFUSED;
+    if (b->missing || (b->bad && !bulk_is_load(b)))
+        return EXIT_NOT_FOUND;
+    return b->bad ? EXIT_REFUSED : b->records.exports.truncated ? EXIT_UNAVAILABLE : EXIT_OK;
+}
+
+static int bulk_run(struct cli *cli, const char *verb)
+{
+    struct bulk b = {.cli = cli, .verb = verb, .request = cli_request(cli), .begun = seconds()};
+    if (is_redis_url(cli->argv[1]))
+        return cli_usage(cli,
+                         "this command reads a file; to copy the keys of a running Redis, use kvcli import");
+    FILE *f = open_input(cli->argv[1], &b.size);
+    if (!f)
+        return EXIT_USAGE;
+    int status = begin(&b, f);
+    if (status == EXIT_OK) {
+        if (b.size > 0) /* a pipe may make it wait for any time */
+            stop_hold();
+        b.progress.shown = isatty(STDERR_FILENO) && b.size > 0 && !cli->json;
+        b.reading = true;
+        list_init(&b.states);
+        list_init(&b.plain);
+        bulk_pump(&b);
+        while (b.in_flight > 0)
+            kv_wait(b.kv);
+        cli_progress_clear(&b.progress);
+        summary(&b);
+        status = bulk_status(&b);
+    }
+    bool lost = b.failed && ferror(b.failed);
+    if (b.failed && (fclose(b.failed) != 0 || lost)) {
+        fprintf(stderr, "kvcli: %s: not all failed records could be written: %m\n", cli->failed);
+        status = EXIT_REFUSED;
+    }
+    records_deinit(&b.records);
+    if (f != stdin)
+        fclose(f);
+    buf_deinit(&b.text);
+    cli_end_stopped();
+    return status;
+}
+
+int cmd_load(struct cli *cli)
+{
+    return bulk_run(cli, "loaded");
+}
+
+int cmd_check(struct cli *cli)
+{
+    return bulk_run(cli, "equal");
+}

@@ -1,0 +1,149 @@
+/* The exports of other stores, which are JSON with bytes in base64:
+ *
+ *   consul kv export                  [{"key": TEXT, "flags": N, "value": BASE64}, ...]
+ *   etcdctl get --prefix -w json      {"header": {...}, "kvs": [{"key": BASE64, "value": BASE64, ...}, ...]}
+ *
+ * etcd omits empty fields, such as "kvs" when no key matches and "value" when the value is empty. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/kvcli/data/records.h"
+#include "report/json.h"
+#include "kv_error.h"
+
+static int problem(struct records *r, int status, const char *text)
+{
+    snprintf(r->problem, sizeof r->problem, "%s", text);
+    return status;
+}
+
+/* Both stores pad their base64. Demanding the padding catches most plain text that is mistaken for an export. */
+static int decode(const json_t *field, struct buf *out)
+{
+    buf_clear(out);
+    if (!field || json_is_null(field))
+        return KV_OK;
+    const char *text = json_string_value(field);
+    size_t len = json_string_length(field), digits = text ? strcspn(text, "=") : 0;
+    if (!text || len % 4 != 0 || len - digits > 2 || strspn(text + digits, "=") != len - digits)
+        return KV_E_MALFORMED;
+    return json_base64(text, out);
+}
+
+/* etcd's HTTP gateway prints 64-bit numbers as strings. */
+static bool is_nonzero(const json_t *number)
+{
+    const char *text = json_string_value(number);
+    return text ? strcmp(text, "0") != 0 : json_number_value(number) != 0;
+}
+
+/* Tools that rewrite JSON may turn a 64-bit number into a string of digits, or a zero into null. */
+static bool is_consul_flags(const json_t *flags)
+{
+    const char *text = json_string_value(flags);
+    return text ? *text && !text[strspn(text, "0123456789")] : json_is_number(flags) || json_is_null(flags);
+}
+
+enum record_format exports_format(const json_t *o)
+{
+    if (json_object_get(o, "key"))
+        return is_consul_flags(json_object_get(o, "flags")) ? FORMAT_CONSUL : FORMAT_JSON;
+    bool etcd =
+        json_is_array(json_object_get(o, "kvs")) || json_object_get(json_object_get(o, "header"), "revision");
+    return etcd ? FORMAT_ETCD : FORMAT_JSON;
+}
+
+/* ---- Consul ---- */
+
+/* Consul Enterprise can export several namespaces at once, and their keys would overwrite each other here. */
+static int check_namespace(struct records *r, const json_t *o)
+{
+    char scope[sizeof r->exports.scope];
+    const char *partition = json_string_value(json_object_get(o, "partition"));
+    const char *name = json_string_value(json_object_get(o, "namespace"));
+    snprintf(scope, sizeof scope, "%s/%s", partition ? partition : "default", name ? name : "default");
+    if (!*r->exports.scope)
+        memcpy(r->exports.scope, scope, sizeof scope);
+    if (strcmp(scope, r->exports.scope) == 0)
+        return 1;
+    return problem(r, KV_E_MALFORMED,
+                   "this entry belongs to another Consul namespace; load each namespace separately");
+}
+
+int exports_consul(struct records *r, const json_t *o)
+{
+    const json_t *key = json_object_get(o, "key"), *value = json_object_get(o, "value");
+    r->exports.seen = FORMAT_CONSUL;
+    if (json_string_length(key) == 0 || !value)
+        return problem(r, KV_E_MALFORMED,
+                       "expected an entry of consul kv export, with \"key\" and \"value\"");
+    int rc = buf_set(&r->lines.key, bytes_of(json_string_value(key), json_string_length(key)));
+    rc = rc ? rc : decode(value, &r->lines.value);
+    if (rc == KV_E_MALFORMED)
+        return problem(r, rc,
+                       "\"value\" is not base64, as in a Consul export; --format json stores it as it is");
+    r->exports.flagged += is_nonzero(json_object_get(o, "flags"));
+    return rc ? rc : check_namespace(r, o);
+}
+
+/* ---- etcd ---- */
+
+static bool has_values(const json_t *entries)
+{
+    for (size_t i = 0; i < json_array_size(entries); i++)
+        if (json_object_get(json_array_get(entries, i), "value"))
+            return true;
+    return false;
+}
+
+int exports_etcd(struct records *r, const json_t *o)
+{
+    json_t *entries = json_object_get(o, "kvs");
+    if (exports_format(o) != FORMAT_ETCD)
+        return problem(r, KV_E_MALFORMED, "expected the output of etcdctl get -w json, with \"kvs\"");
+    if (r->guessing && json_array_size(entries) > 0 && !has_values(entries))
+        return problem(
+            r, KV_E_INVALID,
+            "no key of this etcd export has a value. Export it without --keys-only, or use --format "
+            "etcd to store empty values");
+    r->exports.seen = FORMAT_ETCD;
+    r->exports.truncated |= json_is_true(json_object_get(o, "more"));
+    json_decref(r->exports.entries);
+    r->exports.entries = json_incref(entries);
+    r->exports.next = 0;
+    return exports_waiting(r);
+}
+
+/* load --failed writes r->raw, so r->raw becomes an export of this entry alone. */
+static int keep_raw(struct records *r, const json_t *entry)
+{
+    char *text = json_dumps(entry, JSON_COMPACT | JSON_ENCODE_ANY);
+    buf_clear(&r->raw);
+    int rc = text ? buf_printf(&r->raw, "{\"kvs\":[%s]}", text) : KV_E_NO_MEMORY;
+    free(text);
+    return rc;
+}
+
+int exports_waiting(struct records *r)
+{
+    const json_t *entry = json_array_get(r->exports.entries, r->exports.next);
+    if (!entry)
+        return 0;
+    r->exports.next++;
+    r->exports.leased += is_nonzero(json_object_get(entry, "lease"));
+    int rc = keep_raw(r, entry);
+    rc = rc ? rc : decode(json_object_get(entry, "key"), &r->lines.key);
+    rc = rc ? rc : decode(json_object_get(entry, "value"), &r->lines.value);
+    if (rc == KV_E_MALFORMED || (rc == KV_OK && r->lines.key.len == 0)) {
+        snprintf(r->problem, sizeof r->problem, "entry %zu of \"kvs\" needs \"key\" and \"value\" in base64",
+                 r->exports.next);
+        return KV_E_MALFORMED;
+    }
+    return rc ? rc : 1;
+}
+
+void exports_deinit(struct exports *e)
+{
+    json_decref(e->entries);
+    *e = (struct exports){0};
+}

@@ -1,0 +1,175 @@
+/* JSON: {"key": ..., "value": ...}, one a line as kvcli --json prints them, or spread over lines and in an array
+ * as programs save them. */
+#include <jansson.h>
+
+#include "cmd/kvcli/data/records.h"
+#include "report/json.h"
+#include "kv_error.h"
+
+static int json_to_bytes(const json_t *from, struct buf *out)
+{
+    buf_clear(out);
+    return json_append_bytes(from, out);
+}
+
+static int malformed(struct records *r, const char *what)
+{
+    snprintf(r->problem, sizeof r->problem, "%s", what);
+    return KV_E_MALFORMED;
+}
+
+/* "expires_ms" is a time, "ttl_ms" how long from now. */
+static int read_time(const json_t *o, struct records *r)
+{
+    const json_t *at = json_object_get(o, "expires_ms"), *given = at ? at : json_object_get(o, "ttl_ms");
+    if (!given)
+        return KV_OK;
+    if (!json_is_integer(given) || json_integer_value(given) < 0)
+        return KV_E_MALFORMED;
+    *(at ? &r->lines.expires_ms : &r->ttl_ms) = (uint64_t)json_integer_value(given);
+    return KV_OK;
+}
+
+bool json_whole(struct bytes line)
+{
+    json_t *o = json_loadb((const char *)line.data, line.len, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+    bool whole = o != NULL;
+    json_decref(o);
+    return whole;
+}
+
+static int key_and_value(struct records *r, const json_t *o)
+{
+    if (!json_object_get(o, "key") && json_is_false(json_object_get(o, "complete"))) {
+        r->exports.truncated = true; /* the last line of an incomplete dump */
+        return 0;
+    }
+    if (json_to_bytes(json_object_get(o, "key"), &r->lines.key) != KV_OK || r->lines.key.len == 0)
+        return malformed(r, "\"key\" must be a non-empty string or {\"base64\": ...}");
+    if (json_to_bytes(json_object_get(o, "value"), &r->lines.value) != KV_OK)
+        return malformed(r, "\"value\" must be a string or {\"base64\": ...}");
+    if (read_time(o, r) != KV_OK)
+        return malformed(r, "\"expires_ms\" and \"ttl_ms\" must be whole numbers of milliseconds");
+    const json_t *state = json_object_get(o, "mergeable_state");
+    if (state && (json_to_bytes(state, &r->state) != KV_OK || r->state.len == 0))
+        return malformed(r, "\"mergeable_state\" must be as kvcli dump --types printed it");
+    return 1;
+}
+
+/* The object that r->raw is. */
+static int object(struct records *r)
+{
+    const size_t flags = JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES;
+    json_error_t error;
+    json_t *o = json_loadb((const char *)r->raw.data, r->raw.len, flags, &error);
+    /* etcd's IDs and Consul's flags are unsigned 64-bit numbers, which overflow jansson's integers. */
+    if (!o && json_error_code(&error) == json_error_numeric_overflow)
+        o = json_loadb((const char *)r->raw.data, r->raw.len, flags | JSON_DECODE_INT_AS_REAL, &error);
+    if (!o)
+        return malformed(r, error.text);
+    enum record_format format = r->guessing ? exports_format(o) : r->format;
+    r->exports.undecoded |= r->guessing && format == FORMAT_JSON && json_object_get(o, "flags");
+    r->lines.expires_ms = r->ttl_ms = 0;
+    buf_clear(&r->state);
+    int rc = !json_is_object(o)        ? malformed(r, "expected a JSON object")
+             : format == FORMAT_CONSUL ? exports_consul(r, o)
+             : format == FORMAT_ETCD   ? exports_etcd(r, o)
+                                       : key_and_value(r, o);
+    json_decref(o);
+    return rc;
+}
+
+/* ---- spread over lines ---- */
+
+/* Moves behind the object in j->text that has begun, or is next. 1: it is whole; 0: it goes on in the next
+ * line; KV_E_MALFORMED. */
+static int find_object(struct records *r)
+{
+    struct json_spread *j = &r->json;
+    for (; j->at < j->text.len; j->at++) {
+        char c = (char)j->text.data[j->at];
+        if (j->quoted && c == '\n') {
+            return malformed(r, "a string is never closed");
+        } else if (j->quoted) {
+            j->at += c == '\\';
+            j->quoted = c != '"';
+        } else if (j->depth > 0) {
+            j->quoted = c == '"';
+            if (c == '{' || c == '[')
+                j->depth++;
+            else if ((c == '}' || c == ']') && --j->depth == 0)
+                return ++j->at, 1;
+        } else if (c == '{') {
+            j->begin = j->at;
+            j->depth = 1;
+            r->number = r->lines.text.number;
+        } else if (!strchr(" \t\r\n,[]", c)) {
+            j->begin = j->at;
+            return malformed(r, "expected a JSON object");
+        }
+    }
+    return 0;
+}
+
+int json_waiting(struct records *r)
+{
+    struct json_spread *j = &r->json;
+    int rc = exports_waiting(r);
+    while (rc == 0 && j->on && (rc = find_object(r)) != 0) {
+        if (rc == KV_E_MALFORMED) /* goes on with the next line */
+            j->at = j->text.len;
+        int kept = buf_set(&r->raw, bytes_of(j->text.data + j->begin, j->at - j->begin));
+        j->depth = 0;
+        j->quoted = false;
+        rc = kept ? kept : rc == 1 ? object(r) : rc;
+    }
+    return rc;
+}
+
+/* Ends an object that is not whole. */
+static int cut(struct records *r)
+{
+    struct json_spread *j = &r->json;
+    int rc = buf_set(&r->raw, bytes_of(j->text.data + j->begin, j->text.len - j->begin));
+    buf_clear(&j->text);
+    j->at = j->depth = 0;
+    return rc ? rc : malformed(r, "an object is never closed");
+}
+
+/* The next line of objects that do not have one each. One that begins it with a bracket is new, however the last
+ * one ended. */
+static int spread_line(struct records *r, struct bytes line)
+{
+    struct json_spread *j = &r->json;
+    int rc = KV_OK;
+    if (j->depth > 0 && line.data[0] == '{') {
+        rc = cut(r);
+    } else if (j->depth == 0) {
+        buf_clear(&j->text);
+        j->at = 0;
+    }
+    int kept = buf_append(&j->text, line);
+    kept = kept ? kept : buf_append_byte(&j->text, '\n');
+    return kept ? kept : rc;
+}
+
+int json_end(struct records *r)
+{
+    return r->json.depth > 0 ? cut(r) : 0;
+}
+
+void json_deinit(struct json_spread *j)
+{
+    buf_deinit(&j->text);
+    *j = (struct json_spread){0};
+}
+
+int json_record(struct records *r, struct bytes line)
+{
+    struct json_spread *j = &r->json;
+    if (!j->known && (line.data[0] == '{' || line.data[0] == '[')) {
+        j->on = line.data[0] == '[' || !json_whole(line);
+        j->known = true;
+    }
+    return j->on ? spread_line(r, line) : object(r);
+}

@@ -1,0 +1,124 @@
+/* scan: keys in token order, resumable. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cmd/kvcli/kvcli.h"
+#include "app/cursor.h"
+#include "app/output.h"
+#include "cmd/kvcli/key.h"
+#include "kv_many.h"
+
+#define SCAN_PAGE 1000u
+
+struct scan {
+    struct cli *cli;
+    struct kv_cursor after;
+    struct buf key, text;
+    uint32_t left; /* still wanted; UINT32_MAX: all */
+    bool done, incomplete;
+    int status;
+    int exit; /* The worst exit status of printing a value. */
+};
+
+static void print_key(struct scan *s, const struct kv_scan_entry *e)
+{
+    if (s->cli->json) {
+        json_print(json_entry(e));
+        return;
+    }
+    bool whole = s->cli->given & OPT_NULL;
+    buf_clear(&s->text);
+    if (key_print(bytes_of(e->key, e->key_len), whole, &s->text) == KV_OK &&
+        buf_append_byte(&s->text, whole ? 0 : '\n') == KV_OK)
+        fwrite(s->text.data, 1, s->text.len, stdout);
+}
+
+static void on_page(const struct kv_scan_page *page, void *arg);
+
+static void on_values(const struct kv_many *page, void *arg)
+{
+    struct scan *s = arg;
+    for (uint32_t i = 0; i < page->count; i++)
+        if (page->results[i]->status == KV_OK)
+            cli_print_value(s->cli, &page->keys[i], page->results[i], &s->text, &s->exit);
+    on_page(&(struct kv_scan_page){.status = page->status,
+                                   .message = page->message,
+                                   .done = page->done,
+                                   .complete = page->complete,
+                                   .next = page->next,
+                                   .count = page->count},
+            s);
+}
+
+static void on_page(const struct kv_scan_page *page, void *arg)
+{
+    struct scan *s = arg;
+    s->status = page->status;
+    if (page->status != KV_OK) {
+        s->done = true;
+        cli_fail_status(s->cli, page->status, page->message);
+        return;
+    }
+    for (uint32_t i = 0; page->entries && i < page->count; i++)
+        print_key(s, &page->entries[i]);
+    s->done = page->done;
+    s->incomplete |= !page->complete;
+    if (s->left != UINT32_MAX)
+        s->left -= page->count < s->left ? page->count : s->left;
+    buf_set(&s->key, bytes_of(page->next.key, page->next.key_len));
+    s->after = (struct kv_cursor){page->next.token, s->key.data, s->key.len};
+}
+
+static void report_end(struct scan *s)
+{
+    if (s->incomplete) {
+        s->status = KV_E_UNAVAILABLE;
+        cli_incomplete(s->cli, CLI_REPLICAS_DOWN);
+    }
+    if (s->done)
+        return;
+    buf_clear(&s->text);
+    (void)cursor_write(&s->after, &s->text);
+    if (s->cli->json)
+        json_print(json_pack("{s:o}", "cursor", json_bytes(s->text.data, s->text.len)));
+    else
+        fprintf(stderr, "kvcli: more follows: --cursor '%.*s'\n", (int)s->text.len,
+                (const char *)s->text.data);
+}
+
+int cli_prefix(struct cli *cli)
+{
+    buf_clear(&cli->key);
+    return cli->argc > 1 ? key_parse(cli->argv[1], &cli->key) : KV_OK;
+}
+
+int cmd_scan(struct cli *cli)
+{
+    struct scan s = {.cli = cli, .left = cli->given & OPT_LIMIT ? cli->limit : UINT32_MAX};
+    if (cli->cursor && cursor_read(bytes_str(cli->cursor), &s.key, &s.after) != KV_OK)
+        return cli_usage(cli, "--cursor '%s' is invalid; use the cursor that the previous scan printed",
+                         cli->cursor);
+    struct kv *kv = cli_kv(cli);
+    if (!kv || cli_prefix(cli) != KV_OK)
+        return EXIT_USAGE;
+    while (!s.done && s.left > 0 && output_flush()) {
+        struct kv_request request = {.timeout_ms = cli->timeout_ms, .via = cli->via};
+        uint32_t limit = s.left < SCAN_PAGE ? s.left : SCAN_PAGE;
+        struct bytes prefix = buf_bytes(&cli->key);
+        int rc = cli->given & OPT_VALUES
+                     ? kv_scan_values(kv, prefix.data, prefix.len, s.after, limit, &request, on_values, &s)
+                     : kv_scan(kv, prefix.data, prefix.len, s.after, limit, &request, on_page, &s);
+        if (rc != KV_OK) {
+            s.status = rc;
+            cli_fail_status(cli, rc, kv_reason());
+            break;
+        }
+        kv_wait(kv);
+    }
+    if (s.status == KV_OK && output_flush())
+        report_end(&s);
+    buf_deinit(&s.key);
+    buf_deinit(&s.text);
+    return s.status == KV_OK ? s.exit : cli_exit_of(s.status);
+}

@@ -1,0 +1,71 @@
+#include "cmd/kvcli/dns/dns_shadow.h"
+
+#include "app/human.h"
+
+static bool is_glue(const struct dns_zone *zone, const struct dns_node *n)
+{
+    for (const struct dns_node *above = n; above; above = above->parent)
+        if ((above->cut || above == zone->apex) && dns_node_find(above, DNS_NS, dns_node_name(n)))
+            return true;
+    return false;
+}
+
+bool dns_is_shadowed(const struct dns_zone *parent, const struct dns_node *n, const struct dns_record *r)
+{
+    if (r->type == DNS_A || r->type == DNS_AAAA)
+        return !is_glue(parent, n);
+    return r->type != DNS_NS && r->type != DNS_DS;
+}
+
+int dns_work_find_parent(struct dns_work *w)
+{
+    struct bytes child = dns_node_name(w->zone->apex);
+    w->zone = NULL;
+    return child.len > 1 ? dns_work_find(w, dns_name_parent(child)) : EXIT_OK;
+}
+
+struct shadow {
+    const struct dns_zone *parent;
+    struct bytes child, first_name;
+    uint32_t count;
+};
+
+static void count_shadowed(const struct dns_node *n, void *arg)
+{
+    struct shadow *s = arg;
+    struct bytes name = dns_node_name(n);
+    if (!dns_name_within(name, s->child))
+        return;
+    for (uint32_t i = 0; i < n->served; i++)
+        if (dns_is_shadowed(s->parent, n, n->records[i]) &&
+            (s->count++ == 0 || dns_name_compare(name, s->first_name) < 0))
+            s->first_name = name;
+}
+
+static void print_warning(const struct shadow *s)
+{
+    char parent[DNS_NAME_TEXT_MAX], first[DNS_NAME_TEXT_MAX];
+    dns_name_print(dns_node_name(s->parent->apex), parent);
+    dns_name_print(s->first_name, first);
+    fprintf(
+        stderr,
+        "kvcli: warning: the new zone hides %u %s of the zone %s, beginning at %s; kvcli dns del removes a "
+        "hidden record, and kvcli dns add creates it in the new zone\n",
+        s->count, human_word(s->count, "record", "records"), parent, first);
+}
+
+void dns_warn_about_shadowed(struct dns_work *w)
+{
+    struct dns_zone *child = w->zone;
+    struct shadow s = {.child = dns_node_name(child->apex)};
+    bool json = w->cli->json;
+    w->cli->json = false; /* The zone is stored, so a failure to read its parent is only a message. */
+    if (dns_work_find_parent(w) == EXIT_OK && w->zone) {
+        s.parent = w->zone;
+        dns_zone_each(s.parent, count_shadowed, &s);
+    }
+    if (s.count > 0)
+        print_warning(&s);
+    w->cli->json = json;
+    w->zone = child;
+}

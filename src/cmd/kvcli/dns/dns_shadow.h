@@ -1,0 +1,17 @@
+/* Records that a zone still stores, but does not serve, because the cluster has a child zone that contains their name. */
+#ifndef CMD_KVCLI_DNS_SHADOW_H
+#define CMD_KVCLI_DNS_SHADOW_H
+
+#include "cmd/kvcli/dns/dns.h"
+
+/* Whether a child zone that contains `n` shadows this record of its parent. The delegation and its glue are not shadowed:
+ * they belong in the parent. */
+bool dns_is_shadowed(const struct dns_zone *parent, const struct dns_node *n, const struct dns_record *r);
+
+/* Reads the nearest zone above w->zone into w->zone, which is NULL if there is none. */
+int dns_work_find_parent(struct dns_work *w);
+
+/* Warns about the records that w->zone, which has just been created, shadows. */
+void dns_warn_about_shadowed(struct dns_work *w);
+
+#endif

@@ -1,0 +1,151 @@
+/* See atomicity.h. */
+#include "gate/redis/atomic/atomicity.h"
+
+#include <inttypes.h>
+
+#include "gate/redis/redis.h"
+
+static const struct {
+    const char *label, *text;
+} REASONS[FALLBACK_REASONS] = {
+    [FALLBACK_QUORUM] = {"quorum", "the connection's quorum is not a majority of all replicas"},
+    [FALLBACK_UNAVAILABLE] =
+        {"unavailable", "a key lacks a majority of its replicas, or has a lock that cannot be resolved"},
+    [FALLBACK_OVERLOADED] = {"overloaded", "the gateway or a node has no room for the transaction"},
+    [FALLBACK_LIMIT] = {"limit", "an atomic operation is limited to 100 keys and 16 MiB; split it"},
+    [FALLBACK_MERGEABLE] = {"mergeable", "a key is a causal key, or a counter or set that merges"},
+    [FALLBACK_UPGRADE] = {"upgrade", "a node is older than 0.5.0; finish the upgrade"},
+};
+
+static const char *reason_text(const struct command *c, enum fallback_reason reason)
+{
+    if (reason == FALLBACK_LIMIT && c->info->run == run_exec && c->conn->multi.scope == MULTI_CLUSTER)
+        return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
+    return REASONS[reason].text;
+}
+
+static void record(const struct command *c, enum fallback_reason reason)
+{
+    struct fallbacks *all = &c->conn->redis->fallbacks;
+    struct log_limit *limit = &all->logs[reason];
+    all->counts[reason]++;
+    if (!log_allowed(uv_hrtime() / 1000, &limit->last_us, &limit->suppressed))
+        return;
+    log_line(&c->gate->log, reason == FALLBACK_QUORUM ? LOG_INFO : LOG_WARN,
+             "event=not_atomic command=%s reason=%s suppressed=%" PRIu64 " text=\"%s\"", c->info->name,
+             REASONS[reason].label, limit->suppressed, reason_text(c, reason));
+    limit->suppressed = 0;
+}
+
+static bool can_split(const struct command *c)
+{
+    void (*run)(struct command *) = c->info->run;
+    if (run == run_exec)
+        return multi_can_split(&c->conn->multi);
+    return run == run_mset || run == run_del || run == run_mget || run == run_exists ||
+           run == run_type_several || run == run_bitop;
+}
+
+/* The other commands that can be split work key by key only where no transaction could ever run them. */
+static bool prefers_availability(const struct command *c)
+{
+    if (c->conn->strict || c->gate->o->atomicity == ATOMICITY_REQUIRE || c->info->run == run_bitop)
+        return false;
+    return c->info->run != run_exec || multi_prefers_availability(&c->conn->multi);
+}
+
+static bool is_below_majority(const struct gate *g, uint8_t quorum)
+{
+    return gate_uses_local_quorums(g->o) || (quorum && quorum < g->majority);
+}
+
+bool atomicity_allows_plain_delete(const struct command *c, int status)
+{
+    return prefers_availability(c) &&
+           ((status == KV_E_BUSY && !c->gate->upgrading) ||
+            (status == KV_E_UNAVAILABLE && is_below_majority(c->gate, c->conn->w)));
+}
+
+/* A transaction waits for exactly a majority, so it would not honour a larger W either. */
+static bool has_other_quorum(const struct command *c)
+{
+    if (c->info->run == run_type_several)
+        return gate_uses_local_quorums(c->gate->o);
+    if (command_only_reads(c))
+        return is_below_majority(c->gate, c->conn->r);
+    return is_below_majority(c->gate, c->conn->w) ||
+           (c->conn->w > c->gate->majority && c->info->run != run_del);
+}
+
+/* A concurrent SET could replace a lock, and the transaction would end with an unknown outcome. */
+static bool is_unsafe_during_upgrade(const struct command *c)
+{
+    if (c->gate->o->atomicity == ATOMICITY_REQUIRE)
+        return can_split(c);
+    return prefers_availability(c) && c->info->run != run_type_several;
+}
+
+enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle)
+{
+    enum gate_atomicity mode = c->gate->o->atomicity;
+    if (c->form == FORM_KEY_BY_KEY || (mode == ATOMICITY_OFF && prefers_availability(c)))
+        return CHOICE_KEY_BY_KEY;
+    if (prefers_availability(c) && has_other_quorum(c))
+        obstacle = FALLBACK_QUORUM;
+    else if (c->gate->upgrading && is_unsafe_during_upgrade(c))
+        obstacle = FALLBACK_UPGRADE;
+    if (obstacle == FALLBACK_NONE)
+        return CHOICE_ATOMIC;
+    if (mode == ATOMICITY_REQUIRE) {
+        command_error(
+            c, "UNSUPPORTED %s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
+            c->info->name, reason_text(c, obstacle));
+        return CHOICE_REFUSED;
+    }
+    record(c, obstacle);
+    return CHOICE_KEY_BY_KEY;
+}
+
+static enum fallback_reason reason_of(const struct command *c, int status)
+{
+    bool strict_exec = c->info->run == run_exec && c->conn->strict;
+    switch (status) {
+    case KV_E_UNSUPPORTED: return FALLBACK_UPGRADE;
+    case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
+    case KV_E_TOO_LARGE: return strict_exec ? FALLBACK_NONE : FALLBACK_LIMIT;
+    case KV_E_CLOSED:
+    case KV_E_NO_NODE:
+    case KV_E_NOT_PERMITTED: return FALLBACK_NONE;
+    case KV_E_FULL:
+    case KV_E_OVERLOADED: return prefers_availability(c) ? FALLBACK_OVERLOADED : FALLBACK_NONE;
+    default: return prefers_availability(c) ? FALLBACK_UNAVAILABLE : FALLBACK_NONE;
+    }
+}
+
+bool atomicity_fall_back(struct command *c, int status)
+{
+    enum fallback_reason reason = can_split(c) ? reason_of(c, status) : FALLBACK_NONE;
+    if (reason == FALLBACK_NONE || c->gate->o->atomicity == ATOMICITY_REQUIRE || !c->gate->kv)
+        return false;
+    record(c, reason);
+    line_leave(c);
+    buf_deinit(&c->scratch);
+    c->form = FORM_KEY_BY_KEY;
+    c->arena.limit_bytes += c->arena.used_bytes; /* The failed attempt must not count against the second. */
+    if (c->info->run == run_exec)
+        multi_release(c);
+    else
+        c->info->run(c);
+    return true;
+}
+
+int atomicity_write_metrics(const struct fallbacks *fallbacks, struct buf *out)
+{
+    int rc = buf_printf(
+        out, "# HELP gureum_gate_not_atomic_total Redis commands on several keys that ran key by key.\n"
+             "# TYPE gureum_gate_not_atomic_total counter\n");
+    for (int i = FALLBACK_NONE + 1; i < FALLBACK_REASONS && rc == KV_OK; i++)
+        rc = buf_printf(out, "gureum_gate_not_atomic_total{reason=\"%s\"} %" PRIu64 "\n", REASONS[i].label,
+                        fallbacks->counts[i]);
+    return rc;
+}

@@ -1,0 +1,366 @@
+/* What commands ask of the cluster, or of their cell; and parts, which are commands that run on a cell (step.h). */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "gate/redis/atomic/cell.h"
+#include "gate/redis/commands/crdt.h"
+#include "gate/redis/lua/eval.h"
+#include "gate/redis/redis.h"
+#include "gate/redis/commands/transfer.h"
+#include "kv_txn.h"
+
+#define PUTS_PER_REPLY \
+    4u /* Writes wait for a disk, so a connection may have more of their bytes in flight. */
+
+#define ATTEMPTS_MIN       64u /* A slow network or a long wait in line must not use up a command's attempts. */
+#define DEFAULT_TIMEOUT_MS 2000u /* As in libkv. */
+
+/* An update whose value may be known afterwards. */
+struct written {
+    struct writing writing;
+    bool until;
+    kv_result_fn done;
+    void *arg;
+};
+
+static void on_written(const struct kv_result *r, void *arg)
+{
+    const struct written *w = arg;
+    known_written(w->writing, r, w->until);
+    w->done(r, w->arg);
+}
+
+int command_update(struct command *c, struct bytes key, const struct kv_update *u, kv_result_fn done,
+                   void *arg)
+{
+    struct kv_request request = command_request(c);
+    if (c->cell)
+        return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
+    if (u->what == KV_APPEND || c->info->run == run_del || c->info->run == run_delex ||
+        c->info->run == run_expire)
+        request.flags |= KV_CHECK_TYPE;
+    if (u->what == KV_SET) {
+        struct written *w = arena_alloc(&c->arena, sizeof *w);
+        if (!w)
+            return KV_E_NO_MEMORY;
+        *w = (struct written){known_writing(c->conn->redis, key, u), c->until, done, arg};
+        done = on_written;
+        arg = w;
+    }
+    struct own *own = u->what == KV_READ ? NULL : own_begins(c, key, u->what == KV_REMOVE, &done, &arg);
+    return own_sent(own, kv_update(c->gate->kv, key.data, key.len, u, &request, done, arg));
+}
+
+/* A get whose key the client may keep. */
+struct kept {
+    struct command *command;
+    struct bytes key;
+    kv_result_fn done;
+    void *arg;
+};
+
+static void on_kept(const struct kv_result *r, void *arg)
+{
+    const struct kept *k = arg;
+    track_got(k->command, k->key, r);
+    k->done(r, k->arg);
+}
+
+static void on_read(const struct kv_result *r, void *arg)
+{
+    struct command *c = arg;
+    struct kv_result absent;
+    c->on_read(key_expiry_hide_empty(r, gate_now_ms(), &absent), c);
+}
+
+int command_get(struct command *c, struct bytes key, kv_result_fn done, void *arg)
+{
+    static const struct kv_update read = {.what = KV_READ};
+    struct kv_request request = command_request(c);
+    if (arg == c && !c->cell) { /* A command on several keys hides empty hashes itself. */
+        c->on_read = done;
+        done = on_read;
+    }
+    if (c->reads && !c->cell) {
+        struct kept *k = arena_alloc(&c->arena, sizeof *k);
+        if (!k)
+            return KV_E_NO_MEMORY;
+        *k = (struct kept){c, arena_copy(&c->arena, key), done, arg};
+        done = on_kept;
+        arg = k;
+    }
+    if (!c->cell && crdt_covers(c->gate, key))
+        return crdt_get(c, key, done, arg);
+    return c->cell ? command_update(c, key, &read, done, arg)
+                   : gate_get(c->gate, key, &request, &c->value_weight, done, arg);
+}
+
+/* On a strict connection a put is an update: they come one after the other. */
+int command_put(struct command *c, struct bytes key, struct bytes value, uint64_t ttl_ms, kv_result_fn done,
+                void *arg)
+{
+    struct kv_update set = {.what = KV_SET, .value = value.data, .value_len = value.len, .ttl_ms = ttl_ms};
+    struct kv_request request = command_request(c);
+    if (c->cell || c->conn->strict)
+        return command_update(c, key, &set, done, arg);
+    request.ttl_ms = ttl_ms;
+    reads_note_size(c->gate, key, value.len);
+    c->value_weight = value.len / PUTS_PER_REPLY;
+    struct own *own = own_begins(c, key, false, &done, &arg);
+    return own_sent(own, kv_put(c->gate->kv, key.data, key.len, value.data, value.len, &request, done, arg));
+}
+
+/* ---- parts ---- */
+
+bool command_only_reads(const struct command *c)
+{
+    if (c->info->run == run_exec)
+        return !c->conn->multi.writes && !c->conn->multi.watches.count;
+    return c->info->first && strstr(c->info->flags, "readonly");
+}
+
+bool command_overwrites(const struct command *c)
+{
+    void (*run)(struct command *) = c->info->run;
+    for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
+        if (ttl_unit_of(c->argv[i]) == TTL_UNITS)
+            return false;
+    return run == run_set || run == run_setex || run == run_mset;
+}
+
+bool concerns_connection(const struct command_info *info)
+{
+    return info->run == run_select || info->run == run_info || info->run == run_wait;
+}
+
+/* The other commands need the whole cluster, or change the connection. */
+bool step_admits(const struct command *c)
+{
+    static void (*const NOT[])(struct command *) = {run_where, run_quit,    run_reset, run_multi,
+                                                    run_watch, run_discard, run_script};
+    if (c->info->run == run_eval || c->info->run == run_unwatch || concerns_connection(c->info))
+        return !part_in_script(c);
+    if (c->info->run == run_publish)
+        return true;
+    if (c->info->access == ACCESS_WALL || (c->info->first == 0 && c->info->access >= ACCESS_ALL))
+        return false;
+    for (size_t i = 0; i < sizeof NOT / sizeof *NOT; i++)
+        if (c->info->run == NOT[i])
+            return false;
+    return true;
+}
+
+bool part_in_script(const struct command *c)
+{
+    return c->cell && step_of(c->cell)->script;
+}
+
+bool part_select_cell(struct command *part)
+{
+    struct step *step = step_of(part->cell);
+    uint32_t first = (uint32_t)part->info->first, end = command_key_end(part);
+    for (uint32_t i = first; i < end; i = command_next_key(part->info, i)) {
+        const struct step_cell *cell = step_find(step, part->argv[i]);
+        if (!cell || !cell->visible)
+            return false;
+    }
+    bool counts_keys = part->info->run == run_del || part->info->run == run_exists;
+    step->dependency = counts_keys                ? DEPENDS_ON_PRESENCE
+                       : command_overwrites(part) ? DEPENDS_ON_NOTHING
+                                                  : DEPENDS_ON_VALUE;
+    if (end)
+        part->cell = step_use(step, part->argv[first]);
+    return true;
+}
+
+void step_refuse_key(struct command *c)
+{
+    command_error(c, "CROSSSLOT %s may access only the keys that were passed to the script", c->info->name);
+}
+
+void step_refuse_key_count(struct command *c)
+{
+    command_error(c, "UNSUPPORTED %s: an atomic operation is limited to %u keys; split it. Nothing was done",
+                  c->info->name, KV_TXN_KEYS_MAX);
+}
+
+static bool add_key(struct command *c, struct key_set *keys, struct arena *arena, struct bytes key)
+{
+    if (key_set_add(keys, arena, key))
+        return true;
+    command_error(c, "OVERLOADED out of memory; nothing was done");
+    return false;
+}
+
+bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
+{
+    const struct bytes *declared;
+    struct bytes key;
+    for (uint32_t i = 0, count = script_keys(c, &declared); i < count && !keys->overflowed; i++) {
+        key = declared[i];
+        if (!command_place(c, &key) || !add_key(c, keys, arena, key))
+            return false;
+    }
+    uint32_t end = command_key_end(c);
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
+        if (!add_key(c, keys, arena, c->argv[i]))
+            return false;
+    return c->info->run != run_move || (transfer_move_target(c, &key) && add_key(c, keys, arena, key));
+}
+
+void step_run(struct command *c, const struct key_set *keys, bool combines)
+{
+    bool may_cache = c->info->run == run_exec || c->info->run == run_eval;
+    for (uint32_t i = 0; may_cache && i < keys->count; i++)
+        if (!track_reads_key(c, keys->at[i].key))
+            return;
+    line_enter_all(c, keys, combines);
+}
+
+void step_change_all(struct command *c)
+{
+    struct key_set keys = {0};
+    if (!step_add_keys(c, &keys, &c->arena))
+        return;
+    if (keys.overflowed)
+        step_refuse_key_count(c);
+    else if (command_keep(c))
+        step_run(c, &keys, true);
+}
+
+bool step_try_change_all(struct command *c)
+{
+    struct key_set keys = {0};
+    if (c->cell || c->argc == 2)
+        return false;
+    if (!step_add_keys(c, &keys, &c->arena))
+        return true;
+    if (keys.count == 1 &&
+        c->info->run != run_bitop) { /* One write has the effect of all repetitions of the key. */
+        c->argv[2] = c->argv[c->argc - 1];
+        c->argc = 1 + (uint32_t)c->info->step;
+        return false;
+    }
+    enum fallback_reason obstacle = keys.overflowed ? FALLBACK_LIMIT : FALLBACK_NONE;
+    for (uint32_t i = 0; i < keys.count; i++)
+        if (crdt_covers(c->gate, keys.at[i].key))
+            obstacle = FALLBACK_MERGEABLE;
+    enum atomicity_choice choice = atomicity_choose(c, obstacle);
+    if (choice == CHOICE_ATOMIC && command_keep(c))
+        step_run(c, &keys, true);
+    return choice != CHOICE_KEY_BY_KEY;
+}
+
+void step_change(struct command *c)
+{
+    if (c->place.line) /* It has waited in line as part of a pipeline, and has the turn. */
+        round_start(c);
+    else if (command_keep(c))
+        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, true);
+}
+
+bool command_may_retry(const struct command *c, uint32_t conflicts)
+{
+    uint32_t timeout_ms = c->gate->o->timeout_ms ? c->gate->o->timeout_ms : DEFAULT_TIMEOUT_MS;
+    return conflicts < ATTEMPTS_MIN || (uv_hrtime() / 1000 - c->begun_us) / 1000 < timeout_ms;
+}
+
+bool command_retry_if_empty(struct command *c, const struct kv_result *r)
+{
+    if (c->cell || !key_expiry_is_empty(r, gate_now_ms()))
+        return false;
+    if (c->place.line)
+        round_start(c);
+    else
+        (void)line_enter(c, c->argv[c->info->first], TURN_STEP, false);
+    return true;
+}
+
+void part_init(struct command *part, const struct command *c, struct cell *cell, struct bytes *argv,
+               uint32_t argc)
+{
+    *part = (struct command){.conn = c->conn,
+                             .gate = c->gate,
+                             .database = c->database,
+                             .info = argv == c->argv ? c->info : command_find(argv[0]),
+                             .argv = argv,
+                             .argc = argc,
+                             .cell = cell,
+                             .begun_us = c->begun_us};
+    arena_init(&part->arena, COMMAND_ARENA_BYTES);
+}
+
+bool part_run(struct command *part, void (*run)(struct command *c), struct task *resume)
+{
+    run(part);
+    part->resume = resume;
+    return part->done;
+}
+
+bool step_move_reply(struct buf *to, struct buf *from)
+{
+    bool moved = true;
+    if (to->len == 0 && from->cap > to->cap) {
+        struct buf empty = *to;
+        *to = *from;
+        *from = empty;
+    } else {
+        moved = buf_append(to, buf_bytes(from)) == KV_OK;
+    }
+    buf_deinit(from);
+    return moved;
+}
+
+/* The first refusal counts. */
+static void refuse(struct step *step, struct bytes text)
+{
+    if (!step->refusal[0])
+        (void)snprintf(step->refusal, sizeof step->refusal, "%.*s", (int)text.len, (const char *)text.data);
+}
+
+static bool is_refusal(struct bytes reply)
+{
+    return bytes_starts_with(reply, bytes_str("-OVERLOADED ")) ||
+           bytes_starts_with(reply, bytes_str("-UNSUPPORTED ")) ||
+           bytes_starts_with(reply, bytes_str("-CROSSSLOT "));
+}
+
+bool part_finish(struct command *part, struct buf *answers)
+{
+    struct step *step = step_of(part->cell);
+    struct bytes reply = buf_bytes(&part->own);
+    KV_ASSERT(part->done);
+    charge_clear(&part->charge);
+    if (part->reply.failed)
+        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
+    else if (is_refusal(reply))
+        refuse(step, bytes_of(reply.data + 1, reply.len - 3)); /* Without the dash and the end of the line. */
+    if (step->count > 1 && step_value_bytes(step) > (size_t)STEP_VALUES_MAX_MIB << 20)
+        refuse(step, bytes_str("OVERLOADED the values of an atomic operation on several keys are limited to "
+                               "64 MiB; nothing was changed"));
+    if (!step->refusal[0])
+        step_compact(step);
+    if (!charge_set(&step->charge, step->charge.conn, step_bytes(step)))
+        refuse(step, bytes_str("OVERLOADED the gateway has reached its --memory limit; nothing was changed"));
+    if (!step->refusal[0] && !step_move_reply(answers, &part->own))
+        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
+    arena_deinit(&part->arena);
+    buf_deinit(&part->own);
+    buf_deinit(&part->scratch);
+    part->done = false;
+    return !step->refusal[0];
+}
+
+bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer)
+{
+    struct step *step = step_of(c->cell);
+    struct command part;
+    if (step->refusal[0])
+        return false;
+    step->script = true;
+    step->resp2 = !resp3;
+    part_init(&part, c, c->cell, argv, argc);
+    run_command(&part); /* step_admits allows only commands that end at once. */
+    step->script = step->resp2 = false;
+    return part_finish(&part, answer);
+}

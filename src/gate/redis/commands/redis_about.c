@@ -1,0 +1,179 @@
+/* Long answers: INFO and CONFIG GET. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "app/human.h"
+#include "gate/redis/glob.h"
+#include "gate/redis/redis.h"
+#include "gate/word.h"
+
+/* ---- INFO ---- */
+
+static void say_server(const struct redis_conn *conn, struct buf *out)
+{
+    uint64_t up_s = (uv_hrtime() / 1000 - conn->gate->begun_us) / 1000000;
+    (void)buf_printf(out,
+                     "# Server\r\nredis_version:%s\r\ngureum_version:%s\r\nredis_mode:%s\r\nos:Linux\r\n"
+                     "arch_bits:64\r\nprocess_id:%d\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
+                     REDIS_VERSION, KV_VERSION, conn->cluster_mode ? "cluster" : "standalone", (int)getpid(),
+                     (unsigned long long)up_s, (unsigned long long)up_s / 86400);
+}
+
+static void say_clients(const struct redis_conn *conn, struct buf *out)
+{
+    (void)buf_printf(out, "# Clients\r\nconnected_clients:%u\r\nmaxclients:%u\r\nblocked_clients:%u\r\n",
+                     conn->redis->conn_count, conn->gate->o->connections_max, waits_blocked(conn->redis));
+}
+
+static void say_memory(const struct redis_conn *conn, struct buf *out)
+{
+    size_t resident = 0;
+    char human[HUMAN_MAX];
+    uv_resident_set_memory(&resident);
+    (void)buf_printf(out,
+                     "# Memory\r\nused_memory:%zu\r\nused_memory_human:%s\r\nused_memory_rss:%zu\r\n"
+                     "waiting_bytes:%zu\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n",
+                     resident, human_bytes((double)resident, human), resident, conn->gate->waiting_bytes);
+}
+
+static void say_stats(const struct redis_conn *conn, struct buf *out)
+{
+    const struct metrics *m = &conn->gate->metrics;
+    (void)buf_printf(out,
+                     "# Stats\r\ntotal_connections_received:%llu\r\ntotal_commands_processed:%llu\r\n"
+                     "rejected_connections:%llu\r\ntotal_error_replies:%llu\r\n",
+                     (unsigned long long)m->connections, (unsigned long long)m->requests,
+                     (unsigned long long)m->connections_refused, (unsigned long long)m->errors);
+}
+
+static void say_replication(const struct redis_conn *conn, struct buf *out)
+{
+    (void)conn;
+    (void)buf_printf(out, "# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
+}
+
+static void say_cluster(const struct redis_conn *conn, struct buf *out)
+{
+    (void)buf_printf(out, "# Cluster\r\ncluster_enabled:%d\r\n", conn->cluster_mode);
+}
+
+static void say_keyspace(const struct redis_conn *conn, struct buf *out)
+{
+    const struct key_counts *counts = redis_key_counts(conn);
+    (void)buf_printf(out, "# Keyspace\r\n");
+    for (uint32_t i = 0; counts->counted_ms && i < DATABASES; i++) {
+        const struct walk_size *s = &counts->sizes[i];
+        if (s->keys)
+            (void)buf_printf(out, "db%u:keys=%llu,expires=%llu,avg_ttl=%.0f\r\n", i,
+                             (unsigned long long)s->keys, (unsigned long long)s->expiring,
+                             s->expiring ? s->ttl_ms / (double)s->expiring : 0);
+    }
+    if (counts->counted_ms)
+        (void)buf_printf(out, "keys_counted_ago_in_seconds:%llu\r\n",
+                         (unsigned long long)(uv_now(conn->gate->loop) - counts->counted_ms) / 1000);
+}
+
+/* Client libraries check the eviction policy, so that much is public. */
+static void say_memory_policy(const struct redis_conn *conn, struct buf *out)
+{
+    (void)conn;
+    (void)buf_printf(out, "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n");
+}
+
+static const struct {
+    const char *name;
+    void (*say)(const struct redis_conn *conn, struct buf *out);
+    /* For a user with a prefix, who must learn nothing about other keys or clients. NULL omits the section. */
+    void (*say_limited)(const struct redis_conn *conn, struct buf *out);
+} SECTIONS[] = {
+    {"server", say_server, say_server},
+    {"clients", say_clients, NULL},
+    {"memory", say_memory, say_memory_policy},
+    {"stats", say_stats, NULL},
+    {"replication", say_replication, say_replication},
+    {"cluster", say_cluster, say_cluster},
+    {"keyspace", say_keyspace, NULL},
+};
+
+static bool is_asked_for(const struct command *c, const char *section)
+{
+    bool found = c->argc == 1;
+    for (uint32_t i = 1; i < c->argc && !found; i++)
+        found = word_is(c->argv[i], section) || word_is(c->argv[i], "all") ||
+                word_is(c->argv[i], "default") || word_is(c->argv[i], "everything");
+    return found;
+}
+
+/* Who asks for the keyspace alone wants to know how it is now, and waits for that. */
+void run_info(struct command *c)
+{
+    if (!c->cell && c->argc == 2 && word_is(c->argv[1], "keyspace") && command_may_count(c))
+        run_dbsize(c);
+    else
+        command_tell(c);
+}
+
+void command_tell(struct command *c)
+{
+    buf_clear(&c->scratch);
+    for (size_t i = 0; i < sizeof SECTIONS / sizeof *SECTIONS; i++) {
+        void (*say)(const struct redis_conn *, struct buf *) =
+            command_may_count(c) ? SECTIONS[i].say : SECTIONS[i].say_limited;
+        if (!say || !is_asked_for(c, SECTIONS[i].name))
+            continue;
+        if (c->scratch.len)
+            (void)buf_append(&c->scratch, bytes_of("\r\n", 2));
+        say(c->conn, &c->scratch);
+    }
+    reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
+    command_done(c);
+}
+
+/* ---- CONFIG GET: the gate's limits, by Redis's names where it has them ---- */
+
+#define CONFIG_PATTERNS_MAX 64u
+
+void run_config(struct command *c)
+{
+    const struct gate_options *o = c->gate->o;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } settings[] = {{"maxclients", o->connections_max},
+                    {"timeout", o->idle_s},
+                    {"proto-max-bulk-len", (uint64_t)o->request_max_mib << 20},
+                    {"databases", DATABASES},
+                    {"gureum-memory", (uint64_t)o->memory_mib << 20}};
+    enum { COUNT = sizeof settings / sizeof *settings };
+    bool wanted[COUNT] = {0};
+    uint32_t count = 0;
+    if (notify_config(c))
+        return;
+    if (!word_is(c->argv[1], "get") || c->argc < 3) {
+        command_error(
+            c, "UNSUPPORTED only CONFIG GET is supported; configure the gateway with options or a file, "
+               "see kvgate --help");
+        return;
+    }
+    if (c->argc - 2 > CONFIG_PATTERNS_MAX) {
+        command_error(c, "UNSUPPORTED CONFIG GET takes at most %u patterns", CONFIG_PATTERNS_MAX);
+        return;
+    }
+    for (uint32_t s = 0; s < COUNT; s++) {
+        for (uint32_t i = 2; i < c->argc; i++)
+            wanted[s] |= glob_matches(c->argv[i], bytes_str(settings[s].name));
+        count += wanted[s];
+    }
+    struct reply *reply = command_reply(c);
+    reply_map(reply, count);
+    for (uint32_t s = 0; s < COUNT; s++) {
+        char text[24];
+        if (!wanted[s])
+            continue;
+        (void)snprintf(text, sizeof text, "%llu", (unsigned long long)settings[s].value);
+        reply_text(reply, settings[s].name);
+        reply_text(reply, text);
+    }
+    command_done(c);
+}

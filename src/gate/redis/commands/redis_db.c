@@ -1,0 +1,204 @@
+/* The sixteen databases: which keys a command means, SELECT, and what is done to a whole one. */
+#include "base/failure.h"
+#include "app/human.h"
+#include "gate/redis/cluster/cluster.h"
+#include "model/collection/database.h"
+#include "gate/redis/redis.h"
+#include "gate/redis/commands/transfer.h"
+#include "gate/redis/commands/walk.h"
+#include "gate/word.h"
+
+#define PAGE_KEYS 4096u
+#define AT_ONCE   128u
+
+/* ---- one of them ---- */
+
+uint32_t command_key_end(const struct command *c)
+{
+    const struct command_info *info = c->info;
+    int64_t last = info->last < 0 ? (int64_t)c->argc + info->last : info->last, count;
+    if (info->last == KEYS_COUNTED || info->last == KEYS_STORED) {
+        bool stores = info->last == KEYS_STORED;
+        uint32_t first = (uint32_t)info->first + (stores ? 2 : 0);
+        if (word_integer(c->argv[first - 1], &count) && count > 0 && count <= (int64_t)c->argc - first)
+            return first + (uint32_t)count;
+        return stores ? (uint32_t)info->first + 1 : 0;
+    }
+    return info->first && last >= info->first && last < c->argc ? (uint32_t)last + 1 : 0;
+}
+
+uint32_t command_next_key(const struct command_info *info, uint32_t i)
+{
+    return i + (info->last == KEYS_STORED && i == (uint32_t)info->first ? 2 : (uint32_t)info->step);
+}
+
+bool command_place(struct command *c, struct bytes *key)
+{
+    return command_place_in(c, c->database, key);
+}
+
+bool command_place_in(struct command *c, uint32_t database, struct bytes *key)
+{
+    struct bytes own = database_prefix(database);
+    uint32_t other = database ? 0 : database_of(*key);
+    if (other) {
+        command_error(c, "UNSUPPORTED keys that begin with '%s' belong to database %u; use SELECT %u",
+                      (const char *)database_prefix(other).data, other, other);
+        return false;
+    }
+    /* Checked here, so that a command on several keys is refused before it has written any of them. */
+    if (own.len + key->len == 0 || own.len + key->len > KV_KEY_MAX_BYTES) {
+        command_error(c, "UNSUPPORTED a key must have 1 to %zu bytes, and this one has %zu",
+                      KV_KEY_MAX_BYTES - own.len, key->len);
+        return false;
+    }
+    if (own.len == 0)
+        return true;
+    uint8_t *placed = arena_alloc(&c->arena, own.len + key->len);
+    if (!placed) {
+        command_error(c, "OVERLOADED out of memory");
+        return false;
+    }
+    memcpy(placed, own.data, own.len);
+    if (key->len)
+        memcpy(placed + own.len, key->data, key->len);
+    *key = bytes_of(placed, own.len + key->len);
+    return true;
+}
+
+bool command_place_keys(struct command *c)
+{
+    uint32_t end = command_key_end(c);
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i)) {
+        uint32_t database = c->info->run == run_copy && i == 2 ? transfer_database(c) : c->database;
+        if (!command_place_in(c, database, &c->argv[i]))
+            return false;
+    }
+    return true;
+}
+
+void run_select(struct command *c)
+{
+    int64_t number;
+    if (!command_number(c, 1, &number))
+        return;
+    if (number < 0 || number >= DATABASES) {
+        command_error(c, "ERR DB index is out of range");
+        return;
+    }
+    /* In an atomic transaction, the choice reaches the connection only with the commit. */
+    *(c->cell ? &c->conn->multi.database : &c->conn->database) = (uint32_t)number;
+    command_ok(c);
+}
+
+/* ---- FLUSHDB and FLUSHALL: what a scan finds is deleted, page by page ---- */
+
+struct flush {
+    struct command *command;
+    struct walk walk;
+    struct bytes left; /* of the page's keys */
+    uint32_t in_flight;
+    uint64_t deleted;
+    int status; /* of the first that failed */
+};
+
+static void end_flush(struct flush *f, int status, const char *message)
+{
+    struct command *c = f->command;
+    walk_deinit(&f->walk);
+    session_audit(c->conn, AUDIT_FLUSHED,
+                  audit_details("command=%s database=%u keys=%llu status=%s", c->info->name, c->database,
+                                (unsigned long long)f->deleted, kv_error_word(status)));
+    if (status == KV_OK)
+        command_ok(c);
+    else
+        command_fail_status(c, status, false,
+                            arena_printf(&c->arena, "%.*s; %llu %s deleted", failure_cause_len(message),
+                                         message, (unsigned long long)f->deleted,
+                                         human_word(f->deleted, "key was", "keys were")));
+}
+
+static void delete_page(struct flush *f);
+
+static void on_deleted(const struct kv_result *r, void *arg)
+{
+    struct flush *f = arg;
+    f->in_flight--;
+    f->deleted += r->status == KV_OK;
+    f->command->gate->metrics.unordered_writes += r->unordered;
+    if (r->status != KV_OK && r->status != KV_E_NOT_FOUND && f->status == KV_OK)
+        f->status = r->status;
+    delete_page(f);
+}
+
+static void on_counter_deleted(const struct kv_causal_result *r, void *arg)
+{
+    struct kv_result result = r->result;
+    if (result.status == KV_E_WRONG_TYPE) /* A write has replaced the counter since the scan. */
+        result.status = KV_E_NOT_FOUND;
+    on_deleted(&result, arg);
+}
+
+/* The additions to a counter could outlive a plain tombstone. */
+static int delete_next(struct flush *f)
+{
+    static const struct kv_causal_op COUNTER_DEL = {.action = KV_COUNTER_DEL};
+    struct kv *kv = f->command->gate->kv;
+    struct kv_request request = command_request(f->command);
+    enum kv_kind kind = walk_next_kind(f->left);
+    struct bytes key = {0};
+    (void)walk_key(&f->left, &key);
+    if (kind == KV_KIND_COUNTER)
+        return kv_causal(kv, key.data, key.len, &COUNTER_DEL, &request, on_counter_deleted, f);
+    return kv_del(kv, key.data, key.len, &request, on_deleted, f);
+}
+
+static void delete_page(struct flush *f)
+{
+    while (f->status == KV_OK && f->in_flight < AT_ONCE && f->left.len) {
+        f->status = delete_next(f);
+        f->in_flight += f->status == KV_OK;
+    }
+    if (f->in_flight)
+        return;
+    if (f->status != KV_OK || (f->walk.next == 0 && !f->walk.by_slot)) {
+        end_flush(f, f->status, kv_error_text(f->status));
+        return;
+    }
+    /* A client in Cluster mode may not know all gateways, so a second pass covers all slots. Gateways that flush at the same
+     * time have deleted their own shares by then. */
+    if (f->walk.next == 0)
+        f->walk.by_slot = false;
+    walk_go_on(&f->walk);
+}
+
+static void on_page(struct walk *w, int status, const char *message)
+{
+    struct flush *f = w->arg;
+    f->left = buf_bytes(&w->keys);
+    if (status == KV_OK)
+        delete_page(f);
+    else
+        end_flush(f, status, message);
+}
+
+void run_flush(struct command *c)
+{
+    bool every = word_is(c->argv[0], "flushall");
+    if (c->argc > 2 || (c->argc == 2 && !word_is(c->argv[1], "async") && !word_is(c->argv[1], "sync"))) {
+        command_syntax(c);
+        return;
+    }
+    struct flush *f = command_state(c, sizeof *f);
+    if (!f)
+        return;
+    f->command = c;
+    f->walk = (struct walk){.gate = c->gate,
+                            .database = every ? DATABASE_EVERY : c->database,
+                            .most = PAGE_KEYS,
+                            .wanted_most = UINT64_MAX,
+                            .end = on_page,
+                            .arg = f};
+    cluster_limit_walk(c->conn, &f->walk);
+    walk_begin(&f->walk);
+}

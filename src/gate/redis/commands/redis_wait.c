@@ -1,0 +1,476 @@
+/* BLPOP and its kin: commands that wait until one of their keys has something.
+ *
+ * Each key that is waited for is followed (key_watch.h), once for all who wait for it. A change wakes who came first: it
+ * takes an element, if there still is one, which is a change again and wakes the next. Nobody relies on having seen all
+ * changes: who begins to wait looks once more after that, and again when the key is followed by then. */
+#include <math.h>
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "gate/redis/cluster/cluster.h"
+#include "gate/watch/key_watch.h"
+#include "gate/redis/redis.h"
+#include "gate/redis/types/multi_pop.h"
+#include "gate/word.h"
+
+#define WORDS_MAX 6u     /* Of BLMOVE, or of a pop from one key. */
+#define LINGER_MS 10000u /* a key that nobody waits for is followed a while longer: workers come again */
+#define KEYS_MAX  16384u /* Of one command. */
+
+/* A key that is waited for. */
+struct waited {
+    struct list link; /* redis->waited */
+    struct redis *redis;
+    struct map_link same_hash;
+    struct key_watch *watch;
+    struct list places;  /* of those who wait, in the order in which they came */
+    bool followed;       /* else who waits looks once a second */
+    struct list changed; /* In redis->changed_keys if the first of them is to be woken. */
+    uint64_t idle_ms;    /* since when nobody waits */
+    size_t len;
+    uint8_t key[];
+};
+
+struct place {
+    struct list link;
+    struct waiter *waiter;
+    struct waited *key;
+};
+
+struct waiter {
+    struct command *command;
+    struct heap_node ends;
+    struct arena arena;
+    struct bytes *keys;
+    struct bytes words[WORDS_MAX]; /* the command for one key: its name, the key and the options */
+    uint32_t word_count;
+    struct place *places; /* NULL: it has not begun to wait */
+    uint32_t count, at;
+    bool begun;       /* it has looked once more since it waits */
+    bool looks;       /* an answer of the cluster is due */
+    bool looks_again; /* something changed meanwhile */
+    bool late;        /* it does not wait any more */
+};
+
+/* ---- time: all that wakes somebody goes by the timer, so that nothing is woken from within something else ---- */
+
+static void on_due(uv_timer_t *timer);
+
+static void arm(struct redis *redis)
+{
+    uint64_t now = uv_now(redis->gate->loop),
+             at_ms = list_empty(&redis->changed_keys) ? heap_deadline(&redis->waits) : 0;
+    if (at_ms != UINT64_MAX)
+        uv_timer_start(&redis->wait_timer, on_due, at_ms > now ? at_ms - now : 0, 0);
+}
+
+static void mark(struct waited *key)
+{
+    if (!list_linked(&key->changed))
+        list_push_back(&key->redis->changed_keys, &key->changed);
+    arm(key->redis);
+}
+
+/* ---- one who waits ---- */
+
+static void look(struct waiter *w)
+{
+    struct command *c = w->command;
+    w->looks = true;
+    w->words[1] = w->keys[w->at];
+    arena_reset(&c->arena);
+    c->argv = w->words;
+    c->argc = w->word_count;
+    if (c->info->run == run_blocking_move)
+        step_change_all(c);
+    else
+        run_type_change(c);
+}
+
+static void look_at_all(struct waiter *w)
+{
+    w->at = 0;
+    w->looks_again = false;
+    look(w);
+}
+
+static void give_up(struct waiter *w)
+{
+    struct command *c = w->command;
+    /* A null would tell the client that its timeout has expired, so a wait that the gateway ends gets no reply. */
+    if (c->conn->closing && !c->conn->ended && !c->released && strstr(c->info->flags, "blocking"))
+        c->conn->closed = true;
+    reply_null_array(command_reply(c));
+    command_done(c);
+}
+
+/* No pop may be in flight. Returns true after answering MOVED. */
+static bool redirect(struct waiter *w)
+{
+    return cluster_redirects_key(w->command, database_name_of(w->keys[0]));
+}
+
+void waits_redirect(struct redis *redis)
+{
+    list_each (it, &redis->conns) {
+        struct waiter *w = container_of(it, struct redis_conn, link)->waiter;
+        if (w && !w->looks)
+            (void)redirect(w);
+    }
+}
+
+static void told(const struct kv_event *e, void *arg)
+{
+    struct waited *key = arg;
+    if (e->kind == KV_EVENT_READY || e->kind == KV_EVENT_CUT_OFF)
+        key->followed = e->kind == KV_EVENT_READY;
+    if (e->kind == KV_EVENT_PUT || e->kind == KV_EVENT_READY)
+        mark(key);
+}
+
+static struct waited *find(struct redis *redis, struct bytes name)
+{
+    uint64_t hash = hash64(name);
+    for (struct map_link *it = map_get(&redis->waited_by_key, hash); it; it = it->next) {
+        struct waited *key = container_of(it, struct waited, same_hash);
+        if (bytes_eq(bytes_of(key->key, key->len), name))
+            return key;
+    }
+    struct waited *key = malloc(sizeof *key + name.len);
+    if (!key)
+        return NULL;
+    *key = (struct waited){.redis = redis, .len = name.len};
+    if (name.len)
+        memcpy(key->key, name.data, name.len);
+    if (key_watch_start(redis->key_watches, name, told, key, &key->watch) != KV_OK ||
+        map_push(&redis->waited_by_key, hash, &key->same_hash) != KV_OK) {
+        key_watch_stop(key->watch);
+        free(key);
+        return NULL;
+    }
+    list_init(&key->places);
+    list_push_back(&redis->waited, &key->link);
+    return key;
+}
+
+static bool begin_to_wait(struct waiter *w)
+{
+    struct place *places = arena_alloc(&w->arena, w->count * sizeof *places);
+    for (uint32_t i = 0; places && i < w->count; i++) {
+        places[i] = (struct place){.waiter = w, .key = find(w->command->conn->redis, w->keys[i])};
+        if (!places[i].key) {
+            w->count = i;
+            w->places = places;
+            return false;
+        }
+        list_push_back(&places[i].key->places, &places[i].link);
+    }
+    w->places = places;
+    return places != NULL;
+}
+
+static enum collection_kind kind_popped_by(const struct command *c)
+{
+    return strcmp(c->info->group, "list") == 0 ? COLLECTION_LIST : COLLECTION_SORTED;
+}
+
+bool wait_passes_over(const struct command *c, const struct modified *now)
+{
+    /* As in Redis, a key of another type is an error only before the command blocks. */
+    return !now->there || (c->waiter->places && collection_kind_of(now->value) != kind_popped_by(c));
+}
+
+bool wait_found_nothing(const struct command *c)
+{
+    struct bytes reply = buf_bytes(&c->scratch);
+    return bytes_eq(reply, bytes_str("$-1\r\n")) || bytes_eq(reply, bytes_str("_\r\n"));
+}
+
+bool wait_is_blocked(const struct redis_conn *conn)
+{
+    return conn->waiter && conn->waiter->places;
+}
+
+uint32_t waits_blocked(const struct redis *redis)
+{
+    uint32_t count = 0;
+    list_each (it, &redis->conns)
+        count += wait_is_blocked(container_of(it, struct redis_conn, link));
+    return count;
+}
+
+void wait_for_more(struct command *c)
+{
+    struct waiter *w = c->waiter;
+    line_leave(c);
+    w->looks = false;
+    if (w->at + 1 < w->count) {
+        w->at++;
+        look(w);
+    } else if (w->late) {
+        give_up(w);
+    } else if (redirect(w)) {
+        return;
+    } else if (!w->places && !begin_to_wait(w)) {
+        command_error(c, "OVERLOADED not enough memory to wait for so many keys; nothing was done");
+    } else if (!w->begun || w->looks_again) {
+        w->begun = true;
+        look_at_all(w);
+    }
+}
+
+void wait_over(struct command *c)
+{
+    struct waiter *w = c->waiter;
+    struct redis *redis = c->conn->redis;
+    c->waiter = c->conn->waiter = NULL;
+    heap_remove(&redis->waits, &w->ends);
+    for (uint32_t i = 0; w->places && i < w->count; i++) {
+        struct waited *key = w->places[i].key;
+        if (!key)
+            break;
+        list_remove(&w->places[i].link);
+        key->idle_ms = uv_now(redis->gate->loop);
+        if (!list_empty(&key->places))
+            mark(key); /* it may have been woken for an element that it did not take */
+    }
+    arena_deinit(&w->arena);
+    free(w);
+}
+
+void wait_leave(struct redis_conn *conn)
+{
+    struct waiter *w = conn->waiter;
+    if (!w)
+        return;
+    w->late = true;
+    if (!w->looks)
+        give_up(w);
+}
+
+/* ---- the commands ---- */
+
+/* Redis rounds up. False after an answer. */
+static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_ms)
+{
+    long double seconds;
+    if (!word_fraction(word, &seconds))
+        command_error(c, "ERR timeout is not a float or out of range");
+    else if (seconds * 1000 > (long double)INT64_MAX)
+        command_error(c, "ERR timeout is out of range");
+    else if (seconds < 0)
+        command_error(c, "ERR timeout is negative");
+    else {
+        /* A command on a cell never waits, and a Lua worker has no event loop. */
+        *ends_ms = seconds == 0 || c->cell ? 0 : uv_now(c->gate->loop) + (uint64_t)ceill(seconds * 1000);
+        return true;
+    }
+    return false;
+}
+
+/* Fills in the command for the first key, and returns its number of words. */
+static uint32_t first_words(const struct command *c, const struct bytes *options, struct bytes *words)
+{
+    if (c->info->run == run_blocking_move) {
+        memcpy(words, c->argv, c->argc * sizeof *words);
+        return c->argc;
+    }
+    words[0] = bytes_str(c->info->name);
+    words[1] = c->argv[c->info->first];
+    if (!options)
+        return 2;
+    memcpy(words + 2, options, MULTI_POP_OPTIONS * sizeof *options);
+    return 2 + MULTI_POP_OPTIONS;
+}
+
+static bool keep_words(struct arena *arena, const struct bytes *from, uint32_t count, struct bytes *to)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        size_t len = from[i].len;
+        to[i] = arena_copy(arena, from[i]);
+        if (!to[i].data && len)
+            return false;
+    }
+    return true;
+}
+
+static struct waiter *make_waiter(struct command *c, const struct bytes *options)
+{
+    struct waiter *w = calloc(1, sizeof *w);
+    if (!w)
+        return NULL;
+    arena_init(&w->arena, COMMAND_ARENA_BYTES);
+    w->command = c;
+    w->count = c->info->run == run_blocking_move ? 1 : command_key_end(c) - (uint32_t)c->info->first;
+    w->word_count = first_words(c, options, w->words);
+    w->keys = arena_alloc(&w->arena, w->count * sizeof *w->keys);
+    if (w->keys && keep_words(&w->arena, c->argv + c->info->first, w->count, w->keys) &&
+        keep_words(&w->arena, w->words, w->word_count, w->words))
+        return w;
+    arena_deinit(&w->arena);
+    free(w);
+    return NULL;
+}
+
+/* A transaction or script never blocks. */
+static void pop_in_cell(struct command *c, const struct bytes *options)
+{
+    struct bytes *words = command_state(c, WORDS_MAX * sizeof *words);
+    uint32_t key = (uint32_t)c->info->first, end = command_key_end(c);
+    if (!words)
+        return;
+    while (!c->cell->now.there && key + 1 < end)
+        c->cell = step_use(step_of(c->cell), c->argv[++key]);
+    c->argc = first_words(c, options, words);
+    words[1] = c->argv[key];
+    c->argv = words;
+    run_type_change(c);
+}
+
+/* Pops from the first of the command's keys that exists. A blocking command then waits until `ends_ms`, or for ever if
+ * that is 0. `options` are those of LMPOP and ZMPOP, or NULL. */
+static void pop_first(struct command *c, const struct bytes *options, uint64_t ends_ms)
+{
+    struct redis *redis = c->conn->redis;
+    if (c->cell) {
+        pop_in_cell(c, options);
+        return;
+    }
+    if (command_key_end(c) - (uint32_t)c->info->first > KEYS_MAX) {
+        command_error(c, "OVERLOADED a command can pop from at most %u keys", KEYS_MAX);
+        return;
+    }
+    struct waiter *w = make_waiter(c, options);
+    if (!w || (ends_ms && heap_set(&redis->waits, &w->ends, ends_ms) != KV_OK)) {
+        if (w)
+            arena_deinit(&w->arena);
+        free(w);
+        command_error(c, "OVERLOADED out of memory");
+        return;
+    }
+    w->late = c->conn->ended || !strstr(c->info->flags, "blocking");
+    c->waiter = c->conn->waiter = w;
+    arm(redis);
+    look_at_all(w);
+}
+
+/* BLPOP, BRPOP, BZPOPMIN, BZPOPMAX */
+void run_blocking(struct command *c)
+{
+    uint64_t ends_ms;
+    if (parse_timeout(c, c->argv[c->argc - 1], &ends_ms))
+        pop_first(c, NULL, ends_ms);
+}
+
+/* BLMOVE, BRPOPLPUSH */
+void run_blocking_move(struct command *c)
+{
+    uint64_t ends_ms;
+    bool from_left, to_left;
+    if (!type_parse_ends(c->info->name, c->argv, &from_left, &to_left)) {
+        command_syntax(c);
+    } else if (!parse_timeout(c, c->argv[c->argc - 1], &ends_ms)) {
+        return;
+    } else if (!c->cell) {
+        pop_first(c, NULL, ends_ms);
+    } else if (wait_is_blocked(c->conn) && collection_kind_of(c->cell->now.value) != COLLECTION_LIST) {
+        reply_null(command_reply(c)); /* As in wait_passes_over. */
+        command_done(c);
+    } else {
+        run_type_move(c);
+    }
+}
+
+/* LMPOP and ZMPOP; BLMPOP and BZMPOP, which have a timeout before the number of keys */
+void run_multi_pop(struct command *c)
+{
+    struct bytes options[MULTI_POP_OPTIONS];
+    uint64_t ends_ms = 0;
+    uint32_t count_at = (uint32_t)c->info->first - 1;
+    const char *error = multi_pop_parse(kind_popped_by(c), c->argv + count_at, c->argc - count_at, options);
+    if (error)
+        command_error(c, "%s", error);
+    else if (count_at == 1 || parse_timeout(c, c->argv[1], &ends_ms))
+        pop_first(c, options, ends_ms);
+}
+
+/* ---- the timer ---- */
+
+static void wake(struct waited *key)
+{
+    list_each (it, &key->places) {
+        struct waiter *w = container_of(it, struct place, link)->waiter;
+        if (w->looks && w->looks_again)
+            continue; /* it does already */
+        if (w->looks)
+            w->looks_again = true;
+        else
+            look_at_all(w);
+        return;
+    }
+}
+
+static void on_due(uv_timer_t *timer)
+{
+    struct redis *redis = timer->data;
+    uint64_t now = uv_now(redis->gate->loop);
+    struct list changed; /* Keys that are marked during this pass wait for the next one. */
+    list_init(&changed);
+    list_splice(&changed, &redis->changed_keys);
+    for (struct list *it; (it = list_pop_front(&changed));)
+        wake(container_of(it, struct waited, changed));
+    while (heap_deadline(&redis->waits) <= now) {
+        struct waiter *w = container_of(heap_first(&redis->waits), struct waiter, ends);
+        heap_remove(&redis->waits, &w->ends);
+        wait_leave(w->command->conn);
+    }
+    arm(redis);
+}
+
+static void forget(struct waited *key)
+{
+    key_watch_stop(key->watch);
+    map_drop(&key->redis->waited_by_key, hash64(bytes_of(key->key, key->len)), &key->same_hash);
+    list_remove(&key->changed);
+    list_remove(&key->link);
+    free(key);
+}
+
+void waits_tick(struct redis *redis)
+{
+    uint64_t now = uv_now(redis->gate->loop);
+    list_each_safe (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        if (!list_empty(&key->places) && !key->followed)
+            mark(key);
+        else if (list_empty(&key->places) && now - key->idle_ms > LINGER_MS)
+            forget(key);
+    }
+}
+
+void waits_start(struct redis *redis)
+{
+    list_init(&redis->waited);
+    list_init(&redis->changed_keys);
+    heap_init(&redis->waits);
+    uv_timer_init(redis->gate->loop, &redis->wait_timer);
+    redis->wait_timer.data = redis;
+    uv_unref((uv_handle_t *)&redis->wait_timer);
+}
+
+/* All who wait have been told so: their connections are closing. */
+void waits_stop(struct redis *redis)
+{
+    list_each (it, &redis->waited) {
+        struct waited *key = container_of(it, struct waited, link);
+        key_watch_stop(key->watch);
+        key->watch = NULL;
+    }
+}
+
+void waits_destroy(struct redis *redis)
+{
+    while (!list_empty(&redis->waited))
+        forget(container_of(redis->waited.next, struct waited, link));
+    heap_deinit(&redis->waits);
+}

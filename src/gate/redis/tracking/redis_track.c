@@ -1,0 +1,420 @@
+/* CLIENT TRACKING: clients that keep what they have read are told when it changes.
+ *
+ * No old value may stay with them. A put reaches its key's homes one after the other, and a get may ask those that do not
+ * have it yet when another one has told of it already. So
+ *   - a key is noted before it is asked for, and every node tells of each row that it takes (KV_EVERY_COPY): what a node did
+ *     not have when it answered is told when it gets it;
+ *   - what is told while an answer is on its way is told again behind the answer, which may be older;
+ *   - what others than homes have answered is old at once: they need not get what changes;
+ *   - when a node begins to tell, all that was read before is old; and while a node cannot tell, each answer is at once.
+ * Now and then too much is told, but never too little. */
+#include <stdlib.h>
+
+#include "base/hash.h"
+#include "model/collection/database.h"
+#include "gate/redis/key_expiry.h"
+#include "gate/redis/tracking/redis_track.h"
+#include "gate/watch/watch_budget.h"
+
+#define KEYS_MAX   (1u << 18) /* noted by a gate; then the oldest count as changed */
+#define KEYS_SHARE 4u         /* Noted keys may use this fraction of --memory. */
+#define EVICT_MAX  64u        /* Keys that one new key may evict. */
+#define UNREAD_MAX (8u << 20) /* of a client that does not take what it is told */
+
+/* A key that a client may keep. */
+struct noted {
+    struct map_link same;  /* token */
+    struct list all, link; /* redis->track.keys, conn->track.keys: oldest first */
+    struct heap_node ends; /* its time to live, in ms */
+    struct redis_conn *conn;
+    uint64_t token;
+    uint32_t reads;   /* on their way */
+    uint64_t changes; /* since it was noted */
+    uint32_t len;
+    uint8_t key[]; /* as it is stored */
+};
+
+/* A key that a command reads. */
+struct track_read {
+    struct track_read *next;
+    uint64_t changes; /* when it began */
+    uint32_t session;
+    struct bytes key;
+};
+
+/* ---- telling ---- */
+
+/* Checked again for each message, because AUTH can change the user of a connection. */
+static bool may_read(const struct redis_conn *conn, struct bytes stored)
+{
+    return !gate_asks_who(conn->gate) || identity_may(&conn->who, false, stored);
+}
+
+/* No bytes: all keys. Clients do not say which database they mean. */
+static void tell(struct redis_conn *conn, struct bytes stored)
+{
+    struct redis_conn *to = conn->track.redirect ? conn->track.to : conn;
+    if (!to || to->closed || (!to->resp3 && to->subscribed_count == 0) ||
+        (stored.data && !may_read(conn, stored)))
+        return;
+    struct reply r = {.to = redis_push(to), .resp3 = to->resp3};
+    reply_push(&r, to->resp3 ? 2 : 3);
+    reply_text(&r, to->resp3 ? "invalidate" : "message");
+    if (!to->resp3)
+        reply_text(&r, TRACK_CHANNEL);
+    if (stored.data) {
+        reply_array(&r, 1);
+        reply_bytes(&r, database_name_of(stored));
+    } else {
+        reply_null(&r);
+    }
+    if (r.failed || r.to->len > UNREAD_MAX)
+        redis_disconnect(to, "the client does not read its invalidation messages");
+    (void)redis_count_bytes(to);
+    redis_touch(to);
+}
+
+/* ---- keys that clients may keep ---- */
+
+static struct bytes key_of(const struct noted *n)
+{
+    return bytes_of(n->key, n->len);
+}
+
+static struct noted *find(const struct redis_conn *conn, struct bytes key)
+{
+    for (struct map_link *it = map_get(&conn->redis->track.tokens, hash64(key)); it; it = it->next) {
+        struct noted *n = container_of(it, struct noted, same);
+        if (n->conn == conn && bytes_eq(key_of(n), key))
+            return n;
+    }
+    return NULL;
+}
+
+/* The map and the heap need about as much for a key as the struct does. */
+static size_t cost_of(const struct noted *n)
+{
+    return 2 * sizeof *n + n->len;
+}
+
+static void drop(struct noted *n)
+{
+    struct tracks *all = &n->conn->redis->track;
+    watch_charge(n->conn->gate, &all->bytes, all->bytes - cost_of(n));
+    map_drop(&all->tokens, n->token, &n->same);
+    heap_remove(&all->ending, &n->ends);
+    list_remove(&n->all);
+    list_remove(&n->link);
+    all->count--;
+    free(n);
+}
+
+/* What a client had of it is old. What it is reading may be. */
+static void changed(struct noted *n, bool told)
+{
+    if (!told)
+        tell(n->conn, key_of(n));
+    n->changes++;
+    heap_remove(&n->conn->redis->track.ending, &n->ends);
+    if (n->reads == 0)
+        drop(n);
+}
+
+/* Invalidates the oldest keys. A key that is being read stays until the reply, so it moves to the back. Returns whether there
+ * is room for another key. */
+static bool make_room(struct redis *redis)
+{
+    struct tracks *all = &redis->track;
+    size_t most = ((size_t)redis->gate->o->memory_mib << 20) / KEYS_SHARE;
+    for (uint32_t i = 0; all->count >= KEYS_MAX || all->bytes > most; i++) {
+        if (i == EVICT_MAX)
+            return false;
+        struct noted *oldest = container_of(list_pop_front(&all->keys), struct noted, all);
+        list_push_back(&all->keys, &oldest->all);
+        if (oldest->reads == 0)
+            changed(oldest, false);
+    }
+    return true;
+}
+
+static struct noted *add(struct redis_conn *conn, struct bytes key)
+{
+    struct tracks *all = &conn->redis->track;
+    struct noted *n = calloc(1, sizeof *n + key.len);
+    uint64_t token = hash64(key);
+    if (!n || heap_reserve(&all->ending, all->count + 1) != KV_OK ||
+        map_push(&all->tokens, token, &n->same) != KV_OK) {
+        free(n);
+        return NULL;
+    }
+    n->conn = conn;
+    n->token = token;
+    n->len = (uint32_t)key.len;
+    if (key.len)
+        memcpy(n->key, key.data, key.len);
+    list_push_back(&all->keys, &n->all);
+    list_push_back(&conn->track.keys, &n->link);
+    all->count++;
+    watch_charge(conn->gate, &all->bytes, all->bytes + cost_of(n));
+    return n;
+}
+
+/* ---- what commands read ---- */
+
+static bool is_wanted(const struct track *t)
+{
+    return t->on && (t->opt == TRACK_ALL || (t->opt == TRACK_IN) == (t->span > 0));
+}
+
+bool track_reads_key(struct command *c, struct bytes key)
+{
+    if (!is_wanted(&c->conn->track) || c->conn->closed || key.len > KV_KEY_MAX_BYTES ||
+        !may_read(c->conn, key))
+        return true;
+    struct track_read *r = arena_alloc(&c->arena, sizeof *r + key.len);
+    struct noted *n = find(c->conn, key);
+    n = n || !r || !make_room(c->conn->redis) ? n : add(c->conn, key);
+    if (!r || !n) {
+        command_error(c, "OVERLOADED out of memory");
+        return false;
+    }
+    n->reads++;
+    *r = (struct track_read){c->reads, n->changes, c->conn->track.session, bytes_of(r + 1, key.len)};
+    if (key.len)
+        memcpy(r + 1, key.data, key.len);
+    c->reads = r;
+    return true;
+}
+
+bool track_reads(struct command *c)
+{
+    uint32_t end =
+        c->conn->track.on && !c->cell && strstr(c->info->flags, "readonly") ? command_key_end(c) : 0;
+    for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
+        if (!track_reads_key(c, c->argv[i]))
+            return false;
+    return true;
+}
+
+void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
+{
+    struct noted *n = c->reads && ttl_ms ? find(c->conn, key) : NULL;
+    uint64_t at_ms = uv_now(c->gate->loop) + ttl_ms;
+    /* The client may still cache a hash field that expires earlier. */
+    if (n && (!heap_contains(&n->ends) || at_ms < n->ends.at))
+        (void)heap_set(&c->conn->redis->track.ending, &n->ends, at_ms);
+}
+
+static void log_uncached(struct redis *redis, const struct kv_result *r)
+{
+    struct tracks *all = &redis->track;
+    if (!all->ready || (r->status != KV_OK && r->status != KV_E_NOT_FOUND) ||
+        !log_allowed(uv_hrtime() / 1000, &all->uncached_us, &all->uncached_suppressed))
+        return;
+    log_line(
+        &redis->gate->log, LOG_WARN,
+        "event=tracking_uncached node=%s suppressed=%llu text=\"a value was invalidated right after its "
+        "read, "
+        "because no replica that this gateway watches is known to have answered; replicas are unreachable or "
+        "catching up, the ring is changing, or the node is older than 0.4.0\"",
+        r->coordinator, (unsigned long long)all->uncached_suppressed);
+    all->uncached_suppressed = 0;
+}
+
+void track_got(const struct command *c, struct bytes key, const struct kv_result *r)
+{
+    if (!r->from_homes)
+        log_uncached(c->conn->redis, r);
+    bool old = !r->from_homes || own_is_later(c->conn, key, r);
+    struct noted *n = old ? find(c->conn, key) : NULL;
+    if (n)
+        n->changes++;
+    else
+        track_ends(c, key, key_expiry_next(bytes_of(r->value, r->value_len), r->ttl_ms, gate_now_ms()));
+}
+
+/* With BCAST a client is told of every change, so its keys are remembered only while they have a time to live. */
+void track_answered(struct command *c)
+{
+    struct redis_conn *conn = c->conn;
+    for (const struct track_read *r = c->reads; r && conn->track.on && !conn->closed; r = r->next) {
+        struct noted *n = r->session == conn->track.session ? find(conn, r->key) : NULL;
+        bool old = !n || r->changes != n->changes || !conn->redis->track.ready;
+        if (old)
+            tell(conn, r->key);
+        if (n && --n->reads == 0 && (old || (conn->track.all && !heap_contains(&n->ends))))
+            drop(n);
+    }
+}
+
+void track_passed(const struct command *c)
+{
+    struct track *t = &c->conn->track;
+    if (t->span && !c->cell && !c->conn->multi.on && c->info->run != run_client)
+        t->span--;
+}
+
+/* ---- what nodes tell ---- */
+
+void track_tell(struct redis_conn *conn, struct bytes key)
+{
+    struct noted *n = find(conn, key);
+    bool broadcast = conn->track.all && broadcast_matches(conn->track.broadcast, database_name_of(key));
+    if (n)
+        changed(n, conn->track.all);
+    if (broadcast)
+        tell(conn, key);
+}
+
+struct change {
+    struct bytes key;
+    struct kv_stamp stamp;
+};
+
+static void tell_broadcast(void *conn, void *arg)
+{
+    const struct change *change = arg;
+    if (!own_is(conn, change->key, change->stamp))
+        tell(conn, change->key);
+}
+
+static void key_changed(struct redis *redis, struct bytes key, struct kv_stamp stamp)
+{
+    struct map_link *next;
+    for (struct map_link *it = map_get(&redis->track.tokens, hash64(key)); it; it = next) {
+        struct noted *n = container_of(it, struct noted, same);
+        next = it->next;
+        if (bytes_eq(key_of(n), key) && !own_is(n->conn, key, stamp))
+            changed(n, n->conn->track.all);
+    }
+    broadcasts_visit(&redis->track.broadcasts, database_name_of(key), tell_broadcast,
+                     &(struct change){key, stamp});
+}
+
+static void all_changed(struct redis *redis)
+{
+    list_each (it, &redis->track.conns) {
+        struct redis_conn *conn = container_of(it, struct redis_conn, track.link);
+        if (conn->track.all || !list_empty(&conn->track.keys))
+            tell(conn, (struct bytes){NULL, 0});
+        list_each_safe (key, &conn->track.keys)
+            changed(container_of(key, struct noted, link), true);
+    }
+}
+
+static void log_state(struct redis *redis, const struct kv_event *e)
+{
+    bool suspended = e->kind != KV_EVENT_READY;
+    if (suspended)
+        log_line(&redis->gate->log, LOG_WARN,
+                 "event=tracking_suspended text=\"every value is invalidated right after its read: %s\"",
+                 e->message);
+    else if (redis->track.suspended)
+        log_line(&redis->gate->log, LOG_INFO, "event=tracking_resumed");
+    redis->track.suspended = suspended;
+}
+
+static void on_event(const struct kv_event *e, void *arg)
+{
+    struct redis *redis = arg;
+    if (e->kind <= KV_EVENT_EXPIRED) {
+        key_changed(redis, bytes_of(e->key, e->key_len), e->stamp);
+        return;
+    }
+    log_state(redis, e);
+    redis->track.ready = e->kind == KV_EVENT_READY;
+    all_changed(redis);
+}
+
+void track_tick(struct redis *redis)
+{
+    uint64_t now = uv_now(redis->gate->loop);
+    for (struct heap_node *first; (first = heap_first(&redis->track.ending)) && first->at <= now;)
+        changed(container_of(first, struct noted, ends), false);
+}
+
+/* ---- connections ---- */
+
+void track_free_prefixes(struct gate *g, struct broadcast *b)
+{
+    size_t counted = b ? b->bytes : 0;
+    watch_charge(g, &counted, 0);
+    broadcast_destroy(b);
+}
+
+void track_stop(struct redis_conn *conn)
+{
+    struct track *t = &conn->track;
+    if (!t->on)
+        return;
+    list_each_safe (it, &t->keys)
+        drop(container_of(it, struct noted, link));
+    track_free_prefixes(conn->gate, t->broadcast);
+    own_free(t->own);
+    list_remove(&t->link);
+    *t = (struct track){.target = t->target, .session = t->session};
+}
+
+/* Nodes tell only while somebody wants to know. */
+int track_update_watch(struct redis *redis)
+{
+    struct tracks *all = &redis->track;
+    struct kv *kv = redis->gate->kv;
+    struct bytes scope = watch_permitted_prefix(redis->gate);
+    if (!list_empty(&all->conns) && !all->follower)
+        return kv_follow(kv, scope.data, scope.len, KV_EVERY_COPY, on_event, redis, &all->follower);
+    if (list_empty(&all->conns) && all->follower) {
+        if (kv)
+            kv_unfollow(kv, all->follower);
+        all->follower = NULL;
+        all->ready = false;
+    }
+    return KV_OK;
+}
+
+/* Who has redirected to a connection that ends is told nothing more: so it may keep nothing. */
+void track_forget(struct redis_conn *conn)
+{
+    track_stop(conn);
+    (void)track_update_watch(conn->redis);
+    if (!conn->track.target)
+        return;
+    list_each (it, &conn->redis->track.conns) {
+        struct redis_conn *from = container_of(it, struct redis_conn, track.link);
+        if (from->track.to != conn)
+            continue;
+        from->track.to = NULL;
+        if (!from->resp3)
+            continue;
+        struct reply r = {.to = redis_push(from), .resp3 = true};
+        reply_push(&r, 2);
+        reply_text(&r, "tracking-redir-broken");
+        reply_integer(&r, (int64_t)from->track.redirect);
+        redis_touch(from);
+    }
+}
+
+void tracks_init(struct redis *redis)
+{
+    struct tracks *all = &redis->track;
+    list_init(&all->conns);
+    list_init(&all->keys);
+    map_init(&all->tokens);
+    heap_init(&all->ending);
+}
+
+void tracks_deinit(struct redis *redis)
+{
+    map_deinit(&redis->track.tokens);
+    heap_deinit(&redis->track.ending);
+}
+
+void track_restart(struct redis_conn *conn, const struct track *t)
+{
+    if (conn->track.on)
+        tell(conn, (struct bytes){NULL, 0});
+    track_stop(conn);
+    conn->track = *t;
+    list_init(&conn->track.keys);
+    list_push_back(&conn->redis->track.conns, &conn->track.link);
+}

@@ -1,0 +1,197 @@
+#include "model/collection/collection.h"
+
+#include <math.h>
+
+#include "base/collection_magic.h"
+#include "model/collection/expiry.h"
+#include "kv_error.h"
+
+#define LONG 255u /* the length follows in four bytes */
+
+static const struct bytes MAGIC = {(const uint8_t *)COLLECTION_MAGIC, COLLECTION_MAGIC_BYTES};
+
+enum collection_kind collection_kind_of(struct bytes value)
+{
+    if (value.len < COLLECTION_HEADER_BYTES || !bytes_starts_with(value, MAGIC))
+        return COLLECTION_NONE;
+    switch (value.data[MAGIC.len]) {
+    case EXPIRY_KIND_BYTE:
+    case 'h': return COLLECTION_HASH;
+    case 'l': return COLLECTION_LIST;
+    case 's': return COLLECTION_SET;
+    case 'z': return COLLECTION_SORTED;
+    default: return COLLECTION_UNKNOWN;
+    }
+}
+
+const char *collection_name(enum collection_kind kind)
+{
+    switch (kind) {
+    case COLLECTION_NONE: return "string";
+    case COLLECTION_HASH: return "hash";
+    case COLLECTION_LIST: return "list";
+    case COLLECTION_SET: return "set";
+    case COLLECTION_SORTED: return "zset";
+    case COLLECTION_UNKNOWN: break;
+    }
+    return "unknown";
+}
+
+/* ---- reading ---- */
+
+enum collection_kind collection_open(struct bytes value, struct collection *out)
+{
+    *out = (struct collection){.kind = collection_kind_of(value)};
+    if (out->kind == COLLECTION_NONE || out->kind == COLLECTION_UNKNOWN)
+        return out->kind;
+    uint32_t count = be32_get(value.data + 8), size = be32_get(value.data + 12);
+    if (count == 0 || count > size || size > value.len - COLLECTION_HEADER_BYTES)
+        return out->kind = COLLECTION_UNKNOWN;
+    if (value.data[MAGIC.len] == EXPIRY_KIND_BYTE) {
+        size_t expiries_at = (size_t)COLLECTION_HEADER_BYTES + size + EXPIRY_BYTES;
+        if (expiries_at + (size_t)count * EXPIRY_BYTES > value.len)
+            return out->kind = COLLECTION_UNKNOWN;
+        out->expiries = bytes_of(value.data + expiries_at, (size_t)count * EXPIRY_BYTES);
+    }
+    out->left = count;
+    out->in = bytes_of(value.data + COLLECTION_HEADER_BYTES, size);
+    return out->kind;
+}
+
+size_t collection_bytes(struct bytes value)
+{
+    struct collection c;
+    enum collection_kind kind = collection_open(value, &c);
+    if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
+        return 0;
+    return COLLECTION_HEADER_BYTES + c.in.len + (c.expiries.len ? EXPIRY_BYTES + c.expiries.len : 0);
+}
+
+static bool take_string(struct bytes *in, struct bytes *out)
+{
+    uint8_t first;
+    uint32_t len;
+    if (bytes_take_byte(in, &first) != KV_OK)
+        return false;
+    len = first;
+    if (first == LONG && (bytes_take_be32(in, &len) != KV_OK || len < LONG))
+        return false;
+    return bytes_take(in, len, out) == KV_OK;
+}
+
+static bool take_score(struct bytes *in, double *out)
+{
+    uint64_t bits;
+    if (bytes_take_be64(in, &bits) != KV_OK)
+        return false;
+    memcpy(out, &bits, sizeof bits);
+    return !isnan(*out);
+}
+
+int collection_compare(enum collection_kind kind, const struct collection_item *a,
+                       const struct collection_item *b)
+{
+    if (kind == COLLECTION_LIST)
+        return 0;
+    if (kind == COLLECTION_SORTED && (a->score < b->score || a->score > b->score))
+        return a->score < b->score ? -1 : 1;
+    return bytes_cmp(a->name, b->name);
+}
+
+static bool take_item(struct collection *c, struct collection_item *out)
+{
+    *out = (struct collection_item){0};
+    if (c->expiries.len)
+        (void)bytes_take_be64(&c->expiries, &out->expires_ms);
+    bool ok = (c->kind != COLLECTION_SORTED || take_score(&c->in, &out->score)) &&
+              take_string(&c->in, &out->name) &&
+              (c->kind != COLLECTION_HASH || take_string(&c->in, &out->value));
+    if (ok && c->begun && c->kind != COLLECTION_LIST)
+        ok = collection_compare(c->kind, &c->last, out) < 0;
+    c->last = *out;
+    c->begun = true;
+    c->broken = !ok;
+    return ok;
+}
+
+bool collection_next(struct collection *c, struct collection_item *out)
+{
+    struct collection_item item;
+    while (c->left + c->expired > 0 && !c->broken && take_item(c, &item)) {
+        if (!expiry_has_passed(item.expires_ms, c->now_ms)) {
+            c->left--;
+            *out = item;
+            return true;
+        }
+        c->expired--;
+    }
+    c->broken |= c->in.len > 0;
+    return false;
+}
+
+/* ---- writing ---- */
+
+static size_t string_bytes(struct bytes s)
+{
+    return s.len + (s.len < LONG ? 1 : 5);
+}
+
+static uint8_t *put_string(uint8_t *to, struct bytes s)
+{
+    *to++ = (uint8_t)(s.len < LONG ? s.len : LONG);
+    if (s.len >= LONG) {
+        be32_put(to, (uint32_t)s.len);
+        to += 4;
+    }
+    if (s.len)
+        memcpy(to, s.data, s.len);
+    return to + s.len;
+}
+
+static uint8_t *put_score(uint8_t *to, double score)
+{
+    uint64_t bits;
+    memcpy(&bits, &score, sizeof bits);
+    be64_put(to, bits);
+    return to + sizeof bits;
+}
+
+size_t collection_item_bytes(enum collection_kind kind, const struct collection_item *item)
+{
+    return string_bytes(item->name) + (kind == COLLECTION_HASH ? string_bytes(item->value) : 0) +
+           (kind == COLLECTION_SORTED ? sizeof(uint64_t) : 0);
+}
+
+uint8_t *collection_put_header(uint8_t *to, enum collection_kind kind, uint32_t count, size_t size)
+{
+    memcpy(to, MAGIC.data, MAGIC.len);
+    to[MAGIC.len] = (uint8_t)kind;
+    be32_put(to + 8, count);
+    be32_put(to + 12, (uint32_t)size);
+    return to + COLLECTION_HEADER_BYTES;
+}
+
+uint8_t *collection_put_item(uint8_t *to, enum collection_kind kind, const struct collection_item *item)
+{
+    if (kind == COLLECTION_SORTED)
+        to = put_score(to, item->score);
+    to = put_string(to, item->name);
+    return kind == COLLECTION_HASH ? put_string(to, item->value) : to;
+}
+
+int collection_write(struct buf *to, enum collection_kind kind, const struct collection_item *items,
+                     uint32_t count)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < count; i++)
+        size += collection_item_bytes(kind, &items[i]);
+    if (size > COLLECTION_MAX_BYTES - COLLECTION_HEADER_BYTES)
+        return KV_E_TOO_LARGE;
+    if (buf_reserve(to, COLLECTION_HEADER_BYTES + size) != KV_OK)
+        return KV_E_NO_MEMORY;
+    uint8_t *at = collection_put_header(to->data + to->len, kind, count, size);
+    for (uint32_t i = 0; i < count; i++)
+        at = collection_put_item(at, kind, &items[i]);
+    to->len += COLLECTION_HEADER_BYTES + size;
+    return KV_OK;
+}

@@ -1,0 +1,80 @@
+/* What keys.c and tls.c share of OpenSSL. */
+#ifndef TLS_INTERNAL_H
+#define TLS_INTERNAL_H
+
+#include <openssl/ssl.h>
+#include <sys/stat.h>
+
+#include "base/map.h"
+#include "net/tls/tls.h"
+
+#define TLS_PATH_BYTES 4096u
+#define TLS_TIME_BYTES 24u
+
+/* Then both sides take new keys. AES-GCM is safe for 24 million full records of a key (RFC 8446, 5.5). */
+#define TLS_RENEW_RECORDS (1u << 23)
+
+#define CRL_FILES 2u
+
+struct crl_file {
+    char path[TLS_PATH_BYTES + 16]; /* empty: there is none */
+    struct stat seen;               /* when it was last read; all zero if it was absent */
+};
+
+struct revocations {
+    struct crl_file files[CRL_FILES];
+    struct map revoked; /* a set of ids, as in struct tls_chain; it only grows */
+    size_t unlisted;    /* ids in the set that the files no longer contain */
+    bool expired;
+    struct log on_use; /* see tls_revocations_poll_on_use; without a sink, the owner polls */
+    time_t polled_s;
+    X509 *rejected; /* An own certificate that a node has rejected as revoked, or NULL. */
+};
+
+struct tls_keys {
+    uint32_t references; /* the owner and each connection */
+    struct revocations revocations;
+    char dir[TLS_PATH_BYTES];
+    SSL_CTX *context;
+    struct map authorities; /* The CAs of `context`: a set of digests, as in tls_chain.root. */
+    struct identity own;
+    int64_t end_s;        /* when the first of its certificates ends, */
+    const char *end_file; /* and where that one is */
+};
+
+struct tls {
+    SSL *ssl;
+    struct tls_keys *keys;
+    struct tls_chain chain;
+    char claimed_name[IDENTITY_NAME_MAX + 1];
+    struct bytes came; /* while OpenSSL is called: what it has not taken yet, */
+    struct buf *out;   /* and where it puts what has to be sent */
+    uint32_t records;  /* of both directions, under the same keys */
+    bool ready;
+    bool for_users;
+    struct identity peer;
+    char why[200];
+};
+
+/* Of a certificate: its common name, and our URI among its alternative names. */
+int tls_read_identity(X509 *cert, struct identity *out);
+
+/* revocation.c. The peer has sent the alert certificate_revoked. */
+void tls_note_own_revoked(const struct tls *t);
+
+/* revocation.c. The first reading of the files, which fails if one of them is unusable. */
+int tls_revocations_load(struct tls_keys *k, char error[TLS_ERROR_MAX]);
+void tls_revocations_use(struct tls_keys *k); /* a connection is about to send or receive */
+/* `certificates` is a verified chain that ends with its root. False: it is too long, or memory ran out. */
+bool tls_chain_read(STACK_OF(X509) * certificates, struct tls_chain *out);
+bool tls_chain_lacks_authority(const struct tls_keys *k, const struct tls_chain *chain);
+/* Replaces k->authorities by the CAs of `context`. False: memory ran out, and nothing has changed. */
+bool tls_authorities_read(struct tls_keys *k, SSL_CTX *context);
+
+/* As logs write it; "?" for what is no time. */
+const char *tls_time_text(const ASN1_TIME *t, char out[TLS_TIME_BYTES]);
+
+/* What OpenSSL says of its last failure, which is then forgotten. */
+const char *tls_reason(void);
+
+#endif

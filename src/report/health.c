@@ -1,0 +1,492 @@
+#include "report/health.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "report/datacenters.h"
+#include "report/health_datacenters.h"
+#include "app/human.h"
+#include "report/quorums.h"
+#include "model/condition.h"
+#include "model/majority.h"
+#include "ring/recover.h"
+
+#define SAME_BIT(name) \
+    _Static_assert((int)KV_PROBLEM_##name == (int)PROBLEM_##name, "libkv passes the bits on")
+SAME_BIT(CATCHING_UP);
+SAME_BIT(DISK_FULL);
+SAME_BIT(DAMAGED);
+SAME_BIT(HINTS_PENDING);
+SAME_BIT(SUSPECTED);
+SAME_BIT(UNREACHABLE);
+SAME_BIT(VERIFYING);
+SAME_BIT(CLOCK_SKEW);
+SAME_BIT(CLOCK_AHEAD);
+SAME_BIT(OLD_RELEASE);
+SAME_BIT(RESTORING);
+
+#define WARNINGS (KV_PROBLEM_CLOCK_SKEW | KV_PROBLEM_CLOCK_AHEAD)
+#define CAUSES   (PROBLEMS_INCOMPLETE | KV_PROBLEM_RESTORING)
+
+const struct health_problem HEALTH_PROBLEMS[] = {
+    {KV_PROBLEM_SUSPECTED, "suspected", "is suspected to be down", "are suspected to be down"},
+    {KV_PROBLEM_UNREACHABLE, "unreachable", "is not responding", "are not responding"},
+    {KV_PROBLEM_DISK_FULL, "disk_full", "has a full disk", "have full disks"},
+    {KV_PROBLEM_DAMAGED, "damaged", "is repairing damaged partitions", "are repairing damaged partitions"},
+    {KV_PROBLEM_CATCHING_UP, "catching_up", "is catching up on missed writes",
+     "are catching up on missed writes"},
+    {KV_PROBLEM_HINTS_PENDING, "hints_pending", "is waiting for hinted writes",
+     "are waiting for hinted writes"},
+    {KV_PROBLEM_VERIFYING, "verifying", "is verifying replicas after a failure",
+     "are verifying replicas after a failure"},
+    {KV_PROBLEM_CLOCK_SKEW, "clock_skew", "has a clock that differs from the others",
+     "have clocks that differ from the others"},
+    {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
+     "issue timestamps that are ahead of the real time"},
+    {KV_PROBLEM_OLD_RELEASE, "old_release", "runs a release before 0.4.0", "run a release before 0.4.0"},
+    {KV_PROBLEM_RESTORING, "restoring", "is waiting for all members to start from snapshots or to recover",
+     "are waiting for all members to start from snapshots or to recover"},
+    {0},
+};
+
+uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
+{
+    return s->problems ? s->problems[index] : 0;
+}
+
+uint32_t health_problems_shown(const struct kv_status *s, uint32_t index)
+{
+    uint32_t problems = health_problems_of(s, index);
+    if (problems & KV_PROBLEM_RESTORING)
+        return problems & (KV_PROBLEM_RESTORING | KV_PROBLEM_DISK_FULL | WARNINGS);
+    return problems & KV_PROBLEM_SUSPECTED ? problems & ~(uint32_t)KV_PROBLEM_UNREACHABLE : problems;
+}
+
+/* The index of the node that answered; s->count if that node is not a member. */
+static uint32_t own_index(const struct kv_status *s)
+{
+    uint32_t i = 0;
+    while (i < s->count && (!s->seen_by_id || s->members[i].id != s->seen_by_id))
+        i++;
+    return i;
+}
+
+uint32_t health_own_problems(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count ? health_problems_of(s, own) : 0;
+}
+
+bool health_is_serving(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count && !health_is_absent(&s->members[own]) &&
+           !(health_problems_of(s, own) & KV_PROBLEM_RESTORING);
+}
+
+bool health_is_absent(const struct kv_member *m)
+{
+    return m->state == KV_DEAD || m->state == KV_LEFT;
+}
+
+bool health_is_down(const struct kv_member *m)
+{
+    return m->in_ring && m->ring != KV_RING_ASIDE && health_is_absent(m);
+}
+
+/* ---- clauses about members ---- */
+
+typedef bool (*member_test)(const struct kv_status *s, uint32_t index, uint32_t bit);
+
+static bool is_down(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    (void)bit;
+    return health_is_down(&s->members[index]);
+}
+
+/* The members of an unreachable data centre are not named, since one clause covers them all. */
+static bool is_down_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return is_down(s, index, bit) && !datacenters_lost_with(s, index);
+}
+
+static bool is_evicted(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    (void)bit;
+    return s->members[index].ring == KV_RING_ASIDE;
+}
+
+/* An evicted member holds no replicas, so its problems do not matter yet. */
+static bool has_problem(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return (health_problems_shown(s, index) & bit) && !is_evicted(s, index, bit);
+}
+
+static bool has_problem_alone(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return has_problem(s, index, bit) && !((bit & CAUSES) && datacenters_lost_with(s, index));
+}
+
+/* Whether the members that started from snapshots are still waiting for this member. */
+static bool is_awaited(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    return s->members[index].ring != KV_RING_REMOVED &&
+           (is_down(s, index, bit) || has_problem(s, index, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_SUSPECTED));
+}
+
+static bool any_member(const struct kv_status *s, member_test test, uint32_t bit)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (test(s, i, bit))
+            return true;
+    return false;
+}
+
+/* A member shares its name with its replacement until the ring change ends. */
+static bool is_named_already(const struct kv_status *s, member_test test, uint32_t index, uint32_t bit)
+{
+    for (uint32_t i = 0; i < index; i++)
+        if (strcmp(s->members[i].name, s->members[index].name) == 0 && test(s, i, bit))
+            return true;
+    return false;
+}
+
+static bool is_in_ring(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    (void)bit;
+    return s->members[index].in_ring;
+}
+
+/* Appends `lead` and a clause such as "n2, n4 are down", if any member passes the test. */
+static bool put_clause(const struct kv_status *s, member_test test, const struct health_problem *words,
+                       const char *lead, struct buf *out)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        if (test(s, i, words->bit) && !is_named_already(s, test, i, words->bit))
+            buf_printf(out, "%s%s%s", count++ ? ", " : lead,
+                       is_named_already(s, is_in_ring, i, 0) ? "the replacement of " : "",
+                       s->members[i].name);
+    if (count)
+        buf_printf(out, " %s", count == 1 ? words->one : words->many);
+    return count > 0;
+}
+
+static bool put_down(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    static const struct health_problem DOWN = {.one = "is down", .many = "are down"};
+    bool lost = datacenters_put_lost(s, lead, out);
+    return put_clause(s, is_down_alone, &DOWN, lost ? "; " : lead, out) || lost;
+}
+
+/* Retiring a data centre or repairing a link also starts an audit, although no node has failed. */
+static const struct health_problem *wording(const struct kv_status *s, const struct health_problem *p)
+{
+    static const struct health_problem COMPARING = {
+        .bit = KV_PROBLEM_VERIFYING, .one = "is verifying replicas", .many = "are verifying replicas"};
+    return p->bit == COMPARING.bit && datacenters_are_named(s->datacenters) ? &COMPARING : p;
+}
+
+static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,
+                         struct buf *out)
+{
+    bool any = false;
+    for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
+        any |= (p->bit & which) && put_clause(s, has_problem_alone, wording(s, p), any ? between : lead, out);
+    return any;
+}
+
+void health_causes(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    bool down = put_down(s, lead, out);
+    put_problems(s, CAUSES, down ? "; " : lead, "; ", out);
+}
+
+void health_problem_lines(const struct kv_status *s, struct buf *out)
+{
+    if (put_problems(s, UINT32_MAX, "", "\n", out))
+        buf_printf(out, "\n");
+}
+
+bool health_warns(const struct kv_status *s)
+{
+    return any_member(s, has_problem, WARNINGS);
+}
+
+bool health_is_mixed(const struct kv_status *s)
+{
+    return any_member(s, has_problem, KV_PROBLEM_OLD_RELEASE);
+}
+
+/* A node before 0.4.0 does not send its conditional writes to temporary replicas, so the counts may be too high. */
+static bool counts_unconfirmed(const struct kv_status *s)
+{
+    return health_is_mixed(s) && any_member(s, is_down, 0);
+}
+
+/* ---- writes that no running member has ---- */
+
+/* A joining member acknowledges a write only together with an older replica, and an eviction has read a quorum. */
+static bool is_silent_replica(const struct kv_status *s, uint32_t index, uint32_t bit)
+{
+    const struct kv_member *m = &s->members[index];
+    return m->in_ring && m->state != KV_ALIVE && m->ring != KV_RING_JOINING && !is_evicted(s, index, bit);
+}
+
+/* `datacenter` is NULL for a global quorum. Placement does not matter, because any members can form a sloppy quorum. */
+static bool quorum_is_silent(const struct kv_status *s, const char *datacenter, uint32_t replicas)
+{
+    uint32_t silent = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        silent += is_silent_replica(s, i, 0) &&
+                  (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
+    return replicas && silent >= majority_of(replicas);
+}
+
+static bool may_strand_writes(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < datacenters_count(s); i++) {
+        const struct kv_datacenter *d = &s->datacenters->list[i];
+        if (quorum_is_silent(s, d->name, d->members && d->members < d->replicas ? d->members : d->replicas))
+            return true;
+    }
+    return s->copy_count && quorum_is_silent(s, NULL, s->copy_count - 1);
+}
+
+bool health_stranded_writes(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    static const struct health_problem STRANDED = {.one = "acknowledged exist only on its disk",
+                                                   .many = "acknowledged exist only on their disks"};
+    if (!may_strand_writes(s))
+        return false;
+    buf_printf(out, "%s", lead);
+    return put_clause(s, is_silent_replica, &STRANDED, "that only ", out);
+}
+
+/* ---- counts ---- */
+
+/* "1954 of 4096 partitions have 2 replicas, 38 have 1". */
+static void put_missing(const struct kv_status *s, struct buf *out)
+{
+    bool first = true;
+    uint32_t total = 0;
+    for (uint32_t i = 0; i < s->copy_count; i++)
+        total += s->copies[i];
+    for (uint32_t i = s->copy_count - 1; i-- > 0;) {
+        if (s->copies[i] == 0)
+            continue;
+        const char *verb = human_word(s->copies[i], "has", "have");
+        if (first)
+            buf_printf(out, "%u of %u partitions %s %u %s", s->copies[i], total, verb, i,
+                       human_word(i, "replica", "replicas"));
+        else
+            buf_printf(out, ", %u %s %u", s->copies[i], verb, i);
+        first = false;
+    }
+}
+
+/* The progress covers only the share of the node that was queried. */
+static void put_progress(const struct kv_status *s, struct buf *out)
+{
+    if (s->copies_made >= s->copies_due)
+        return;
+    buf_printf(out, "; re-replication is %u %% done",
+               (unsigned)(UINT64_C(100) * s->copies_made / s->copies_due));
+    if (20 * (uint64_t)s->copies_made >= s->copies_due) { /* the first ones say little of the others */
+        uint64_t left_ms = s->copies_ms * (s->copies_due - s->copies_made) / s->copies_made;
+        buf_printf(out, ", about %u s left", (unsigned)(left_ms / 1000 + 1));
+    }
+}
+
+static void put_old_releases(const struct kv_status *s, const char *lead, struct buf *out)
+{
+    put_problems(s, KV_PROBLEM_OLD_RELEASE, lead, "", out);
+    buf_printf(out, ", so some writes may have fewer replicas");
+}
+
+static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *out)
+{
+    if (health_is_mixed(s)) {
+        put_old_releases(s, margin ? ". " : ". No more nodes may die; ", out);
+        return;
+    }
+    /* With data centres, the next lines count the failures that requests tolerate, so this one must name its subject. */
+    if (margin && datacenters_count(s))
+        buf_printf(out, ". The stored data survives the loss of %u more %s", margin,
+                   human_word(margin, "node", "nodes"));
+    else if (margin > 1)
+        buf_printf(out, ". %u more nodes may die", margin);
+    else
+        buf_printf(out, ". %s", margin ? "One more node may die" : "No more nodes may die");
+}
+
+/* The copies of the partition that has the fewest: it decides. */
+static uint32_t fewest(const struct kv_status *s)
+{
+    uint32_t least = 0;
+    while (least + 1 < s->copy_count && s->copies[least] == 0)
+        least++;
+    return least;
+}
+
+uint32_t health_margin(const struct kv_status *s)
+{
+    uint32_t least = fewest(s), overdue = datacenters_overdue_replicas(s);
+    least = overdue < least ? overdue : least;
+    return least && !counts_unconfirmed(s) ? least - 1 : 0;
+}
+
+/* ---- the sentence ---- */
+
+static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
+{
+    static const struct health_problem EVICTED = {.one = "is evicted", .many = "are evicted"};
+    if (full == 1) {
+        buf_printf(out, "every key has 1 replica: if a node dies, its keys are lost");
+        return;
+    }
+    if (counts_unconfirmed(s)) {
+        put_down(s, "", out);
+        put_old_releases(s, "; re-replication cannot be confirmed: ", out);
+        return;
+    }
+    if (datacenters_put_overdue(s, "", out)) {
+        put_down(s, "; ", out);
+        put_margin(s, health_margin(s), out);
+        return;
+    }
+    if (put_down(s, "", out))
+        buf_printf(out, "; %s", any_member(s, is_down_alone, 0) ? "re-replication is complete, and " : "");
+    else if (put_clause(s, is_evicted, &EVICTED, "", out))
+        buf_printf(out, "; ");
+    if (health_is_mixed(s)) {
+        buf_printf(out, "every partition has %u replicas", full);
+        put_old_releases(s, "; ", out);
+        return;
+    }
+    /* No node knows what a forced recovery has lost. */
+    bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
+    buf_printf(out, "every key has %u replicas: any %u %s may die, %s", full, full - 1,
+               human_word(full - 1, "node", "nodes"),
+               may_strand_writes(s) ? "but some writes may exist only on the nodes that are down"
+               : recovered          ? "and the data that is stored now survives"
+                                    : "and nothing is lost");
+}
+
+static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
+{
+    size_t start = out->len;
+    uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < least ? overdue : least;
+    uint32_t margin = held ? held - 1 : 0;
+    bool down = put_down(s, "", out);
+    down |= datacenters_put_overdue(s, down ? "; " : "", out);
+    bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
+    /* During an audit the counts are only a lower bound, so they are left out unless they have another cause. */
+    bool counted = incomplete || least == 0 || s->copies_made < s->copies_due;
+    for (uint32_t i = least + 1; i < s->copy_count; i++)
+        counted |= s->copies[i] > 0;
+    if (!counted && put_problems(s, KV_PROBLEM_VERIFYING, down ? "; " : "", "; ", out)) {
+        put_margin(s, margin, out);
+        return;
+    }
+    /* The rows of a member that is up are not lost, although the member does not count as a replica. */
+    if (least == 0 && incomplete) {
+        put_margin(s, 0, out);
+        return;
+    }
+    buf_printf(out, "%s", out->len > start ? ": " : "");
+    put_missing(s, out);
+    put_progress(s, out);
+    if (least == 0)
+        buf_printf(out, ". Some keys cannot be read until more nodes are back");
+    else
+        put_margin(s, margin, out);
+}
+
+void health_held(const struct kv_status *s, struct buf *out)
+{
+    for (uint32_t i = 0; i < s->older_count; i++)
+        buf_printf(out, "%s%s", i ? ", " : "no member is evicted until ", s->older[i]);
+    if (s->older_count)
+        buf_printf(out, " %s upgraded to 0.3.0 or later", s->older_count == 1 ? "is" : "are");
+}
+
+void health_label(const struct kv_status *s, uint32_t index, char out[HEALTH_LABEL_BYTES])
+{
+    if (datacenters_lost_with(s, index))
+        (void)snprintf(out, HEALTH_LABEL_BYTES, "data centre %s",
+                       datacenter_of_member(s->datacenters, index));
+    else
+        (void)snprintf(out, HEALTH_LABEL_BYTES, "%s", s->members[index].name);
+}
+
+void health_list_label(const char *label, struct buf *list)
+{
+    for (size_t at = 0; at < list->len;) {
+        const uint8_t *comma = memchr(list->data + at, ',', list->len - at);
+        size_t end = comma ? (size_t)(comma - list->data) : list->len;
+        if (bytes_eq(bytes_of(list->data + at, end - at), bytes_str(label)))
+            return;
+        at = end + strlen(", ");
+    }
+    buf_printf(list, "%s%s", list->len ? ", " : "", label);
+}
+
+void health_partition(struct bytes names, const char *witness, struct buf *out)
+{
+    buf_printf(out, "the network is partitioned: %s cannot reach %.*s, which %s running", witness,
+               (int)names.len, (const char *)names.data, memchr(names.data, ',', names.len) ? "are" : "is");
+}
+
+static void put_restoring(const struct kv_status *s, struct buf *out)
+{
+    static const struct health_problem AWAITED = {
+        .one = "has started with --from-snapshots too, or is removed",
+        .many = "have started with --from-snapshots too, or are removed"};
+    if (s->queue_count && strcmp(s->queue[0], "recover") == 0) {
+        buf_printf(out,
+                   "the survivors of a forced recovery are collecting their data, and serve no requests yet");
+        return;
+    }
+    buf_printf(out, "the cluster is starting from snapshots, and serves no requests");
+    if (!put_clause(s, is_awaited, &AWAITED, " until ", out))
+        buf_printf(out, " yet");
+}
+
+static void put_failing_requests(const struct kv_status *s, struct buf *out)
+{
+    struct buf why = {0};
+    if (s->seen_by_id && !quorums_sloppy(s, 0, 0, &why) && why.len)
+        buf_printf(out, ". Requests with %s quorums fail: %.*s",
+                   datacenters_count(s) ? "global" : "the default", (int)why.len, (const char *)why.data);
+    buf_deinit(&why);
+}
+
+bool health_text(const struct kv_status *s, struct buf *out)
+{
+    uint32_t full = s->copy_count - 1, least = fewest(s);
+    if (s->copy_count < 2) {
+        buf_printf(out, "%s does not know the state of the data, because it %s", s->seen_by,
+                   s->seen_by_id ? "runs a release before 0.3.0" : "is not a member yet");
+        return false;
+    }
+    if (health_own_problems(s) & KV_PROBLEM_RESTORING) {
+        put_restoring(s, out);
+        return false;
+    }
+    if (least == full)
+        put_whole(s, full, out);
+    else
+        put_less(s, least, out);
+    if (s->older_count && any_member(s, is_down, 0)) {
+        buf_printf(out, "; ");
+        health_held(s, out);
+    }
+    /* The line of an unreachable data centre gives the reason why its members are not evicted. */
+    if (s->note && *s->note && (!datacenters_count(s) || any_member(s, is_down_alone, 0)))
+        buf_printf(out, ". %s", s->note);
+    if (least < full)
+        put_failing_requests(s, out);
+    put_problems(s, WARNINGS, ". Warning: ", "; ", out);
+    return least == full && !counts_unconfirmed(s) && datacenters_overdue_replicas(s) == UINT32_MAX;
+}

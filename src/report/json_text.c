@@ -1,0 +1,150 @@
+#include "report/json_text.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#include "app/utf8.h"
+#include "model/collection/expiry.h"
+#include "kv_error.h"
+
+#define PIECE_BYTES ((size_t)3 * 4096) /* base64 can be split only at multiples of three */
+
+static int append_text(struct buf *out, const char *text)
+{
+    return buf_append(out, bytes_str(text));
+}
+
+static int append_escaped(struct buf *out, struct bytes text)
+{
+    static const char HEX[] = "0123456789ABCDEF";
+    static const char SHORT[0x20] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f', ['\r'] = 'r'};
+    int rc = buf_reserve(out, 6 * text.len + 1);
+    if (rc != KV_OK)
+        return rc;
+    uint8_t *to = out->data + out->len;
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.data[i];
+        if (c < 0x20 || c == '"' || c == '\\')
+            *to++ = '\\';
+        if (c >= 0x20) {
+            *to++ = c;
+        } else if (SHORT[c]) {
+            *to++ = (uint8_t)SHORT[c];
+        } else {
+            memcpy(to, (const char[]){'u', '0', '0', HEX[c >> 4], HEX[c & 15]}, 5);
+            to += 5;
+        }
+    }
+    out->len = (size_t)(to - out->data);
+    return KV_OK;
+}
+
+int json_text_base64(struct buf *out, struct bytes in)
+{
+    static const uint8_t DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    int rc = buf_reserve(out, (in.len + 2) / 3 * 4);
+    for (size_t i = 0; rc == KV_OK && i < in.len; i += 3) {
+        unsigned bits = (unsigned)in.data[i] << 16;
+        bits |= i + 1 < in.len ? (unsigned)in.data[i + 1] << 8 : 0;
+        bits |= i + 2 < in.len ? in.data[i + 2] : 0;
+        uint8_t *to = out->data + out->len;
+        to[0] = DIGITS[bits >> 18 & 63];
+        to[1] = DIGITS[bits >> 12 & 63];
+        to[2] = i + 1 < in.len ? DIGITS[bits >> 6 & 63] : '=';
+        to[3] = i + 2 < in.len ? DIGITS[bits & 63] : '=';
+        out->len += 4;
+    }
+    return rc;
+}
+
+static int begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out)
+{
+    text->rest = bytes;
+    text->state = utf8_ok(bytes) ? JSON_TEXT_STRING : JSON_TEXT_BASE64;
+    return append_text(out, text->state == JSON_TEXT_STRING ? "\"" : "{\"base64\":\"");
+}
+
+static int continue_bytes(struct json_text *text, struct buf *out)
+{
+    bool string = text->state == JSON_TEXT_STRING;
+    struct bytes piece =
+        bytes_of(text->rest.data, text->rest.len < PIECE_BYTES ? text->rest.len : PIECE_BYTES);
+    int rc = string ? append_escaped(out, piece) : json_text_base64(out, piece);
+    if (piece.len < text->rest.len) {
+        text->rest = bytes_of(text->rest.data + piece.len, text->rest.len - piece.len);
+        return rc;
+    }
+    text->state = JSON_TEXT_DONE;
+    return rc ? rc : append_text(out, string ? "\"" : "\"}");
+}
+
+int json_text_bytes(struct buf *out, struct bytes bytes)
+{
+    struct json_text text;
+    int rc = begin_bytes(&text, bytes, out);
+    while (rc == KV_OK && text.state != JSON_TEXT_DONE)
+        rc = continue_bytes(&text, out);
+    return rc;
+}
+
+/* ---- collections ---- */
+
+static bool names_fit_an_object(struct collection items)
+{
+    struct collection_item item;
+    while (collection_next(&items, &item))
+        if (!utf8_ok(item.name) || (item.name.len && memchr(item.name.data, 0, item.name.len)))
+            return false;
+    return true;
+}
+
+/* JSON has no infinite number. A whole number keeps its ".0", so that readers see the same type for every score. */
+static int append_score(struct buf *out, double score)
+{
+    char digits[32];
+    if (isinf(score))
+        return append_text(out, score > 0 ? "\"inf\"" : "\"-inf\"");
+    (void)snprintf(digits, sizeof digits, "%.17g", score);
+    return buf_printf(out, "%s%s", digits, strpbrk(digits, ".e") ? "" : ".0");
+}
+
+static int append_item(const struct json_text *text, const struct collection_item *item, struct buf *out)
+{
+    enum collection_kind kind = text->items.kind;
+    if (kind != COLLECTION_HASH && kind != COLLECTION_SORTED)
+        return json_text_bytes(out, item->name);
+    bool pair = text->state == JSON_TEXT_ARRAY;
+    int rc = append_text(out, pair ? "[" : "");
+    rc = rc ? rc : json_text_bytes(out, item->name);
+    rc = rc ? rc : append_text(out, pair ? "," : ":");
+    if (rc == KV_OK)
+        rc = kind == COLLECTION_HASH ? json_text_bytes(out, item->value) : append_score(out, item->score);
+    return rc ? rc : append_text(out, pair ? "]" : "");
+}
+
+int json_text_begin(struct json_text *text, struct bytes value, uint64_t now_ms, struct buf *out)
+{
+    enum collection_kind kind = collection_open(value, &text->items);
+    if (kind == COLLECTION_NONE || kind == COLLECTION_UNKNOWN)
+        return begin_bytes(text, value, out);
+    expiry_skip_expired(&text->items, now_ms);
+    text->state =
+        kind == COLLECTION_HASH && names_fit_an_object(text->items) ? JSON_TEXT_OBJECT : JSON_TEXT_ARRAY;
+    text->separator = "";
+    return append_text(out, text->state == JSON_TEXT_OBJECT ? "{" : "[");
+}
+
+int json_text_continue(struct json_text *text, struct buf *out)
+{
+    struct collection_item item;
+    if (text->state == JSON_TEXT_STRING || text->state == JSON_TEXT_BASE64)
+        return continue_bytes(text, out);
+    if (!collection_next(&text->items, &item)) {
+        const char *end = text->state == JSON_TEXT_OBJECT ? "}" : "]";
+        text->state = JSON_TEXT_DONE;
+        return append_text(out, end);
+    }
+    int rc = append_text(out, text->separator);
+    text->separator = ",";
+    return rc ? rc : append_item(text, &item, out);
+}

@@ -1,0 +1,127 @@
+/* Turns the requests that wait in a contest into a batch, and computes the row that results from it.
+ *
+ * A request that meets a lock keeps its place in the queue and is marked as blocked. The requests behind it, among them
+ * the holder's own, are still applied. When one of those removes the lock, the queue is walked from its head again, so a
+ * release and the next LOCK share a round. */
+#include "server/coord/conditional/contest.h"
+#include "server/coord/conditional/modify_lock.h"
+#include "kv_error.h"
+
+/* The values that one batch may produce; each request has its own answer. */
+#define BATCH_MAX_BYTES (16u << 20)
+#define BATCH_MAX       (DEEDS_MAX - 1) /* An absorbed put takes one deed. */
+
+static void apply(struct asker *a, struct modify_base *base)
+{
+    uint32_t before = base->version;
+    modify_apply(&a->change, base);
+    if (a->again && base->version == before && !update_is_lock_verb(a->change.update.what))
+        modify_leave_trace(&a->change, base);
+}
+
+/* A put or a delete needs a ballot above its own timestamp, in order to replace the unordered puts that preceded it. */
+static bool needs_later_ballot(const struct contest *c, const struct asker *a)
+{
+    uint8_t verb = a->change.update.what;
+    bool replaces = verb == UPDATE_PUT || verb == UPDATE_REMOVE ||
+                    (verb == UPDATE_LOCK && a->change.lock.intent == LOCK_INTENT_DELETE);
+    return (replaces && a->stamp.hlc >= c->ballot.hlc) || a->arrived_us > c->sent_us + RESERVATION_USABLE_US;
+}
+
+/* No reservation keeps mergeable writes out, so only a prepare after its arrival shows a reader all acknowledged states. */
+static bool needs_fresh_prepare(const struct updates *u, const struct contest *c, const struct asker *a)
+{
+    bool skips_prepare = c->ballot.origin != u->origin;
+    return a->change.wants_state && (skips_prepare || a->arrived_us > c->sent_us);
+}
+
+/* Once its client has reported the put as unordered, a confirmation could overtake that client's next write. */
+static bool has_expired(const struct asker *a, uint64_t hlc)
+{
+    return a->change.update.what == UPDATE_PUT && hlc >= (uint64_t)a->change.update.number;
+}
+
+static void fill(struct updates *u, const struct step *at, struct contest *c, struct modify_base *base)
+{
+    uint64_t made = 0;
+    uint32_t count = 0;
+    struct list *next = c->waiting.next;
+    while (next != &c->waiting && made < BATCH_MAX_BYTES && count < BATCH_MAX) {
+        struct asker *a = container_of(next, struct asker, link);
+        next = next->next;
+        if (has_expired(a, at->hlc)) {
+            update_turn_away(u, at, c, a, KV_E_AGAIN);
+            continue;
+        }
+        enum recall recall = recall_judge(u, c, a, base);
+        if ((recall == RECALL_MAKE || recall == RECALL_WAIT) && modify_is_blocked(&a->change, base)) {
+            if (recall == RECALL_MAKE)
+                recall_note_unapplied(c, a);
+            waiter_block(u, at, c, a, &base->lock);
+            continue;
+        }
+        if (recall == RECALL_WAIT ||
+            (u->guarded && (needs_later_ballot(c, a) || needs_fresh_prepare(u, c, a))))
+            return;
+        count++;
+        if (recall == RECALL_LOST) {
+            update_lose_track(u, at, c, a);
+            continue;
+        }
+        bool was_locked = base->lock.state != LOCK_NONE;
+        uint64_t holder = base->lock.txn.origin;
+        if (recall == RECALL_MAKE)
+            apply(a, base);
+        /* Repair spreads the ballot beneath a put regardless of promises, so only a new ballot proves what it contains. */
+        base->rewrites |= row_is_overlaid(&c->newest) && a->change.update.what != UPDATE_READ;
+        list_remove(&a->link);
+        list_push_back(&c->batch, &a->link);
+        made += blob_bytes(base->row.payload).len;
+        if (was_locked && base->lock.state == LOCK_NONE) {
+            if (a->stamp.origin != holder)
+                waiters_dismiss_client(u, at, c, holder);
+            waiters_unblock(c);
+            next = c->waiting.next;
+        }
+    }
+}
+
+/* A batch that writes nothing takes effect at the prepare, which is too early for the requests that arrived after it. */
+static void postpone_latecomers(struct contest *c)
+{
+    for (struct list *it = c->batch.prev, *before = it->prev; it != &c->batch;
+         it = before, before = it->prev) {
+        if (container_of(it, struct asker, link)->arrived_us > c->sent_us) {
+            list_remove(it);
+            list_push_front(&c->waiting, it);
+        }
+    }
+}
+
+void contest_apply(struct updates *u, const struct step *at, struct contest *c)
+{
+    struct modify_base base = modify_begin(&c->newest, at->hlc, u->value_max_bytes);
+    base.ballot = c->ballot;
+    base.guarded = u->guarded;
+    c->base = (struct basis){.stamp = c->newest.stamp,
+                             .ballot = contest_ballot_of(u, &c->newest),
+                             .put = !(c->newest.flags & ROW_ROUND_FLAGS)};
+    contest_forget_gone(c);
+    waiters_unblock(c);
+    if (base.status == KV_OK)
+        fill(u, at, c, &base);
+    else
+        update_fail_all(u, at, c, &c->waiting, base.status == KV_E_CORRUPT ? KV_E_CORRUPT : KV_E_OVERLOADED);
+    if (u->guarded)
+        c->base.absorbed = base.absorbed;
+    c->changes = base.version;
+    c->writes = base.version || base.rewrites;
+    row_release(&c->result);
+    c->result = modify_end(&base);
+    if (base.status != KV_OK) {
+        update_fail_all(u, at, c, &c->batch, KV_E_OVERLOADED);
+        c->writes = false;
+    }
+    if (!c->writes)
+        postpone_latecomers(c);
+}

@@ -1,0 +1,134 @@
+#include "server/coord/conditional/stragglers.h"
+
+#include <stdlib.h>
+
+#include "server/coord/conditional/contest.h"
+#include "server/coord/coord.h"
+#include "kv_error.h"
+
+/* Longer than any supported round trip, and well within the five seconds after which health vouches for a write. */
+#define PATIENCE_US UINT64_C(1000000)
+#define ROUNDS_MAX  16384u
+
+struct decided {
+    struct list link;
+    uint64_t id, due_us;
+    struct row row;
+    struct backfill backfill;
+    uint32_t awaited[HOLDERS_MAX];
+    uint32_t awaited_count;
+    uint8_t key[];
+};
+
+void stragglers_init(struct stragglers *all)
+{
+    map_init(&all->by_id);
+    list_init(&all->by_due);
+}
+
+static void forget(struct stragglers *all, struct decided *d)
+{
+    map_remove(&all->by_id, d->id);
+    list_remove(&d->link);
+    all->count--;
+    row_release(&d->row);
+    free(d);
+}
+
+void stragglers_deinit(struct stragglers *all)
+{
+    list_each_safe (it, &all->by_due)
+        forget(all, container_of(it, struct decided, link));
+    map_deinit(&all->by_id);
+}
+
+static void classify(struct decided *d, uint32_t member, bool stored)
+{
+    if (member && stored)
+        d->backfill.stored[d->backfill.stored_count++] = member;
+    else if (member)
+        d->awaited[d->awaited_count++] = member;
+}
+
+static bool keep(struct stragglers *all, const struct decided *round, const struct row *row)
+{
+    struct bytes key = round->backfill.key;
+    struct decided *d = all->count < ROUNDS_MAX ? malloc(sizeof *d + key.len) : NULL;
+    if (!d || map_set(&all->by_id, round->id, d) != KV_OK) {
+        free(d);
+        return false;
+    }
+    *d = *round;
+    memcpy(d->key, key.data, key.len);
+    d->row = row_ref(row);
+    d->backfill.key = bytes_of(d->key, key.len);
+    d->backfill.row = &d->row;
+    list_push_back(&all->by_due, &d->link);
+    all->count++;
+    return true;
+}
+
+void stragglers_await(struct stragglers *all, struct coord *coord, const struct step *at,
+                      const struct contest *c, uint64_t id, const struct row *row)
+{
+    /* A round that only read is of interest when it acknowledges a retry: the first coordinator may have died before
+     * it backfilled the row. */
+    bool wrote = c->phase == PHASE_DECIDE, hopeless = !wrote;
+    if (row_is_absent(row) || (!wrote && !c->repeats))
+        return;
+    struct decided round = {
+        .id = id,
+        .due_us = at->now.mono_us + PATIENCE_US,
+        .backfill = {.key = buf_bytes(&c->key), .row = row, .began_hlc = c->ballot.hlc, .epoch = c->epoch},
+    };
+    for (uint32_t i = 0; i < c->seat_count; i++) {
+        const struct seat *s = &c->seats[i];
+        classify(&round, s->home, s->home_vote == VOTE_YES && (wrote || stamp_cmp(s->held, row->stamp) == 0));
+        classify(&round, s->other, wrote && s->other_vote == VOTE_YES);
+        hopeless |= seat_refused(s);
+    }
+    classify(&round, c->extra, false);
+    hopeless |= c->extra != 0; /* The round has sent it nothing. */
+    if (round.awaited_count && (hopeless || !keep(all, &round, row)))
+        coord_backfill(coord, at, &round.backfill);
+}
+
+static void give_up(struct stragglers *all, struct coord *coord, const struct step *at, struct decided *d)
+{
+    coord_backfill(coord, at, &d->backfill);
+    forget(all, d);
+}
+
+void stragglers_answer(struct stragglers *all, struct coord *coord, const struct step *at, uint32_t member,
+                       const struct message *m)
+{
+    struct decided *d = m->type == MSG_WRITE_ACK ? map_get(&all->by_id, m->id) : NULL;
+    for (uint32_t i = 0; d && i < d->awaited_count; i++) {
+        if (d->awaited[i] != member)
+            continue;
+        if (m->write_ack.status != KV_OK) {
+            give_up(all, coord, at, d);
+            return;
+        }
+        classify(d, member, true);
+        d->awaited[i] = d->awaited[--d->awaited_count];
+        if (d->awaited_count == 0)
+            forget(all, d);
+        return;
+    }
+}
+
+void stragglers_tick(struct stragglers *all, struct coord *coord, const struct step *at)
+{
+    list_each_safe (it, &all->by_due) {
+        struct decided *d = container_of(it, struct decided, link);
+        if (d->due_us > at->now.mono_us || outbox_room(at->out) <= OUT_MAX / 2)
+            return;
+        give_up(all, coord, at, d);
+    }
+}
+
+uint64_t stragglers_deadline_us(const struct stragglers *all)
+{
+    return all->count ? container_of(all->by_due.next, struct decided, link)->due_us : UINT64_MAX;
+}

@@ -1,0 +1,562 @@
+/* See update.h; contest_batch.c applies the requests to a row. */
+#include "server/coord/conditional/update.h"
+
+#include <stdlib.h>
+
+#include "base/assert.h"
+#include "base/mutant.h"
+#include "server/coord/conditional/contest.h"
+#include "server/coord/coord.h"
+#include "kv_error.h"
+#include "model/id.h"
+
+/* A round is begun anew after this, even if its homes are alive: a home may have dropped the request, or its
+ * connection may have been replaced meanwhile. */
+#define ROUND_MAX_US UINT64_C(1200000)
+#define SILENCES_MAX 2u
+#define PAUSE_US     UINT64_C(1000) /* doubled with each round that failed */
+#define DENIAL_US    UINT64_C(5000) /* the last homes to refuse a row are waited for: then it is nowhere */
+#define PAUSE_MAX    7u
+#define LAG_US       UINT64_C(20000) /* the last homes to promise are waited for, if a row may be settled by them */
+
+int updates_create(struct coord *coord, uint64_t seed, uint32_t value_max_bytes, struct updates **out)
+{
+    struct updates *u = calloc(1, sizeof *u);
+    if (!u)
+        return KV_E_NO_MEMORY;
+    u->coord = coord;
+    u->value_max_bytes = value_max_bytes;
+    prng_init(&u->prng, seed);
+    u->origin = prng_u64(&u->prng) >> 1 | 1; /* streaks grow upwards */
+    heap_init(&u->timers);
+    stragglers_init(&u->stragglers);
+    resolver_init(&u->resolver);
+    *out = u;
+    return KV_OK;
+}
+
+void updates_destroy(struct updates *u)
+{
+    for (uint32_t i = 0; u && i < u->slot_count; i++) {
+        contest_clear(u->contests[i]);
+        buf_deinit(&u->contests[i]->key);
+        free(u->contests[i]);
+    }
+    if (u) {
+        heap_deinit(&u->timers);
+        streaks_deinit(&u->streaks);
+        stragglers_deinit(&u->stragglers);
+        resolver_deinit(&u->resolver);
+        waiters_deinit(u);
+    }
+    free(u);
+}
+
+static void await_answers(struct updates *u, const struct step *at, struct contest *c)
+{
+    c->sent_us = at->now.mono_us;
+    contest_wake(u, c, c->sent_us + seats_patience_us(u, at, c));
+}
+
+/* ---- rounds ---- */
+
+static uint64_t contest_id(const struct contest *c)
+{
+    return id_make(ID_UPDATE, (uint64_t)c->serial * CONTEST_SLOTS + c->slot);
+}
+
+static struct message *send(const struct contest *c, const struct step *at, uint32_t member,
+                            enum message_type type, struct bytes *key)
+{
+    *key = arena_copy(&at->out->arena, buf_bytes(&c->key));
+    return key->len == c->key.len ? outbox_send(at->out, to_peer(member), type, contest_id(c)) : NULL;
+}
+
+static void pause(struct updates *u, const struct step *at, struct contest *c)
+{
+    bool skipped_prepare = c->phase == PHASE_DECIDE && c->accept == ACCEPT_SINGLE;
+    uint64_t us = skipped_prepare ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
+    if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
+        us += (c->failures ? 4 : 2) *
+              c->round_trip_us; /* a rival needs two round trips, and there may be several */
+    }
+    c->failures++;
+    u->counters.again++;
+    c->phase = PHASE_PAUSE;
+    contest_wake(u, c, at->now.mono_us + us / 2 + prng_below(&u->prng, us + 1));
+}
+
+static void prepare(struct updates *u, const struct step *at, struct contest *c)
+{
+    const struct deed *deeds;
+    if (!u->ring || !seats_take(u, c)) {
+        update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
+        if (c->count)
+            pause(u, at, c); /* what may have been accepted may yet be seen */
+        else
+            contest_end(u, c);
+        return;
+    }
+    c->serial++;
+    uint32_t deed_count = recall_ask(c, &at->out->arena, &deeds);
+    u->last_hlc = hlc_merge(u->last_hlc, at->hlc) + 2; /* An overlaid row is one above the clock. */
+    c->ballot = (struct stamp){u->last_hlc, u->origin};
+    c->phase = PHASE_PREPARE;
+    u->counters.rounds++;
+    row_release(&c->newest);
+    c->newest = row_absent();
+    for (uint32_t i = 0; i < c->seat_count; i++) {
+        struct bytes key;
+        struct message *m = coord_peer_reachable(u->coord, c->seats[i].home)
+                                ? send(c, at, c->seats[i].home, MSG_READ, &key)
+                                : NULL;
+        if (m)
+            m->read =
+                (struct msg_read){.key = key, .promise = c->ballot, .deed_count = deed_count, .deeds = deeds};
+        c->seats[i].home_vote = m ? VOTE_PENDING : VOTE_FAILED;
+    }
+    await_answers(u, at, c);
+}
+
+/* An unreachable member is sent nothing, because another node may have taken over its address. */
+static enum vote write_to(const struct updates *u, const struct contest *c, const struct step *at,
+                          uint32_t member, const struct msg_write *w)
+{
+    struct bytes key;
+    struct message *m = coord_peer_reachable(u->coord, member) ? send(c, at, member, MSG_WRITE, &key) : NULL;
+    if (!m)
+        return VOTE_FAILED;
+    m->write = *w;
+    m->write.key = key;
+    m->write.row = row_ref(&c->result);
+    return VOTE_PENDING;
+}
+
+static bool is_lone_put(const struct contest *c)
+{
+    return c->count == 1 && container_of(c->batch.next, struct asker, link)->change.update.what == UPDATE_PUT;
+}
+
+static void decide(struct updates *u, const struct step *at, struct contest *c, enum accept_kind kind)
+{
+    c->result.stamp = c->ballot;
+    c->result.flags |= u->guarded ? ROW_ROUND_FLAGS : ROW_UPDATED;
+    c->tried[c->tried_count++ % TRIES_MAX] = c->ballot;
+    c->open_accepts++;
+    c->accept = kind;
+    c->phase = PHASE_DECIDE;
+    struct msg_write w = {.began_hlc = c->ballot.hlc, .ends_reservation = kind == ACCEPT_FINAL};
+    if (!u->forgets) {
+        w.base = c->base.ballot;
+        w.base_put = c->base.put;
+        w.deed_count = recall_tell(c, &at->out->arena, &w.deeds);
+    }
+    for (uint32_t i = 0; i < c->seat_count; i++) {
+        struct seat *s = &c->seats[i];
+        s->home_vote = write_to(u, c, at, s->home, &w);
+        s->other_vote = s->other ? write_to(u, c, at, s->other, &w) : VOTE_YES;
+    }
+    await_answers(u, at, c);
+}
+
+/* Every home has promised to accept nothing below the ballot, so the newest row is decided once a majority has it, under
+ * the stamp that it has. If a home is silent this is not enough: it may yet accept a row between the two. */
+static void restore(struct updates *u, const struct step *at, struct contest *c)
+{
+    struct msg_write w = {.flags = WRITE_BACK, .began_hlc = c->ballot.hlc, .base = c->ballot};
+    c->accept = ACCEPT_RESTORE;
+    c->phase = PHASE_DECIDE;
+    for (uint32_t i = 0; i < c->seat_count; i++) {
+        struct seat *s = &c->seats[i];
+        s->home_vote = stamp_cmp(s->held, c->newest.stamp) == 0 ? VOTE_YES : write_to(u, c, at, s->home, &w);
+    }
+    await_answers(u, at, c);
+}
+
+static bool has_work(const struct contest *c)
+{
+    return !list_empty(&c->batch) || !waiters_all_blocked(c);
+}
+
+static void rest(struct updates *u, const struct step *at, struct contest *c)
+{
+    if (c->count)
+        waiters_park(u, at, c);
+    else
+        contest_end(u, c);
+}
+
+/* A round that writes nothing leaves the promise of `ballot` in force, so the lock's holder still needs only one round. */
+static void keep_streak_for_holder(struct updates *u, struct contest *c, struct stamp ballot)
+{
+    if (u->recalls && row_is_locked(&c->newest))
+        streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, ballot, &c->newest);
+}
+
+/* One round (streak.h). What would change nothing has to ask all the same. */
+static bool go_on(struct updates *u, const struct step *at, struct contest *c)
+{
+    struct stamp last;
+    if (!u->recalls || !u->is_last || !u->ring || u->ring->value.phase != RING_STABLE)
+        return false;
+    struct row row =
+        streak_take(&u->streaks, c->token, buf_bytes(&c->key), u->ring->value.epoch, at->hlc, &last);
+    if (stamp_is_zero(last) || !u->is_last(u->node, c->token, last) || !seats_take(u, c)) {
+        row_release(&row);
+        return false;
+    }
+    row_release(&c->newest);
+    c->newest = row;
+    c->ballot = streak_next(last);
+    c->sent_us = at->now.mono_us;
+    c->serial++;
+    contest_apply(u, at, c);
+    if (!has_work(c)) {
+        keep_streak_for_holder(u, c, last);
+        rest(u, at, c);
+        return true;
+    }
+    if (!c->writes) {
+        contest_take_back(c);
+        return false;
+    }
+    u->counters.single++;
+    decide(u, at, c, ACCEPT_SINGLE);
+    return true;
+}
+
+static void start(struct updates *u, const struct step *at, struct contest *c)
+{
+    if (!go_on(u, at, c))
+        prepare(u, at, c);
+}
+
+/* The batch has its answers; what came meanwhile is next. */
+static void over(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
+{
+    update_answer_batch(u, at, c, stamp);
+    c->poll_us = 0;
+    if (has_work(c))
+        start(u, at, c);
+    else
+        rest(u, at, c);
+}
+
+/* A majority has accepted the ballot, or promised it, and this row is the newest. */
+static void succeed(struct updates *u, const struct step *at, struct contest *c, const struct row *row)
+{
+    struct stamp stamp = row_visible_stamp(row);
+    recall_carry_over(c, contest_ballot_of(u, row));
+    stragglers_await(&u->stragglers, u->coord, at, c, contest_id(c), row);
+    if (u->recalls && c->accept != ACCEPT_FINAL)
+        streak_keep(&u->streaks, c->token, buf_bytes(&c->key), c->epoch, c->ballot, row);
+    over(u, at, c, stamp);
+}
+
+/* Another's row is there: whether ours was before it the homes may recall. */
+static void doubt(struct updates *u, const struct step *at, struct contest *c)
+{
+    if (u->forgets)
+        update_fail_all(u, at, c, &c->batch, KV_E_TIMEOUT);
+    list_each (it, &c->batch)
+        container_of(it, struct asker, link)->again = true;
+    c->repeats = true;
+    c->open_accepts = 0;
+}
+
+/* A batch that may have been accepted is proposed again as it is, unless another row has come between. */
+static void renew_batch(struct updates *u, const struct step *at, struct contest *c)
+{
+    bool overtaken = c->open_accepts && !contest_tried(c, c->newest.stamp) &&
+                     stamp_cmp(c->newest.stamp, c->base.stamp) != 0;
+    MUTANT(update_blind, overtaken = false);
+    if (overtaken)
+        doubt(u, at, c);
+    if (!c->open_accepts)
+        contest_take_back(c);
+    if (list_empty(&c->batch)) {
+        c->open_accepts = c->tried_count = 0;
+        contest_apply(u, at, c);
+    }
+}
+
+static void linger(struct updates *u, const struct step *at, struct contest *c)
+{
+    c->phase = PHASE_LINGER;
+    contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
+}
+
+/* A majority has promised. `awaited` is the number of acceptors whose replies are still worth waiting for. */
+static void prepared(struct updates *u, const struct step *at, struct contest *c, uint32_t awaited)
+{
+    if (stamp_cmp(c->newest.stamp, c->ballot) >= 0) { /* a put whose clock was ahead */
+        /* The next ballot must also exceed the puts that arrive before it does. */
+        uint64_t lead_ms = c->failures ? c->round_trip_us / 1000 +
+                                             (1u << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX))
+                                       : 0;
+        u->last_hlc = hlc_merge(
+            u->last_hlc, hlc_add_ms(c->newest.stamp.hlc, lead_ms < CLOCK_WARN_MS ? lead_ms : CLOCK_WARN_MS));
+        pause(u, at, c);
+        return;
+    }
+    if (awaited && recall_is_open(u, c)) {
+        linger(u, at, c);
+        return;
+    }
+    renew_batch(u, at, c);
+    struct prepared replies = seats_summarize(u, c, awaited);
+    switch (prepared_next_step(&replies)) {
+    case NEXT_SKIP:
+        keep_streak_for_holder(u, c, c->ballot);
+        over(u, at, c, c->newest.stamp);
+        break;
+    case NEXT_ANSWER: succeed(u, at, c, &c->newest); break;
+    case NEXT_LINGER: linger(u, at, c); break;
+    case NEXT_RESTORE: restore(u, at, c); break;
+    case NEXT_REFUSE:
+        update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_OVERLOADED);
+        over(u, at, c, c->ballot);
+        break;
+    case NEXT_ACCEPT:
+        /* A value that has not changed keeps its version. */
+        if (u->guarded && !c->writes && row_rewrap(&c->result) != KV_OK)
+            pause(u, at, c);
+        else
+            decide(u, at, c, is_lone_put(c) ? ACCEPT_FINAL : ACCEPT_PREPARED);
+        break;
+    }
+}
+
+/* ---- events ---- */
+
+static struct contest *contest_with_room(struct updates *u, const struct msg_request *q)
+{
+    uint64_t token = key_token(q->key);
+    bool ends_lock = update_ends_lock(q->update.what);
+    struct contest *c = contest_find(u, token, q->key);
+    if (c)
+        return c->count < CONTEST_MAX + (ends_lock ? CONTEST_RESERVE_MAX : 0) ? c : NULL;
+    return u->active < CONTESTS_MAX || ends_lock ? contest_begin(u, token, q->key) : NULL;
+}
+
+static struct asker *asker_create(const struct step *at, struct endpoint from, const struct message *m,
+                                  bool again)
+{
+    const struct msg_request *q = &m->request;
+    struct asker *a = malloc(sizeof *a);
+    if (!a)
+        return NULL;
+    *a = (struct asker){
+        .from = from,
+        .id = m->id,
+        .arrived_us = at->now.mono_us,
+        .deadline_us = at->now.mono_us + q->timeout_us,
+        .weight_bytes = sizeof *a + q->key.len + q->lock.primary.len + blob_bytes(q->row.payload).len,
+        .patient = q->flags & REQ_PATIENT,
+        .omits_value = q->omits_value,
+        .stamp = q->row.stamp,
+        .again = again,
+        .least_hlc = again ? q->row.stamp.hlc + DEED_SLACK_HLC : 0,
+    };
+    modify_init(&a->change, &q->update, &q->row);
+    a->change.wants_state = q->wants_state;
+    a->change.strict = q->flags & REQ_STRICT;
+    if (modify_set_lock(&a->change, &q->lock) == KV_OK)
+        return a;
+    asker_free(a);
+    return NULL;
+}
+
+void updates_request(struct updates *u, const struct step *at, struct endpoint from, const struct message *m)
+{
+    const struct msg_request *q = &m->request;
+    bool lock_verb = update_is_lock_verb(q->update.what);
+    bool again = (q->flags & REQ_AGAIN) && (!lock_verb || q->update.what == UPDATE_COMMIT);
+    if (again && !u->recalls && !lock_verb) {
+        outbox_send(at->out, from, MSG_RESPONSE, m->id)->response.status = KV_E_TIMEOUT;
+        u->counters.unknown++;
+        return;
+    }
+    struct asker *a = asker_create(at, from, m, again);
+    struct contest *c = a ? contest_with_room(u, q) : NULL;
+    if (!c) {
+        if (a)
+            asker_free(a);
+        outbox_send(at->out, from, MSG_RESPONSE, m->id)->response.status = KV_E_OVERLOADED;
+        u->counters.refused++;
+        return;
+    }
+    u->last_hlc = hlc_merge(u->last_hlc, again ? a->least_hlc : a->stamp.hlc);
+    c->repeats |= again;
+    u->bytes += a->weight_bytes;
+    waiters_enqueue(c, a);
+    c->count++;
+    if (c->phase == PHASE_PARKED || !heap_contains(&c->timer)) /* A new contest has no timer yet. */
+        start(u, at, c);
+}
+
+static struct contest *contest_of(const struct updates *u, uint64_t id)
+{
+    uint32_t slot = (uint32_t)(id_serial(id) % CONTEST_SLOTS);
+    struct contest *c = id_owner(id) == ID_UPDATE && slot < u->slot_count ? u->contests[slot] : NULL;
+    return c && c->phase != PHASE_FREE && contest_id(c) == id ? c : NULL;
+}
+
+/* Too many have refused. When all have, and there is but one home a slot, nothing was accepted anywhere. */
+static void lose(struct updates *u, const struct step *at, struct contest *c)
+{
+    uint32_t denied = 0, answered = 0;
+    for (uint32_t i = 0; i < c->seat_count; i++) {
+        denied += c->seats[i].home_vote == VOTE_DENIED && !c->seats[i].other;
+        answered += c->seats[i].home_vote == VOTE_YES || seat_refused(&c->seats[i]);
+    }
+    if (c->phase == PHASE_DECIDE && c->accept != ACCEPT_RESTORE && denied == c->seat_count)
+        c->open_accepts--;
+    if (c->phase == PHASE_PREPARE || answered == c->seat_count)
+        pause(u, at, c);
+    else
+        contest_wake(u, c, at->now.mono_us + DENIAL_US);
+}
+
+void updates_answer(struct updates *u, const struct step *at, uint32_t member, const struct message *m)
+{
+    struct contest *c = contest_of(u, m->id);
+    bool reading = m->type == MSG_READ_REPLY;
+    coord_peer_revive(u->coord, at->now, member);
+    stragglers_answer(&u->stragglers, u->coord, at, member, m);
+    if (!c || c->phase <= PHASE_PAUSE || reading == (c->phase == PHASE_DECIDE))
+        return;
+    if (reading)
+        seats_hear_promise(u, c, member, &m->read_reply);
+    else
+        seats_hear_ack(c, member, m->write_ack.status);
+    uint32_t granted = seats_granted(c), refused = seats_refused(c),
+             silent = c->seat_count - granted - refused;
+    MUTANT(update_minority, granted *= c->needed);
+    if (granted >= c->needed && reading)
+        prepared(u, at, c, silent);
+    else if (granted >= c->needed)
+        succeed(u, at, c, &c->result);
+    else if (refused > c->seat_count - c->needed)
+        lose(u, at, c);
+}
+
+/* A restart sends the row again. If the limit ignored the row's size, no round could finish on a slow link. */
+static uint64_t round_limit_us(const struct contest *c)
+{
+    const struct row *row = c->phase == PHASE_DECIDE ? &c->result : &c->newest;
+    return ROUND_MAX_US + 2 * c->round_trip_us + (blob_bytes(row->payload).len >> 20) * TIMEOUT_PER_MIB_US;
+}
+
+/* This node may be cut off and not know it yet: what surely did nothing is sent to another one. */
+static void silence(struct updates *u, const struct step *at, struct contest *c)
+{
+    bool awaited = seats_awaited(u, at, c), contested = seats_contested(u, c);
+    if (awaited && !contested && at->now.mono_us < c->sent_us + round_limit_us(c)) {
+        contest_wake(u, c, at->now.mono_us + LIVENESS_LOOK_US);
+        return;
+    }
+    bool isolated = !awaited && !contested;
+    if (isolated)
+        seats_note_isolation(u, at);
+    if (c->phase == PHASE_PREPARE && (c->failures >= SILENCES_MAX || isolated))
+        update_fail_all(u, at, c, &c->waiting, KV_E_UNAVAILABLE);
+    /* A coordinator on the majority's side can find out what became of the batch, so the clients should go there. */
+    if (c->phase == PHASE_PREPARE && isolated && u->recalls)
+        update_fail_all(u, at, c, &c->batch, c->open_accepts ? KV_E_TIMEOUT : KV_E_UNAVAILABLE);
+    if (c->count)
+        pause(u, at, c);
+    else
+        contest_end(u, c);
+}
+
+void updates_tick(struct updates *u, const struct step *at)
+{
+    stragglers_tick(&u->stragglers, u->coord, at);
+    resolver_tick(u, at);
+    while (heap_deadline(&u->timers) <= at->now.mono_us && outbox_room(at->out) > OUT_MAX / 2) {
+        struct contest *c = container_of(heap_first(&u->timers), struct contest, timer);
+        update_expire(u, at, c);
+        if (c->count == 0)
+            contest_end(u, c);
+        else if (c->phase == PHASE_PARKED && at->now.mono_us < c->poll_us)
+            waiters_park(u, at, c);
+        else if (c->phase <= PHASE_PAUSE)
+            prepare(u, at, c);
+        else if (c->phase == PHASE_LINGER)
+            prepared(u, at, c, 0);
+        else
+            silence(u, at, c);
+    }
+}
+
+void updates_ring_set(struct updates *u, const struct step *at, const struct ring *ring)
+{
+    u->ring = ring;
+    for (uint32_t i = 0; i < u->slot_count; i++)
+        if (u->contests[i]->phase > PHASE_PAUSE)
+            pause(u, at, u->contests[i]);
+}
+
+void updates_self(struct updates *u, uint32_t member)
+{
+    u->self = member;
+}
+
+void updates_recall(struct updates *u, bool all, bool some_forget)
+{
+    u->recalls = all;
+    u->forgets = some_forget;
+}
+
+void updates_guard(struct updates *u, bool guarded)
+{
+    u->guarded = guarded;
+}
+
+void updates_last(struct updates *u, bool (*is_last)(void *node, uint64_t token, struct stamp row),
+                  void *node)
+{
+    u->is_last = is_last;
+    u->node = node;
+}
+
+uint64_t updates_deadline_us(const struct updates *u)
+{
+    uint64_t rounds_us = heap_deadline(&u->timers), stragglers_us = stragglers_deadline_us(&u->stragglers);
+    uint64_t due_us = rounds_us < stragglers_us ? rounds_us : stragglers_us;
+    return due_us < u->resolver.due_us ? due_us : u->resolver.due_us;
+}
+
+uint64_t updates_bytes_in_flight(const struct updates *u)
+{
+    return u->bytes;
+}
+
+uint32_t updates_active(const struct updates *u)
+{
+    return u->active + u->stragglers.count + u->resolver.count;
+}
+
+struct update_counters updates_counters(const struct updates *u)
+{
+    return u->counters;
+}
+
+void updates_check(const struct updates *u)
+{
+    uint32_t active = 0;
+    for (uint32_t i = 0; i < u->slot_count; i++) {
+        const struct contest *c = u->contests[i];
+        uint32_t count = 0;
+        list_each (it, &c->waiting)
+            count++;
+        list_each (it, &c->batch)
+            count++;
+        KV_ASSERT(count == c->count && (c->phase != PHASE_FREE) == heap_contains(&c->timer));
+        KV_ASSERT(c->phase != PHASE_FREE || (count == 0 && !c->newest.payload && !c->result.payload));
+        active += c->phase != PHASE_FREE;
+    }
+    KV_ASSERT(active == u->active && (active || u->bytes == 0));
+    KV_ASSERT(active || map_count(&u->waiting_by_conn) == 0);
+}

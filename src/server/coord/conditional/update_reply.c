@@ -1,0 +1,141 @@
+/* What clients are told of their updates. */
+#include "server/coord/conditional/contest.h"
+
+#include "server/coord/coord.h"
+#include "kv_error.h"
+
+/* Lets the client's error message name the homes that answered, were silent, or cannot be reached. */
+static void name_homes(const struct updates *u, const struct contest *c, struct arena *arena,
+                       struct msg_response *out)
+{
+    struct trace_line *lines = c->seat_count ? arena_alloc(arena, c->seat_count * sizeof *lines) : NULL;
+    for (uint32_t i = 0; lines && i < c->seat_count; i++) {
+        const struct seat *s = &c->seats[i];
+        bool reachable = coord_peer_reachable(u->coord, s->home);
+        if (s->home_vote == VOTE_YES || !reachable || (c->phase > PHASE_PAUSE && !seat_refused(s)))
+            lines[out->trace_count++] =
+                (struct trace_line){.kind = (uint8_t)(s->home_vote == VOTE_YES ? TRACE_ANSWER
+                                                      : reachable              ? TRACE_ASK
+                                                                               : TRACE_SKIP),
+                                    .member = s->home};
+    }
+    out->trace = lines;
+}
+
+/* It is on no list then, and the caller's. */
+static struct msg_response *answer(struct updates *u, const struct step *at, struct contest *c,
+                                   struct asker *a, int status, struct row owned)
+{
+    struct message *m = outbox_send(at->out, a->from, MSG_RESPONSE, a->id);
+    uint32_t acked = 0;
+    uint8_t verb = a->change.update.what;
+    bool busy_write = status == KV_E_BUSY && verb != UPDATE_READ && verb != UPDATE_LOCK;
+    if (a->again && (status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED || busy_write))
+        status = KV_E_TIMEOUT; /* this time nothing was done */
+    owned.flags &= (uint8_t)~ROW_ROUND_FLAGS;
+    for (uint32_t i = 0; i < c->seat_count; i++)
+        acked += c->seats[i].home_vote == VOTE_YES;
+    m->response = (struct msg_response){
+        .status = status,
+        .asked = (uint8_t)c->seat_count,
+        .acked = (uint8_t)acked,
+        .needed = (uint8_t)c->needed,
+        .reachable = (uint8_t)c->seat_count,
+        .proven = status == KV_E_NOT_FOUND,
+        .us = (uint32_t)(at->now.mono_us - a->arrived_us),
+        .row = owned,
+        .changed_nothing = verb == UPDATE_READ || status == KV_E_CONDITION,
+    };
+    for (uint32_t i = 0; i < c->seat_count && status == KV_E_OVERLOADED; i++)
+        if (c->seats[i].full)
+            reply_name_full(&at->out->arena, &m->response, c->seats[i].home);
+    if ((status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT) && acked < c->needed)
+        name_homes(u, c, &at->out->arena, &m->response);
+    u->counters.ok += status == KV_OK;
+    u->counters.unknown += status == KV_E_TIMEOUT;
+    u->counters.unavailable += status == KV_E_UNAVAILABLE;
+    u->counters.refused += status != KV_OK && status != KV_E_TIMEOUT && status != KV_E_UNAVAILABLE;
+    contest_remove(u, c, a);
+    return &m->response;
+}
+
+void update_refuse(struct updates *u, const struct step *at, struct contest *c, struct asker *a, int status)
+{
+    answer(u, at, c, a, status, row_absent());
+    asker_free(a);
+}
+
+void update_turn_away(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                      int status)
+{
+    answer(u, at, c, a, status, row_absent())->asked = 0;
+    asker_free(a);
+}
+
+void update_invite_back(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
+{
+    answer(u, at, c, a, KV_E_BUSY, row_absent())->lock.state = LOCK_HELD;
+    asker_free(a);
+}
+
+static void reply_result(struct updates *u, const struct step *at, struct contest *c, struct asker *a,
+                         struct stamp stamp)
+{
+    struct modify *change = &a->change;
+    struct row row = modify_answer(change, stamp, c->changes);
+    if (a->omits_value && change->status != KV_E_CONDITION && change->update.what != UPDATE_ABORT) {
+        blob_unref(row.payload);
+        row.payload = NULL;
+    }
+    struct msg_response *response = answer(u, at, c, a, change->status, row);
+    response->lock = change->reply;
+    response->dead_stamp = modify_dead_stamp(change, stamp, c->changes);
+    response->plain_version = !u->guarded && change->found_plain && !stamp_is_zero(change->lock.txn);
+    u->counters.puts += change->update.what == UPDATE_PUT && change->status == KV_OK;
+    u->counters.locks += change->update.what == UPDATE_LOCK && change->status == KV_OK;
+    u->counters.commits += change->update.what == UPDATE_COMMIT && change->status == KV_OK;
+    asker_free(a);
+}
+
+void update_fail_all(struct updates *u, const struct step *at, struct contest *c, struct list *askers,
+                     int status)
+{
+    while (!list_empty(askers))
+        update_refuse(u, at, c, container_of(askers->next, struct asker, link), status);
+}
+
+void update_answer_batch(struct updates *u, const struct step *at, struct contest *c, struct stamp stamp)
+{
+    while (!list_empty(&c->batch))
+        reply_result(u, at, c, container_of(c->batch.next, struct asker, link), stamp);
+    contest_forget_gone(c);
+    c->tried_count = c->failures = 0;
+    c->open_accepts = 0;
+    c->accept = ACCEPT_NONE;
+    row_release(&c->result);
+    c->result = row_absent();
+}
+
+void update_lose_track(struct updates *u, const struct step *at, struct contest *c, struct asker *a)
+{
+    update_turn_away(u, at, c, a, a->again ? KV_E_TIMEOUT : KV_E_STALE);
+}
+
+/* Only those that wait have surely done nothing. The others are in the
+ * result, which goes on being sent for the rest of the batch, and homes are told of them with it. */
+void update_expire(struct updates *u, const struct step *at, struct contest *c)
+{
+    struct list *const lists[] = {&c->waiting, &c->batch};
+    for (int i = 0; i < 2; i++)
+        list_each_safe (it, lists[i]) {
+            struct asker *a = container_of(it, struct asker, link);
+            if (waiter_expire(u, at, c, a) || a->deadline_us > at->now.mono_us)
+                continue;
+            if (!i || !c->open_accepts) {
+                update_refuse(u, at, c, a, KV_E_UNAVAILABLE);
+                continue;
+            }
+            answer(u, at, c, a, KV_E_TIMEOUT, row_absent());
+            list_push_back(&c->gone, &a->link);
+        }
+}

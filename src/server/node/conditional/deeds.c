@@ -1,0 +1,226 @@
+/* See deeds.h. The updates of a key are a chain: each row is made from the one before it, its base, and a home that
+ * accepts them one after the other knows every request in the newest. Where a link is missing it begins anew, and
+ * vouches only for requests younger than that. */
+#include "base/mutant.h"
+#include "model/lock.h"
+#include "server/node/internal.h"
+
+#include <stdlib.h>
+
+#define CHAIN_ROWS 4u
+
+/* What is known of a key's row. */
+struct chain {
+    uint64_t token;
+    struct stamp rows[CHAIN_ROWS]; /* The newest comes first, and each was made from the next. */
+    uint32_t row_count;
+    uint64_t since;      /* every request in the row whose id is above is here */
+    uint64_t puts_since; /* The same for puts. */
+    struct list deeds;   /* in the order of their rows */
+    struct list by_use;  /* In deeds.empty while the chain is kept without deeds. */
+};
+
+struct kept {
+    struct list by_age, of_chain;
+    struct chain *chain;
+    struct stamp row; /* that it was made in */
+    struct deed deed;
+};
+
+static uint64_t key_of(struct stamp id)
+{
+    return hash64_mix(id.hlc + hash64_mix(id.origin));
+}
+
+static void forget(struct deeds *all, struct kept *k)
+{
+    list_remove(&k->by_age);
+    list_remove(&k->of_chain);
+    map_remove(&all->all, key_of(k->deed.id));
+    all->count--;
+    free(k);
+}
+
+static void tidy(struct deeds *all, struct chain *c)
+{
+    if (!list_empty(&c->deeds))
+        return;
+    map_remove(&all->keys, c->token);
+    free(c);
+}
+
+static void unlist_empty(struct deeds *all, struct chain *c)
+{
+    list_remove(&c->by_use);
+    all->empty_count--;
+}
+
+static void drop_oldest_empty(struct deeds *all)
+{
+    struct chain *c = container_of(all->empty.next, struct chain, by_use);
+    unlist_empty(all, c);
+    tidy(all, c);
+}
+
+/* LOCK and RELEASE leave no deeds. Without a chain, a conditional write that competes with them could not be shown to be
+ * absent from their rows, and would end with an unknown outcome. */
+static void keep_empty(struct deeds *all, struct chain *c)
+{
+    if (!all->empty.next)
+        list_init(&all->empty);
+    list_push_back(&all->empty, &c->by_use);
+    if (++all->empty_count > EMPTY_CHAINS_KEPT)
+        drop_oldest_empty(all);
+}
+
+/* The oldest is no longer vouched for. */
+static void drop_oldest(struct deeds *all)
+{
+    struct kept *k = container_of(all->by_age.next, struct kept, by_age);
+    struct chain *c = k->chain;
+    c->since = hlc_merge(c->since, k->deed.id.hlc);
+    c->puts_since = hlc_merge(c->puts_since, k->deed.id.hlc);
+    forget(all, k);
+    tidy(all, c);
+}
+
+/* Drops what was made in rows above this one. */
+static void cut(struct deeds *all, struct chain *c, struct stamp row)
+{
+    while (!list_empty(&c->deeds)) {
+        struct kept *k = container_of(c->deeds.prev, struct kept, of_chain);
+        if (stamp_cmp(k->row, row) <= 0)
+            return;
+        forget(all, k);
+    }
+}
+
+/* No request that is younger is in the row. What was in one before a put is gone with it. */
+static uint64_t slack_above(struct stamp row, bool put)
+{
+    return row.hlc + (put ? 0 : DEED_SPAN_HLC);
+}
+
+static struct chain *new_chain(struct deeds *all, uint64_t token)
+{
+    struct chain *c = calloc(1, sizeof *c);
+    if (!c || map_set(&all->keys, token, c) != KV_OK) {
+        free(c);
+        return NULL;
+    }
+    list_init(&c->deeds);
+    c->token = token;
+    c->row_count = 1;
+    return c;
+}
+
+static void keep(struct deeds *all, struct chain *c, const struct deed *deed)
+{
+    struct kept *k = map_get(&all->all, key_of(deed->id));
+    if (k && k->chain == c)
+        return; /* told again */
+    if (k)
+        forget(all, k);
+    k = calloc(1, sizeof *k);
+    if (!k || map_set(&all->all, key_of(deed->id), k) != KV_OK) {
+        free(k);
+        c->since = c->puts_since = UINT64_MAX;
+        return;
+    }
+    k->chain = c;
+    k->row = c->rows[0];
+    k->deed = *deed;
+    list_push_back(&all->by_age, &k->by_age);
+    list_push_back(&c->deeds, &k->of_chain);
+    all->count++;
+}
+
+/* Returns `row_count` if the chain does not have the row. */
+static uint32_t position_of(const struct chain *c, struct stamp row)
+{
+    uint32_t at = 0;
+    while (at < c->row_count && stamp_cmp(c->rows[at], row) != 0)
+        at++;
+    return at;
+}
+
+/* Makes the accepted row the successor of its base. The chain begins anew if it lacks that base. */
+static void extend(struct deeds *all, struct chain *c, const struct msg_write *w)
+{
+    uint32_t at = position_of(c, w->base), kept = c->row_count - at;
+    cut(all, c, kept ? w->base : (struct stamp){0, 0});
+    if (kept) {
+        kept = kept < CHAIN_ROWS ? kept : CHAIN_ROWS - 1;
+        memmove(c->rows + 1, c->rows + at, kept * sizeof *c->rows);
+    } else {
+        c->rows[++kept] = w->base;
+        c->since = slack_above(w->base, w->base_put);
+        c->puts_since = w->base.hlc;
+    }
+    c->rows[0] = w->row.stamp;
+    c->row_count = kept + 1;
+}
+
+void deeds_note(struct node *n, uint64_t token, const struct msg_write *w)
+{
+    struct deeds *all = &n->deeds;
+    struct chain *c = map_get(&all->keys, token);
+    bool was_empty = c && c->by_use.next,
+         stays = was_empty || row_is_wrapped(&w->row) || row_is_guarded(&w->row);
+    if (!(w->row.flags & ROW_UPDATED) || w->flags || (!c && !w->deed_count && !stays))
+        return;
+    if (was_empty)
+        unlist_empty(all, c);
+    if (!all->by_age.next)
+        list_init(&all->by_age);
+    if (!c && !(c = new_chain(all, token)))
+        return;
+    extend(all, c, w);
+    for (uint32_t i = 0; i < w->deed_count; i++)
+        keep(all, c, &w->deeds[i]);
+    if (stays && list_empty(&c->deeds))
+        keep_empty(all, c);
+    else
+        tidy(all, c);
+    while (all->count > DEEDS_KEPT)
+        drop_oldest(all);
+}
+
+void deeds_note_refused(struct node *n, uint64_t token, const struct msg_write *w)
+{
+    const struct chain *c = map_get(&n->deeds.keys, token);
+    if (!c || position_of(c, w->base) == 0)
+        deeds_note(n, token, w);
+}
+
+void deeds_recall(const struct node *n, uint64_t token, const struct row *row, struct deed *asked,
+                  uint32_t count)
+{
+    const struct chain *c = map_get(&n->deeds.keys, token);
+    bool guarded = support_allows(&n->support, FEATURES_ORDERING);
+    struct stamp ballot = guarded ? row_ballot(row_view_of(row)) : row->stamp;
+    bool known = c && position_of(c, ballot) < c->row_count;
+    uint64_t since = known ? c->since : slack_above(ballot, !(row->flags & ROW_ROUND_FLAGS));
+    uint64_t puts_since = known ? c->puts_since : ballot.hlc;
+    for (uint32_t i = 0; i < count; i++) {
+        struct stamp id = asked[i].id;
+        const struct kept *k = known ? map_get(&n->deeds.all, key_of(id)) : NULL;
+        bool done = k && k->chain == c && stamp_cmp(k->deed.id, id) == 0 && stamp_cmp(k->row, ballot) <= 0;
+        MUTANT(update_unrecalled, done = false);
+        bool none = id.hlc > (asked[i].flags & DEED_PUT ? puts_since : since);
+        asked[i] = done ? k->deed : (struct deed){.id = id, .flags = asked[i].flags & DEED_UNREAD};
+        asked[i].fate = done ? DEED_DONE : none ? DEED_NONE : DEED_UNKNOWN;
+        if (done && stamp_cmp(k->row, row->stamp) != 0)
+            asked[i].flags &= (uint8_t)~DEED_LAST;
+    }
+}
+
+void deeds_deinit(struct node *n)
+{
+    while (n->deeds.count)
+        drop_oldest(&n->deeds);
+    while (n->deeds.empty_count)
+        drop_oldest_empty(&n->deeds);
+    map_deinit(&n->deeds.keys);
+    map_deinit(&n->deeds.all);
+}

@@ -1,0 +1,101 @@
+#include "server/node/internal.h"
+
+#include <stdlib.h>
+
+struct held_message {
+    struct list link;
+    struct endpoint from;
+    bool counts;
+    uint64_t since_us, bytes;
+    struct message message;
+    struct deed *deeds;
+    uint8_t key[];
+};
+
+static void drop(struct node *n, struct held_message *h)
+{
+    list_remove(&h->link);
+    n->held.count--;
+    n->held.bytes -= h->bytes;
+    if (h->message.type == MSG_WRITE)
+        row_release(&h->message.write.row);
+    free(h->deeds);
+    free(h);
+}
+
+static struct held_message *copy(struct bytes key, const struct deed *deeds, uint32_t deed_count)
+{
+    struct held_message *h = calloc(1, sizeof *h + key.len);
+    if (h && deed_count && !(h->deeds = calloc(deed_count, sizeof *deeds))) {
+        free(h);
+        return NULL;
+    }
+    if (h)
+        memcpy(h->key, key.data, key.len);
+    if (h && deed_count)
+        memcpy(h->deeds, deeds, deed_count * sizeof *deeds);
+    return h;
+}
+
+int held_keep(struct node *n, struct endpoint from, const struct message *m, bool counts)
+{
+    bool writes = m->type == MSG_WRITE;
+    struct bytes key = writes ? m->write.key : m->read.key;
+    uint64_t bytes = writes ? blob_bytes(m->write.row.payload).len : 0;
+    if (n->held.count == HELD_MAX || n->held.bytes + bytes > HELD_MAX_BYTES)
+        return KV_E_AGAIN;
+    struct held_message *h = writes ? copy(key, m->write.deeds, m->write.deed_count)
+                                    : copy(key, m->read.deeds, m->read.deed_count);
+    if (!h)
+        return KV_E_NO_MEMORY;
+    h->from = from;
+    h->counts = counts;
+    h->since_us = n->now.mono_us;
+    h->bytes = bytes;
+    h->message = *m;
+    if (writes) {
+        h->message.write.row = row_ref(&m->write.row);
+        h->message.write.key = bytes_of(h->key, key.len);
+        h->message.write.deeds = h->deeds;
+    } else {
+        h->message.read.key = bytes_of(h->key, key.len);
+        h->message.read.deeds = h->deeds;
+    }
+    if (!n->held.messages.next)
+        list_init(&n->held.messages);
+    list_push_back(&n->held.messages, &h->link);
+    n->held.count++;
+    n->held.bytes += bytes;
+    return KV_OK;
+}
+
+static bool waits(struct node *n, const struct message *m)
+{
+    return m->type == MSG_WRITE ? promise_holds_up(n, &m->write)
+                                : promise_waits(n, key_token(m->read.key), m->read.promise);
+}
+
+void held_go_on(struct node *n)
+{
+    if (!n->held.count)
+        return;
+    list_each_safe (it, &n->held.messages) {
+        struct held_message *h = container_of(it, struct held_message, link);
+        struct message *m = &h->message;
+        struct bytes *key = m->type == MSG_WRITE ? &m->write.key : &m->read.key;
+        if (m->type == MSG_READ && n->now.mono_us > h->since_us + HELD_MAX_US) {
+            drop(n, h);
+        } else if (!waits(n, m)) {
+            *key = arena_copy(&n->out->arena, *key);
+            if (key->len)
+                replica_message(n, h->from, m, h->counts);
+            drop(n, h);
+        }
+    }
+}
+
+void held_deinit(struct node *n)
+{
+    while (n->held.count)
+        drop(n, container_of(n->held.messages.next, struct held_message, link));
+}

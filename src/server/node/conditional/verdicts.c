@@ -1,0 +1,165 @@
+/* See verdicts.h. */
+#include <stdlib.h>
+
+#include "base/mutant.h"
+#include "server/node/internal.h"
+
+static bool may_be_forgotten(const struct node *n, uint64_t token, struct stamp put)
+{
+    const struct verdicts *all = &n->verdicts;
+    return !all->tenures || put.hlc <= all->in_order.forgotten_hlc ||
+           put.hlc <= all->tenures[ring_partition(n->ring, token)].since_hlc;
+}
+
+/* Returns the earlier verdict on the put if there is one, and otherwise remembers this verdict. A put that is too old
+ * can no longer be offered or confirmed, so it gets no new verdict, but a round in progress may still have missed it. */
+static enum put_verdict settle(struct node *n, uint64_t token, struct stamp put, enum put_verdict verdict)
+{
+    struct verdicts *all = &n->verdicts;
+    if (replica_too_old(n, put.hlc))
+        return recent_has(&all->rejected, token, put) || promise_finds_late(n, token, put) ? PUT_REJECTED
+                                                                                           : verdict;
+    if (put.hlc <= all->restart_hlc || recent_has(&all->rejected, token, put))
+        return PUT_REJECTED;
+    if (verdict == PUT_IN_ORDER && may_be_forgotten(n, token, put))
+        return verdict;
+    if (recent_has(&all->in_order, token, put))
+        return PUT_IN_ORDER;
+    if (verdict == PUT_IN_ORDER)
+        recent_add(&all->in_order, token, put);
+    else if (verdict == PUT_REJECTED)
+        recent_add(&all->rejected, token, put);
+    return verdict;
+}
+
+static void note_read(struct node *n, uint64_t token, struct stamp put)
+{
+    if (!may_be_forgotten(n, token, put) && !replica_too_old(n, put.hlc))
+        recent_add(&n->verdicts.read, token, put);
+}
+
+static bool is_overtaken(struct verdicts *all, uint64_t token, struct stamp put)
+{
+    struct arrival *latest = &all->arrivals[token % VERDICT_ARRIVALS];
+    MUTANT(order_ignores_newer, return false);
+    if (latest->token == token && stamp_cmp(latest->put, put) > 0)
+        return true;
+    *latest = (struct arrival){token, put};
+    return false;
+}
+
+bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row)
+{
+    /* A state preempts a delete, which it would otherwise undo. It must not starve the release of a lock. */
+    if (row_shows_state(row) && support_allows(&n->support, FEATURES_ORDERING))
+        return reservation_meets_put(n, token) && lock_sweep_has(&n->lock_sweep, token);
+    struct stamp put = row_unabsorbed_put(row);
+    if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    bool reserved = reservation_meets_put(n, token);
+    MUTANT(order_unreserved, reserved = false);
+    bool promised = reserved || promise_covers_put(n, token, put);
+    MUTANT(order_ignores_promise, promised = false);
+    if (is_overtaken(&n->verdicts, token, put) || promised)
+        (void)settle(n, token, put, PUT_REJECTED);
+    if (promised && replica_too_old(n, put.hlc))
+        promise_meets_old_put(n, token, put);
+    return reserved;
+}
+
+enum put_verdict verdict_by_row(const struct row *stored, struct stamp put)
+{
+    struct row_view row = row_view_of(stored);
+    if (row_shows_state(row) && put.hlc < row_visible_stamp(stored).hlc)
+        return PUT_REJECTED;
+    bool locked = row_is_locked(stored);
+    bool newer = stamp_cmp(row_ballot(row), put) > 0 || stamp_cmp(row_unabsorbed_put(row), put) > 0;
+    MUTANT(order_ignores_lock, locked = false);
+    MUTANT(order_ignores_newer, newer = false);
+    return locked || newer ? PUT_REJECTED : PUT_IN_ORDER;
+}
+
+enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp put,
+                                   const struct offer *offer)
+{
+    enum put_verdict verdict = settle(n, token, put, offer->ack.verdict);
+    if (offer->repairs && verdict == PUT_IN_ORDER)
+        note_read(n, token, put);
+    if (offer->repairs || verdict == PUT_UNJUDGED ||
+        (!may_be_forgotten(n, token, put) && !replica_too_old(n, put.hlc)))
+        return verdict;
+    return recent_has(&n->verdicts.in_order, token, put) ? PUT_IN_ORDER : PUT_UNKNOWN;
+}
+
+bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row)
+{
+    struct stamp put = row_unabsorbed_put(row_view_of(row));
+    MUTANT(order_read_ignores_verdict, return false);
+    if (stamp_is_zero(put) || !support_allows(&n->support, FEATURES_ORDERING))
+        return false;
+    enum put_verdict verdict = verdict_by_row(row, put);
+    if (settle(n, token, put, verdict) == PUT_REJECTED || verdict == PUT_REJECTED)
+        return true;
+    note_read(n, token, put);
+    return false;
+}
+
+bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put)
+{
+    struct verdicts *all = &n->verdicts;
+    bool read = put.hlc <= all->read.forgotten_hlc || recent_has(&all->read, token, put);
+    MUTANT(order_read_put_withdrawn, read = false);
+    if (read || may_be_forgotten(n, token, put) || replica_too_old(n, put.hlc))
+        return false;
+    recent_add(&all->rejected, token, put);
+    return true;
+}
+
+void verdicts_start(struct node *n)
+{
+    if (stamp_is_zero(n->promises.before))
+        return;
+    n->verdicts.restart_hlc = n->clock.floor;
+    reservations_cover_all(n);
+}
+
+static bool stays_replica(const struct node *n, uint32_t partition)
+{
+    struct ring_slot slots[REPLICAS_MAX];
+    bool stays = false;
+    for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;) {
+        if (!slots[i].from || !slots[i].to)
+            return false;
+        stays |= slots[i].from == n->self && slots[i].to == n->self;
+    }
+    return stays;
+}
+
+int verdicts_ring_set(struct node *n)
+{
+    struct verdicts *all = &n->verdicts;
+    const struct ring_value *ring = &n->ring->value;
+    if (!all->tenures)
+        all->tenures = calloc(ring->partitions, sizeof *all->tenures);
+    if (!all->tenures)
+        return KV_E_NO_MEMORY;
+    uint64_t now_hlc = hlc_now(n);
+    for (uint32_t partition = 0; partition < ring->partitions; partition++) {
+        struct tenure *tenure = &all->tenures[partition];
+        bool stayed = tenure->epoch && tenure->epoch + 1 == ring->epoch && all->homes == n->ring->homes;
+        MUTANT(order_ring_erases_verdicts, stayed = false);
+        tenure->epoch = stays_replica(n, partition) ? ring->epoch : 0;
+        if (!stayed || !tenure->epoch)
+            tenure->since_hlc = hlc_merge(tenure->since_hlc, now_hlc);
+    }
+    all->homes = n->ring->homes;
+    return KV_OK;
+}
+
+void verdicts_deinit(struct node *n)
+{
+    recent_deinit(&n->verdicts.in_order);
+    recent_deinit(&n->verdicts.rejected);
+    recent_deinit(&n->verdicts.read);
+    free(n->verdicts.tenures);
+}

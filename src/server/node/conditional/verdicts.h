@@ -1,0 +1,65 @@
+/* Whether a put is in order at this replica (docs/internals/ordered-writes.md). The first verdict on a put stands, whether
+ * an offer, a read or the arrival of the row has caused it. Part of internal.h. */
+#ifndef NODE_CONDITIONAL_VERDICTS_H
+#define NODE_CONDITIONAL_VERDICTS_H
+
+#include "model/event.h"
+#include "model/guarded.h"
+#include "server/node/conditional/recent.h"
+
+#define VERDICT_ARRIVALS 1024u
+
+struct node;
+
+/* Earlier puts of a partition may have been judged by this node's previous process, by the replica whose place it has taken, or by
+ * a quorum of another size. */
+struct tenure {
+    uint64_t since_hlc;
+    uint64_t
+        epoch; /* The last ring in which this node was a replica that stays, under an unchanging factor; or 0. */
+};
+
+struct verdicts {
+    struct tenure *tenures; /* One for each partition. */
+    uint32_t homes;         /* The number of replicas in the last ring. */
+    struct recent in_order, rejected;
+    struct recent read;   /* The puts that a read has found in order. */
+    uint64_t restart_hlc; /* The previous process may have rejected earlier puts for the sake of a round. */
+    /* The newest puts of some keys, which may not be in the store yet. Replicas that receive two puts in the same order thus
+ * agree on them, whatever the speed of their disks. */
+    struct arrival {
+        uint64_t token;
+        struct stamp put;
+    } arrivals[VERDICT_ARRIVALS];
+};
+
+/* An offer reads the stored row while it writes its own, and is acknowledged when both have completed. */
+enum offer_phase { OFFER_NONE, OFFER_BEGUN, OFFER_READ, OFFER_WRITTEN };
+
+struct offer {
+    enum offer_phase phase;
+    bool repairs; /* It comes from a strict read, so the put may be of any age. */
+    struct msg_write_ack ack;
+};
+
+/* A row is on its way to the store. Returns true if it shows a put that must not preempt the rounds of its key. */
+bool verdicts_arrive(struct node *n, uint64_t token, struct row_view row);
+
+/* What the stored row alone says about a put. */
+enum put_verdict verdict_by_row(const struct row *stored, struct stamp put);
+
+/* The final verdict on an offer whose put is durable. `offer->ack` has the verdict by the row. */
+enum put_verdict verdicts_conclude(struct node *n, uint64_t token, struct stamp put,
+                                   const struct offer *offer);
+
+/* Whether a row that was read shows a put that is not in order. */
+bool verdicts_reject_read(struct node *n, uint64_t token, const struct row *row);
+
+/* The client of a put does not rely on its offer. Rejects the put from now on, unless a read may rely on it instead. */
+bool verdicts_withdraw(struct node *n, uint64_t token, struct stamp put);
+
+void verdicts_start(struct node *n);
+int verdicts_ring_set(struct node *n);
+void verdicts_deinit(struct node *n);
+
+#endif

@@ -1,0 +1,137 @@
+/* See snapshot.h. */
+#include "server/node/recovery/snapshot.h"
+
+#include "server/node/internal.h"
+
+#define LOOK_US      UINT64_C(100000)
+#define FIRST_LOG_US UINT64_C(3000000)
+#define LOG_US       UINT64_C(30000000)
+
+int snapshot_restore(struct node *n, struct bytes stage)
+{
+    if (stage.len > 1 || (stage.len == 1 && stage.data[0] > SNAPSHOT_STALE))
+        return KV_E_CORRUPT;
+    n->snapshot.stage = stage.len ? (enum snapshot_stage)stage.data[0] : SNAPSHOT_NONE;
+    return KV_OK;
+}
+
+bool snapshot_waiting(const struct node *n)
+{
+    return n->snapshot.stage == SNAPSHOT_WAITING;
+}
+
+bool node_stale(const struct node *n)
+{
+    return n->snapshot.stage == SNAPSHOT_STALE;
+}
+
+/* ---- refusal */
+
+static void exit_stale(struct node *n, const char *witness)
+{
+    n->snapshot.stage = SNAPSHOT_STALE;
+    node_exit(
+        n, KV_E_STALE_STORE,
+        arena_printf(&n->out->arena,
+                     "this data directory is older than %s. If only this disk was restored, empty it and "
+                     "start with --join. If all disks were restored, restart every node with "
+                     "--from-snapshots LABEL, using a new label",
+                     witness));
+}
+
+void snapshot_refused(struct node *n, struct peer *p)
+{
+    if (snapshot_waiting(n)) /* the peer may not have been restarted with the option yet */
+        peers_leave_alone(n, p, AGAIN_RETRY_US);
+    else
+        exit_stale(n, arena_printf(&n->out->arena, "%s remembers it", peers_name(n, p->id)));
+}
+
+/* Every start writes to the store. Without the mark, a node that is restarted often enough would reach the sequence
+ * number that its peers remember, and be accepted with its old data. */
+void snapshot_start(struct node *n)
+{
+    n->snapshot.look_us = n->now.mono_us;
+    n->snapshot.log_us = n->now.mono_us + FIRST_LOG_US;
+    if (node_stale(n))
+        exit_stale(n, "the cluster remembers it, as an earlier start found");
+}
+
+/* ---- changes of the ring */
+
+static bool gives_up_member(const struct node *n, const struct ring_change *c)
+{
+    return c->kind == RING_REMOVE || (c->kind == RING_JOIN && ring_value_find_name(&n->ring->value, c->name));
+}
+
+bool snapshot_allows(const struct node *n, const struct ring_change *c)
+{
+    return !snapshot_waiting(n) || gives_up_member(n, c);
+}
+
+bool snapshot_allows_steps(const struct node *n)
+{
+    const struct ring_value *v = &n->ring->value;
+    for (uint32_t i = 0; i < v->queue_count; i++)
+        if (gives_up_member(n, &v->queue[i]))
+            return true;
+    return !snapshot_waiting(n);
+}
+
+/* ---- waiting for all members */
+
+/* A member that has not been heard yet, or whose ring is newer than this node's; NULL: none. */
+static const struct peer *first_missing(const struct node *n)
+{
+    for (uint32_t i = 0; i < n->peers.count; i++) {
+        const struct peer *p = &n->peers.items[i];
+        const struct member *m = ring_value_find(&n->ring->value, p->id);
+        if (!m->dead && !ring_value_aside(m) && (!p->up || p->epoch > adopt_epoch(n)))
+            return p;
+    }
+    return NULL;
+}
+
+/* If the write fails, the next start waits for all members once more. */
+static void finish(struct node *n)
+{
+    static const uint8_t none = SNAPSHOT_NONE;
+    struct effect *e = outbox_add(n->out, EF_STORE_META);
+    e->op = id_make(ID_NODE, OP_SNAPSHOT);
+    e->meta.name = META_SNAPSHOT;
+    e->meta.value = bytes_of(&none, 1);
+    n->snapshot.stage = SNAPSHOT_NONE;
+    outbox_log(
+        n->out, LOG_INFO,
+        "event=snapshots_complete epoch=%llu text=\"all members have started; this node now compares its "
+        "data with the other replicas\"",
+        (unsigned long long)adopt_epoch(n));
+    change_look(n);
+}
+
+void snapshot_tick(struct node *n)
+{
+    struct snapshot *s = &n->snapshot;
+    if (snapshot_deadline_us(n) > n->now.mono_us)
+        return;
+    s->look_us = n->now.mono_us + LOOK_US;
+    const struct peer *missing = first_missing(n);
+    if (!missing && !n->adopt.next) {
+        finish(n);
+    } else if (missing && s->log_us <= n->now.mono_us) {
+        const char *name = peers_name(n, missing->id);
+        s->log_us = n->now.mono_us + LOG_US;
+        outbox_log(
+            n->out, LOG_WARN,
+            "event=snapshots_waiting peer=%s text=\"no requests are served until %s runs with "
+            "--from-snapshots too. If it has no snapshot, run 'kvcli node remove %s'. If only this disk was "
+            "restored, or this node joined after the other snapshots were taken, empty this data directory "
+            "and start with --join\"",
+            name, name, name);
+    }
+}
+
+uint64_t snapshot_deadline_us(const struct node *n)
+{
+    return snapshot_waiting(n) && n->self && !n->stopping ? n->snapshot.look_us : UINT64_MAX;
+}

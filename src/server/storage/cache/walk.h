@@ -1,0 +1,37 @@
+/* Runs of tokens, read from complete segments (rows.h): what the store would find there, without its iterators. */
+#ifndef ROWS_WALK_H
+#define ROWS_WALK_H
+
+#include "base/arena.h"
+#include "model/event.h"
+#include "server/storage/cache/rows.h"
+
+#define ROWS_WALK_MAX \
+    8192u /* rows that one call looks at, and the rest of a segment: clients wait meanwhile */
+
+/* The first segment that a walk over `run` needs, and that is not complete. SEGMENT_NONE: it has all. */
+uint32_t rows_lacking(const struct rows *t, struct token_run run);
+
+/* The next rows behind `after` that begin so, in the order of tokens. Keys and entries live in the arena. */
+struct rows_page {
+    struct cursor after;
+    struct bytes prefix;
+    uint64_t until_token; /* The page ends before this token. 0: no end. */
+    uint32_t limit;       /* entries at most */
+    uint32_t limit_bytes; /* The row that reaches this size is the last. 0: ROWS_PAGE_MAX_BYTES. */
+    bool values;          /* each entry has a reference to its payload */
+    bool unwraps;         /* The entries are the headers of the visible rows. */
+    struct arena *arena;
+    struct page_entry *entries;
+    uint32_t count;
+    struct cursor next; /* all up to here was looked at */
+    bool done;          /* nothing is behind it */
+};
+
+/* KV_E_AGAIN: not all of the next rows are in memory. KV_E_NO_MEMORY. */
+int rows_page(const struct rows *t, struct rows_page *page);
+
+/* The leaves of a partition's hash tree. False: not all its rows are in memory, or they are too many for one call. */
+bool rows_hash(const struct rows *t, uint32_t partition, uint32_t partitions, uint64_t hashes[TREE_LEAVES]);
+
+#endif

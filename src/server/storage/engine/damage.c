@@ -1,0 +1,90 @@
+/* Damage: tables that cannot be read. What the engine says when it meets one is recognised here, and
+ * remembered, so that the family is mended (mend.c). Until then it must not be compacted: a compaction that
+ * meets the damage makes the engine refuse every write. */
+#include "server/storage/engine/engine.h"
+
+#include <stdio.h>
+
+/* A block whose checksum is wrong, a sector that the disk does not give, or a file that is gone. That this
+ * process has too many open files, or no memory, is no damage of a table. */
+static bool is_damage(const char *text)
+{
+    if (engine_error_is_external(text))
+        return false;
+    return strncmp(text, "Corruption", 10) == 0 || strstr(text, ": Input/output error") ||
+           strstr(text, ": No such file or directory");
+}
+
+/* What a node has promised and knows of the ring cannot be had from others. */
+static bool is_mendable(enum family family)
+{
+    return family != FAMILY_META && family != FAMILY_DEFAULT;
+}
+
+int engine_read_status(struct store *s, enum family family, char *error)
+{
+    bool damage = error && is_damage(error);
+    if (damage && is_mendable(family))
+        atomic_fetch_or(&s->damaged, 1u << family);
+    int status = engine_status(error);
+    return damage ? KV_E_CORRUPT : status;
+}
+
+/* The family of the table that an error names; FAMILY_COUNT: it names none. */
+static enum family family_of(struct store *s, const char *error)
+{
+    enum family family = FAMILY_COUNT;
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(s->db);
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        if (!strstr(error, rocksdb_livefiles_name(files, i))) /* "/000123.sst" */
+            continue;
+        const char *name = rocksdb_livefiles_column_family_name(files, i);
+        for (int f = 0; f < FAMILY_COUNT; f++)
+            if (strcmp(name, family_name(s, f)) == 0)
+                family = f;
+    }
+    rocksdb_livefiles_destroy(files);
+    return family;
+}
+
+bool damage_stopped_writes(struct store *s, const char *error)
+{
+    enum family family = is_damage(error) ? family_of(s, error) : FAMILY_COUNT;
+    if (family == FAMILY_COUNT || !is_mendable(family))
+        return false;
+    atomic_fetch_or(&s->damaged, 1u << family);
+    return engine_reopen(s) == KV_OK;
+}
+
+/* One that is not there is also looked for under the ending of earlier releases. */
+static bool names_table(const char *error)
+{
+    return strstr(error, ".sst") || strstr(error, ".ldb");
+}
+
+bool damage_tolerated(struct store *s, const char *error)
+{
+    if (!is_damage(error) || !names_table(error) || !rocksdb_options_get_paranoid_checks(s->options))
+        return false;
+    rocksdb_options_set_paranoid_checks(s->options, 0);
+    /* Which table of which family is found out by reading. */
+    atomic_fetch_or(&s->damaged, 1u << FAMILY_DATA | 1u << FAMILY_HINTS | 1u << FAMILY_TREE);
+    return true;
+}
+
+void damage_fence_options(struct store *s)
+{
+    for (int f = 0; f < FAMILY_COUNT; f++)
+        rocksdb_options_set_disable_auto_compactions(s->family_options[f],
+                                                     atomic_load(&s->damaged) >> f & 1 ||
+                                                         (f == FAMILY_DATA && s->uncompacted_bytes));
+}
+
+int damage_fence(struct store *s)
+{
+    int status = KV_OK;
+    for (int f = 0; f < FAMILY_COUNT && status == KV_OK; f++)
+        if (atomic_load(&s->damaged) >> f & 1 && s->families[f])
+            status = family_set_compacting(s, f, false);
+    return status;
+}

@@ -1,0 +1,358 @@
+/* Mending: a family with damaged tables is copied into a new one, as far as it can be read, and the old one
+ * is dropped with its files. Deleting the damaged tables alone would bring back what they had hidden: older
+ * rows, and rows that were purged.
+ *
+ * It runs in steps on the writer's thread, so no write comes into the midst of one. Reads go to the old
+ * family until the end. Writes go to both from the beginning: a row that is copied later than it was written
+ * there loses by the merge law, and what was deleted is not there to be copied.
+ *
+ * Where the old family cannot be read, rows are lost that were acknowledged: a gap (model/gaps.h), which is
+ * on disk before the copy is in use. Whoever asks for a key in it is told of damage, not that there is none,
+ * until the node has had the rows from their other homes (store_gap_close). */
+#include "server/storage/engine/engine.h"
+
+#define STEP_BYTES (256u << 10) /* written at once: a client's put waits for it */
+#define META_GAPS  "store.gaps"
+
+/* ---- what writes have to know */
+
+void family_merge(struct store *s, enum family family, const struct engine_key *key, struct bytes value)
+{
+    rocksdb_writebatch_merge_cf(s->batch, s->families[family], (const char *)key->data, key->len,
+                                (const char *)value.data, value.len);
+    if (s->mend.copy && s->mend.family == family)
+        rocksdb_writebatch_merge_cf(s->batch, s->mend.copy, (const char *)key->data, key->len,
+                                    (const char *)value.data, value.len);
+}
+
+void family_put(struct store *s, enum family family, const struct engine_key *key, struct bytes value)
+{
+    rocksdb_writebatch_put_cf(s->batch, s->families[family], (const char *)key->data, key->len,
+                              (const char *)value.data, value.len);
+    if (s->mend.copy && s->mend.family == family)
+        rocksdb_writebatch_put_cf(s->batch, s->mend.copy, (const char *)key->data, key->len,
+                                  (const char *)value.data, value.len);
+}
+
+void family_delete(struct store *s, enum family family, const struct engine_key *key)
+{
+    rocksdb_writebatch_delete_cf(s->batch, s->families[family], (const char *)key->data, key->len);
+    if (s->mend.copy && s->mend.family == family)
+        rocksdb_writebatch_delete_cf(s->batch, s->mend.copy, (const char *)key->data, key->len);
+}
+
+/* ---- where it can be read again
+ *
+ * How far a damaged block or table reaches the engine does not say, so it is tried: at twice the distance
+ * each time, and then half way back. A place is the first twelve bytes of a key as a number: a token and a
+ * little more, or a member and a token. */
+
+typedef unsigned __int128 place;
+#define PLACE_BYTES 12u
+#define PLACE_END   ((place)1 << 8 * PLACE_BYTES)
+
+static place place_of(struct bytes key)
+{
+    place p = 0;
+    for (size_t i = 0; i < PLACE_BYTES; i++)
+        p = p << 8 | (i < key.len ? key.data[i] : 0);
+    return p;
+}
+
+/* Whether a walk can stand there; `found`: the first key from there on, empty when there is none. An error that is not
+ * damage goes to `*failure`. */
+static bool is_readable(struct store *s, place at, struct engine_key *found, int *failure)
+{
+    uint8_t from[PLACE_BYTES];
+    for (size_t i = PLACE_BYTES; i-- > 0; at >>= 8)
+        from[i] = (uint8_t)at;
+    struct walk w;
+    walk_begin_as(&w, s, s->mend.family, bytes_of(from, sizeof from), (struct bytes){NULL, 0}, WALK_TABLES);
+    found->len = 0;
+    if (walk_valid(&w))
+        engine_key_append(found, walk_key(&w));
+    int status = walk_end(&w);
+    if (status != KV_OK && status != KV_E_CORRUPT)
+        *failure = status;
+    return status == KV_OK;
+}
+
+/* The first key behind `damaged` that is known to be readable; empty: there is none. */
+static int find_readable(struct store *s, place damaged, struct engine_key *found)
+{
+    place near = damaged, distance = 1;
+    int failure = KV_OK;
+    while (PLACE_END - damaged > distance && !is_readable(s, damaged + distance, found, &failure)) {
+        near = damaged + distance;
+        distance *= 2;
+    }
+    if (PLACE_END - damaged <= distance) {
+        found->len = 0;
+        distance = PLACE_END - damaged;
+    }
+    /* Not to the last key: an eighth more to compare is cheaper than many more tries. */
+    place far = damaged + distance;
+    while (far - near > distance / 8) {
+        struct engine_key closer;
+        place middle = near + (far - near) / 2;
+        if (is_readable(s, middle, &closer, &failure)) {
+            far = middle;
+            *found = closer;
+        } else {
+            near = middle;
+        }
+    }
+    return failure;
+}
+
+/* From `from` on, before `until` (empty: to the end): its rows are lost. Both ends count, for several keys
+ * may share a token. */
+static void add_gap(struct mend *m, const struct engine_key *from, const struct engine_key *until)
+{
+    if (m->family != FAMILY_DATA)
+        return; /* the home will miss the rows of a lost hint, and gets them by anti-entropy */
+    gaps_add(&m->gaps, (struct token_run){
+                           .first = from->len >= TOKEN_BYTES ? be64_get(from->data) : 0,
+                           .last = until->len >= TOKEN_BYTES ? be64_get(until->data) : UINT64_MAX,
+                       });
+}
+
+/* ---- the copy */
+
+static bool is_damaged(const struct store *s, enum family family)
+{
+    return atomic_load(&s->damaged) >> family & 1;
+}
+
+static int copy_begin(struct store *s)
+{
+    struct mend *m = &s->mend;
+    *m = (struct mend){.family = is_damaged(s, FAMILY_HINTS) ? FAMILY_HINTS : FAMILY_DATA};
+    int status = damage_fence(s);
+    if (status != KV_OK)
+        return status;
+    return family_create(s, m->family, family_next_name(s, m->family), &m->copy);
+}
+
+/* Reads the next keys into the batch. `*done`: there are no more. */
+static int copy_read(struct store *s, bool *done)
+{
+    struct mend *m = &s->mend;
+    struct walk w;
+    size_t bytes = 0;
+    walk_begin_as(&w, s, m->family, engine_key_bytes(&m->at), (struct bytes){NULL, 0}, WALK_TABLES);
+    for (; walk_valid(&w) && bytes < STEP_BYTES; walk_next(&w)) {
+        struct bytes key = walk_key(&w), value = walk_value(&w);
+        rocksdb_writebatch_merge_cf(s->batch, m->copy, (const char *)key.data, key.len,
+                                    (const char *)value.data, value.len);
+        m->at.len = 0;
+        engine_key_append(&m->at, key);
+        engine_key_successor(&m->at);
+        bytes += key.len + value.len;
+        m->rows++;
+    }
+    *done = !walk_valid(&w);
+    return walk_end(&w);
+}
+
+/* KV_E_AGAIN: there is more. */
+static int copy_step(struct store *s)
+{
+    struct mend *m = &s->mend;
+    bool done;
+    int read = copy_read(s, &done);
+    if (read == KV_E_CORRUPT) {
+        struct engine_key next;
+        read = find_readable(s, place_of(engine_key_bytes(&m->at)), &next);
+        if (read == KV_OK) {
+            add_gap(m, &m->at, &next);
+            done = next.len == 0;
+            m->at = next;
+        }
+    }
+    /* Also after a failed read: the batch has the rows up to `at`, where the next step continues. */
+    int status = engine_commit(s, false);
+    status = status == KV_OK ? read : status;
+    return status == KV_OK && !done ? KV_E_AGAIN : status;
+}
+
+/* ---- the end: the copy is on disk, then it is named as the family, then the old one is dropped */
+
+static int copy_flush(struct store *s)
+{
+    char *error = NULL;
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    rocksdb_flush_cf(s->db, options, s->mend.copy, &error);
+    rocksdb_flushoptions_destroy(options);
+    return engine_status(error);
+}
+
+static int batch_gaps(struct store *s, const struct gaps *gaps)
+{
+    struct buf encoded = {0};
+    int status = gaps_encode(gaps, &encoded);
+    if (status == KV_OK)
+        rocksdb_writebatch_put_cf(s->batch, s->families[FAMILY_META], META_GAPS, strlen(META_GAPS),
+                                  encoded.len ? (const char *)encoded.data : "", encoded.len);
+    buf_deinit(&encoded);
+    return status;
+}
+
+static int copy_end(struct store *s)
+{
+    struct mend *m = &s->mend;
+    int status = copy_flush(s);
+    if (status != KV_OK)
+        return status;
+    struct gaps gaps = s->gaps;
+    for (uint32_t i = 0; i < m->gaps.count; i++) {
+        gaps_add(&gaps, m->gaps.runs[i]);
+        tree_mark_run(s, m->gaps.runs[i]);
+    }
+    families_batch_next(s, m->family);
+    status = batch_gaps(s, &gaps);
+    if (status == KV_OK)
+        status = engine_commit(s, true);
+    else
+        batch_begin(s);
+    if (status != KV_OK)
+        return status;
+
+    pthread_rwlock_wrlock(&s->gate);
+    rocksdb_column_family_handle_t *old = s->families[m->family];
+    s->families[m->family] = m->copy;
+    s->names[m->family] = !s->names[m->family];
+    s->gaps = gaps;
+    s->mendings += m->gaps.count > 0;
+    atomic_fetch_and(&s->damaged, ~(1u << m->family)); /* no reader uses the old one any more */
+    pthread_rwlock_unlock(&s->gate);
+    m->copy = NULL;
+    for (uint32_t i = 0; i < m->gaps.count; i++)
+        tree_touched(s, m->gaps.runs[i]);
+
+    if (family_drop(s, &old) != KV_OK) /* the next opening drops it */
+        rocksdb_column_family_handle_destroy(old);
+    return KV_OK;
+}
+
+void mend_stop(struct store *s)
+{
+    if (s->mend.copy)
+        rocksdb_column_family_handle_destroy(s->mend.copy);
+    s->mend = (struct mend){0};
+}
+
+/* ---- the port */
+
+/* All families are whole: the engine may check again what it was told to overlook (damage_tolerated). */
+static int trust_again(struct store *s)
+{
+    if (rocksdb_options_get_paranoid_checks(s->options))
+        return KV_OK;
+    rocksdb_options_set_paranoid_checks(s->options, 1);
+    return engine_reopen(s);
+}
+
+bool store_damaged(const struct store *s)
+{
+    return atomic_load(&s->damaged) != 0;
+}
+
+int store_mend(struct store *s, struct store_mended *out)
+{
+    *out = (struct store_mended){0};
+    if (!s->db)
+        return KV_E_FULL;
+    if (!store_damaged(s))
+        return KV_OK;
+    int status = space_check(s, STEP_BYTES, false);
+    if (status == KV_OK && is_damaged(s, FAMILY_JOURNAL))
+        status = journal_end(s);
+    if (status == KV_OK && is_damaged(s, FAMILY_TREE))
+        status = tree_forget(s);
+    if (status == KV_OK && !store_damaged(s))
+        return trust_again(s);
+    if (status == KV_OK && !s->mend.copy)
+        status = copy_begin(s);
+    if (status == KV_OK)
+        status = copy_step(s);
+    if (status != KV_OK)
+        return status;
+    status = copy_end(s);
+    if (status != KV_OK)
+        return status;
+    out->rows = s->mend.family == FAMILY_DATA ? s->mend.rows : 0;
+    out->gaps = s->mend.gaps.count;
+    return store_damaged(s) ? KV_E_AGAIN : trust_again(s);
+}
+
+int mend_hints(struct store *s)
+{
+    struct store_mended mended;
+    int status = KV_OK;
+    while (is_damaged(s, FAMILY_HINTS) && (status == KV_OK || status == KV_E_AGAIN))
+        status = store_mend(s, &mended);
+    return is_damaged(s, FAMILY_HINTS) ? status : KV_OK;
+}
+
+/* ---- gaps */
+
+int gaps_load(struct store *s)
+{
+    struct buf encoded = {0};
+    int status = store_meta_get(s, META_GAPS, &encoded);
+    if (status == KV_OK)
+        status = gaps_decode(buf_bytes(&encoded), &s->gaps);
+    buf_deinit(&encoded);
+    return status == KV_E_NOT_FOUND ? KV_OK : status;
+}
+
+bool store_has_gap(struct store *s, struct token_run run)
+{
+    pthread_rwlock_rdlock(&s->gate);
+    bool gap = gaps_in(&s->gaps, run) != NULL;
+    pthread_rwlock_unlock(&s->gate);
+    return gap;
+}
+
+int gaps_open(struct store *s, struct token_run run)
+{
+    struct gaps gaps = s->gaps;
+    gaps_add(&gaps, run);
+    int status = batch_gaps(s, &gaps);
+    if (status == KV_OK)
+        status = engine_commit(s, true);
+    else
+        batch_begin(s);
+    if (status == KV_OK)
+        s->gaps = gaps;
+    return status;
+}
+
+uint32_t store_gaps(struct store *s, struct gaps *out)
+{
+    pthread_rwlock_rdlock(&s->gate);
+    *out = s->gaps;
+    uint32_t mending = s->mendings;
+    pthread_rwlock_unlock(&s->gate);
+    return mending;
+}
+
+int store_gap_close(struct store *s, uint32_t mending, struct token_run run)
+{
+    if (!s->db)
+        return KV_E_FULL;
+    if (mending != s->mendings)
+        return KV_E_AGAIN;
+    struct gaps left = s->gaps;
+    gaps_remove(&left, run);
+    int status = batch_gaps(s, &left);
+    if (status == KV_OK)
+        status = engine_commit(s, true);
+    if (status != KV_OK)
+        return status;
+    pthread_rwlock_wrlock(&s->gate);
+    s->gaps = left;
+    pthread_rwlock_unlock(&s->gate);
+    return KV_OK;
+}

@@ -1,0 +1,189 @@
+/* Opening and closing a store: first the directory is looked at (dir.c), then the logs (logcheck.c), then it
+ * is the engine's. */
+#include "server/storage/engine/engine.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* All that was in the logs is in tables now: the engine flushes it when it opens. */
+static void started(struct store *s)
+{
+    int fd = open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    s->written = s->opened = rocksdb_get_latest_sequence_number(s->db);
+    s->mark = (struct log_mark){.key = log_key(fd), .first_log = log_newest(fd), .synced = s->written};
+    if (fd >= 0)
+        close(fd);
+    batch_begin(s);
+}
+
+int engine_start(struct store *s, char error[STORE_ERROR_MAX])
+{
+    int status = logs_check(s->dir, error);
+    if (status != KV_OK)
+        return status;
+    char *text = NULL;
+    s->refused = false; /* the failure was that of the previous engine */
+    families_open(s, false, &text);
+    if (text && damage_tolerated(s, text)) {
+        rocksdb_free(text);
+        text = NULL;
+        families_open(s, false, &text);
+    }
+    status = engine_open_status(s->dir, text, error);
+    if (status != KV_OK)
+        return status;
+    started(s);
+    compaction_look(s);
+    status = s->refused ? KV_E_FULL : damage_fence(s);
+    if (status != KV_OK)
+        snprintf(error, STORE_ERROR_MAX, "cannot write the MANIFEST of the store in %s: %s", s->dir,
+                 store_last_error());
+    return status;
+}
+
+void engine_start_reading(struct store *s)
+{
+    char *text = NULL;
+    families_open(s, true, &text);
+    rocksdb_free(text);
+}
+
+void engine_stop(struct store *s)
+{
+    if (!s->db)
+        return;
+    mend_stop(s);
+    for (int i = 0; i < FAMILY_COUNT; i++)
+        if (s->families[i])
+            rocksdb_column_family_handle_destroy(s->families[i]);
+    rocksdb_close(s->db);
+    s->db = NULL;
+}
+
+/* A writer that waits for the gate goes before new readers, or steady reading would keep the engine from ever
+ * being opened anew. No reader enters twice. */
+static void gate_init(pthread_rwlock_t *gate)
+{
+    pthread_rwlockattr_t attributes;
+    pthread_rwlockattr_init(&attributes);
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(gate, &attributes);
+    pthread_rwlockattr_destroy(&attributes);
+}
+
+/* What has to be known before anything is written. In this order: to mend the hints, gaps have to be known.
+ */
+static int state_load(struct store *s, const char **what)
+{
+    *what = "the journal";
+    int status = journal_load(s);
+    if (status == KV_E_CORRUPT)
+        status = journal_repair(s);
+    else if (status == KV_OK && list_empty(&s->sorter.entries))
+        status = journal_end(s); /* the numbering restarts, and must not meet the keys of deleted entries */
+    if (status != KV_OK)
+        return status;
+    *what = "the list of damaged ranges";
+    status = gaps_load(s);
+    if (status == KV_OK)
+        status = doubt_settle(s);
+    if (status != KV_OK)
+        return status;
+    *what = "the hints";
+    status = members_load(s);
+    if (status == KV_E_CORRUPT)
+        status = mend_hints(s) == KV_OK ? members_load(s) : status;
+    if (status != KV_OK)
+        return status;
+    *what = "the Merkle trees";
+    return tree_load(s);
+}
+
+static int store_start(struct store *s, char error[STORE_ERROR_MAX])
+{
+    int status = engine_start(s, error);
+    if (status != KV_OK)
+        return status;
+    const char *what;
+    status = state_load(s, &what);
+    if (status != KV_OK)
+        snprintf(error, STORE_ERROR_MAX, "cannot read %s of the store in %s: %s", what, s->dir,
+                 *store_last_error() ? store_last_error() : kv_error_text(status));
+    return status;
+}
+
+static void store_free(struct store *s)
+{
+    engine_stop(s);
+    sorter_deinit(&s->sorter);
+    engine_options_destroy(s);
+    pacer_deinit(&s->pacer);
+    pthread_rwlock_destroy(&s->gate);
+    tree_deinit(s);
+    free(s->members.ids);
+    free(s->dir);
+    close(s->owner);
+    free(s);
+}
+
+int store_open(const char *dir, const struct store_options *options, struct store **out,
+               char error[STORE_ERROR_MAX])
+{
+    *out = NULL;
+    error[0] = '\0';
+    int owner = -1, status = dir_make(dir, options->create, error);
+    if (status == KV_OK)
+        status = dir_check_access(dir, error);
+    if (status == KV_OK)
+        status = dir_check(dir, options->create, error);
+    if (status == KV_OK)
+        status = dir_own(dir, &owner, error);
+    if (status != KV_OK) {
+        if (owner >= 0)
+            close(owner);
+        return status;
+    }
+
+    struct store *s = calloc(1, sizeof *s);
+    char *dir_copy = strdup(dir);
+    if (!s || !dir_copy) {
+        close(owner);
+        free(dir_copy);
+        free(s);
+        snprintf(error, STORE_ERROR_MAX, "not enough memory to open the store in %s", dir);
+        return KV_E_NO_MEMORY;
+    }
+    s->dir = dir_copy;
+    s->owner = owner;
+    s->unwatched_bytes = SPACE_LOOK_BYTES; /* the first write looks */
+    pacer_init(&s->pacer);
+    hot_init(&s->hot);
+    sorter_init(&s->sorter);
+    gate_init(&s->gate);
+    pthread_mutex_init(&s->tree.lock, NULL);
+    atomic_init(&s->fence, dir_fence(dir));
+    engine_options_create(s, options);
+    status = store_start(s, error);
+    if (status == KV_OK)
+        *out = s;
+    else
+        store_free(s);
+    return status;
+}
+
+/* After a clean end it can be told that what was written last is damaged: a last mark says that it was
+ * synced, and lies behind it. */
+static void seal(struct store *s)
+{
+    if (s->db && !s->refused && s->written > s->opened && s->mark.synced == s->written)
+        (void)engine_commit(s, false);
+}
+
+void store_close(struct store *s)
+{
+    (void)journal_end(s);
+    seal(s);
+    store_free(s);
+}

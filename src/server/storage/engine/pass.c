@@ -1,0 +1,107 @@
+/* Passes over a whole family. The thread that closes the gate (engine.h) waits for all readers inside, and
+ * new readers wait for it: on a slow disk a count that stayed inside would hold up every get for as long as
+ * it takes. So a pass leaves after each slice, and goes on where it was. It sees each key that is there all
+ * the time once. */
+#include "server/storage/engine/engine.h"
+
+#define SLICE_US UINT64_C(4000)
+
+int family_pass(struct store *s, enum family family, const atomic_bool *stop, pass_visit *visit, void *arg)
+{
+    struct engine_key at = {.len = 0};
+    bool done = false, intact = true;
+    int status = KV_OK;
+    while (!done && intact && status == KV_OK) {
+        struct walk w;
+        if (stop && atomic_load(stop))
+            return KV_E_AGAIN;
+        uint64_t began_us = pacer_now_us();
+        walk_begin_as(&w, s, family, engine_key_bytes(&at), (struct bytes){NULL, 0}, WALK_LONG);
+        /* From here on, so that each slice gets on however long it took to begin. */
+        for (uint64_t until_us = pacer_now_us() + SLICE_US;
+             walk_valid(&w) && intact && pacer_now_us() < until_us; walk_next(&w))
+            intact = visit(&w, arg);
+        done = !walk_valid(&w);
+        at.len = 0;
+        if (!done)
+            engine_key_append(&at, walk_key(&w));
+        status = walk_end(&w);
+        if (!done && family == FAMILY_DATA) /* Hints are counted by a job that the scheduler has admitted. */
+            pacer_yield(&s->pacer, WORK_COUNTING, pacer_now_us() - began_us);
+    }
+    return intact ? status : KV_E_CORRUPT;
+}
+
+static bool count_one(const struct walk *w, void *arg)
+{
+    struct row head;
+    if (row_peek(walk_value(w), &head) != KV_OK)
+        head = row_absent(); /* It still counts as a row. */
+    census_add(arg, &head);
+    return true;
+}
+
+int store_census(struct store *s, const atomic_bool *stop, struct census *census)
+{
+    return family_pass(s, FAMILY_DATA, stop, count_one, census);
+}
+
+int store_count_rows(struct store *s, const atomic_bool *stop, uint64_t *rows)
+{
+    struct census census = {0};
+    int status = store_census(s, stop, &census);
+    *rows = status == KV_OK ? census.rows : 0;
+    return status;
+}
+
+uint64_t store_rows_estimate(struct store *s)
+{
+    uint64_t rows = 0;
+    pthread_rwlock_rdlock(&s->gate);
+    if (s->db)
+        (void)rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.estimate-num-keys", &rows);
+    pthread_rwlock_unlock(&s->gate);
+    return rows;
+}
+
+/* ---- hints: those of a member are neighbours */
+
+struct totals {
+    void (*visit)(uint32_t member, uint64_t count, uint64_t bytes, void *arg);
+    void *arg;
+    uint32_t member;
+    uint64_t count;
+    uint64_t bytes;
+};
+
+static void member_end(struct totals *t)
+{
+    if (t->count)
+        t->visit(t->member, t->count, t->bytes, t->arg);
+    t->count = t->bytes = 0;
+}
+
+static bool add_hint(const struct walk *w, void *arg)
+{
+    struct totals *t = arg;
+    struct bytes key = walk_key(w);
+    struct cursor at;
+    struct hint hint;
+    if (!engine_key_split(key, HINT_PREFIX_BYTES, &at) || !hint_decode(walk_value(w), &hint))
+        return false;
+    if (be32_get(key.data) != t->member)
+        member_end(t);
+    t->member = be32_get(key.data);
+    t->count++;
+    t->bytes += hint.size;
+    return true;
+}
+
+int store_hint_totals(struct store *s,
+                      void (*visit)(uint32_t member, uint64_t count, uint64_t bytes, void *arg), void *arg)
+{
+    struct totals t = {.visit = visit, .arg = arg};
+    int status = family_pass(s, FAMILY_HINTS, NULL, add_hint, &t);
+    member_end(&t);
+    return status;
+}

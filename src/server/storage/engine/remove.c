@@ -1,0 +1,81 @@
+/* Rows that go: purged ones, and those that this node no longer holds. A row is compared and deleted on the
+ * writer's thread, so that no write comes between; the comparison sees all operands of its key folded. */
+#include "server/storage/engine/engine.h"
+
+int row_may_go(struct store *s, const struct row_version *v, uint64_t token, bool unless_hinted,
+               uint32_t except, bool *may)
+{
+    struct row row;
+    bool wanted = false;
+    *may = false;
+    int status = engine_get_row(s, v->key, s->read_any, true, &row);
+    if (status == KV_OK && (row_is_absent(&row) || stamp_cmp(row.stamp, v->stamp) != 0))
+        return KV_OK;
+    if (status == KV_OK && unless_hinted)
+        status = hinted(s, except, token, v->key, &wanted);
+    if (status == KV_OK && !wanted)
+        status = journal_settle(s, token, v->key);
+    *may = status == KV_OK && !wanted;
+    return status == KV_E_CORRUPT ? KV_OK : status; /* it cannot be compared, so it stays */
+}
+
+void batch_delete(struct store *s, uint64_t token, struct bytes key)
+{
+    struct engine_key k;
+    store_begin_compacting(s); /* or its room would not come back */
+    data_key(&k, token, key);
+    family_delete(s, FAMILY_DATA, &k);
+    hot_deleted(&s->hot, token);
+    garbage_add(s, key);
+    tree_mark(s, token);
+}
+
+int store_delete(struct store *s, const struct row_version *rows, size_t count, bool unless_hinted,
+                 uint32_t *deleted)
+{
+    size_t going[STORE_KEYS_MAX];
+    uint64_t tokens[STORE_KEYS_MAX];
+    uint32_t goes = 0;
+    KV_ASSERT(count <= STORE_KEYS_MAX);
+    *deleted = 0;
+    if (!s->db)
+        return KV_E_FULL;
+    for (size_t i = 0; i < count; i++) {
+        bool may;
+        if (!key_ok(rows[i].key))
+            return KV_E_INVALID;
+        tokens[goes] = key_token(rows[i].key);
+        int status = row_may_go(s, &rows[i], tokens[goes], unless_hinted, 0, &may);
+        if (status != KV_OK)
+            return status;
+        if (may)
+            going[goes++] = i;
+    }
+    if (!goes)
+        return KV_OK;
+    for (uint32_t i = 0; i < goes; i++)
+        batch_delete(s, tokens[i], rows[going[i]].key);
+    int status = engine_commit(s, false);
+    tree_committed(s, status, tokens, goes);
+    if (status == KV_OK)
+        *deleted = goes;
+    return status;
+}
+
+int store_has(struct store *s, const struct bytes *keys, size_t count, struct store_has *has)
+{
+    KV_ASSERT(count <= STORE_KEYS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        struct row row;
+        if (!key_ok(keys[i]))
+            return KV_E_INVALID;
+        int status = engine_get_row(s, keys[i], s->read_any, true, &row);
+        if (status == KV_OK)
+            status = hinted(s, 0, key_token(keys[i]), keys[i], &has[i].hinted);
+        if (status != KV_OK)
+            return status;
+        has[i].row = row.stamp;
+        has[i].locked = row_is_locked(&row);
+    }
+    return KV_OK;
+}

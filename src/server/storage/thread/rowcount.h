@@ -1,0 +1,44 @@
+/* How many rows a node holds. The engine's own estimate is far off with merges. So unless all are in memory, or on their
+ * way there, they are counted: in the pool, and so rarely that counting takes at most a hundredth of one core. */
+#ifndef UV_ROWCOUNT_H
+#define UV_ROWCOUNT_H
+
+#include <uv.h>
+
+#include "base/list.h"
+#include "server/storage/thread/storage.h"
+
+#define ROWCOUNT_DUTY 100u /* a count that cost t is followed by at least 100 t of rest */
+
+struct rowcount {
+    uv_work_t work;
+    struct store *store;
+    bool running;
+    atomic_bool stop;
+    bool counted;
+    int status;
+    struct census next;   /* result of the count that runs */
+    struct census census; /* The last result, if `counted`. */
+    uint64_t now_hlc;     /* The time for the next count; dead_rows_poll sets it. */
+    bool outdated;        /* Rows have expired since the last count. */
+    uint64_t rows;        /* of the last one that is finished; until then the engine's estimate */
+    uint64_t cost_us;     /* processor time of the last one: waiting for a thread or a core is none */
+    uint64_t ended_us;
+    uint64_t rows_written; /* of the store, when the last count began */
+    uint64_t known_at;     /* the same of the last one that is finished */
+};
+
+void rowcount_init(struct rowcount *r, struct store *store);
+
+/* No more counts; one that runs ends at once. */
+void rowcount_stop(struct rowcount *r);
+
+/* Called about once a second: counts again if something was written since and it is time. */
+void rowcount_poll(struct rowcount *r, uv_loop_t *loop, const struct storage_counters *c);
+
+uint64_t rowcount_rows(const struct rowcount *r, const struct storage_counters *c);
+
+/* Rows written or deleted since that count began: by at most so many it is wrong. */
+uint64_t rowcount_behind(const struct rowcount *r, const struct storage_counters *c);
+
+#endif

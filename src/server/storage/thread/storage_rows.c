@@ -1,0 +1,143 @@
+/* The rows in memory (server/storage/cache/rows.h) follow the store: what the write side has done reaches them before it
+ * reaches the node, and after a start they are read from it, beside all else, some ten thousand at a time. */
+#include "kv_error.h"
+#include "model/key.h"
+#include "model/pack.h"
+#include "server/storage/thread/memory.h"
+#include "server/storage/thread/storage_state.h"
+
+#define ROWS_MORE_BYTES ((size_t)8 << 20) /* than their share, which may be next to nothing */
+
+/* ---- what writes mean */
+
+static void forget_key(struct rows *rows, struct bytes key)
+{
+    rows_forget(rows, (struct token_run){key_token(key), key_token(key)});
+}
+
+static void follow_pack(struct rows *rows, const struct blob *pack)
+{
+    struct bytes rest = blob_bytes(pack);
+    struct packed_row row;
+    while (rest.len && pack_take(&rest, &row) == KV_OK)
+        rows_written(rows, (struct keyed_row){row.key, &row.row, row.payload});
+}
+
+static void follow_gaps(struct rows *rows, const struct gaps *gaps)
+{
+    for (uint32_t i = 0; i < gaps->count; i++)
+        rows_forget(rows, gaps->runs[i]);
+}
+
+/* A full disk may end with the engine opened anew, and in it what was refused before. */
+static void follow_refused(struct rows *rows, const struct storage_job *job)
+{
+    struct bytes rest = blob_bytes(job->pack);
+    struct packed_row row;
+    switch (job->type) {
+    case EF_STORE_WRITE:
+    case EF_STORE_HINT_DONE: forget_key(rows, job->put.key); break;
+    case EF_STORE_MERGE:
+        while (rest.len && pack_take(&rest, &row) == KV_OK)
+            forget_key(rows, row.key);
+        break;
+    case EF_STORE_DELETE:
+        for (uint32_t i = 0; i < job->count; i++)
+            forget_key(rows, job->versions[i].key);
+        break;
+    default: break;
+    }
+}
+
+void rows_foresee(const struct rows *rows, const struct list *from, const struct list *jobs)
+{
+    uint64_t tokens[ROWS_EXPECTED];
+    uint32_t count = 0;
+    for (const struct list *it = from; it != jobs && count < ROWS_EXPECTED; it = it->next) {
+        const struct storage_job *job = container_of(it, struct storage_job, link);
+        if (job->type == EF_STORE_WRITE || job->type == EF_STORE_READ)
+            tokens[count++] = key_token(job->put.key);
+    }
+    rows_expect(rows, tokens, count);
+}
+
+void rows_follow(struct rows *rows, const struct storage_job *job)
+{
+    if (job->event.type == EV_STORE_GAPS)
+        follow_gaps(rows, job->event.gaps.gaps);
+    if (job->event.type != EV_STORE_WRITTEN)
+        return;
+    if (job->event.written.status == KV_E_FULL) {
+        follow_refused(rows, job);
+        return;
+    }
+    switch (job->type) {
+    case EF_STORE_WRITE: rows_written(rows, keyed_row_of(job->put.key, &job->put.row)); break;
+    case EF_STORE_MERGE: follow_pack(rows, job->pack); break;
+    case EF_STORE_DELETE:
+        for (uint32_t i = 0; i < job->count; i++)
+            if (!stamp_is_zero(job->versions[i].stamp))
+                rows_deleted(rows, job->versions[i].key, job->versions[i].stamp);
+        break;
+    case EF_STORE_HINT_DONE:
+        if (job->flag)
+            rows_deleted(rows, job->put.key, job->stamp);
+        break;
+    default: break;
+    }
+}
+
+/* ---- reading them whole */
+
+static int load_row(void *arg, uint64_t token, const struct packed_row *row)
+{
+    struct loader *l = arg;
+    l->token = token;
+    pacer_checkpoint(&l->task);
+    return rows_load_add(&l->load, token, (struct keyed_row){row->key, &row->row, row->payload});
+}
+
+static void load_work(uv_work_t *work)
+{
+    struct loader *l = container_of(work, struct loader, work);
+    struct token_run run = rows_load_run(&l->load);
+    l->token = run.first;
+    l->task =
+        (struct paced_task){.pacer = store_pacer(l->store), .work = WORK_LOADING, .began_us = mono_us()};
+    l->status = store_each(l->store, run, load_row, l);
+}
+
+static void load_done(uv_work_t *work, int status)
+{
+    (void)status; /* never cancelled */
+    struct storage *s = container_of(work, struct storage, loader.work);
+    struct loader *l = &s->loader;
+    rows_load_end(&s->rows, &l->load, l->status, l->token);
+    if (!s->rows.segments[l->load.from].complete)
+        l->in_vain = l->load.from;
+    s->pool_jobs--;
+    l->running = false;
+    if (l->status != KV_E_FULL)
+        load_next(s);
+}
+
+/* What is refused by a full disk may yet turn up in the store, so nothing is read ahead meanwhile. */
+void load_next(struct storage *s)
+{
+    struct loader *l = &s->loader;
+    if (l->running || s->joined || s->full || !rows_load_begin(&s->rows, &l->load, walk_awaited(s)))
+        return;
+    l->store = s->store;
+    l->running = uv_queue_work(s->loop, &l->work, load_work, load_done) == 0;
+    s->pool_jobs += l->running;
+}
+
+void storage_use_memory(struct storage *s, size_t bytes)
+{
+    size_t used = s->rows.bytes, share = bytes ? bytes : memory_share(memory_now(), used);
+    s->rows.limit_bytes = share + ROWS_MORE_BYTES;
+    s->rows.limit_grows = !bytes && share > used + used / 4;
+    load_next(s);
+    if (s->full || (!s->loader.running && (s->rows.complete < ROWS_SEGMENTS || s->rows.stripped)))
+        storage_want_compaction(s); /* for its room, or because gets read the tables */
+}

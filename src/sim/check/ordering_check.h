@@ -1,0 +1,60 @@
+/* The history of the ordering workload, and its checker. The rules are in docs/internals/simulator.md.
+ *
+ * serial_check.h judges the ordered operations. To that checker an unordered write has an unknown outcome, and the TTL of
+ * a key is a second key, so that a change of the TTL is a write that later reads can name. */
+#ifndef SIM_ORDERING_CHECK_H
+#define SIM_ORDERING_CHECK_H
+
+#include "base/buf.h"
+#include "model/row.h"
+#include "sim/check/serial_check.h"
+
+#define ORDERING_KEYS (SERIAL_KEYS_MAX / 2)
+#define ORDERING_EXPIRING_KEY \
+    (ORDERING_KEYS - 1) /* Only the TTLs of this key run out, and they name no writer. */
+#define ORDERING_TTL(key) (ORDERING_KEYS + (key))
+
+enum ordering_outcome {
+    ORDERING_UNKNOWN,
+    ORDERING_ORDERED,
+    ORDERING_UNORDERED,
+    ORDERING_NOT_APPLIED,
+    ORDERING_MAJORITY_READ, /* A plain read that could reach a majority. */
+    ORDERING_SLOPPY_READ,   /* Any other plain read. */
+};
+
+struct ordering_op {
+    enum ordering_outcome outcome;
+    struct serial_op serial; /* Its `outcome` is not used. */
+    const char *verb, *manner;
+    uint32_t client, party;
+    uint32_t spare_copies; /* An acknowledged put survives this many losses: its W less one. */
+    bool
+        published; /* A transaction that has committed, but whose writes a plain read may miss until its locks are resolved. */
+    uint32_t keys, deletes;              /* Bit masks of what the request named, whatever its outcome. */
+    struct stamp seen[ORDERING_KEYS];    /* The versions that it read; zero: not known. */
+    struct stamp written[ORDERING_KEYS]; /* The versions that it wrote; for a delete, a lower bound. */
+};
+
+struct ordering_history {
+    const struct ordering_op *ops; /* Numbered from 1, in the order of their starts. */
+    uint32_t count;
+    uint32_t audit;                 /* A read of all keys after the replicas have converged; 0: none. */
+    uint64_t expiry_error_us;       /* It applies only to the moment at which a TTL runs out. */
+    uint32_t losses[ORDERING_KEYS]; /* How often a disk has lost the row of each key. */
+};
+
+struct ordering_verdict {
+    const char *invariant; /* NULL: the history is correct. */
+    struct serial_verdict detail;
+};
+
+struct ordering_verdict ordering_check(const struct ordering_history *history);
+
+/* Appends one line without its newline. */
+void ordering_describe(const struct ordering_op *op, uint32_t number, struct buf *out);
+
+/* Appends the violation, the operations that it names, and their neighbours on the same key. */
+void ordering_report(const struct ordering_history *history, const struct serial_verdict *v, struct buf *out);
+
+#endif

@@ -1,0 +1,43 @@
+/* Checks read-your-writes and monotonic reads on the recorded operations of sessions. It knows nothing of tokens.
+ *
+ * A plain key is judged by versions. Each write to a mergeable key adds an element of its own, so a read of such a key is
+ * a set of bits: siblings, members, or the bits of a counter's value. */
+#ifndef SIM_SESSION_CHECK_H
+#define SIM_SESSION_CHECK_H
+
+#include "model/row.h"
+
+enum session_verb {
+    SESSION_READ,
+    SESSION_PUT,
+    SESSION_PUT_TTL,
+    SESSION_DELETE,
+    SESSION_UPDATE, /* a conditional write, which may also give a tombstone a new version */
+    SESSION_READ_ELEMENTS,
+    SESSION_ADD_ELEMENTS,
+    SESSION_REMOVE_ELEMENTS,
+};
+
+enum session_outcome { SESSION_REFUSED, SESSION_UNKNOWN, SESSION_OK, SESSION_NOT_FOUND };
+
+struct session_act {
+    uint32_t session, key;
+    enum session_verb verb;
+    enum session_outcome outcome;
+    uint64_t start_us, end_us;
+    struct stamp stamp; /* of the plain row that was read or written */
+    uint64_t elements;  /* read, added or removed */
+    uint32_t party;     /* The handle, as sim/world/observer.h numbers it. */
+};
+
+struct session_violation {
+    const char *what; /* NULL: none */
+    const struct session_act *act, *earlier;
+};
+
+/* Judges one session's operations on one key. `acts` has the operations of all sessions, in the order of their ends.
+ * Adds the number of judged operations to `*judged`. */
+struct session_violation session_judge(const struct session_act *acts, size_t count, uint32_t session,
+                                       uint32_t key, uint64_t *judged);
+
+#endif

@@ -1,0 +1,132 @@
+/* Scenarios in which a node is up but lacks a write, and health must not vouch for the data until it has the write. */
+#include "kv_error.h"
+#include "sim/world/internal.h"
+#include "sim/scenarios/scenario_table.h"
+
+#define GRACE_MS   5000u
+#define RECOVER_MS 60000u
+#define BROKEN_MS \
+    (SIM_HOLD_LIMIT_US / 1000 + 1000) /* By then a held stream has broken, and its data is lost. */
+
+static bool reports_healthy(struct sim *s, void *node)
+{
+    return sim_look_least_copies(sim_node(s, *(const uint32_t *)node)) == 3;
+}
+
+static void expect_healthy(struct run *r, uint32_t node)
+{
+    expect(r, sim_run_until(sim_of(r), reports_healthy, &node, RECOVER_MS * UINT64_C(1000)),
+           "health reports three replicas");
+}
+
+static bool holds(struct run *r, uint32_t node, struct stamp stamp)
+{
+    const struct row *row = sim_store_row(sim_store(sim_of(r), node), bytes_str("key"));
+    return row && stamp_cmp(row->stamp, stamp) >= 0;
+}
+
+static struct stamp acknowledged(struct run *r, struct sim_call *call)
+{
+    const struct sim_reply *reply = sim_wait(sim_of(r), call);
+    expect(r, reply->status == KV_OK, "the write is acknowledged");
+    return reply->stamp;
+}
+
+static void update_reaches_stand_in(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX], client = sim_client(sim_of(r));
+    places_of(r, "key", at);
+    crash(r, at[2]);
+    expect_dead(r, at[2], 30000);
+    expect_healthy(r, at[0]);
+    struct stamp stamp = acknowledged(r, sim_append(sim_of(r), client, at[0], "key", "mark", NULL));
+    rest(r, GRACE_MS);
+    expect(r, holds(r, at[3], stamp), "the temporary replica has the conditional write");
+}
+const struct scenario scenario_update_reaches_stand_in = {
+    "update_reaches_stand_in", "a conditional write reaches the temporary replica of a node that is down", 5,
+    update_reaches_stand_in};
+
+static void full_disk_is_reported(struct run *r)
+{
+    uint32_t client = sim_client(sim_of(r)), observer = 1;
+    fill_disk(r, 3, true);
+    struct stamp stamp = acknowledged(r, sim_put(sim_of(r), client, 2, "key", "value", NULL));
+    rest(r, GRACE_MS);
+    expect(r, !reports_healthy(sim_of(r), &observer), "health does not count the node whose disk is full");
+    crash(r, 3);
+    start(r, 3);
+    for (uint32_t ms = 0; ms < GRACE_MS; ms += 50) {
+        expect(r, sim_look_least_copies(sim_node(sim_of(r), observer)) >= 2,
+               "the other two replicas always count");
+        rest(r, 50);
+    }
+    fill_disk(r, 3, false);
+    expect_healthy(r, observer);
+    expect(r, holds(r, 3, stamp), "the node has the write when health counts it again");
+}
+const struct scenario scenario_full_disk_is_reported = {
+    "full_disk_is_reported", "a node with a full disk is no replica until it has the writes that it refused",
+    3, full_disk_is_reported};
+
+/* The third replica never learns that it has missed a write, and the only hint for it is gone. */
+static void hint_dies_with_node(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX], client = sim_client(sim_of(r));
+    places_of(r, "key", at);
+    link_of(r, at[0], at[2])->clogged = link_of(r, at[3], at[2])->clogged = true;
+    struct stamp stamp = acknowledged(r, sim_put(sim_of(r), client, at[0], "key", "value", NULL));
+    rest(r, GRACE_MS);
+    expect(r, !reports_healthy(sim_of(r), &at[1]), "health does not count the node whose hints are overdue");
+    crash(r, at[3]);
+    crash(r, at[0]);
+    rest(r, BROKEN_MS - GRACE_MS);
+    heal(r);
+    expect_healthy(r, at[1]);
+    expect(r, holds(r, at[2], stamp), "the third replica has the write when health vouches for it");
+}
+const struct scenario scenario_hint_dies_with_node = {
+    "hint_dies_with_node", "a node dies with the only hint for a replica, and the audit repairs that replica",
+    7, hint_dies_with_node};
+
+/* The coordinator is one of the two replicas that have the write, and dies before it has placed a hint. */
+static void quorum_member_dies(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    rest(r, 3 * (uint64_t)GRACE_MS);
+    struct stamp stamp = acknowledged(r, sim_put(s, sim_client(s), at[0], "key", "value", NULL));
+    expect_rows(r, "key", 3, 1000);
+    rest(r, GRACE_MS);
+    damage(r, at[2], "key"); /* To the other nodes, this looks like a write that never arrived. */
+    crash(r, at[0]);
+    expect_dead(r, at[0], GRACE_MS);
+    for (uint32_t ms = 0; ms < GRACE_MS; ms += 50) {
+        for (uint32_t i = 1; i < 5; i++)
+            expect(r, holds(r, at[2], stamp) || sim_look_least_copies(sim_node(s, at[i])) == 1,
+                   "health counts one replica while only one has the write");
+        rest(r, 50);
+    }
+    expect(r, sim_look_least_copies(sim_node(s, at[1])) == 2, "health counts two replicas after the audit");
+}
+const struct scenario scenario_quorum_member_dies = {
+    "quorum_member_dies", "one of the two replicas with a write dies, and health waits for the audit", 5,
+    quorum_member_dies};
+
+static void only_temporary_replicas(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    for (uint32_t i = 0; i < 3; i++) {
+        expect_healthy(r, at[3]);
+        crash(r, at[i]);
+        expect_dead(r, at[i], 30000);
+    }
+    rest(r, 30000);
+    expect(r, sim_look_least_copies(sim_node(sim_of(r), at[3])) == 2,
+           "three temporary replicas count as two");
+}
+const struct scenario scenario_only_temporary_replicas = {
+    "only_temporary_replicas", "a partition whose replicas are all down is never fully replicated", 7,
+    only_temporary_replicas};

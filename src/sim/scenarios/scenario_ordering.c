@@ -1,0 +1,465 @@
+/* Scenarios of ordered writes that need too many coincidences for the random workload. */
+#include "sim/world/internal.h"
+#include "sim/scenarios/scenario_table.h"
+
+#include <stdio.h>
+
+#define PATIENT_MS 30000u
+
+/* A client with one request at a time, which goes through a chosen node. */
+struct writer {
+    struct sim_kv *kv;
+    bool busy, unordered;
+    int status;
+    char value[8];
+    size_t siblings;
+};
+
+static void on_result(const struct kv_result *result, void *writer)
+{
+    struct writer *w = writer;
+    *w = (struct writer){.kv = w->kv, .unordered = result->unordered, .status = result->status};
+    if (result->value_len && result->value_len < sizeof w->value)
+        memcpy(w->value, result->value, result->value_len);
+}
+
+static void on_txn(const struct kv_txn_result *result, void *writer)
+{
+    on_result(&(struct kv_result){.status = result->status}, writer);
+}
+
+static bool is_idle(struct sim *s, void *writer)
+{
+    (void)s;
+    return !((const struct writer *)writer)->busy;
+}
+
+static int await(struct run *r, struct writer *w)
+{
+    return sim_run_until(sim_of(r), is_idle, w, TIMEOUT_MAX_US) ? w->status : KV_E_TIMEOUT;
+}
+
+static void submit(struct writer *w, uint32_t node, uint32_t flags, struct client_order order)
+{
+    char via[NAME_MAX_BYTES];
+    (void)snprintf(via, sizeof via, "n%u", node);
+    order.request = &(struct kv_request){.via = via, .flags = flags, .timeout_ms = PATIENT_MS};
+    order.callback.result = on_result;
+    order.arg = w;
+    w->busy = true;
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+}
+
+static void begin_put(struct writer *w, uint32_t node, const char *key, const char *value)
+{
+    submit(w, node, 0,
+           (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
+}
+
+static int update(struct run *r, struct writer *w, uint32_t node, struct kv_update change)
+{
+    submit(w, node, 0, (struct client_order){.op = CLIENT_UPDATE, .key = bytes_str("k"), .update = &change});
+    return await(r, w);
+}
+
+static bool reads(struct run *r, uint32_t node, uint32_t flags, const char *key, const char *value)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    submit(&w, node, flags, (struct client_order){.op = CLIENT_GET, .key = bytes_str(key)});
+    int status = await(r, &w);
+    sim_kv_destroy(w.kv);
+    return status == KV_OK && strcmp(w.value, value) == 0;
+}
+
+/* Changes the key until it keeps a majority without the nodes `down`. Returns one of its live replicas. */
+static uint32_t find_survivor(struct run *r, char key[3], const uint32_t down[2])
+{
+    for (;; key[1]++) {
+        uint32_t homes[PREFERENCE_MAX], lost = 0, survivor = 0;
+        places_of(r, key, homes);
+        for (uint32_t i = 0; i < REPLICAS_DEFAULT; i++) {
+            if (homes[i] == down[0] || homes[i] == down[1])
+                lost++;
+            else
+                survivor = homes[i];
+        }
+        if (lost < 2)
+            return survivor;
+    }
+}
+
+/* Writes 1 to the primary key "a" and to the other key. */
+static void commit_and_abandon(struct run *r, struct writer *w, const char *other)
+{
+    struct kv_txn_write writes[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
+                                    {.key = {other, strlen(other)}, .value = "1", .value_len = 1}};
+    struct client_order order = {.op = CLIENT_TXN,
+                                 .txn = &(struct kv_txn){.writes = writes, .write_count = 2},
+                                 .callback.txn = on_txn,
+                                 .arg = w};
+    w->busy = true;
+    sim_kv_stop_after(w->kv, KV_TXN_STEP_COMMITTED);
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    (void)await(r, w);
+}
+
+static void on_causal(const struct kv_causal_result *result, void *writer)
+{
+    on_result(&result->result, writer);
+    ((struct writer *)writer)->siblings = result->value_count;
+}
+
+static int causal(struct run *r, struct writer *w, uint32_t timeout_ms, struct kv_causal_op op)
+{
+    struct client_order order = client_causal_order(
+        bytes_str("a"), &op, &(struct kv_request){.timeout_ms = timeout_ms}, on_causal, w);
+    w->busy = true;
+    KV_ASSERT(sim_kv_submit(w->kv, &order) == KV_OK);
+    return await(r, w);
+}
+
+static void addition_after_unseen_put(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    cut_one_way(r, homes[1], homes[0]);
+    begin_put(&w, homes[1], "a", "7");
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "a put is ordered without the key's first replica");
+    expect(r,
+           causal(r, &w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = 1}) == KV_E_WRONG_TYPE,
+           "that replica refuses to replace the value by a counter");
+    sim_kv_destroy(w.kv);
+}
+
+static void add(struct run *r, struct writer *w, int64_t amount)
+{
+    expect(r, causal(r, w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = amount}) == KV_OK,
+           "an addition succeeds");
+}
+
+static void delete_counter(struct run *r, struct writer *w)
+{
+    expect(r, causal(r, w, 0, (struct kv_causal_op){.action = KV_COUNTER_DEL}) == KV_OK,
+           "the counter is deleted");
+}
+
+static void deleted_total_stays_deleted(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    add(r, &w, 0); /* The handle learns the ring, and then uses the key's first replica. */
+    add(r, &w, 100);
+    delete_counter(r, &w);
+    add(r, &w, 2);
+    cut_one_way(r, homes[1], homes[0]);
+    submit(&w, homes[1], 0, (struct client_order){.op = CLIENT_DEL, .key = bytes_str("a")});
+    expect(r, await(r, &w) == KV_OK, "a plain delete succeeds without the first replica");
+    rest(r, 5);
+    add(r, &w, 5);
+    heal(r);
+    rest(r, 15000);
+    expect(r, reads(r, 1, KV_STRICT, "a", "7"),
+           "that replica's additions survive, except for the one that was deleted");
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_deleted_total_stays_deleted = {
+    "deleted_total_stays_deleted",
+    "a plain delete races with an addition to a counter that was deleted before", 5,
+    deleted_total_stays_deleted};
+
+static void put_after_newer_state(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, other = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "a", homes);
+    add(r, &w, 1);
+    begin_put(&other, homes[1], "b", "1");
+    expect(r, await(r, &other) == KV_OK, "a client learns the time");
+    shift_clock(r, homes[0], 200);
+    add(r, &w, 1);
+    if (seed_of(r) % 2)
+        delete_counter(r, &w);
+    else
+        add(r, &w, 1);
+    begin_put(&other, homes[1], "a", "v");
+    expect(r, await(r, &other) == KV_OK && !other.unordered, "a put with an earlier timestamp is ordered");
+    expect(r, reads(r, 1, 0, "a", "v"), "the put has replaced the counter");
+    sim_kv_destroy(other.kv);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_put_after_newer_state = {
+    "put_after_newer_state", "a put follows a counter's write whose clock was ahead", 5,
+    put_after_newer_state};
+
+static void put_beside_full_disks(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", homes);
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_OK,
+           "the key is created");
+    rest(r, 10);
+    fill_disk(r, homes[0], true);
+    fill_disk(r, homes[1], true);
+    slow_disk(r, homes[2], 5);
+    begin_put(&w, homes[0], "k", "50");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put succeeds on one replica and a fallback node");
+    for (uint32_t node = 1; node <= 5; node++)
+        expect(r, reads(r, node, 0, "k", "50"), "a plain read sees the put");
+    expect(r, update(r, &w, homes[2], (struct kv_update){.what = KV_ADD, .number = 1}) == KV_E_OVERLOADED,
+           "an addition is refused");
+    fill_disk(r, homes[0], false);
+    fill_disk(r, homes[1], false);
+    sim_kv_destroy(w.kv);
+}
+const struct scenario scenario_put_beside_full_disks = {
+    "put_beside_full_disks", "two of a key's three replicas have full disks", 5, put_beside_full_disks};
+
+static void state_beside_lock(struct run *r)
+{
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    commit_and_abandon(r, &w, "b");
+    rest(r, 10);
+    expect(r,
+           causal(r, &w, 0, (struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = 1}) == KV_E_WRONG_TYPE,
+           "an addition waits for the lock, and then finds the transaction's value");
+    commit_and_abandon(r, &w, "c");
+    rest(r, 10);
+    struct kv_causal_op put_two = {.action = KV_CAUSAL_PUT, .value = {"2", 1}};
+    expect(r, causal(r, &w, 100, put_two) == KV_OK,
+           "a causal put that cannot wait is stored beside the commit record");
+    rest(r, 15000);
+    expect(r, reads(r, 1, KV_STRICT, "c", "1"), "the transaction is applied");
+    expect(r, causal(r, &w, 0, (struct kv_causal_op){.action = KV_CAUSAL_GET}) == KV_OK && w.siblings == 2,
+           "the transaction's value and the put are siblings");
+    sim_kv_destroy(w.kv);
+}
+
+static void put_beside_lock(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    char key[] = "b0";
+    places_of(r, "a", homes);
+    uint32_t survivor = find_survivor(r, key, homes);
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    say(r, "a transaction commits and is abandoned, and its primary key loses its majority");
+    commit_and_abandon(r, &w, key);
+    crash(r, homes[0]);
+    crash(r, homes[1]);
+    rest(r, RESERVATION_US / 1000 + 500);
+    begin_put(&w, survivor, key, "2");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put of its other key succeeds, but is unordered");
+    expect(r, reads(r, survivor, 0, key, "2"), "a plain read sees the put");
+    start(r, homes[0]);
+    start(r, homes[1]);
+    rest(r, 15000);
+    expect(r, reads(r, survivor, KV_STRICT, "a", "1"), "the transaction is applied");
+    expect(r, reads(r, survivor, KV_STRICT, key, "2"), "the put follows the transaction");
+    sim_kv_destroy(w.kv);
+}
+
+static void delete_of_unseen_put(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    places_of(r, "k", homes);
+    split(r, 1u << homes[2] | 1u << homes[3]);
+    clients_reach(r, UINT32_MAX);
+    begin_put(&w, homes[2], "k", "1");
+    expect(r, await(r, &w) == KV_OK && w.unordered, "a put on the minority's side is unordered");
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_REMOVE}) == KV_E_NOT_FOUND,
+           "a later delete on the majority's side finds no key");
+    heal(r);
+    rest(r, 15000);
+    expect_absent(r, "k");
+    sim_kv_destroy(w.kv);
+}
+
+static void forgotten_verdicts(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    uint32_t count = places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    say(r, "a put is chosen, read and replaced, but its answer is lost");
+    cut_one_way(r, homes[4], 0);
+    begin_put(&w, homes[4], "k", "1");
+    rest(r, 200);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    expect_put(r, "k", "2", true);
+    say(r, "all nodes restart, and the client offers the put again");
+    for (uint32_t i = 0; i < count; i++)
+        power_cut(r, homes[i]);
+    rest(r, 12000);
+    heal(r);
+    for (uint32_t i = 0; i < count; i++)
+        start(r, homes[i]);
+    (void)await(r, &w);
+    rest(r, 3000);
+    expect_value(r, "k", "2", true);
+    sim_kv_destroy(w.kv);
+}
+
+static void put_behind_proposer(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    const struct kv_update increment = {.what = KV_ADD, .number = 1};
+    places_of(r, "k", homes);
+    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key");
+    rest(r, 50);
+    say(r, "a put misses that replica, which could skip its next prepare");
+    cut_one_way(r, homes[1], homes[0]);
+    begin_put(&w, homes[1], "k", "100");
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "the put is ordered");
+    expect(r, update(r, &w, homes[0], increment) == KV_OK, "the first replica increments the key again");
+    heal(r);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "101"), "the increment follows the put");
+    sim_kv_destroy(w.kv);
+}
+
+static void read_put_loses_a_verdict(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    say(r, "two replicas choose a put, which is read and replaced before it reaches the third");
+    cut_one_way(r, homes[0], homes[4]);
+    cut_one_way(r, homes[1], homes[4]);
+    cut_one_way(r, homes[4], homes[2]);
+    cut_one_way(r, homes[4], homes[3]);
+    cut(r, homes[0], homes[2]);
+    begin_put(&w, homes[4], "k", "1");
+    rest(r, 10);
+    expect(r, reads(r, homes[0], KV_STRICT, "k", "1"), "the put is read");
+    struct writer rival = {.kv = sim_kv_create(sim_of(r))};
+    begin_put(&rival, homes[1], "k", "2");
+    expect(r, await(r, &rival) == KV_OK && !rival.unordered, "the put is replaced");
+    rest(r, 10);
+    power_cut(r, homes[0]);
+    power_cut(r, homes[4]);
+    heal(r);
+    cut(r, 0, homes[4]);
+    start(r, homes[4]);
+    rest(r, 2000);
+    heal(r);
+    (void)await(r, &w);
+    expect(r, reads(r, homes[1], KV_STRICT, "k", "2"), "the put does not take effect again");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+static void put_outlasts_a_ring(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))}, rival = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 1000);
+    places_of(r, "k", homes);
+    begin_put(&w, homes[4], "other", "0");
+    (void)await(r, &w);
+    leave(r, homes[3]);
+    expect_phase(r, RING_PENDING, 5000);
+    link_of(r, 0, homes[4])->clogged = true;
+    begin_put(&w, homes[4], "k", "1");
+    expect_phase(r, RING_STABLE, 5000);
+    begin_put(&rival, homes[0], "k", "2");
+    expect(r, await(r, &rival) == KV_OK && w.busy, "another put overtakes the delayed put");
+    heal(r);
+    expect(r, await(r, &w) == KV_OK && !w.unordered, "the delayed put is ordered");
+    sim_kv_destroy(rival.kv);
+    sim_kv_destroy(w.kv);
+}
+
+const struct scenario scenario_put_outlasts_a_ring = {
+    "put_outlasts_a_ring", "a put is overtaken by a ring change and by another put", 5, put_outlasts_a_ring};
+
+/* The writers put one key at the same moment, each through its own node. Returns whether all puts were ordered. */
+static bool race(struct run *r, struct writer *writers, uint32_t count, uint32_t flags, uint32_t key_number)
+{
+    char key[16];
+    bool ordered = true;
+    (void)snprintf(key, sizeof key, "race-%u", key_number);
+    for (uint32_t i = 0; i < count; i++) {
+        char value[32];
+        (void)snprintf(value, sizeof value, "%u-%llu", i, (unsigned long long)sim_of(r)->now_us);
+        submit(&writers[i], 1 + i, flags,
+               (struct client_order){.op = CLIENT_PUT, .key = bytes_str(key), .value = bytes_str(value)});
+    }
+    for (uint32_t i = 0; i < count; i++)
+        ordered &= await(r, &writers[i]) == KV_OK && !writers[i].unordered;
+    return ordered;
+}
+
+static void races_without_a_verdict(struct run *r)
+{
+    struct writer writers[4];
+    bool ordered = true;
+    for (uint32_t i = 0; i < 4; i++)
+        writers[i] = (struct writer){.kv = sim_kv_create(sim_of(r))};
+    crash(r, 5);
+    expect_dead(r, 5, 20000);
+    for (uint32_t i = 0; i < 100; i++)
+        ordered &= race(r, writers, 2, 0, i);
+    expect(r, ordered, "two racing puts are ordered although a replica is dead");
+    lose(r, 5);
+    for (uint32_t i = 0; i < 300; i++)
+        ordered &= race(r, writers, 4, KV_STRICT, 100 + i / 3);
+    expect(r, ordered, "racing strict puts succeed while the ring changes");
+    for (uint32_t i = 0; i < 4; i++)
+        sim_kv_destroy(writers[i].kv);
+}
+
+const struct scenario scenario_races_without_a_verdict = {
+    "races_without_a_verdict", "puts race while a replica is dead, and while it is removed", 5,
+    races_without_a_verdict};
+static void rejected_put_is_read(struct run *r)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    struct writer w = {.kv = sim_kv_create(sim_of(r))};
+    rest(r, 3000);
+    places_of(r, "k", homes);
+    expect(r, update(r, &w, homes[0], (struct kv_update){.what = KV_ADD, .number = 7}) == KV_OK,
+           "a round reserves the key");
+    rest(r, 50);
+    begin_put(&w, homes[0], "k", "1");
+    sim_kv_pause(w.kv, 1000000);
+    rest(r, 50);
+    bool was_read = reads(r, homes[1], KV_STRICT, "k", "1");
+    expect_put(r, "k", "2", true);
+    expect(r, await(r, &w) == KV_OK, "the paused client's put succeeds");
+    expect(r, !was_read || reads(r, homes[1], KV_STRICT, "k", "2"),
+           "the put does not take effect a second time");
+    expect_put(r, "k", "3", true); /* The history checkers do not know the paused client's put. */
+    sim_kv_destroy(w.kv);
+}
+
+const struct scenario scenario_put_beside_lock = {
+    "put_beside_lock", "a put meets a committed lock that cannot be resolved", 5, put_beside_lock};
+const struct scenario scenario_delete_of_unseen_put = {
+    "delete_of_unseen_put", "a delete finds no key, because the put is beyond a network partition", 5,
+    delete_of_unseen_put};
+const struct scenario scenario_forgotten_verdicts = {
+    "forgotten_verdicts", "a put that was chosen and replaced is offered again after a restart", 5,
+    forgotten_verdicts};
+const struct scenario scenario_put_behind_proposer = {
+    "put_behind_proposer", "a put misses the proposer between two conditional writes", 5,
+    put_behind_proposer};
+const struct scenario scenario_read_put_loses_a_verdict = {
+    "read_put_loses_a_verdict", "a put is read and replaced, and a replica dies with its verdict", 5,
+    read_put_loses_a_verdict};
+const struct scenario scenario_state_beside_lock = {
+    "state_beside_lock", "a causal put meets the commit record of a transaction", 5, state_beside_lock};
+const struct scenario scenario_rejected_put_is_read = {
+    "rejected_put_is_read",
+    "a strict read meets a put that the replicas have rejected, before its confirmation", 5,
+    rejected_put_is_read};
+const struct scenario scenario_addition_after_unseen_put = {
+    "addition_after_unseen_put", "a counter is created at a replica that has missed a put", 5,
+    addition_after_unseen_put};

@@ -1,0 +1,174 @@
+/* Scenarios in which many nodes fail together: a whole zone, or all disks are restored from snapshots. */
+#include "kv_error.h"
+#include "sim/world/operator.h"
+#include "sim/world/rings.h"
+#include "sim/run_internal.h"
+#include "sim/scenarios/scenario_table.h"
+
+#include <stdio.h>
+
+#define NODES 5u
+#define KEYS  24
+
+static void move_to_zone(struct run *r, uint32_t node, const char *zone)
+{
+    struct sim *s = sim_of(r);
+    struct ring_change change = {.kind = RING_ZONE, .member = sim_member(s, node)};
+    (void)snprintf(change.zone, sizeof change.zone, "%s", zone);
+    (void)snprintf(sim_setup(s, node)->zone, sizeof change.zone, "%s", zone);
+    const struct sim_reply *reply = sim_wait(s, sim_change(s, sim_client(s), 1, &change, NULL));
+    expect(r, reply->status == KV_OK, "the change of zone is accepted");
+    expect_members(r, NODES, 120000);
+}
+
+static void zone_is_evicted(struct run *r)
+{
+    move_to_zone(r, 4, "box");
+    move_to_zone(r, 5, "box");
+    load(r, 0);
+    uint64_t epoch = sim_ring(sim_of(r))->value.epoch;
+    faults_begin(r->faults, FAULT_ZONE, 4, 0, UINT64_C(3600000000));
+    expect_aside(r, 4, 30000);
+    expect_aside(r, 5, 1);
+    expect(r, sim_ring(sim_of(r))->value.epoch == epoch + 3, "one ring change evicts both nodes");
+}
+
+const struct scenario scenario_zone_is_evicted = {
+    "zone_is_evicted", "both nodes of a zone die, and are evicted together", NODES, zone_is_evicted};
+
+/* With four replicas, only one of the five members can be spared. */
+static void zone_fails(struct run *r)
+{
+    set_factor(r, "", 4);
+    run_verify_ring(r);
+    move_to_zone(r, 4, "box");
+    move_to_zone(r, 5, "box");
+    expect_put(r, "key", "before", true);
+    uint64_t epoch = sim_ring(sim_of(r))->value.epoch;
+    faults_begin(r->faults, FAULT_ZONE, 4, 0, UINT64_C(3600000000));
+    rest(r, 150000);
+    if (sim_eviction_loop(sim_of(r)))
+        return; /* the invariant reports it */
+    expect(r, epoch_of(r, 1) == epoch,
+           "no eviction begins, since each node would receive the other's partitions");
+    expect(r, sim_logged(sim_of(r), 1, "n4 cannot be evicted while n5 is down") == 1,
+           "the reason is logged once");
+    expect_put(r, "key", "meanwhile", true);
+    say(r, "one node of the zone returns, and takes over from the other");
+    start(r, 5);
+    expect_aside(r, 4, 120000);
+    expect_value(r, "key", "meanwhile", true);
+}
+const struct scenario scenario_zone_fails = {
+    "zone_fails",
+    "both nodes of a zone die, and only one can be spared; no eviction begins until the other is back", NODES,
+    zone_fails};
+
+/* ---- snapshots */
+
+static void put_keys(struct run *r, const char *prefix, const char *value)
+{
+    char key[32];
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
+        expect_put(r, key, value, true);
+    }
+}
+
+static void expect_keys(struct run *r, const char *prefix, const char *value)
+{
+    char key[32];
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(key, sizeof key, "%s %d", prefix, i);
+        expect_value(r, key, value, true);
+    }
+}
+
+static void restore_all(struct run *r, struct sim_store *snapshots[NODES + 1])
+{
+    say(r, "all disks are restored from their snapshots");
+    for (uint32_t i = 1; i <= NODES; i++)
+        sim_kill(sim_of(r), i);
+    rest(r, 20000);
+    for (uint32_t i = 1; i <= NODES; i++) {
+        sim_put_back(sim_of(r), i, snapshots[i]);
+        sim_from_snapshot(sim_of(r), i);
+    }
+}
+
+static bool all_compared(struct sim *s, void *arg)
+{
+    (void)arg;
+    return !sim_unmended(s);
+}
+
+static void expect_recovered(struct run *r)
+{
+    expect(r, sim_run_until(sim_of(r), all_compared, NULL, 120000000), "all replicas have been compared");
+    for (uint32_t i = 1; i <= NODES; i++)
+        expect(r, sim_logged(sim_of(r), i, "stale_store") == 0, "no store is refused");
+}
+
+/* Only n5's snapshot has the keys "late", so a quorum that answered before comparing would miss them. */
+static void snapshots_of_all_disks(struct run *r)
+{
+    struct sim_store *snapshots[NODES + 1];
+    char late[KEYS][32];
+    uint32_t at[PREFERENCE_MAX];
+    put_keys(r, "early", "value");
+    for (uint32_t i = 1; i < NODES; i++) {
+        rest(r, 2000);
+        snapshots[i] = sim_store_copy(sim_store(sim_of(r), i));
+    }
+    for (int i = 0, n = 0; i < KEYS; n++) {
+        (void)snprintf(late[i], sizeof late[i], "late %d", n);
+        places_of(r, late[i], at);
+        if (at[0] == NODES || at[1] == NODES || at[2] == NODES)
+            expect_put(r, late[i++], "value", true);
+    }
+    rest(r, 2000);
+    snapshots[NODES] = sim_store_copy(sim_store(sim_of(r), NODES));
+    restore_all(r, snapshots);
+    for (uint32_t i = 1; i <= NODES; i++)
+        start(r, 1 + (uint32_t)((i + seed_of(r)) % NODES));
+    expect_recovered(r);
+    crash(r, NODES);
+    expect_keys(r, "early", "value");
+    for (int i = 0; i < KEYS; i++)
+        expect_value(r, late[i], "value", true);
+}
+const struct scenario scenario_snapshots_of_all_disks = {
+    "snapshots_of_all_disks", "all disks are restored from snapshots taken seconds apart", NODES,
+    snapshots_of_all_disks};
+
+/* Only n5's snapshot knows the newest epochs. The other four are a majority, and could decide those epochs again. */
+static void snapshots_across_a_change(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    struct sim_store *snapshots[NODES + 1];
+    put_keys(r, "early", "value");
+    rest(r, 2000);
+    for (uint32_t i = 1; i < NODES; i++)
+        snapshots[i] = sim_store_copy(sim_store(s, i));
+    move_to_zone(r, 1, "box");
+    move_to_zone(r, 2, "box");
+    rest(r, 5000);
+    snapshots[NODES] = sim_store_copy(sim_store(s, NODES));
+    uint64_t newest = epoch_of(r, NODES);
+    restore_all(r, snapshots);
+    for (uint32_t i = 1; i < NODES; i++)
+        start(r, i);
+    (void)operator_ask(faults_operator(r->faults), RING_WEIGHT, 3, 2);
+    rest(r, 30000);
+    expect(r, epoch_of(r, 1) == 1, "the ring does not change before all members have been heard");
+    expect(r, put(r, "key", "value", false) != KV_OK, "no write is acknowledged under the old ring");
+    start(r, NODES);
+    expect_recovered(r);
+    rest(r, 5000);
+    expect_members(r, NODES, 120000);
+    expect(r, epoch_of(r, 1) > newest, "the change follows the newest ring of any snapshot");
+    expect_keys(r, "early", "value");
+}
+const struct scenario scenario_snapshots_across_a_change = {
+    "snapshots_across_a_change", "all disks are restored, and only the last snapshot has the newest ring",
+    NODES, snapshots_across_a_change};

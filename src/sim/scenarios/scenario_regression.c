@@ -1,0 +1,236 @@
+/* Scenarios of failures that the random runs hit once in thousands of seeds. A seed stops reproducing its failure when any
+ * message changes, but a script does not. */
+#include <stdio.h>
+
+#include "sim/run_internal.h"
+#include "sim/scenarios/scenario_table.h"
+
+#define CHANGE_MS 120000u
+#define SECOND_US UINT64_C(1000000)
+
+static bool has_exited(struct sim *s, void *node)
+{
+    return !sim_node(s, *(const uint32_t *)node);
+}
+
+static void expect_exit(struct run *r, uint32_t node)
+{
+    expect(r, sim_run_until(r->sim, has_exited, &node, 60 * SECOND_US), "the node exits");
+}
+
+static bool is_given_up(struct sim *s, void *member)
+{
+    const struct member *m = ring_value_find(&sim_ring(s)->value, *(const uint32_t *)member);
+    return m && m->dead;
+}
+
+static bool keeps_hint(struct run *r, uint32_t node, uint32_t member)
+{
+    uint64_t bytes;
+    return sim_store_hints(sim_store(r->sim, node), member, &bytes) > 0;
+}
+
+/* Crashes at[0], and leaves a hint for it on at[3]. A founder's member id is its node number. */
+static void leave_hint(struct run *r, uint32_t at[PREFERENCE_MAX])
+{
+    places_of(r, "key", at);
+    crash(r, at[0]);
+    expect_dead(r, at[0], 30000);
+    expect_put(r, "key", "value", false);
+    rest(r, 1000);
+    expect(r, keeps_hint(r, at[3], at[0]), "the fallback node has a hint");
+}
+
+static void given_up_with_hints(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    leave_hint(r, at);
+    crash(r, at[3]);
+    start(r, at[0]);
+    join(r);
+    expect(r, sim_run_until(r->sim, is_given_up, &at[3], 60 * SECOND_US), "the join goes on without it");
+    start(r, at[3]);
+    expect_exit(r, at[3]);
+    run_verify_ring(r);
+    rest(r, 10000);
+    expect(r, !keeps_hint(r, at[3], at[0]), "the hint is delivered");
+}
+
+static void hints_for_expired_member(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    leave_hint(r, at);
+    expect_aside(r, at[0], CHANGE_MS);
+    expect(r, sim_run_until(r->sim, is_given_up, &at[0], 120 * SECOND_US), "the node may no longer return");
+    rest(r, 10000);
+    expect(r, !keeps_hint(r, at[3], at[0]), "the hint has gone to the new replicas");
+}
+
+static bool is_streaming(struct sim *s, void *node)
+{
+    const struct node *n = sim_node(s, *(const uint32_t *)node);
+    return node_self(n) && node_ring(n)->value.phase == RING_PENDING;
+}
+
+static void undone_joiner_returns(struct run *r)
+{
+    uint32_t joiner = join(r);
+    expect(r, sim_run_until(r->sim, is_streaming, &joiner, 30 * SECOND_US), "the node is a member");
+    uint32_t member = sim_member(r->sim, joiner);
+    crash(r, joiner);
+    expect_members(r, r->founders, CHANGE_MS);
+    start(r, joiner);
+    expect_exit(r, joiner);
+    expect_replaced(r, joiner, member, CHANGE_MS);
+}
+
+/* The liveness phase begins while the nodes are still stopping, and the join cannot end without them. */
+static void stop_outlasts_faults(struct run *r)
+{
+    join(r);
+    expect_phase(r, RING_PENDING, 30000);
+    for (uint32_t node = 2; node <= r->founders; node++) {
+        slow_disk(r, node, 200);
+        sim_stop(r->sim, node);
+    }
+}
+
+static void last_founder_wiped(struct run *r)
+{
+    for (uint32_t i = 0; i < 3; i++)
+        join(r);
+    expect_members(r, 5, CHANGE_MS);
+    leave(r, 2);
+    expect_members(r, 4, CHANGE_MS);
+    expect_exit(r, 2);
+    expect_put(r, "key", "value", true);
+    wipe(r, 1);
+    expect_replaced(r, 1, 1, CHANGE_MS);
+    expect_value(r, "key", "value", true);
+}
+
+static void all_moved_before_return(struct run *r)
+{
+    uint32_t late = r->founders;
+    for (uint32_t node = 1; node < late; node++) {
+        stop(r, node);
+        move(r, node);
+        start(r, node);
+        expect_alive(r, node, 20000);
+        tell_clients(r, node);
+    }
+    rest(r, 2000);
+    crash(r, late);
+    expect_aside(r, late, CHANGE_MS);
+    expect(r, sim_run_until(r->sim, is_given_up, &late, 120 * SECOND_US), "the node may no longer return");
+    expect_replaced(r, late, late, 30000);
+}
+
+static void append(struct run *r, uint32_t client, const char *key)
+{
+    expect(r, sim_wait(r->sim, sim_append(r->sim, client, 1, key, ".", NULL))->status == KV_OK,
+           "an append succeeds");
+}
+
+/* A restarted replica has forgotten its exact promises, so the rows of all earlier rounds are late. */
+static void repair_meets_promise(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX], client = sim_client(r->sim), number = 0;
+    const struct ring *ring = sim_ring(r->sim);
+    char neighbour[16];
+    do
+        (void)snprintf(neighbour, sizeof neighbour, "key-%u", number++);
+    while (ring_partition(ring, key_token(bytes_str(neighbour))) !=
+           ring_partition(ring, key_token(bytes_str("list"))));
+    places_of(r, "list", at);
+    uint32_t restarted = at[seed_of(r) % REPLICAS_DEFAULT], other = at[(seed_of(r) + 1) % REPLICAS_DEFAULT];
+    rest(r, 3000);
+    expect_put(r, neighbour, "value", true);
+    append(r, client, "list");
+    rest(r, 1000);
+    crash(r, restarted);
+    start(r, restarted);
+    rest(r, 20000);
+    append(r, client, "other");
+    damage(r, restarted, "list");
+    damage(r, restarted, neighbour);
+    expect(r, sim_wait(r->sim, sim_repair(r->sim, client, other))->status == KV_OK, "a repair begins");
+    expect_rows(r, neighbour, 3, 1500);
+    expect_rows(r, "list", 3, 7000);
+}
+
+/* A strict put reads and writes under one id, and a slow replica answers both late, possibly under another ring. */
+static void slow_replica_in_change(struct run *r)
+{
+    load(r, 0);
+    slow_disk(r, 2, 200);
+    join(r);
+    expect_members(r, r->founders + 1, CHANGE_MS);
+}
+
+/* Two replicas that lack the put form a majority of the old ring. The guarantees exclude the answers of a rolled-back node. */
+static void rollback_to_old_ring(struct run *r)
+{
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "key", at);
+    struct sim_store *backup = sim_store_copy(sim_store(r->sim, at[1]));
+    expect_put(r, "key", "old", true);
+    split(r, 1u << at[0]);
+    expect_aside(r, at[0], CHANGE_MS);
+    rest(r, 2000);
+    split(r, 1u << at[1]);
+    crash(r, at[1]);
+    sim_put_back(r->sim, at[1], backup);
+    start(r, at[1]);
+    rest(r, 10000);
+    expect_put(r, "key", "value", true);
+    heal(r);
+    expect_replaced(r, at[1], at[1], CHANGE_MS);
+    expect_value(r, "key", "value", true);
+}
+
+/* A node that wakes up asks its peers for the time. Their answers wait in its sockets during the second pause. */
+static void paused_twice(struct run *r)
+{
+    rest(r, 3000);
+    hold(r, 1);
+    rest(r, 3000);
+    resume(r, 1);
+    sim_run(r->sim, 100);
+    hold(r, 1);
+    rest(r, 3000);
+    resume(r, 1);
+    sim_run(r->sim, 100);
+    expect(r, lead_of(r, 1) < 1000, "the node does not conclude that its clock is ahead");
+}
+
+const struct scenario scenario_given_up_with_hints = {
+    "given_up_with_hints", "a node with hints restarts while a ring change has given it up", 5,
+    given_up_with_hints};
+const struct scenario scenario_hints_for_expired_member = {
+    "hints_for_expired_member", "hints wait for an evicted node that may no longer return", 5,
+    hints_for_expired_member};
+const struct scenario scenario_undone_joiner_returns = {
+    "undone_joiner_returns", "a node whose join was undone is refused, and joins with an empty store", 3,
+    undone_joiner_returns};
+const struct scenario scenario_stop_outlasts_faults = {
+    "stop_outlasts_faults", "a ring change waits for nodes that are still stopping when the faults end", 3,
+    stop_outlasts_faults};
+const struct scenario scenario_last_founder_wiped = {
+    "last_founder_wiped", "a founder loses its disk after all other founders have left", 2,
+    last_founder_wiped};
+const struct scenario scenario_all_moved_before_return = {
+    "all_moved_before_return", "a node returns too late, and no member has its original address", 4,
+    all_moved_before_return};
+const struct scenario scenario_repair_meets_promise = {
+    "repair_meets_promise", "a Paxos promise delays the repair of one row by seconds, and of no other", 3,
+    repair_meets_promise};
+const struct scenario scenario_slow_replica_in_change = {
+    "slow_replica_in_change", "a replica answers reads and writes late while the ring changes", 3,
+    slow_replica_in_change};
+const struct scenario scenario_rollback_to_old_ring = {
+    "rollback_to_old_ring", "a partitioned node is rolled back to the ring that an evicted node still has", 5,
+    rollback_to_old_ring};
+const struct scenario scenario_paused_twice = {
+    "paused_twice", "a node is paused between asking its peers for the time and reading their answers", 3,
+    paused_twice};

@@ -1,0 +1,82 @@
+/* Decides which operations of the plain workload the checkers may judge, given what the disks have lost. */
+#include "model/majority.h"
+#include "sim/world/rings.h"
+#include "sim/workloads/updated.h"
+#include "sim/workloads/workload_state.h"
+
+#define CLOCK_SLACK_MS 1000
+
+/* A majority of three or more replicas survives one lost disk, but neither a rollback nor the loss of unsynced writes. */
+void workload_lost(struct workload *w, struct bytes key, bool wiped)
+{
+    const struct sim *s = w->sim;
+    bool survivable = wiped && !s->tally.counts[TALLY_RESTORED] && sim_ring(s) && sim_ring(s)->homes >= 3;
+    updated_lost(w->updated, key, survivable);
+    if (!survivable && s->config.witness)
+        witness_lost(s->config.witness, key);
+    uint32_t number = history_names_find(&w->keys, key);
+    if (number == HISTORY_NO_NAME)
+        return;
+    struct loss *loss = &w->losses[number];
+    loss->disks += wiped;
+    loss->rows += !wiped;
+    if (!loss->void_ns && (!survivable || loss->disks > 1))
+        loss->void_ns = s->now_us * 1000;
+}
+
+uint32_t workload_owed(const struct workload *w, uint32_t key, struct stamp *version)
+{
+    uint32_t quorum = 0;
+    *version = (struct stamp){0};
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct act *op = w->ops[i];
+        if (op->seen.key == key && op->seen.kind != HISTORY_GET && stamp_cmp(op->stamp, *version) > 0) {
+            *version = op->stamp;
+            uint32_t homes = sim_ring(w->sim)->homes;
+            homes = op->least_homes < homes ? op->least_homes : homes;
+            quorum = op->quorum ? op->quorum : majority_of(homes);
+            quorum = quorum < homes ? quorum : homes;
+        }
+    }
+    uint32_t lost = w->losses[key].rows + w->losses[key].disks;
+    return quorum > lost ? quorum - lost : 0;
+}
+
+uint64_t workload_clock_error_ns(const struct workload *w)
+{
+    return (uint64_t)(w->sim->skew_max_ms - w->sim->skew_min_ms + CLOCK_SLACK_MS) * 1000000;
+}
+
+/* An operation that has not ended, or that had not when its key became void, may still have any effect. */
+void workload_history(const struct workload *w, bool kept, struct history *out)
+{
+    history_init(out, (size_t)w->count + 1);
+    for (uint32_t i = 0; i < w->count; i++) {
+        struct history_op op = w->ops[i]->seen;
+        const struct loss *loss = &w->losses[op.key];
+        if (kept ? loss->rows + (loss->disks > 0) > 1 : workload_is_void(w, op.key, op.start_ns))
+            continue;
+        if (!w->ops[i]->done || (!kept && workload_is_void(w, op.key, op.end_ns))) {
+            op.outcome = HISTORY_UNKNOWN;
+            op.end_ns = w->sim->now_us * 1000;
+            op.value = op.kind == HISTORY_GET ? HISTORY_ABSENT : op.value;
+        }
+        KV_ASSERT(history_key(out, history_names_text(&w->keys, op.key), &op.key) == KV_OK);
+        if (op.value != HISTORY_ABSENT)
+            KV_ASSERT(history_value(out, history_names_text(&w->values, op.value), &op.value) == KV_OK);
+        KV_ASSERT(history_append(out, &op) == KV_OK);
+    }
+    KV_ASSERT(history_sort(out) == KV_OK);
+}
+
+/* Plain gets do not count, because this workload checks only that they return nothing expired. */
+uint64_t workload_judged(const struct workload *w)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < w->count; i++) {
+        const struct history_op *op = &w->ops[i]->seen;
+        count += w->ops[i]->done && op->outcome == HISTORY_OK && !workload_is_void(w, op->key, op->end_ns) &&
+                 (op->kind != HISTORY_GET || op->strict || op->final);
+    }
+    return count;
+}

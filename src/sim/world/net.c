@@ -1,0 +1,485 @@
+/* The network: links between nodes (0: all clients), and connections that keep their order.
+ * A message is bytes from the moment it is sent. */
+#include <stdlib.h>
+
+#include "sim/check/acks.h"
+#include "sim/world/internal.h"
+
+#define TAIL_MIN_US UINT64_C(2000)
+#define TAIL_MAX_US UINT64_C(1000000)
+
+enum { TOWARDS_DIALLER = 0, TOWARDS_ACCEPTOR = 1 };
+
+struct packet {
+    struct sim_timer timer;
+    struct list held;
+    struct sim_conn *conn;
+    int to;
+    uint64_t id;
+    size_t len; /* 0: the other end has closed */
+    uint8_t data[];
+};
+
+/* A process hears a little later that a connection which it closed itself is gone. */
+struct own_close {
+    struct sim_timer timer;
+    struct sim_conn *conn;
+    int end;
+};
+
+/* One for all clients, and one for each node. */
+static size_t places(const struct sim *s)
+{
+    return s->config.nodes + 1;
+}
+
+size_t net_link_index(const struct sim *s, uint32_t from, uint32_t to)
+{
+    return from * places(s) + to;
+}
+
+void net_init(struct sim *s)
+{
+    s->net.links = sim_must(calloc(places(s) * places(s), sizeof *s->net.links));
+    s->net.arrives_us = sim_must(calloc(places(s) * places(s), sizeof *s->net.arrives_us));
+    list_init(&s->net.conns);
+    map_init(&s->net.by_id);
+}
+
+void net_deinit(struct sim *s)
+{
+    list_each_safe (it, &s->net.conns) {
+        struct sim_conn *c = container_of(it, struct sim_conn, link);
+        for (int i = 0; i < 2; i++)
+            list_each_safe (packet, &c->ends[i].held)
+                free(container_of(packet, struct packet, held));
+        map_deinit(&c->asked[0]);
+        map_deinit(&c->asked[1]);
+        free(c);
+    }
+    map_deinit(&s->net.by_id);
+    free(s->net.links);
+    free(s->net.arrives_us);
+}
+
+bool net_is_cut(const struct sim *s, uint32_t from, uint32_t to)
+{
+    return s->net.links[net_link_index(s, from, to)].cut;
+}
+
+bool net_stalls(const struct sim *s, uint32_t from, uint32_t to)
+{
+    const struct sim_link *l = &s->net.links[net_link_index(s, from, to)];
+    return l->cut || l->clogged;
+}
+
+struct sim_link *sim_link(struct sim *s, uint32_t from, uint32_t to)
+{
+    return &s->net.links[net_link_index(s, from, to)];
+}
+
+void sim_cut(struct sim *s, uint32_t from, uint32_t to, bool cut)
+{
+    s->net.links[net_link_index(s, from, to)].cut = cut;
+}
+
+void sim_heal(struct sim *s)
+{
+    memset(s->net.links, 0, places(s) * places(s) * sizeof *s->net.links);
+}
+
+bool net_chance(struct sim *s, uint32_t percent)
+{
+    return percent && prng_below(&s->prng, 100) < percent;
+}
+
+/* The tail is Pareto's with exponent 1, between 2 ms and TAIL_MAX_US: half are below 4 ms, one in 500 a
+ * second. */
+uint64_t net_delay_us(struct sim *s, uint32_t from, uint32_t to)
+{
+    const struct sim_link *l = &s->net.links[net_link_index(s, from, to)];
+    uint64_t us = l->delay_max_us ? sim_between(s, l->delay_min_us, l->delay_max_us)
+                                  : sim_between(s, s->config.delay_min_us, s->config.delay_max_us);
+    if (!l->delay_max_us && !net_chance(s, l->tail_percent))
+        return us;
+    s->tally.counts[TALLY_DELAYED]++;
+    if (!l->delay_max_us)
+        us += TAIL_MAX_US / (1 + prng_below(&s->prng, TAIL_MAX_US / TAIL_MIN_US));
+    return us;
+}
+
+/* Applies config.extra_delay_us to a scheduled message. Returns false if the message was dropped, and `t` freed. */
+bool net_interfere(struct sim *s, struct sim_timer *t, uint64_t id)
+{
+    uint64_t extra_us = s->config.extra_delay_us ? s->config.extra_delay_us(id, s->config.observer.arg) : 0;
+    if (extra_us == SIM_DROP) {
+        sim_cancel(s, t);
+        free(t);
+    } else if (extra_us) {
+        sim_schedule(s, t, t->at.at + extra_us);
+    }
+    return extra_us != SIM_DROP;
+}
+
+/* ---- bytes ---- */
+
+/* Header, body and payloads in one run. A message that cannot be encoded is a bug of its sender. */
+void net_encode(const struct message *m, struct buf *out)
+{
+    struct wire_frame frame;
+    KV_ASSERT(wire_encode(m, out, &frame) == KV_OK);
+    for (uint32_t i = 0; i < frame.payload_count; i++)
+        KV_ASSERT(buf_append(out, blob_bytes(frame.payloads[i])) == KV_OK);
+}
+
+static void decode(struct sim *s, const uint8_t *data, size_t len, struct message *m)
+{
+    struct wire_header h;
+    KV_ASSERT(len >= WIRE_HEADER_BYTES);
+    KV_ASSERT(wire_decode_header(data, VALUE_MAX_CEILING_BYTES + FRAME_EXTRA_MAX_BYTES, &h) == KV_OK);
+    KV_ASSERT(len == WIRE_HEADER_BYTES + (size_t)h.body_size + wire_payload_bytes(&h));
+    const uint8_t *body = data + WIRE_HEADER_BYTES;
+    struct blob *payload = blob_copy(bytes_of(body + h.body_size, wire_payload_bytes(&h)));
+    arena_reset(&s->arena);
+    KV_ASSERT(wire_decode(&h, bytes_of(body, h.body_size), payload, VALUE_MAX_CEILING_BYTES, &s->arena, m) ==
+              KV_OK);
+    blob_unref(payload);
+}
+
+/* ---- what it costs ---- */
+
+/* A socket that is read or written costs once a turn. */
+static uint64_t socket_cost_ns(const struct sim *s, const struct end *e, uint64_t *last_turn)
+{
+    uint64_t turn = s->processes[e->node].loop.turns + 1;
+    bool again = *last_turn == turn;
+    *last_turn = turn;
+    return s->config.service.message_ns + (again ? 0 : s->config.service.socket_ns);
+}
+
+static uint64_t arrival_cost_ns(const struct sim *s, struct end *e)
+{
+    bool taken_up = s->processes[e->node].loop.firing; /* it has been paid */
+    return e->node && !taken_up ? socket_cost_ns(s, e, &e->read_turn) : 0;
+}
+
+/* In µs from now it has left. */
+static uint64_t send_cost_us(struct sim *s, struct end *e)
+{
+    if (!e->node)
+        return 0;
+    return thread_owes(s, &s->processes[e->node].loop, socket_cost_ns(s, e, &e->written_turn));
+}
+
+/* ---- connections ---- */
+
+static uint32_t party_of(const struct end *e)
+{
+    return e->node ? e->node : e->party;
+}
+
+static void observe_packet(struct sim *s, enum sim_event_type type, const struct packet *p,
+                           const struct message *m)
+{
+    if (p->len && s->observation)
+        observe(s, (struct sim_event){.type = type,
+                                      .party = party_of(&p->conn->ends[1 - p->to]),
+                                      .peer = party_of(&p->conn->ends[p->to]),
+                                      .id = p->id,
+                                      .message = m,
+                                      .text = type == SIM_MESSAGE_DROPPED ? "connection closed" : NULL});
+}
+
+static bool end_lives(const struct sim *s, const struct end *e)
+{
+    if (!e->open)
+        return false;
+    return e->node == 0 || (s->processes[e->node].node && s->processes[e->node].serial == e->serial);
+}
+
+static void lost(struct sim *s, struct sim_conn *c, int end)
+{
+    if (c->ends[end].node)
+        process_conn_lost(s, c, end);
+    else if (c->ends[end].kv)
+        sim_kv_conn_lost(s, c);
+    else
+        caller_conn_lost(s, c);
+}
+
+static void fire_own_close(struct sim *s, struct sim_timer *t)
+{
+    struct own_close *o = (struct own_close *)t;
+    const struct end *e = &o->conn->ends[o->end];
+    if (process_defers(s, e->node, t, 0))
+        return;
+    if (s->processes[e->node].node && s->processes[e->node].serial == e->serial)
+        lost(s, o->conn, o->end);
+    free(o);
+}
+
+/* Not at once: the process is in the middle of a step, or paused. */
+static void lost_soon(struct sim *s, struct sim_conn *c, int end)
+{
+    struct own_close *o = sim_must(calloc(1, sizeof *o));
+    o->timer.fire = fire_own_close;
+    o->conn = c;
+    o->end = end;
+    sim_schedule(s, &o->timer, s->now_us + 1);
+}
+
+static void arrive(struct sim *s, struct packet *p)
+{
+    struct sim_conn *c = p->conn;
+    struct end *e = &c->ends[p->to];
+    sim_note(s, c->id * 2 + (uint64_t)p->to, p->len);
+    if (!end_lives(s, e)) {
+        observe_packet(s, SIM_MESSAGE_DROPPED, p, NULL);
+        free(p);
+        return;
+    }
+    if (p->len == 0) {
+        e->open = false;
+        free(p);
+        lost(s, c, (int)(e - c->ends));
+        return;
+    }
+    struct message m;
+    decode(s, p->data, p->len, &m);
+    observe_packet(s, SIM_MESSAGE_DELIVERED, p, &m);
+    acks_delivered(s, party_of(&c->ends[1 - p->to]), party_of(e), &m);
+    free(p);
+    sim_note(s, m.type, m.id);
+    if (e->node) {
+        struct event in = {.type = EV_MESSAGE};
+        in.message.from = e == &c->ends[0] ? to_peer(e->member) : to_conn(c->id);
+        in.message.message = &m;
+        process_step(s, &s->processes[e->node], &in);
+    } else if (e->kv) {
+        sim_kv_message(s, c, &m);
+    } else {
+        caller_message(s, c, &m);
+    }
+    message_release(&m);
+}
+
+/* Both ends learn it at once: what TCP would find out by itself, each in its time. */
+static void break_off(struct sim *s, struct sim_conn *c)
+{
+    s->tally.counts[TALLY_STREAM_BROKEN]++;
+    for (int i = 0; i < 2; i++) {
+        bool lives = end_lives(s, &c->ends[i]);
+        c->ends[i].open = false;
+        if (!lives)
+            continue;
+        if (c->ends[i].node)
+            lost_soon(s, c, i);
+        else
+            lost(s, c, i);
+    }
+}
+
+void sim_disconnect_clients(struct sim *s, uint32_t node)
+{
+    list_each (it, &s->net.conns) {
+        struct sim_conn *c = container_of(it, struct sim_conn, link);
+        if (!c->ends[0].node && c->ends[0].open && c->ends[1].node == node)
+            break_off(s, c);
+    }
+}
+
+struct look {
+    struct sim_timer timer;
+    struct sim_conn *conn;
+    int to;
+};
+
+static void look_again(struct sim *s, struct sim_conn *c, int to);
+
+/* What a cut link holds back goes on in order once it is healed. */
+static void fire_look(struct sim *s, struct sim_timer *t)
+{
+    struct look *l = (struct look *)t;
+    struct sim_conn *c = l->conn;
+    int to = l->to;
+    struct end *e = &c->ends[to];
+    if (process_defers(s, e->node, t, 0))
+        return;
+    free(l);
+    uint32_t from = end_place(&c->ends[1 - to]);
+    if (net_stalls(s, from, end_place(e))) {
+        if (s->now_us - e->held_since_us > SIM_HOLD_LIMIT_US && !sim_link(s, from, end_place(e))->patient)
+            break_off(s, c);
+        if (end_lives(s, e))
+            look_again(s, c, to);
+        return;
+    }
+    struct list held; /* an arrival may end this process, or this very run of packets */
+    list_init(&held);
+    list_each_safe (it, &e->held) {
+        list_remove(it);
+        list_push_back(&held, it);
+    }
+    list_each_safe (it, &held)
+        arrive(s, container_of(it, struct packet, held));
+}
+
+static void look_again(struct sim *s, struct sim_conn *c, int to)
+{
+    struct look *l = sim_must(calloc(1, sizeof *l));
+    l->timer.fire = fire_look;
+    l->conn = c;
+    l->to = to;
+    sim_schedule(s, &l->timer, s->now_us + SIM_HOLD_LOOK_US);
+}
+
+static bool client_defers(struct sim *s, const struct end *e, struct packet *p)
+{
+    struct wire_header h = {0}; /* of a closed connection there is none */
+    if (!e->kv || !e->open)
+        return false;
+    if (p->len)
+        (void)wire_decode_header(p->data, VALUE_MAX_CEILING_BYTES + FRAME_EXTRA_MAX_BYTES, &h);
+    return sim_kv_defers(s, e->kv, &p->timer, h.type);
+}
+
+static void fire_packet(struct sim *s, struct sim_timer *t)
+{
+    struct packet *p = (struct packet *)t;
+    struct end *e = &p->conn->ends[p->to];
+    uint32_t from = end_place(&p->conn->ends[1 - p->to]);
+    if (process_defers(s, e->node, t, arrival_cost_ns(s, e)) || client_defers(s, e, p))
+        return;
+    if (list_empty(&e->held) && !net_stalls(s, from, end_place(e))) {
+        arrive(s, p);
+        return;
+    }
+    s->tally.counts[net_is_cut(s, from, end_place(e)) ? TALLY_CUT_STREAM : TALLY_CLOGGED]++;
+    if (list_empty(&e->held)) {
+        e->held_since_us = s->now_us;
+        look_again(s, p->conn, p->to);
+    }
+    list_push_back(&e->held, &p->held);
+    observe_packet(s, SIM_MESSAGE_HELD, p, NULL);
+}
+
+/* They leave `after_us` from now. */
+static struct packet *send_bytes(struct sim *s, struct sim_conn *c, int to, struct bytes bytes,
+                                 uint64_t after_us)
+{
+    struct packet *p = sim_must(calloc(1, sizeof *p + bytes.len));
+    p->timer.fire = fire_packet;
+    p->conn = c;
+    p->to = to;
+    p->id = ++s->net.next_message;
+    p->len = bytes.len;
+    if (bytes.len)
+        memcpy(p->data, bytes.data, bytes.len);
+    struct end *e = &c->ends[to];
+    uint64_t at = s->now_us + after_us + net_delay_us(s, c->ends[1 - to].node, e->node);
+    e->last_us = at > e->last_us ? at : e->last_us;
+    sim_schedule(s, &p->timer, e->last_us);
+    return p;
+}
+
+struct sim_conn *net_connect(struct sim *s, struct end dialler, uint32_t to)
+{
+    struct sim_conn *c = sim_must(calloc(1, sizeof *c));
+    c->id = ++s->net.next_conn;
+    c->ends[TOWARDS_DIALLER] = dialler;
+    c->ends[TOWARDS_ACCEPTOR] = (struct end){.node = to, .serial = s->processes[to].serial};
+    for (int i = 0; i < 2; i++) {
+        c->ends[i].open = true;
+        list_init(&c->ends[i].held);
+    }
+    list_push_back(&s->net.conns, &c->link);
+    KV_ASSERT(map_set(&s->net.by_id, c->id, c) == KV_OK);
+    return c;
+}
+
+struct sim_conn *net_find(struct sim *s, uint64_t id)
+{
+    return map_get(&s->net.by_id, id);
+}
+
+/* What a node says of the time never goes back: clients mint from it. */
+static void watch_clock(struct sim *s, uint32_t node, uint64_t hlc)
+{
+    struct process *p = &s->processes[node];
+    if (!node)
+        return;
+    if (hlc < p->said_hlc && !s->backwards)
+        s->backwards = node;
+    p->said_hlc = hlc;
+}
+
+/* A strict put reads and writes under one id, and a home may answer the read after the write. */
+static uint64_t question_of(const struct message *m)
+{
+    return m->type == MSG_WRITE || m->type == MSG_WRITE_ACK ? ~m->id : m->id;
+}
+
+/* A node serves only its own epoch, and refuses requests under another one: the proof of ring/next.c rests on
+ * it. */
+static void watch_epochs(struct sim *s, struct sim_conn *c, int from, const struct message *m)
+{
+    int status = KV_OK;
+    switch (m->type) {
+    case MSG_WRITE:
+    case MSG_READ:
+    case MSG_RANGE:
+        /* Asked again under the next ring, before the answer came, it is the first question that is answered. */
+        if (!map_get(&c->asked[from], question_of(m)))
+            KV_ASSERT(map_set(&c->asked[from], question_of(m), (void *)(uintptr_t)(m->ring_epoch + 1)) ==
+                      KV_OK);
+        return;
+    case MSG_WRITE_ACK: status = m->write_ack.status; break;
+    case MSG_READ_REPLY: status = m->read_reply.status; break;
+    case MSG_RANGE_PAGE: status = m->range_page.status; break;
+    default: return;
+    }
+    uint64_t asked = (uint64_t)(uintptr_t)map_remove(&c->asked[1 - from], question_of(m));
+    if (asked && status == KV_OK && asked != m->ring_epoch + 1 && !s->crossed)
+        s->crossed = c->ends[from].node;
+}
+
+void net_send(struct sim *s, struct sim_conn *c, int from, const struct message *m)
+{
+    if (!end_lives(s, &c->ends[from]))
+        return;
+    watch_clock(s, c->ends[from].node, m->hlc);
+    watch_epochs(s, c, from, m);
+    struct buf bytes = {0};
+    net_encode(m, &bytes);
+    struct sim_usage *sent = &s->net.sent[c->ends[from].node];
+    sent->messages++;
+    sent->message_bytes += bytes.len;
+    struct packet *p = send_bytes(s, c, 1 - from, buf_bytes(&bytes), send_cost_us(s, &c->ends[from]));
+    observe_packet(s, SIM_MESSAGE_SENT, p, m);
+    if (net_interfere(s, &p->timer, p->id))
+        c->ends[1 - from].last_us = p->timer.at.at;
+    buf_deinit(&bytes);
+}
+
+void net_close(struct sim *s, struct sim_conn *c, int from)
+{
+    if (!end_lives(s, &c->ends[from]))
+        return;
+    c->ends[from].open = false;
+    send_bytes(s, c, 1 - from, (struct bytes){NULL, 0}, 0);
+    if (c->ends[from].node)
+        lost_soon(s, c, from);
+}
+
+void net_process_gone(struct sim *s, uint32_t node, uint64_t serial)
+{
+    list_each (it, &s->net.conns) {
+        struct sim_conn *c = container_of(it, struct sim_conn, link);
+        for (int i = 0; i < 2; i++) {
+            if (c->ends[i].node != node || c->ends[i].serial != serial || !c->ends[i].open)
+                continue;
+            c->ends[i].open = false;
+            send_bytes(s, c, 1 - i, (struct bytes){NULL, 0}, 0);
+        }
+    }
+}

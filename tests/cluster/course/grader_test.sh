@@ -1,0 +1,70 @@
+#!/usr/bin/env bash
+# The grader turns every fault of a student's file into a result, and keeps the student's work.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+BUILD=$(realpath --relative-to="$TOP" "$KV_BIN/..")
+LAB=$TOP/scripts/lab.sh
+SOLUTION=$TOP/src/course/quorum/solution.c
+FILE=assignments/quorum.c
+grade() { "$LAB" grade quorum --build "$BUILD" "$@"; }
+json() { python3 -c "import json, sys; grade = json.load(sys.stdin); print($1)" <<<"$out"; }
+
+mkdir "$TMP/my work"
+cd "$TMP/my work" || die "there is a working directory"
+
+exits "--help has examples" 0 'examples:' "$LAB" --help
+exits "list names the assignments" 0 'quorum +quorum reads' "$LAB" list
+exits "an unknown assignment is refused" 2 "no assignment 'raft'.*paxos" "$LAB" start raft
+exits "grade before start says what to do" 2 'start quorum' grade
+exits "start writes the file" 0 "$FILE" "$LAB" start quorum
+run grade --json
+equals "the starting file scores 0" "1 0 None" "$status $(json 'grade["score"], grade["compile_error"]')"
+echo '/* my work */' >>$FILE
+exits "a second start is refused" 2 'already exists' "$LAB" start quorum
+check "the work is still there" grep -q 'my work' $FILE
+exits "an empty secret is refused" 2 'empty' grade --secret ''
+
+{ printf '\xef\xbb\xbf'; sed 's|course/quorum/||; s/static \(bool stores\)/\1/; s/stores/put/; s/$/\r/' "$SOLUTION"; } >$FILE
+sed -i 's/REPLICAS_MAX 7/REPLICAS_MAX 1/' assignments/quorum.h
+exits "a BOM, CRLF, an edited header and a function named like one of Gureum do no harm" 0 'passed' \
+    grade --only write_then_read
+iconv -t UTF-16 "$SOLUTION" >$FILE
+exits "UTF-16 is explained" 1 'Save the file as UTF-8' grade
+echo 'int broken(' >$FILE
+exits "a compile error is a result" 1 'quorum.c:1:.*Score: 0 of' grade
+: >$FILE
+exits "missing functions are named" 1 'does not define compare_versions, coordinate_read' grade
+
+# fault KIND PATTERN STATEMENT: a file whose compare_versions() begins with the statement.
+fault() {
+    { printf '#include <%s.h>\n' stdio stdlib string unistd; sed "/^int compare_versions/{n;s|.*|{ $3|}" "$SOLUTION"; } >$FILE
+    run grade --only versions_are_ordered --json
+    matches "$1: $3" "^1 $1 .*$2" "$status $(json '*map(grade["stages"][0]["checks"][0].get, ["kind", "message", "output"])')"
+}
+fault crash 'compare_versions.. at assignments/quorum.c:[0-9]+.*last words' 'puts("last words"); *(volatile int *)8 = 1;'
+fault crash 'exited with status 0' 'exit(0);'
+fault memory_error 'heap-use-after-free' 'char *volatile p = malloc(1); free(p); return *p;'
+fault undefined_behaviour 'quorum.c:[0-9]+.*out of bounds' 'volatile int i = 2, v[2]; v[i] = 0;'
+fault cpu_limit 'endless loop' 'for (;;) {}'
+fault blocked_limit 'slept' 'sleep(1000);'
+fault output_limit 'printed more' 'for (;;) printf("%60000d", 1);'
+fault '(memory|cpu)_limit' 'loop' 'for (;;) { char *volatile p = malloc(1 << 24); memset(p, 1, 1 << 24); }'
+
+sed 's/if (linearizable && .*/if (linearizable \&\& false)/' "$SOLUTION" >$FILE
+run grade --json --secret one --time-factor "$PATIENCE"
+between "a solution without read repair gets partial credit" 40 "$(json 'grade["score"]')" 85
+check "its failure is drawn" grep -q '<svg' "$(json 'grade["diagram"]')"
+seed=$(json '[c["seed"] for c in grade["stages"][1]["checks"] if c["name"] == "new_then_old"][0]')
+check "a secret changes the seeds" test "$seed" -gt 1000
+sed 's/repair(request, &step);/repair(request, \&step), step.outcome = QUORUM_SUCCEED;/' "$SOLUTION" >$FILE
+exits "new_then_old fails if read repair is not awaited" 1 'FAIL +new_then_old' grade --only new_then_old
+sed 's/replica->replied && replica->status == REPLICA_READY && !stores/replica->replied \&\& !stores/' "$SOLUTION" >$FILE
+run grade --only new_then_old --json
+matches "a broken rule has its own hint" '^Only a READY replica' "$(json 'grade["stages"][0]["checks"][0]["hint"]')"
+matches "the diagram shows the rule and the key" 'broke a rule.*Only a READY replica.*diagram of the key "key"' \
+    "$(cat assignments/quorum-failure.html)"
+cp "$SOLUTION" $FILE
+exits "the corrected file passes with that seed" 0 'passed' grade --only new_then_old --seed "$seed"
+check "the outdated diagram is gone" test ! -e assignments/quorum-failure.html
+done_testing

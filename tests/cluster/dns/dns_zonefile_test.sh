@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# kvcli dns import accepts the generated zone files that BIND accepts, refuses the others, and exports the same records.
+# KV_SEED=N begins with another seed, and KV_KEEP=1 keeps the files.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+if ! command -v named-compilezone >/dev/null; then
+    skip "zone files are compared with BIND" "named-compilezone is not installed"
+    done_testing
+    exit
+fi
+
+up zonefile --nodes 1
+count=100 rounds=1
+[ -z "${KV_LONG:-}" ] || rounds=30
+for ((round = 0; round < rounds; round++)); do
+    tap python3 -B "$TOP/tests/cluster/dns_zonefile_compare.py" "$TMP/zones" $((${KV_SEED:-0} + round * count)) "$count"
+done
+
+cat >"$TMP/signed" <<'ZONE'
+$ORIGIN signed.test.
+$TTL 60
+@ SOA ns.example.test. hostmaster 1 1 1 1 1
+@ RRSIG SOA 13 2 60 20300101000000 20200101000000 1 signed.test. AAAA
+@ NS ns.example.test.
+@ DNSKEY 257 3 13 AAAA
+@ NSEC @ NS SOA RRSIG NSEC DNSKEY
+ZONE
+exits "a signed zone is refused once" 6 'signed:4: the zone is signed.*1 line is invalid' kvcli dns import "$TMP/signed"
+advice=$(sed -n "s|.*then run: ||; s|ZONE FILE|-i none signed.test $TMP/signed|p" <<<"$err")
+exits "the command in that message imports it unsigned" 0 'signed.test: 2 records' bash -c "$advice"
+
+done_testing

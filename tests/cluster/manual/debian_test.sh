@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# The README's commands work in a minimal Debian that has no compiler yet. The test needs root for debootstrap and chroot.
+#
+#   KV_DEBIAN=SUITE        the release (trixie, which is Debian 13)
+#   KV_DEBIAN_MIRROR=URL   the source of its packages (the Debian mirror in this system's apt configuration)
+#   KV_DEBIAN_AS=NAME      root (the default), or user, who has neither root nor sudo
+#
+# modes: none
+# shellcheck disable=SC2016 # The shell inside the new system expands these commands.
+unset KV_TMP # The system takes several GiB, and /dev/shm may forbid programs and devices.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+SUITE=${KV_DEBIAN:-trixie} ACCOUNT=${KV_DEBIAN_AS:-root} ROOT=$TMP/root
+MIRROR=${KV_DEBIAN_MIRROR:-$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 2>/dev/null | head -n 1)}
+
+cannot_run() { skip "a minimal Debian" "$1"; done_testing; }
+unshare --mount --pid --fork true 2>/dev/null || cannot_run "it needs root, and the right to create namespaces"
+command -v debootstrap >/dev/null || cannot_run "scripts/deps.sh --debootstrap installs debootstrap"
+[ -n "$MIRROR" ] || cannot_run "apt knows no Debian mirror; set KV_DEBIAN_MIRROR"
+
+# All mounts and processes of the command end with it, so deleting $ROOT cannot reach the host's files.
+contained() { nice unshare --mount --pid --fork --kill-child "$@"; }
+
+# typed COMMAND: the command succeeds in the copy of the sources.
+typed() {
+    local log=$TMP/typed$CASES.log
+    if contained bash -c 'mount --bind "$1" "$1" && mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" &&
+        mount -t tmpfs none "$1/dev/shm" && exec chroot "$@"' - "$ROOT" su - "$ACCOUNT" -c "cd /gureum && $1" >"$log" 2>&1; then
+        ok "$ACCOUNT: $1"
+        note "after $SECONDS s: $(tail -n 1 "$log")"
+    else
+        not_ok "$ACCOUNT: $1" "$(grep -A 8 '^FAIL' "$log" || tail -n 30 "$log")"
+        return 1
+    fi
+}
+
+must contained debootstrap --variant=minbase "$SUITE" "$ROOT" "$MIRROR"
+# The new system reaches the mirror in the same way as this one.
+apt-config dump | grep -E '^Acquire::(https?::|Check-)' >"$ROOT/etc/apt/apt.conf.d/host"
+must cp /etc/hosts "$ROOT/etc/"
+mkdir "$ROOT/gureum"
+must cp -r "$TOP"/{Makefile,README.md,LICENSE,.ci,.clang-format,docs,include,proto,scripts,src,tests} "$ROOT/gureum"
+
+TOUR='scripts/cluster.sh up --base-port auto && eval "$(scripts/cluster.sh env)" && kvcli put greeting hello'
+TOUR+=' && scripts/cluster.sh kill 2 4 && [ "$(kvcli get greeting)" = hello ] && scripts/cluster.sh clean'
+
+if [ "$ACCOUNT" = root ]; then
+    typed "$TOUR" || done_testing
+    typed 'make test'
+    typed 'scripts/run-tests.sh --match "/@(redis|servers)_test" cluster' # These depend on the versions of Redis and libmicrohttpd.
+    typed 'scripts/deps.sh --test-all'
+    typed 'make -j"$(nproc)" playground'
+    typed 'make lint'
+else
+    must chroot "$ROOT" useradd --create-home --shell /bin/bash "$ACCOUNT"
+    must chroot "$ROOT" chown -R "$ACCOUNT" /gureum
+    # A char is unsigned on Arm. Testing that here saves a third build.
+    echo 'export CFLAGS=-funsigned-char' >>"$ROOT/home/$ACCOUNT/.profile"
+    typed 'scripts/deps.sh --user' || done_testing
+    typed "$TOUR" || done_testing
+    typed 'PATH="$PWD/.deps/run:$PATH" make test' # as deps.sh advises on a system without make
+fi
+done_testing

@@ -1,0 +1,61 @@
+#!/usr/bin/env bash
+# The helpers of the tests can fail: each gets a wrong or missing result here, and must report it.
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../pages.sh
+. "$(dirname "$0")/../pages.sh"
+
+rejects() { matches "$1" '(^|[[:space:]])not ok' "$("${@:2}")"; }
+accepts() { equals "$1" ok "$("${@:2}" | grep -oE '^(not )?ok' | sort -u)"; }
+
+# ---- lib.sh ----
+
+equals "failures_of adds the failures" 5 "$(failures_of '{"phase":"run","ops":9,"failures":{"timeout":2,"unavailable":3}}')"
+equals "failures_of finds none in a good report" 0 "$(failures_of '{"phase":"run","ops":9,"failures":{}}')"
+rejects "a missing report is not free of failures" equals '' 0 "$(failures_of '')"
+rejects "nor is a run without operations" equals '' 0 "$(failures_of '{"phase":"run","ops":0,"failures":{}}')"
+rejects "the total of no counters is not 0" equals '' 0 "$(add_up </dev/null)"
+accepts "tap passes a case on" tap echo 'ok - fine'
+rejects "tap requires a case" tap true
+rejects "tap sees a numbered failure" tap printf 'ok - fine\nnot ok 2 - wrong\n'
+rejects "tap sees a last line without a newline" tap printf 'ok - fine\nnot ok - wrong'
+
+# ---- pages.sh ----
+
+KV_BASE_PORT=20000
+page() { # COMMAND LINE...
+    { echo; printf '    %s\n' "\$ $1" "${@:2}"; } >"$TMP/page.md"
+    follow "$TMP/page.md"
+}
+accepts "a page may show another duration, version and base port" \
+    page 'echo 12 us 01a2b9b0a90f0000-2503515d6ed8a787 127.0.0.1:20001' '3456 us 01a29c5e7c4f0000-9f2d2b4c0c6a1d11 127.0.0.1:7601'
+rejects "but not another status code" page 'echo 204' 412
+rejects "nor another balance" page 'echo alice 70, bob 0' 'alice 70, bob 30'
+rejects "nor another address" page 'echo 10.0.0.8' 10.0.0.7
+rejects "nor another node's port" page 'echo 127.0.0.1:20002' 127.0.0.1:7601
+rejects "a command of a page must succeed" page 'echo a; false' a
+accepts "unless the page states its status" page 'echo a; false  # exit status 1' a
+rejects "which it must then have" page 'echo a  # exit status 1' a
+
+# ---- run-tests.sh ----
+
+mkdir -p "$TMP/tree"/{scripts,tests/sim,build/release}
+cp "$TOP/scripts/run-tests.sh" "$TMP/tree/scripts/"
+printf '# A comment.\n\n^sim/planted_test: .*# SKIP allowed\n' >"$TMP/tree/tests/allowed-skips.txt"
+runner() { # CI LINE...: runs a test that prints these lines.
+    printf '%s\n' '#!/bin/sh' 'cat <<END' "${@:2}" END >"$TMP/tree/tests/sim/planted_test.sh"
+    chmod +x "$TMP/tree/tests/sim/planted_test.sh"
+    CI=$1 "$TMP/tree/scripts/run-tests.sh" sim
+}
+exits "a test without cases fails" 1 'no case ran' runner ''
+exits "a user's run may skip a case" 0 '1 passed, 0 failed, 1 skipped' runner '' 'ok 1 - a' 'ok 2 - b # SKIP no tool'
+exits "CI may not" 1 'allowed-skips.txt.*no tool' runner true 'ok 1 - a' 'ok 2 - b # SKIP no tool'
+exits "unless the skip is listed" 0 '1 skipped' runner true 'ok 1 - a' 'ok 2 - b # SKIP allowed'
+for group in '' 'tests: '; do
+    summary=("[==========] ${group}Running 3 test(s)." '[  PASSED  ] 2 test(s).' "[  SKIPPED ] ${group}1 test(s), listed below:" '[  SKIPPED ] b')
+    exits "cmocka's summary is counted${group:+ with a group name}" 0 '2 passed, 0 failed, 1 skipped' runner '' "${summary[@]}"
+    exits "and its skip fails in CI" 1 '2 passed, 1 failed' runner true "${summary[@]}"
+done
+
+exits "test-long.sh names its parts" 2 'the parts are: data .* sim-' "$TOP/scripts/check/test-long.sh" nonsense
+done_testing

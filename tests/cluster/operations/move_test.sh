@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Partitions move under load while nodes are killed: the new home, twice; a source; and a node that leaves, for good,
+# with half of its rows still to be given. Nothing acknowledged is lost, and what was taken over once is not again.
+# long: begins first
+# modes: release
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+
+# At this pace a share takes some ten seconds.
+export KVD_ARGS='--transfer-rate 1'
+
+done_of() { stat_of "$1" transfer_partitions_done; }
+moving() { [ "$(done_of "$1")" -ge "$2" ]; }
+stable() { kvcli --json status | grep -q '"phase":"stable","queue":\[\]'; }
+members() { kvcli ring --tsv | cut -f1 | paste -sd' '; }
+# sum_of COUNTER NODE...
+sum_of() {
+    local name=$1 i
+    shift
+    for i in "$@"; do stat_of "$i" "$name"; done | add_up
+}
+
+up moves --nodes 5
+must kvbench --timeout "$DEADLINE_MS" --load --records 20000 --value-size 1000 --clients 32 --workload put --ops 1 --pipeline 16 --json
+start_job kvbench --workload a --records 20000 --value-size 1000 --clients 8 --rate 200 --duration 300 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
+load=$job
+
+# ---- a sixth joins, and is killed midway ----
+
+start_job cluster add >"$TMP/add" 2>&1
+soon "n6 takes partitions over" 30 eval 'use moves; moving 6 200'
+a_partition=$(($(stat_of 6 transfer_bytes) / $(done_of 6)))
+for round in first second; do
+    before=$(done_of 6)
+    must cluster kill 6
+    # The command also waits for the gateway, and on a busy machine the transfer could end meanwhile.
+    start_job cluster start 6 >"$TMP/start" 2>&1
+    soon "killed for the $round time, it finds what it has of $before partitions" 30 eval 'moving 6 "$before" 2>/dev/null'
+    sent=$(stat_of 6 transfer_bytes) # for those that came since, and some that are on their way
+    between "which is not sent again (bytes)" 0 "$sent" $((($(done_of 6) - before + before / 2) * a_partition * 3 / 2))
+    soon "and takes more over" 30 eval 'moving 6 $((before + 100))'
+done
+must cluster kill 3
+must cluster wait dead 3
+must cluster start 3
+soon "after a source was away, too, it joins" 90 eval 'stable && [ "$(members)" = "n1 n2 n3 n4 n5 n6" ]'
+soon "with its share of the rows" 30 eval '[ "$(stat_of 6 rows)" -ge 8500 ]' # they are counted now and then
+taken=$(stat_of 6 transfer_bytes)
+between "the last life took a part of them over (bytes)" 1 "$taken" 9500000
+
+# ---- one leaves, and dies before it has given all ----
+
+exits "n2 is to leave" 0 'leave n2: queued' kvcli node leave n2 --no-wait
+soon "others take over from it" 30 eval 'moving 1 30'
+must cluster kill 2
+soon "it is given up, and the others read what it had from each other" 90 eval 'stable && [ "$(members)" = "n1 n3 n4 n5 n6" ]'
+equals "nothing is missing for that" 0 "$(sum_of transfer_partitions_lost 1 3 4 5 6)"
+kill -TERM "$load"
+wait "$load"
+note "$(cat "$TMP/a.json")"
+equals "no operation failed but for its deadline" 0 "$(grep -cvE '"status":"(ok|not_found|timeout|unavailable)"' "$TMP/a.jsonl")"
+run kvbench check --skew-ms "$SKEW_MS" "$TMP/a.jsonl"
+matches "no acknowledged put is lost" ' acknowledged: 0 lost' "$out$err"
+note "$out"
+exits "every record is there" 0 '^20000$' eval 'kvcli scan user | wc -l'
+# A row that a stand-in kept when its hint came home during the change goes with the next pass over what is not held.
+must cluster stop 1 3 4 5 6
+must cluster start 1 3 4 5 6
+must cluster wait alive 1 3 4 5 6
+three_times() { rows=$(sum_of rows 1 3 4 5 6) && [ "$rows" = 60000 ]; }
+soon "and three times" 60 three_times
+note "rows: $rows"
+
+done_testing

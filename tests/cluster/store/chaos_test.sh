@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Three minutes of scripts/chaos.sh find no violation. With KV_LONG=1, the same program must find a lost write in 0.4.0.
+# long
+# shellcheck source-path=SCRIPTDIR source=../lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../release.sh
+. "$(dirname "$0")/../release.sh"
+
+chaos() { "$TOP/scripts/chaos.sh" --build "$KV_BIN" --seed 1 "$@"; }
+
+run chaos --minutes 3 --out "$TMP/today"
+note "$out$err"
+equals "the guarantees hold under faults and operator actions" 0 "$status"
+between "the percentage of operations that are judged in full" 50 "$(sed -n 's/.*: \(.*\)% judged in full.*/\1/p' <<<"$out")" 100
+check "the report names the faults that ran, and overload" grep -q 'Faults: [1-9].*Overload.* suspended' "$TMP/today/report.html"
+check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/today/report.html"
+
+if [ -n "${KV_LONG:-}" ]; then
+    use_release "0.4.0 loses a write" bbbcb717 kvd kvcli kvgate
+    exits "0.4.0 loses a write" 1 'an acknowledged write is lost' chaos --bin "$OLD" --minutes 1 --only skew --out "$TMP/old"
+fi
+done_testing

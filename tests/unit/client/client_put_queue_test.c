@@ -1,0 +1,101 @@
+/* The callers of a hot key stay in one group after a confirmation. */
+#include "unit/client/client_support.h"
+
+#define CALLERS 4u
+
+static struct world w;
+static struct outcome outcomes[CALLERS];
+
+static void put(uint32_t caller)
+{
+    assert_int_equal(world_put(&w, "key", "v", NULL, &outcomes[caller]), KV_OK);
+}
+
+static uint32_t offers(void)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < w.seen_count; i++)
+        count += w.seen[i].op == OP_PUT;
+    return count;
+}
+
+/* All callers put, and the put of the first caller ends while the others wait. */
+static void begin(enum put_verdict verdict)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    for (uint32_t i = 1; i <= w.count; i++)
+        w.nodes[i].verdict = (uint8_t)verdict;
+    for (uint32_t i = 0; i < CALLERS; i++)
+        put(i);
+    world_finish(&w, &outcomes[0]);
+    assert_int_equal(offers(), 1);
+}
+
+static void end(void)
+{
+    world_drain(&w);
+    for (uint32_t i = 0; i < CALLERS; i++)
+        assert_true(outcomes[i].over && outcomes[i].status == KV_OK);
+    world_deinit(&w);
+}
+
+static void callers_share_one_put_after_a_confirmation(void **state)
+{
+    begin(PUT_REJECTED);
+    put(0);
+    world_finish(&w, &outcomes[0]);
+    assert_int_equal(offers(), 2);
+    for (uint32_t i = 0; i < CALLERS; i++)
+        put(i);
+    world_drain(&w);
+    assert_int_equal(offers(), 3);
+    end();
+}
+
+static void the_wait_for_a_missing_caller_is_short(void **state)
+{
+    begin(PUT_REJECTED);
+    world_run(&w, 2 * MS);
+    assert_int_equal(offers(), 2);
+    end();
+}
+
+static void no_put_waits_without_a_confirmation(void **state)
+{
+    begin(PUT_IN_ORDER);
+    world_run(&w, MS / 2);
+    assert_int_equal(offers(), 2);
+    end();
+}
+
+static void a_put_is_confirmed_although_other_nodes_have_refused_it(void **state)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_begin(&w, homes, NULL);
+    for (uint32_t i = 1; i <= w.count; i++) {
+        w.nodes[i].say = i == homes[0] ? 0 : KV_E_UNAVAILABLE;
+        w.nodes[i].say_times = 1;
+    }
+    w.nodes[homes[0]].verdict = PUT_REJECTED;
+    w.nodes[homes[0]].delay_us = 100 * MS;
+    put(0);
+    world_finish(&w, &outcomes[0]);
+    assert_int_equal(outcomes[0].status, KV_OK);
+    assert_int_equal(w.seen[w.seen_count - 1].op, OP_UPDATE);
+    /* With a repeated id, a late answer to one round would pass for the answer to the next. */
+    for (uint32_t i = 0; i + 1 < w.seen_count; i++)
+        assert_int_not_equal(w.seen[i].id, w.seen[w.seen_count - 1].id);
+    world_deinit(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(callers_share_one_put_after_a_confirmation),
+        cmocka_unit_test(the_wait_for_a_missing_caller_is_short),
+        cmocka_unit_test(no_put_waits_without_a_confirmation),
+        cmocka_unit_test(a_put_is_confirmed_although_other_nodes_have_refused_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,138 @@
+/* Transactions that libkv refuses or cannot begin: bad requests, limits, old nodes and a lack of memory. */
+#include "unit/client/client_support.h"
+#include "unit/oom.h"
+
+#include <stdio.h>
+
+static const struct kv_txn_write TWO_WRITES[] = {{.key = {"a", 1}, .value = "1", .value_len = 1},
+                                                 {.key = {"b", 1}, .remove = true}};
+
+struct result {
+    struct outcome base;
+    enum kv_txn_outcome outcome;
+};
+
+static void on_txn(const struct kv_txn_result *r, void *arg)
+{
+    struct result *out = arg;
+    out->base.over = true;
+    out->base.status = r->status;
+    out->outcome = r->outcome;
+    (void)snprintf(out->base.message, sizeof out->base.message, "%s", r->message);
+}
+
+static struct client_order order_of(const struct kv_txn *txn, struct result *out)
+{
+    return (struct client_order){.op = CLIENT_TXN, .txn = txn, .callback.txn = on_txn, .arg = out};
+}
+
+static int set_up(void **state)
+{
+    static struct world w;
+    world_init(&w, 3, 0, NULL);
+    world_warm_all(&w);
+    *state = &w;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    world_deinit(*state);
+    return 0;
+}
+
+static void expect_refusal(struct world *w, const struct kv_txn *txn, int status, const char *text)
+{
+    char why[320];
+    struct client_order order = order_of(txn, NULL);
+    assert_int_equal(client_submit(w->client, w->now_us, &order), status);
+    client_order_why(w->client, &order, status, why, sizeof why);
+    if (!strstr(why, text))
+        fail_msg("'%s' lacks '%s'", why, text);
+}
+
+static void an_invalid_request_is_refused_with_its_reason(void **state)
+{
+    struct world *w = *state;
+    struct kv_txn_write writes[] = {TWO_WRITES[0], TWO_WRITES[0]};
+    struct kv_txn one_write = {.writes = writes, .write_count = 1};
+    expect_refusal(w, NULL, KV_E_INVALID, "is NULL");
+    expect_refusal(w, &(struct kv_txn){0}, KV_E_INVALID, "the transaction is empty");
+    expect_refusal(w, &(struct kv_txn){.read_count = 1}, KV_E_INVALID, "a list of the transaction is NULL");
+    expect_refusal(w, &(struct kv_txn){.reads = &(struct kv_key){"", 0}, .read_count = 1}, KV_E_INVALID,
+                   "a key of the transaction is empty");
+    expect_refusal(w, &(struct kv_txn){.writes = writes, .write_count = 2}, KV_E_INVALID,
+                   "the key 'a' twice");
+    expect_refusal(
+        w, &(struct kv_txn){.conditions = &(struct kv_txn_condition){.key = {"a", 1}}, .condition_count = 1},
+        KV_E_INVALID, "conditions[0] has the test 0");
+    writes[0].ttl_ms = UINT64_MAX - 1;
+    expect_refusal(w, &one_write, KV_E_INVALID, "ttl_ms of writes[0] must be at most");
+    writes[0] = (struct kv_txn_write){.key = {"a", 1}, .value_len = 1};
+    expect_refusal(w, &one_write, KV_E_INVALID, "a value of the transaction is NULL");
+}
+
+static void a_request_beyond_a_limit_is_refused(void **state)
+{
+    static char names[KV_KEY_MAX_BYTES + 1];
+    struct world *w = *state;
+    struct kv_key reads[KV_TXN_KEYS_MAX + 1];
+    struct kv_txn_write writes[KV_TXN_KEYS_MAX];
+    for (uint32_t i = 0; i <= KV_TXN_KEYS_MAX; i++)
+        reads[i] = (struct kv_key){names, i + 1};
+    for (uint32_t i = 0; i < KV_TXN_KEYS_MAX; i++)
+        writes[i] = (struct kv_txn_write){.key = reads[i], .value = names, .value_len = 1u << 20};
+    expect_refusal(w, &(struct kv_txn){.reads = reads, .read_count = KV_TXN_KEYS_MAX + 1}, KV_E_TOO_LARGE,
+                   "more than 100 keys");
+    expect_refusal(w, &(struct kv_txn){.reads = reads, .read_count = UINT32_MAX}, KV_E_TOO_LARGE,
+                   "1000 of each");
+    expect_refusal(w, &(struct kv_txn){.reads = &(struct kv_key){names, sizeof names}, .read_count = 1},
+                   KV_E_TOO_LARGE, "a key has 4097 bytes");
+    expect_refusal(w, &(struct kv_txn){.writes = writes, .write_count = KV_TXN_KEYS_MAX}, KV_E_TOO_LARGE,
+                   "have 104857600 bytes; the limit is 16777216");
+}
+
+/* The fake nodes introduce themselves as an old release. */
+static void an_old_node_is_sent_no_step(void **state)
+{
+    struct world *w = *state;
+    struct result result = {0};
+    uint32_t sent = world_seen(w, MSG_REQUEST);
+    struct client_order order = order_of(&(struct kv_txn){.writes = TWO_WRITES, .write_count = 2}, &result);
+    assert_int_equal(world_order(w, &order), KV_OK);
+    world_finish(w, &result.base);
+    assert_int_equal(result.base.status, KV_E_UNSUPPORTED);
+    assert_int_equal(result.outcome, KV_TXN_NOT_APPLIED);
+    assert_non_null(strstr(result.base.message, "0.4.0 or later on every member"));
+    assert_int_equal(world_seen(w, MSG_REQUEST), sent);
+}
+
+static void a_lack_of_memory_is_reported_exactly_once(void **state)
+{
+    struct world *w = *state;
+    struct kv_txn txn = {.writes = TWO_WRITES, .write_count = 2};
+    for (int allowed = 0, refused = 1; refused; allowed++) {
+        struct result result = {0};
+        struct client_order order = order_of(&txn, &result);
+        oom_after(allowed);
+        int rc = client_submit(w->client, w->now_us, &order);
+        refused = oom_end();
+        world_warm(w); /* Any event collects the finished requests. */
+        world_drain(w);
+        assert_true(rc == KV_OK || rc == KV_E_NO_MEMORY);
+        assert_int_equal(result.base.over, rc == KV_OK);
+        assert_int_equal(result.outcome, rc == KV_OK ? KV_TXN_NOT_APPLIED : 0);
+        assert_int_equal(client_pending(w->client), 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_invalid_request_is_refused_with_its_reason, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_request_beyond_a_limit_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_old_node_is_sent_no_step, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lack_of_memory_is_reported_exactly_once, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,108 @@
+/* The clients of the model cluster (dns_model.h): they change the zone, renew leases, and read it as 0.3.0 does. */
+#ifndef UNIT_DNS_WRITERS_H
+#define UNIT_DNS_WRITERS_H
+
+#include "unit/dns/dns_model.h"
+
+#define LEASE_S 30u
+
+/* Stores a change that was drafted against the zone of `s`, which may be far behind. The writer's clock may be wrong. */
+static struct key *store(struct server *s, struct dns_draft *draft)
+{
+    struct buf key = {0}, value = {0};
+    uint64_t clock_ms = mishap(10) ? draw(4 * world.now_ms) + 1 : world.now_ms;
+    struct dns_tag tag = {clock_ms, prng_u64(&world.random)};
+    if (s)
+        tag = dns_zone_next_tag(zone_of(s), tag.time_ms, tag.origin);
+    OK(dns_draft_tag(draft, tag));
+    OK(dns_draft_write(draft, LAB, &value));
+    OK(dns_part_key(LAB, tag, &key));
+    struct key *k = put(buf_bytes(&key), buf_bytes(&value), next_version());
+    if (draft->lease)
+        last_row(k)->expires_ms = world.now_ms + LEASE_S * UINT64_C(1000);
+    while (world.named_count > 0) {
+        uint64_t *settled_ms = &world.settled_ms[world.named[--world.named_count]],
+                 visible_ms = newest_row(k, true)->visible_ms;
+        *settled_ms = visible_ms > *settled_ms ? visible_ms : *settled_ms;
+    }
+    if (s && !draft->lease && (!world.stormy || draw(2)))
+        dns_mirror_stored(s->mirror, buf_bytes(&value));
+    dns_draft_deinit(draft);
+    buf_deinit(&key);
+    buf_deinit(&value);
+    return k;
+}
+
+static void draft_add(struct dns_draft *draft, uint32_t id)
+{
+    uint8_t owner[DNS_NAME_MAX];
+    struct dns_part_record r = {.owner = owner_of(id, owner),
+                                .place = draft->record_count,
+                                .ttl = 5,
+                                .type = DNS_A,
+                                .data = bytes_of("\12\0\0\1", 4)};
+    OK(dns_draft_add(draft, &r));
+    world.named[world.named_count++] = id;
+}
+
+static void draft_remove(struct dns_draft *draft, const struct dns_zone *z, uint32_t id)
+{
+    const struct dns_node *n = find(z, id);
+    for (uint32_t i = 0; n && i < n->count; i++)
+        OK(dns_draft_remove(draft, &(struct dns_removed){z->updates[n->records[i]->update],
+                                                         n->records[i]->place, dns_node_name(n)}));
+    world.named[world.named_count++] = id;
+    if (n && world.fates[id] == ADDED)
+        world.fates[id] = REMOVED;
+}
+
+static struct key *add(struct server *s, bool lease)
+{
+    struct dns_draft draft = {.lease = lease};
+    assert_true(world.record_count < RECORDS_MAX);
+    world.fates[world.record_count] = lease ? LEASED : ADDED;
+    draft_add(&draft, world.record_count++);
+    return store(s, &draft);
+}
+
+static void expire(const struct key *lease)
+{
+    struct dns_part part;
+    const struct row *row = newest_row(lease, true);
+    if (!row->deleted && dns_part_read(buf_bytes(&row->value), &part) == KV_OK && part.lease)
+        write_row(buf_bytes(&lease->name), NULL, next_version(), 0);
+}
+
+static void renew(const struct key *lease)
+{
+    const struct row *first = lease->rows.items[0];
+    struct key *k = put(buf_bytes(&lease->name), buf_bytes(&first->value), next_version());
+    last_row(k)->expires_ms = world.now_ms + LEASE_S * UINT64_C(1000);
+}
+
+static void upgrade(void)
+{
+    write_row(bytes_str(DNS_UPGRADED_KEY), &(struct bytes){0}, next_version(), 0);
+}
+
+/* Release 0.3.0 reads only the parts, and must find the whole zone in them. */
+static void read_as_old(uint64_t id, void *key, void *zones)
+{
+    const struct key *k = key;
+    const struct row *row = newest_row(k, true);
+    struct dns_zone *zone;
+    bool news;
+    (void)id;
+    if (!row->deleted && dns_key_parse(buf_bytes(&k->name)).kind == DNS_KEY_PART)
+        OK(dns_zones_apply(zones, buf_bytes(&row->value), &zone, &news));
+}
+
+static void assert_has_acknowledged_changes(const struct dns_zone *z)
+{
+    assert_non_null(z);
+    for (uint32_t id = 0; id < world.record_count; id++)
+        if (world.fates[id] != LEASED && (find(z, id) != NULL) != (world.fates[id] == ADDED))
+            fail_msg("record %u is %s", id, world.fates[id] == ADDED ? "lost" : "still served");
+}
+
+#endif

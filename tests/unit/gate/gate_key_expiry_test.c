@@ -1,0 +1,83 @@
+/* The TTL of a key and the TTL of its row, for hashes whose fields expire. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "model/collection/expiry.h"
+#include "gate/redis/key_expiry.h"
+
+#define NOW_MS 1000u
+
+/* Makes a hash whose only field expires at `expires_ms`, or has no TTL if that is 0. */
+static struct buf make_hash(uint64_t expires_ms)
+{
+    struct buf hash = {0};
+    assert_int_equal(buf_set(&hash, bytes_of("\0gureumh\0\0\0\1\0\0\0\4\1a\1x", 20)), KV_OK);
+    if (expires_ms) {
+        assert_int_equal(expiry_begin_table(&hash, 0), KV_OK);
+        assert_int_equal(buf_append_be64(&hash, expires_ms), KV_OK);
+    }
+    return hash;
+}
+
+struct row {
+    struct buf value;
+    uint64_t ttl_ms;
+};
+
+/* Applies an update as a node would, and returns the TTL that clients then see. All TTLs are durations. */
+static uint64_t apply(struct row *row, struct kv_update update)
+{
+    struct buf storage = {0};
+    struct bytes old = buf_bytes(&row->value);
+    struct key_expiry expiry = key_expiry_read(old, row->ttl_ms, false, NOW_MS);
+    assert_int_equal(key_expiry_write(&update, false, old, expiry, NOW_MS, &storage), KV_OK);
+    if (update.what == KV_SET)
+        assert_int_equal(buf_set(&row->value, bytes_of(update.value, update.value_len)), KV_OK);
+    if (update.ttl_ms != KV_TTL_KEEP)
+        row->ttl_ms = update.ttl_ms;
+    buf_deinit(&storage);
+    return key_expiry_read(buf_bytes(&row->value), row->ttl_ms, false, NOW_MS).ttl_ms;
+}
+
+static uint64_t set_field_ttl(struct row *row, uint64_t ttl_ms)
+{
+    struct buf hash = make_hash(ttl_ms ? NOW_MS + ttl_ms : 0);
+    uint64_t key_ttl_ms =
+        apply(row, (struct kv_update){.value = hash.data, .value_len = hash.len, .ttl_ms = KV_TTL_KEEP});
+    buf_deinit(&hash);
+    return key_ttl_ms;
+}
+
+/* Tries every sequence of four changes, where each sets the key's or the field's TTL to none, 10, 20 or 30 ms. */
+static void the_row_ends_with_the_key_or_its_last_field(void **state)
+{
+    for (uint32_t sequence = 0; sequence < 8 * 8 * 8 * 8; sequence++) {
+        struct row row = {.value = make_hash(0)};
+        uint64_t key_ms = 0, field_ms = 0;
+        for (uint32_t step = 0; step < 4; step++) {
+            uint32_t change = sequence >> (3 * step);
+            uint64_t ttl_ms = UINT64_C(10) * (change & 3), seen_ms;
+            if (change & 4) {
+                key_ms = ttl_ms;
+                seen_ms = apply(&row, (struct kv_update){.what = KV_EXPIRE, .ttl_ms = ttl_ms});
+            } else {
+                field_ms = ttl_ms;
+                seen_ms = set_field_ttl(&row, ttl_ms);
+            }
+            assert_int_equal(seen_ms, key_ms);
+            assert_int_equal(row.ttl_ms, key_ms == 0 || (field_ms && field_ms < key_ms) ? field_ms : key_ms);
+        }
+        buf_deinit(&row.value);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_row_ends_with_the_key_or_its_last_field),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,242 @@
+/* A replica's verdicts on the puts that it is offered. */
+#include "model/pack.h"
+#include "unit/server/node/node_support.h"
+
+#include "unit/wrapped.h"
+
+#define SOON_HLC (hlc_from_ms(WALL_MS + HLC_RESERVE_MS) + 10)
+#define TOKEN    key_token(bytes_str("k"))
+
+static void begin(struct bench *b)
+{
+    bench_member(b, 3);
+    b->node->support.level[FEATURES_ORDERING] = SUPPORT_IN_USE;
+}
+
+/* Offers a put to a replica whose store holds `stored`. The write completes before the read. */
+static enum put_verdict offer(struct bench *b, uint64_t hlc, struct row stored)
+{
+    struct endpoint from = client(b);
+    struct message m = write_of(b, "k", "v");
+    m.write.row.stamp = (struct stamp){hlc, 1};
+    m.write.offer = true;
+    say(b, from, &m);
+    uint64_t op = effect(b, EF_STORE_READ)->op;
+    assert_true(effect(b, EF_STORE_READ)->read.with_write);
+    written(b, op, KV_OK);
+    assert_null(sent(b, MSG_WRITE_ACK));
+    step(b, &(struct event){.type = EV_STORE_READ, .read = {.op = op, .row = stored}});
+    row_release(&stored);
+    assert_int_equal(sent(b, MSG_WRITE_ACK)->write_ack.status, KV_OK);
+    return sent(b, MSG_WRITE_ACK)->write_ack.verdict;
+}
+
+static void a_newer_row_or_a_lock_rejects_a_put(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("old", 5)), PUT_IN_ORDER);
+    assert_int_equal(offer(&b, SOON_HLC + 1, visible_row("new", SOON_HLC + 2)), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 3, guarded_row(unlocked_row("old", 5, SOON_HLC + 4))),
+                     PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 5, guarded_row(locked_row("old", 5, 10))), PUT_REJECTED);
+    bench_destroy(&b);
+}
+
+static void the_first_verdict_stands(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    assert_int_equal(offer(&b, SOON_HLC + 1, row_absent()), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("v", SOON_HLC + 1)), PUT_IN_ORDER);
+    reservation_end(b.node, TOKEN, (struct stamp){10, 1});
+    struct row rejected = visible_row("v", SOON_HLC + 1);
+    assert_true(verdicts_reject_read(b.node, TOKEN, &rejected));
+    assert_int_equal(offer(&b, SOON_HLC + 1, rejected), PUT_REJECTED);
+    assert_int_equal(offer(&b, SOON_HLC + 2, row_absent()), PUT_IN_ORDER);
+    bench_destroy(&b);
+}
+
+static void a_rival_cannot_end_a_reservation(void **state)
+{
+    struct bench b;
+    const struct stamp rival = {11, UINT64_C(1) << 60};
+    begin(&b);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    reservation_begin(b.node, TOKEN, rival);
+    reservation_end(b.node, TOKEN, rival);
+    assert_true(reservation_allows_streak(b.node, TOKEN));
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_REJECTED);
+    assert_false(reservation_allows_streak(b.node, TOKEN));
+    tick_at(&b, b.now.mono_us + RESERVATION_US);
+    assert_false(reservation_meets_put(b.node, TOKEN));
+    bench_destroy(&b);
+}
+
+static void a_forgotten_verdict_is_unknown(void **state)
+{
+    struct bench b;
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    for (uint64_t i = 1; i <= UINT64_C(2) * RECENT_MAX; i++) {
+        assert_true(recent_has(&b.node->verdicts.in_order, TOKEN, (struct stamp){SOON_HLC, 1}));
+        recent_add(&b.node->verdicts.in_order, i, (struct stamp){SOON_HLC + i, 1});
+    }
+    assert_int_equal(offer(&b, SOON_HLC, visible_row("new", SOON_HLC + 1)), PUT_UNKNOWN);
+    bench_destroy(&b);
+}
+
+static void only_an_unread_put_can_be_withdrawn(void **state)
+{
+    struct bench b;
+    struct row first = visible_row("v", SOON_HLC), second = visible_row("v", SOON_HLC + 1);
+    begin(&b);
+    assert_int_equal(offer(&b, SOON_HLC, row_absent()), PUT_IN_ORDER);
+    assert_false(verdicts_reject_read(b.node, TOKEN, &first));
+    assert_false(verdicts_withdraw(b.node, TOKEN, first.stamp));
+    assert_int_equal(offer(&b, SOON_HLC + 1, first), PUT_IN_ORDER);
+    assert_true(verdicts_withdraw(b.node, TOKEN, second.stamp));
+    assert_true(verdicts_reject_read(b.node, TOKEN, &second));
+    row_release(&second);
+    bench_destroy(&b);
+}
+
+static uint8_t fate_in(struct bench *b, const struct row *row, struct stamp put)
+{
+    struct deed asked = {.id = put, .flags = DEED_PUT};
+    deeds_recall(b->node, TOKEN, row, &asked, 1);
+    return asked.fate;
+}
+
+static void a_refused_accept_leaves_its_deeds(void **state)
+{
+    struct bench b;
+    struct deed put = {.id = {15, 1}, .fate = DEED_DONE};
+    struct msg_write accepted = {.row = guarded_row(visible_row("a", 20))};
+    struct msg_write refused = {
+        .row = guarded_row(visible_row("b", 30)), .base = accepted.row.stamp, .deed_count = 1, .deeds = &put};
+    begin(&b);
+    deeds_note(b.node, TOKEN, &accepted);
+    deeds_note_refused(b.node, TOKEN, &refused);
+    assert_int_equal(fate_in(&b, &accepted.row, put.id), DEED_NONE);
+    assert_int_equal(fate_in(&b, &refused.row, put.id), DEED_DONE);
+    assert_int_equal(fate_in(&b, &refused.row, (struct stamp){16, 1}), DEED_NONE);
+    row_release(&accepted.row);
+    row_release(&refused.row);
+    bench_destroy(&b);
+}
+
+static void a_state_preempts_a_round_unless_the_key_is_locked(void **state)
+{
+    struct bench b;
+    struct row_view counter = {.head = {.kind = ROW_COUNTER, .stamp = {SOON_HLC, 1}}};
+    begin(&b);
+    reservation_begin(b.node, TOKEN, (struct stamp){10, 1});
+    assert_false(verdicts_arrive(b.node, TOKEN, counter));
+    struct row locked = guarded_row(locked_row(NULL, 0, 10));
+    b.node->lock_sweep.mark = LOCK_MARK_STORED;
+    lock_sweep_note(b.node, bytes_str("k"), &locked, blob_bytes(locked.payload));
+    assert_true(verdicts_arrive(b.node, TOKEN, counter));
+    row_release(&locked);
+    bench_destroy(&b);
+}
+
+static void repair_respects_the_promises_of_the_previous_process(void **state)
+{
+    struct bench b;
+    struct page_entry undecided = {.key = bytes_str("k"), .row = guarded_row(visible_row("v", SOON_HLC))};
+    struct blob *pack = pack_rows(&undecided, 1);
+    begin(&b);
+    assert_false(promises_hold(b.node, pack));
+    b.node->promises.before = (struct stamp){SOON_HLC + 1, UINT64_MAX};
+    assert_true(promises_hold(b.node, pack));
+    blob_unref(pack);
+    row_release(&undecided.row);
+    bench_destroy(&b);
+}
+
+static struct endpoint upgraded_member(struct bench *b)
+{
+    struct endpoint at = to_conn(++b->next_conn);
+    struct message m = member_hello(b, 2);
+    m.hello.support = m.hello.ordering = SUPPORT_IN_USE;
+    say(b, at, &m);
+    return at;
+}
+
+static bool stores(struct bench *b, const struct row *row, uint8_t flags)
+{
+    struct endpoint from = upgraded_member(b);
+    struct message m = write_of(b, "k", "v");
+    row_release(&m.write.row);
+    m.write.row = row_ref(row);
+    m.write.flags = flags;
+    say(b, from, &m);
+    return effect(b, EF_STORE_WRITE) != NULL;
+}
+
+static bool read_is_rejected(struct bench *b, const char *key, const struct row *stored)
+{
+    struct endpoint from = upgraded_member(b);
+    struct message m = message_of(b, MSG_READ);
+    m.read.key = bytes_str(key);
+    say(b, from, &m);
+    step(b, &(struct event){.type = EV_STORE_READ,
+                            .read = {.op = effect(b, EF_STORE_READ)->op, .row = *stored}});
+    return sent(b, MSG_READ_REPLY)->read_reply.rejected;
+}
+
+static void a_late_row_is_stored_but_not_accepted(void **state)
+{
+    struct bench b;
+    struct row late = guarded_row(visible_row("v", SOON_HLC)),
+               next = guarded_row(visible_row("w", SOON_HLC + 2));
+    uint8_t bound[8], record[8];
+    be64_put(bound, SOON_HLC + 1);
+    begin(&b);
+    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
+    assert_false(stores(&b, &late, WRITE_HANDOFF));
+    if (!meta_write(&b, META_DOUBTS))
+        tick_at(&b, b.now.mono_us + 1);
+    uint64_t op = meta_write(&b, META_DOUBTS)->op;
+    memcpy(record, meta_write(&b, META_DOUBTS)->meta.value.data, sizeof record);
+    assert_false(stores(&b, &late, WRITE_HANDOFF));
+    written(&b, op, KV_OK);
+    assert_false(stores(&b, &late, WRITE_BACK));
+    assert_true(stores(&b, &late, WRITE_HANDOFF));
+    assert_true(read_is_rejected(&b, "k", &late));
+    assert_false(read_is_rejected(&b, "k", &next));
+    assert_false(read_is_rejected(&b, "other", &late));
+    b.node->support.level[FEATURES_ORDERING] = SUPPORT_NONE;
+    assert_false(promise_admit(
+        b.node, &(struct msg_write){.key = bytes_str("k"), .row = late, .flags = WRITE_HANDOFF}));
+    bench_destroy(&b);
+
+    begin(&b);
+    doubts_restore(b.node, bytes_of(record, sizeof record));
+    assert_int_equal(promises_restore(b.node, bytes_of(bound, 8)), KV_OK);
+    assert_true(read_is_rejected(&b, "k", &late));
+    tick_at(&b, b.now.mono_us + UINT64_C(2000) * ROW_AGE_MAX_MS);
+    assert_false(promise_rejects_read(b.node, TOKEN, &late));
+    row_release(&late);
+    row_release(&next);
+    bench_destroy(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_newer_row_or_a_lock_rejects_a_put),
+        cmocka_unit_test(the_first_verdict_stands),
+        cmocka_unit_test(a_rival_cannot_end_a_reservation),
+        cmocka_unit_test(a_forgotten_verdict_is_unknown),
+        cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
+        cmocka_unit_test(a_refused_accept_leaves_its_deeds),
+        cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
+        cmocka_unit_test(a_late_row_is_stored_but_not_accepted),
+        cmocka_unit_test(a_state_preempts_a_round_unless_the_key_is_locked),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

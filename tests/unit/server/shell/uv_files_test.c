@@ -1,0 +1,35 @@
+/* The division of file descriptors between the store, members and clients. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "model/limits.h"
+#include "server/shell/files.h"
+
+static void every_limit_leaves_room_for_the_store_and_for_members(void **state)
+{
+    for (uint64_t limit = FILES_MIN; limit < 100000; limit++) {
+        struct file_budget b = files_divide(limit);
+        assert_true(b.tables >= 20); /* RocksDB raises a lower max_open_files to 20 */
+        assert_true(b.tables + b.connections + 64 <= limit);
+        assert_in_range(b.clients, 16, b.connections - 16);
+    }
+}
+
+static void usual_limits_admit_as_many_clients_as_release_0_3_0(void **state)
+{
+    assert_int_equal(files_divide(1024).clients, 512);
+    assert_int_equal(files_divide(4096).clients, 4096 - 512);
+    assert_int_equal(files_divide(UINT64_MAX).clients, CLIENTS_MAX);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_limit_leaves_room_for_the_store_and_for_members),
+        cmocka_unit_test(usual_limits_admit_as_many_clients_as_release_0_3_0),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

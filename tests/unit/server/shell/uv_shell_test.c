@@ -1,0 +1,343 @@
+/* The clockwork: how it ends, what it says of clocks, names that have to be looked up, messages that a fault
+ * holds back. */
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "unit/server/shell/uv_support.h"
+
+static struct world world;
+
+static int setup(void **state)
+{
+    struct world_options o = {.sync = SYNC_ALWAYS};
+    world_start(&world, &o);
+    *state = &world;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    world_stop(&world);
+    return 0;
+}
+
+/* ---- the end ---- */
+
+enum { FOR_EVER_MS = 3600000 };
+
+/* Puts on a disk that will not be done with it; returns when the node has taken the request. */
+static void put_in_flight(struct raw *r)
+{
+    struct buf b = {0};
+    raw_open(&world, r);
+    raw_hello(&world, r);
+    storage_slow_disk(world.shell.storage, FOR_EVER_MS);
+    uint64_t frames = world.shell.counters.frames_in;
+    put_append(&world, &b, 1, "k", bytes_str("v"));
+    raw_send(&world, r, buf_bytes(&b));
+    pump_until(&world, world.shell.counters.frames_in > frames);
+    buf_deinit(&b);
+}
+
+static void test_sigterm_answers_what_is_in_flight_first(void **state)
+{
+    struct raw r;
+    struct message m;
+    put_in_flight(&r);
+    raise(SIGTERM);
+    pump_until(&world, world.shell.stopping);
+    assert_false(world.shell.ended);
+    storage_slow_disk(world.shell.storage, 0);
+    assert_true(raw_next(&world, &r, &m));
+    assert_int_equal(m.response.status, KV_OK);
+    pump_until(&world, world.shell.ended);
+    assert_int_equal(world.shell.exit_status, 0);
+    raw_close(&r);
+}
+
+static void test_the_second_signal_does_not_wait(void **state)
+{
+    struct raw r;
+    put_in_flight(&r);
+    raise(SIGTERM);
+    pump_until(&world, world.shell.stopping);
+    assert_false(world.shell.ended);
+    raise(SIGINT);
+    storage_slow_disk(world.shell.storage, 0); /* a batch that was begun is written to its end */
+    pump_until(&world, world.shell.ended);
+    assert_true(world_logged(&world, "event=second_signal"));
+    raw_close(&r);
+}
+
+/* An end in the middle of whatever is going on leaves nothing running: the loop returns, no handle is left.
+ */
+static void test_it_may_end_at_any_moment(void **state)
+{
+    struct buf b = {0};
+    for (int turns = 0; turns < 40; turns++) {
+        struct raw r[3];
+        hello_append(&world, &b);
+        for (uint64_t i = 1; i <= 50; i++)
+            put_append(&world, &b, i, "k", bytes_str("v"));
+        for (int i = 0; i < 3; i++) {
+            raw_open(&world, &r[i]);
+            raw_send_some(&r[i], buf_bytes(&b));
+        }
+        for (int i = 0; i < turns % 20; i++)
+            world_turn(&world);
+        world_stop(&world);
+        for (int i = 0; i < 3; i++)
+            raw_close(&r[i]);
+        buf_clear(&b);
+        setup(state);
+    }
+    buf_deinit(&b);
+}
+
+/* ---- the clock ---- */
+
+static void test_a_clock_that_jumps_is_told(void **state)
+{
+    pump_ms(&world, 1100);
+    assert_false(world_logged(&world, "event=clock_jumped"));
+    world.shell.faults.skew_ms = 3600000; /* told to the millisecond, give or take one */
+    pump_until(&world, world_logged(&world, "event=clock_jumped by_ms=3"));
+    world.shell.faults.skew_ms = 0;
+    pump_until(&world, world_logged(&world, "event=clock_jumped by_ms=-3"));
+    pump_ms(&world, 1100);
+    assert_int_equal(world_logged_count(&world, "event=clock_jumped"), 2);
+}
+
+/* ---- names ---- */
+
+static struct addr addr_of(const char *host)
+{
+    struct addr a = {.port = 7601};
+    snprintf(a.host, sizeof a.host, "%s", host);
+    return a;
+}
+
+static void test_names_are_looked_up_without_waiting(void **state)
+{
+    struct names *n = &world.shell.names;
+    struct sockaddr_storage out, all[NAMES_ADDRS_MAX];
+    struct addr numeric = addr_of("127.0.0.1"), six = addr_of("::1"), local = addr_of("localhost");
+    assert_int_equal(names_resolve(n, &numeric, 0, &out), KV_OK);
+    assert_int_equal(((struct sockaddr_in *)&out)->sin_port, htons(7601));
+    assert_int_equal(names_resolve(n, &six, 0, &out), KV_OK);
+    assert_int_equal(out.ss_family, AF_INET6);
+    assert_int_equal(map_count(&n->table), 0);
+    assert_int_equal(names_resolve(n, &local, 0, &out), KV_E_AGAIN);
+    pump_until(&world, names_resolve(n, &local, 0, &out) == KV_OK);
+    assert_int_equal(((struct sockaddr_in *)&out)->sin_port, htons(7601)); /* at the same place in both */
+    assert_int_equal(map_count(&n->table), 1);
+    assert_int_equal(names_resolve_now(&world.loop, &local, all), names_count(n, &local));
+}
+
+static void test_a_name_that_is_none_stays_unknown(void **state)
+{
+    struct sockaddr_storage all[NAMES_ADDRS_MAX];
+    struct addr none = addr_of("no such host");
+    assert_int_equal(names_resolve(&world.shell.names, &none, 0, all), KV_E_AGAIN);
+    pump_until(&world, names_resolve(&world.shell.names, &none, 0, all) == KV_E_NO_NODE);
+    assert_int_equal(names_resolve_now(&world.loop, &none, all), 0);
+}
+
+/* ---- dialling ---- */
+
+/* Who accepts connections and closes them at once is dialled ever more slowly. */
+static void test_dialling_slows_down(void **state)
+{
+    struct addr nobody = world.shell.options.listen;
+    uint64_t before = world.shell.conn_serial;
+    nobody.port = 1; /* refused at once */
+    uint64_t begin_us = shell_now_us();
+    tcp_want_peer(&world.shell, 9, &nobody);
+    pump_until(&world, world.shell.conn_serial - before == 5); /* after 0, 50, 150, 350, 750 ms */
+    assert_true(shell_now_us() - begin_us >= 700000);
+    struct addr gone = {.port = 0};
+    tcp_want_peer(&world.shell, 9, &gone);
+    pump_ms(&world, 1200);
+    assert_int_equal(world.shell.conn_serial - before, 5);
+}
+
+static int called(int listener)
+{
+    int fd = -1;
+    pump_until(&world, (fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK)) >= 0);
+    return fd;
+}
+
+/* A peer that was away for some attempts may have keys; one that hangs up during the handshake has none. */
+static void call_who_was_away(uint32_t member, uint32_t attempts)
+{
+    static const uint8_t SECRET[TLS_SECRET_BYTES] = {1};
+    struct sockaddr_in a = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof a;
+    uint64_t before = world.shell.conn_serial;
+    int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&a, sizeof a), 0); /* it refuses until it listens */
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&a, &len), 0);
+    struct addr to = {.host = "127.0.0.1", .port = ntohs(a.sin_port)};
+    assert_int_equal(sealers_add(&world.shell.seals, &to, SECRET, &(struct tls_chain){0}, 1), KV_OK);
+    tcp_want_peer(&world.shell, member, &to);
+    pump_until(&world, world.shell.conn_serial - before == attempts);
+    pump_ms(&world, 5); /* the last of them has failed */
+    assert_int_equal(listen(listener, 1), 0);
+    uint8_t byte = 0;
+    int fd = called(listener);
+    pump_until(&world, recv(fd, &byte, 1, 0) == 1);
+    assert_true(tls_begins(byte));
+    close(fd);
+    fd = called(listener); /* in the clear: it could not open what was sealed with the key of before */
+    pump_until(&world, !sealers_to(&world.shell.seals, &to, 1));
+    close(fd);
+    close(listener);
+}
+
+static void test_while_a_cluster_gets_its_keys(void **state)
+{
+    char dir[] = "/tmp/gureum-keys-XXXXXX", text[300], error[TLS_ERROR_MAX] = "";
+    struct tls_keys *keys = NULL;
+    assert_non_null(mkdtemp(dir));
+    snprintf(text, sizeof text,
+             "(scripts/keys.sh init --dir %s && scripts/keys.sh node n1 --dir %s) >/dev/null", dir, dir);
+    assert_int_equal(system(text), 0);
+    snprintf(text, sizeof text, "%s/n1", dir);
+    assert_int_equal(tls_keys_load(text, &keys, error), KV_OK);
+    world.shell.options.keys = keys;
+    world.shell.options.open = true;
+    call_who_was_away(9, 1);
+    call_who_was_away(10, 2);
+    world.shell.options.keys = NULL;
+    tls_keys_free(keys);
+    snprintf(text, sizeof text, "rm -r %s", dir);
+    assert_int_equal(system(text), 0);
+}
+
+/* The chain that the holder of `keys` presents to its peers. */
+static struct tls_chain chain_of(struct tls_keys *keys)
+{
+    struct tls *client = tls_create(keys, false), *server = tls_create(keys, true);
+    struct buf plain = {0}, hello = {0}, reply = {0};
+    assert_int_equal(tls_receive(client, bytes_str(""), &plain, &hello), KV_OK);
+    assert_int_equal(tls_receive(server, buf_bytes(&hello), &plain, &reply), KV_OK);
+    assert_int_equal(tls_receive(client, buf_bytes(&reply), &plain, &hello), KV_OK);
+    struct tls_chain chain = *tls_peer_chain(client);
+    tls_destroy(client);
+    tls_destroy(server);
+    buf_deinit(&plain);
+    buf_deinit(&hello);
+    buf_deinit(&reply);
+    return chain;
+}
+
+static void test_a_revoked_peer_loses_its_datagram_keys(void **state)
+{
+    static const uint8_t secret[TLS_SECRET_BYTES] = {1};
+    static const struct addr revoked = {"127.0.0.1", 1}, other = {"127.0.0.1", 2};
+    char dir[] = "/tmp/gureum-keys-XXXXXX", text[300], error[TLS_ERROR_MAX] = "";
+    struct sealers *seals = &world.shell.seals;
+    struct tls_keys *keys = NULL;
+    assert_non_null(mkdtemp(dir));
+    snprintf(text, sizeof text,
+             "(scripts/keys.sh init --dir %s && scripts/keys.sh node n1 --dir %s) >/dev/null", dir, dir);
+    assert_int_equal(system(text), 0);
+    snprintf(text, sizeof text, "%s/n1", dir);
+    assert_int_equal(tls_keys_load(text, &keys, error), KV_OK);
+    world.shell.options.keys = keys;
+    struct tls_chain chain = chain_of(keys);
+    udp_key(&world.shell, &revoked, secret, &chain);
+    udp_key(&world.shell, NULL, secret, &chain);
+    udp_key(&world.shell, &other, secret, &(struct tls_chain){.ids = {1}, .count = 1});
+    uint64_t id = sealers_to(seals, &revoked, 1)->id;
+    assert_non_null(sealers_of(seals, id, 1));
+
+    snprintf(text, sizeof text, "scripts/keys.sh revoke n1 --dir %s >/dev/null", dir);
+    assert_int_equal(system(text), 0);
+    keys_look(&world.shell, 1);
+    assert_null(sealers_to(seals, &revoked, 1));
+    assert_null(sealers_of(seals, id, 1));
+    assert_non_null(sealers_to(seals, &other, 1));
+    world.shell.options.keys = NULL;
+    tls_keys_free(keys);
+    snprintf(text, sizeof text, "rm -r %s", dir);
+    assert_int_equal(system(text), 0);
+}
+
+/* ---- what a fault holds back ---- */
+
+static void test_a_message_held_back_comes_later(void **state)
+{
+    struct raw r;
+    struct buf b = {0};
+    struct message m;
+    raw_open(&world, &r);
+    raw_hello(&world, &r);
+    /* As if a member had sent it: clients are never delayed. */
+    struct conn *c = world.shell.conns[0];
+    c->member = 5;
+    struct msg_fault delay = {.kind = FAULT_DELAY, .from = 5, .percent = 100, .amount = 100};
+    assert_int_equal(faults_order(&world.shell.faults, &delay), KV_OK);
+    uint64_t begin_us = shell_now_us();
+    get_append(&world, &b, 1, "absent");
+    raw_send(&world, &r, buf_bytes(&b));
+    pump_until(&world, world.shell.delayed_count == 1);
+    c->member = 0;
+    assert_true(raw_next(&world, &r, &m));
+    assert_int_equal(m.response.status, KV_E_NOT_FOUND);
+    assert_true(shell_now_us() - begin_us >= 95000);
+    assert_int_equal(world.shell.delayed_count, 0);
+    raw_close(&r);
+    buf_deinit(&b);
+}
+
+static void test_it_goes_with_its_connection(void **state)
+{
+    struct raw r, next;
+    struct buf b = {0};
+    raw_open(&world, &r);
+    raw_hello(&world, &r);
+    struct conn *c = world.shell.conns[0];
+    c->member = 5;
+    struct msg_fault delay = {.kind = FAULT_DELAY, .from = 5, .percent = 100, .amount = 50};
+    assert_int_equal(faults_order(&world.shell.faults, &delay), KV_OK);
+    get_append(&world, &b, 1, "absent");
+    raw_send(&world, &r, buf_bytes(&b));
+    pump_until(&world, world.shell.delayed_count == 1);
+    c->member = 0;
+    raw_close(&r);
+    pump_until(&world, world.shell.accepted_count == 0);
+    raw_open(&world, &next); /* takes its place */
+    raw_hello(&world, &next);
+    pump_until(&world, world.shell.delayed_count == 0);
+    pump_ms(&world, 20);
+    raw_receive(&next);
+    assert_int_equal(next.in.len, 0);
+    raw_close(&next);
+    buf_deinit(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+#define test(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+        test(test_sigterm_answers_what_is_in_flight_first),
+        test(test_the_second_signal_does_not_wait),
+        test(test_it_may_end_at_any_moment),
+        test(test_a_clock_that_jumps_is_told),
+        test(test_names_are_looked_up_without_waiting),
+        test(test_a_name_that_is_none_stays_unknown),
+        test(test_dialling_slows_down),
+        test(test_while_a_cluster_gets_its_keys),
+        test(test_a_revoked_peer_loses_its_datagram_keys),
+        test(test_a_message_held_back_comes_later),
+        test(test_it_goes_with_its_connection),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,131 @@
+/* Deleted rows give their disk space back although nothing else is written, and a few deletes rewrite nothing. */
+#include "unit/server/storage/engine/store_support.h"
+
+#include <dirent.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "server/storage/engine/engine.h"
+
+#define MIB (UINT64_C(1) << 20)
+
+static uint64_t table_bytes(const char *dir)
+{
+    uint64_t bytes = 0;
+    DIR *d = opendir(dir);
+    assert_non_null(d);
+    for (const struct dirent *e = readdir(d); e; e = readdir(d)) {
+        struct stat st;
+        if (is_table_name(e->d_name) && fstatat(dirfd(d), e->d_name, &st, 0) == 0)
+            bytes += (uint64_t)st.st_size;
+    }
+    closedir(d);
+    return bytes;
+}
+
+/* The simulated seconds pass only while RocksDB is idle, so the result does not depend on the machine's speed. */
+static void collect(struct store *s)
+{
+    for (uint64_t now_ms = 1000; store_has_garbage(s); now_ms += 1000) {
+        assert_in_range(now_ms, 0, 1000000);
+        store_collect_garbage(s, now_ms);
+        uint64_t flushes = 0, compactions = 0, waiting = 0;
+        do {
+            usleep(1000);
+            rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.num-immutable-mem-table",
+                                    &flushes);
+            rocksdb_property_int_cf(s->db, s->families[FAMILY_DATA], "rocksdb.compaction-pending", &waiting);
+            rocksdb_property_int(s->db, "rocksdb.num-running-compactions", &compactions);
+        } while (flushes || compactions || waiting);
+    }
+}
+
+/* RocksDB deletes the replaced tables shortly after a compaction has ended. */
+static void assert_tables_shrink_to(const char *dir, uint64_t bytes)
+{
+    for (uint32_t i = 0; i < 6000 && table_bytes(dir) > bytes; i++)
+        usleep(10000);
+    assert_in_range(table_bytes(dir), 0, bytes);
+}
+
+static void delete_numbered(struct store *s, uint32_t from, uint32_t to)
+{
+    char text[KEY_TEXT_BYTES];
+    for (uint32_t i = from; i < to; i++)
+        assert_int_equal(put(s, key_number(i, text), tombstone(1000000), false), KV_OK);
+}
+
+static void deleted_small_rows_are_compacted(void **state)
+{
+    struct store *s = open_ok(*state);
+    put_numbered(s, 12000, 1000, false);
+    flush_rows(s);
+    delete_numbered(s, 2000, 12000);
+    assert_true(table_bytes(*state) > 11 * MIB);
+    collect(s);
+    assert_tables_shrink_to(*state, 4 * MIB);
+    assert_int_equal(count_numbered(s, 2000, 1000), 2000);
+    assert_false(s->garbage.eager);
+    store_close(s);
+}
+
+static void a_few_large_rows_count_by_their_size(void **state)
+{
+    static uint8_t value[3 * MIB];
+    struct store *s = open_ok(*state);
+    put_numbered(s, 2000, 100, false);
+    assert_int_equal(put(s, bytes_str("deleted"), row_of(1, value, sizeof value), false), KV_OK);
+    assert_int_equal(put(s, bytes_str("expired"), row_of(1, value, sizeof value), false), KV_OK);
+    flush_rows(s);
+    assert_int_equal(put(s, bytes_str("deleted"), tombstone(2), false), KV_OK);
+    uint32_t removed = 0;
+    struct row_version expired = {bytes_str("expired"), {1, 1}};
+    assert_int_equal(store_delete(s, &expired, 1, false, &removed), KV_OK);
+    assert_int_equal(removed, 1);
+    collect(s);
+    assert_tables_shrink_to(*state, MIB);
+    assert_int_equal(count_numbered(s, 2000, 100), 2000);
+    store_close(s);
+}
+
+static void a_small_share_is_left_alone(void **state)
+{
+    struct store *s = open_ok(*state);
+    put_numbered(s, 3000, 10000, false);
+    flush_rows(s);
+    delete_numbered(s, 0, 500);
+    collect(s);
+    assert_in_range(s->garbage.bytes, 4 * MIB, 6 * MIB);
+    store_close(s);
+}
+
+static void the_census_finds_dead_rows(void **state)
+{
+    struct store *s = open_ok(*state);
+    struct row expired = row_text(10, "v"), expiring = row_text(10, "v");
+    expired.expires_hlc = 50;
+    expiring.expires_hlc = 500;
+    assert_int_equal(put(s, bytes_str("live"), row_text(10, "v"), false), KV_OK);
+    assert_int_equal(put(s, bytes_str("expired"), expired, false), KV_OK);
+    assert_int_equal(put(s, bytes_str("expiring"), expiring, false), KV_OK);
+    assert_int_equal(put(s, bytes_str("deleted"), tombstone(70), false), KV_OK);
+    struct census census = {.at_hlc = 100};
+    assert_int_equal(store_census(s, NULL, &census), KV_OK);
+    assert_int_equal(census.rows, 4);
+    assert_int_equal(census.dead, 2);
+    assert_int_equal(census.oldest_death_hlc, 50);
+    assert_int_equal(census.next_expiry_hlc, 500);
+    store_close(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+#define CASE(f) cmocka_unit_test_setup_teardown(f, scratch_setup, scratch_teardown)
+        CASE(deleted_small_rows_are_compacted),
+        CASE(a_few_large_rows_count_by_their_size),
+        CASE(a_small_share_is_left_alone),
+        CASE(the_census_finds_dead_rows),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
