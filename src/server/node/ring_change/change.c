@@ -100,6 +100,14 @@ int change_propose(struct node *n, struct ring_value *next, const char *what)
     return rc;
 }
 
+static uint32_t count_removals(const struct ring_value *v)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < v->queue_count; i++)
+        count += v->queue[i].kind == RING_REMOVE;
+    return count;
+}
+
 /* Memory for the words, in the arena; NULL: none now. */
 static struct ring_word *list_words(struct node *n)
 {
@@ -142,7 +150,7 @@ static void propose_step(struct node *n)
     if (step != c->step) {
         c->step = step;
         c->step_us = n->now.mono_us + rank(n) * LEAD_US + prng_below(&n->prng, LEAD_US / 3);
-        if (step == RING_DROP && n->ring->value.queue[0].kind == RING_REMOVE)
+        if (step == RING_DROP && count_removals(&next) < count_removals(&n->ring->value))
             c->step_us += DROP_US;
     }
     if (step == RING_WAIT)

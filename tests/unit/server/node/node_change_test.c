@@ -85,6 +85,23 @@ static void a_join_from_before_two_whole_changes_is_refused(void **state)
     bench_destroy(&b);
 }
 
+static void a_removal_behind_a_blocked_change_awaits_the_news_of_the_death(void **state)
+{
+    struct bench b;
+    bench_member(&b, 5);
+    for (uint32_t i = 2; i <= 4; i++)
+        peer_up(&b, i);
+    struct ring_value *v = &b.node->ring->value;
+    v->queue[v->queue_count++] = (struct ring_change){.kind = RING_LEAVE, .member = 2};
+    v->queue[v->queue_count++] = (struct ring_change){.kind = RING_REMOVE, .member = 3};
+    roster_remove(&b.node->members, 5);
+    b.node->change.due_us = b.now.mono_us;
+    tick_at(&b, b.now.mono_us + 1);
+    assert_int_equal(b.node->change.step, RING_DROP);
+    assert_true(b.node->change.step_us >= b.now.mono_us + 10000000);
+    bench_destroy(&b);
+}
+
 static void guests_are_few(void **state)
 {
     struct bench b;
@@ -468,6 +485,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(guests_may_ask_for_their_own_place),
         cmocka_unit_test(a_join_from_before_two_whole_changes_is_refused),
+        cmocka_unit_test(a_removal_behind_a_blocked_change_awaits_the_news_of_the_death),
         cmocka_unit_test(guests_are_few),
         cmocka_unit_test(a_guest_becomes_a_member),
         cmocka_unit_test(plans_change_nothing),
