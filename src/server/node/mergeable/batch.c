@@ -75,6 +75,15 @@ static bool shares_put(const struct actor_op *a, const struct actor_op *b)
     return a->r == b->r && a->w == b->w && a->flags == b->flags && !(a->flags & REQ_EXPLAIN);
 }
 
+/* The operations of one connection keep their order. Those of different connections are concurrent, and may overtake. */
+static bool waits_behind_own(const struct actor_key *k, const struct actor_op *op)
+{
+    for (struct list *it = k->queue.next; it != &op->link; it = it->next)
+        if (actor_op_of(it)->client.conn == op->client.conn)
+            return true;
+    return false;
+}
+
 void batch_take(struct node *n, struct actor_key *k)
 {
     const struct actor_op *first = NULL;
@@ -83,8 +92,10 @@ void batch_take(struct node *n, struct actor_key *k)
     k->trace_us = n->now.mono_us;
     list_each_safe (it, &k->queue) {
         struct actor_op *op = actor_op_of(it);
-        if (taken++ == ACTOR_BATCH_MAX || (first && !shares_put(first, op)))
+        if (taken++ == ACTOR_BATCH_MAX)
             return;
+        if (first && (!shares_put(first, op) || waits_behind_own(k, op)))
+            continue;
         if (n->now.mono_us >= op->deadline_us) {
             answer(n, op, (struct msg_response){.status = KV_E_OVERLOADED});
             continue;

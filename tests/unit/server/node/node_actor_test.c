@@ -195,6 +195,29 @@ static void waiting_operations_share_one_put_and_one_actor(void **state)
     end(&g);
 }
 
+static uint32_t puts_for_alternating_quorums(bool one_client)
+{
+    struct rig g;
+    begin(&g, 3, true);
+    const struct endpoint clients[] = {g.client, one_client ? g.client : client(&g.b)};
+    for (uint32_t i = 1; i <= 6; i++) {
+        struct message m = addition(&g, i);
+        m.request.flags = i % 2 ? REQ_STRICT : 0;
+        g.client = clients[i % 2];
+        submit(&g, m);
+    }
+    settle(&g);
+    assert_counter(&g.rows[1], 6, 1);
+    end(&g);
+    return g.store_writes;
+}
+
+static void only_the_order_of_one_client_splits_a_batch(void **state)
+{
+    assert_int_equal(puts_for_alternating_quorums(false), 2);
+    assert_int_equal(puts_for_alternating_quorums(true), 6);
+}
+
 static void a_resent_write_is_replicated_again_but_applied_once(void **state)
 {
     struct rig g;
@@ -446,6 +469,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(waiting_operations_share_one_put_and_one_actor),
+        cmocka_unit_test(only_the_order_of_one_client_splits_a_batch),
         cmocka_unit_test(a_resent_write_is_replicated_again_but_applied_once),
         cmocka_unit_test(an_actor_retires_when_its_row_may_be_gone),
         cmocka_unit_test(a_failed_write_to_the_own_store_loses_no_addition),
