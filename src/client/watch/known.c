@@ -193,13 +193,15 @@ int known_take(struct known *k, const struct known_row *r, uint64_t hlc)
         e->outbid = r->got && !r->rewinds && stamp_cmp(r->row.stamp, e->ballot) < 0;
     if (newer == 0 && !e->absent)
         return KV_OK;
+    /* A merge of empty states changes the version, but the key cannot have existed in between. */
+    bool same_end = e->told && !e->live && r->row.stamp.hlc == e->stamp.hlc;
     e->stamp = r->row.stamp;
     e->live = live;
     e->expired = !(r->row.flags & ROW_TOMBSTONE);
     heap_remove(&k->expiring, &e->expires);
     if (live)
         keep_value(e, r);
-    else if (newer > 0)
+    else if (newer > 0 && !same_end)
         take_dead(k, e, r, hlc);
     e->absent = false;
     if (live && r->row.expires_hlc)

@@ -118,6 +118,23 @@ static void a_delete_found_by_a_failover_is_reported_if_it_followed_the_start(vo
     known_deinit(&k);
 }
 
+static void a_merge_of_empty_states_is_no_second_delete(void **state)
+{
+    struct known k;
+    known_init(&k);
+    k.since_hlc = NOW;
+    struct known_row put = row_of("a", 1, 0), gone = row_of("a", 2, ROW_TOMBSTONE);
+    take(&k, &put);
+    tells(&k, "a", 1, true);
+    take(&k, &gone);
+    tells(&k, "a", 2, false);
+    gone.relisted = true;
+    gone.row.stamp.origin++;
+    take(&k, &gone);
+    assert_null(known_next(&k));
+    known_deinit(&k);
+}
+
 static void what_came_and_went_is_told(void **state)
 {
     struct known k;
@@ -277,6 +294,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_merged_row_replaces_one_with_the_same_clock_value),
         cmocka_unit_test(the_last_change_counts),
+        cmocka_unit_test(a_merge_of_empty_states_is_no_second_delete),
         cmocka_unit_test(what_came_and_went_is_told),
         cmocka_unit_test(a_put_that_arrives_after_its_delete_is_reported),
         cmocka_unit_test(a_key_that_arrives_expired_is_reported_once),
