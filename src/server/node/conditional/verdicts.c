@@ -123,14 +123,15 @@ void verdicts_start(struct node *n)
     reservations_cover_all(n);
 }
 
+/* Until the switch, a replica that is being added or removed leaves the quorums as they were. */
 static bool stays_replica(const struct node *n, uint32_t partition)
 {
     struct ring_slot slots[REPLICAS_MAX];
     bool stays = false;
     for (uint32_t i = ring_slots(n->ring, partition, slots); i-- > 0;) {
-        if (!slots[i].from || !slots[i].to)
+        if ((!slots[i].from || !slots[i].to) && n->ring->value.phase == RING_SWITCH)
             return false;
-        stays |= slots[i].from == n->self && slots[i].to == n->self;
+        stays |= slots[i].from == n->self && (slots[i].to == n->self || !slots[i].to);
     }
     return stays;
 }

@@ -15,8 +15,7 @@ struct node;
  * a quorum of another size. */
 struct tenure {
     uint64_t since_hlc;
-    uint64_t
-        epoch; /* The last ring in which this node was a replica that stays, under an unchanging factor; or 0. */
+    uint64_t epoch; /* The last ring in which this node kept its place in the quorum, or 0. */
 };
 
 struct verdicts {

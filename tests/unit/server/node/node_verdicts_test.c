@@ -1,7 +1,10 @@
 /* A replica's verdicts on the puts that it is offered. */
+#include <stdlib.h>
+
 #include "model/pack.h"
 #include "unit/server/node/node_support.h"
 
+#include "unit/rings.h"
 #include "unit/wrapped.h"
 
 #define SOON_HLC (hlc_from_ms(WALL_MS + HLC_RESERVE_MS) + 10)
@@ -86,6 +89,44 @@ static void a_forgotten_verdict_is_unknown(void **state)
     }
     assert_int_equal(offer(&b, SOON_HLC, visible_row("new", SOON_HLC + 1)), PUT_UNKNOWN);
     bench_destroy(&b);
+}
+
+/* Node 1 adopts the rings in turn. Returns whether it can still vouch for a put from before the last ring. */
+static bool vouches_after(struct ring_spec first, struct ring_spec second)
+{
+    struct bench b;
+    begin(&b);
+    struct ring *own = b.node->ring, *rings[] = {rings_make(&first), rings_make(&second)};
+    free(b.node->verdicts.tenures); /* These rings have another number of partitions. */
+    b.node->verdicts.tenures = NULL;
+    b.node->ring = rings[0];
+    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    b.node->ring = own;
+    tick_at(&b, b.now.mono_us + 1000);
+    struct stamp put = {hlc_now(b.node), 1};
+    b.node->ring = rings[1];
+    assert_int_equal(verdicts_ring_set(b.node), KV_OK);
+    bool vouches = verdicts_withdraw(b.node, TOKEN, put);
+    b.node->ring = own;
+    ring_destroy(rings[0]);
+    ring_destroy(rings[1]);
+    bench_destroy(&b);
+    return vouches;
+}
+
+static struct ring_spec spec(uint64_t epoch, enum ring_phase phase, uint32_t before, uint32_t after)
+{
+    return (struct ring_spec){
+        .epoch = epoch, .replicas = 3, .phase = phase, .before = before, .after = after, .since = 3};
+}
+
+static void only_a_replica_of_the_same_quorum_vouches_for_earlier_puts(void **state)
+{
+    uint32_t three = ids_to(3), two = ids_to(2), others = ids_to(4) & ~id_bit(1);
+    assert_true(vouches_after(spec(2, RING_STABLE, 0, three), spec(3, RING_PENDING, three, two)));
+    assert_false(vouches_after(spec(3, RING_PENDING, three, two), spec(4, RING_SWITCH, three, two)));
+    assert_false(vouches_after(spec(3, RING_PENDING, others, three), spec(4, RING_SWITCH, others, three)));
+    assert_false(vouches_after(spec(2, RING_STABLE, 0, three), spec(9, RING_STABLE, 0, three)));
 }
 
 static void only_an_unread_put_can_be_withdrawn(void **state)
@@ -232,6 +273,7 @@ int main(void)
         cmocka_unit_test(the_first_verdict_stands),
         cmocka_unit_test(a_rival_cannot_end_a_reservation),
         cmocka_unit_test(a_forgotten_verdict_is_unknown),
+        cmocka_unit_test(only_a_replica_of_the_same_quorum_vouches_for_earlier_puts),
         cmocka_unit_test(only_an_unread_put_can_be_withdrawn),
         cmocka_unit_test(a_refused_accept_leaves_its_deeds),
         cmocka_unit_test(repair_respects_the_promises_of_the_previous_process),
