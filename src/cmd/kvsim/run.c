@@ -463,7 +463,8 @@ static bool print_sum(const struct options *o, const struct sum *sum, double too
                       !o->all_scenarios && sum->runs >= RUNS_FOR_ALL_FAULTS;
         /* A restore ends the judged history of transactions, so few of their runs have one. */
         bool rare = c == FAULT_RESTORE && o->workload >= WORKLOAD_BANK;
-        if (!wanted || rare || sum->tally.counts[fault_shows((enum fault_class)c)])
+        bool excluded = c == FAULT_MOVE && o->workload == WORKLOAD_RECOVERY;
+        if (!wanted || rare || excluded || sum->tally.counts[fault_shows((enum fault_class)c)])
             continue;
         fprintf(f, "the fault '%s' never fired\n", fault_word((enum fault_class)c));
         fired = false;

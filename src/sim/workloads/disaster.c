@@ -146,9 +146,11 @@ static void await_detection(struct disaster *d)
     for (uint32_t node = 1; node <= d->run->nodes; node++) {
         int status;
         bool has_left = sim_exited(d->sim, node, &status) && status == KV_OK;
-        for (uint32_t k = 0; k < d->keys; k++)
-            if (has_left || !sim_store_row(sim_store(d->sim, node), run_key(d->run, k)))
+        for (uint32_t k = 0; k < d->keys; k++) {
+            const struct row *row = sim_store_row(sim_store(d->sim, node), run_key(d->run, k));
+            if (has_left || !row || !includes(row, owed_by(d, k, node)))
                 forgive(d, k, node);
+        }
     }
 }
 

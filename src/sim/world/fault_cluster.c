@@ -133,6 +133,15 @@ static bool take_snapshots(struct faults *f, const struct fault *one)
     return true;
 }
 
+/* A member that a retirement has given up keeps its replicas until the last pass, so it is one death already. */
+static bool retires_without_a_member(const struct ring_value *v)
+{
+    for (const struct member *m = v->members; m < v->members + v->member_count; m++)
+        if (ring_value_retires(v, m->datacenter) && (m->dead || !m->store_id))
+            return true;
+    return false;
+}
+
 bool cluster_fault_begin(struct faults *f, const struct fault *one)
 {
     struct site site;
@@ -143,7 +152,8 @@ bool cluster_fault_begin(struct faults *f, const struct fault *one)
     case FAULT_FACTOR: return has_site && change_factor(f, &site, (uint32_t)one->amount);
     case FAULT_RETIRE: return has_site && retire(f, &site);
     case FAULT_DEATH:
-        return is_whole && ((one->amount && has_site && lose_site(f, &site)) || lose_node(f, one->a));
+        return is_whole && !retires_without_a_member(&sim_ring(f->sim)->value) &&
+               ((one->amount && has_site && lose_site(f, &site)) || lose_node(f, one->a));
     default: return is_whole && take_snapshots(f, one);
     }
 }
