@@ -91,7 +91,8 @@ static void refused(struct client *c, uint64_t now_us, struct client_request *r,
         elsewhere(c, now_us, r, r->unavailable >= CLIENT_UNAVAILABLE_MAX);
         break;
     case KV_E_TIMEOUT:
-        last = client_is_causal_write(r) ? !n.asked : client_is_update(r) && (!p->recalls || !n.asked);
+        last = client_is_causal_write(r) ? !n.asked
+                                         : client_is_update(r) && (p->release < RELEASE_0_3 || !n.asked);
         elsewhere(c, now_us, r, last);
         break;
     case KV_E_UNSUPPORTED: elsewhere(c, now_us, r, ++r->unavailable >= CLIENT_UNAVAILABLE_MAX); break;

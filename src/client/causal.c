@@ -168,7 +168,7 @@ bool client_causal_sending(struct client *c, uint64_t now_us, struct client_requ
         client_request_fail(c, now_us, r);
         return false;
     }
-    if (p->process == 0) { /* An older node would close the connection. */
+    if (p->release < RELEASE_0_4) { /* An older node would close the connection. */
         r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
         client_request_finish(c, now_us, r, KV_E_UNSUPPORTED);
         return false;

@@ -448,7 +448,7 @@ static void learn_hub(struct client *c, const struct msg_welcome *w)
 void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *p, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
-    if (p->state == NODE_READY && w->clock.system_ms && m->cluster == c->cluster_hash) {
+    if (p->state == NODE_READY && p->release >= RELEASE_0_4 && m->cluster == c->cluster_hash) {
         client_time_stepped(c, now_us, p, m);
         return;
     }
@@ -472,9 +472,8 @@ void client_node_welcome(struct client *c, uint64_t now_us, struct client_node *
     p->round_trip_us =
         (uint32_t)min_u64(now_us - min_u64(p->dialled_us + p->round_trip_us, now_us), CLIENT_CONNECT_US);
     p->takes_rows = w->takes_rows;
-    p->recalls = w->recalls;
+    p->release = release_of_welcome(w);
     p->process = w->process;
-    p->old_release = !clock_report_is_sent(&w->clock);
     p->follows = w->follows;
     p->failures = 0;
     p->refusal = KV_OK;

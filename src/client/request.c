@@ -309,8 +309,9 @@ static void hedge(struct client *c, uint64_t now_us, struct client_request *r)
         return;
     struct client_node *p = slowest ? slowest->node : asked->homes[0];
     bool silent = slowest ? is_silent(slowest) : client_homes_silent(c, now_us, asked, asked->sent_us);
-    bool only_there =
-        client_is_causal_write(r) ? r->round == ROUND_FINAL : client_is_update(r) && !(silent && p->recalls);
+    bool only_there = client_is_causal_write(r)
+                          ? r->round == ROUND_FINAL
+                          : client_is_update(r) && !(silent && p->release >= RELEASE_0_3);
     if (only_there && slowest && slowest->state == TRY_SENT) {
         if (silent)
             client_node_silent(c, now_us, p); /* others need not wait for it */

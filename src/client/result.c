@@ -197,7 +197,7 @@ static int keep_copies(struct client_request *r, const struct client_node *p, co
     memcpy(copies, m->copies, m->copy_count * sizeof *copies);
     for (uint32_t i = 0; i < m->count; i++) {
         problems[i] = m->members[i].problems | (m->members[i].behind ? (uint32_t)KV_PROBLEM_CATCHING_UP : 0);
-        if (p->old_release && m->seen_by && m->members[i].id == m->seen_by)
+        if (release_known_before(p->release, RELEASE_0_4) && m->seen_by && m->members[i].id == m->seen_by)
             problems[i] |= KV_PROBLEM_OLD_RELEASE;
         if (m->members[i].behind)
             behind[out->behind_count++] = members[i].name;

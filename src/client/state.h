@@ -69,6 +69,7 @@ struct client_node {
     char datacenter[NAME_MAX_BYTES + 1]; /* From its WELCOME. Only a seed outside the ring needs it. */
     bool seed;                           /* named in the options or as `via` */
     enum node_state state;
+    enum release release;
     struct node_lineage lineage;
     struct time_sync time;
     bool ever_ready;
@@ -76,8 +77,6 @@ struct client_node {
     uint64_t away_until_us; /* it was away, and may have missed rows: no reads until then */
     bool silent;         /* owes an answer for longer than a hedge delay: avoided until it says something */
     bool takes_rows;     /* coordinator.c may ask it */
-    bool recalls;        /* an update may come to it that another node had before */
-    bool old_release;    /* It runs a release before 0.4.0. */
     bool follows;        /* it tells of changes (follow.h), */
     bool misses;         /* though not of all that others have, as it said last */
     uint32_t failures;   /* in a row */
@@ -91,7 +90,7 @@ struct client_node {
     bool ping_out;       /* a question of our own is not answered */
     uint64_t renewed_us; /* last dialled anew because it refused a stamp */
     uint32_t value_max_bytes;
-    uint64_t process;   /* From its WELCOME. 0: it does not accept OP_CAUSAL. */
+    uint64_t process;   /* From its WELCOME. */
     uint32_t in_flight; /* frames sent and not answered, abandoned tries included */
     uint32_t mean_us;   /* of answers: RFC 6298 */
     uint32_t deviation_us;

@@ -9,13 +9,14 @@
 /* Even if a path has all of its delay in one direction, the nodes must still accept the client's timestamps. */
 #define TRANSIT_MAX_US 100000u
 
+/* A node before 0.5.0 refuses a second HELLO, so it is asked for the ring, whose header has a timestamp. */
 static void ask(struct client *c, uint64_t now_us, struct client_node *p)
 {
     if (p->state != NODE_READY || p->time.awaited || c->closed)
         return;
     p->time.awaited = true;
     p->time.asked_us = now_us;
-    if (p->time.question == TIME_BY_HELLO)
+    if (p->release >= RELEASE_0_5)
         client_node_hello(c, p, CLIENT_TIME_ID);
     else
         client_send(c, p, MSG_RING_GET, CLIENT_TIME_ID);
@@ -23,7 +24,7 @@ static void ask(struct client *c, uint64_t now_us, struct client_node *p)
 
 void client_time_greet(struct client *c, uint64_t now_us, struct client_node *p)
 {
-    if (p->time.question == TIME_BY_HELLO)
+    if (p->release >= RELEASE_0_5)
         ask(c, now_us, p);
 }
 
@@ -56,9 +57,8 @@ static void learn(struct client *c, uint64_t now_us, struct client_node *p, cons
     client_locality_prefer_clocks(c);
     client_clock_receive(&c->clock, m->hlc);
     p->farthest_us = (uint32_t)min_u64(w->farthest_us, CLIENT_CONNECT_US);
-    p->time.question = w->repeats_welcome ? TIME_BY_HELLO : TIME_BY_HEADER;
     /* A header is not asked for at once, because the hybrid clock of a node that has just started is ahead. */
-    if (round_trip_us > QUICK_US && p->time.question == TIME_BY_HELLO && p->time.retries > 0) {
+    if (round_trip_us > QUICK_US && p->release >= RELEASE_0_5 && p->time.retries > 0) {
         p->time.retries--;
         ask(c, now_us, p);
     }

@@ -14,14 +14,8 @@
 struct client;
 struct client_node;
 
-enum time_question {
-    TIME_BY_HEADER, /* A node before 0.5.0 refuses a second HELLO, so it is asked for the ring. */
-    TIME_BY_HELLO,
-};
-
 /* The state of one connection. */
 struct time_sync {
-    enum time_question question;
     bool awaited;
     uint32_t retries;     /* The number of slow samples that may still be repeated at once. */
     uint32_t shortest_us; /* The shortest round trip, including that of the TCP handshake. */

@@ -213,7 +213,8 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_retry(c, now_us, r, REROUTE_US, 0);
         return;
     }
-    if (r->step && p->old_release && r->round == ROUND_FINAL) { /* That node would close the connection. */
+    if (r->step && release_known_before(p->release, RELEASE_0_4) &&
+        r->round == ROUND_FINAL) { /* That node would close the connection. */
         r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
         client_request_fail(c, now_us, r);
         return;
@@ -223,13 +224,14 @@ void client_try_send(struct client *c, uint64_t now_us, struct try *t)
         client_request_finish(c, now_us, r, KV_E_TOO_LARGE);
         return;
     }
-    if (client_is_update(r) && r->fate == FATE_UNKNOWN && !p->recalls && !r->step) {
+    if (client_is_update(r) && r->fate == FATE_UNKNOWN && p->release < RELEASE_0_3 && !r->step) {
         client_request_fail(c, now_us, r);
         return;
     }
     if (client_is_causal_write(r) && r->round == ROUND_FINAL && !client_causal_sending(c, now_us, r, p))
         return;
-    if (r->done.op == CLIENT_CHANGE && p->old_release && ring_change_uses_datacenters(&r->change->change)) {
+    if (r->done.op == CLIENT_CHANGE && release_known_before(p->release, RELEASE_0_4) &&
+        ring_change_uses_datacenters(&r->change->change)) {
         r->refusal = (struct refusal){.status = KV_E_UNSUPPORTED, .node = p};
         r->word = DATACENTERS_UNSUPPORTED_TEXT; /* An older node would close the connection. */
         client_request_finish(c, now_us, r, KV_E_UNSUPPORTED);

@@ -62,12 +62,6 @@ struct clock_report {
     bool unconfirmed;    /* it has compared clocks with no other member since it started */
 };
 
-/* Nodes before 0.4.0 send no report, so this also identifies their release. */
-static inline bool clock_report_is_sent(const struct clock_report *report)
-{
-    return report->system_ms != 0;
-}
-
 /* The time that a node showed `passed_us` after it showed `ms`, when it was ahead by `ahead_ms`. */
 static inline uint64_t clock_carry_ms(uint64_t ms, uint64_t ahead_ms, uint64_t passed_us)
 {

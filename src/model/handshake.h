@@ -64,4 +64,33 @@ struct msg_welcome {
     const char *datacenter; /* The sender's data centre; NULL or empty before 0.4.0. */
 };
 
+/* No handshake carries a version number, so a field that each release has added identifies that release. A receiver
+ * decodes the release once and compares it afterwards. A sender still sets every flag, because older receivers read them. */
+enum release {
+    RELEASE_UNKNOWN, /* No handshake has arrived yet. */
+    RELEASE_0_2,     /* This value includes 0.1.0. */
+    RELEASE_0_3, /* It added eviction, today's streaming, and conditional writes that are safe to repeat. */
+    RELEASE_0_4, /* It added mergeable keys, transactions, data centres, forwarding and clock reports. */
+    RELEASE_0_5, /* It added ordered writes, forced recovery, and a client's repeated HELLO. */
+};
+
+static inline enum release release_of_welcome(const struct msg_welcome *w)
+{
+    return w->ordering ? RELEASE_0_5 : w->support ? RELEASE_0_4 : w->sets_aside ? RELEASE_0_3 : RELEASE_0_2;
+}
+
+/* A client sets at most `reads_datacenters`, so its release may be later than the result. */
+static inline enum release release_of_hello(const struct msg_hello *h)
+{
+    if (h->ordering)
+        return RELEASE_0_5;
+    return h->support || h->reads_datacenters ? RELEASE_0_4 : h->sets_aside ? RELEASE_0_3 : RELEASE_0_2;
+}
+
+/* Unlike `release < other`, this is false while the release is unknown. */
+static inline bool release_known_before(enum release release, enum release other)
+{
+    return release != RELEASE_UNKNOWN && release < other;
+}
+
 #endif

@@ -384,7 +384,7 @@ static bool lists_all_members(const struct lookup *l, const struct kv_status *s)
 static bool may_hide_tombstone(const struct client *c, const struct client_request *r)
 {
     const struct client_node *p = client_node_named(c, r->done.result.coordinator);
-    return row_is_absent(&r->causal.state) && p && p->old_release;
+    return row_is_absent(&r->causal.state) && p && release_known_before(p->release, RELEASE_0_4);
 }
 
 static bool take_row(struct client *c, uint64_t now_us, struct lookup *l, const struct client_request *r)

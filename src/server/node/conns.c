@@ -161,7 +161,7 @@ static struct verdict judge_member(struct node *n, const struct message *m, uint
                                              "this is cluster %s of %u partitions; %s of %s has %s",
                                              n->cluster, n->partitions, h->name, h->cluster, what)};
     }
-    const char *too_old = support_excludes(n, h->support, h->ordering);
+    const char *too_old = support_excludes(n, release_of_hello(h));
     if (too_old)
         return (struct verdict){KV_E_VERSION, too_old};
     if (!name_ok(h->name) || h->addr.port == 0)
@@ -191,7 +191,7 @@ static void heard_member(struct node *n, const struct message *m, uint32_t membe
     struct peer *p = peers_find(n, member);
     if (!p)
         return;
-    support_heard(n, p, h->support, h->ordering);
+    support_heard(n, p, release_of_hello(h), h->support, h->ordering);
     p->advertised = h->addr;
     p->advertised_generation = h->generation;
     membership_heard(n, member, h->generation, &h->addr);
@@ -276,7 +276,7 @@ static struct inbound *remember(struct node *n, uint64_t id, const struct msg_he
     }
     c->id = id;
     c->store_id = h->store_id;
-    c->reads_datacenters = h->reads_datacenters || h->support != SUPPORT_NONE;
+    c->release = release_of_hello(h);
     c->clock_steps = n->hlc.news.steps;
     return c;
 }
@@ -291,7 +291,6 @@ static bool keep_guest(struct node *n, uint64_t id, const struct msg_hello *h)
     if (!c)
         return false;
     c->guest = true;
-    c->sets_aside = h->sets_aside;
     memcpy(c->name, h->name, strlen(h->name));
     n->conns.guests++;
     return true;
@@ -306,7 +305,7 @@ static void refuse_hello(struct node *n, struct endpoint at, const struct messag
                    addr_format(&m->hello.addr, text), kv_error_word(v.status), v.text);
     }
     if (v.status == KV_E_NOT_MEMBER && n->ring)
-        (m->hello.sets_aside ? adopt_send : adopt_send_plain)(n, at, 0);
+        (release_of_hello(&m->hello) >= RELEASE_0_3 ? adopt_send : adopt_send_plain)(n, at, 0);
     say_refused(n, at, v.status, v.text);
     if (v.status != KV_E_NOT_MEMBER || !keep_guest(n, at.conn, &m->hello))
         outbox_add(n->out, EF_CLOSE)->conn.at = at;

@@ -167,7 +167,7 @@ void health_heard(struct node *n, struct peer *p, const struct msg_welcome *w)
     if (w->condition.missed_writes && w->condition.missed_writes != p->health.said.missed_writes)
         audit_request(n);
     p->health.said = w->condition;
-    if (!clock_report_is_sent(&w->clock))
+    if (p->release < RELEASE_0_4)
         p->health.said.problems |= PROBLEM_OLD_RELEASE;
     p->health.asked_us = 0;
 }

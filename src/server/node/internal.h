@@ -151,11 +151,9 @@ struct peer {
     uint64_t twin_generation; /* of a process that said HELLO while the member's own was connected */
     uint64_t twin_since_us;
     uint64_t retry_us;            /* it refused us and is left alone until then; UINT64_MAX: no */
-    bool gives_rows;              /* to us, when we take over */
-    bool sets_aside;              /* it understands rings with members that are set aside */
-    bool takes_forwards;          /* it coordinates conditional writes for other members, as 0.4.0 does */
+    enum release release;         /* The release of the process that last welcomed this node. */
+    enum release announced;       /* The release in its latest HELLO or WELCOME, for the feature gates. */
     uint64_t forward_after_us;    /* Nothing is forwarded to it before this time. */
-    bool recalls, forgets;        /* updates that come again; neither: it has not said yet */
     bool knows_datacenters;       /* As its refusal of this guest said. */
     bool guest;                   /* it refused us because we are no member, and hears us all the same */
     uint64_t epoch;               /* of the ring that it has adopted, as far as we heard */
@@ -163,7 +161,6 @@ struct peer {
     struct msg_progress progress; /* the last it sent */
     uint64_t progress_epoch;      /* The epoch of its ring at that time. */
     struct peer_health health;
-    enum peer_support support[FEATURES_COUNT];
     struct peer_timing timing;
     struct log_limit refused; /* it refused this node, or is another than expected */
 };
@@ -218,8 +215,7 @@ struct inbound {
     uint64_t id;
     uint32_t member; /* 0: a client, or a guest */
     bool guest;      /* a node that is no member: it may ask to become one, within a stranger's limits */
-    bool sets_aside; /* ... and understands rings with members that are set aside */
-    bool reads_datacenters;
+    enum release release;
     uint64_t store_id;
     uint32_t clock_steps;          /* struct clock_news, when a client was last sent the time */
     uint32_t requests;             /* a client's, not answered yet */

@@ -33,8 +33,8 @@ void peers_recall(const struct node *n)
 {
     uint32_t recall = 0, forget = 0;
     for (uint32_t i = 0; i < n->peers.count; i++) {
-        recall += n->peers.items[i].recalls;
-        forget += n->peers.items[i].forgets;
+        recall += n->peers.items[i].release >= RELEASE_0_3;
+        forget += release_known_before(n->peers.items[i].release, RELEASE_0_3);
     }
     if (n->updates)
         updates_recall(n->updates, recall == n->peers.count, forget > 0);
@@ -362,7 +362,7 @@ static void learn_copies(struct node *n, struct peer *p, const struct msg_welcom
 {
     bool was_behind = p->behind;
     p->behind = w->behind;
-    support_heard(n, p, w->support, w->ordering);
+    support_heard(n, p, p->release, w->support, w->ordering);
     p->done_for = w->done_for;
     health_heard(n, p, w);
     if (was_behind != p->behind && p->reachable)
@@ -389,7 +389,8 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
         peers_not_there(n, p, REFUSED_RETRY_US);
         return;
     }
-    if (support_excludes(n, w->support, w->ordering)) {
+    enum release release = release_of_welcome(w);
+    if (support_excludes(n, release)) {
         support_disconnect(n, p);
         return;
     }
@@ -409,11 +410,7 @@ static void welcomed(struct node *n, struct peer *p, const struct message *m)
     if (n->purge && p->generation != w->generation)
         purge_peer_restarted(n->purge, step_of(n), p->id);
     p->generation = w->generation;
-    p->gives_rows = w->gives_rows;
-    p->recalls = w->recalls;
-    p->takes_forwards = w->clock.system_ms != 0; /* both came with 0.4.0 */
-    p->forgets = !w->recalls;
-    p->sets_aside = w->sets_aside;
+    p->release = release;
     peers_recall(n);
     timing_measured(n, p, id_serial(m->id));
     hlc_compare(n, p, m);
@@ -482,7 +479,7 @@ void peers_message(struct node *n, struct peer *p, struct message *m)
     if (p->up) {
         if (m->type != MSG_WELCOME)
             return;
-        if (support_excludes(n, m->welcome.support, m->welcome.ordering)) {
+        if (support_excludes(n, p->release)) {
             support_disconnect(n, p);
             return;
         }

@@ -127,7 +127,7 @@ static void refuse_request(struct node *n, struct endpoint to, const struct mess
  * waiting, and the ring is the only one that it accepts without having asked. */
 static void show_life_to_released_client(struct node *n, const struct inbound *c)
 {
-    if (!c->member && !c->reads_datacenters && timing_farthest_us(n) >= DISTANT_US)
+    if (!c->member && c->release < RELEASE_0_4 && timing_farthest_us(n) >= DISTANT_US)
         adopt_send(n, to_conn(c->id), 0);
 }
 

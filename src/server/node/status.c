@@ -153,7 +153,7 @@ static const char *list_behind(struct node *n)
 {
     const char *names = "";
     for (uint32_t i = 0; i < n->peers.count; i++)
-        if (n->peers.items[i].up && !n->peers.items[i].gives_rows)
+        if (n->peers.items[i].up && n->peers.items[i].release < RELEASE_0_3)
             names = arena_printf(&n->out->arena, "%s %s", names, peers_name(n, n->peers.items[i].id));
     return names;
 }

@@ -1,9 +1,12 @@
 /* See support.h. */
+#include "base/assert.h"
 #include "server/node/internal.h"
 
 #define REFUSAL_TEXT(release)                                                                         \
     "this cluster uses features that older releases cannot read, so every node needs Gureum " release \
     " or later"
+
+static const enum release ADDED_IN[FEATURES_COUNT] = {RELEASE_0_4, RELEASE_0_5};
 
 static const char *refusal_text(const struct node *n)
 {
@@ -48,11 +51,10 @@ void support_written(struct node *n, int status)
         publish(n);
 }
 
-const char *support_excludes(const struct node *n, uint8_t mergeable, uint8_t ordering)
+const char *support_excludes(const struct node *n, enum release release)
 {
-    const uint8_t theirs[FEATURES_COUNT] = {mergeable, ordering};
     for (size_t f = 0; f < FEATURES_COUNT; f++)
-        if (theirs[f] == SUPPORT_NONE && n->support.level[f] == SUPPORT_IN_USE)
+        if (release < ADDED_IN[f] && n->support.level[f] == SUPPORT_IN_USE)
             return refusal_text(n);
     return NULL;
 }
@@ -89,8 +91,8 @@ static void review(struct node *n, enum features f, bool vouched)
     if (n->support.level[f] == SUPPORT_IN_USE || !n->self || n->peers.hoped)
         return;
     for (uint32_t i = 0; i < n->peers.count; i++) {
-        all = all && n->peers.items[i].support[f] == PEER_SUPPORT_YES;
-        none_old = none_old && n->peers.items[i].support[f] != PEER_SUPPORT_NO;
+        all = all && n->peers.items[i].announced >= ADDED_IN[f];
+        none_old = none_old && !release_known_before(n->peers.items[i].announced, ADDED_IN[f]);
     }
     if (!none_old)
         n->support.level[f] = SUPPORT_OWN;
@@ -106,11 +108,12 @@ int support_ring_set(struct node *n)
     return KV_OK;
 }
 
-void support_heard(struct node *n, struct peer *p, uint8_t mergeable, uint8_t ordering)
+void support_heard(struct node *n, struct peer *p, enum release release, uint8_t mergeable, uint8_t ordering)
 {
     const uint8_t theirs[FEATURES_COUNT] = {mergeable, ordering};
+    KV_ASSERT(release != RELEASE_UNKNOWN);
+    p->announced = release;
     for (enum features f = 0; f < FEATURES_COUNT; f++) {
-        p->support[f] = theirs[f] == SUPPORT_NONE ? PEER_SUPPORT_NO : PEER_SUPPORT_YES;
         if (theirs[f] == SUPPORT_IN_USE)
             support_use(n, f);
         review(n, f, theirs[f] == SUPPORT_ALL);

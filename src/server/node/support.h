@@ -18,8 +18,6 @@ enum features {
     FEATURES_COUNT,
 };
 
-enum peer_support { PEER_SUPPORT_UNKNOWN, PEER_SUPPORT_NO, PEER_SUPPORT_YES };
-
 struct support {
     uint8_t level[FEATURES_COUNT];
     uint8_t stored[FEATURES_COUNT];
@@ -35,9 +33,9 @@ void support_restore(struct node *n, struct bytes stored);
 int support_ring_set(struct node *n);
 void support_written(struct node *n, int status);
 
-/* Why a node that announces these levels must be kept out of the cluster, or NULL. */
-const char *support_excludes(const struct node *n, uint8_t mergeable, uint8_t ordering);
-void support_heard(struct node *n, struct peer *p, uint8_t mergeable, uint8_t ordering);
+/* Why a node of this release must be kept out of the cluster, or NULL. */
+const char *support_excludes(const struct node *n, enum release release);
+void support_heard(struct node *n, struct peer *p, enum release release, uint8_t mergeable, uint8_t ordering);
 /* Logs that an excluded peer has answered, and disconnects from it. */
 void support_disconnect(struct node *n, struct peer *p);
 

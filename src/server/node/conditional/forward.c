@@ -26,7 +26,7 @@ static uint32_t first_live_home(struct node *n, uint64_t token)
     for (uint32_t i = 0; i < count && homes[i] != n->self; i++) {
         const struct peer *p = peers_find(n, homes[i]);
         if (p && n->now.mono_us >= p->forward_after_us && coord_peer_awaited(n->coord, n->now, p->id))
-            return p->takes_forwards ? p->id : 0;
+            return p->release >= RELEASE_0_4 ? p->id : 0;
     }
     return 0;
 }

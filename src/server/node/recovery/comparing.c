@@ -40,7 +40,7 @@ void comparing_peer_set(struct node *n, uint32_t member, bool reachable)
 {
     const struct peer *p = peers_find(n, member); /* NULL: it is out of the ring */
     entropy_peer_set(n->entropy, n->now, member, reachable);
-    takeover_source_set(n->entropy, n->now, member, p && p->gives_rows);
+    takeover_source_set(n->entropy, n->now, member, p && p->release >= RELEASE_0_3);
 }
 
 /* ROOTS, COMPARE, MERGE. */

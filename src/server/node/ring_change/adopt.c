@@ -51,9 +51,9 @@ void adopt_send(struct node *n, struct endpoint to, uint64_t id)
 {
     const struct inbound *c = to.conn ? conns_find(n, to.conn) : NULL;
     struct blob *value = n->adopt.value;
-    if (c && !c->member && !c->sets_aside && n->adopt.plain)
+    if (c && !c->member && (!c->guest || c->release < RELEASE_0_3) && n->adopt.plain)
         value = n->adopt.plain;
-    if (c && !c->member && !c->reads_datacenters && n->adopt.released)
+    if (c && !c->member && c->release < RELEASE_0_4 && n->adopt.released)
         value = n->adopt.released;
     outbox_send(n->out, to, MSG_RING, id)->ring.value = blob_ref(value);
 }

@@ -127,7 +127,7 @@ static uint64_t patience_us(const struct node *n, uint32_t member)
 bool aside_held_by(const struct node *n, const struct peer *p)
 {
     bool known = p->generation || membership_alive(n, p->id);
-    return n->aside.after_us != UINT64_MAX && known && !p->sets_aside;
+    return n->aside.after_us != UINT64_MAX && known && p->release < RELEASE_0_3;
 }
 
 /* Whether all members understand the ring that comes of it. */

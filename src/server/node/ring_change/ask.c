@@ -164,7 +164,7 @@ static int check_asker(const struct node *n, const struct inbound *c, const stru
                        char error[TEXT_MAX])
 {
     const struct ring_change *change = &q->change;
-    if (c->guest && !c->sets_aside && n->adopt.plain) {
+    if (c->guest && c->release < RELEASE_0_3 && n->adopt.plain) {
         snprintf(error, TEXT_MAX,
                  "a member is evicted: until it returns, nodes older than 0.3.0 cannot join");
         return KV_E_NOT_PERMITTED;

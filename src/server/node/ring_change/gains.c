@@ -216,7 +216,7 @@ void gains_noted(struct node *n, const struct event *in)
 static bool can_read(const struct node *n, uint32_t member)
 {
     const struct peer *p = peers_find(n, member);
-    return p && p->reachable && p->gives_rows;
+    return p && p->reachable && p->release >= RELEASE_0_3;
 }
 
 static void say_if_stuck(struct node *n)

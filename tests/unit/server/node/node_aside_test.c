@@ -69,7 +69,7 @@ static void older_members_are_waited_for(void **state)
     older->generation = 1;
     assert_true(aside_held_by(b.node, older));
     assert_int_equal(aside_overdue_ms(b.node, away), 0);
-    older->sets_aside = true; /* it was upgraded */
+    older->release = RELEASE_0_3; /* it was upgraded */
     assert_false(aside_held_by(b.node, older));
     assert_true(aside_overdue_ms(b.node, away) > 0);
     bench_destroy(&b);

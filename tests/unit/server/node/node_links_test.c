@@ -220,7 +220,7 @@ static bool gets_sign_of_life(bool is_released)
 {
     struct endpoint from = client(&b);
     struct message m = put_of(&b, "k", "v");
-    conns_find(b.node, from.conn)->reads_datacenters = !is_released;
+    conns_find(b.node, from.conn)->release = is_released ? RELEASE_0_2 : RELEASE_0_4;
     m.request.op = OP_UPDATE;
     m.request.update.what = UPDATE_SET;
     say(&b, from, &m);
