@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "app/utf8.h"
+#include "base/number.h"
 #include "kv_error.h"
 
 void lines_init(struct lines *l, FILE *file)
@@ -18,14 +19,6 @@ void lines_deinit(struct lines *l)
     buf_deinit(&l->value);
 }
 
-static int hex(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 int lines_unescape(struct bytes field, struct buf *out)
 {
     int rc = buf_reserve(out, field.len);
@@ -36,9 +29,9 @@ int lines_unescape(struct bytes field, struct buf *out)
             i++;
             if (e == 't' || e == 'n' || e == '\\') {
                 c = e == 't' ? '\t' : e == 'n' ? '\n' : '\\';
-            } else if (e == 'x' && i + 2 < field.len && hex(field.data[i + 1]) >= 0 &&
-                       hex(field.data[i + 2]) >= 0) {
-                c = (uint8_t)(hex(field.data[i + 1]) << 4 | hex(field.data[i + 2]));
+            } else if (e == 'x' && i + 2 < field.len && hex_digit(field.data[i + 1]) >= 0 &&
+                       hex_digit(field.data[i + 2]) >= 0) {
+                c = (uint8_t)(hex_digit(field.data[i + 1]) << 4 | hex_digit(field.data[i + 2]));
                 i += 2;
             } else {
                 return KV_E_MALFORMED;

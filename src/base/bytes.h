@@ -40,6 +40,14 @@ static inline bool bytes_starts_with(struct bytes s, struct bytes prefix)
     return s.len >= prefix.len && (prefix.len == 0 || memcmp(s.data, prefix.data, prefix.len) == 0);
 }
 
+/* Copies `bytes` to `at`, and returns the end of the copy. */
+static inline uint8_t *bytes_put(uint8_t *at, struct bytes bytes)
+{
+    if (bytes.len)
+        memcpy(at, bytes.data, bytes.len);
+    return at + bytes.len;
+}
+
 /* Big-endian numbers in byte strings, so that memcmp order is numeric order. */
 static inline void be64_put(uint8_t *p, uint64_t v)
 {
@@ -64,6 +72,18 @@ static inline void be32_put(uint8_t *p, uint32_t v)
 static inline uint32_t be32_get(const uint8_t *p)
 {
     return (uint32_t)p[0] << 24 | (uint32_t)p[1] << 16 | (uint32_t)p[2] << 8 | p[3];
+}
+
+/* Stores the low 16 bits of `v`. */
+static inline void be16_put(uint8_t *p, size_t v)
+{
+    p[0] = (uint8_t)(v >> 8);
+    p[1] = (uint8_t)v;
+}
+
+static inline uint16_t be16_get(const uint8_t *p)
+{
+    return (uint16_t)(p[0] << 8 | p[1]);
 }
 
 #endif

@@ -119,3 +119,10 @@ void map_each(struct map *m, void (*visit)(uint64_t key, void *value, void *arg)
     HASH_ITER (hh, m->entries, entry, next)
         visit(entry->key, entry->value, arg);
 }
+
+void map_deinit_freeing(struct map *m)
+{
+    for (struct map_entry *e = m->entries; e; e = e->hh.next)
+        free(e->value);
+    map_deinit(m);
+}

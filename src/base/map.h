@@ -14,7 +14,8 @@ struct map {
 
 /* {0} is an empty map too. */
 void map_init(struct map *m);
-void map_deinit(struct map *m); /* frees the table, not the values */
+void map_deinit(struct map *m);         /* frees the table, not the values */
+void map_deinit_freeing(struct map *m); /* Also passes each value to free(). */
 
 void *map_get(const struct map *m, uint64_t key);      /* NULL: absent */
 int map_set(struct map *m, uint64_t key, void *value); /* replaces; value must not be NULL; KV_E_NO_MEMORY */

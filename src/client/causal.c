@@ -92,13 +92,6 @@ uint64_t client_causal_bytes(const struct client_order *o)
     return context_text(o->causal).len + argument_bytes(o->causal);
 }
 
-static uint8_t *put_bytes(uint8_t *at, const void *data, size_t len)
-{
-    if (len)
-        memcpy(at, data, len);
-    return at + len;
-}
-
 static int encode_payload(struct row *row, const struct kv_causal_op *op, struct bytes context)
 {
     enum argument argument = action_of(op)->argument;
@@ -108,12 +101,12 @@ static int encode_payload(struct row *row, const struct kv_causal_op *op, struct
     row->payload = blob_create(row->raw_size);
     if (!row->payload)
         return KV_E_NO_MEMORY;
-    uint8_t *at = put_bytes(row->payload->data, context.data, context.len);
+    uint8_t *at = bytes_put(row->payload->data, context);
     if (argument == ARGUMENT_VALUE)
-        put_bytes(at, op->value.data, op->value.len);
+        bytes_put(at, bytes_of(op->value.data, op->value.len));
     for (size_t i = 0; argument == ARGUMENT_MEMBERS && i < op->member_count; i++) {
         be32_put(at, (uint32_t)op->members[i].len);
-        at = put_bytes(at + OPERATION_LENGTH_BYTES, op->members[i].data, op->members[i].len);
+        at = bytes_put(at + OPERATION_LENGTH_BYTES, bytes_of(op->members[i].data, op->members[i].len));
     }
     return KV_OK;
 }

@@ -1,6 +1,7 @@
 /* Turns the row of an answer into a struct kv_causal_result. */
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "client/state.h"
 #include "model/causal/causal.h"
 #include "model/value.h"
@@ -35,18 +36,13 @@ static struct kv_causal_value plain_value(struct bytes bytes, uint64_t hlc)
                                     .hlc = hlc};
 }
 
-static int compare_u64(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
-
 static int compare_age(const void *first, const void *second)
 {
     const struct kv_causal_value *a = first, *b = second;
-    int order = compare_u64(a->hlc, b->hlc);
-    order = order ? order : compare_u64(a->dot.actor.born_hlc, b->dot.actor.born_hlc);
-    order = order ? order : compare_u64(a->dot.actor.nonce, b->dot.actor.nonce);
-    return order ? order : compare_u64(a->dot.count, b->dot.count);
+    int order = u64_cmp(a->hlc, b->hlc);
+    order = order ? order : u64_cmp(a->dot.actor.born_hlc, b->dot.actor.born_hlc);
+    order = order ? order : u64_cmp(a->dot.actor.nonce, b->dot.actor.nonce);
+    return order ? order : u64_cmp(a->dot.count, b->dot.count);
 }
 
 static size_t list_values(struct client *c, struct client_request *r, const struct causal_state *s,

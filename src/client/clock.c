@@ -30,11 +30,6 @@ static uint64_t wall_ms(const struct client_clock *c, uint64_t now_us)
     return c->count ? sorted[(c->count - 1) / 2] : 0;
 }
 
-void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms, uint64_t now_us)
-{
-    client_clock_report(c, source, wall_ms, &(struct clock_report){0}, now_us);
-}
-
 void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
                          const struct clock_report *report, uint64_t now_us)
 {

@@ -43,10 +43,7 @@ struct client_clock {
     struct time_source sources[CLIENT_CLOCK_SOURCES];
 };
 
-/* Node `source` says that its wall clock shows `wall_ms` now. */
-void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms, uint64_t now_us);
-
-/* The same with the details of a node's report. An unconfirmed time is used only until a confirmed one is known. */
+/* Node `source` reports the time `wall_ms`. An unconfirmed time is used only until a confirmed one is known. */
 void client_clock_report(struct client_clock *c, uint32_t source, uint64_t wall_ms,
                          const struct clock_report *report, uint64_t now_us);
 

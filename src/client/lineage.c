@@ -8,20 +8,12 @@ bool client_lineage_matches(const struct client_node *p, const struct member *me
     return !p->lineage.store_id || !member->store_id || p->lineage.store_id == member->store_id;
 }
 
-static const struct member *member_with_store(const struct ring_value *ring, uint64_t store_id)
-{
-    for (uint32_t i = 0; store_id && i < ring->member_count; i++)
-        if (ring->members[i].store_id == store_id)
-            return &ring->members[i];
-    return NULL;
-}
-
 static enum lineage_verdict judge(const struct client *c, const struct message *m)
 {
     const struct msg_welcome *w = &m->welcome;
     if (c->ring_value.epoch == 0)
         return LINEAGE_CONFIRMS;
-    if (w->store_id && !member_with_store(&c->ring_value, w->store_id))
+    if (w->store_id && !ring_value_find_store(&c->ring_value, w->store_id))
         return LINEAGE_FOREIGN;
     if (m->ring_epoch == c->ring_value.epoch && w->ring_hash && w->ring_hash != c->ring_hash)
         return LINEAGE_FOREIGN;
@@ -100,7 +92,8 @@ void client_lineage_adopt(struct client *c, const struct ring_value *next)
     map_init(&c->members);
     for (uint32_t i = 0; i < c->node_count; i++) {
         struct client_node *p = c->nodes[i];
-        const struct member *m = p->state == NODE_READY ? member_with_store(next, p->lineage.store_id) : NULL;
+        const struct member *m =
+            p->state == NODE_READY ? ring_value_find_store(next, p->lineage.store_id) : NULL;
         p->member = m ? m->id : 0;
         /* `next` may come from a node that only lags, so the members known so far must remain reachable. */
         p->seed |= p->in_ring;

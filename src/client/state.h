@@ -26,6 +26,7 @@
 #include "base/heap.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "base/number.h"
 #include "base/prng.h"
 #include "client/causal.h"
 #include "client/client.h"
@@ -341,11 +342,6 @@ struct client {
     size_t effect_cap;
     struct client_effect scrap; /* takes an effect that there is no memory for: timers make up for it */
 };
-
-static inline uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Sent a second time only to nodes that recall it, else it could be made twice. */
 static inline bool client_is_update(const struct client_request *r)

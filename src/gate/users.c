@@ -28,8 +28,8 @@ struct users {
 static bool take_hex(struct bytes text, uint8_t *out, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
-        int high = text.len == 2 * size ? word_hex(text.data[2 * i]) : -1,
-            low = high >= 0 ? word_hex(text.data[2 * i + 1]) : -1;
+        int high = text.len == 2 * size ? hex_digit(text.data[2 * i]) : -1,
+            low = high >= 0 ? hex_digit(text.data[2 * i + 1]) : -1;
         if (low < 0)
             return false;
         out[i] = (uint8_t)(high << 4 | low);

@@ -79,8 +79,8 @@ bool word_unescape(struct bytes word, struct buf *out)
     for (size_t i = 0; i < word.len; i++) {
         uint8_t c = word.data[i];
         if (c == '%') {
-            int high = i + 2 < word.len ? word_hex(word.data[i + 1]) : -1,
-                low = high >= 0 ? word_hex(word.data[i + 2]) : -1;
+            int high = i + 2 < word.len ? hex_digit(word.data[i + 1]) : -1,
+                low = high >= 0 ? hex_digit(word.data[i + 2]) : -1;
             if (low < 0)
                 return false;
             c = (uint8_t)(high << 4 | low);

@@ -3,18 +3,11 @@
 #define GATE_WORD_H
 
 #include "base/buf.h"
+#include "base/number.h"
 
 static inline bool word_is_space(uint8_t c)
 {
     return c == ' ' || (c >= '\t' && c <= '\r');
-}
-
-static inline int word_hex(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* A 64-bit number as it would be printed: no spaces, no plus, no zeros in front. */

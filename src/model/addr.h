@@ -34,4 +34,9 @@ bool addr_is_any(const struct addr *a);
 /* Node, zone and cluster names: 1..NAME_MAX_BYTES of [A-Za-z0-9._-]. */
 bool name_ok(const char *name);
 
+static inline bool addr_is_empty(const struct addr *a)
+{
+    return a->host[0] == '\0' && a->port == 0;
+}
+
 #endif

@@ -2,12 +2,8 @@
 #include "model/clock.h"
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "model/limits.h"
-
-static uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 void clock_init(struct clock *c, uint64_t floor)
 {

@@ -23,13 +23,6 @@ static struct stamp stamp_get(const uint8_t *at)
     return (struct stamp){be64_get(at), be64_get(at + 8)};
 }
 
-static uint8_t *bytes_put(uint8_t *at, struct bytes bytes)
-{
-    if (bytes.len)
-        memcpy(at, bytes.data, bytes.len);
-    return at + bytes.len;
-}
-
 int lock_secondary_append(struct buf *list, struct lock_secondary secondary)
 {
     uint8_t header[LOCK_SECONDARY_HEADER_BYTES];

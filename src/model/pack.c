@@ -18,21 +18,14 @@ uint32_t pack_fit(const struct page_entry *entries, uint32_t count, size_t limit
     return fit;
 }
 
-static uint8_t *put_bytes(uint8_t *at, struct bytes bytes)
-{
-    if (bytes.len)
-        memcpy(at, bytes.data, bytes.len);
-    return at + bytes.len;
-}
-
 uint8_t *pack_put(uint8_t *at, struct bytes key, const struct row *row)
 {
     struct bytes payload = blob_bytes(row->payload);
     be32_put(at, (uint32_t)key.len);
     be32_put(at + 4, (uint32_t)(ROW_HEADER_BYTES + payload.len));
-    at = put_bytes(at + PACK_ROW_EXTRA_BYTES, key);
+    at = bytes_put(at + PACK_ROW_EXTRA_BYTES, key);
     row_encode_header(row, at);
-    return put_bytes(at + ROW_HEADER_BYTES, payload);
+    return bytes_put(at + ROW_HEADER_BYTES, payload);
 }
 
 struct blob *pack_rows(const struct page_entry *entries, uint32_t count)

@@ -271,11 +271,6 @@ static int decode_header(struct bytes *in, struct ring_value *v, bool *datacente
     return decode_topology(in, h.data[2], v);
 }
 
-static uint16_t get_port(const uint8_t *at)
-{
-    return (uint16_t)(at[0] << 8 | at[1]);
-}
-
 static int take_text(struct bytes *in, size_t max, char *out)
 {
     uint8_t len;
@@ -304,7 +299,7 @@ static int decode_member(struct bytes *in, struct member *m)
     m->weight = be32_get(fixed.data + 12);
     m->old_weight = be32_get(fixed.data + 16);
     m->dead = fixed.data[20] & FLAG_DEAD;
-    m->addr.port = get_port(fixed.data + 21);
+    m->addr.port = be16_get(fixed.data + 21);
     if ((status = take_text(in, NAME_MAX_BYTES, m->name)) != KV_OK ||
         (status = take_text(in, NAME_MAX_BYTES, m->zone)) != KV_OK ||
         (status = take_text(in, NAME_MAX_BYTES, m->old_zone)) != KV_OK)
@@ -328,7 +323,7 @@ static int decode_change(struct bytes *in, struct ring_change *c)
     c->member = be32_get(fixed.data + 1);
     c->store_id = be64_get(fixed.data + 5);
     c->weight = be32_get(fixed.data + 13);
-    c->addr.port = get_port(fixed.data + 17);
+    c->addr.port = be16_get(fixed.data + 17);
     if ((status = take_text(in, NAME_MAX_BYTES, c->name)) != KV_OK ||
         (status = take_text(in, NAME_MAX_BYTES, c->zone)) != KV_OK)
         return status;

@@ -33,15 +33,10 @@ static bool is_power_of_two(uint32_t n)
     return n != 0 && (n & (n - 1)) == 0;
 }
 
-static bool addr_empty(const struct addr *a)
-{
-    return a->host[0] == '\0' && a->port == 0;
-}
-
 /* Not known yet, or a whole one. */
 static bool addr_known_or_empty(const struct addr *a)
 {
-    return addr_ok(a) || addr_empty(a);
+    return addr_ok(a) || addr_is_empty(a);
 }
 
 static bool zone_ok(const char *zone)
@@ -56,8 +51,8 @@ static bool datacenter_change_ok(const struct ring_change *c)
     switch (c->kind) {
     case RING_REPLICATION:
         return c->name[0] == '\0' && c->datacenter[0] == '\0' && replication_ok(&c->replication);
-    case RING_RETIRE: return c->name[0] == '\0' && name_ok(c->datacenter) && addr_empty(&c->addr);
-    case RING_RENAME: return name_ok(c->name) && name_ok(c->datacenter) && addr_empty(&c->addr);
+    case RING_RETIRE: return c->name[0] == '\0' && name_ok(c->datacenter) && addr_is_empty(&c->addr);
+    case RING_RENAME: return name_ok(c->name) && name_ok(c->datacenter) && addr_is_empty(&c->addr);
     default: return false;
     }
 }
@@ -74,7 +69,7 @@ bool ring_change_ok(const struct ring_change *c)
                zone_ok(c->datacenter) && addr_known_or_empty(&c->addr);
     bool zoned = c->zone[0] != '\0';
     if (c->member == 0 || c->store_id != 0 || c->name[0] != '\0' || c->datacenter[0] != '\0' ||
-        !addr_empty(&c->addr))
+        !addr_is_empty(&c->addr))
         return false;
     switch (c->kind) {
     case RING_LEAVE:
@@ -206,6 +201,14 @@ const struct member *ring_value_find_name(const struct ring_value *v, const char
             found = m;
     }
     return found;
+}
+
+const struct member *ring_value_find_store(const struct ring_value *v, uint64_t store_id)
+{
+    for (uint32_t i = 0; store_id && i < v->member_count; i++)
+        if (v->members[i].store_id == store_id)
+            return &v->members[i];
+    return NULL;
 }
 
 /* The nodes of a data centre that stores nothing can start and stop without taking the majority with them. */

@@ -125,6 +125,8 @@ uint64_t ring_value_hash(const struct ring_value *v);
 const struct member *ring_value_find(const struct ring_value *v, uint32_t id);
 /* The member of that name; of one and its replacement, the replacement. */
 const struct member *ring_value_find_name(const struct ring_value *v, const char *name);
+const struct member *ring_value_find_store(const struct ring_value *v,
+                                           uint64_t store_id); /* No member has store 0. */
 
 static inline bool ring_value_aside(const struct member *m)
 {

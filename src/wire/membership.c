@@ -1,11 +1,6 @@
 /* Membership: PING, PING_REQ, ACK and NACK are one message, SYNC and SYNC_REPLY another. */
 #include "wire/codec.h"
 
-static bool addr_is_empty(const struct addr *a)
-{
-    return a->host[0] == '\0' && a->port == 0;
-}
-
 void wire_put_gossip(struct encoder *e, const struct gossip *gossip, uint32_t count)
 {
     if (!wire_put_list(e, count, MEMBERS_MAX))

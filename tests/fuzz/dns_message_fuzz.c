@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "dns/zone/answer.h"
 #include "dns/zone/update.h"
+#include "unit/dns/dns_shortcuts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

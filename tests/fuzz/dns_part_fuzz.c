@@ -1,6 +1,7 @@
 /* Any bytes as what the cluster keeps of a zone. What is accepted makes a zone; its sum makes the same one. */
 #include "base/assert.h"
 #include "dns/zone/zones.h"
+#include "unit/dns/dns_shortcuts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

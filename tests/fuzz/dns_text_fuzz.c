@@ -47,6 +47,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     dns_text_deinit(&text);
     (void)fclose(file);
     check_round_trip(&(struct dns_part_record){
-        .owner = bytes_of("", 1), .type = dns_be16(data), .data = bytes_of(data + 2, size - 2)});
+        .owner = bytes_of("", 1), .type = be16_get(data), .data = bytes_of(data + 2, size - 2)});
     return 0;
 }

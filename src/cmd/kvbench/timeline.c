@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 
 /* ---- what became of each operation ---- */
@@ -110,12 +111,6 @@ static int by_start(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static int by_number(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool is_answered(enum timeline_verdict verdict)
 {
     return verdict == TIMELINE_ANSWERED || verdict == TIMELINE_STALE;
@@ -135,7 +130,7 @@ int timeline_init(struct timeline *t, struct history *h, uint64_t skew_ns)
         if (is_answered(t->ops[i].verdict))
             t->answered_ns[t->answered_count++] = t->ops[i].end_ns;
     qsort(t->ops, t->count, sizeof *t->ops, by_start);
-    qsort(t->answered_ns, t->answered_count, sizeof *t->answered_ns, by_number);
+    qsort(t->answered_ns, t->answered_count, sizeof *t->answered_ns, u64_order);
     return KV_OK;
 }
 
@@ -190,7 +185,7 @@ static int latencies(const struct timeline *t, size_t from, size_t to, struct ti
     for (size_t i = from; i < to; i++)
         if (is_answered(t->ops[i].verdict))
             us[count++] = (t->ops[i].end_ns - t->ops[i].start_ns) / 1000;
-    qsort(us, count, sizeof *us, by_number);
+    qsort(us, count, sizeof *us, u64_order);
     s->p50_us = quantile(us, count, 50);
     s->p99_us = quantile(us, count, 99);
     s->max_us = quantile(us, count, 100);

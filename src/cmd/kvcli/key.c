@@ -1,15 +1,14 @@
 #include "cmd/kvcli/key.h"
 
 #include "app/utf8.h"
+#include "base/number.h"
 #include "kv_error.h"
 
 static const char NAMED[] = "a\ab\be\033E\033f\fn\nr\rt\tv\v\\\\''\"\"??"; /* letter, byte */
 
 static int digit(char c, int base)
 {
-    int v = c >= '0' && c <= '9'                     ? c - '0'
-            : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                     : 99;
+    int v = hex_digit((uint8_t)c);
     return v < base ? v : -1;
 }
 

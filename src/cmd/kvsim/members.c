@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/number.h"
 #include "cmd/kvsim/kvsim.h"
 #include "cmd/kvsim/options.h"
 #include "kv_error.h"
@@ -275,19 +276,13 @@ static void run(const struct options *o, struct figures *f)
 
 /* ---- the report ------------------------------------------------------------------------------ */
 
-static int compare(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 struct spread {
     double median_s, p90_s, max_s;
 };
 
 static struct spread spread_of(uint64_t *us, uint32_t count)
 {
-    qsort(us, count, sizeof us[0], compare);
+    qsort(us, count, sizeof us[0], u64_order);
     if (count == 0)
         return (struct spread){0};
     double middle = ((double)us[(count - 1) / 2] + (double)us[count / 2]) / 2;

@@ -228,9 +228,9 @@ struct changes {
 
 static struct changes changes_of(struct bytes in, const struct dns_question *q)
 {
-    struct changes changes = {in, DNS_HEADER_BYTES + q->name_len + 4U, dns_be16(in.data + 8)};
+    struct changes changes = {in, DNS_HEADER_BYTES + q->name_len + 4U, be16_get(in.data + 8)};
     struct dns_wire_record prerequisite;
-    for (unsigned i = dns_be16(in.data + 6); i > 0; i--)
+    for (unsigned i = be16_get(in.data + 6); i > 0; i--)
         (void)dns_wire_record_read(in, &changes.at,
                                    &prerequisite); /* dns_question_read has checked the records */
     return changes;

@@ -81,10 +81,10 @@ static struct notification *find_answered(const struct secondary *secondary, str
     size_t at = DNS_HEADER_BYTES;
     if (in.len < DNS_HEADER_BYTES || in.data[2] >> 3 != (FLAG_QR >> 3 | DNS_OP_NOTIFY))
         return NULL;
-    size_t len = dns_be16(in.data + 4) == 1 ? dns_name_read(in, &at, name) : 0;
+    size_t len = be16_get(in.data + 4) == 1 ? dns_name_read(in, &at, name) : 0;
     dns_name_lower(name, len);
     struct notification *n = len ? map_get(&secondary->notifications, hash64(bytes_of(name, len))) : NULL;
-    return n && n->id == dns_be16(in.data) ? n : NULL;
+    return n && n->id == be16_get(in.data) ? n : NULL;
 }
 
 static void on_answer(uv_udp_t *socket, ssize_t len, const uv_buf_t *buf, const struct sockaddr *from,
@@ -271,18 +271,10 @@ int notify_open(struct server *s, struct notify **out)
     return KV_OK;
 }
 
-static void free_notification(uint64_t key, void *notification, void *arg)
-{
-    (void)key;
-    (void)arg;
-    free(notification);
-}
-
 void notify_close(struct notify *all)
 {
     for (uint32_t i = 0; i < all->server->o->secondary_count; i++) {
-        map_each(&all->secondaries[i].notifications, free_notification, NULL);
-        map_deinit(&all->secondaries[i].notifications);
+        map_deinit_freeing(&all->secondaries[i].notifications);
     }
     free(all);
 }

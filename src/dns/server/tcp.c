@@ -147,12 +147,6 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)c->in.data + c->in.len, room ? READ_BYTES : 0);
 }
 
-static void put_length(uint8_t *p, size_t len)
-{
-    p[0] = (uint8_t)(len >> 8);
-    p[1] = (uint8_t)len;
-}
-
 static void reply_free(struct conn *c, struct reply *r)
 {
     c->door->server->tcp_bytes -= r->data.len;
@@ -204,12 +198,12 @@ static int sign_all(struct tsig *tsig, struct buf *out)
     struct buf all = {0};
     int rc = KV_OK;
     for (size_t at = 0; rc == KV_OK && at < out->len;) {
-        size_t len = dns_be16(out->data + at), begin = all.len;
+        size_t len = be16_get(out->data + at), begin = all.len;
         rc = buf_append(&all, bytes_of(out->data + at, LENGTH_BYTES + len));
         if (rc == KV_OK && (rc = buf_reserve(&all, TSIG_ROOM)) == KV_OK) {
             uint8_t *message = all.data + begin;
             size_t whole = tsig_sign(tsig, message + LENGTH_BYTES, len, server_now_ms() / 1000);
-            put_length(message, whole);
+            be16_put(message, whole);
             all.len = begin + LENGTH_BYTES + whole;
         }
         at += LENGTH_BYTES + len;
@@ -241,7 +235,7 @@ static int write_answer(struct conn *c, struct bytes in, struct dns_question *q,
         return rc;
     size_t len = dns_answer(&s->zones, in, q, out->data + LENGTH_BYTES);
     len = tsig_sign(tsig, out->data + LENGTH_BYTES, len, server_now_ms() / 1000);
-    put_length(out->data, len);
+    be16_put(out->data, len);
     out->len = LENGTH_BYTES + len;
     return KV_OK;
 }
@@ -251,7 +245,7 @@ static void on_later(struct bytes answer, void *arg)
     struct conn *c = arg;
     struct buf out = {0};
     uint8_t length[LENGTH_BYTES];
-    put_length(length, answer.len);
+    be16_put(length, answer.len);
     if (c->state != CONN_CLOSING && (answer.len == 0 || buf_append(&out, bytes_of(length, LENGTH_BYTES)) ||
                                      buf_append(&out, answer) || send_all(c, &out)))
         conn_close(c);
@@ -295,7 +289,7 @@ static int answer_all(struct conn *c)
     size_t at = 0;
     int rc = 0;
     while (rc == 0 && c->state != CONN_CLOSING && c->in.len - at >= LENGTH_BYTES) {
-        size_t len = dns_be16(c->in.data + at);
+        size_t len = be16_get(c->in.data + at);
         if (c->in.len - at < LENGTH_BYTES + len)
             break;
         rc = answer(c, bytes_of(c->in.data + at + LENGTH_BYTES, len));

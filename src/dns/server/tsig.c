@@ -9,17 +9,11 @@
 #define FIXED_BYTES   10u /* of a record: type, class, ttl, length */
 #define NUMBERS_BYTES 10u /* behind the algorithm: time (6), fudge, length of the MAC */
 
-static void put16(uint8_t *p, unsigned v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
 static void put_time(uint8_t out[8], uint64_t time_s)
 {
-    put16(out, (unsigned)(time_s >> 32));
+    be16_put(out, (unsigned)(time_s >> 32));
     be32_put(out + 2, (uint32_t)time_s);
-    put16(out + 6, FUDGE_S);
+    be16_put(out + 6, FUDGE_S);
 }
 
 /* Over the message before, this one, and what its signature says of itself (RFC 8945, 4.3). */
@@ -28,9 +22,9 @@ static size_t sign(const struct tsig *t, struct bytes message, const uint8_t tim
 {
     struct buf text = {0};
     uint8_t two[2], class[6] = {0, DNS_CLASS_ANY}, error[4];
-    put16(two, (unsigned)t->mac_len);
-    put16(error, t->error);
-    put16(error + 2, (unsigned)other.len);
+    be16_put(two, (unsigned)t->mac_len);
+    be16_put(error, t->error);
+    be16_put(error + 2, (unsigned)other.len);
     int rc = t->mac_len ? buf_append(&text, bytes_of(two, 2)) : KV_OK;
     if (rc == KV_OK && (rc = buf_append(&text, bytes_of(t->mac, t->mac_len))) == KV_OK)
         rc = buf_append(&text, message);
@@ -81,14 +75,14 @@ static unsigned check(const struct tsig_keys *keys, struct bytes in, size_t sign
     if (algorithm == 0 || r.data.len < algorithm + NUMBERS_BYTES)
         return DNS_FORMERR;
     const uint8_t *numbers = r.data.data + algorithm, *mac = numbers + NUMBERS_BYTES;
-    size_t mac_len = dns_be16(numbers + 8);
+    size_t mac_len = be16_get(numbers + 8);
     if (r.data.len < algorithm + NUMBERS_BYTES + mac_len + 6 || mac_len > HMAC_BYTES_MAX)
         return DNS_FORMERR;
     memcpy(t->name, r.owner, t->name_len = r.owner_len);
     memcpy(t->algorithm, r.data.data, t->algorithm_len = algorithm);
     dns_name_lower(t->name, t->name_len);
     dns_name_lower(t->algorithm, t->algorithm_len);
-    t->time_s = (uint64_t)dns_be16(numbers) << 32 | be32_get(numbers + 2);
+    t->time_s = (uint64_t)be16_get(numbers) << 32 | be32_get(numbers + 2);
     t->key = find_key(keys, t);
     t->error = t->key ? DNS_NOERROR : DNS_BADKEY;
     if (!t->key)
@@ -102,7 +96,7 @@ static unsigned check(const struct tsig_keys *keys, struct bytes in, size_t sign
     size_t len = 0;
     if (buf_append(&message, bytes_of(in.data, signature)) == KV_OK) {
         memcpy(message.data, mac + mac_len, 2);
-        put16(message.data + ARCOUNT_AT, dns_be16(message.data + ARCOUNT_AT) - 1u);
+        be16_put(message.data + ARCOUNT_AT, be16_get(message.data + ARCOUNT_AT) - 1u);
         len = sign(t, buf_bytes(&message), numbers, (struct bytes){0}, found);
     }
     buf_deinit(&message);
@@ -113,7 +107,7 @@ static unsigned check(const struct tsig_keys *keys, struct bytes in, size_t sign
     }
     memcpy(t->mac, mac, t->mac_len = mac_len);
     uint64_t apart = t->time_s > now_s ? t->time_s - now_s : now_s - t->time_s;
-    t->error = apart > dns_be16(numbers + 6) ? DNS_BADTIME : DNS_NOERROR;
+    t->error = apart > be16_get(numbers + 6) ? DNS_BADTIME : DNS_NOERROR;
     if (!t->error && mac_len < t->key->mac_bytes_min)
         t->error = TSIG_BADTRUNC;
     return t->error ? DNS_NOTAUTH : DNS_NOERROR;
@@ -159,7 +153,7 @@ size_t tsig_sign(struct tsig *t, uint8_t *answer, size_t len, uint64_t now_s)
     /* To one whose clock is wrong: its own time, and ours behind it (5.2.3). */
     put_time(time, t->error == DNS_BADTIME ? t->time_s : now_s);
     if (t->error == DNS_BADTIME) {
-        put16(own, (unsigned)(now_s >> 32));
+        be16_put(own, (unsigned)(now_s >> 32));
         be32_put(own + 2, (uint32_t)now_s);
         other = bytes_of(own, sizeof own);
     }
@@ -170,23 +164,23 @@ size_t tsig_sign(struct tsig *t, uint8_t *answer, size_t len, uint64_t now_s)
     memcpy(p, t->name, t->name_len);
     p += t->name_len;
     memset(p, 0, FIXED_BYTES);
-    put16(p, DNS_TSIG);
-    put16(p + 2, DNS_CLASS_ANY);
-    put16(p + 8, (unsigned)(t->algorithm_len + NUMBERS_BYTES + mac_len + 6 + other.len));
+    be16_put(p, DNS_TSIG);
+    be16_put(p + 2, DNS_CLASS_ANY);
+    be16_put(p + 8, (unsigned)(t->algorithm_len + NUMBERS_BYTES + mac_len + 6 + other.len));
     p += FIXED_BYTES;
     memcpy(p, t->algorithm, t->algorithm_len);
     p += t->algorithm_len;
     memcpy(p, time, sizeof time);
-    put16(p + 8, (unsigned)mac_len);
+    be16_put(p + 8, (unsigned)mac_len);
     p += NUMBERS_BYTES;
     memcpy(p, mac, mac_len);
     p += mac_len;
     memcpy(p, answer, 2);
-    put16(p + 2, t->error);
-    put16(p + 4, (unsigned)other.len);
+    be16_put(p + 2, t->error);
+    be16_put(p + 4, (unsigned)other.len);
     if (other.len)
         memcpy(p + 6, other.data, other.len);
-    put16(answer + ARCOUNT_AT, dns_be16(answer + ARCOUNT_AT) + 1u);
+    be16_put(answer + ARCOUNT_AT, be16_get(answer + ARCOUNT_AT) + 1u);
     memcpy(t->mac, mac, t->mac_len = mac_len);
     t->follows = true;
     return (size_t)(p - answer) + 6 + other.len;

@@ -19,9 +19,4 @@ static inline bool dns_is_transfer(const struct dns_question *q)
            (q->type == DNS_AXFR || q->type == DNS_IXFR);
 }
 
-/* All messages of such an answer, each behind its length, out of the zone as it is at this moment; or the one that says
- * why there is none. KV_E_NO_MEMORY. */
-int dns_transfer(const struct dns_zones *zones, struct bytes in, const struct dns_question *q,
-                 struct buf *out);
-
 #endif

@@ -86,13 +86,6 @@ static struct image *image_create(struct bytes name, const struct dns_node *n)
     return image;
 }
 
-static void image_free(uint64_t key, void *image, void *arg)
-{
-    (void)key;
-    (void)arg;
-    free(image);
-}
-
 /* ---- checkpoints ---- */
 
 static struct history *history_of(const struct dns_journal *j, const struct dns_zone *zone)
@@ -114,8 +107,7 @@ static bool drop_oldest(struct dns_journal *j, struct history *h)
     list_remove(&c->in_history);
     list_remove(&c->in_journal);
     map_remove(&j->by_id, c->id);
-    map_each(&c->images, image_free, NULL);
-    map_deinit(&c->images);
+    map_deinit_freeing(&c->images);
     j->bytes -= c->bytes;
     free(c);
     if (--h->count > 0)

@@ -19,21 +19,15 @@ enum {
     FLAG_DO = 0x8000
 };
 
-static void put16(uint8_t *p, unsigned v)
-{
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
-}
-
 /* ---- reading ---- */
 
 static int read_options(struct dns_question *q, struct bytes in)
 {
     while (in.len > 0) {
-        size_t len = in.len < OPTION_BYTES ? in.len : dns_be16(in.data + 2);
+        size_t len = in.len < OPTION_BYTES ? in.len : be16_get(in.data + 2);
         if (in.len < OPTION_BYTES + len)
             return DNS_FORMERR;
-        if (dns_be16(in.data) == COOKIE && q->cookie_len == 0) {
+        if (be16_get(in.data) == COOKIE && q->cookie_len == 0) {
             if (len != DNS_COOKIE_OWN && (len < COOKIE_LEAST || len > COOKIE_MOST))
                 return DNS_FORMERR;
             q->cookie_len = len == DNS_COOKIE_BYTES ? DNS_COOKIE_BYTES : DNS_COOKIE_OWN;
@@ -52,10 +46,10 @@ bool dns_wire_record_read(struct bytes in, size_t *at, struct dns_wire_record *r
     if (r->owner_len == 0 || *at + RECORD_FIXED > in.len)
         return false;
     const uint8_t *fixed = in.data + *at;
-    r->type = dns_be16(fixed);
-    r->class = dns_be16(fixed + 2);
+    r->type = be16_get(fixed);
+    r->class = be16_get(fixed + 2);
     r->ttl = be32_get(fixed + 4);
-    r->data = bytes_of(fixed + RECORD_FIXED, dns_be16(fixed + 8));
+    r->data = bytes_of(fixed + RECORD_FIXED, be16_get(fixed + 8));
     *at += RECORD_FIXED + r->data.len;
     return *at <= in.len;
 }
@@ -97,8 +91,8 @@ static int read_question(struct bytes in, struct dns_question *q)
     q->opcode = (in.data[2] & OPCODE) >> 3;
     if (q->opcode != DNS_OP_QUERY && q->opcode != DNS_OP_UPDATE)
         return DNS_NOTIMP;
-    unsigned questions = dns_be16(in.data + 4), additional = dns_be16(in.data + 10);
-    unsigned records = dns_be16(in.data + 6) + dns_be16(in.data + 8) + additional;
+    unsigned questions = be16_get(in.data + 4), additional = be16_get(in.data + 10);
+    unsigned records = be16_get(in.data + 6) + be16_get(in.data + 8) + additional;
     size_t at = DNS_HEADER_BYTES;
     if (questions == 0 && q->opcode == DNS_OP_QUERY) {
         int rcode = read_records(q, in, at, records, additional);
@@ -112,8 +106,8 @@ static int read_question(struct bytes in, struct dns_question *q)
         return DNS_FORMERR;
     dns_name_lower(q->name, len);
     q->name_len = (uint8_t)len;
-    q->type = dns_be16(in.data + at);
-    q->class = dns_be16(in.data + at + 2);
+    q->type = be16_get(in.data + at);
+    q->class = be16_get(in.data + at + 2);
     return read_records(q, in, at + 4, records, additional);
 }
 
@@ -161,7 +155,7 @@ static bool is_written(const struct dns_writer *w, size_t at, struct bytes name)
 {
     for (;;) {
         while (w->data[at] >= POINTER >> 8)
-            at = dns_be16(w->data + at) & (POINTER_LIMIT - 1);
+            at = be16_get(w->data + at) & (POINTER_LIMIT - 1);
         size_t label = name.data[0] + 1u;
         if (w->data[at] != name.data[0] ||
             !dns_name_equal(bytes_of(w->data + at, label), bytes_of(name.data, label)))
@@ -189,7 +183,7 @@ static bool put_name(struct dns_writer *w, struct bytes name)
         for (uint32_t i = 0; i < known; i++)
             if (is_written(w, w->places[i], name)) {
                 uint8_t pointer[2];
-                put16(pointer, POINTER | w->places[i]);
+                be16_put(pointer, POINTER | w->places[i]);
                 return put_bytes(w, bytes_of(pointer, 2));
             }
         if (w->at.len < POINTER_LIMIT && w->at.place_count < DNS_PLACES_MAX)
@@ -225,7 +219,7 @@ bool dns_writer_add(struct dns_writer *w, enum dns_section section, struct bytes
     if (put_name(w, owner) && put_bytes(w, bytes_of(fixed, sizeof fixed))) {
         size_t begin = w->at.len;
         if (put_data(w, type, data)) {
-            put16(w->data + begin - 2, (unsigned)(w->at.len - begin));
+            be16_put(w->data + begin - 2, (unsigned)(w->at.len - begin));
             w->at.records[section]++;
             return true;
         }
@@ -251,20 +245,20 @@ size_t dns_writer_end(struct dns_writer *w, const struct dns_question *q, unsign
         uint8_t *opt = w->data + w->at.len;
         size_t len = opt_bytes(q);
         memset(opt, 0, OPT_BYTES);
-        put16(opt + 1, DNS_OPT);
-        put16(opt + 3, DNS_UDP_MOST);
+        be16_put(opt + 1, DNS_OPT);
+        be16_put(opt + 3, DNS_UDP_MOST);
         opt[5] = (uint8_t)(rcode >> 4);
         opt[7] = q->dnssec ? FLAG_DO >> 8 : 0;
-        put16(opt + 9, (unsigned)(len - OPT_BYTES));
+        be16_put(opt + 9, (unsigned)(len - OPT_BYTES));
         if (q->cookie_len) {
-            put16(opt + OPT_BYTES, COOKIE);
-            put16(opt + OPT_BYTES + 2, q->cookie_len);
+            be16_put(opt + OPT_BYTES, COOKIE);
+            be16_put(opt + OPT_BYTES + 2, q->cookie_len);
             memcpy(opt + OPT_BYTES + OPTION_BYTES, q->cookie, q->cookie_len);
         }
         w->at.records[DNS_ADDITIONAL]++;
         w->at.len += len;
     }
     for (unsigned i = 0; i < DNS_SECTIONS; i++)
-        put16(w->data + 6 + 2 * i, w->at.records[i]);
+        be16_put(w->data + 6 + 2 * i, w->at.records[i]);
     return w->at.len;
 }

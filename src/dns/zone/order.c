@@ -2,27 +2,24 @@
 
 #include <stdlib.h>
 
-static int compare_numbers(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
+#include "base/number.h"
 
 /* Positive: `a` is newer. */
 static int compare_age(const struct dns_record *a, const struct dns_record *b, const struct dns_tag *updates)
 {
     const struct dns_tag *x = &updates[a->update], *y = &updates[b->update];
-    int c = compare_numbers(x->time_ms, y->time_ms);
+    int c = u64_cmp(x->time_ms, y->time_ms);
     if (c == 0)
-        c = compare_numbers(x->origin, y->origin);
-    return c ? c : compare_numbers(a->place, b->place);
+        c = u64_cmp(x->origin, y->origin);
+    return c ? c : u64_cmp(a->place, b->place);
 }
 
 static int compare(const void *a, const void *b, void *updates)
 {
     const struct dns_record *x = *(struct dns_record *const *)a, *y = *(struct dns_record *const *)b;
-    int c = compare_numbers(x->hidden, y->hidden);
+    int c = u64_cmp(x->hidden, y->hidden);
     if (c == 0)
-        c = compare_numbers(x->type, y->type);
+        c = u64_cmp(x->type, y->type);
     if (c == 0)
         c = dns_rdata_compare(x->type, dns_record_data(x), dns_record_data(y));
     return c ? c : compare_age(y, x, updates);

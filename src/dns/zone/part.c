@@ -20,7 +20,7 @@ static int take_be16(struct bytes *in, uint16_t *out)
 {
     struct bytes two;
     int rc = bytes_take(in, 2, &two);
-    *out = rc ? 0 : dns_be16(two.data);
+    *out = rc ? 0 : be16_get(two.data);
     return rc;
 }
 

@@ -92,9 +92,9 @@ static size_t gateway_length(uint8_t form, struct bytes rest)
 
 static size_t hip_key_length(struct bytes rest)
 {
-    if (rest.len < 4 || rest.data[0] == 0 || dns_be16(rest.data + 2) == 0)
+    if (rest.len < 4 || rest.data[0] == 0 || be16_get(rest.data + 2) == 0)
         return MALFORMED;
-    return 4u + rest.data[0] + dns_be16(rest.data + 2);
+    return 4u + rest.data[0] + be16_get(rest.data + 2);
 }
 
 static size_t field_length(enum dns_field_kind kind, struct bytes data, struct bytes rest)

@@ -41,11 +41,6 @@ enum dns_type {
 #define DNS_SOA_MAX     (2 * DNS_NAME_MAX + DNS_SOA_NUMBERS)
 #define DNS_SOA_NUMBERS 20u /* bytes of serial, refresh, retry, expire and minimum, at its end */
 
-static inline uint16_t dns_be16(const uint8_t *p)
-{
-    return (uint16_t)(p[0] << 8 | p[1]);
-}
-
 /* Names in data that are compressed (RFC 3597, section 4: those of RFC 1035 alone): `count` of them behind `skip` bytes.
  */
 struct dns_rdata_names {

@@ -50,14 +50,14 @@ const char *dns_rule_key(struct bytes data)
 {
     const unsigned no_key = 0xc000;
     bool has_key = data.len > 4;
-    if ((dns_be16(data.data) & no_key) == no_key)
+    if ((be16_get(data.data) & no_key) == no_key)
         return has_key ? "the flags say that there is no key, but a key follows" : NULL;
     return has_key ? dns_rule_dnskey(data) : "the key is missing";
 }
 
 const char *dns_rule_rkey(struct bytes data)
 {
-    return dns_be16(data.data) == 0 ? dns_rule_dnskey(data) : "the flags must be 0";
+    return be16_get(data.data) == 0 ? dns_rule_dnskey(data) : "the flags must be 0";
 }
 
 const char *dns_rule_naptr(struct bytes data)
@@ -138,9 +138,9 @@ static bool is_key_list(struct bytes value)
 {
     unsigned previous = DNS_SVC_MANDATORY;
     for (size_t at = 0; at + 2 <= value.len; at += 2) {
-        if (dns_be16(value.data + at) <= previous)
+        if (be16_get(value.data + at) <= previous)
             return false;
-        previous = dns_be16(value.data + at);
+        previous = be16_get(value.data + at);
     }
     return value.len > 0 && value.len % 2 == 0;
 }
@@ -226,9 +226,9 @@ const char *dns_rule_svc_params(struct bytes field)
     struct bytes mandatory = {0}, header, value, found;
     for (int previous = -1; field.len > 0;) {
         if (bytes_take(&field, DNS_SVC_HEADER_BYTES, &header) ||
-            bytes_take(&field, dns_be16(header.data + 2), &value))
+            bytes_take(&field, be16_get(header.data + 2), &value))
             return "a parameter is truncated";
-        uint16_t key = dns_be16(header.data);
+        uint16_t key = be16_get(header.data);
         if (key <= previous)
             return key == previous ? "a parameter is given twice" : "the parameters are not sorted by key";
         if (key == DNS_SVC_NO_DEFAULT_ALPN && previous != DNS_SVC_ALPN)
@@ -238,7 +238,7 @@ const char *dns_rule_svc_params(struct bytes field)
             return problem;
         if (key == DNS_SVC_MANDATORY)
             mandatory = value;
-        else if (mandatory.len > 0 && dns_be16(mandatory.data) == key)
+        else if (mandatory.len > 0 && be16_get(mandatory.data) == key)
             (void)bytes_take(&mandatory, 2, &found);
         previous = key;
     }
@@ -255,7 +255,7 @@ const char *dns_rule_prefixes(struct bytes field)
         if (bytes_take(&field, 4, &header) || bytes_take(&field, header.data[3] & 0x7fu, &address) ||
             (address.len > 0 && address.data[address.len - 1] == 0))
             return "a prefix is malformed";
-        uint16_t family = dns_be16(header.data);
+        uint16_t family = be16_get(header.data);
         size_t size = family == 1 ? 4 : 16;
         if ((family == 1 || family == 2) && (header.data[2] > size * 8 || address.len > size))
             return "a prefix is longer than its address";

@@ -138,7 +138,7 @@ static bool read_client_serial(const struct dns_transfer_request *request, uint3
     struct dns_wire_record r;
     struct bytes in = request->in;
     size_t at = DNS_HEADER_BYTES + request->q->name_len + 4U;
-    if (dns_be16(in.data + 6) != 0 || dns_be16(in.data + 8) != 1 || !dns_wire_record_read(in, &at, &r) ||
+    if (be16_get(in.data + 6) != 0 || be16_get(in.data + 8) != 1 || !dns_wire_record_read(in, &at, &r) ||
         r.type != DNS_SOA || r.data.len < 2 + DNS_SOA_NUMBERS ||
         !dns_name_equal(bytes_of(r.owner, r.owner_len), dns_question_name(request->q)))
         return false;
@@ -178,11 +178,4 @@ int dns_transfer_answer(const struct dns_zones *zones, const struct dns_transfer
                          .ttl = dns_zone_soa(zone)->served_ttl,
                          .type = DNS_SOA};
     return request->q->type == DNS_IXFR ? answer_ixfr(&t, zone, &soa) : answer_whole(&t, zone, &soa);
-}
-
-int dns_transfer(const struct dns_zones *zones, struct bytes in, const struct dns_question *q,
-                 struct buf *out)
-{
-    int kind = dns_transfer_answer(zones, &(struct dns_transfer_request){.in = in, .q = q}, out);
-    return kind < 0 ? kind : KV_OK;
 }

@@ -73,8 +73,8 @@ unsigned dns_wish_read(struct bytes in, const struct dns_question *q, struct dns
         return DNS_FORMERR;
     *out = (struct dns_wish){.in = in,
                              .conditions = at,
-                             .condition_count = dns_be16(in.data + 6),
-                             .change_count = dns_be16(in.data + 8)};
+                             .condition_count = be16_get(in.data + 6),
+                             .change_count = be16_get(in.data + 8)};
     for (unsigned i = 0; i < out->condition_count + out->change_count; i++) {
         if (i == out->condition_count)
             out->changes = at;

@@ -35,15 +35,6 @@ bool dns_zones_has(const struct dns_zones *z, struct bytes name)
     return map_get(&z->by_name, hash64(name)) != NULL;
 }
 
-int dns_zones_apply(struct dns_zones *z, struct bytes value, struct dns_zone **zone, bool *news)
-{
-    struct dns_part part;
-    int rc = dns_part_read(value, &part);
-    if (rc == KV_OK)
-        rc = dns_zones_make(z, part.zone, zone);
-    return rc ? rc : dns_zone_apply(*zone, &part, news);
-}
-
 struct dns_zone *dns_zones_get(const struct dns_zones *z, struct bytes name)
 {
     struct dns_zone *zone = map_get(&z->by_name, hash64(name));

@@ -13,9 +13,6 @@ struct dns_zones {
 
 void dns_zones_deinit(struct dns_zones *z);
 
-/* Puts a part into its zone, which is made at need. KV_E_MALFORMED, KV_E_NO_MEMORY. */
-int dns_zones_apply(struct dns_zones *z, struct bytes part, struct dns_zone **zone, bool *news);
-
 /* The zone of this name, made if it is not there; it is served when it has an SOA record. KV_E_NO_MEMORY. */
 int dns_zones_make(struct dns_zones *z, struct bytes name, struct dns_zone **out);
 

@@ -137,7 +137,7 @@ static void print_hip_key(FILE *out, struct bytes field)
     struct bytes tag = bytes_of(field.data + 4, field.data[0]);
     fprintf(out, " %u", field.data[1]);
     print_word(out, print_hex, tag);
-    print_word(out, dns_print_base64, bytes_of(tag.data + tag.len, dns_be16(field.data + 2)));
+    print_word(out, dns_print_base64, bytes_of(tag.data + tag.len, be16_get(field.data + 2)));
 }
 
 static bool print_prefixes(FILE *out, struct bytes field)
@@ -145,7 +145,7 @@ static bool print_prefixes(FILE *out, struct bytes field)
     struct bytes header, significant;
     while (!bytes_take(&field, 4, &header) && !bytes_take(&field, header.data[3] & 0x7fu, &significant)) {
         uint8_t address[16] = {0};
-        uint16_t family = dns_be16(header.data);
+        uint16_t family = be16_get(header.data);
         if (family != 1 && family != 2)
             return false;
         memcpy(address, significant.data, significant.len);
@@ -168,7 +168,7 @@ static bool print_field(FILE *out, enum dns_field_kind kind, struct bytes data, 
     case DNS_FIELD_CERT_TYPE:
     case DNS_FIELD_U32:
     case DNS_FIELD_PERIOD: print_word(out, print_number, field); break;
-    case DNS_FIELD_RRTYPE: print_type(out, dns_be16(field.data)); break;
+    case DNS_FIELD_RRTYPE: print_type(out, be16_get(field.data)); break;
     case DNS_FIELD_RELAY_TYPE: fprintf(out, " %d %d", field.data[0] >> 7, field.data[0] & 0x7f); break;
     case DNS_FIELD_IPV4:
     case DNS_FIELD_IPV6: print_word(out, dns_print_address, field); break;

@@ -243,8 +243,7 @@ bool dns_put_number(struct dns_scan *s, uint32_t value, size_t size)
 
 void dns_patch_length(struct dns_scan *s, size_t at, size_t length)
 {
-    s->data[at] = (uint8_t)(length >> 8);
-    s->data[at + 1] = (uint8_t)length;
+    be16_put(s->data + at, length);
 }
 
 bool dns_put_address(struct dns_scan *s, struct bytes text, int family)

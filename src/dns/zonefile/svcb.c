@@ -132,8 +132,8 @@ static void reverse(uint8_t *begin, uint8_t *end)
 /* Moves the last parameter to its place among the sorted parameters from `first` on, by a rotation. */
 static void sort_in(uint8_t *first, uint8_t *last, uint8_t *end)
 {
-    while (first < last && dns_be16(first) < dns_be16(last))
-        first += DNS_SVC_HEADER_BYTES + dns_be16(first + 2);
+    while (first < last && be16_get(first) < be16_get(last))
+        first += DNS_SVC_HEADER_BYTES + be16_get(first + 2);
     reverse(first, last);
     reverse(last, end);
     reverse(first, end);
@@ -167,7 +167,7 @@ static void print_list(FILE *out, uint16_t key, struct bytes value, size_t item_
         if (at > 0)
             fputc(',', out);
         if (key == DNS_SVC_MANDATORY)
-            print_key(out, dns_be16(value.data + at));
+            print_key(out, be16_get(value.data + at));
         else
             dns_print_address(out, bytes_of(value.data + at, item_size));
     }
@@ -193,7 +193,7 @@ static void print_value(FILE *out, uint16_t key, struct bytes value)
     switch (key) {
     case DNS_SVC_MANDATORY: print_list(out, key, value, 2); break;
     case DNS_SVC_ALPN: print_protocols(out, value); break;
-    case DNS_SVC_PORT: fprintf(out, "%u", dns_be16(value.data)); break;
+    case DNS_SVC_PORT: fprintf(out, "%u", be16_get(value.data)); break;
     case DNS_SVC_IPV4HINT: print_list(out, key, value, 4); break;
     case DNS_SVC_ECH: dns_print_base64(out, value); break;
     case DNS_SVC_IPV6HINT: print_list(out, key, value, 16); break;
@@ -205,12 +205,12 @@ void dns_print_svc_params(FILE *out, struct bytes field)
 {
     struct bytes header, value;
     while (!bytes_take(&field, DNS_SVC_HEADER_BYTES, &header) &&
-           !bytes_take(&field, dns_be16(header.data + 2), &value)) {
+           !bytes_take(&field, be16_get(header.data + 2), &value)) {
         fputc(' ', out);
-        print_key(out, dns_be16(header.data));
+        print_key(out, be16_get(header.data));
         if (value.len > 0) {
             fputc('=', out);
-            print_value(out, dns_be16(header.data), value);
+            print_value(out, be16_get(header.data), value);
         }
     }
 }

@@ -53,7 +53,7 @@ bool event_id_read(struct event_ids *ids, const char *text, struct event_positio
     if (strlen(text) != EVENT_ID_CHARS)
         return false;
     for (size_t i = 0; i < sizeof block; i++) {
-        int high = word_hex((uint8_t)text[2 * i]), low = word_hex((uint8_t)text[2 * i + 1]);
+        int high = hex_digit((uint8_t)text[2 * i]), low = hex_digit((uint8_t)text[2 * i + 1]);
         if (high < 0 || low < 0)
             return false;
         block.bytes[i] = (uint8_t)(high << 4 | low);

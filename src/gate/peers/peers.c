@@ -273,15 +273,6 @@ int peers_send(struct peers *p, const struct peer *to, enum peer_message type, c
     return rc;
 }
 
-uint32_t peers_broadcast(struct peers *p, enum peer_message type, const struct bytes *parts,
-                         uint32_t part_count)
-{
-    uint32_t sent = 0;
-    for (uint32_t i = 0; i < p->count; i++)
-        sent += peers_send(p, &p->members[i]->peer, type, parts, part_count) == KV_OK;
-    return sent;
-}
-
 bool peers_accept(struct peers *p, const uv_tcp_t *socket, struct bytes first_bytes)
 {
     if (p->phase != PEERS_RUNNING || !bytes_eq(first_bytes, bytes_str(LINK_PREAMBLE)))

@@ -83,10 +83,6 @@ enum peer_message {
 int peers_send(struct peers *p, const struct peer *to, enum peer_message type, const struct bytes *parts,
                uint32_t part_count);
 
-/* Sends to every linked gateway, and returns the number of gateways for which the message was queued. */
-uint32_t peers_broadcast(struct peers *p, enum peer_message type, const struct bytes *parts,
-                         uint32_t part_count);
-
 /* The bytes that wait to be written to `to`. A sender can slow down before the queue is full. */
 size_t peers_queued_bytes(const struct peers *p, const struct peer *to);
 

@@ -110,9 +110,6 @@ int row_merge(struct row *row, const struct row *other, enum merge_result *resul
  * KV_E_NO_MEMORY. */
 int causal_check(struct row_view row);
 
-/* Makes a row from a saved payload. KV_E_INVALID, KV_E_NO_MEMORY. */
-int causal_row(uint8_t kind, struct bytes payload, struct row *out);
-
 /* Operations. */
 
 enum causal_verb {

@@ -390,17 +390,6 @@ void causal_state_deinit(struct causal_state *s)
     *s = (struct causal_state){0};
 }
 
-int causal_row(uint8_t kind, struct bytes payload, struct row *out)
-{
-    struct causal_state s;
-    *out = row_absent();
-    int status = causal_decode((struct row_view){{.kind = kind}, payload}, &s);
-    if (status == KV_OK)
-        status = state_to_row(&s, out);
-    causal_state_deinit(&s);
-    return status == KV_E_CORRUPT ? KV_E_INVALID : status;
-}
-
 int causal_check(struct row_view row)
 {
     struct causal_state s;

@@ -2,12 +2,8 @@
 #ifndef MODEL_CAUSAL_INTERNAL_H
 #define MODEL_CAUSAL_INTERNAL_H
 
+#include "base/number.h"
 #include "model/causal/causal.h"
-
-static inline int u64_cmp(uint64_t a, uint64_t b)
-{
-    return (a > b) - (a < b);
-}
 
 /* causal_vector.c */
 

@@ -389,15 +389,7 @@ void conns_ring_changed(struct node *n)
     map_each(&n->conns.map, close_if_no_member, n);
 }
 
-static void free_conn(uint64_t id, void *value, void *arg)
-{
-    (void)id;
-    (void)arg;
-    free(value);
-}
-
 void conns_deinit(struct node *n)
 {
-    map_each(&n->conns.map, free_conn, NULL);
-    map_deinit(&n->conns.map);
+    map_deinit_freeing(&n->conns.map);
 }

@@ -3,6 +3,7 @@
  *
  * Invariant: after a step no effect is a message to this node itself. */
 #include "base/mutant.h"
+#include "base/number.h"
 #include "server/node/internal.h"
 #include "server/node/ring_change/meeting.h"
 
@@ -376,16 +377,11 @@ void node_step(struct node *n, struct now now, const struct event *in, struct ou
     n->out = NULL;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t node_deadline_us(const struct node *n)
 {
     if (n->exited || !n->started)
         return UINT64_MAX;
-    return earlier(parts_deadline_us(n), earlier(n->hlc.due_us, n->stop_us));
+    return min_u64(parts_deadline_us(n), min_u64(n->hlc.due_us, n->stop_us));
 }
 
 void node_check(const struct node *n)

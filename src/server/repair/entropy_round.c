@@ -3,6 +3,7 @@
 #include "server/repair/entropy_internal.h"
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 
 #define SWEEP_PAUSE_US (ENTROPY_AGAIN_US / 4)
@@ -472,11 +473,6 @@ void round_tick(struct entropy *e, const struct step *t)
     }
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* When a peer is to be compared with again, and there is a session for it; at once when all that was left to
  * do went away with a peer. */
 static uint64_t retry_us(const struct entropy *e)
@@ -487,7 +483,7 @@ static uint64_t retry_us(const struct entropy *e)
         open += e->sessions[i].state != SESSION_NONE;
     for (uint32_t i = 0; open < ENTROPY_SESSIONS && i < e->peer_count; i++)
         if (e->peers[i]->todo)
-            at = earlier(at, e->peers[i]->retry_us);
+            at = min_u64(at, e->peers[i]->retry_us);
     return at == UINT64_MAX && open == 0 ? 0 : at;
 }
 
@@ -499,11 +495,11 @@ uint64_t round_deadline_us(const struct entropy *e)
         return UINT64_MAX; /* the store always answers */
     if (crosscheck_due(e))
         return 0;
-    uint64_t at = earlier(e->round.due_us, e->again_count ? e->again_us : UINT64_MAX);
+    uint64_t at = min_u64(e->round.due_us, e->again_count ? e->again_us : UINT64_MAX);
     if (e->pass.active)
-        return earlier(at, e->pass.due_us);
+        return min_u64(at, e->pass.due_us);
     for (uint32_t i = 0; i < e->peer_count; i++)
-        at = earlier(
+        at = min_u64(
             at, (e->repair_wanted || e->catch_up_wanted) && e->peers[i]->reachable ? 0 : e->peers[i]->due_us);
     return at;
 }

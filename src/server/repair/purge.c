@@ -235,14 +235,6 @@ struct purge_counters purge_counters(const struct purge *p)
     return c;
 }
 
-static bool any_bit(const uint64_t words[MEMBER_WORDS])
-{
-    uint64_t any = 0;
-    for (uint32_t i = 0; i < MEMBER_WORDS; i++)
-        any |= words[i];
-    return any != 0;
-}
-
 void purge_check(const struct purge *p)
 {
     uint32_t count = 0, talking = 0, listing = 0;
@@ -259,7 +251,7 @@ void purge_check(const struct purge *p)
                     r->state == ROUND_DELETING;
         KV_ASSERT(r->index == i && purge_stable(p) && p->marks[r->partition].driven);
         KV_ASSERT(heap_contains(&r->timer) == (r->state != ROUND_FENCED && r->state != ROUND_LISTING));
-        KV_ASSERT(any_bit(r->pending) == asks && (!asks || r->count > 0));
+        KV_ASSERT(bit_any(r->pending) == asks && (!asks || r->count > 0));
     }
     KV_ASSERT(count == p->round_count && talking == p->talking && listing == p->listing && listing <= 1);
     KV_ASSERT(bytes == p->held_bytes);

@@ -213,6 +213,14 @@ struct purge {
     struct purge_counters counters;
 };
 
+static inline bool bit_any(const uint64_t words[MEMBER_WORDS])
+{
+    uint64_t any = 0;
+    for (uint32_t i = 0; i < MEMBER_WORDS; i++)
+        any |= words[i];
+    return any != 0;
+}
+
 /* A ring is in force under which rounds may be. */
 static inline bool purge_stable(const struct purge *p)
 {

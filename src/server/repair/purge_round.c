@@ -261,14 +261,6 @@ static void bit_clear(uint64_t words[MEMBER_WORDS], uint32_t i)
     words[i / 64] &= ~(UINT64_C(1) << i % 64);
 }
 
-static bool bit_any(const uint64_t words[MEMBER_WORDS])
-{
-    uint64_t any = 0;
-    for (uint32_t i = 0; i < MEMBER_WORDS; i++)
-        any |= words[i];
-    return any != 0;
-}
-
 /* Whom a state's messages go to. Returns how many. */
 static uint32_t whom(const struct purge *p, struct round *r)
 {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 
 #define SAMPLE_US       UINT64_C(1000000)
@@ -122,11 +123,6 @@ static uint8_t source_bit(const struct want *w, uint32_t member)
     return 0;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint32_t local_sources(const struct want *w)
 {
     return (1u << w->what.from.local_count) - 1;
@@ -166,7 +162,7 @@ static struct partner *choose_source(const struct entropy *e, const struct want 
         if (!(open >> i & 1) || !can || p->giving >= per_source(e))
             continue;
         if (p->given_us > now_us) {
-            *again_us = earlier(*again_us, p->given_us);
+            *again_us = min_u64(*again_us, p->given_us);
             continue;
         }
         uint32_t cost = p->giving + (w->failed >> i & 1 ? TAKEOVER_SESSIONS : 0);
@@ -205,7 +201,7 @@ static struct partner *choose(struct entropy *e, uint32_t *first, uint64_t now_u
         if (rank <= best_rank || w->session)
             continue;
         if (!is_waiting(e, i, now_us)) {
-            all->wake_us = earlier(all->wake_us, w->at_us > now_us ? w->at_us : now_us + TAKEOVER_RETRY_US);
+            all->wake_us = min_u64(all->wake_us, w->at_us > now_us ? w->at_us : now_us + TAKEOVER_RETRY_US);
             continue;
         }
         struct partner *p = choose_source(e, w, now_us, &all->wake_us);

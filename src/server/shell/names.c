@@ -179,15 +179,7 @@ void names_end(struct names *n)
     map_each(&n->table, cancel, NULL);
 }
 
-static void free_name(uint64_t key, void *value, void *arg)
-{
-    (void)key;
-    (void)arg;
-    free(value);
-}
-
 void names_deinit(struct names *n)
 {
-    map_each(&n->table, free_name, NULL);
-    map_deinit(&n->table);
+    map_deinit_freeing(&n->table);
 }

@@ -457,17 +457,9 @@ void tcp_close_all(struct shell *s)
     uv_close((uv_handle_t *)&s->listener, NULL);
 }
 
-static void free_peer(uint64_t key, void *value, void *arg)
-{
-    (void)key;
-    (void)arg;
-    free(value);
-}
-
 void tcp_deinit(struct shell *s)
 {
-    map_each(&s->peers, free_peer, NULL);
-    map_deinit(&s->peers);
+    map_deinit_freeing(&s->peers);
     free(s->conns);
     free(s->conn_free);
 }

@@ -8,17 +8,9 @@
 
 enum subject { VECTOR_ENTRY = 1, DOT_OF_VALUE, VALUE };
 
-static void free_meaning(uint64_t name, void *meaning, void *arg)
-{
-    (void)name;
-    (void)arg;
-    free(meaning);
-}
-
 void dots_deinit(struct dots *d)
 {
-    map_each(&d->meanings, free_meaning, NULL);
-    map_deinit(&d->meanings);
+    map_deinit_freeing(&d->meanings);
 }
 
 static uint64_t hash_dot(const struct causal_actor *actor, uint64_t count)

@@ -36,17 +36,9 @@ struct focus_finder *focus_finder_create(struct focus *out)
     return finder;
 }
 
-static void free_operation(uint64_t id, void *operation, void *arg)
-{
-    (void)id;
-    (void)arg;
-    free(operation);
-}
-
 void focus_finder_destroy(struct focus_finder *finder)
 {
-    map_each(&finder->operations, free_operation, NULL);
-    map_deinit(&finder->operations);
+    map_deinit_freeing(&finder->operations);
     free(finder);
 }
 

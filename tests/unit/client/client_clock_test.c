@@ -11,6 +11,11 @@
 
 #define WALL UINT64_C(1700000000000)
 
+static void client_clock_set(struct client_clock *c, uint32_t source, uint64_t wall_ms, uint64_t now_us)
+{
+    client_clock_report(c, source, wall_ms, &(struct clock_report){0}, now_us);
+}
+
 static void carries_the_nodes_wall_clock_forward(void **state)
 {
     struct client_clock c = {0};

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "unit/dns/dns_shortcuts.h"
 #include "unit/dns/dns_support.h"
 
 #define SOA    "lab. 60 IN SOA ns.lab. root.lab. 1 7200 600 86400 60\n"
@@ -109,7 +110,7 @@ static void the_case_of_a_question_comes_back(void **state)
     assert_memory_equal(in + DNS_HEADER_BYTES, out + DNS_HEADER_BYTES, len - DNS_HEADER_BYTES);
     /* And the answer's name is that one: a pointer, type, class, ttl, length, address. */
     assert_int_equal(answered, len + 16);
-    assert_int_equal(dns_be16(out + len), 0xc000 + DNS_HEADER_BYTES);
+    assert_int_equal(be16_get(out + len), 0xc000 + DNS_HEADER_BYTES);
 }
 
 /* Appends EDNS: the size that the client takes, and a version. */
@@ -140,8 +141,8 @@ static void long_answers_are_cut_as_the_client_says(void **state)
 
     len = add_edns(in, len, 1232, 0);
     assert_int_equal(ask(&zones, bytes_of(in, len), 0, out), len + 50 * 16);
-    assert_int_equal(dns_be16(out + 6), 50);
-    assert_int_equal(dns_be16(out + 10), 1);
+    assert_int_equal(be16_get(out + 6), 50);
+    assert_int_equal(be16_get(out + 10), 1);
     dns_zones_deinit(&zones);
 }
 
@@ -160,9 +161,9 @@ static void only_the_do_bit_is_echoed(void **state)
     uint8_t in[DNS_UDP_LEAST], out[DNS_UDP_MOST];
     size_t len = add_edns(in, question("ns.lab", "A", in), 1232, 0);
     in[len - 3] = 0x80;
-    assert_int_equal(dns_be16(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0);
+    assert_int_equal(be16_get(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0);
     in[len - 4] = 0x80;
-    assert_int_equal(dns_be16(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0x8000);
+    assert_int_equal(be16_get(out + ask(*state, bytes_of(in, len), 0, out) - 4), 0x8000);
 }
 
 /* Counts how often each of the addresses 10.0.1.0 to 10.0.1.3 comes first in 120 evenly spread rotations. */
@@ -227,9 +228,9 @@ static unsigned count_transfer(const struct buf *out, unsigned *records)
     unsigned messages = 0;
     *records = 0;
     for (size_t at = 0; at < out->len; messages++) {
-        *records += dns_be16(out->data + at + 2 + 6);
+        *records += be16_get(out->data + at + 2 + 6);
         assert_int_equal(RCODE(out->data + at + 2), 0);
-        at += 2u + dns_be16(out->data + at);
+        at += 2u + be16_get(out->data + at);
         assert_true(at <= out->len);
     }
     return messages;

@@ -67,7 +67,7 @@ static void a_dname_appears_once_and_loops_end(void **state)
                  "? a.self.lab A\n= NOERROR aa\nan self.lab. 60 IN DNAME self.lab.\n"
                  "an a.self.lab. 60 IN CNAME a.self.lab.\n");
     assert_true(ask(*state, bytes_of(in, question("a.grow.lab", "A", in)), DNS_UDP_MOST, out) > 0);
-    assert_int_equal(dns_be16(out + 6), 1 + 16);
+    assert_int_equal(be16_get(out + 6), 1 + 16);
 }
 
 /* The target has 197 bytes, so a label of 57 characters just fits. */
@@ -81,7 +81,7 @@ static void a_name_that_becomes_too_long_is_yxdomain(void **state)
     (void)snprintf(text, sizeof text, "%.57s.long.lab", LABEL);
     assert_true(ask(*state, bytes_of(in, question(text, "A", in)), DNS_UDP_MOST, out) > 0);
     assert_int_equal(out[3] & 0xf, DNS_NOERROR);
-    assert_int_equal(dns_be16(out + 6), 2);
+    assert_int_equal(be16_get(out + 6), 2);
 }
 
 static void an_apex_redirects_into_another_zone(void **state)

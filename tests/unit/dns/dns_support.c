@@ -7,6 +7,7 @@
 
 #include "dns/zonefile/dns_text.h"
 #include "kv_error.h"
+#include "unit/dns/dns_shortcuts.h"
 
 #define LINES_MAX 64
 

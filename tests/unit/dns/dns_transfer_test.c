@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "dns/zone/transfer.h"
 #include "kv_error.h"
+#include "unit/dns/dns_shortcuts.h"
 #include "unit/dns/dns_support.h"
 #include "unit/seeds.h"
 
@@ -74,10 +75,10 @@ static int request(struct primary *p, const struct secondary *s, bool udp, ldns_
                                      .udp = udp};
     assert_true(dns_question_read(r.in, &q) && dns_is_transfer(&q));
     int kind = dns_transfer_answer(&p->zones, &r, &out);
-    assert_true(!udp || (out.len == 2U + dns_be16(out.data) && out.len <= 2U + q.size));
-    for (size_t at = 0; records && at < out.len; at += 2U + dns_be16(out.data + at)) {
+    assert_true(!udp || (out.len == 2U + be16_get(out.data) && out.len <= 2U + q.size));
+    for (size_t at = 0; records && at < out.len; at += 2U + be16_get(out.data + at)) {
         ldns_pkt *message;
-        assert_int_equal(ldns_wire2pkt(&message, out.data + at + 2, dns_be16(out.data + at)), LDNS_STATUS_OK);
+        assert_int_equal(ldns_wire2pkt(&message, out.data + at + 2, be16_get(out.data + at)), LDNS_STATUS_OK);
         for (size_t i = 0; i < ldns_pkt_ancount(message); i++)
             ldns_rr_list_push_rr(records, ldns_rr_clone(ldns_rr_list_rr(ldns_pkt_answer(message), i)));
         ldns_pkt_free(message);

@@ -6,6 +6,7 @@
 
 #include "dns/zonefile/dns_text.h"
 #include "dns/zone/update.h"
+#include "unit/dns/dns_shortcuts.h"
 #include "unit/dns/dns_support.h"
 
 static const char LAB[] = "$TTL 60\n"

@@ -3,6 +3,7 @@
 #define UNIT_DNS_WRITERS_H
 
 #include "unit/dns/dns_model.h"
+#include "unit/dns/dns_shortcuts.h"
 
 #define LEASE_S 30u
 

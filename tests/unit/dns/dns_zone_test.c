@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kv_error.h"
+#include "unit/dns/dns_shortcuts.h"
 #include "unit/dns/dns_support.h"
 #include "unit/seeds.h"
 

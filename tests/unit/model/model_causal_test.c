@@ -7,11 +7,23 @@
 
 #include "base/prng.h"
 #include "kv_error.h"
-#include "model/causal/causal.h"
+#include "model/causal/causal_internal.h"
 #include "model/clock.h"
 #include "model/value.h"
 
 #define KEY bytes_str("cart")
+
+/* Makes a row from a payload. */
+static int causal_row(uint8_t kind, struct bytes payload, struct row *out)
+{
+    struct causal_state s;
+    *out = row_absent();
+    int status = causal_decode((struct row_view){{.kind = kind}, payload}, &s);
+    if (status == KV_OK)
+        status = state_to_row(&s, out);
+    causal_state_deinit(&s);
+    return status == KV_E_CORRUPT ? KV_E_INVALID : status;
+}
 
 struct replica {
     struct row row;

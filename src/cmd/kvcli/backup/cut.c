@@ -254,13 +254,6 @@ void cut_init(struct cut *c, int spool)
     *c = (struct cut){.horizon_hlc = UINT64_MAX, .spool = spool};
 }
 
-static void free_image(uint64_t digest, void *image, void *arg)
-{
-    (void)digest;
-    (void)arg;
-    free(image);
-}
-
 void cut_deinit(struct cut *c)
 {
     while (c->keys) {
@@ -268,8 +261,7 @@ void cut_deinit(struct cut *c)
         c->keys = k->next;
         free(k);
     }
-    map_each(&c->images, free_image, NULL);
-    map_deinit(&c->images);
+    map_deinit_freeing(&c->images);
     map_deinit(&c->by_token);
     buf_deinit(&c->late_locks);
     buf_deinit(&c->value);

@@ -47,8 +47,8 @@ static int unescape(struct bytes *in, struct buf *out)
 {
     static const char LETTERS[] = "nrtba", MEANINGS[] = "\n\r\t\b\a";
     uint8_t c = in->data[1];
-    int high = in->len > 3 && c == 'x' ? word_hex(in->data[2]) : -1,
-        low = high >= 0 ? word_hex(in->data[3]) : -1;
+    int high = in->len > 3 && c == 'x' ? hex_digit(in->data[2]) : -1,
+        low = high >= 0 ? hex_digit(in->data[3]) : -1;
     const char *letter = c ? strchr(LETTERS, c) : NULL;
     size_t used = low >= 0 ? 4 : 2;
     if (low >= 0)

@@ -35,7 +35,7 @@ bool script_digest_parse(struct bytes hex, struct script_digest *out)
     if (hex.len != SCRIPT_DIGEST_LEN)
         return false;
     for (size_t i = 0; i < hex.len; i++) {
-        int digit = word_hex(hex.data[i]);
+        int digit = hex_digit(hex.data[i]);
         if (digit < 0)
             return false;
         out->hex[i] = HEX[digit];

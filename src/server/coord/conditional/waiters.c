@@ -84,17 +84,9 @@ void waiter_uncount(struct updates *u, struct asker *a)
         free(map_remove(&u->waiting_by_conn, a->from.conn));
 }
 
-static void free_count(uint64_t conn, void *count, void *arg)
-{
-    (void)conn;
-    (void)arg;
-    free(count);
-}
-
 void waiters_deinit(struct updates *u)
 {
-    map_each(&u->waiting_by_conn, free_count, NULL);
-    map_deinit(&u->waiting_by_conn);
+    map_deinit_freeing(&u->waiting_by_conn);
 }
 
 /* A read outside a transaction has no `waits` field, and always waits. */

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "server/membership/swim/internal.h"
 
@@ -105,11 +106,6 @@ void swim_destroy(struct swim *s)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* In own time. */
 static uint64_t deadline_us(const struct swim *s)
 {
@@ -117,11 +113,11 @@ static uint64_t deadline_us(const struct swim *s)
         return UINT64_MAX;
     if (s->phase == SWIM_NEW)
         return s->now_us;
-    uint64_t at = least(s->probe.next_us, s->next_sync_us);
-    at = least(at, heap_deadline(&s->suspicions));
-    at = least(at, swim_relay_deadline_us(s));
-    at = least(at, swim_gossip_deadline_us(s));
-    return s->absent.count > 0 ? least(at, s->next_absent_us) : at;
+    uint64_t at = min_u64(s->probe.next_us, s->next_sync_us);
+    at = min_u64(at, heap_deadline(&s->suspicions));
+    at = min_u64(at, swim_relay_deadline_us(s));
+    at = min_u64(at, swim_gossip_deadline_us(s));
+    return s->absent.count > 0 ? min_u64(at, s->next_absent_us) : at;
 }
 
 uint64_t swim_deadline_us(const struct swim *s)

@@ -12,14 +12,6 @@ bool recover_running(const struct node *n)
     return n->ring && ring_value_recovers(&n->ring->value);
 }
 
-static const struct member *with_store(const struct ring_value *v, uint64_t store_id)
-{
-    for (uint32_t i = 0; store_id && i < v->member_count; i++)
-        if (v->members[i].store_id == store_id)
-            return &v->members[i];
-    return NULL;
-}
-
 /* ---- The plan ---- */
 
 struct plan_of_recovery {
@@ -89,7 +81,7 @@ static const char *objection(struct node *n, const char *names)
 
 static int begin(struct node *n, const char *names, struct msg_change_reply *reply)
 {
-    const struct member *self = with_store(&n->ring->value, n->store_id);
+    const struct member *self = ring_value_find_store(&n->ring->value, n->store_id);
     const struct member new_hub = {.store_id = n->store_id, .addr = n->addr};
     struct ring_value next;
     struct buf encoded = {0};
@@ -122,7 +114,7 @@ static bool loses_any(const struct ring_value *v, const char *names)
 
 static int answer(struct node *n, const struct msg_change *request, struct msg_change_reply *reply)
 {
-    if (!n->ring || (!with_store(&n->ring->value, n->store_id) && !centre_is_here(n))) {
+    if (!n->ring || (!ring_value_find_store(&n->ring->value, n->store_id) && !centre_is_here(n))) {
         reply->text = "this node holds no data of the cluster";
         return KV_E_NOT_PERMITTED;
     }
@@ -148,7 +140,8 @@ void recover_offered(struct node *n, const struct inbound *guest, const struct m
     struct ring_value v;
     if (ring_value_decode(blob_bytes(m->ring.value), &v) != KV_OK)
         return;
-    if (ring_value_recovers(&v) && with_store(&v, n->store_id) && with_store(&v, guest->store_id))
+    if (ring_value_recovers(&v) && ring_value_find_store(&v, n->store_id) &&
+        ring_value_find_store(&v, guest->store_id))
         adopt_message(n, m);
     ring_value_deinit(&v);
 }

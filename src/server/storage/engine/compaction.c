@@ -2,6 +2,7 @@
  *
  * The background scheduler paces RocksDB's threads, and learns from this file how close RocksDB is to stalling writes. After a
  * start, compaction is also postponed until it is useful: reads from the row cache gain nothing from it. */
+#include "base/number.h"
 #include "server/storage/engine/engine.h"
 
 #include <stdlib.h>
@@ -97,21 +98,16 @@ static uint64_t new_tables(struct store *s, enum family family)
     return count;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t backlog_of(struct store *s, enum family family)
 {
     if (integer_property(s, family, "rocksdb.num-immutable-mem-table") >= WAITING_BUFFERS_MAX)
         return SHARE_FULL;
     if (family == FAMILY_DATA && s->uncompacted_bytes)
         return 0;
-    uint64_t excess_tables = larger(new_tables(s, family), NEW_TABLES_NORMAL) - NEW_TABLES_NORMAL;
+    uint64_t excess_tables = max_u64(new_tables(s, family), NEW_TABLES_NORMAL) - NEW_TABLES_NORMAL;
     uint64_t debt_bytes = integer_property(s, family, "rocksdb.estimate-pending-compaction-bytes");
-    return larger(excess_tables * SHARE_FULL / (NEW_TABLES_CRITICAL - NEW_TABLES_NORMAL),
-                  debt_bytes / (DEBT_MAX_BYTES / SHARE_FULL));
+    return max_u64(excess_tables * SHARE_FULL / (NEW_TABLES_CRITICAL - NEW_TABLES_NORMAL),
+                   debt_bytes / (DEBT_MAX_BYTES / SHARE_FULL));
 }
 
 /* On a disk that is nearly full, writes wait for the space that compaction frees. */
@@ -123,7 +119,7 @@ static void report_backlog(struct store *s)
     s->pacer.backlog_due_us = now_us + BACKLOG_EVERY_US;
     for (enum family family = FAMILY_DATA; s->db && family < FAMILY_COUNT; family++)
         if (s->families[family])
-            backlog = larger(backlog, backlog_of(s, family));
+            backlog = max_u64(backlog, backlog_of(s, family));
     pacer_set_backlog(&s->pacer, backlog < SHARE_FULL ? (uint32_t)backlog : SHARE_FULL);
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/number.h"
 #include "server/storage/thread/memory.h"
 
 struct version {
@@ -125,11 +126,6 @@ static uint64_t number_in(const char *group, const char *name)
     return number;
 }
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void confine(const struct version *v, const char *group, uint64_t machine_bytes, struct memory *m)
 {
     char stat[PATH_MAX];
@@ -137,13 +133,13 @@ static void confine(const struct version *v, const char *group, uint64_t machine
         return;
     uint64_t inherited = memory_sum(stat, v->inherited), limit = inherited ? inherited : UINT64_MAX;
     for (const char *const *name = v->limits; *name; name++)
-        limit = least(limit, number_in(group, *name));
+        limit = min_u64(limit, number_in(group, *name));
     uint64_t used = number_in(group, v->used);
     if (limit >= machine_bytes || used == UINT64_MAX)
         return;
-    used -= least(used, memory_sum(stat, v->cache));
-    m->total_bytes = least(m->total_bytes, limit);
-    m->available_bytes = least(m->available_bytes, limit - least(limit, used));
+    used -= min_u64(used, memory_sum(stat, v->cache));
+    m->total_bytes = min_u64(m->total_bytes, limit);
+    m->available_bytes = min_u64(m->available_bytes, limit - min_u64(limit, used));
 }
 
 /* From the process's group up to the one that is mounted. */
