@@ -111,13 +111,16 @@ static int encode_payload(struct row *row, const struct kv_causal_op *op, struct
     return KV_OK;
 }
 
-int client_causal_fill(struct client_request *r, const struct client_order *o)
+int client_causal_fill(struct client *c, struct client_request *r, const struct client_order *o)
 {
     const struct kv_causal_op *op = o->causal;
     const struct action *action = action_of(op);
     struct bytes text = context_text(op);
     struct buf context = {0};
     int rc = text.len ? causal_context_from_text(text, &context) : KV_OK;
+    if (rc == KV_E_INVALID)
+        rc = client_refuse(c, rc, "'%.64s' is not a context; pass the context of a read unchanged",
+                           op->context);
     r->done.is_causal = true;
     r->done.causal.context = "";
     r->causal.action = op->action;

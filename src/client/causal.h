@@ -32,7 +32,7 @@ const char *client_causal_invalid(const struct client_order *o);
 uint64_t client_causal_bytes(const struct client_order *o);
 
 /* KV_E_NO_MEMORY, or KV_E_INVALID for a context that cannot be decoded. */
-int client_causal_fill(struct client_request *r, const struct client_order *o);
+int client_causal_fill(struct client *c, struct client_request *r, const struct client_order *o);
 void client_causal_release(struct causal_request *causal);
 
 /* Whether the write may have been applied, so that only `causal.actor` may receive it. */

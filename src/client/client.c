@@ -20,13 +20,10 @@ static int add_seed(struct client *c, const char *text, size_t len)
         text++, len--;
     while (len && text[len - 1] == ' ')
         len--;
-    if (len == 0 || len >= sizeof copy)
-        return KV_E_INVALID;
-    memcpy(copy, text, len);
-    copy[len] = '\0';
-    int rc = addr_parse(copy, &addr);
-    if (rc == KV_OK)
-        rc = client_node_add(c, &addr, &p);
+    (void)snprintf(copy, sizeof copy, "%.*s", (int)min_u64(len, sizeof copy - 1), text);
+    if (len == 0 || len >= sizeof copy || addr_parse(copy, &addr) != KV_OK)
+        return client_refuse(c, KV_E_INVALID, "nodes: '%.*s' is not HOST:PORT", (int)min_u64(len, 128), text);
+    int rc = client_node_add(c, &addr, &p);
     if (rc == KV_OK)
         p->seed = true;
     return rc;
@@ -59,7 +56,7 @@ static int set_cluster(struct client *c, const char *name)
     if (!name)
         return KV_OK;
     if (!name_ok(name))
-        return KV_E_INVALID;
+        return client_refuse(c, KV_E_INVALID, "cluster: '%.128s' is not a valid name", name);
     (void)snprintf(c->cluster, sizeof c->cluster, "%s", name);
     return KV_OK;
 }
@@ -69,19 +66,18 @@ static int set_via(struct client *c, const char *via)
 {
     if (!via)
         return KV_OK;
-    if (strlen(via) >= sizeof c->via_text)
-        return KV_E_INVALID;
     (void)snprintf(c->via_text, sizeof c->via_text, "%s", via);
     c->via = true;
-    if (!strchr(via, ':'))
-        return name_ok(via) ? KV_OK : KV_E_INVALID;
-    return add_seed(c, via, strlen(via));
+    int rc = strchr(via, ':') ? add_seed(c, via, strlen(via)) : name_ok(via) ? KV_OK : KV_E_INVALID;
+    if (rc == KV_E_INVALID || strlen(via) >= sizeof c->via_text)
+        return client_refuse(c, KV_E_INVALID, "via: '%.128s' is neither HOST:PORT nor a node name", via);
+    return rc;
 }
 
 static int set_options(struct client *c, const struct kv_options *o)
 {
     if (o->r > REPLICAS_MAX || o->w > REPLICAS_MAX)
-        return KV_E_INVALID;
+        return client_refuse(c, KV_E_INVALID, "r and w must be at most %u", REPLICAS_MAX);
     c->r = o->r;
     c->w = o->w;
     c->strict = o->strict;
@@ -95,7 +91,8 @@ static int set_options(struct client *c, const struct kv_options *o)
     return rc;
 }
 
-int client_create(const struct kv_options *options, uint64_t seed, struct client **out)
+int client_create(const struct kv_options *options, uint64_t seed, struct client **out, char *why,
+                  size_t why_size)
 {
     struct client *c = calloc(1, sizeof *c);
     if (!c)
@@ -119,6 +116,7 @@ int client_create(const struct kv_options *options, uint64_t seed, struct client
     client_txns_init(&c->txns);
     int rc = set_options(c, options);
     if (rc) {
+        (void)snprintf(why, why_size, "%s", c->refusal);
         client_destroy(c);
         return rc;
     }

@@ -75,8 +75,9 @@
 struct client;
 
 /* `seed` must be random, and another for each handle: the origin of its stamps comes from it. KV_E_INVALID
- * (options that make no sense), KV_E_NO_MEMORY. */
-int client_create(const struct kv_options *options, uint64_t seed, struct client **out);
+ * (options that make no sense), KV_E_NO_MEMORY. With KV_E_INVALID, `why` receives a sentence unless `why_size` is 0. */
+int client_create(const struct kv_options *options, uint64_t seed, struct client **out, char *why,
+                  size_t why_size);
 void client_destroy(struct client *c);
 
 /* As kv_use_datacenter. Returns KV_E_INVALID for a malformed name, and KV_E_AGAIN if the handle has been used. */
@@ -147,10 +148,8 @@ struct client_order client_causal_order(struct bytes key, const struct kv_causal
 /* KV_E_INVALID, KV_E_TOO_LARGE, KV_E_OVERLOADED, KV_E_CLOSED, KV_E_NO_MEMORY: nothing was begun. */
 int client_submit(struct client *c, uint64_t now_us, const struct client_order *order);
 
-/* Why client_create or client_submit refused with `status`, as a sentence. */
-void client_options_why(const struct kv_options *options, int status, char *out, size_t size);
-void client_order_why(const struct client *c, const struct client_order *order, int status, char *out,
-                      size_t size);
+/* Why the latest client_submit failed, as a sentence. The next call into the client invalidates it. */
+const char *client_refusal(const struct client *c);
 
 /* The result. Everything it points to is valid until client_done_release. */
 struct client_done {

@@ -333,6 +333,7 @@ struct client {
     struct client_txns txns;
     struct put_queues put_queues;
     bool closed;
+    char refusal[320]; /* See client_refusal. */
     uint64_t origin;
     struct prng prng;
     /* Effects not taken yet, oldest at `effect_first`. */
@@ -500,6 +501,9 @@ void client_requests_ring_arrived(struct client *c, uint64_t now_us);
 void client_requests_wake(struct client *c, uint64_t now_us); /* the stranded: a node is welcome */
 
 /* submit.c */
+/* Records the sentence for client_refusal, and returns `status`. */
+int client_refuse(struct client *c, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* The two halves of client_submit. A request that is not launched stays the caller's. */
 int client_request_create(struct client *c, uint64_t now_us, const struct client_order *o,
                           struct client_request **out);

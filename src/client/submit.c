@@ -1,14 +1,33 @@
-/* How a request comes to be: checked, bounded, copied, given a slot, and set going. */
+/* How a request comes to be: checked, bounded, copied, given a slot, and set going.
+ * Each rule is checked in one place, which also words the refusal. */
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mutant.h"
 #include "base/assert.h"
 #include "client/datacenters.h"
 #include "client/state.h"
+#include "client/txn/txn.h"
 #include "kv_gateway.h"
 #include "model/value.h"
 
 #define CHANGE_TIMEOUT_US UINT64_C(10000000) /* several rounds of several disks, some of them slow */
+
+int client_refuse(struct client *c, int status, const char *format, ...)
+{
+    KV_ASSERT(status < 0);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(c->refusal, sizeof c->refusal, format, args);
+    va_end(args);
+    return status;
+}
+
+const char *client_refusal(const struct client *c)
+{
+    return c->refusal;
+}
 
 static uint64_t value_bytes(const struct client_order *o)
 {
@@ -39,24 +58,35 @@ static bool change_ok(const struct kv_change *change)
     return !change->zone || !*change->zone || name_ok(change->zone);
 }
 
-static bool order_of_change_ok(const struct client_order *o)
+static int check_change(struct client *c, const struct client_order *o)
 {
     struct ring_change change = {0};
-    if (!o->datacenter_change)
-        return change_ok(o->change);
-    return client_datacenter_change(o->datacenter_change, &change) &&
-           (change.kind != RING_JOIN || (change_ok(o->change) && o->change->kind == KV_CHANGE_JOIN));
+    if (!o->datacenter_change && !change_ok(o->change))
+        return client_refuse(c, KV_E_INVALID, "the ring change has an invalid name, kind, weight or zone");
+    if (!o->datacenter_change ||
+        (client_datacenter_change(o->datacenter_change, &change) &&
+         (change.kind != RING_JOIN || (change_ok(o->change) && o->change->kind == KV_CHANGE_JOIN))))
+        return KV_OK;
+    return client_refuse(c, KV_E_INVALID,
+                         "the change has an invalid kind or name, or factors that are not like \"5\" or "
+                         "\"eu=3,us=3\" with at most 7 in all");
 }
 
-static bool ttl_ok(const struct kv_request *q, uint64_t ttl_ms)
+static int check_ttl(struct client *c, const struct kv_request *q, uint64_t ttl_ms)
 {
-    return ttl_ms <= (q && q->flags & KV_UNTIL ? CLIENT_UNTIL_MAX_MS : CLIENT_TTL_MAX_MS);
+    unsigned long long max_ms = q && q->flags & KV_UNTIL ? CLIENT_UNTIL_MAX_MS : CLIENT_TTL_MAX_MS;
+    return ttl_ms <= max_ms ? KV_OK : client_refuse(c, KV_E_INVALID, "ttl_ms must be at most %llu", max_ms);
 }
 
-static bool update_ok(const struct kv_update *u, const struct kv_request *q)
+static int check_update(struct client *c, const struct kv_update *u, const struct kv_request *q)
 {
-    return u && u->condition >= KV_ALWAYS && u->condition <= KV_IF_STAMP && u->what >= KV_SET &&
-           u->what <= KV_READ && (ttl_ok(q, u->ttl_ms) || u->ttl_ms == KV_TTL_KEEP);
+    if (!u)
+        return client_refuse(c, KV_E_INVALID, "the update is NULL");
+    if (u->ttl_ms != KV_TTL_KEEP && check_ttl(c, q, u->ttl_ms) != KV_OK)
+        return KV_E_INVALID;
+    if (u->condition < KV_ALWAYS || u->condition > KV_IF_STAMP || u->what < KV_SET || u->what > KV_READ)
+        return client_refuse(c, KV_E_INVALID, "the update has an invalid condition or operation");
+    return KV_OK;
 }
 
 static bool needs_key(enum client_op op)
@@ -74,38 +104,60 @@ static uint32_t quorum_max(const struct client *c, uint64_t now_us)
     return REPLICAS_MAX;
 }
 
-static bool flags_conflict(uint32_t flags)
+static int check_options(struct client *c, uint64_t now_us, const struct kv_request *q)
 {
-    return ((flags & KV_STRICT) && (flags & KV_SLOPPY)) ||
-           ((flags & KV_LOCAL_QUORUM) && (flags & KV_GLOBAL_QUORUM));
+    if (check_ttl(c, q, q->ttl_ms) != KV_OK)
+        return KV_E_INVALID;
+    if ((q->flags & KV_STRICT) && (q->flags & KV_SLOPPY))
+        return client_refuse(c, KV_E_INVALID, "KV_STRICT and KV_SLOPPY cannot be combined");
+    if ((q->flags & KV_LOCAL_QUORUM) && (q->flags & KV_GLOBAL_QUORUM))
+        return client_refuse(c, KV_E_INVALID, "KV_LOCAL_QUORUM and KV_GLOBAL_QUORUM cannot be combined");
+    uint32_t quorum = q->r > q->w ? q->r : q->w;
+    if (quorum > c->ring_value.replicas && quorum > quorum_max(c, now_us))
+        return client_refuse(c, KV_E_INVALID, "R or W is above the replication factor, %u",
+                             c->ring_value.epoch ? c->ring_value.replicas : REPLICAS_MAX);
+    return KV_OK;
 }
 
-static int check(const struct client *c, uint64_t now_us, const struct client_order *o)
+static int check_arguments(struct client *c, const struct client_order *o)
 {
-    if (c->closed)
-        return KV_E_CLOSED;
-    if (client_session_refusal(c, o) || (o->causal && client_causal_invalid(o)))
-        return KV_E_INVALID;
-    int rc = client_txn_check(o, NULL, 0);
-    if (rc != KV_OK || o->is_step)
-        return rc;
-    if (o->key.len > KEY_MAX_BYTES || value_bytes(o) > VALUE_MAX_CEILING_BYTES ||
-        o->after.key_len > KEY_MAX_BYTES)
-        return KV_E_TOO_LARGE;
+    /* An invalid causal operation cannot be measured. */
+    const char *invalid = o->causal ? client_causal_invalid(o) : NULL;
+    size_t key_len = o->key.len > KEY_MAX_BYTES ? o->key.len : o->after.key_len;
+    if (!invalid && key_len > KEY_MAX_BYTES)
+        return client_refuse(c, KV_E_TOO_LARGE, "the key has %zu bytes; the limit is %u", key_len,
+                             KEY_MAX_BYTES);
+    if (!invalid && value_bytes(o) > VALUE_MAX_CEILING_BYTES)
+        return client_refuse(c, KV_E_TOO_LARGE, "the %s has %llu bytes; the limit is %u",
+                             o->causal ? "operation" : "value", (unsigned long long)value_bytes(o),
+                             VALUE_MAX_CEILING_BYTES);
     if (needs_key(o->op) && o->key.len == 0)
-        return KV_E_INVALID;
+        return client_refuse(c, KV_E_INVALID, "the key is empty; a key needs at least one byte");
     if ((o->key.len && !o->key.data) || (o->value.len && !o->value.data) ||
         (o->after.key_len && !o->after.key))
-        return KV_E_INVALID;
-    if ((o->op == CLIENT_CHANGE && !order_of_change_ok(o)) ||
-        (o->op == CLIENT_UPDATE && !update_ok(o->update, o->request)))
-        return KV_E_INVALID;
-    const struct kv_request *q = o->request;
-    if (q && (!ttl_ok(q, q->ttl_ms) || flags_conflict(q->flags)))
-        return KV_E_INVALID;
-    uint32_t quorum = !q ? 0 : q->r > q->w ? q->r : q->w;
-    if (quorum > c->ring_value.replicas && quorum > quorum_max(c, now_us))
-        return KV_E_INVALID;
+        return client_refuse(c, KV_E_INVALID, "a key or value is NULL, but its length is not 0");
+    if (invalid)
+        return client_refuse(c, KV_E_INVALID, "%s", invalid);
+    if (o->op == CLIENT_CHANGE)
+        return check_change(c, o);
+    return o->op == CLIENT_UPDATE ? check_update(c, o->update, o->request) : KV_OK;
+}
+
+static int check(struct client *c, uint64_t now_us, const struct client_order *o)
+{
+    if (c->closed)
+        return client_refuse(c, KV_E_CLOSED, "the handle is closed");
+    const char *refusal = client_session_refusal(c, o);
+    if (refusal)
+        return client_refuse(c, KV_E_INVALID, "%s", refusal);
+    if (o->is_step)
+        return KV_OK;
+    int rc = o->op == CLIENT_TXN ? txn_check(o->txn, c->refusal, sizeof c->refusal) : KV_OK;
+    rc = rc ? rc : check_arguments(c, o);
+    if (rc == KV_OK && o->request)
+        rc = check_options(c, now_us, o->request);
+    if (rc)
+        return rc;
     size_t weight = o->key.len + (size_t)value_bytes(o) + o->after.key_len;
     if (c->pending + c->late_count >= KV_REQUESTS_MAX ||
         (c->pending && c->pending_bytes + weight > KV_QUEUE_MAX_BYTES))
@@ -260,7 +312,7 @@ static int copy_update(struct client_request *r, const struct client_order *o)
 }
 
 /* Values are packed here, once: it saves their bytes on the network and the nodes' time. */
-static int copy_content(struct client_request *r, const struct client_order *o)
+static int copy_content(struct client *c, struct client_request *r, const struct client_order *o)
 {
     int rc = copy_bytes(o->key, &r->key);
     if (rc == KV_OK)
@@ -270,7 +322,7 @@ static int copy_content(struct client_request *r, const struct client_order *o)
     if (rc == KV_OK && o->op == CLIENT_UPDATE)
         rc = copy_update(r, o);
     if (rc == KV_OK && o->causal)
-        rc = client_causal_fill(r, o);
+        rc = client_causal_fill(c, r, o);
     if (rc == KV_OK && o->op == CLIENT_CHANGE)
         rc = copy_change(r, o);
     if (client_is_write(r))
@@ -289,15 +341,14 @@ static int set_via(struct client *c, struct client_request *r, const char *via)
 {
     struct addr addr;
     r->via = true;
-    if (strchr(via, ':')) {
-        int rc = addr_parse(via, &addr);
-        rc = rc ? rc : client_node_add(c, &addr, &r->via_node);
+    if (strchr(via, ':') && addr_parse(via, &addr) == KV_OK) {
+        int rc = client_node_add(c, &addr, &r->via_node);
         if (rc == KV_OK)
             r->via_node->seed = true;
         return rc;
     }
     if (!name_ok(via))
-        return KV_E_INVALID;
+        return client_refuse(c, KV_E_INVALID, "the node '%.128s' is neither HOST:PORT nor a node name", via);
     memcpy(r->via_name, via, strlen(via) + 1); /* name_ok bounds it */
     r->via_node = client_node_named(c, via);
     return KV_OK;
@@ -333,7 +384,7 @@ static int fill(struct client *c, uint64_t now_us, const struct client_order *o,
     MUTANT(no_stamp_round, r->round = ROUND_FINAL);
     const char *via = q->via ? q->via : c->via ? c->via_text : NULL;
     int rc = via ? set_via(c, r, via) : KV_OK;
-    return rc ? rc : copy_content(r, o);
+    return rc ? rc : copy_content(c, r, o);
 }
 
 /* What needs nothing but the ring is answered from it when it is there. */
@@ -398,7 +449,24 @@ int client_request_launch(struct client *c, uint64_t now_us, struct client_reque
     return KV_OK;
 }
 
-int client_submit(struct client *c, uint64_t now_us, const struct client_order *o)
+/* Requests, sessions and transactions each have a queue, but the user is told about the handle as a whole. */
+static int refuse_overload(struct client *c, const struct client_order *o)
+{
+    if (client_pending(c) >= KV_REQUESTS_MAX)
+        return client_refuse(c, KV_E_OVERLOADED,
+                             "the handle has %u pending requests, which is its limit; wait for answers",
+                             KV_REQUESTS_MAX);
+    if (o->op == CLIENT_TXN)
+        return client_refuse(
+            c, KV_E_OVERLOADED,
+            "pending requests would hold more than %u MiB, which is the limit of a handle; wait for answers",
+            KV_QUEUE_MAX_BYTES >> 20);
+    return client_refuse(c, KV_E_OVERLOADED,
+                         "pending requests hold %zu MiB, which is the limit of a handle; wait for answers",
+                         (size_t)max_u64(c->pending_bytes, c->sessions.bytes) >> 20);
+}
+
+static int submit(struct client *c, uint64_t now_us, const struct client_order *o)
 {
     struct client_request *r;
     int rc = client_request_create(c, now_us, o, &r);
@@ -410,6 +478,15 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
     if (rc)
         client_request_destroy(r);
     return rc;
+}
+
+int client_submit(struct client *c, uint64_t now_us, const struct client_order *o)
+{
+    c->refusal[0] = '\0';
+    int rc = submit(c, now_us, o);
+    if (rc == KV_E_OVERLOADED)
+        return refuse_overload(c, o);
+    return rc && !c->refusal[0] ? client_refuse(c, rc, "%s", kv_error_text(rc)) : rc;
 }
 
 bool client_submit_again(struct client *c, uint64_t now_us, const struct late_put *late)

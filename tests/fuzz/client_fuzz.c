@@ -75,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t now_us = 5 * SECOND;
     uint8_t who;
     struct kv_options options = {.nodes = "127.0.0.1:7601,127.0.0.1:7602"};
-    KV_ASSERT(client_create(&options, 42, &c) == KV_OK);
+    KV_ASSERT(client_create(&options, 42, &c, NULL, 0) == KV_OK);
     asked_count = 0;
     submit_all(c, now_us);
     while (asked_count && feed_next(&in, 1, 1, &arena, &who, &m)) {

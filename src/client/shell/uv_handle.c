@@ -359,7 +359,7 @@ static int open_core(const struct kv_options *options, struct client **out)
     uint64_t seed;
     if (uv_random(NULL, NULL, &seed, sizeof seed, 0, NULL) != 0)
         return KV_E_IO;
-    return client_create(options, seed, out);
+    return client_create(options, seed, out, reason, sizeof reason);
 }
 
 /* libuv writes without MSG_NOSIGNAL: a node that goes away would end the program. Who handles the signal
@@ -386,10 +386,9 @@ int kv_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv 
     if (kv->received)
         rc = open_core(options, &kv->core);
     if (rc) {
-        client_options_why(options, rc, reason, sizeof reason);
         free(kv->received);
         free(kv);
-        return rc;
+        return rc == KV_E_INVALID ? rc : kv_refuse(rc, kv_error_text(rc));
     }
     ignore_sigpipe();
     arena_init(&kv->arena, WIRE_ARENA_MAX_BYTES);
@@ -440,10 +439,8 @@ int kv_submit(struct kv *kv, const struct client_order *order)
     struct client_order in_session = *order;
     in_session.session = kv->session;
     int rc = client_submit(kv->core, kv_now_us(), &in_session);
-    if (rc) {
-        client_order_why(kv->core, &in_session, rc, reason, sizeof reason);
-        return rc;
-    }
+    if (rc)
+        return kv_refuse(rc, client_refusal(kv->core));
     kv->outstanding++;
     uv_ref((uv_handle_t *)&kv->prepare);
     kv_effects(kv);

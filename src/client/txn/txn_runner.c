@@ -385,11 +385,6 @@ void client_txns_stood_still(struct client *c, uint64_t for_us)
 
 /* Creation and destruction. */
 
-int client_txn_check(const struct client_order *order, char *why, size_t why_size)
-{
-    return order->op == CLIENT_TXN ? txn_check(order->txn, why, why_size) : KV_OK;
-}
-
 int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
                       struct client_request *request)
 {

@@ -31,9 +31,6 @@ void client_txns_deinit(struct client *c);
 int client_txn_submit(struct client *c, uint64_t now_us, const struct client_order *order,
                       struct client_request *request);
 
-/* Writes the reason if the order's transaction is refused as invalid or too large. Returns that status, or KV_OK. */
-int client_txn_check(const struct client_order *order, char *why, size_t why_size);
-
 /* Frees the transaction of a request whose result is no longer needed. NULL is ignored. */
 void client_txn_free(struct txn_run *run);
 

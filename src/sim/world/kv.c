@@ -222,7 +222,7 @@ struct sim_kv *sim_kv_create(struct sim *s)
     kv->thread = s->config.service.cores ? &s->client_thread : &kv->own;
     kv->tick = (struct sim_timer){.fire = fire_tick, .embedded = true};
     struct kv_options options = {.nodes = nodes};
-    KV_ASSERT(client_create(&options, prng_u64(&s->prng), &kv->core) == KV_OK);
+    KV_ASSERT(client_create(&options, prng_u64(&s->prng), &kv->core, NULL, 0) == KV_OK);
     return kv;
 }
 

@@ -230,11 +230,10 @@ static void bad_arguments_are_refused_at_once(void **state)
     struct world w;
     world_init(&w, 3, 0, NULL);
     for (size_t i = 0; i < sizeof CASES / sizeof CASES[0]; i++) {
-        char why[200];
         struct client_order order =
             client_causal_order(bytes_str("key"), &CASES[i].op, &CASES[i].request, NULL, NULL);
         assert_int_equal(client_submit(w.client, w.now_us, &order), KV_E_INVALID);
-        client_order_why(w.client, &order, KV_E_INVALID, why, sizeof why);
+        const char *why = client_refusal(w.client);
         assert_non_null(strstr(why, CASES[i].why));
     }
     world_deinit(&w);

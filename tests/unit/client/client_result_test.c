@@ -386,11 +386,11 @@ static void options_are_checked(void **state)
         {.w = REPLICAS_MAX + 1},
     };
     for (uint32_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        assert_int_equal(client_create(&bad[i], 1, &c), KV_E_INVALID);
+        assert_int_equal(client_create(&bad[i], 1, &c, NULL, 0), KV_E_INVALID);
     const struct kv_options good[] = {
         {0}, {.nodes = " 127.0.0.1:1 , [::1]:2,localhost:3"}, {.via = "n2"}, {.cluster = "kv-1.x_"}};
     for (uint32_t i = 0; i < sizeof good / sizeof good[0]; i++) {
-        assert_int_equal(client_create(&good[i], 1, &c), KV_OK);
+        assert_int_equal(client_create(&good[i], 1, &c, NULL, 0), KV_OK);
         client_destroy(c);
     }
 }
@@ -401,7 +401,7 @@ static void no_two_handles_have_one_origin(void **state)
     uint64_t origins[100];
     for (uint32_t i = 0; i < 100; i++) {
         struct client *c;
-        assert_int_equal(client_create(&none, i, &c), KV_OK);
+        assert_int_equal(client_create(&none, i, &c, NULL, 0), KV_OK);
         origins[i] = client_origin(c);
         assert_int_not_equal(origins[i], 0);
         for (uint32_t k = 0; k < i; k++)

@@ -76,7 +76,7 @@ void world_init(struct world *w, uint32_t count, uint32_t seeds, const struct kv
     struct kv_options o = options ? *options : (struct kv_options){0};
     if (!o.nodes)
         o.nodes = list;
-    assert_int_equal(client_create(&o, 42, &w->client), KV_OK);
+    assert_int_equal(client_create(&o, 42, &w->client, NULL, 0), KV_OK);
 }
 
 static struct fake_event *new_event(struct world *w, enum event_kind kind, uint32_t node, uint64_t in_us)

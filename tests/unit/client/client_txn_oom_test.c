@@ -43,10 +43,9 @@ static int tear_down(void **state)
 
 static void expect_refusal(struct world *w, const struct kv_txn *txn, int status, const char *text)
 {
-    char why[320];
     struct client_order order = order_of(txn, NULL);
     assert_int_equal(client_submit(w->client, w->now_us, &order), status);
-    client_order_why(w->client, &order, status, why, sizeof why);
+    const char *why = client_refusal(w->client);
     if (!strstr(why, text))
         fail_msg("'%s' lacks '%s'", why, text);
 }

@@ -3,13 +3,6 @@
 
 #include <stdio.h>
 
-static const char *why(const struct world *w, const struct client_order *order, int status)
-{
-    static char text[320];
-    client_order_why(w->client, order, status, text, sizeof text);
-    return text;
-}
-
 static void refused_calls(void **state)
 {
     static uint8_t large[KEY_MAX_BYTES + 1];
@@ -17,6 +10,7 @@ static void refused_calls(void **state)
     const struct kv_request both = {.flags = KV_STRICT | KV_SLOPPY}, four = {.r = 4},
                             gibberish = {.via = "a b"};
     const struct kv_request for_ever = {.ttl_ms = UINT64_MAX};
+    const struct kv_update read = {.what = KV_READ};
     const struct kv_change nobody = {.kind = KV_CHANGE_LEAVE};
     const struct {
         struct client_order order;
@@ -31,6 +25,9 @@ static void refused_calls(void **state)
         {{.op = CLIENT_GET, .key = key, .request = &four}, KV_E_INVALID, "above the replication factor, 3"},
         {{.op = CLIENT_GET, .key = key, .request = &gibberish}, KV_E_INVALID, "'a b' is neither"},
         {{.op = CLIENT_PUT, .key = key, .request = &for_ever}, KV_E_INVALID, "ttl_ms"},
+        {{.op = CLIENT_UPDATE, .key = key}, KV_E_INVALID, "the update is NULL"},
+        {{.op = CLIENT_UPDATE, .key = key, .update = &read, .request = &four}, KV_E_INVALID, "R or W"},
+        {{.op = CLIENT_UPDATE, .key = key, .update = &read, .request = &gibberish}, KV_E_INVALID, "'a b'"},
         {{.op = CLIENT_CHANGE, .change = &nobody}, KV_E_INVALID, "invalid name"},
         {{.op = CLIENT_GET, .key = {large, sizeof large}}, KV_E_TOO_LARGE, "4097 bytes; the limit is 4096"},
         {{.op = CLIENT_PUT, .key = key, .value = {large, VALUE_MAX_CEILING_BYTES + 1}},
@@ -42,17 +39,17 @@ static void refused_calls(void **state)
     world_warm(&w);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         assert_int_equal(world_order(&w, &cases[i].order), cases[i].status);
-        assert_non_null(strstr(why(&w, &cases[i].order, cases[i].status), cases[i].says));
+        assert_non_null(strstr(client_refusal(w.client), cases[i].says));
     }
     for (uint32_t i = 0; i < KV_REQUESTS_MAX; i++)
         assert_int_equal(
             client_submit(w.client, w.now_us, &(struct client_order){.op = CLIENT_GET, .key = key}), KV_OK);
     const struct client_order more = {.op = CLIENT_GET, .key = key};
     assert_int_equal(world_order(&w, &more), KV_E_OVERLOADED);
-    assert_non_null(strstr(why(&w, &more, KV_E_OVERLOADED), "65536 pending requests"));
+    assert_non_null(strstr(client_refusal(w.client), "65536 pending requests"));
     world_close(&w);
     assert_int_equal(world_order(&w, &more), KV_E_CLOSED);
-    assert_string_equal(why(&w, &more, KV_E_CLOSED), "the handle is closed");
+    assert_string_equal(client_refusal(w.client), "the handle is closed");
     world_deinit(&w);
 }
 
@@ -72,8 +69,7 @@ static void refused_options(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct client *c;
         char text[320];
-        assert_int_equal(client_create(&cases[i].options, 1, &c), KV_E_INVALID);
-        client_options_why(&cases[i].options, KV_E_INVALID, text, sizeof text);
+        assert_int_equal(client_create(&cases[i].options, 1, &c, text, sizeof text), KV_E_INVALID);
         assert_non_null(strstr(text, cases[i].says));
     }
 }
