@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/base64.h"
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
@@ -61,7 +62,7 @@ json_t *json_bytes(const void *data, size_t len)
     json_t *string = json_stringn(len ? data : "", len);
     if (string)
         return string;
-    int rc = json_text_base64(&text, bytes_of(data, len));
+    int rc = base64_append(BASE64_STANDARD, bytes_of(data, len), &text);
     string = rc ? NULL : json_pack("{s:s%}", "base64", (const char *)text.data, text.len);
     buf_deinit(&text);
     if (!string)
@@ -71,19 +72,8 @@ json_t *json_bytes(const void *data, size_t len)
 
 int json_base64(const char *text, struct buf *out)
 {
-    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint32_t bits = 0, count = 0;
-    int rc = text ? KV_OK : KV_E_MALFORMED;
-    for (; rc == KV_OK && *text && *text != '='; text++) {
-        const char *digit = strchr(DIGITS, *text);
-        if (!digit)
-            return KV_E_MALFORMED;
-        bits = bits << 6 | (uint32_t)(digit - DIGITS);
-        count += 6;
-        if (count >= 8)
-            rc = buf_append_byte(out, (uint8_t)(bits >> (count -= 8)));
-    }
-    return rc;
+    int rc = text ? base64_take(&text, out) : KV_E_MALFORMED;
+    return rc == KV_OK && *text && *text != '=' ? KV_E_MALFORMED : rc;
 }
 
 int json_append_bytes(const json_t *from, struct buf *out)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "app/utf8.h"
+#include "base/base64.h"
 #include "model/collection/expiry.h"
 #include "kv_error.h"
 
@@ -39,24 +40,6 @@ static int append_escaped(struct buf *out, struct bytes text)
     return KV_OK;
 }
 
-int json_text_base64(struct buf *out, struct bytes in)
-{
-    static const uint8_t DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    int rc = buf_reserve(out, (in.len + 2) / 3 * 4);
-    for (size_t i = 0; rc == KV_OK && i < in.len; i += 3) {
-        unsigned bits = (unsigned)in.data[i] << 16;
-        bits |= i + 1 < in.len ? (unsigned)in.data[i + 1] << 8 : 0;
-        bits |= i + 2 < in.len ? in.data[i + 2] : 0;
-        uint8_t *to = out->data + out->len;
-        to[0] = DIGITS[bits >> 18 & 63];
-        to[1] = DIGITS[bits >> 12 & 63];
-        to[2] = i + 1 < in.len ? DIGITS[bits >> 6 & 63] : '=';
-        to[3] = i + 2 < in.len ? DIGITS[bits & 63] : '=';
-        out->len += 4;
-    }
-    return rc;
-}
-
 static int begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out)
 {
     text->rest = bytes;
@@ -69,7 +52,7 @@ static int continue_bytes(struct json_text *text, struct buf *out)
     bool string = text->state == JSON_TEXT_STRING;
     struct bytes piece =
         bytes_of(text->rest.data, text->rest.len < PIECE_BYTES ? text->rest.len : PIECE_BYTES);
-    int rc = string ? append_escaped(out, piece) : json_text_base64(out, piece);
+    int rc = string ? append_escaped(out, piece) : base64_append(BASE64_STANDARD, piece, out);
     if (piece.len < text->rest.len) {
         text->rest = bytes_of(text->rest.data + piece.len, text->rest.len - piece.len);
         return rc;

@@ -8,9 +8,6 @@
 /* Appends a string, or {"base64":"..."} if the bytes are not UTF-8. */
 int json_text_bytes(struct buf *out, struct bytes bytes);
 
-/* Appends only the digits, without quotes. */
-int json_text_base64(struct buf *out, struct bytes in);
-
 /* A value that is partly written. The value's bytes must stay in place until it is complete. */
 struct json_text {
     enum { JSON_TEXT_STRING, JSON_TEXT_BASE64, JSON_TEXT_ARRAY, JSON_TEXT_OBJECT, JSON_TEXT_DONE } state;

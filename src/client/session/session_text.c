@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/base64.h"
 #include "client/session/session_token.h"
 #include "kv_error.h"
 #include "model/causal/causal.h"
@@ -24,8 +25,6 @@ enum {
     ENTRY_CONTEXT = 1 << 3,
     ENTRY_FLAGS = (1 << 4) - 1,
 };
-
-static const char ALPHABET[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 struct binary {
     uint8_t data[BINARY_BYTES];
@@ -71,19 +70,6 @@ static void put_entry(struct binary *b, const struct session_entry *e)
         put_blob(b, e->context);
 }
 
-static void to_text(const struct binary *b, char *out)
-{
-    uint32_t bits = 0, count = 0;
-    for (size_t i = 0; i < b->len; i++) {
-        bits = bits << 8 | b->data[i];
-        for (count += 8; count >= 6; count -= 6)
-            *out++ = ALPHABET[bits >> (count - 6) & 63];
-    }
-    if (count)
-        *out++ = ALPHABET[bits << (6 - count) & 63];
-    *out = '\0';
-}
-
 void session_token_encode(const struct session_token *t, char out[KV_SESSION_TOKEN_BYTES])
 {
     static const uint8_t EMPTY[SESSION_SUMMARY_BYTES];
@@ -103,26 +89,7 @@ void session_token_encode(const struct session_token *t, char out[KV_SESSION_TOK
     for (size_t i = 0; i < t->count; i++)
         put_entry(&b, &t->entries[i]);
     put_number(&b, hash64(bytes_of(b.data, b.len)), CHECKSUM_BYTES);
-    to_text(&b, out);
-}
-
-static bool from_text(struct bytes text, struct binary *b)
-{
-    uint32_t bits = 0, count = 0;
-    if (text.len > (sizeof b->data * 4 + 2) / 3)
-        return false;
-    for (size_t i = 0; i < text.len; i++) {
-        const char *digit = memchr(ALPHABET, text.data[i], sizeof ALPHABET - 1);
-        if (!digit)
-            return false;
-        bits = bits << 6 | (uint32_t)(digit - ALPHABET);
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            put_number(b, bits >> count, 1);
-        }
-    }
-    return count < 6 && (bits & ((1u << count) - 1)) == 0;
+    base64_encode(BASE64_URL, bytes_of(b.data, b.len), out);
 }
 
 /* The first error sticks, and later reads yield zeros. */
@@ -209,7 +176,8 @@ int session_token_decode(struct bytes text, struct session_token *out)
     *out = (struct session_token){0};
     if (bytes_eq(text, bytes_str(KV_SESSION_NEW)))
         return KV_OK;
-    if (!from_text(text, &b) || b.len < HEADER_BYTES + CHECKSUM_BYTES)
+    if (text.len > (sizeof b.data * 4 + 2) / 3 || !base64_decode_url(text, b.data, &b.len) ||
+        b.len < HEADER_BYTES + CHECKSUM_BYTES)
         return KV_E_INVALID;
     struct reader r = {.rest = bytes_of(b.data, b.len - CHECKSUM_BYTES)};
     require(&r, hash64(r.rest) == be64_get(b.data + r.rest.len));

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "dns/zone/policy.h"
 #include "kv_error.h"
 #include "net/tls/hmac.h"
@@ -112,10 +113,27 @@ static const char *parse_algorithm(const char *word, struct tsig_key *key)
     return "unsupported TSIG algorithm; use hmac-sha256";
 }
 
+/* Existing key files may rely on the leniency of OpenSSL: '=' is a zero digit anywhere, and trailing hyphens are ignored. */
+static bool decode_secret(const char *word, struct buf *out)
+{
+    struct base64_decoder d = {.variant = BASE64_STANDARD};
+    size_t len = strlen(word), digits = strcspn(word, "-");
+    if (digits == 0 || digits % 4 || len % 4 || digits + strspn(word + digits, "-") != len)
+        return false;
+    for (size_t i = 0; i < digits; i++) {
+        int byte = base64_feed(&d, word[i] == '=' ? 'A' : (uint8_t)word[i]);
+        if (byte == BASE64_NOT_DIGIT || (byte >= 0 && buf_append_byte(out, (uint8_t)byte) != KV_OK))
+            return false;
+    }
+    if (word[len - 1] == '=')
+        out->len -= word[len - 2] == '=' ? 2 : 1;
+    return true;
+}
+
 static const char *parse_secret(const char *word, struct tsig_key *key)
 {
     struct buf secret = {0};
-    bool valid = hmac_secret(word, &secret) == KV_OK && secret.len > 0 && secret.len <= sizeof key->secret;
+    bool valid = decode_secret(word, &secret) && secret.len > 0 && secret.len <= sizeof key->secret;
     if (valid) {
         memcpy(key->secret, secret.data, secret.len);
         key->secret_len = secret.len;

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "dns/zonefile/address.h"
 #include "dns/zonefile/location.h"
 #include "dns/zonefile/svcb.h"
@@ -29,11 +30,10 @@ void dns_print_quoted(FILE *out, struct bytes text)
 void dns_print_base64(FILE *out, struct bytes data)
 {
     for (size_t at = 0; at < data.len; at += 3) {
-        uint8_t group[4] = {0};
-        size_t len = data.len - at < 3 ? data.len - at : 3;
-        memcpy(group + 1, data.data + at, len);
-        for (size_t i = 0; i < 4; i++)
-            fputc(i <= len ? DNS_BASE64_DIGITS[be32_get(group) >> (18 - 6 * i) & 0x3f] : '=', out);
+        char group[5];
+        base64_encode(BASE64_STANDARD, bytes_of(data.data + at, data.len - at < 3 ? data.len - at : 3),
+                      group);
+        fputs(group, out);
     }
 }
 

@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/buf.h"
+#include "base/number.h"
 
 #define SHOWN_MAX 80u /* bytes of a value in a message */
 #define LABEL_MAX 63u
-
-const char DNS_BASE64_DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 bool dns_scan_fail(struct dns_scan *s, const char *format, ...)
 {
@@ -265,52 +265,35 @@ bool dns_put_unescaped(struct dns_scan *s, struct bytes text)
     return true;
 }
 
-/* Turns digits of 4 or 6 bits into bytes. */
-struct decoder {
-    uint32_t bits;
-    unsigned count;
-};
-
-static bool put_digit(struct dns_scan *s, struct decoder *d, unsigned digit, unsigned width)
-{
-    d->bits = d->bits << width | digit;
-    d->count += width;
-    if (d->count < 8)
-        return true;
-    d->count -= 8;
-    uint32_t byte = d->bits >> d->count;
-    d->bits &= (1u << d->count) - 1;
-    return dns_put_number(s, byte, 1);
-}
-
 bool dns_put_hex(struct dns_scan *s, struct bytes text)
 {
-    struct decoder d = {0};
+    uint32_t byte = 0, digits = 0;
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.data[i];
         if (is_blank(c))
             continue;
         if (!isxdigit(c))
             return dns_scan_reject(s, text, "is not hexadecimal");
-        if (!put_digit(s, &d, (unsigned)(isdigit(c) ? c - '0' : tolower(c) - 'a' + 10), 4))
+        byte = (byte & 15) << 4 | (uint32_t)hex_digit(c);
+        if (++digits % 2 == 0 && !dns_put_number(s, byte, 1))
             return false;
     }
-    return d.count == 0 || dns_scan_reject(s, text, "has an odd number of hex digits");
+    return digits % 2 == 0 || dns_scan_reject(s, text, "has an odd number of hex digits");
 }
 
 bool dns_put_base64(struct dns_scan *s, struct bytes text)
 {
-    struct decoder d = {0};
+    struct base64_decoder d = {.variant = BASE64_STANDARD};
     size_t padding = 0;
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.data[i];
         padding += c == '=';
         if (is_blank(c) || c == '=')
             continue;
-        const char *digit = memchr(DNS_BASE64_DIGITS, c, sizeof DNS_BASE64_DIGITS - 1);
-        if (!digit || padding > 0)
+        int byte = base64_feed(&d, c);
+        if (byte == BASE64_NOT_DIGIT || padding > 0)
             return dns_scan_reject(s, text, "is not base64");
-        if (!put_digit(s, &d, (unsigned)(digit - DNS_BASE64_DIGITS), 6))
+        if (byte >= 0 && !dns_put_number(s, (uint32_t)byte, 1))
             return false;
     }
     /* Each padding character stands for two left-over bits, which must be zero. */

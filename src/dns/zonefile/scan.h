@@ -72,6 +72,4 @@ bool dns_put_base64(struct dns_scan *s, struct bytes text);
 /* Overwrites a 16-bit length that was appended at `at` before its value was known. */
 void dns_patch_length(struct dns_scan *s, size_t at, size_t length);
 
-extern const char DNS_BASE64_DIGITS[];
-
 #endif

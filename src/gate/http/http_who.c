@@ -1,31 +1,12 @@
 /* HTTP Basic, and what each user may do. Over TLS the browser's user name and password come with every request. */
 #include <string.h>
 
+#include "base/base64.h"
 #include "gate/http/http_access.h"
 #include "gate/http/http_mergeable.h"
 #include "gate/http/http_slots.h"
 #include "gate/http/session_header.h"
 #include "gate/word.h"
-
-static int digit_of(uint8_t c)
-{
-    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const char *at = c ? strchr(DIGITS, c) : NULL;
-    return at ? (int)(at - DIGITS) : -1;
-}
-
-/* Base64, as far as it is that. */
-static int decode(const char *text, struct buf *out)
-{
-    uint32_t bits = 0;
-    int rc = KV_OK;
-    for (uint32_t count = 1; digit_of((uint8_t)*text) >= 0 && rc == KV_OK; text++, count++) {
-        bits = bits << 6 | (uint32_t)digit_of((uint8_t)*text);
-        if (count % 4 != 1)
-            rc = buf_append_byte(out, (uint8_t)(bits >> (2 * (3 - (count + 3) % 4))));
-    }
-    return rc;
-}
 
 bool http_is_public(const struct http_route *route)
 {
@@ -130,7 +111,8 @@ void http_admit(struct http_request *q)
         return;
     }
     q->session.state = SESSION_CHECKING;
-    bool basic = header && strncasecmp(header, "Basic ", 6) == 0 && decode(header + 6, &text) == KV_OK;
+    const char *digits = header && strncasecmp(header, "Basic ", 6) == 0 ? header + 6 : NULL;
+    bool basic = digits && base64_take(&digits, &text) == KV_OK;
     const uint8_t *colon = text.len ? memchr(text.data, ':', text.len) : NULL;
     if (basic && colon && q->gate->users) {
         struct audit_address address = address_of(q);

@@ -2,6 +2,7 @@
  * values that the read saw. Its bytes are the kind, that state, and a checksum that also covers the key. */
 #include "model/causal/causal_internal.h"
 
+#include "base/base64.h"
 #include "kv_error.h"
 
 #define CHECKSUM_BYTES 4u
@@ -72,41 +73,13 @@ int causal_includes(struct bytes key, struct row_view row, struct bytes context,
     return status;
 }
 
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
 int causal_context_to_text(struct bytes context, struct buf *out)
 {
-    int status = buf_reserve(out, context.len / 3 * 4 + 4);
-    if (status != KV_OK)
-        return status;
-    uint32_t pending = 0;
-    unsigned bits = 0;
-    for (size_t i = 0; i < context.len; i++) {
-        pending = pending << 8 | context.data[i];
-        for (bits += 8; bits >= 6; bits -= 6)
-            out->data[out->len++] = (uint8_t)alphabet[pending >> (bits - 6) & 63];
-    }
-    if (bits)
-        out->data[out->len++] = (uint8_t)alphabet[pending << (6 - bits) & 63];
-    out->data[out->len] = '\0';
-    return KV_OK;
+    return base64_append(BASE64_URL, context, out);
 }
 
 int causal_context_from_text(struct bytes text, struct buf *out)
 {
     int status = buf_reserve(out, text.len);
-    uint32_t pending = 0;
-    unsigned bits = 0;
-    for (size_t i = 0; i < text.len && status == KV_OK; i++) {
-        const char *digit = memchr(alphabet, text.data[i], sizeof alphabet - 1);
-        if (!digit)
-            return KV_E_INVALID;
-        pending = pending << 6 | (uint32_t)(digit - alphabet);
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            out->data[out->len++] = (uint8_t)(pending >> bits);
-        }
-    }
-    return status == KV_OK && (bits >= 6 || (pending & ((1u << bits) - 1)) != 0) ? KV_E_INVALID : status;
+    return status == KV_OK && !base64_decode_url(text, out->data, &out->len) ? KV_E_INVALID : status;
 }

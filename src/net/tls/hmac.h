@@ -12,7 +12,4 @@ size_t hmac_of(const char *digest, struct bytes secret, struct bytes text, uint8
 /* In a time that tells nothing of where they differ. */
 bool hmac_is(struct bytes a, struct bytes b);
 
-/* Appends what base64 stands for. KV_E_INVALID: it is none. */
-int hmac_secret(const char *base64, struct buf *out);
-
 #endif
