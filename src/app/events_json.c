@@ -1,8 +1,8 @@
 #include "app/events_json.h"
 
-#include <stdio.h>
 #include <string.h>
 
+#include "app/json_escape.h"
 #include "app/utf8.h"
 
 /* The length of the field name at `text`, or 0 if no field begins there. */
@@ -16,15 +16,11 @@ static size_t name_length(const char *text)
 static const char *copy_character(const char *text, char **out)
 {
     size_t len = utf8_next(bytes_of(text, strnlen(text, 4)));
-    unsigned char first = (unsigned char)*text;
-    if (len == 0 || first < 0x20) {
-        *out += snprintf(*out, sizeof "\\u0000", "\\u%04x", len == 0 ? 0xfffdU : first);
+    if (len == 0) {
+        *out = stpcpy(*out, "\\ufffd");
         return text + 1;
     }
-    if (first == '"' || first == '\\')
-        *(*out)++ = '\\';
-    memcpy(*out, text, len);
-    *out += len;
+    *out += json_escape(JSON_ESCAPES_BASIC, bytes_of(text, len), *out);
     return text + len;
 }
 

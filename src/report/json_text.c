@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "app/json_escape.h"
 #include "app/utf8.h"
 #include "base/base64.h"
 #include "model/collection/expiry.h"
@@ -17,27 +18,10 @@ static int append_text(struct buf *out, const char *text)
 
 static int append_escaped(struct buf *out, struct bytes text)
 {
-    static const char HEX[] = "0123456789ABCDEF";
-    static const char SHORT[0x20] = {['\b'] = 'b', ['\t'] = 't', ['\n'] = 'n', ['\f'] = 'f', ['\r'] = 'r'};
-    int rc = buf_reserve(out, 6 * text.len + 1);
-    if (rc != KV_OK)
-        return rc;
-    uint8_t *to = out->data + out->len;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.data[i];
-        if (c < 0x20 || c == '"' || c == '\\')
-            *to++ = '\\';
-        if (c >= 0x20) {
-            *to++ = c;
-        } else if (SHORT[c]) {
-            *to++ = (uint8_t)SHORT[c];
-        } else {
-            memcpy(to, (const char[]){'u', '0', '0', HEX[c >> 4], HEX[c & 15]}, 5);
-            to += 5;
-        }
-    }
-    out->len = (size_t)(to - out->data);
-    return KV_OK;
+    int rc = buf_reserve(out, JSON_ESCAPE_MAX_BYTES * text.len + 1);
+    if (rc == KV_OK)
+        out->len += json_escape(JSON_ESCAPES_SHORT, text, (char *)out->data + out->len);
+    return rc;
 }
 
 static int begin_bytes(struct json_text *text, struct bytes bytes, struct buf *out)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "app/file.h"
+#include "app/json_escape.h"
 #include "kv_error.h"
 
 static const char *const OPS[] = {
@@ -48,29 +49,13 @@ enum history_outcome history_outcome_of(const struct history_line *l)
 
 /* ---- writing ---- */
 
-#define MUST_ESCAPE                                                                                        \
-    "\"\\\001\002\003\004\005\006\007\010\011\012\013\014\015\016\017\020\021\022\023\024\025\026\027\030" \
-    "\031\032\033\034\035\036\037"
-
-static void write_escaped(FILE *f, const char *text)
-{
-    for (;; text++) {
-        size_t plain = strcspn(text, MUST_ESCAPE);
-        fwrite(text, 1, plain, f);
-        text += plain;
-        if (*text == 0)
-            return;
-        fprintf(f, "\\u%04x", (unsigned)*text);
-    }
-}
-
 int history_write(FILE *f, const struct history_line *l)
 {
     fprintf(f, "{\"client\":%u,\"op\":\"%s\",\"key\":\"", l->client, OPS[l->op]);
-    write_escaped(f, l->key);
+    json_escape_print(JSON_ESCAPES_NUMERIC, l->key, f);
     if (l->value) {
         fprintf(f, "\",\"value\":\"");
-        write_escaped(f, l->value);
+        json_escape_print(JSON_ESCAPES_NUMERIC, l->value, f);
     }
     fprintf(f, "\",\"start_ns\":%llu,\"end_ns\":%llu,\"status\":\"%s\"", (unsigned long long)l->start_ns,
             (unsigned long long)l->end_ns, kv_error_word(l->status));

@@ -1,4 +1,5 @@
 /* Seeds, one after the other, and what became of them. */
+#include "app/json_escape.h"
 #include "cmd/kvsim/kvsim.h"
 #include "sim/explain/explain.h"
 #include "cmd/kvsim/options.h"
@@ -115,27 +116,12 @@ static volatile sig_atomic_t interrupted; /* The number of the signal, or 0. */
 
 /* ---- the trace ---- */
 
-static void print_json_text(FILE *f, const char *text)
-{
-    fputc('"', f);
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (c == '"' || c == '\\')
-            fprintf(f, "\\%c", c);
-        else if (c < 0x20 || c >= 0x7f)
-            fprintf(f, "\\u%04x", c);
-        else
-            fputc(c, f);
-    }
-    fputc('"', f);
-}
-
 static void on_line(uint32_t node, uint64_t now_us, const char *text)
 {
     if (trace_json) {
-        fprintf(trace_file, "{\"at_us\":%llu,\"node\":%u,\"text\":", (unsigned long long)now_us, node);
-        print_json_text(trace_file, text);
-        fprintf(trace_file, "}\n");
+        fprintf(trace_file, "{\"at_us\":%llu,\"node\":%u,\"text\":\"", (unsigned long long)now_us, node);
+        json_escape_print(JSON_ESCAPES_ASCII, text, trace_file);
+        fprintf(trace_file, "\"}\n");
     } else if (node) {
         fprintf(trace_file, "%12.6f  n%-3u %s\n", (double)now_us / 1e6, node, text);
     } else {
@@ -244,7 +230,9 @@ static void print_result(const struct options *o, const struct run_config *c, co
                r->invariant ? r->invariant : "", r->nodes, (unsigned long long)r->virtual_us,
                (unsigned long long)r->ops, (unsigned long long)r->ops_ok, (unsigned long long)r->judged,
                (unsigned long long)r->settled_us, (unsigned long long)r->trace);
-        print_json_text(stdout, r->story.len ? (const char *)r->story.data : "");
+        putchar('"');
+        json_escape_print(JSON_ESCAPES_ASCII, r->story.len ? (const char *)r->story.data : "", stdout);
+        putchar('"');
         printf("}\n");
         return;
     }
