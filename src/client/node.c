@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "client/state.h"
 
 #define CROWDED_TIMES 4u /* the quickest answer's time */
@@ -150,14 +151,6 @@ void client_connected(struct client *c, uint64_t now_us, uint32_t node)
     client_node_hello(c, p, 0);
 }
 
-static uint64_t backoff_us(struct client *c, const struct client_node *p)
-{
-    uint64_t us = CLIENT_REDIAL_MIN_US << (p->failures < 8 ? p->failures - 1 : 7);
-    if (us > CLIENT_REDIAL_MAX_US)
-        us = CLIENT_REDIAL_MAX_US;
-    return us / 2 + prng_below(&c->prng, us / 2 + 1);
-}
-
 /* The tries go elsewhere. They are taken off first: what becomes of them may queue new ones here. */
 static void give_back_tries(struct client *c, uint64_t now_us, struct client_node *p)
 {
@@ -183,7 +176,8 @@ static void fail(struct client *c, uint64_t now_us, struct client_node *p, const
     p->in_flight = 0;
     p->quickest_us = 0;
     (void)snprintf(p->reason, sizeof p->reason, "%s", reason ? reason : "connection lost");
-    set_timer(c, p, now_us + backoff_us(c, p));
+    uint64_t pause_us = backoff_delay(CLIENT_REDIAL_MIN_US, p->failures - 1, CLIENT_REDIAL_MAX_US);
+    set_timer(c, p, now_us + backoff_jitter(&c->prng, pause_us));
     client_lineage_review(c, now_us);
     client_address_lost(c, now_us, p);
     give_back_tries(c, now_us, p);

@@ -10,6 +10,7 @@
  * final round can have been applied; once one was sent and neither answered nor refused, it is `timeout`, the
  * unknown outcome. */
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/mutant.h"
 #include "client/state.h"
 #include "kv_gateway.h"
@@ -193,8 +194,7 @@ void client_request_begin(struct client *c, uint64_t now_us, struct client_reque
 void client_request_retry(struct client *c, uint64_t now_us, struct client_request *r, uint64_t base_us,
                           uint32_t nth)
 {
-    uint64_t pause_us = min_u64(base_us << (nth < 8 ? nth : 8), RETRY_MAX_US);
-    r->retry_us = now_us + pause_us / 2 + prng_below(&c->prng, pause_us / 2 + 1);
+    r->retry_us = now_us + backoff_jitter(&c->prng, backoff_delay(base_us, nth, RETRY_MAX_US));
     r->hedge_us = live_tries(r) ? r->hedge_us : UINT64_MAX;
     wait_on(c, r);
 }

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "base/list.h"
 
@@ -94,7 +95,7 @@ static void fail(struct logins *l, struct failures *table, struct check *c)
     if (!password_same(f->tag, c->tag)) {
         memcpy(f->tag, c->tag, sizeof f->tag);
         f->until_ms = f->at_ms + f->wait_ms;
-        f->wait_ms = f->wait_ms * 2 < WAIT_MAX_MS ? f->wait_ms * 2 : WAIT_MAX_MS;
+        f->wait_ms = backoff_next(WAIT_FIRST_MS, f->wait_ms, WAIT_MAX_MS);
     }
     finish(c, NULL, WRONG);
 }

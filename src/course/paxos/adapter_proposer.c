@@ -4,14 +4,9 @@
 
 #include <inttypes.h>
 
+#include "base/backoff.h"
 #include "course/harness/student.h"
 #include "model/id.h"
-
-static uint64_t doubled(uint64_t first_us, uint32_t times, uint64_t limit_us)
-{
-    uint64_t us = first_us << (times < 8 ? times : 8);
-    return us < limit_us ? us : limit_us;
-}
 
 static void send_requests(struct paxos *p, struct now now, struct outbox *out)
 {
@@ -27,7 +22,7 @@ static void send_requests(struct paxos *p, struct now now, struct outbox *out)
         m->paxos.ballot = ballot_from_student(s->ballot);
         m->paxos.value = accepting ? blob_ref(adapter_value(p, s->value)) : NULL;
     }
-    uint64_t pause_us = doubled(PAXOS_RETRY_US, s->repeats++, PAXOS_RETRY_MAX_US);
+    uint64_t pause_us = backoff_delay(PAXOS_RETRY_US, s->repeats++, PAXOS_RETRY_MAX_US);
     s->due_us = now.mono_us + pause_us + prng_below(&p->prng, pause_us / 2);
 }
 
@@ -94,8 +89,9 @@ static void act(struct paxos *p, struct now now, struct paxos_action action, str
         return;
     case PAXOS_RETRY:
         s->stage = SHELL_PAUSED;
-        s->due_us = now.mono_us + 1 +
-                    prng_below(&p->prng, doubled(PAXOS_BACKOFF_US, s->attempts++, PAXOS_BACKOFF_MAX_US));
+        s->due_us =
+            now.mono_us + 1 +
+            prng_below(&p->prng, backoff_delay(PAXOS_BACKOFF_US, s->attempts++, PAXOS_BACKOFF_MAX_US));
         return;
     }
     student_error("Set the field `kind` of the action.",

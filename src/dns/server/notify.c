@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "base/prng.h"
 #include "dns/server/kvdns.h"
@@ -212,7 +213,7 @@ static void on_due(uv_timer_t *timer)
         report_failure(n, "no answer; the NOTIFY is repeated");
     n->sent_ms = uv_now(timer->loop);
     uv_timer_start(timer, on_due, n->retry_ms, 0);
-    n->retry_ms = n->retry_ms < RETRY_MAX_MS ? 2 * n->retry_ms : RETRY_MAX_MS;
+    n->retry_ms = backoff_delay(n->retry_ms, 1, RETRY_MAX_MS);
 }
 
 static struct notification *notification_of(struct secondary *secondary, struct bytes name)

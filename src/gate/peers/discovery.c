@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "gate/gate.h"
 #include "gate/readiness.h"
 #include "kv_gateway.h"
@@ -59,7 +60,7 @@ struct discovery *discovery_create(struct gate *g, struct registration *self,
     d->self = self;
     d->calls = calls;
     d->arg = arg;
-    d->probe.interval_ms = PROBE_RETRY_MS;
+    d->probe.interval_ms = 0;
     return d;
 }
 
@@ -151,11 +152,9 @@ static void begin_round(struct discovery *d, const struct kv_status *status)
 static void schedule_probe(struct discovery *d, uint32_t interval_max_ms)
 {
     struct probe *p = &d->probe;
-    if (p->interval_ms > interval_max_ms)
-        p->interval_ms = interval_max_ms;
+    p->interval_ms = backoff_next(PROBE_RETRY_MS, p->interval_ms, interval_max_ms);
     p->pending = false;
     p->due_ms = uv_now(d->gate->loop) + p->interval_ms;
-    p->interval_ms *= 2;
 }
 
 /* Records the outcome of a probe, and returns whether the failures have lasted long enough to act on. */

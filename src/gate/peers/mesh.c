@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "gate/gate.h"
 #include "gate/peers/announce.h"
 
@@ -137,9 +138,7 @@ static void dial_if_due(struct peers *p, struct member *m)
 static void back_off(struct peers *p, struct redial *d)
 {
     d->due_ms = now_ms(p) + d->delay_ms;
-    d->delay_ms = d->delay_ms ? 2 * d->delay_ms : REDIAL_MIN_MS;
-    if (d->delay_ms > REDIAL_MAX_MS)
-        d->delay_ms = REDIAL_MAX_MS;
+    d->delay_ms = backoff_next(REDIAL_MIN_MS, d->delay_ms, REDIAL_MAX_MS);
 }
 
 static void dial_failed(struct peers *p, struct member *m, enum link_end end)

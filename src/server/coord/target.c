@@ -1,11 +1,12 @@
 /* One member, seen from one request: a small state machine, and the messages that move it. */
+#include "base/backoff.h"
 #include "server/coord/internal.h"
 
 #define BIT(state) (1u << (state))
 
 /* How long a member is given to fetch the ring and to write it down; doubled each time, up to 160 ms. */
-#define BEHIND_RETRY_US        UINT64_C(5000)
-#define BEHIND_RETRY_DOUBLINGS 5u
+#define BEHIND_RETRY_US     UINT64_C(5000)
+#define BEHIND_RETRY_MAX_US UINT64_C(160000)
 
 /* An answer may still come from a member that was lost, and even after it was back and waits to be sent to
  * again: so IDLE, LOST and HELD may become OK. */
@@ -152,8 +153,8 @@ void target_wrong_ring(const struct coord *c, const struct step *t, struct reque
     g->behind = epoch < c->ring->value.epoch;
     target_move(g, g->sent_epoch < c->ring->value.epoch ? TARGET_IDLE : TARGET_HELD);
     if (g->state == TARGET_HELD && g->behind && r->retry_us == UINT64_MAX) {
-        r->retry_us = t->now.mono_us + (BEHIND_RETRY_US << r->retries);
-        r->retries = (uint8_t)(r->retries + (r->retries < BEHIND_RETRY_DOUBLINGS));
+        r->retry_us = t->now.mono_us + backoff_delay(BEHIND_RETRY_US, r->retries, BEHIND_RETRY_MAX_US);
+        r->retries = (uint8_t)(r->retries + (r->retries < UINT8_MAX));
     }
 }
 

@@ -1,5 +1,6 @@
 /* The proposer (Lamport 2001, section 2.2, phases 1a and 2a). A round begins with this node's own promise:
  * when others hear of a ballot it is on our disk, so a restarted proposer never uses one a second time. */
+#include "base/backoff.h"
 #include "server/ring_paxos/internal.h"
 
 void proposer_reset(struct proposer *r)
@@ -35,10 +36,7 @@ static void ask_the_silent(struct paxos *p, struct now now, struct outbox *out)
     for (uint32_t i = 0; i < p->voter_count && outbox_room(out) > 0; i++)
         if (!r->answered[i] && (all || p->voters[i] == p->self))
             ask(p, p->voters[i], out);
-    uint64_t pause_us = PAXOS_RETRY_US << (r->retries < 5 ? r->retries : 5);
-    if (pause_us > PAXOS_RETRY_MAX_US)
-        pause_us = PAXOS_RETRY_MAX_US;
-    r->retries++;
+    uint64_t pause_us = backoff_delay(PAXOS_RETRY_US, r->retries++, PAXOS_RETRY_MAX_US);
     r->due_us = now.mono_us + pause_us + prng_below(&p->prng, pause_us / 2);
 }
 
@@ -82,10 +80,7 @@ void proposer_propose(struct paxos *p, struct now now, struct blob *value, struc
 static void back_off(struct paxos *p, struct now now)
 {
     struct proposer *r = &p->proposer;
-    uint64_t most_us = PAXOS_BACKOFF_US << (r->preempted < 6 ? r->preempted : 6);
-    if (most_us > PAXOS_BACKOFF_MAX_US)
-        most_us = PAXOS_BACKOFF_MAX_US;
-    r->preempted++;
+    uint64_t most_us = backoff_delay(PAXOS_BACKOFF_US, r->preempted++, PAXOS_BACKOFF_MAX_US);
     r->phase = PROPOSER_BACKOFF;
     r->due_us = now.mono_us + 1 + prng_below(&p->prng, most_us);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "kv_error.h"
 #include "server/shell/shell.h"
 
@@ -208,7 +209,7 @@ static void peer_retry_later(struct dialled *p)
         p->backoff_ms = DIAL_BACKOFF_MIN_MS;
     p->connected_us = 0;
     uv_timer_start(&p->retry, on_retry, p->backoff_ms, 0);
-    p->backoff_ms = p->backoff_ms * 2 > DIAL_BACKOFF_MAX_MS ? DIAL_BACKOFF_MAX_MS : p->backoff_ms * 2;
+    p->backoff_ms = backoff_next(DIAL_BACKOFF_MIN_MS, p->backoff_ms, DIAL_BACKOFF_MAX_MS);
 }
 
 static void on_connect(uv_connect_t *request, int status)

@@ -1,6 +1,7 @@
 /* The connections that a node's process dials, as kvd's shell does it: again and again, ever more slowly. */
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "sim/world/internal.h"
 
 /* Void when the process has died meanwhile. */
@@ -29,7 +30,7 @@ static void dial_again(struct sim *s, struct process *p, uint32_t member)
 {
     struct dial *d = &p->dials[member];
     dial_later(s, p, member, d->backoff_us);
-    d->backoff_us = 2 * d->backoff_us < SIM_BACKOFF_MAX_US ? 2 * d->backoff_us : SIM_BACKOFF_MAX_US;
+    d->backoff_us = backoff_delay(d->backoff_us, 1, SIM_BACKOFF_MAX_US);
 }
 
 static void tell_peer(struct sim *s, struct process *p, enum event_type type, uint32_t member)

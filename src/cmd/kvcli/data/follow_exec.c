@@ -8,6 +8,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/backoff.h"
 #include "kv_error.h"
 
 #define RETRY_MIN_MS 1000u
@@ -20,8 +21,7 @@ bool exec_is_due(const struct exec *x)
 
 static void failed(struct exec *x, const char *reason)
 {
-    x->retry_ms = x->retry_ms ? 2 * x->retry_ms : RETRY_MIN_MS;
-    x->retry_ms = x->retry_ms < RETRY_MAX_MS ? x->retry_ms : RETRY_MAX_MS;
+    x->retry_ms = backoff_next(RETRY_MIN_MS, x->retry_ms, RETRY_MAX_MS);
     uint32_t pause_ms = x->retry_ms > x->interval_ms ? x->retry_ms : x->interval_ms;
     x->next_ms = uv_now(x->loop) + pause_ms;
     fprintf(stderr, "kvcli: the --exec command failed (%s); retrying in %u s\n", reason, pause_ms / 1000);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/mutant.h"
 #include "server/coord/conditional/contest.h"
 #include "server/coord/coord.h"
@@ -75,7 +76,7 @@ static struct message *send(const struct contest *c, const struct step *at, uint
 static void pause(struct updates *u, const struct step *at, struct contest *c)
 {
     bool skipped_prepare = c->phase == PHASE_DECIDE && c->accept == ACCEPT_SINGLE;
-    uint64_t us = skipped_prepare ? 0 : PAUSE_US << (c->failures < PAUSE_MAX ? c->failures : PAUSE_MAX);
+    uint64_t us = skipped_prepare ? 0 : backoff_delay(PAUSE_US, c->failures, PAUSE_US << PAUSE_MAX);
     if (c->phase > PHASE_PAUSE && seats_contested(u, c)) {
         us += (c->failures ? 4 : 2) *
               c->round_trip_us; /* a rival needs two round trips, and there may be several */

@@ -3,6 +3,7 @@
  * release may go through another coordinator. */
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "server/coord/conditional/contest.h"
 #include "kv_error.h"
 
@@ -51,8 +52,8 @@ static bool is_overdue(struct contest *c, const struct step *at, const struct lo
 {
     if (stamp_cmp(c->blocker.id, lock->id) != 0)
         c->blocker = (struct blocker){.id = lock->id, .seen_us = at->now.mono_us};
-    uint64_t grace_us = (GRACE_US + GRACE_ROUND_TRIPS * c->round_trip_us)
-                        << (lock->retries < GRACE_DOUBLINGS ? lock->retries : GRACE_DOUBLINGS);
+    uint64_t first_us = GRACE_US + GRACE_ROUND_TRIPS * c->round_trip_us;
+    uint64_t grace_us = backoff_delay(first_us, lock->retries, first_us << GRACE_DOUBLINGS);
     return at->now.mono_us - c->blocker.seen_us >= grace_us ||
            (at->hlc > lock->acquired_hlc && at->hlc - lock->acquired_hlc >= hlc_from_ms(grace_us / 1000));
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/backoff.h"
 #include "base/map.h"
 #include "server/coord/relay/relay_queue.h"
 #include "kv_error.h"
@@ -297,8 +298,7 @@ static void retry_later(const struct relay *r, struct link *l, struct relay_batc
     l->turn++;
     l->confirmed = false;
     choose_receiver(r, l);
-    l->retry_us =
-        now_us + (RELAY_RETRY_US << (l->failures < RETRY_DOUBLINGS ? l->failures : RETRY_DOUBLINGS));
+    l->retry_us = now_us + backoff_delay(RELAY_RETRY_US, l->failures, RELAY_RETRY_US << RETRY_DOUBLINGS);
     l->failures++;
 }
 

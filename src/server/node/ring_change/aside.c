@@ -9,6 +9,7 @@
  * When it is there again it finds itself set aside. What it took while it was cut off may be on no other disk, so it
  * gives each partition to one of the homes before it says that it may be taken back; it keeps all that it has, which is
  * then compared instead of copied. */
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "server/node/internal.h"
@@ -118,7 +119,7 @@ static uint64_t patience_us(const struct node *n, uint32_t member)
     for (uint32_t i = 0; i < ASIDE_RETURNS; i++) {
         const struct aside_return *r = &a->returns[i];
         if (r->member == member && r->times && hlc_to_ms(hlc_now(n)) < r->at_ms + FORGET * a->after_us / 1000)
-            return a->after_us << (r->times < DOUBLED_MAX ? r->times : DOUBLED_MAX);
+            return backoff_delay(a->after_us, r->times, a->after_us << DOUBLED_MAX);
     }
     return a->after_us;
 }

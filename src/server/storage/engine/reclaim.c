@@ -8,6 +8,7 @@
  * has run out of room makes the engine expect the same of all others, until it is opened anew. Then it is asked
  * again, more and more rarely: other stores may share the disk, and room that one of them gives back is what the
  * compactions of the others lacked. */
+#include "base/backoff.h"
 #include "server/storage/engine/engine.h"
 
 #define RECLAIM_ROUNDS   8u /* of asking: what a compaction has moved to the next level is compacted there */
@@ -65,7 +66,7 @@ bool reclaim_step(struct store *s)
     if (r->round <= RECLAIM_ROUNDS)
         return false;
     r->round = 0;
-    r->rest = r->rest ? 2 * r->rest : RECLAIM_ROUNDS;
+    r->rest = backoff_next(RECLAIM_ROUNDS, r->rest, UINT32_MAX);
     r->resting = r->rest;
     if (r->rest > RECLAIM_REST_MAX)
         r->count = 0;
