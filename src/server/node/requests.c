@@ -54,8 +54,16 @@ static uint32_t bounded_timeout_us(uint32_t timeout_us)
     return timeout_us < TIMEOUT_MAX_US ? timeout_us : (uint32_t)TIMEOUT_MAX_US;
 }
 
-/* ---- REQUEST ---- */
+/* A request may come from any implementation of the protocol. A value that does not decompress would fail every later read. */
+static int check_compressed(const struct node *n, const struct row *row)
+{
+    struct blob *value = NULL;
+    int rc = row->flags & ROW_LZ4 ? value_unpack(row, n->value_max_bytes, &value) : KV_OK;
+    blob_unref(value);
+    return rc == KV_E_CORRUPT ? KV_E_INVALID : rc;
+}
 
+/* Checks every row that a client sends, whether in a REQUEST or in a direct WRITE. */
 static int check_row(struct node *n, const struct row *row)
 {
     int rc = row->flags & (ROW_UPDATED | ROW_WRAPPED) || row_is_mergeable(row)
@@ -67,17 +75,12 @@ static int check_row(struct node *n, const struct row *row)
         n->asked.invalid_stamps++;
         return KV_E_INVALID;
     }
-    return replica_too_old(n, row->stamp.hlc) ? KV_E_STALE : KV_OK; /* no replica would take it */
+    if (replica_too_old(n, row->stamp.hlc)) /* No replica would take it. */
+        return KV_E_STALE;
+    return check_compressed(n, row);
 }
 
-/* A request may come from any implementation of the protocol. A value that does not decompress would fail every later read. */
-static int check_compressed(const struct node *n, const struct row *row)
-{
-    struct blob *value = NULL;
-    int rc = row->flags & ROW_LZ4 ? value_unpack(row, n->value_max_bytes, &value) : KV_OK;
-    blob_unref(value);
-    return rc == KV_E_CORRUPT ? KV_E_INVALID : rc;
-}
+/* ---- REQUEST ---- */
 
 /* A request that ends a lock is never refused for the feature gate, because the lock exists already. */
 static int check_verb(const struct node *n, const struct msg_request *q)
@@ -104,9 +107,7 @@ static int check_request(struct node *n, const struct msg_request *q)
     if (q->op == OP_GET || q->op == OP_STAMP)
         return KV_OK;
     int rc = check_row(n, &q->row);
-    if (rc == KV_OK && q->op == OP_UPDATE)
-        rc = check_verb(n, q);
-    return rc == KV_OK ? check_compressed(n, &q->row) : rc;
+    return rc == KV_OK && q->op == OP_UPDATE ? check_verb(n, q) : rc;
 }
 
 static void refuse_request(struct node *n, struct endpoint to, const struct message *m, int status)

@@ -74,6 +74,21 @@ static void requests_are_checked(void **state)
     bench_destroy(&b);
 }
 
+static void a_value_must_decompress_on_either_path(void **state)
+{
+    struct bench b;
+    bench_member(&b, 1);
+    struct endpoint at = client(&b);
+    struct message put = put_of(&b, "k", "garbage"), write = write_of(&b, "k", "garbage");
+    put.request.row.flags = write.write.row.flags = ROW_LZ4;
+    put.request.row.raw_size = write.write.row.raw_size = 200;
+    assert_int_equal(refused_with(&b, at, put), KV_E_INVALID);
+    say(&b, at, &write);
+    assert_null(effect(&b, EF_STORE_WRITE));
+    assert_int_equal(sent_to(&b, MSG_WRITE_ACK, at)->write_ack.status, KV_E_INVALID);
+    bench_destroy(&b);
+}
+
 static void stamps_too_far_ahead_move_no_clock(void **state)
 {
     struct bench b;
@@ -343,6 +358,7 @@ int main(void)
         cmocka_unit_test(a_request_counts_once),
         cmocka_unit_test(requests_are_checked),
         cmocka_unit_test(transactions_need_every_member_to_be_upgraded),
+        cmocka_unit_test(a_value_must_decompress_on_either_path),
         cmocka_unit_test(stamps_too_far_ahead_move_no_clock),
         cmocka_unit_test(put_and_get_alone),
         cmocka_unit_test(local_gets_ask_nobody),
