@@ -1,7 +1,7 @@
 #include "app/progress_line.h"
 
 #include <stdio.h>
-#include <time.h>
+#include <uv.h>
 
 #include "app/human.h"
 
@@ -9,16 +9,9 @@
 #define WIDTH   30
 #define WHOLE   1000000u /* parts are counted in millionths */
 
-static uint64_t now_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
-
 void cli_progress_draw(struct cli_progress *p, double part, uint64_t done, const char *what)
 {
-    uint64_t now = now_us();
+    uint64_t now = uv_hrtime() / 1000;
     if (!p->shown || now - p->drawn_us < DRAW_US)
         return;
     p->drawn_us = now;

@@ -119,8 +119,10 @@ static int encode_state(struct client_request *r, const struct row *row)
     return KV_OK;
 }
 
-static int flatten(struct client_request *r, const struct row *row)
+int client_result_flattened(struct client_request *r, const struct row *row)
 {
+    if (!row_is_mergeable(row))
+        return client_result_value(r, row);
     struct row flat = row_absent();
     int rc = causal_flatten(row_view_of(row), &flat);
     if (rc == KV_OK)
@@ -143,7 +145,7 @@ static int take_mergeable(struct client *c, struct client_request *r, bool wants
     causal_state_deinit(&s);
     if (rc == KV_OK)
         rc = encode_state(r, row);
-    return rc == KV_OK && wants_value ? flatten(r, row) : rc;
+    return rc == KV_OK && wants_value ? client_result_flattened(r, row) : rc;
 }
 
 static int take_plain(struct client *c, struct client_request *r, bool wants_value, struct bytes context)

@@ -555,6 +555,8 @@ void client_trace_answer(struct client_request *r, uint64_t now_us, const struct
 void client_result_coordinated(struct client *c, struct client_request *r, const struct client_node *p,
                                int status, bool proven, uint64_t now_us);
 int client_result_value(struct client_request *r, const struct row *row);
+/* As client_result_value, but a mergeable row yields the value that a plain read shows. */
+int client_result_flattened(struct client_request *r, const struct row *row);
 /* Time left until then, at least 1 ms; 0: for ever. */
 uint64_t client_ttl_left_ms(const struct client *c, uint64_t expires_hlc, uint64_t now_us);
 

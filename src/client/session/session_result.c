@@ -21,18 +21,6 @@ void session_result_copy(struct client_request *r, struct client_request *source
     r->done.result.kind = KV_KIND_NONE;
 }
 
-static int take_value(struct client_request *r, const struct row *row)
-{
-    if (!row_is_mergeable(row))
-        return client_result_value(r, row);
-    struct row flat = row_absent();
-    int rc = causal_flatten(row_view_of(row), &flat);
-    if (rc == KV_OK)
-        rc = client_result_value(r, &flat);
-    row_release(&flat);
-    return rc;
-}
-
 int session_result_read(struct client *c, struct client_request *r, const struct lookup_result *found,
                         uint64_t now_us)
 {
@@ -45,7 +33,7 @@ int session_result_read(struct client *c, struct client_request *r, const struct
     if (r->done.is_causal)
         rc = client_causal_result(c, r, row, &status);
     else if (status == KV_OK)
-        rc = take_value(r, row);
+        rc = client_result_flattened(r, row);
     if (rc != KV_OK)
         return rc;
     if (status == KV_OK) {

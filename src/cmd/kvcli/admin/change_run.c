@@ -4,10 +4,10 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "client/shell/uv_handle.h"
 #include "cmd/kvcli/suggest.h"
 #include "app/human.h"
 
@@ -16,13 +16,6 @@
 #define LINE_US     UINT64_C(5000000)  /* a plain line this often, and whenever the phase changes */
 #define ADVICE_US   UINT64_C(3000000)  /* New members count as down until they have been heard. */
 #define NOBODY_US   UINT64_C(30000000) /* no node has answered for so long: gives up */
-
-static uint64_t now_us(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
 
 /* ---- how far it is ---- */
 
@@ -39,9 +32,9 @@ static void show_advice(struct change_run *r, const struct kv_status *s)
 {
     uint64_t hash = hash64(bytes_str(s->advice));
     if (hash != r->advice_hash)
-        r->advice_us = now_us() + ADVICE_US;
+        r->advice_us = kv_now_us() + ADVICE_US;
     r->advice_hash = hash;
-    if (r->over || !ring_advice_names_change(s->advice) || now_us() < r->advice_us)
+    if (r->over || !ring_advice_names_change(s->advice) || kv_now_us() < r->advice_us)
         return;
     r->advice_us = UINT64_MAX;
     suggest_print(r->cli, isatty(STDERR_FILENO) ? "\r\033[Kkvcli: note: " : "kvcli: note: ", s->advice);
@@ -55,7 +48,7 @@ static void on_look(const struct kv_status *s, void *arg)
     r->heard = r->answered && s->epoch >= r->epoch; /* else: a node that does not know of it yet */
     if (!r->heard)
         return;
-    r->heard_us = now_us();
+    r->heard_us = kv_now_us();
     r->phase = s->phase;
     for (r->before = 0; r->before < s->queue_count; r->before++)
         if (is_entry(r, s->queue[r->before]))
@@ -123,8 +116,8 @@ static void show(struct change_run *r)
     bool news = strncmp(line, r->line, head) != 0 || r->line[head] != line[head];
     if (terminal) {
         fprintf(stderr, "\r%s\033[K", line);
-    } else if (news || now_us() - r->line_us >= LINE_US) {
-        r->line_us = now_us();
+    } else if (news || kv_now_us() - r->line_us >= LINE_US) {
+        r->line_us = kv_now_us();
         if (r->cli->json)
             show_json(r);
         else
@@ -173,9 +166,9 @@ static int follow(struct change_run *r)
     const struct timespec pause = {0, LOOK_MS * 1000000L};
     struct sigaction action = {.sa_handler = on_interrupt}, before;
     interrupted = 0;
-    r->heard_us = now_us();
+    r->heard_us = kv_now_us();
     sigaction(SIGINT, &action, &before); /* no SA_RESTART: it ends the pause */
-    while (!interrupted && !r->over && now_us() - r->heard_us < NOBODY_US) {
+    while (!interrupted && !r->over && kv_now_us() - r->heard_us < NOBODY_US) {
         look(r);
         if (r->over || r->exit != EXIT_OK)
             break;

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/bytes.h"
@@ -70,13 +69,6 @@ static struct bytes item_value(const struct item *it)
 static struct bytes item_raw(const struct item *it)
 {
     return bytes_of(it->data + it->key_len + it->value_len, it->raw_len);
-}
-
-static double seconds(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
 static void draw_progress(struct bulk *b)
@@ -331,7 +323,7 @@ static void summary(struct bulk *b)
     if (b->expired && !b->cli->json)
         fprintf(stderr, "kvcli: %llu expired %s skipped\n", (unsigned long long)b->expired,
                 human_word(b->expired, "key was", "keys were"));
-    double took = seconds() - b->begun;
+    double took = (double)uv_hrtime() / 1e9 - b->begun;
     double rate = (double)b->done / (took + 1e-9);
     if (b->cli->json) {
         bool truncated = b->records.exports.truncated;
@@ -414,7 +406,8 @@ static int bulk_status(const struct bulk *b)
 
 static int bulk_run(struct cli *cli, const char *verb)
 {
-    struct bulk b = {.cli = cli, .verb = verb, .request = cli_request(cli), .begun = seconds()};
+    struct bulk b = {
+        .cli = cli, .verb = verb, .request = cli_request(cli), .begun = (double)uv_hrtime() / 1e9};
     if (is_redis_url(cli->argv[1]))
         return cli_usage(cli,
                          "this command reads a file; to copy the keys of a running Redis, use kvcli import");

@@ -24,7 +24,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
 /* What puts leave free, that the engine can go on: a flush of the largest buffer, and the next log, which is
@@ -230,13 +229,6 @@ int store_recover(struct store *s)
     return reserve_check(s, 0, false);
 }
 
-static uint64_t mono_ms(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 bool store_scarce(const struct store *s)
 {
     return s->scarce;
@@ -245,7 +237,7 @@ bool store_scarce(const struct store *s)
 int space_check(struct store *s, uint64_t bytes, bool deletes)
 {
     if (s->refused) {
-        uint64_t now_ms = mono_ms();
+        uint64_t now_ms = pacer_now_us() / 1000;
         if (now_ms - s->tried_ms < RECOVER_EVERY_MS)
             return KV_E_FULL;
         s->tried_ms = now_ms;

@@ -35,6 +35,17 @@ static void comments_and_secrets_are_told_apart(void **state)
     tsig_keys_deinit(&keys);
 }
 
+static void secrets_keep_their_lenient_syntax(void **state)
+{
+    struct tsig_keys keys = {0};
+    (void)state;
+    load(&keys, KEY("k", "MQ==Mg==") KEY("m", "MTIz----"));
+    assert_int_equal(find(&keys, "\1k")->secret_len, 4);
+    assert_memory_equal(find(&keys, "\1k")->secret, "\x31\0\0\x32", 4);
+    assert_int_equal(find(&keys, "\1m")->secret_len, 3);
+    tsig_keys_deinit(&keys);
+}
+
 static void mistakes_name_their_line(void **state)
 {
     static const char *const CASES[][2] = {
@@ -96,6 +107,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(comments_and_secrets_are_told_apart),
+        cmocka_unit_test(secrets_keep_their_lenient_syntax),
         cmocka_unit_test(mistakes_name_their_line),
         cmocka_unit_test(only_the_signed_answer_acknowledges_a_request),
         cmocka_unit_test(a_reload_keeps_keys_that_requests_still_use),
