@@ -236,6 +236,9 @@ FUZZ_DIR := $(OUT)/tests/fuzz
 FUZZERS  := $(patsubst tests/fuzz/%.c,$(FUZZ_DIR)/%,$(sort $(wildcard tests/fuzz/*.c)))
 $(FUZZERS): $(LIBPURE) $(LIBGATE) $(LIBCMD) $(LIBTLS) $(LIBWIRE) $(LIBCORE)
 $(FUZZERS): LDLIBS := $(WIRE_LIBS) $(TLS_LIBS)
+# The command table refers to every handler of the gateway.
+$(FUZZ_DIR)/types_fuzz: $(LIBCLIENT)
+$(FUZZ_DIR)/types_fuzz: LDLIBS += $(UV_LIBS) $(CLI_LIBS) $(CONFUSE_LIBS) $(HTTP_LIBS) $(LUA_LIBS)
 
 # ---- rules ----------------------------------------------------------------------------------------------------
 

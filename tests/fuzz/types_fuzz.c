@@ -35,22 +35,19 @@ static void check_again(struct bytes value)
 /* The words are behind the value; the first is a command's name. */
 static void run(struct bytes value, const struct bytes *words, uint32_t count)
 {
-    char name[32] = "";
     struct prng random;
     struct arena arena;
     struct buf answer = {0}, out = {0};
     struct reply reply = {.to = &answer, .resp3 = value.len % 2};
     struct type_value values[8];
-    if (words[0].len < sizeof name)
-        memcpy(name, words[0].data, words[0].len);
-    type_fn work = type_find(name);
-    if (!work || count < 5)
+    const struct command_info *info = command_find(words[0]);
+    if (!info || !info->work || count < 5)
         return;
     for (int i = 0; i < 8; i++)
         values[i] = (struct type_value){value.len > 0, value};
     prng_init(&random, 1);
     arena_init(&arena, 64u << 20);
-    struct type_call t = {.name = name,
+    struct type_call t = {.info = info,
                           .words = words,
                           .count = count,
                           .key = words[1],
@@ -59,7 +56,8 @@ static void run(struct bytes value, const struct bytes *words, uint32_t count)
                           .reply = &reply,
                           .random = &random,
                           .items = {.arena = &arena}};
-    work(&t);
+    t.target = &t;
+    info->work(&t);
     KV_ASSERT(answer.len > 0 || t.items.failed);
     if (t.changed && t.items.count && items_write(&t.items, &out) == KV_OK)
         check_again(buf_bytes(&out));

@@ -48,6 +48,7 @@
 #include "gate/redis/tracking/broadcast.h"
 #include "gate/redis/atomic/cell.h"
 #include "gate/gate.h"
+#include "gate/redis/command_info.h"
 #include "gate/redis/conn/redis_access.h"
 #include "gate/redis/atomic/multi.h"
 #include "gate/redis/pubsub/pacing.h"
@@ -68,30 +69,7 @@
 #define REDIS_OUTPUT_BYTES  (1u << 20) /* while a client has not read so much, its next commands wait */
 #define REDIS_NAME_MAX      64u
 #define COMMAND_ARENA_BYTES (64u << 20) /* at most, of one command */
-#define KEYS_COUNTED        (-100) /* command_info.last: the word before the first key says how many there are */
-#define KEYS_STORED         (-101)  /* The same for the keys from word 3 on. Word 1 is the destination. */
-#define REDIS_VERSION       "7.4.0" /* whose commands these are. Below 7.4 redis-py keeps no values */
-
-/* What a command does to its key, and so which others have to be over before it begins. */
-enum access {
-    ACCESS_NONE,   /* no key */
-    ACCESS_READ,   /* beside other reads */
-    ACCESS_PUT,    /* beside other puts: libkv keeps them in order */
-    ACCESS_CHANGE, /* alone */
-    ACCESS_ALL,    /* several keys: all others have to be over */
-    ACCESS_WALL,   /* the same, and nothing passes it: what follows depends on who it is */
-};
-
-struct command;
-
-struct command_info {
-    const char *name;
-    int arity;             /* words, its name included; negative: so many or more */
-    int first, last, step; /* which of them are keys, as COMMAND tells; 0: none */
-    enum access access;
-    void (*run)(struct command *c);
-    const char *flags, *group, *summary;
-};
+#define REDIS_VERSION       "7.4.0"     /* whose commands these are. Below 7.4 redis-py keeps no values */
 
 /* How a connection shares the loop and the memory with others: redis_queue.c. */
 struct conn_turn {
@@ -339,8 +317,13 @@ bool command_number(struct command *c, uint32_t i, int64_t *out);
 void command_wrote(struct command *c, const struct kv_result *r);
 
 /* ---- redis_table.c ---- */
-const struct command_info *command_find(struct bytes name); /* NULL: there is none */
-const struct command_info *command_table(uint32_t *count);
+
+/* Whether the command has any of these flags. */
+static inline bool command_has(const struct command *c, uint64_t flags)
+{
+    return (c->info->flags & flags) != 0;
+}
+
 void run_command(struct command *c);
 
 /* ---- redis_db.c ---- */

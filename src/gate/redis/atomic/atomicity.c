@@ -19,7 +19,7 @@ static const struct {
 
 static const char *reason_text(const struct command *c, enum fallback_reason reason)
 {
-    if (reason == FALLBACK_LIMIT && c->info->run == run_exec && c->conn->multi.scope == MULTI_CLUSTER)
+    if (reason == FALLBACK_LIMIT && command_has(c, CMD_EXEC) && c->conn->multi.scope == MULTI_CLUSTER)
         return "the transaction contains SCRIPT or a command on all keys; send that command outside MULTI";
     return REASONS[reason].text;
 }
@@ -39,19 +39,15 @@ static void record(const struct command *c, enum fallback_reason reason)
 
 static bool can_split(const struct command *c)
 {
-    void (*run)(struct command *) = c->info->run;
-    if (run == run_exec)
-        return multi_can_split(&c->conn->multi);
-    return run == run_mset || run == run_del || run == run_mget || run == run_exists ||
-           run == run_type_several || run == run_bitop;
+    return command_has(c, CMD_EXEC) ? multi_can_split(&c->conn->multi) : command_has(c, CMD_SPLITS);
 }
 
 /* The other commands that can be split work key by key only where no transaction could ever run them. */
 static bool prefers_availability(const struct command *c)
 {
-    if (c->conn->strict || c->gate->o->atomicity == ATOMICITY_REQUIRE || c->info->run == run_bitop)
+    if (c->conn->strict || c->gate->o->atomicity == ATOMICITY_REQUIRE || command_has(c, CMD_STORES))
         return false;
-    return c->info->run != run_exec || multi_prefers_availability(&c->conn->multi);
+    return !command_has(c, CMD_EXEC) || multi_prefers_availability(&c->conn->multi);
 }
 
 static bool is_below_majority(const struct gate *g, uint8_t quorum)
@@ -69,12 +65,12 @@ bool atomicity_allows_plain_delete(const struct command *c, int status)
 /* A transaction waits for exactly a majority, so it would not honour a larger W either. */
 static bool has_other_quorum(const struct command *c)
 {
-    if (c->info->run == run_type_several)
+    if (command_has(c, CMD_COMBINES))
         return gate_uses_local_quorums(c->gate->o);
     if (command_only_reads(c))
         return is_below_majority(c->gate, c->conn->r);
     return is_below_majority(c->gate, c->conn->w) ||
-           (c->conn->w > c->gate->majority && c->info->run != run_del);
+           (c->conn->w > c->gate->majority && !command_has(c, CMD_DELETES));
 }
 
 /* A concurrent SET could replace a lock, and the transaction would end with an unknown outcome. */
@@ -82,7 +78,7 @@ static bool is_unsafe_during_upgrade(const struct command *c)
 {
     if (c->gate->o->atomicity == ATOMICITY_REQUIRE)
         return can_split(c);
-    return prefers_availability(c) && c->info->run != run_type_several;
+    return prefers_availability(c) && !command_has(c, CMD_COMBINES);
 }
 
 enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason obstacle)
@@ -108,7 +104,7 @@ enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason o
 
 static enum fallback_reason reason_of(const struct command *c, int status)
 {
-    bool strict_exec = c->info->run == run_exec && c->conn->strict;
+    bool strict_exec = command_has(c, CMD_EXEC) && c->conn->strict;
     switch (status) {
     case KV_E_UNSUPPORTED: return FALLBACK_UPGRADE;
     case KV_E_WRONG_TYPE: return strict_exec ? FALLBACK_NONE : FALLBACK_MERGEABLE;
@@ -132,7 +128,7 @@ bool atomicity_fall_back(struct command *c, int status)
     buf_deinit(&c->scratch);
     c->form = FORM_KEY_BY_KEY;
     c->arena.limit_bytes += c->arena.used_bytes; /* The failed attempt must not count against the second. */
-    if (c->info->run == run_exec)
+    if (command_has(c, CMD_EXEC))
         multi_release(c);
     else
         c->info->run(c);

@@ -39,7 +39,7 @@ static bool check_value(struct command *c, struct bytes value)
     return false;
 }
 
-static bool check_mset(struct command *c)
+bool precheck_mset(struct command *c)
 {
     for (uint32_t i = 2; i < c->argc; i += 2)
         if (!check_value(c, c->argv[i]))
@@ -48,7 +48,7 @@ static bool check_mset(struct command *c)
 }
 
 /* A SET with an option other than a TTL is allowed only in an atomic transaction. */
-static bool check_set(struct command *c)
+bool precheck_set(struct command *c)
 {
     if (c->argc >= 5) {
         enum ttl_unit unit = ttl_unit_of(c->argv[c->argc - 2]);
@@ -58,16 +58,17 @@ static bool check_set(struct command *c)
     return check_value(c, c->argv[2]);
 }
 
+bool precheck_expire(struct command *c)
+{
+    return command_ttl_fits(c, 2, ttl_unit_of_command(c));
+}
+
+bool precheck_setex(struct command *c)
+{
+    return precheck_expire(c) && check_value(c, c->argv[3]);
+}
+
 bool precheck_command(struct command *c)
 {
-    void (*run)(struct command *) = c->info->run;
-    if (!check_keys(c))
-        return false;
-    if (run == run_mset || run == run_msetnx)
-        return check_mset(c);
-    if (run == run_set)
-        return check_set(c);
-    if (run == run_setex)
-        return command_ttl_fits(c, 2, ttl_unit_of_command(c)) && check_value(c, c->argv[3]);
-    return run != run_expire || command_ttl_fits(c, 2, ttl_unit_of_command(c));
+    return check_keys(c) && (!c->info->precheck || c->info->precheck(c));
 }

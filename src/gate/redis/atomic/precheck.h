@@ -11,4 +11,10 @@ struct command;
  * placed in their database. Returns false after an error reply. */
 bool precheck_command(struct command *c);
 
+/* The command table refers to these checks of values and TTLs. */
+bool precheck_set(struct command *c);
+bool precheck_setex(struct command *c);
+bool precheck_mset(struct command *c);
+bool precheck_expire(struct command *c);
+
 #endif

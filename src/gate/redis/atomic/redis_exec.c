@@ -123,7 +123,7 @@ static void run_commands_in_slice(struct task *task)
         e->begun++;
         part_init(&e->part, c, c->cell, e->argv, e->parser.count);
         e->part.database = c->conn->multi.database;
-        if (e->part.info->run == run_eval) /* A script that fails undoes only its own changes. */
+        if (command_has(&e->part, CMD_EVAL)) /* A script that fails undoes only its own changes. */
             step_save(step_of(c->cell));
         if (!part_run(&e->part, run_command, task))
             return;
@@ -160,7 +160,7 @@ void exec_adapt_error(struct command *c)
 {
     const struct multi *m = &c->conn->multi;
     struct reply *reply = &c->reply;
-    if (!c->info || c->info->run != run_exec || m->next != MULTI_FORGET || m->count == 0 || reply->failed ||
+    if (!c->info || !command_has(c, CMD_EXEC) || m->next != MULTI_FORGET || m->count == 0 || reply->failed ||
         !may_be_phpredis(c->conn))
         return;
     char error[512];

@@ -109,16 +109,10 @@ void modify_go(struct command *c)
     ask(c, &read_it);
 }
 
-/* These commands edit a cell in place, so they need a round. */
-static bool edits(const struct command *c)
-{
-    return c->info->run == run_setrange || c->info->run == run_setbit || c->info->run == run_bitfield;
-}
-
 static void begin(struct command *c, modify_fn work_out, void (*end)(struct command *c), bool string)
 {
     void *state = c->state;
-    if (!c->cell && edits(c)) {
+    if (!c->cell && command_has(c, CMD_EDITS)) {
         step_change(c);
         return;
     }

@@ -82,28 +82,27 @@ bool multi_is_pinned(const struct multi *m)
 /* What it leaves behind is the same when it is done twice. */
 static bool is_plain_write(const struct command *c)
 {
-    void (*run)(struct command *) = c->info->run;
-    return command_overwrites(c) || run == run_del || run == run_persist || run == run_flush ||
-           (run == run_expire && c->argc == 3);
+    return command_overwrites(c) || command_has(c, CMD_IDEMPOTENT) ||
+           (command_has(c, CMD_EXPIRES) && c->argc == 3);
 }
 
 static void note_command(struct multi *m, const struct command *c)
 {
     const struct bytes *declared;
     bool script = script_keys(c, &declared) > 0;
-    bool writes = script ? !strstr(c->info->flags, "readonly") : strstr(c->info->flags, "write") != NULL;
+    bool writes = script ? !command_has(c, CMD_READONLY) : command_has(c, CMD_WRITE);
     enum multi_need need = script || c->info->first ? MULTI_SNAPSHOT : MULTI_PLAIN_WRITES;
     if (writes)
         need = is_plain_write(c) ? MULTI_PLAIN_WRITES : MULTI_ATOMICITY;
     m->need = need > m->need ? need : m->need;
     m->writes |= writes;
-    m->has_script |= c->info->run == run_eval;
-    enum multi_scope scope = concerns_connection(c->info) ? MULTI_CONNECTION
-                             : step_admits(c)             ? MULTI_KEYS
-                                                          : MULTI_CLUSTER;
+    m->has_script |= command_has(c, CMD_EVAL);
+    enum multi_scope scope = command_has(c, CMD_CONNECTION) ? MULTI_CONNECTION
+                             : step_admits(c)               ? MULTI_KEYS
+                                                            : MULTI_CLUSTER;
     m->scope = scope > m->scope ? scope : m->scope;
     int64_t number;
-    if (c->info->run == run_select && word_integer(c->argv[1], &number) && number >= 0 && number < DATABASES)
+    if (command_has(c, CMD_SELECT) && word_integer(c->argv[1], &number) && number >= 0 && number < DATABASES)
         m->database = (uint32_t)number;
 }
 
@@ -159,11 +158,9 @@ static bool keep(struct command *c, struct multi *m)
 bool multi_waits(struct command *c)
 {
     struct multi *m = &c->conn->multi;
-    void (*run)(struct command *) = c->info->run;
-    if (!m->on || c->cell || run == run_multi || run == run_exec || run == run_discard || run == run_watch ||
-        run == run_quit || run == run_reset)
+    if (!m->on || c->cell || command_has(c, CMD_NO_QUEUE))
         return false;
-    if (c->info->access == ACCESS_WALL && run != run_eval) {
+    if (c->info->access == ACCESS_WALL && !command_has(c, CMD_EVAL)) {
         command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
         return true;
     }

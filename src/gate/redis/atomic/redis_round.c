@@ -63,7 +63,7 @@ void round_succeed(struct round *round)
         if (round->acked)
             command_wrote(c, &(struct kv_result){.acked = round->acked});
         c->failed = c->scratch.len && c->scratch.data[0] == '-';
-        if (c->info->run == run_exec && !c->failed)
+        if (command_has(c, CMD_EXEC) && !c->failed)
             c->conn->database = c->conn->multi.database;
         reply->failed |= !step_move_reply(reply->to, &c->scratch);
         command_done(c);
@@ -92,7 +92,7 @@ void round_fail(struct round *round, int status, bool unknown, const char *messa
     for (struct command *c; (c = take_member(round)) != NULL;) {
         drop_reply(c);
         /* Key by key, EXEC would lose the additions between its read and its write. */
-        bool inexact = c->info->run == run_exec && step_builds_on_mergeable(&round->step);
+        bool inexact = command_has(c, CMD_EXEC) && step_builds_on_mergeable(&round->step);
         if (unknown || inexact || !atomicity_fall_back(c, status))
             command_fail_status(c, status, unknown, message);
     }
@@ -220,9 +220,7 @@ static bool all_native(const struct round *round)
 {
     list_each (it, &round->members) {
         const struct command_info *info = member_of(it)->info;
-        if (info->access != ACCESS_READ && info->run != run_incr && info->run != run_append &&
-            info->run != run_expire && info->run != run_setnx && info->run != run_set &&
-            info->run != run_setex)
+        if (info->access != ACCESS_READ && !(info->flags & CMD_NATIVE))
             return false;
     }
     return true;

@@ -194,8 +194,8 @@ void line_enter_all(struct command *c, const struct key_set *keys, bool combines
 /* A cell converts the stored TTL to a time by the gateway's clock, which is not exact enough to return or to compare. */
 static bool needs_expiry_time(const struct command *c)
 {
-    return (c->info->run == run_ttl && strstr(c->info->name, "time")) ||
-           (c->info->run == run_expire && strstr(c->info->name, "at") && c->argc > 3);
+    return c->info->group == GROUP_GENERIC && (c->info->variant & VAR_AT) &&
+           (!command_has(c, CMD_EXPIRES) || c->argc > 3);
 }
 
 bool line_follows(struct command *c)

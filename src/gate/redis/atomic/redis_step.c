@@ -36,8 +36,7 @@ int command_update(struct command *c, struct bytes key, const struct kv_update *
     struct kv_request request = command_request(c);
     if (c->cell)
         return cell_update(step_use(step_of(c->cell), key), u, c->until, gate_now_ms(), done, arg);
-    if (u->what == KV_APPEND || c->info->run == run_del || c->info->run == run_delex ||
-        c->info->run == run_expire)
+    if (u->what == KV_APPEND || command_has(c, CMD_CHECKS_TYPE))
         request.flags |= KV_CHECK_TYPE;
     if (u->what == KV_SET) {
         struct written *w = arena_alloc(&c->arena, sizeof *w);
@@ -114,40 +113,22 @@ int command_put(struct command *c, struct bytes key, struct bytes value, uint64_
 
 bool command_only_reads(const struct command *c)
 {
-    if (c->info->run == run_exec)
+    if (command_has(c, CMD_EXEC))
         return !c->conn->multi.writes && !c->conn->multi.watches.count;
-    return c->info->first && strstr(c->info->flags, "readonly");
+    return c->info->first && command_has(c, CMD_READONLY);
 }
 
 bool command_overwrites(const struct command *c)
 {
-    void (*run)(struct command *) = c->info->run;
-    for (uint32_t i = 3; run == run_set && i < c->argc; i += 2)
+    for (uint32_t i = 3; command_has(c, CMD_SET_OPTIONS) && i < c->argc; i += 2)
         if (ttl_unit_of(c->argv[i]) == TTL_UNITS)
             return false;
-    return run == run_set || run == run_setex || run == run_mset;
+    return command_has(c, CMD_OVERWRITES);
 }
 
-bool concerns_connection(const struct command_info *info)
-{
-    return info->run == run_select || info->run == run_info || info->run == run_wait;
-}
-
-/* The other commands need the whole cluster, or change the connection. */
 bool step_admits(const struct command *c)
 {
-    static void (*const NOT[])(struct command *) = {run_where, run_quit,    run_reset, run_multi,
-                                                    run_watch, run_discard, run_script};
-    if (c->info->run == run_eval || c->info->run == run_unwatch || concerns_connection(c->info))
-        return !part_in_script(c);
-    if (c->info->run == run_publish)
-        return true;
-    if (c->info->access == ACCESS_WALL || (c->info->first == 0 && c->info->access >= ACCESS_ALL))
-        return false;
-    for (size_t i = 0; i < sizeof NOT / sizeof *NOT; i++)
-        if (c->info->run == NOT[i])
-            return false;
-    return true;
+    return !command_has(c, CMD_NO_STEP) && !(command_has(c, CMD_CONNECTION) && part_in_script(c));
 }
 
 bool part_in_script(const struct command *c)
@@ -164,10 +145,9 @@ bool part_select_cell(struct command *part)
         if (!cell || !cell->visible)
             return false;
     }
-    bool counts_keys = part->info->run == run_del || part->info->run == run_exists;
-    step->dependency = counts_keys                ? DEPENDS_ON_PRESENCE
-                       : command_overwrites(part) ? DEPENDS_ON_NOTHING
-                                                  : DEPENDS_ON_VALUE;
+    step->dependency = command_has(part, CMD_PRESENCE) ? DEPENDS_ON_PRESENCE
+                       : command_overwrites(part)      ? DEPENDS_ON_NOTHING
+                                                       : DEPENDS_ON_VALUE;
     if (end)
         part->cell = step_use(step, part->argv[first]);
     return true;
@@ -205,12 +185,12 @@ bool step_add_keys(struct command *c, struct key_set *keys, struct arena *arena)
     for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
         if (!add_key(c, keys, arena, c->argv[i]))
             return false;
-    return c->info->run != run_move || (transfer_move_target(c, &key) && add_key(c, keys, arena, key));
+    return !command_has(c, CMD_DB_WORD) || (transfer_move_target(c, &key) && add_key(c, keys, arena, key));
 }
 
 void step_run(struct command *c, const struct key_set *keys, bool combines)
 {
-    bool may_cache = c->info->run == run_exec || c->info->run == run_eval;
+    bool may_cache = command_has(c, CMD_EXEC | CMD_EVAL);
     for (uint32_t i = 0; may_cache && i < keys->count; i++)
         if (!track_reads_key(c, keys->at[i].key))
             return;
@@ -236,7 +216,7 @@ bool step_try_change_all(struct command *c)
     if (!step_add_keys(c, &keys, &c->arena))
         return true;
     if (keys.count == 1 &&
-        c->info->run != run_bitop) { /* One write has the effect of all repetitions of the key. */
+        !command_has(c, CMD_STORES)) { /* One write has the effect of all repetitions of the key. */
         c->argv[2] = c->argv[c->argc - 1];
         c->argc = 1 + (uint32_t)c->info->step;
         return false;

@@ -14,7 +14,6 @@
 #include "gate/redis/atomic/step_state.h"
 
 struct command;
-struct command_info;
 struct line;
 struct redis;
 
@@ -72,8 +71,6 @@ bool command_may_retry(const struct command *c, uint32_t conflicts);
 
 /* Whether a command can run on cells. */
 bool step_admits(const struct command *c);
-bool concerns_connection(
-    const struct command_info *info); /* SELECT, INFO or WAIT, which scripts cannot call. */
 
 /* Points a part at the cell of its first key. Returns false if one of its keys is not visible. */
 bool part_select_cell(struct command *part);

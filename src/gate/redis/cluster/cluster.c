@@ -165,8 +165,8 @@ bool cluster_redirects_key(struct command *c, struct bytes name)
  * slot's keys, and a closed connection is the only other event on which clients reload their map. */
 static bool refuses_listing(struct command *c)
 {
-    bool lists = c->info->run == run_scan || c->info->run == run_keys || c->info->run == run_dbsize;
-    if (!lists || c->conn->id > c->conn->redis->cluster->last_stale_id || is_pinned(c) || c->conn->multi.on)
+    if (!command_has(c, CMD_LISTS_KEYS) || c->conn->id > c->conn->redis->cluster->last_stale_id ||
+        is_pinned(c) || c->conn->multi.on)
         return false;
     c->conn->closing = true;
     command_error(
@@ -207,6 +207,6 @@ bool cluster_invites_retry(const struct command *c, int status)
     if (!c->conn->cluster_mode || (status != KV_E_UNAVAILABLE && status != KV_E_NO_NODE) || c->cell ||
         c->released)
         return false;
-    return c->info->run == run_eval || c->access == ACCESS_READ || c->access == ACCESS_PUT ||
+    return command_has(c, CMD_EVAL) || c->access == ACCESS_READ || c->access == ACCESS_PUT ||
            c->access == ACCESS_CHANGE;
 }

@@ -15,12 +15,10 @@ struct key_spec key_spec_of(const struct command_info *info)
         return (struct key_spec){KEY_SPEC_STORED, info->first, info->first, 1};
     if (info->first)
         return (struct key_spec){KEY_SPEC_RANGE, info->first, info->last, info->step};
-    if (info->run == run_eval)
+    if (info->flags & CMD_EVAL)
         return (struct key_spec){KEY_SPEC_COUNTED, FIRST_SCRIPT_KEY, 0, 1};
-    if (strcmp(info->name, "spublish") == 0)
-        return (struct key_spec){KEY_SPEC_CHANNELS, 1, 1, 1};
-    if (strcmp(info->name, "ssubscribe") == 0 || strcmp(info->name, "sunsubscribe") == 0)
-        return (struct key_spec){KEY_SPEC_CHANNELS, 1, -1, 1};
+    if (info->variant & VAR_SHARD)
+        return (struct key_spec){KEY_SPEC_CHANNELS, 1, info->flags & CMD_PUBLISH ? 1 : -1, 1};
     return (struct key_spec){KEY_SPEC_NONE, 0, 0, 0};
 }
 

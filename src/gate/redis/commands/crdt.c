@@ -25,11 +25,6 @@ bool crdt_covers(const struct gate *g, struct bytes key)
     return g->o->crdt_prefix_count > 0 && has_prefix(g->o, database_name_of(key));
 }
 
-static bool changes_members(const struct command_info *info)
-{
-    return strcmp(info->name, "sadd") == 0 || strcmp(info->name, "srem") == 0;
-}
-
 /* Returns the command's first key that has a prefix, or NULL. */
 static const struct bytes *find_covered_key(const struct command *c)
 {
@@ -44,11 +39,9 @@ static const struct bytes *find_covered_key(const struct command *c)
 /* Returns NULL if the command is allowed. */
 static const char *refusal_reason(const struct command *c)
 {
-    const struct command_info *info = c->info;
-    if (c->cell || c->conn->multi.on || info->run == run_eval || info->run == run_watch)
+    if (c->cell || c->conn->multi.on || command_has(c, CMD_EVAL | CMD_WATCH))
         return "it cannot be used in a transaction or script. In redis-py, use pipeline(transaction=False)";
-    if (!strstr(info->flags, "write") || info->run == run_incr || info->run == run_del ||
-        changes_members(info))
+    if (!command_has(c, CMD_WRITE) || command_has(c, CMD_MERGES | CMD_DELETES))
         return NULL;
     return "only INCR, INCRBY, DECR, DECRBY, SADD, SREM and DEL can change it";
 }
@@ -73,7 +66,7 @@ static void on_changed(const struct kv_causal_result *r, void *arg)
     const struct kv_result *result = &r->result;
     command_wrote(c, result);
     if (result->status == KV_OK)
-        command_integer(c, c->info->run == run_incr ? r->total : (int64_t)r->changed);
+        command_integer(c, c->info->group == GROUP_STRING ? r->total : (int64_t)r->changed);
     else if (result->status == KV_E_WRONG_TYPE)
         command_wrong_type(c);
     else /* Clients retry on some error words, and a repeated addition would count twice. */
@@ -97,7 +90,7 @@ static void change_counter(struct command *c)
                       (long long)KV_COUNTER_MAX);
         return;
     }
-    bool subtracts = strncmp(c->info->name, "decr", strlen("decr")) == 0;
+    bool subtracts = c->info->variant & VAR_DECREMENT;
     submit_change(c,
                   &(struct kv_causal_op){.action = KV_COUNTER_ADD, .amount = subtracts ? -amount : amount});
 }
@@ -112,17 +105,17 @@ static void change_set(struct command *c)
     }
     for (size_t i = 0; i < count; i++)
         members[i] = (struct kv_bytes){c->argv[2 + i].data, c->argv[2 + i].len};
-    enum kv_causal_action action = strcmp(c->info->name, "sadd") == 0 ? KV_SET_ADD : KV_SET_REMOVE;
+    enum kv_causal_action action = (c->info->variant & VAR_REMOVE) ? KV_SET_REMOVE : KV_SET_ADD;
     submit_change(c, &(struct kv_causal_op){.action = action, .members = members, .member_count = count});
     free(members);
 }
 
 bool crdt_runs(struct command *c)
 {
-    if (c->gate->o->crdt_prefix_count == 0 || (c->info->run != run_incr && !changes_members(c->info)) ||
+    if (c->gate->o->crdt_prefix_count == 0 || !command_has(c, CMD_MERGES) ||
         !crdt_covers(c->gate, c->argv[1]))
         return false;
-    if (c->info->run == run_incr)
+    if (c->info->group == GROUP_STRING)
         change_counter(c);
     else
         change_set(c);

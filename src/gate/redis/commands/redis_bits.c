@@ -285,7 +285,7 @@ void run_bitfield(struct command *c)
 {
     enum bits_overflow how = BITS_WRAP;
     struct fields *fs = command_state(c, sizeof *fs + c->argc / 3 * sizeof *fs->all);
-    bool reads_only = strstr(c->info->flags, "write") == NULL;
+    bool reads_only = !command_has(c, CMD_WRITE);
     for (uint32_t i = 2; fs && i < c->argc;) {
         if (word_is(c->argv[i], "overflow") && i + 1 < c->argc) {
             if (!parse_overflow(c, c->argv[i + 1], &how))

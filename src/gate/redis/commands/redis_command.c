@@ -6,25 +6,32 @@
 #include "gate/redis/refusal.h"
 #include "gate/word.h"
 
-/* How a cluster client is to distribute a command that has no key, and how to combine the replies. */
-static const struct {
-    const char *name, *tips;
-} TIPS[] = {
-    {"dbsize", "request_policy:all_shards response_policy:agg_sum"},
-    {"flushall", "request_policy:all_shards response_policy:all_succeeded"},
-    {"flushdb", "request_policy:all_shards response_policy:all_succeeded"},
-    {"keys", "request_policy:all_shards"},
-    {"ping", "request_policy:all_shards response_policy:all_succeeded"},
-    {"randomkey", "request_policy:all_shards response_policy:special"},
-    {"scan", "request_policy:special response_policy:special"},
-};
+static const char *const GROUPS[] = {[GROUP_BITMAP] = "bitmap",
+                                     [GROUP_CLUSTER] = "cluster",
+                                     [GROUP_CONNECTION] = "connection",
+                                     [GROUP_GENERIC] = "generic",
+                                     [GROUP_HASH] = "hash",
+                                     [GROUP_LIST] = "list",
+                                     [GROUP_PUBSUB] = "pubsub",
+                                     [GROUP_SCRIPTING] = "scripting",
+                                     [GROUP_SENTINEL] = "sentinel",
+                                     [GROUP_SERVER] = "server",
+                                     [GROUP_SET] = "set",
+                                     [GROUP_SORTED_SET] = "sorted-set",
+                                     [GROUP_STRING] = "string",
+                                     [GROUP_TRANSACTIONS] = "transactions"};
 
-static const char *tips_of(const struct command_info *info)
+static void reply_flags(struct reply *reply, uint64_t flags, bool movable)
 {
-    for (size_t i = 0; i < sizeof TIPS / sizeof *TIPS; i++)
-        if (strcmp(TIPS[i].name, info->name) == 0)
-            return TIPS[i].tips;
-    return "";
+    static const char *const NAMES[] = {"write",   "readonly", "denyoom", "pubsub",  "blocking",
+                                        "loading", "stale",    "fast",    "noscript"};
+    _Static_assert(CMD_NOSCRIPT == 1ULL << (sizeof NAMES / sizeof *NAMES), "Each reported flag has a name.");
+    flags &= CMD_NOSCRIPT - 1;
+    reply_set(reply, (size_t)__builtin_popcountll(flags) + movable);
+    for (; flags; flags &= flags - 1)
+        reply_simple(reply, NAMES[__builtin_ctzll(flags)]);
+    if (movable)
+        reply_simple(reply, "movablekeys");
 }
 
 /* Replies with a set of the words in a text. */
@@ -63,7 +70,7 @@ static const char *key_flags(const struct command_info *info, struct key_spec sp
 {
     if (spec.kind == KEY_SPEC_CHANNELS)
         return "not_key";
-    return strstr(info->flags, "readonly") ? "RO access" : "RW access update";
+    return (info->flags & CMD_READONLY) ? "RO access" : "RW access update";
 }
 
 static void reply_key_spec(struct reply *reply, const struct command_info *info, struct key_spec spec)
@@ -89,8 +96,7 @@ static void reply_key_spec(struct reply *reply, const struct command_info *info,
 /* A command that writes one key from others has a specification for its first key, and another for the rest. */
 static void reply_key_specs(struct reply *reply, const struct command_info *info, struct key_spec spec)
 {
-    void (*run)(struct command *) = info->run;
-    bool two = spec.last == spec.first + 1 || run == run_type_store || run == run_bitop;
+    bool two = spec.last == spec.first + 1 || (info->flags & CMD_STORES);
     reply_array(reply, two ? 2 : spec.kind != KEY_SPEC_NONE);
     if (two)
         reply_key_spec(reply, info, (struct key_spec){KEY_SPEC_RANGE, spec.first, spec.first, 1});
@@ -111,18 +117,15 @@ static void reply_info(struct reply *reply, const struct command_info *info)
     struct key_spec spec = key_spec_of(info);
     bool counted = spec.kind == KEY_SPEC_COUNTED;
     bool movable = counted || spec.kind == KEY_SPEC_STORED; /* The flag makes clients ask COMMAND GETKEYS. */
-    char flags[128];
-    (void)snprintf(flags, sizeof flags, "%s%s%s", info->flags, movable && *info->flags ? " " : "",
-                   movable ? "movablekeys" : "");
     reply_array(reply, 10);
     reply_text(reply, info->name);
     reply_integer(reply, info->arity);
-    reply_words(reply, flags);
+    reply_flags(reply, info->flags, movable);
     reply_integer(reply, counted ? 0 : spec.first);
     reply_integer(reply, counted ? 0 : spec.last);
     reply_integer(reply, counted ? 0 : spec.step);
     reply_set(reply, 0); /* ACL categories */
-    reply_words(reply, tips_of(info));
+    reply_words(reply, info->tips ? info->tips : "");
     reply_key_specs(reply, info, spec);
     reply_array(reply, 0); /* subcommands */
 }
@@ -134,7 +137,7 @@ static void reply_docs(struct reply *reply, const struct command_info *info)
     reply_text(reply, "summary");
     reply_text(reply, info->summary);
     reply_text(reply, "group");
-    reply_text(reply, info->group);
+    reply_text(reply, GROUPS[info->group]);
 }
 
 static void commands_docs(struct command *c)
@@ -181,12 +184,12 @@ static void commands_getkeys(struct command *c)
         command_error(c, "ERR The command has no key arguments");
         return;
     }
-    if (info->arity > 0 ? argc != (uint32_t)info->arity : argc < (uint32_t)-info->arity) {
+    if (!command_arity_fits(info, argc)) {
         command_error(c, "ERR Invalid number of arguments specified for command");
         return;
     }
     int64_t count = key_spec_count(spec, argv, argc);
-    if (count <= 0 && info->run != run_eval) {
+    if (count <= 0 && !(info->flags & CMD_EVAL)) {
         command_error(c, "ERR Invalid arguments specified for command");
         return;
     }

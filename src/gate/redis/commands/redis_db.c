@@ -70,7 +70,7 @@ bool command_place_keys(struct command *c)
 {
     uint32_t end = command_key_end(c);
     for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i)) {
-        uint32_t database = c->info->run == run_copy && i == 2 ? transfer_database(c) : c->database;
+        uint32_t database = command_has(c, CMD_DB_OPTION) && i == 2 ? transfer_database(c) : c->database;
         if (!command_place_in(c, database, &c->argv[i]))
             return false;
     }
@@ -184,7 +184,7 @@ static void on_page(struct walk *w, int status, const char *message)
 
 void run_flush(struct command *c)
 {
-    bool every = word_is(c->argv[0], "flushall");
+    bool every = command_has(c, CMD_ALL_DATABASES);
     if (c->argc > 2 || (c->argc == 2 && !word_is(c->argv[1], "async") && !word_is(c->argv[1], "sync"))) {
         command_syntax(c);
         return;

@@ -20,7 +20,7 @@ enum ttl_unit ttl_unit_of(struct bytes word)
 
 enum ttl_unit ttl_unit_of_command(const struct command *c)
 {
-    bool in_ms = c->info->name[0] == 'p', at = strstr(c->info->name, "at") != NULL;
+    bool in_ms = c->info->variant & VAR_MS, at = c->info->variant & VAR_AT;
     return at ? (in_ms ? TTL_AT_MS : TTL_AT_S) : (in_ms ? TTL_MS : TTL_S);
 }
 
@@ -54,7 +54,7 @@ bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
 bool command_ttl(struct command *c, uint32_t i, enum ttl_unit unit, uint64_t *ttl_ms)
 {
     int64_t number, now = (int64_t)gate_now_ms();
-    bool from_now = is_duration(unit), past_too = c->info->run == run_expire;
+    bool from_now = is_duration(unit), past_too = command_has(c, CMD_EXPIRES);
     if (!command_number(c, i, &number) || !command_ttl_fits(c, i, unit))
         return false;
     if ((number <= 0 && !past_too) || overflows(number, unit)) {
@@ -78,7 +78,7 @@ static uint64_t key_ttl_of(const struct command *c, const struct kv_result *r)
 static void on_ttl(const struct kv_result *r, void *arg)
 {
     struct command *c = arg;
-    bool in_ms = c->info->name[0] == 'p';
+    bool in_ms = c->info->variant & VAR_MS;
     uint64_t ttl_ms = key_ttl_of(c, r);
     if (r->status == KV_E_NOT_FOUND) {
         command_integer(c, -2);
@@ -93,7 +93,7 @@ static void on_ttl(const struct kv_result *r, void *arg)
 
 void run_ttl(struct command *c)
 {
-    c->until = strstr(c->info->name, "time") != NULL;
+    c->until = c->info->variant & VAR_AT;
     command_sent(c, command_get(c, c->argv[1], on_ttl, c));
 }
 

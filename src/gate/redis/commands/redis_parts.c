@@ -179,7 +179,7 @@ static void resume(struct task *task)
 static size_t cell_read_limit(const struct command *c)
 {
     const struct step *step = step_of(c->cell);
-    return CELL_READ_BYTES + (step->count > 1 || c->info->run == run_bitop ? step_value_bytes(step) : 0);
+    return CELL_READ_BYTES + (step->count > 1 || c->info->group == GROUP_BITMAP ? step_value_bytes(step) : 0);
 }
 
 /* A reply needs as much memory again as the values, so both are charged. */

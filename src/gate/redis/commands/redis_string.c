@@ -338,7 +338,7 @@ static void on_sum(const struct kv_result *r, void *arg)
 void run_incr(struct command *c)
 {
     struct kv_update u = {.what = KV_ADD, .number = 1};
-    bool down = word_is(c->argv[0], "decr") || word_is(c->argv[0], "decrby");
+    bool down = c->info->variant & VAR_DECREMENT;
     if (c->argc == 3 && !command_number(c, 2, &u.number))
         return;
     if (down && u.number == INT64_MIN) {

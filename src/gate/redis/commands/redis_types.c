@@ -9,9 +9,9 @@
 
 static struct type_call make_call(struct command *c, struct reply *reply, struct arena *arena)
 {
-    size_t own = c->info->run != run_type_several ? database_prefix(c->database).len : 0;
+    size_t own = !command_has(c, CMD_COMBINES) ? database_prefix(c->database).len : 0;
     arena_init(arena, WORK_BYTES);
-    return (struct type_call){.name = c->info->name,
+    return (struct type_call){.info = c->info,
                               .words = c->argv,
                               .count = c->argc,
                               .key = c->argc > 1 ? bytes_of(c->argv[1].data + own, c->argv[1].len - own)
@@ -190,7 +190,7 @@ static uint32_t find_sources(const struct command *c, uint32_t *first)
 {
     uint32_t end = command_key_end(c);
     *first = (uint32_t)c->info->first;
-    if (c->info->run == run_type_store)
+    if (command_has(c, CMD_STORES))
         *first = command_next_key(c->info, *first);
     return end > *first ? end - *first : 0;
 }
@@ -204,7 +204,7 @@ static void on_all(struct command *c, const struct type_value *values)
     struct type_call *t = &job->call;
     t->others = values;
     t->other_count = find_sources(c, &first);
-    if (c->info->run == run_type_store) {
+    if (command_has(c, CMD_STORES)) {
         t->stores = true;
         t->words++;
         t->count--;
@@ -300,7 +300,7 @@ static bool work_out(struct command *c, const struct modified *now, struct kv_up
     struct type_call t = make_call(c, &reply, &arena);
     t.value = (struct type_value){now->there, now->value};
     buf_clear(&c->scratch);
-    type_find(c->info->name)(&t);
+    c->info->work(&t);
     s->answer_len = c->scratch.len;
     bool changed =
         check_limits(&t, 0, t.changed ? take_items(c, &t, to) : items_status(&t.items)) && t.changed;

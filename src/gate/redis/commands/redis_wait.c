@@ -81,7 +81,7 @@ static void look(struct waiter *w)
     arena_reset(&c->arena);
     c->argv = w->words;
     c->argc = w->word_count;
-    if (c->info->run == run_blocking_move)
+    if (c->info->variant & VAR_MOVE)
         step_change_all(c);
     else
         run_type_change(c);
@@ -98,7 +98,7 @@ static void give_up(struct waiter *w)
 {
     struct command *c = w->command;
     /* A null would tell the client that its timeout has expired, so a wait that the gateway ends gets no reply. */
-    if (c->conn->closing && !c->conn->ended && !c->released && strstr(c->info->flags, "blocking"))
+    if (c->conn->closing && !c->conn->ended && !c->released && command_has(c, CMD_BLOCKING))
         c->conn->closed = true;
     reply_null_array(command_reply(c));
     command_done(c);
@@ -171,7 +171,7 @@ static bool begin_to_wait(struct waiter *w)
 
 static enum collection_kind kind_popped_by(const struct command *c)
 {
-    return strcmp(c->info->group, "list") == 0 ? COLLECTION_LIST : COLLECTION_SORTED;
+    return c->info->group == GROUP_LIST ? COLLECTION_LIST : COLLECTION_SORTED;
 }
 
 bool wait_passes_over(const struct command *c, const struct modified *now)
@@ -271,7 +271,7 @@ static bool parse_timeout(struct command *c, struct bytes word, uint64_t *ends_m
 /* Fills in the command for the first key, and returns its number of words. */
 static uint32_t first_words(const struct command *c, const struct bytes *options, struct bytes *words)
 {
-    if (c->info->run == run_blocking_move) {
+    if (c->info->variant & VAR_MOVE) {
         memcpy(words, c->argv, c->argc * sizeof *words);
         return c->argc;
     }
@@ -301,7 +301,7 @@ static struct waiter *make_waiter(struct command *c, const struct bytes *options
         return NULL;
     arena_init(&w->arena, COMMAND_ARENA_BYTES);
     w->command = c;
-    w->count = c->info->run == run_blocking_move ? 1 : command_key_end(c) - (uint32_t)c->info->first;
+    w->count = (c->info->variant & VAR_MOVE) ? 1 : command_key_end(c) - (uint32_t)c->info->first;
     w->word_count = first_words(c, options, w->words);
     w->keys = arena_alloc(&w->arena, w->count * sizeof *w->keys);
     if (w->keys && keep_words(&w->arena, c->argv + c->info->first, w->count, w->keys) &&
@@ -348,7 +348,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
         command_error(c, "OVERLOADED out of memory");
         return;
     }
-    w->late = c->conn->ended || !strstr(c->info->flags, "blocking");
+    w->late = c->conn->ended || !command_has(c, CMD_BLOCKING);
     c->waiter = c->conn->waiter = w;
     arm(redis);
     look_at_all(w);
@@ -367,7 +367,7 @@ void run_blocking_move(struct command *c)
 {
     uint64_t ends_ms;
     bool from_left, to_left;
-    if (!type_parse_ends(c->info->name, c->argv, &from_left, &to_left)) {
+    if (!type_parse_ends(c->info, c->argv, &from_left, &to_left)) {
         command_syntax(c);
     } else if (!parse_timeout(c, c->argv[c->argc - 1], &ends_ms)) {
         return;

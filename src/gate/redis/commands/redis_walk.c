@@ -221,7 +221,7 @@ static void end_count(struct walk *w, int status, const char *message)
     }
     memcpy(counts->sizes, w->sizes, sizeof counts->sizes);
     counts->counted_ms = uv_now(c->gate->loop);
-    if (c->info->run == run_dbsize)
+    if (command_has(c, CMD_LISTS_KEYS))
         command_integer(c, (int64_t)counts->sizes[c->database].keys);
     else
         command_tell(c);

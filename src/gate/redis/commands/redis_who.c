@@ -191,9 +191,9 @@ void run_auth(struct command *c)
 static bool stays_inside(const struct command *c, const struct identity *who)
 {
     struct bytes pattern = {NULL, 0};
-    if (c->info->run == run_keys)
+    if (command_has(c, CMD_MATCH_WORD))
         pattern = c->argv[1];
-    for (uint32_t i = 2; c->info->run == run_scan && i + 1 < c->argc; i += 2)
+    for (uint32_t i = 2; command_has(c, CMD_MATCH_OPTION) && i + 1 < c->argc; i += 2)
         if (word_is(c->argv[i], "match"))
             pattern = c->argv[i + 1];
     return database_is_inside(c->database, bytes_of(pattern.data, glob_prefix(pattern)),
@@ -214,16 +214,17 @@ static bool may_use_keys(const struct command *c, const struct identity *who, bo
     for (uint32_t i = 0, count = script_keys(c, &declared); i < count; i++)
         if (!database_is_inside(c->database, declared[i], bytes_str(who->prefix)))
             return false;
-    if (info->run == run_move &&
+    if ((info->flags & CMD_DB_WORD) &&
         !database_is_inside(transfer_database(c), database_name_of(c->argv[1]), bytes_str(who->prefix)))
         return false;
     uint32_t end = command_key_end(c);
     for (uint32_t i = (uint32_t)info->first; i < end; i = command_next_key(info, i))
         if (!identity_may(who, writes, c->argv[i]))
             return false;
-    if (word_is(bytes_str(info->name), "flushall"))
+    if (command_has(c, CMD_ALL_DATABASES))
         return command_may_count(c);
-    return info->first || info->access != ACCESS_ALL || info->run == run_wait || stays_inside(c, who);
+    return info->first || info->access != ACCESS_ALL || (info->flags & CMD_CONNECTION) ||
+           stays_inside(c, who);
 }
 
 static void deny_command(struct command *c, const char *name)
@@ -244,8 +245,7 @@ bool command_require_admin(struct command *c, const char *name)
 
 static bool is_open_to_all(const struct command *c)
 {
-    return !gate_asks_who(c->gate) || c->info->run == run_auth || c->info->run == run_hello ||
-           c->info->run == run_quit || c->info->run == run_reset;
+    return !gate_asks_who(c->gate) || command_has(c, CMD_NO_AUTH);
 }
 
 bool command_authenticated(struct command *c)
@@ -260,8 +260,8 @@ bool command_authenticated(struct command *c)
 bool command_allowed(struct command *c)
 {
     const struct identity *who = &c->conn->who;
-    bool writes = strstr(c->info->flags, "write") != NULL;
-    if (c->info->run == run_publish)
+    bool writes = command_has(c, CMD_WRITE);
+    if (command_has(c, CMD_PUBLISH))
         return publish_allowed(c);
     if (is_open_to_all(c))
         return true;

@@ -28,8 +28,8 @@ static const char *parse_database(struct bytes word, uint32_t *database)
 
 static const char *parse(const struct command *c, struct transfer *t)
 {
-    *t = (struct transfer){.database = c->database, .keep = c->info->run == run_copy};
-    if (c->info->run == run_move)
+    *t = (struct transfer){.database = c->database, .keep = command_has(c, CMD_DB_OPTION)};
+    if (command_has(c, CMD_DB_WORD))
         return parse_database(c->argv[2], &t->database);
     const char *error = NULL;
     for (uint32_t i = 3; i < c->argc && !error; i++) {
@@ -76,7 +76,7 @@ static bool apply(struct command *c, struct bytes target, bool keep)
 
 void run_rename(struct command *c)
 {
-    bool replace = strcmp(c->info->name, "rename") == 0;
+    bool replace = !(c->info->variant & VAR_IF_ABSENT);
     if (!c->cell)
         step_change_all(c);
     else if (!c->cell->now.there)

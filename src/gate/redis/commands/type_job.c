@@ -15,11 +15,11 @@
 static bool is_slow_on_few_items(const struct type_call *t)
 {
     size_t bytes = t->items.count ? t->items.bytes : t->value.bytes.len;
-    if (strcmp(t->name, "hmget") == 0)
+    if (t->info->group == GROUP_HASH && (t->info->variant & VAR_MANY))
         return bytes * t->count > LIGHT_REPLY_BYTES;
-    if (strcmp(t->name + 1, "scan") == 0)
+    if (t->info->flags & CMD_MATCH_OPTION)
         return bytes > LIGHT_SCAN_BYTES;
-    return t->count > 2 && t->words[2].len && t->words[2].data[0] == '-' && strstr(t->name, "rand");
+    return t->count > 2 && t->words[2].len && t->words[2].data[0] == '-' && (t->info->variant & VAR_RANDOM);
 }
 
 static uint32_t stored_items(struct type_value value)
@@ -57,15 +57,15 @@ bool type_job_is_heavy(const struct type_job *job)
     size_t items = t->others ? items_of_others(t) : decoded ? t->items.count : stored_items(t->value);
     if (items < (!c->cell && redis_turn_is_over(c->conn) ? TRIVIAL_ITEMS : LIGHT_ITEMS))
         return false;
-    bool pops_many = t->count > 2 && strstr(t->name, "pop");
-    return !decoded || pops_many || !strstr(c->info->flags, "fast");
+    bool pops_many = t->count > 2 && (t->info->variant & VAR_POP);
+    return !decoded || pops_many || !command_has(c, CMD_FAST);
 }
 
 void type_job_run(struct type_job *job)
 {
     struct command *c = job->command;
     uint64_t begun_ns = c->cell ? 0 : uv_hrtime();
-    type_find(job->call.name)(&job->call);
+    job->call.info->work(&job->call);
     if (!c->cell)
         redis_turn_spend(c->conn, (uv_hrtime() - begun_ns) / 1000);
     job->then(job);
@@ -74,7 +74,7 @@ void type_job_run(struct type_job *job)
 static void run_on_thread(uv_work_t *work)
 {
     struct type_job *job = container_of(work, struct type_jobs, work)->running;
-    type_find(job->call.name)(&job->call);
+    job->call.info->work(&job->call);
 }
 
 /* Other connections go first, so that a pipeline of heavy commands does not hold them up. */

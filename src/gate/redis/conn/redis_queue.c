@@ -364,7 +364,7 @@ static void adopt_input(struct command *c)
 static enum access access_of(const struct redis_conn *conn, const struct command_info *info)
 {
     enum access access = info ? info->access : ACCESS_NONE;
-    bool depends = info && info->run == run_set && conn->resp.count > 3 &&
+    bool depends = info && (info->flags & CMD_SET_OPTIONS) && conn->resp.count > 3 &&
                    !(conn->resp.count == 5 && (word_is(conn->argv[3], "ex") || word_is(conn->argv[3], "px")));
     return access == ACCESS_PUT && (conn->strict || depends) ? ACCESS_CHANGE : access;
 }

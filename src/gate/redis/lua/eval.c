@@ -215,33 +215,15 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     return true;
 }
 
-/* Redis forbids the commands that manage the connection, transactions or scripts. A wrong number of arguments is
- * reported first. */
-static bool is_forbidden(const struct command_info *info, uint32_t argc)
-{
-    static void (*const FORBIDDEN[])(struct command *) = {
-        run_auth,  run_hello, run_quit,    run_reset, run_client,  run_config, run_subscribe, run_unsubscribe,
-        run_multi, run_exec,  run_discard, run_watch, run_unwatch, run_eval,   run_script,    run_wait};
-    if (info->arity > 0 ? argc != (uint32_t)info->arity : argc < (uint32_t)-info->arity)
-        return false;
-    for (size_t i = 0; i < sizeof FORBIDDEN / sizeof *FORBIDDEN; i++)
-        if (info->run == FORBIDDEN[i])
-            return true;
-    return false;
-}
-
 static bool call_command(struct script_job *job, struct bytes *argv, uint32_t argc, bool resp3,
                          struct buf *to)
 {
     struct eval *e = eval_of(job);
     const struct command_info *info = command_find(argv[0]);
     struct reply reply = {.to = to};
-    if (info && is_forbidden(info, argc))
-        reply_error(&reply, "ERR This Redis command is not allowed from script");
-    else if (info && e->read_only && (strstr(info->flags, "write") || info->run == run_publish))
-        reply_error(&reply, "ERR Write commands are not allowed from read-only scripts.");
-    else
+    if (!info || !e->read_only || !(info->flags & (CMD_WRITE | CMD_PUBLISH)))
         return step_call(e->command, argv, argc, resp3, to);
+    reply_error(&reply, "ERR Write commands are not allowed from read-only scripts.");
     return !reply.failed;
 }
 
@@ -279,7 +261,7 @@ static bool count_keys(struct command *c, uint32_t *out)
 uint32_t script_keys(const struct command *c, const struct bytes **keys)
 {
     int64_t count;
-    if (c->info->run != run_eval || !word_integer(c->argv[FIRST_KEY - 1], &count) || count <= 0 ||
+    if (!command_has(c, CMD_EVAL) || !word_integer(c->argv[FIRST_KEY - 1], &count) || count <= 0 ||
         count > c->argc - FIRST_KEY)
         return 0;
     *keys = c->argv + FIRST_KEY;
@@ -291,9 +273,9 @@ void run_eval(struct command *c)
 {
     struct eval eval = {.job = {.begin = begin_eval, .call = call_command, .end = end_eval},
                         .command = c,
-                        .read_only = strstr(c->info->flags, "readonly") != NULL};
+                        .read_only = command_has(c, CMD_READONLY)};
     struct bytes cached;
-    bool by_digest = strncmp(c->info->name, "evalsha", strlen("evalsha")) == 0;
+    bool by_digest = c->info->variant & VAR_DIGEST;
     if (by_digest && c->argv[1].len != SCRIPT_DIGEST_LEN) { /* Redis checks this before the number of keys. */
         command_error(c, NO_SCRIPT);
     } else if (!count_keys(c, &eval.key_count)) {

@@ -6,7 +6,6 @@
 #include "gate/redis/lua/loan.h"
 #include "gate/redis/lua/protocol.h"
 #include "gate/redis/redis.h"
-#include "gate/redis/commands/transfer.h"
 #include "kv_txn.h"
 
 #define KEPT_REPLY_BYTES (64u << 10)
@@ -73,15 +72,14 @@ static bool is_lent(const struct executor *e, struct bytes name)
 static bool is_covered(struct executor *e, uint32_t argc)
 {
     const struct command_info *info = command_find(e->argv[0]);
-    if (!info || (info->arity > 0 ? argc != (uint32_t)info->arity : argc < (uint32_t)-info->arity))
+    if (!info || !command_arity_fits(info, argc))
         return false;
-    if (info->run == run_time || info->run == run_ping || info->run == run_echo)
+    if (info->flags & CMD_STATELESS)
         return true;
-    if (e->terms.rights == LOAN_NONE || info->run == run_watch ||
-        (e->terms.rights == LOAN_READ && strstr(info->flags, "write")))
+    if (e->terms.rights == LOAN_NONE || (e->terms.rights == LOAN_READ && (info->flags & CMD_WRITE)))
         return false;
     uint32_t end = command_key_end(&(struct command){.info = info, .argv = e->argv, .argc = argc});
-    if (info->run == run_copy &&
+    if ((info->flags & CMD_DB_OPTION) &&
         argc > 3) /* Its destination may be lent under the prefix of another database. */
         end = 2;
     for (uint32_t i = (uint32_t)info->first; i < end; i = command_next_key(info, i))

@@ -15,8 +15,8 @@ struct publisher {
 
 static struct channel_message message_of(const struct command *c)
 {
-    return (struct channel_message){c->info->name[0] == 's' ? CHANNEL_SHARD : CHANNEL_PLAIN, c->argv[1],
-                                    c->argv[2]};
+    return (struct channel_message){(c->info->variant & VAR_SHARD) ? CHANNEL_SHARD : CHANNEL_PLAIN,
+                                    c->argv[1], c->argv[2]};
 }
 
 static void deny(struct command *c, const char *reason, const char *error)
@@ -94,7 +94,7 @@ void held_messages_clear(struct held_messages *held)
 void publish_member_ended(const struct command *c)
 {
     struct held_messages *held = &c->conn->held_messages;
-    held->write_failed |= c->failed && c->info && strstr(c->info->flags, "write");
+    held->write_failed |= c->failed && c->info && command_has(c, CMD_WRITE);
     if (c->conn->members > 1)
         return;
     struct bytes rest = buf_bytes(&held->messages);

@@ -59,11 +59,9 @@ static struct reply begin_push(const struct redis_conn *conn, struct buf *to, si
 
 static enum channel_kind kind_of(const struct command *c)
 {
-    const char *name = c->info->name;
-    if (name[0] == 'p')
+    if (c->info->variant & VAR_PATTERN)
         return CHANNEL_PATTERN;
-    return strcmp(name, "ssubscribe") == 0 || strcmp(name, "sunsubscribe") == 0 ? CHANNEL_SHARD
-                                                                                : CHANNEL_PLAIN;
+    return (c->info->variant & VAR_SHARD) ? CHANNEL_SHARD : CHANNEL_PLAIN;
 }
 
 /* ---- subscriptions ---- */
@@ -548,13 +546,7 @@ void run_unsubscribe(struct command *c)
 
 bool notify_refuses(struct command *c)
 {
-    static const char ALLOWED[] =
-        " subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe ping quit reset ";
-    char word[40];
-    if (c->conn->subscribed_count == 0 || c->conn->resp3)
-        return false;
-    (void)snprintf(word, sizeof word, " %.36s ", c->info->name);
-    if (strstr(ALLOWED, word))
+    if (c->conn->subscribed_count == 0 || c->conn->resp3 || command_has(c, CMD_SUBSCRIBED))
         return false;
     command_error(c,
                   "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "

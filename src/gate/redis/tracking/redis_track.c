@@ -188,8 +188,7 @@ bool track_reads_key(struct command *c, struct bytes key)
 
 bool track_reads(struct command *c)
 {
-    uint32_t end =
-        c->conn->track.on && !c->cell && strstr(c->info->flags, "readonly") ? command_key_end(c) : 0;
+    uint32_t end = c->conn->track.on && !c->cell && command_has(c, CMD_READONLY) ? command_key_end(c) : 0;
     for (uint32_t i = (uint32_t)c->info->first; i < end; i = command_next_key(c->info, i))
         if (!track_reads_key(c, c->argv[i]))
             return false;
@@ -250,7 +249,7 @@ void track_answered(struct command *c)
 void track_passed(const struct command *c)
 {
     struct track *t = &c->conn->track;
-    if (t->span && !c->cell && !c->conn->multi.on && c->info->run != run_client)
+    if (t->span && !c->cell && !c->conn->multi.on && !command_has(c, CMD_KEEPS_CACHING))
         t->span--;
 }
 

@@ -15,7 +15,9 @@ struct draw {
 
 static bool parse(struct type_call *t, struct draw *d)
 {
-    const char *option = t->name[0] == 'h' ? "withvalues" : t->name[0] == 'z' ? "withscores" : NULL;
+    const char *option = t->info->group == GROUP_HASH         ? "withvalues"
+                         : t->info->group == GROUP_SORTED_SET ? "withscores"
+                                                              : NULL;
     d->several = t->count > 2;
     d->values = t->count == 4 && option && word_is(t->words[3], option);
     if (!option && t->count > 3) {

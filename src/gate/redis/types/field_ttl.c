@@ -18,7 +18,7 @@ enum condition { IF_NO_TTL, IF_TTL, IF_LATER, IF_EARLIER, ALWAYS };
 
 static int64_t unit_ms(const struct type_call *t)
 {
-    return t->name[1] == 'p' ? 1 : 1000;
+    return (t->info->variant & VAR_MS) ? 1 : 1000;
 }
 
 /* Checks `FIELDS count field...` from word `at` on, and begins the reply. Returns false after an error reply. */
@@ -49,13 +49,13 @@ static void set_expiry(struct type_call *t, struct collection_item field, uint64
 
 static bool parse_expiry(struct type_call *t, uint64_t *expires_ms)
 {
-    int64_t number, base_ms = strstr(t->name, "at") ? 0 : (int64_t)t->now_ms;
+    int64_t number, base_ms = (t->info->variant & VAR_AT) ? 0 : (int64_t)t->now_ms;
     if (!type_number(t, 2, &number))
         return false;
     if (number < 0)
         reply_error(t->reply, "ERR invalid expire time, must be >= 0");
     else if (number > (EXPIRES_MAX_MS - base_ms) / unit_ms(t))
-        reply_error(t->reply, "ERR invalid expire time in '%s' command", t->name);
+        reply_error(t->reply, "ERR invalid expire time in '%s' command", t->info->name);
     else {
         *expires_ms = (uint64_t)(base_ms + number * unit_ms(t));
         return true;
@@ -131,7 +131,7 @@ static void each_field(struct type_call *t, int64_t (*with_ttl)(struct type_call
 
 static int64_t report(struct type_call *t, struct collection_item field)
 {
-    int64_t ms = (int64_t)field.expires_ms - (strstr(t->name, "ttl") ? (int64_t)t->now_ms : 0);
+    int64_t ms = (int64_t)field.expires_ms - ((t->info->variant & VAR_AT) ? 0 : (int64_t)t->now_ms);
     /* A transaction keeps the fields that it began with, even if they expire meanwhile. */
     return ms > 0 ? (ms + unit_ms(t) - 1) / unit_ms(t) : 0;
 }

@@ -30,7 +30,7 @@ void type_hset(struct type_call *t)
     uint32_t before = t->items.count;
     for (uint32_t i = 2; i < t->count; i += 2)
         put(t, t->words[i], t->words[i + 1]);
-    if (t->name[1] == 'm')
+    if (t->info->variant & VAR_REPLY_OK)
         reply_simple(t->reply, "OK");
     else
         reply_integer(t->reply, t->items.count - before);
@@ -51,9 +51,9 @@ void type_hget(struct type_call *t)
     if (!type_open(t, COLLECTION_HASH))
         return;
     const struct collection_item *there = items_find(&t->items, t->words[2]);
-    if (t->name[1] == 'e')
+    if (t->info->variant & VAR_EXISTS)
         reply_integer(t->reply, there != NULL);
-    else if (t->name[1] == 's')
+    else if (t->info->variant & VAR_LENGTH)
         reply_integer(t->reply, there ? (int64_t)there->value.len : 0);
     else if (there)
         reply_bytes(t->reply, there->value);
@@ -78,7 +78,7 @@ void type_hmget(struct type_call *t)
 /* HGETALL, HKEYS, HVALS */
 void type_hgetall(struct type_call *t)
 {
-    bool names = t->name[1] != 'v', values = t->name[1] != 'k';
+    bool names = !(t->info->variant & VAR_NO_NAMES), values = !(t->info->variant & VAR_NO_VALUES);
     if (!type_open(t, COLLECTION_HASH))
         return;
     if (names && values)

@@ -6,7 +6,7 @@
 /* LPUSH, RPUSH, LPUSHX, RPUSHX */
 void type_push(struct type_call *t)
 {
-    bool left = t->name[0] == 'l', only_there = t->name[5] == 'x';
+    bool left = t->info->variant & VAR_LEFT, only_there = t->info->variant & VAR_IF_EXISTS;
     if (!type_open(t, COLLECTION_LIST))
         return;
     if (only_there && !t->value.there) {
@@ -22,7 +22,7 @@ void type_push(struct type_call *t)
 /* LPOP, RPOP */
 void type_pop(struct type_call *t)
 {
-    bool left = t->name[0] == 'l', several = t->count == 3;
+    bool left = t->info->variant & VAR_LEFT, several = t->count == 3;
     int64_t wanted = 1;
     if (t->count > 3) {
         type_arity(t);
@@ -52,7 +52,7 @@ void type_blocking_pop(struct type_call *t)
 {
     if (!type_open(t, COLLECTION_LIST))
         return;
-    uint32_t all = t->items.count, place = t->name[1] == 'l' || !all ? 0 : all - 1;
+    uint32_t all = t->items.count, place = (t->info->variant & VAR_LEFT) || !all ? 0 : all - 1;
     if (all == 0) {
         reply_null_array(t->reply);
         return;

@@ -8,11 +8,12 @@ static bool parse_end(struct bytes word, bool *left)
     return *left || word_is(word, "right");
 }
 
-bool type_parse_ends(const char *name, const struct bytes *words, bool *from_left, bool *to_left)
+bool type_parse_ends(const struct command_info *info, const struct bytes *words, bool *from_left,
+                     bool *to_left)
 {
     *from_left = false;
     *to_left = true;
-    return !strstr(name, "lmove") || (parse_end(words[3], from_left) && parse_end(words[4], to_left));
+    return !(info->variant & VAR_ENDS) || (parse_end(words[3], from_left) && parse_end(words[4], to_left));
 }
 
 /* LMOVE, RPOPLPUSH and their blocking forms */
@@ -20,7 +21,7 @@ void type_list_move(struct type_call *t)
 {
     struct type_call *target = t->target;
     bool from_left, to_left;
-    if (!type_parse_ends(t->name, t->words, &from_left, &to_left)) {
+    if (!type_parse_ends(t->info, t->words, &from_left, &to_left)) {
         type_syntax(t);
         return;
     }

@@ -34,7 +34,7 @@ const char *multi_pop_parse(enum collection_kind kind, const struct bytes *words
 
 void type_multi_pop(struct type_call *t)
 {
-    enum collection_kind kind = strstr(t->name, "lmpop") ? COLLECTION_LIST : COLLECTION_SORTED;
+    enum collection_kind kind = type_kind(t);
     int64_t wanted;
     if (!type_count(t, 3, &wanted) || !type_open(t, kind))
         return;

@@ -118,7 +118,7 @@ static void find(struct items *items, const struct range *r, uint32_t *first, ui
 
 void type_zcount(struct type_call *t)
 {
-    struct range r = {.by = t->name[1] == 'l' ? BY_NAME : BY_SCORE};
+    struct range r = {.by = (t->info->variant & VAR_BY_LEX) ? BY_NAME : BY_SCORE};
     uint32_t first, count;
     if (!read_bound(t, r.by, t->words[2], &r.from) || !read_bound(t, r.by, t->words[3], &r.to) ||
         !type_open(t, COLLECTION_SORTED))
@@ -184,11 +184,11 @@ static void cut(const struct range *r, uint32_t *first, uint32_t *count)
 
 void type_zrange(struct type_call *t)
 {
-    bool removes = t->name[3] == 'm', any = t->stores || strcmp(t->name, "zrange") == 0;
-    struct range r = {.by = strstr(t->name, "score") ? BY_SCORE
-                            : strstr(t->name, "lex") ? BY_NAME
-                                                     : BY_PLACE,
-                      .back = t->name[3] == 'v',
+    bool removes = t->info->variant & VAR_REMOVE, any = t->info->variant & VAR_BY_OPTION;
+    struct range r = {.by = (t->info->variant & VAR_BY_SCORE) ? BY_SCORE
+                            : (t->info->variant & VAR_BY_LEX) ? BY_NAME
+                                                              : BY_PLACE,
+                      .back = t->info->variant & VAR_REVERSE,
                       .most = -1};
     uint32_t first, count;
     if (!parse_options(t, any, &r))

@@ -18,7 +18,7 @@ void type_sismember(struct type_call *t)
 {
     if (!type_open(t, COLLECTION_SET))
         return;
-    if (t->name[1] == 'm')
+    if (t->info->variant & VAR_MANY)
         reply_array(t->reply, t->count - 2);
     for (uint32_t i = 2; i < t->count; i++)
         reply_integer(t->reply, items_find(&t->items, t->words[i]) != NULL);

@@ -34,7 +34,7 @@ static bool parse_keys(struct type_call *t, struct combining *s)
     if (s->sorted && !number)
         reply_error(t->reply, "ERR value is not an integer or out of range");
     else if (s->sorted && count < 1)
-        reply_error(t->reply, "ERR at least 1 input key is needed for '%s' command", t->name);
+        reply_error(t->reply, "ERR at least 1 input key is needed for '%s' command", t->info->name);
     else if (!number || count < 1)
         reply_error(t->reply, "ERR numkeys should be greater than 0");
     else if (count > (int64_t)t->count - 2 && s->sorted)
@@ -196,8 +196,8 @@ static void begin_with_smallest(struct combining *s)
 
 static bool combine(struct type_call *t, struct combining *s)
 {
-    s->how = strstr(t->name, "union") ? UNION : strstr(t->name, "diff") ? DIFF : INTER;
-    s->sorted = t->name[0] == 'z';
+    s->how = (t->info->variant & VAR_UNION) ? UNION : (t->info->variant & VAR_DIFF) ? DIFF : INTER;
+    s->sorted = t->info->group == GROUP_SORTED_SET;
     if (!parse_keys(t, s))
         return false;
     s->in = arena_alloc(t->items.arena, s->keys * sizeof *s->in);

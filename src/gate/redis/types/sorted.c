@@ -43,7 +43,7 @@ static bool allows(const struct adding *a, double old, double score)
 void type_zadd(struct type_call *t)
 {
     struct adding a = {.adds = true, .from = 2};
-    bool is_add = t->name[1] == 'a';
+    bool is_add = !(t->info->variant & VAR_INCREMENT);
     int64_t added = 0, updated = 0;
     bool done = false;
     double score = 0;
@@ -90,7 +90,7 @@ void type_zscore(struct type_call *t)
 {
     if (!type_open(t, COLLECTION_SORTED))
         return;
-    if (t->name[1] == 'm')
+    if (t->info->variant & VAR_MANY)
         reply_array(t->reply, t->count - 2);
     for (uint32_t i = 2; i < t->count; i++) {
         const struct collection_item *there = items_find(&t->items, t->words[i]);
@@ -119,7 +119,7 @@ void type_zrank(struct type_call *t)
     uint32_t place = items_place(&t->items, there);
     if (with_score)
         reply_array(t->reply, 2);
-    reply_integer(t->reply, t->name[2] == 'e' ? t->items.count - 1 - place : place);
+    reply_integer(t->reply, (t->info->variant & VAR_REVERSE) ? t->items.count - 1 - place : place);
     if (with_score)
         reply_double(t->reply, there->score);
 }
@@ -127,7 +127,7 @@ void type_zrank(struct type_call *t)
 /* ZPOPMIN, ZPOPMAX */
 void type_zpop(struct type_call *t)
 {
-    bool last = t->name[5] == 'a', several = t->count == 3;
+    bool last = t->info->variant & VAR_REVERSE, several = t->count == 3;
     int64_t wanted = 1;
     if (t->count > 3) {
         type_syntax(t);
@@ -158,7 +158,7 @@ void type_blocking_zpop(struct type_call *t)
         reply_null_array(t->reply);
         return;
     }
-    uint32_t place = strcmp(t->name, "bzpopmax") == 0 ? t->items.count - 1 : 0;
+    uint32_t place = (t->info->variant & VAR_REVERSE) ? t->items.count - 1 : 0;
     const struct collection_item *item = items_at(&t->items, place);
     reply_array(t->reply, 3);
     reply_bytes(t->reply, t->key);

@@ -4,129 +4,10 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "gate/redis/glob.h"
-#include "gate/redis/types/field_ttl.h"
-#include "gate/redis/types/multi_pop.h"
 #include "gate/word.h"
 #include "kv_error.h"
-
-/* By name. */
-static const struct {
-    const char *name;
-    type_fn run;
-} TABLE[] = {
-    {"blmove", type_list_move},
-    {"blmpop", type_multi_pop},
-    {"blpop", type_blocking_pop},
-    {"brpop", type_blocking_pop},
-    {"brpoplpush", type_list_move},
-    {"bzmpop", type_multi_pop},
-    {"bzpopmax", type_blocking_zpop},
-    {"bzpopmin", type_blocking_zpop},
-    {"hdel", type_remove},
-    {"hexists", type_hget},
-    {"hexpire", type_hexpire},
-    {"hexpireat", type_hexpire},
-    {"hexpiretime", type_httl},
-    {"hget", type_hget},
-    {"hgetall", type_hgetall},
-    {"hincrby", type_hincrby},
-    {"hincrbyfloat", type_hincrbyfloat},
-    {"hkeys", type_hgetall},
-    {"hlen", type_size_of},
-    {"hmget", type_hmget},
-    {"hmset", type_hset},
-    {"hpersist", type_hpersist},
-    {"hpexpire", type_hexpire},
-    {"hpexpireat", type_hexpire},
-    {"hpexpiretime", type_httl},
-    {"hpttl", type_httl},
-    {"hrandfield", type_draw},
-    {"hscan", type_scan},
-    {"hset", type_hset},
-    {"hsetnx", type_hsetnx},
-    {"hstrlen", type_hget},
-    {"httl", type_httl},
-    {"hvals", type_hgetall},
-    {"lindex", type_lindex},
-    {"linsert", type_linsert},
-    {"llen", type_size_of},
-    {"lmove", type_list_move},
-    {"lmpop", type_multi_pop},
-    {"lpop", type_pop},
-    {"lpos", type_lpos},
-    {"lpush", type_push},
-    {"lpushx", type_push},
-    {"lrange", type_lrange},
-    {"lrem", type_lrem},
-    {"lset", type_lset},
-    {"ltrim", type_ltrim},
-    {"rpop", type_pop},
-    {"rpoplpush", type_list_move},
-    {"rpush", type_push},
-    {"rpushx", type_push},
-    {"sadd", type_sadd},
-    {"scard", type_size_of},
-    {"sdiff", type_combine},
-    {"sdiffstore", type_combine},
-    {"sinter", type_combine},
-    {"sintercard", type_count_common},
-    {"sinterstore", type_combine},
-    {"sismember", type_sismember},
-    {"smembers", type_smembers},
-    {"smismember", type_sismember},
-    {"smove", type_set_move},
-    {"spop", type_spop},
-    {"srandmember", type_draw},
-    {"srem", type_remove},
-    {"sscan", type_scan},
-    {"sunion", type_combine},
-    {"sunionstore", type_combine},
-    {"zadd", type_zadd},
-    {"zcard", type_size_of},
-    {"zcount", type_zcount},
-    {"zdiff", type_combine},
-    {"zdiffstore", type_combine},
-    {"zincrby", type_zadd},
-    {"zinter", type_combine},
-    {"zintercard", type_count_common},
-    {"zinterstore", type_combine},
-    {"zlexcount", type_zcount},
-    {"zmpop", type_multi_pop},
-    {"zmscore", type_zscore},
-    {"zpopmax", type_zpop},
-    {"zpopmin", type_zpop},
-    {"zrandmember", type_draw},
-    {"zrange", type_zrange},
-    {"zrangebylex", type_zrange},
-    {"zrangebyscore", type_zrange},
-    {"zrangestore", type_zrange},
-    {"zrank", type_zrank},
-    {"zrem", type_remove},
-    {"zremrangebylex", type_zrange},
-    {"zremrangebyrank", type_zrange},
-    {"zremrangebyscore", type_zrange},
-    {"zrevrange", type_zrange},
-    {"zrevrangebylex", type_zrange},
-    {"zrevrangebyscore", type_zrange},
-    {"zrevrank", type_zrank},
-    {"zscan", type_scan},
-    {"zscore", type_zscore},
-    {"zunion", type_combine},
-    {"zunionstore", type_combine},
-};
-
-static int compare(const void *name, const void *entry)
-{
-    return strcmp(name, *(const char *const *)entry);
-}
-
-type_fn type_find(const char *name)
-{
-    size_t count = sizeof TABLE / sizeof *TABLE;
-    const void *found = bsearch(name, TABLE, count, sizeof *TABLE, compare);
-    return found ? TABLE[((const char *)found - (const char *)TABLE) / (ptrdiff_t)sizeof *TABLE].run : NULL;
-}
 
 /* ---- the key ---- */
 
@@ -160,22 +41,12 @@ bool type_open(struct type_call *t, enum collection_kind kind)
 
 void type_size_of(struct type_call *t)
 {
-    static const struct {
-        const char *name;
-        enum collection_kind kind;
-    } KINDS[] = {{"hlen", COLLECTION_HASH},
-                 {"llen", COLLECTION_LIST},
-                 {"scard", COLLECTION_SET},
-                 {"zcard", COLLECTION_SORTED}};
-    size_t i = 0;
-    while (strcmp(t->name, KINDS[i].name) != 0)
-        i++;
     struct collection c;
     (void)collection_open(t->value.bytes, &c);
     if (t->items.count || c.expiries.len) { /* The header's count is outdated, or includes expired fields. */
-        if (type_open(t, KINDS[i].kind))
+        if (type_open(t, type_kind(t)))
             reply_integer(t->reply, t->items.count);
-    } else if (type_is(t, KINDS[i].kind)) {
+    } else if (type_is(t, type_kind(t))) {
         reply_integer(t->reply, t->value.there ? c.left : 0);
     }
 }
@@ -189,7 +60,7 @@ void type_syntax(struct type_call *t)
 
 void type_arity(struct type_call *t)
 {
-    reply_error(t->reply, "ERR wrong number of arguments for '%s' command", t->name);
+    reply_error(t->reply, "ERR wrong number of arguments for '%s' command", t->info->name);
 }
 
 bool type_number(struct type_call *t, uint32_t i, int64_t *out)
@@ -231,7 +102,12 @@ bool type_range(int64_t from, int64_t to, uint32_t count, uint32_t *first, uint3
 
 enum collection_kind type_kind(const struct type_call *t)
 {
-    return t->name[0] == 'h' ? COLLECTION_HASH : t->name[0] == 's' ? COLLECTION_SET : COLLECTION_SORTED;
+    switch (t->info->group) {
+    case GROUP_HASH: return COLLECTION_HASH;
+    case GROUP_LIST: return COLLECTION_LIST;
+    case GROUP_SET: return COLLECTION_SET;
+    default: KV_ASSERT(t->info->group == GROUP_SORTED_SET); return COLLECTION_SORTED;
+    }
 }
 
 /* HDEL, SREM, ZREM */

@@ -1,7 +1,7 @@
 /* Commands on hashes, lists, sets and sorted sets. Each is a function from what its key has to what it has then, and to an
  * answer: it knows no cluster, and may be called again with a newer value.
  *
- *     type.c           the table; what commands have in common
+ *     type.c           what commands have in common
  *     hash.c list.c set.c sorted.c    the commands of each type
  *     range.c          parts of sorted sets
  *     draw.c           random members
@@ -13,6 +13,7 @@
 #define GATE_TYPES_TYPE_H
 
 #include "base/prng.h"
+#include "gate/redis/command_info.h"
 #include "gate/redis/conn/reply.h"
 #include "gate/redis/types/items.h"
 
@@ -23,7 +24,7 @@ struct type_value {
 };
 
 struct type_call {
-    const char *name;          /* of the command, in small letters */
+    const struct command_info *info;
     const struct bytes *words; /* the name, the key, and so on */
     uint32_t count;
     struct bytes key; /* as the client calls it */
@@ -42,15 +43,12 @@ struct type_call {
     struct items items; /* the caller sets the arena */
 };
 
-typedef void (*type_fn)(struct type_call *t);
-
-type_fn type_find(const char *name); /* NULL: there is none */
-
 /* How Redis would keep such a value, with its own settings. */
 const char *type_encoding(struct bytes value);
 
 /* Finds the ends of the lists that LMOVE or a related command uses. Returns false after a syntax error. */
-bool type_parse_ends(const char *name, const struct bytes *words, bool *from_left, bool *to_left);
+bool type_parse_ends(const struct command_info *info, const struct bytes *words, bool *from_left,
+                     bool *to_left);
 
 /* ---- for the commands ---- */
 
@@ -67,7 +65,7 @@ bool type_double(struct type_call *t, uint32_t i, double *out);
 void type_syntax(struct type_call *t);
 void type_arity(struct type_call *t);
 
-/* Of a command that hashes, sets and sorted sets have: its first letter says for which it is. */
+/* Returns the kind of collection that the command's group works on. */
 enum collection_kind type_kind(const struct type_call *t);
 
 /* Places of a range as Redis counts them: from the end if negative. False: it is empty. */
