@@ -6,10 +6,10 @@
 #ifndef GATE_GLOB_H
 #define GATE_GLOB_H
 
-#include "base/bytes.h"
+#include "gate/redis/conn/reply.h"
 
 #define GLOB_TAIL_MAX_BYTES 255u /* From the first wildcard to the end of the pattern. */
-#define GLOB_TOO_LONG       "UNSUPPORTED a pattern is limited to 255 bytes from its first wildcard on"
+#define GLOB_TOO_LONG       "a pattern is limited to 255 bytes from its first wildcard on"
 
 struct glob;
 
@@ -31,5 +31,12 @@ bool glob_may_begin_with(struct bytes pattern, struct bytes start);
 
 /* Compiles the pattern for a single test. A pattern that cannot be compiled matches nothing. */
 bool glob_matches(struct bytes pattern, struct bytes text);
+
+/* Explains why glob_compile has failed. */
+static inline struct reply_error glob_error(struct bytes pattern)
+{
+    return glob_is_too_long(pattern) ? (struct reply_error){REFUSAL_UNSUPPORTED, GLOB_TOO_LONG}
+                                     : (struct reply_error){REFUSAL_OVERLOADED, "out of memory"};
+}
 
 #endif

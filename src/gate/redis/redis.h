@@ -192,6 +192,8 @@ struct command {
     struct track_read *reads; /* the keys that its client may keep */
     uint32_t members;         /* so many commands that follow answer for it */
     size_t value_weight;      /* Its largest value, which narrows the connection's window. */
+    enum refusal refusal;     /* Of the reply that waits in `scratch` for the end of a round. */
+    bool error_has_scope;     /* The error of this EXEC says that it concerns the whole transaction. */
     bool done, failed;
     bool until; /* its times to live are times, not spans: KV_UNTIL */
     uint64_t begun_us;
@@ -305,7 +307,11 @@ void command_sent(struct command *c, int rc);
 /* Answers with what went wrong, or with a sentence of one's own, and ends the command. */
 void command_fail(struct command *c, const struct kv_result *r);
 void command_fail_status(struct command *c, int status, bool unknown, const char *message);
-void command_error(struct command *c, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void command_refuse(struct command *c, enum refusal refusal, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define command_error(c, ...)       command_refuse(c, REFUSAL_NONE, __VA_ARGS__)
+#define command_overloaded(c, ...)  command_refuse(c, REFUSAL_OVERLOADED, __VA_ARGS__)
+#define command_unsupported(c, ...) command_refuse(c, REFUSAL_UNSUPPORTED, __VA_ARGS__)
 void command_syntax(struct command *c);
 void command_ok(struct command *c);
 void command_integer(struct command *c, int64_t number);

@@ -10,32 +10,24 @@
 /* The commands of Redis that the gateway lacks. In `names`, every name stands between spaces, and a final
  * star matches any suffix. */
 static const struct {
-    const char *word, *reason, *names;
+    const char *reason, *names;
 } MISSING[] = {
-    {"UNSUPPORTED", "functions are not supported; send the code as a script with EVAL",
-     " fcall fcall_ro function "},
-    {"UNSUPPORTED", "databases cannot be swapped atomically. Use MOVE for single keys", " swapdb "},
-    {"UNSUPPORTED", "comparing strings is not supported. Read them with MGET, and compare them in the client",
-     " lcs "},
-    {"UNSUPPORTED",
-     "only strings, hashes, lists, sets and sorted sets are supported. Use a list for a stream, a hash for "
+    {"functions are not supported; send the code as a script with EVAL", " fcall fcall_ro function "},
+    {"databases cannot be swapped atomically. Use MOVE for single keys", " swapdb "},
+    {"comparing strings is not supported. Read them with MGET, and compare them in the client", " lcs "},
+    {"only strings, hashes, lists, sets and sorted sets are supported. Use a list for a stream, a hash for "
      "coordinates, and a set for a HyperLogLog",
      " x* geo* pf* "},
-    {"UNSUPPORTED", "sorting is not supported. Sort the members in the client, or use a sorted set",
-     " sort sort_ro "},
-    {"UNSUPPORTED",
-     "Redis's serialisation format is not supported. Use kvcli dump or kvcli backup to export data",
+    {"sorting is not supported. Sort the members in the client, or use a sorted set", " sort sort_ro "},
+    {"Redis's serialisation format is not supported. Use kvcli dump or kvcli backup to export data",
      " dump restore restore-asking migrate "},
-    {"UNSUPPORTED",
-     "a gateway sees only its own clients' commands. SUBSCRIBE __keyevent@0__:set reports the writes of all "
+    {"a gateway sees only its own clients' commands. SUBSCRIBE __keyevent@0__:set reports the writes of all "
      "clients",
      " monitor "},
-    {"UNSUPPORTED", "a write is on disk when it is acknowledged; WAIT returns the number of other replicas",
-     " waitaof "},
-    {"UNSUPPORTED", "this command is newer than Redis " REDIS_VERSION "; use a transaction or a script",
+    {"a write is on disk when it is acknowledged; WAIT returns the number of other replicas", " waitaof "},
+    {"this command is newer than Redis " REDIS_VERSION "; use a transaction or a script",
      " hgetdel hgetex hsetex msetex digest "},
-    {"UNSUPPORTED",
-     "Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
+    {"Redis administration commands are not supported. Manage the cluster with kvcli and gureum",
      " save bgsave bgrewriteaof lastsave replicaof slaveof failover psync sync replconf role shutdown debug "
      "latency slowlog memory module acl lolwut "},
 };
@@ -50,23 +42,23 @@ static const char MISSING_SUBCOMMANDS[] =
     "cluster|forget cluster|getkeysinslot cluster|help cluster|links cluster|meet cluster|replicate "
     "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot pubsub|help ";
 
-const char *refusal_word(int status)
+struct reply_error refusal_of_status(int status)
 {
     switch (status) {
     case KV_E_UNAVAILABLE:
     case KV_E_BUSY:
-    case KV_E_NO_NODE: return "UNAVAILABLE";
-    case KV_E_TIMEOUT: return "TIMEOUT";
+    case KV_E_NO_NODE: return (struct reply_error){.text = "UNAVAILABLE "};
+    case KV_E_TIMEOUT: return (struct reply_error){.text = "TIMEOUT "};
     case KV_E_OVERLOADED:
     case KV_E_NO_MEMORY:
-    case KV_E_FULL: return "OVERLOADED";
+    case KV_E_FULL: return (struct reply_error){REFUSAL_OVERLOADED, ""};
     case KV_E_TOO_LARGE:
     case KV_E_UNSUPPORTED:
-    case KV_E_INVALID: return "UNSUPPORTED";
-    case KV_E_WRONG_TYPE: return "WRONGTYPE";
-    case KV_E_NOT_PERMITTED: return "NOPERM";
-    case KV_E_CLOSED: return "CLOSING";
-    default: return "FAILED";
+    case KV_E_INVALID: return (struct reply_error){REFUSAL_UNSUPPORTED, ""};
+    case KV_E_WRONG_TYPE: return (struct reply_error){.text = "WRONGTYPE "};
+    case KV_E_NOT_PERMITTED: return (struct reply_error){.text = "NOPERM "};
+    case KV_E_CLOSED: return (struct reply_error){.text = "CLOSING "};
+    default: return (struct reply_error){.text = "FAILED "};
     }
 }
 
@@ -103,7 +95,7 @@ void refuse_command(struct command *c)
     const char *name = (const char *)c->argv[0].data;
     for (size_t i = 0; i < sizeof MISSING / sizeof *MISSING; i++) {
         if (is_listed(MISSING[i].names, c->argv[0])) {
-            command_error(c, "%s %.*s: %s", MISSING[i].word, len, name, MISSING[i].reason);
+            command_unsupported(c, "%.*s: %s", len, name, MISSING[i].reason);
             return;
         }
     }
@@ -118,8 +110,8 @@ void refuse_subcommand(struct command *c, const char *supported)
     const char *name = (const char *)c->argv[1].data;
     (void)snprintf(full_name, sizeof full_name, "%s|%.*s", c->info->name, len, name);
     if (is_listed(MISSING_SUBCOMMANDS, bytes_str(full_name)))
-        command_error(c, "UNSUPPORTED '%s' is not supported, or not with these arguments. Supported: %s.",
-                      full_name, supported);
+        command_unsupported(c, "'%s' is not supported, or not with these arguments. Supported: %s.",
+                            full_name, supported);
     else
         command_error(c, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Supported: %s.",
                       len, name, supported);
@@ -127,6 +119,6 @@ void refuse_subcommand(struct command *c, const char *supported)
 
 void refuse_large_value(struct command *c)
 {
-    command_error(c, "UNSUPPORTED string exceeds maximum allowed size: a value is limited to %u MiB",
-                  (unsigned)(KV_VALUE_MAX_BYTES >> 20));
+    command_unsupported(c, "string exceeds maximum allowed size: a value is limited to %u MiB",
+                        (unsigned)(KV_VALUE_MAX_BYTES >> 20));
 }

@@ -4,15 +4,15 @@
 #ifndef GATE_REFUSAL_H
 #define GATE_REFUSAL_H
 
-#include <stdint.h>
+#include "gate/redis/conn/reply.h"
 
 /* Redis's own limit. A longer string gets Redis's error rather than ours. */
 #define REDIS_STRING_MAX_BYTES (INT64_C(512) << 20)
 
 struct command;
 
-/* Returns the first word of the error reply for a status of libkv. */
-const char *refusal_word(int status);
+/* Returns the kind and the beginning of the error reply for a status of libkv. */
+struct reply_error refusal_of_status(int status);
 
 /* Refuses a command that is not in the command table. */
 void refuse_command(struct command *c);

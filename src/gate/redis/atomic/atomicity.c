@@ -93,9 +93,8 @@ enum atomicity_choice atomicity_choose(struct command *c, enum fallback_reason o
     if (obstacle == FALLBACK_NONE)
         return CHOICE_ATOMIC;
     if (mode == ATOMICITY_REQUIRE) {
-        command_error(
-            c, "UNSUPPORTED %s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
-            c->info->name, reason_text(c, obstacle));
+        command_unsupported(c, "%s cannot be atomic, so --atomicity require refuses it: %s; nothing was done",
+                            c->info->name, reason_text(c, obstacle));
         return CHOICE_REFUSED;
     }
     record(c, obstacle);

@@ -29,11 +29,10 @@ static bool check_value(struct command *c, struct bytes value)
     if (limit == 0)
         command_error(c, "UNAVAILABLE the gateway has not reached a node yet; nothing was written");
     else if (value.len > limit)
-        command_error(
-            c,
-            "UNSUPPORTED a value has %zu bytes, and the nodes accept at most %zu (kvd --value-max); "
-            "nothing was written",
-            value.len, limit);
+        command_unsupported(c,
+                            "a value has %zu bytes, and the nodes accept at most %zu (kvd --value-max); "
+                            "nothing was written",
+                            value.len, limit);
     else
         return true;
     return false;

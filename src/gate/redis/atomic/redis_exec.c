@@ -51,11 +51,12 @@ static void abort_for_watch(struct command *c)
 static void abort_for_refusal(struct exec *e)
 {
     struct step *step = step_of(e->command->cell);
-    char refusal[sizeof step->refusal];
+    enum refusal refusal = step->refusal;
     uint32_t number = e->begun;
-    memcpy(refusal, step->refusal, sizeof refusal);
-    step->refusal[0] = 0;
-    command_error(discard(e), "%.400s (command %u; the whole transaction was discarded)", refusal, number);
+    step->refusal = REFUSAL_NONE;
+    e->command->error_has_scope = true;
+    command_refuse(discard(e), refusal, "%.*s (command %u; the whole transaction was discarded)",
+                   400 - (int)strlen(refusal_prefix(refusal)), step->refusal_text, number);
 }
 
 static void succeed(struct exec *e)
@@ -90,8 +91,8 @@ static bool finish_part(struct exec *e)
     if (!part_finish(&e->part, &c->own))
         abort_for_refusal(e);
     else if (c->own.len > ((size_t)limit_mib << 20) / REPLY_MEMORY_SHARE || !command_charge(c, c->own.cap))
-        command_error(discard(e), "OVERLOADED the replies are too large for --memory %u; nothing was done",
-                      limit_mib);
+        command_overloaded(discard(e), "the replies are too large for --memory %u; nothing was done",
+                           limit_mib);
     else
         return true;
     return false;
@@ -117,7 +118,7 @@ static void run_commands_in_slice(struct task *task)
             return;
         }
         if (!parse_next(e)) {
-            command_error(discard(e), "OVERLOADED out of memory; nothing was done");
+            command_overloaded(discard(e), "out of memory; nothing was done");
             return;
         }
         e->begun++;
@@ -140,7 +141,7 @@ void exec_on_cell(struct command *c)
     }
     struct exec *e = malloc(sizeof *e);
     if (!e) {
-        command_error(c, "OVERLOADED out of memory; nothing was done");
+        command_overloaded(c, "out of memory; nothing was done");
         return;
     }
     *e = (struct exec){.command = c, .task = {.run = run_commands_in_slice}, .next = m->first};
@@ -166,7 +167,7 @@ void exec_adapt_error(struct command *c)
     char error[512];
     int len = (int)(reply->to->len - c->reply_from) - 3; /* Without the dash and the end of the line. */
     (void)snprintf(error, sizeof error, "%.*s", len, (const char *)reply->to->data + c->reply_from + 1);
-    const char *scope = strstr(error, "whole transaction") ? "" : " (this applies to the whole transaction)";
+    const char *scope = c->error_has_scope ? "" : " (this applies to the whole transaction)";
     reply->to->len = c->reply_from;
     reply_array(reply, m->count);
     uint32_t i = 0;

@@ -25,7 +25,7 @@ static void on_answer(const struct kv_result *r, void *arg);
 static void ask(struct command *c, const struct kv_update *u)
 {
     if (!c->cell && !command_charge(c, u->value_len) && u->what == KV_SET)
-        command_error(c, "OVERLOADED the gateway has reached its --memory limit; nothing was changed");
+        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
     else
         command_sent(c, command_update(c, c->argv[1], u, on_answer, c));
 }
@@ -39,7 +39,7 @@ static void write_row(struct command *c, struct kv_update *u, struct bytes old_v
     if (c->cell || key_expiry_write(u, c->until, old_value, old, gate_now_ms(), &storage) == KV_OK)
         ask(c, u);
     else
-        command_error(c, "OVERLOADED out of memory; nothing was changed");
+        command_overloaded(c, "out of memory; nothing was changed");
     buf_deinit(&storage);
 }
 
@@ -65,7 +65,7 @@ static void try_again(struct command *c, struct modify *m, const struct kv_resul
         return;
     }
     if (!command_may_retry(c, m->tries++)) {
-        command_error(c, "OVERLOADED too many concurrent writes to this key; nothing was changed");
+        command_overloaded(c, "too many concurrent writes to this key; nothing was changed");
         return;
     }
     if (m->string && now.there && collection_kind_of(now.value) != COLLECTION_NONE) {
@@ -161,7 +161,7 @@ uint8_t *command_edit(struct command *c, size_t from, size_t len, struct kv_upda
     *to = (struct kv_update){
         .what = KV_SET, .value = value, .value_len = c->cell->now.value.len, .ttl_ms = KV_TTL_KEEP};
     if (!value)
-        command_error(c, "OVERLOADED the gateway has reached its --memory limit; nothing was changed");
+        command_overloaded(c, "the gateway has reached its --memory limit; nothing was changed");
     return value;
 }
 

@@ -161,15 +161,15 @@ bool multi_waits(struct command *c)
     if (!m->on || c->cell || command_has(c, CMD_NO_QUEUE))
         return false;
     if (c->info->access == ACCESS_WALL && !command_has(c, CMD_EVAL)) {
-        command_error(c, "UNSUPPORTED Command not allowed inside a transaction");
+        command_unsupported(c, "Command not allowed inside a transaction");
         return true;
     }
     if (!keep(c, m)) {
         forget(m); /* Other clients need the memory now. */
         m->on = true;
         arena_init(&m->arena, COMMAND_ARENA_BYTES);
-        command_error(c, "OVERLOADED the transaction is too large for --memory %u; split it",
-                      c->gate->o->memory_mib);
+        command_overloaded(c, "the transaction is too large for --memory %u; split it",
+                           c->gate->o->memory_mib);
         return true;
     }
     c->database = m->database;
@@ -178,16 +178,15 @@ bool multi_waits(struct command *c)
         return true;
     note_command(m, c);
     if (m->keys.overflowed && (must_be_atomic(m) || c->conn->strict)) {
-        command_error(
-            c,
-            "UNSUPPORTED %s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
-            "pipeline(transaction=False) if you need no atomicity",
-            c->info->name, KV_TXN_KEYS_MAX);
+        command_unsupported(c,
+                            "%s: an atomic transaction is limited to %u keys; split it. In redis-py, use "
+                            "pipeline(transaction=False) if you need no atomicity",
+                            c->info->name, KV_TXN_KEYS_MAX);
     } else if (m->scope == MULTI_CLUSTER && must_be_atomic(m)) {
-        command_error(c,
-                      "UNSUPPORTED %s: an atomic transaction cannot contain SCRIPT or a command on "
-                      "all keys, such as DBSIZE; send that command outside MULTI",
-                      c->info->name);
+        command_unsupported(c,
+                            "%s: an atomic transaction cannot contain SCRIPT or a command on "
+                            "all keys, such as DBSIZE; send that command outside MULTI",
+                            c->info->name);
     } else {
         m->count++;
         reply_simple(command_reply(c), "QUEUED");
@@ -257,6 +256,7 @@ static void execute(struct command *c)
     m->on = false;
     m->next = MULTI_FORGET;
     if (m->watches.failed) {
+        c->error_has_scope = true;
         command_error(c, "EXECABORT an earlier WATCH has failed, so the whole transaction was discarded");
         return;
     }

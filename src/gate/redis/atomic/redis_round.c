@@ -42,6 +42,7 @@ static struct command *take_member(struct round *round)
 
 static void drop_reply(struct command *c)
 {
+    c->error_has_scope = false;
     buf_deinit(&c->scratch);
     (void)command_charge(c, 0);
 }
@@ -56,8 +57,7 @@ void round_succeed(struct round *round)
             continue;
         }
         /* A command that was refused has been rolled back, so the round has stored nothing of it. */
-        if (bytes_starts_with(buf_bytes(&c->scratch), bytes_str("-OVERLOADED ")) &&
-            atomicity_fall_back(c, KV_E_OVERLOADED))
+        if (c->refusal == REFUSAL_OVERLOADED && atomicity_fall_back(c, KV_E_OVERLOADED))
             continue;
         struct reply *reply = command_reply(c);
         if (round->acked)
@@ -168,12 +168,14 @@ static void undo_member(struct round *round)
 static void finish_member(struct round *round)
 {
     struct command *c = member_of(round->members.prev);
-    if (!part_finish(&round->part, &c->scratch)) {
+    c->error_has_scope = round->part.error_has_scope;
+    c->refusal = part_finish(&round->part, &c->scratch) ? REFUSAL_NONE : round->step.refusal;
+    if (c->refusal) {
         struct reply reply = {.to = &c->scratch};
         undo_member(round);
-        reply_error(&reply, "%s", round->step.refusal);
+        reply_refuse(&reply, c->refusal, "%s", round->step.refusal_text);
         c->conn->closed |= reply.failed;
-        round->step.refusal[0] = 0;
+        round->step.refusal = REFUSAL_NONE;
     }
     round->reply_bytes += c->scratch.len;
     if (c == round->first) /* Decoding the value must not use up the time of those who could share it. */
@@ -246,7 +248,7 @@ void round_start(struct command *first)
     uint32_t count = first->place.keys.count;
     struct round *round = calloc(1, sizeof *round + count * (sizeof *round->keys + sizeof(struct step_cell)));
     if (!round) {
-        command_error(first, "OVERLOADED out of memory; nothing was done");
+        command_overloaded(first, "out of memory; nothing was done");
         return;
     }
     round->redis = first->conn->redis;

@@ -126,7 +126,7 @@ static bool take_further_turns(struct command *c)
             return false;
         }
         if (!create_line(c->conn->redis, next->key, next->hash)) {
-            command_error(c, "OVERLOADED out of memory; nothing was done");
+            command_overloaded(c, "out of memory; nothing was done");
             return false;
         }
     }
@@ -157,7 +157,7 @@ static bool enter_first_line(struct command *c)
     struct line *busy = first.key.data ? map_get(&redis->lines, first.hash) : NULL;
     struct line *line = busy ? busy : create_line(redis, first.key, first.hash);
     if (!line) {
-        command_error(c, "OVERLOADED out of memory; nothing was done");
+        command_overloaded(c, "out of memory; nothing was done");
         return false;
     }
     c->place.line = line;

@@ -155,20 +155,21 @@ bool part_select_cell(struct command *part)
 
 void step_refuse_key(struct command *c)
 {
-    command_error(c, "CROSSSLOT %s may access only the keys that were passed to the script", c->info->name);
+    command_refuse(c, REFUSAL_CROSSSLOT, "%s may access only the keys that were passed to the script",
+                   c->info->name);
 }
 
 void step_refuse_key_count(struct command *c)
 {
-    command_error(c, "UNSUPPORTED %s: an atomic operation is limited to %u keys; split it. Nothing was done",
-                  c->info->name, KV_TXN_KEYS_MAX);
+    command_unsupported(c, "%s: an atomic operation is limited to %u keys; split it. Nothing was done",
+                        c->info->name, KV_TXN_KEYS_MAX);
 }
 
 static bool add_key(struct command *c, struct key_set *keys, struct arena *arena, struct bytes key)
 {
     if (key_set_add(keys, arena, key))
         return true;
-    command_error(c, "OVERLOADED out of memory; nothing was done");
+    command_overloaded(c, "out of memory; nothing was done");
     return false;
 }
 
@@ -292,50 +293,54 @@ bool step_move_reply(struct buf *to, struct buf *from)
 }
 
 /* The first refusal counts. */
-static void refuse(struct step *step, struct bytes text)
+static void refuse(struct step *step, enum refusal refusal, struct bytes text)
 {
-    if (!step->refusal[0])
-        (void)snprintf(step->refusal, sizeof step->refusal, "%.*s", (int)text.len, (const char *)text.data);
+    if (step->refusal)
+        return;
+    step->refusal = refusal;
+    (void)snprintf(step->refusal_text, sizeof step->refusal_text, "%.*s", (int)text.len,
+                   (const char *)text.data);
 }
 
-static bool is_refusal(struct bytes reply)
+static struct bytes refusal_text_of(const struct command *part)
 {
-    return bytes_starts_with(reply, bytes_str("-OVERLOADED ")) ||
-           bytes_starts_with(reply, bytes_str("-UNSUPPORTED ")) ||
-           bytes_starts_with(reply, bytes_str("-CROSSSLOT "));
+    size_t start = strlen("-") + strlen(refusal_prefix(part->reply.refusal));
+    KV_ASSERT(part->own.len >= start + strlen("\r\n"));
+    return bytes_of(part->own.data + start, part->own.len - start - strlen("\r\n"));
 }
 
 bool part_finish(struct command *part, struct buf *answers)
 {
     struct step *step = step_of(part->cell);
-    struct bytes reply = buf_bytes(&part->own);
     KV_ASSERT(part->done);
     charge_clear(&part->charge);
     if (part->reply.failed)
-        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
-    else if (is_refusal(reply))
-        refuse(step, bytes_of(reply.data + 1, reply.len - 3)); /* Without the dash and the end of the line. */
+        refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
+    else if (part->reply.refusal)
+        refuse(step, part->reply.refusal, refusal_text_of(part));
     if (step->count > 1 && step_value_bytes(step) > (size_t)STEP_VALUES_MAX_MIB << 20)
-        refuse(step, bytes_str("OVERLOADED the values of an atomic operation on several keys are limited to "
-                               "64 MiB; nothing was changed"));
-    if (!step->refusal[0])
+        refuse(step, REFUSAL_OVERLOADED,
+               bytes_str("the values of an atomic operation on several keys are limited to "
+                         "64 MiB; nothing was changed"));
+    if (!step->refusal)
         step_compact(step);
     if (!charge_set(&step->charge, step->charge.conn, step_bytes(step)))
-        refuse(step, bytes_str("OVERLOADED the gateway has reached its --memory limit; nothing was changed"));
-    if (!step->refusal[0] && !step_move_reply(answers, &part->own))
-        refuse(step, bytes_str("OVERLOADED out of memory; nothing was changed"));
+        refuse(step, REFUSAL_OVERLOADED,
+               bytes_str("the gateway has reached its --memory limit; nothing was changed"));
+    if (!step->refusal && !step_move_reply(answers, &part->own))
+        refuse(step, REFUSAL_OVERLOADED, bytes_str("out of memory; nothing was changed"));
     arena_deinit(&part->arena);
     buf_deinit(&part->own);
     buf_deinit(&part->scratch);
     part->done = false;
-    return !step->refusal[0];
+    return !step->refusal;
 }
 
 bool step_call(struct command *c, struct bytes *argv, uint32_t argc, bool resp3, struct buf *answer)
 {
     struct step *step = step_of(c->cell);
     struct command part;
-    if (step->refusal[0])
+    if (step->refusal)
         return false;
     step->script = true;
     step->resp2 = !resp3;

@@ -198,7 +198,7 @@ static bool add_watches(struct command *c)
             return false;
         }
         if (!add_watch(c, c->argv[i])) {
-            command_error(c, "OVERLOADED out of memory");
+            command_overloaded(c, "out of memory");
             return false;
         }
     }

@@ -3,6 +3,7 @@
 #define GATE_REDIS_STEP_STATE_H
 
 #include "gate/redis/atomic/cell.h"
+#include "gate/redis/conn/reply.h"
 #include "gate/redis/conn/task.h"
 
 #define STEP_VALUES_MAX_MIB 64u /* The values of all cells together, if there are several. */
@@ -37,7 +38,8 @@ struct step {
     struct charge charge;
     struct buf outbox; /* The messages to publish if the step succeeds; see gate/redis/pubsub/publish.h. */
     size_t saved_outbox_len;
-    char refusal[512]; /* The error of a part that failed in a way that Redis would not; otherwise empty. */
+    enum refusal refusal; /* Of the first part that failed in a way that Redis would not. */
+    char refusal_text[512];
 };
 
 static inline struct step_cell *step_cell_of(struct cell *cell)

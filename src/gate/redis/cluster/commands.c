@@ -24,7 +24,7 @@ static size_t count_ranges(const struct cluster *cluster, uint32_t owner)
 static void finish_text(struct command *c, bool complete)
 {
     if (!complete) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     reply_verbatim(command_reply(c), buf_bytes(&c->scratch));
@@ -181,11 +181,11 @@ static bool require_cluster_mode(struct command *c)
     if (c->conn->cluster_mode)
         return true;
     if (port)
-        command_error(c, "UNSUPPORTED %s: this port has cluster support disabled; connect to port %u",
-                      c->info->name, port);
+        command_unsupported(c, "%s: this port has cluster support disabled; connect to port %u",
+                            c->info->name, port);
     else
-        command_error(c, "UNSUPPORTED %s: this port has cluster support disabled; see kvgate --redis-cluster",
-                      c->info->name);
+        command_unsupported(c, "%s: this port has cluster support disabled; see kvgate --redis-cluster",
+                            c->info->name);
     return false;
 }
 

@@ -243,9 +243,8 @@ void run_sentinel(struct command *c)
     if (c->conn->cluster_mode) {
         command_error(c, "ERR SENTINEL is not available in Cluster mode; use the gateway's --redis port");
     } else if (word_is(c->argv[1], "failover")) {
-        command_error(
-            c,
-            "UNSUPPORTED the master changes only when its gateway fails or stops; send that gateway SIGTERM");
+        command_unsupported(
+            c, "the master changes only when its gateway fails or stops; send that gateway SIGTERM");
     } else if (!sub) {
         command_error(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.", quoted_length(c->argv[1]),
                       c->argv[1].data);

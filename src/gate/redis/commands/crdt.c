@@ -51,10 +51,10 @@ bool crdt_refuses(struct command *c)
     const struct bytes *key = c->gate->o->crdt_prefix_count ? find_covered_key(c) : NULL;
     const char *reason = key ? refusal_reason(c) : NULL;
     if (reason)
-        command_error(c,
-                      "UNSUPPORTED %s: '%.*s' is a counter or set that merges (kvgate --crdt-prefix), so %s",
-                      c->info->name, (int)(key->len < QUOTED_KEY_MAX_BYTES ? key->len : QUOTED_KEY_MAX_BYTES),
-                      (const char *)key->data, reason);
+        command_unsupported(c, "%s: '%.*s' is a counter or set that merges (kvgate --crdt-prefix), so %s",
+                            c->info->name,
+                            (int)(key->len < QUOTED_KEY_MAX_BYTES ? key->len : QUOTED_KEY_MAX_BYTES),
+                            (const char *)key->data, reason);
     return reason != NULL;
 }
 
@@ -86,8 +86,8 @@ static void change_counter(struct command *c)
     if (c->argc == 3 && !command_number(c, 2, &amount))
         return;
     if (amount > KV_COUNTER_MAX || amount < -KV_COUNTER_MAX) {
-        command_error(c, "UNSUPPORTED a counter under --crdt-prefix is limited to %lld in either direction",
-                      (long long)KV_COUNTER_MAX);
+        command_unsupported(c, "a counter under --crdt-prefix is limited to %lld in either direction",
+                            (long long)KV_COUNTER_MAX);
         return;
     }
     bool subtracts = c->info->variant & VAR_DECREMENT;
@@ -100,7 +100,7 @@ static void change_set(struct command *c)
     size_t count = c->argc - 2;
     struct kv_bytes *members = calloc(count, sizeof *members);
     if (!members) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     for (size_t i = 0; i < count; i++)

@@ -151,13 +151,12 @@ void run_config(struct command *c)
     if (notify_config(c))
         return;
     if (!word_is(c->argv[1], "get") || c->argc < 3) {
-        command_error(
-            c, "UNSUPPORTED only CONFIG GET is supported; configure the gateway with options or a file, "
-               "see kvgate --help");
+        command_unsupported(c, "only CONFIG GET is supported; configure the gateway with options or a file, "
+                               "see kvgate --help");
         return;
     }
     if (c->argc - 2 > CONFIG_PATTERNS_MAX) {
-        command_error(c, "UNSUPPORTED CONFIG GET takes at most %u patterns", CONFIG_PATTERNS_MAX);
+        command_unsupported(c, "CONFIG GET takes at most %u patterns", CONFIG_PATTERNS_MAX);
         return;
     }
     for (uint32_t s = 0; s < COUNT; s++) {

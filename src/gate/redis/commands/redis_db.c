@@ -42,21 +42,21 @@ bool command_place_in(struct command *c, uint32_t database, struct bytes *key)
     struct bytes own = database_prefix(database);
     uint32_t other = database ? 0 : database_of(*key);
     if (other) {
-        command_error(c, "UNSUPPORTED keys that begin with '%s' belong to database %u; use SELECT %u",
-                      (const char *)database_prefix(other).data, other, other);
+        command_unsupported(c, "keys that begin with '%s' belong to database %u; use SELECT %u",
+                            (const char *)database_prefix(other).data, other, other);
         return false;
     }
     /* Checked here, so that a command on several keys is refused before it has written any of them. */
     if (own.len + key->len == 0 || own.len + key->len > KV_KEY_MAX_BYTES) {
-        command_error(c, "UNSUPPORTED a key must have 1 to %zu bytes, and this one has %zu",
-                      KV_KEY_MAX_BYTES - own.len, key->len);
+        command_unsupported(c, "a key must have 1 to %zu bytes, and this one has %zu",
+                            KV_KEY_MAX_BYTES - own.len, key->len);
         return false;
     }
     if (own.len == 0)
         return true;
     uint8_t *placed = arena_alloc(&c->arena, own.len + key->len);
     if (!placed) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return false;
     }
     memcpy(placed, own.data, own.len);

@@ -46,8 +46,8 @@ bool command_ttl_fits(struct command *c, uint32_t i, enum ttl_unit unit)
     if (!word_integer(c->argv[i], &number) || overflows(number, unit) ||
         number <= (is_duration(unit) ? TTL_MAX_MS : UNTIL_MAX_MS) / ms_per(unit))
         return true;
-    command_error(c, "UNSUPPORTED a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
-                     "omit the TTL for a key that never expires");
+    command_unsupported(c, "a TTL is limited to 4,459 years, and an expiry time to the year 10889; "
+                           "omit the TTL for a key that never expires");
     return false;
 }
 

@@ -24,9 +24,9 @@
 #define QUOTED_KEY_BYTES 64u
 #define BULK_FRAME_BYTES 14u /* At most, around a value in a reply. */
 
-#define TOO_MUCH                                                                                            \
-    "OVERLOADED the values exceed the 64 MiB that one command may read (in a transaction or script, 2 MiB " \
-    "more than its keys hold), "                                                                            \
+#define TOO_MUCH                                                                                 \
+    "the values exceed the 64 MiB that one command may read (in a transaction or script, 2 MiB " \
+    "more than its keys hold), "                                                                 \
     "or the gateway's --memory"
 
 struct part {
@@ -110,7 +110,7 @@ static void finish(struct command *c)
     bool validated = c->form == FORM_VALIDATED;
     c->form = FORM_DEFAULT;
     if (p.too_much)
-        command_error(c, TOO_MUCH);
+        command_overloaded(c, TOO_MUCH);
     else if (first == p.count && p.pass == PASS_CONFLICT)
         step_change_all(c);
     else if (first == p.count)
@@ -272,7 +272,7 @@ static void run_parts(struct command *c, struct parts parts)
     p->resume.run = resume;
     p->all = calloc(p->count, sizeof *p->all);
     if (!p->all) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     go_on(c);
@@ -386,7 +386,7 @@ static void end_with_all(struct command *c, const struct parts *p)
 {
     struct type_value *values = arena_alloc(&c->arena, p->count * sizeof *values);
     if (!values) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     for (uint32_t i = 0; i < p->count; i++)
@@ -468,7 +468,7 @@ static void end_with_bits(struct command *c, const struct parts *p)
     }
     buf_clear(&c->scratch);
     if (buf_reserve(&c->scratch, len ? len : 1) != KV_OK) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     memset(c->scratch.data, op == BITOP_NOT ? 255 : 0, len);

@@ -69,7 +69,7 @@ static bool take_name(struct command *c, struct bytes word, const char *what, ch
     if (!ok)
         command_error(c, "ERR %s cannot contain spaces, newlines or special characters.", what);
     else if (word.len > REDIS_NAME_MAX)
-        command_error(c, "UNSUPPORTED %s are limited to %u bytes", what, REDIS_NAME_MAX);
+        command_unsupported(c, "%s are limited to %u bytes", what, REDIS_NAME_MAX);
     else {
         memcpy(out, word.data, word.len);
         out[word.len] = 0;

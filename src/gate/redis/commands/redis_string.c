@@ -146,7 +146,7 @@ static bool exchange(struct command *c, const struct modified *now, struct kv_up
     x->was = now->there;
     x->done = holds(c, x, now);
     if (x->get && buf_set(&c->scratch, now->value) != KV_OK)
-        command_error(c, "OVERLOADED out of memory; nothing was changed");
+        command_overloaded(c, "out of memory; nothing was changed");
     else if (x->done && (now->there || to->what == KV_SET))
         return true;
     else

@@ -465,7 +465,7 @@ static bool may_join(struct command *c)
     if (!c->cell)
         return true;
     if (!step_admits(c))
-        command_error(c, "UNSUPPORTED %s cannot be called from a script", c->info->name);
+        command_unsupported(c, "%s cannot be called from a script", c->info->name);
     else if (!part_select_cell(c))
         step_refuse_key(c);
     else
@@ -502,8 +502,8 @@ void run_command(struct command *c)
     else if (c->conn->cluster_mode && cluster_redirects(c))
         moved = true;
     else if (looks_like_collection(c))
-        command_error(c, "UNSUPPORTED a string cannot begin with these bytes, which are reserved for hashes, "
-                         "lists and sets");
+        command_unsupported(c, "a string cannot begin with these bytes, which are reserved for hashes, "
+                               "lists and sets");
     else if (!notify_refuses(c) && !crdt_refuses(c) && !multi_waits(c) && command_place_keys(c) &&
              command_allowed(c) && may_join(c) && track_reads(c) && !crdt_runs(c) && !line_follows(c))
         info->run(c);

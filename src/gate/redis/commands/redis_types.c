@@ -31,12 +31,12 @@ static bool check_limits(struct type_call *t, size_t from, int rc)
     reply->to->len = from;
     reply->failed = false;
     if (rc == KV_E_TOO_LARGE)
-        reply_error(reply, "OVERLOADED a %s is limited to %u MiB; nothing was changed",
-                    collection_name(t->items.kind), COLLECTION_MAX_BYTES >> 20);
+        reply_refuse(reply, REFUSAL_OVERLOADED, "a %s is limited to %u MiB; nothing was changed",
+                     collection_name(t->items.kind), COLLECTION_MAX_BYTES >> 20);
     else if (rc == KV_OK)
-        reply_error(reply, "OVERLOADED the reply would be too large");
+        reply_refuse(reply, REFUSAL_OVERLOADED, "the reply would be too large");
     else
-        reply_error(reply, "OVERLOADED out of memory; nothing was changed");
+        reply_refuse(reply, REFUSAL_OVERLOADED, "out of memory; nothing was changed");
     return false;
 }
 
@@ -86,6 +86,7 @@ static void end_job(struct type_job *job)
     if (aside)
         job->reply.failed |= !step_move_reply(command_reply(c)->to, &c->scratch);
     c->reply.failed = job->reply.failed;
+    c->reply.refusal = job->reply.refusal;
     command_done(c);
 }
 
@@ -151,7 +152,7 @@ static bool encode_cells(struct command *c, uint32_t first, uint32_t end)
 {
     for (uint32_t i = first; c->cell && i < end; i++) {
         if (cell_encode(step_use(step_of(c->cell), c->argv[i])) != KV_OK) {
-            command_error(c, "OVERLOADED out of memory");
+            command_overloaded(c, "out of memory");
             return false;
         }
     }

@@ -212,7 +212,7 @@ void wait_for_more(struct command *c)
     } else if (redirect(w)) {
         return;
     } else if (!w->places && !begin_to_wait(w)) {
-        command_error(c, "OVERLOADED not enough memory to wait for so many keys; nothing was done");
+        command_overloaded(c, "not enough memory to wait for so many keys; nothing was done");
     } else if (!w->begun || w->looks_again) {
         w->begun = true;
         look_at_all(w);
@@ -337,7 +337,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
         return;
     }
     if (command_key_end(c) - (uint32_t)c->info->first > KEYS_MAX) {
-        command_error(c, "OVERLOADED a command can pop from at most %u keys", KEYS_MAX);
+        command_overloaded(c, "a command can pop from at most %u keys", KEYS_MAX);
         return;
     }
     struct waiter *w = make_waiter(c, options);
@@ -345,7 +345,7 @@ static void pop_first(struct command *c, const struct bytes *options, uint64_t e
         if (w)
             arena_deinit(&w->arena);
         free(w);
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     w->late = c->conn->ended || !command_has(c, CMD_BLOCKING);

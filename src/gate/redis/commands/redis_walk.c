@@ -58,7 +58,7 @@ static void reply_keys(struct reply *reply, const struct walk *w)
 static void begin_matching(struct command *c, struct walk *w)
 {
     if (glob_is_too_long(w->pattern))
-        command_error(c, GLOB_TOO_LONG);
+        command_unsupported(c, GLOB_TOO_LONG);
     else
         walk_begin(w);
 }
@@ -109,7 +109,7 @@ static void look_at_types(struct command *c, struct walk *w, struct bytes type)
     t.keys = arena_alloc(&c->arena, t.count * sizeof *t.keys);
     walk_deinit(w);
     if (!keys.data || !t.keys) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return;
     }
     for (uint32_t i = 0; i < t.count; i++)
@@ -184,7 +184,7 @@ static void end_keys(struct walk *w, int status, const char *message)
     struct command *c = w->arg;
     if (status == KV_E_TOO_LARGE) {
         walk_deinit(w);
-        command_error(c, "OVERLOADED more than %u keys match; SCAN lists them page by page", KEYS_MAX);
+        command_overloaded(c, "more than %u keys match; SCAN lists them page by page", KEYS_MAX);
     } else if (status != KV_OK) {
         end_failed(w, status, message);
     } else {
@@ -232,7 +232,7 @@ void run_dbsize(struct command *c)
     struct walk *w = make_walk(c, end_count);
     if (!w || !(w->sizes = arena_alloc(&c->arena, DATABASES * sizeof *w->sizes))) {
         if (w)
-            command_error(c, "OVERLOADED out of memory");
+            command_overloaded(c, "out of memory");
         return;
     }
     memset(w->sizes, 0, DATABASES * sizeof *w->sizes);

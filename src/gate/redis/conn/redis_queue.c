@@ -77,7 +77,7 @@ bool command_keep(struct command *c)
             argv = NULL;
     }
     if (!argv) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return false;
     }
     c->argv = argv;
@@ -90,7 +90,7 @@ void *command_state(struct command *c, size_t size)
     if (c->state)
         memset(c->state, 0, size);
     else
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
     return c->state;
 }
 
@@ -168,9 +168,12 @@ void command_fail_status(struct command *c, int status, bool unknown, const char
     if (status == KV_E_NOT_PERMITTED)
         session_audit(c->conn, AUDIT_DENIED,
                       audit_details("command=%s reason=gateway_certificate", c->info->name));
-    const char *name = !unknown && cluster_invites_retry(c, status) ? "TRYAGAIN" : refusal_word(status);
+    struct reply_error start = refusal_of_status(status);
+    if (!unknown && cluster_invites_retry(c, status))
+        start.text = "TRYAGAIN ";
     bool said = strstr(message, "the outcome is unknown") != NULL;
-    command_error(c, "%s %s%s", name, message, unknown && !said ? "; it may have been applied" : "");
+    command_refuse(c, start.refusal, "%s%s%s", start.text, message,
+                   unknown && !said ? "; it may have been applied" : "");
 }
 
 void command_fail(struct command *c, const struct kv_result *r)
@@ -178,7 +181,7 @@ void command_fail(struct command *c, const struct kv_result *r)
     command_fail_status(c, r->status, r->unknown, r->message);
 }
 
-void command_error(struct command *c, const char *format, ...)
+void command_refuse(struct command *c, enum refusal refusal, const char *format, ...)
 {
     char text[512];
     va_list args;
@@ -186,7 +189,7 @@ void command_error(struct command *c, const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
     c->failed = true;
-    reply_error(command_reply(c), "%s", text);
+    reply_refuse(command_reply(c), refusal, "%s", text);
     command_done(c);
 }
 

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "kv_error.h"
 
 #define ERROR_MAX_BYTES 512u
@@ -47,12 +48,21 @@ void reply_simple(struct reply *r, const char *text)
     put_line(r, '+', text);
 }
 
-void reply_error(struct reply *r, const char *format, ...)
+const char *refusal_prefix(enum refusal refusal)
+{
+    static const char *const PREFIXES[] = {"", "OVERLOADED ", "UNSUPPORTED ", "CROSSSLOT "};
+    KV_ASSERT(refusal <= REFUSAL_CROSSSLOT);
+    return PREFIXES[refusal];
+}
+
+void reply_refuse(struct reply *r, enum refusal refusal, const char *format, ...)
 {
     char text[ERROR_MAX_BYTES];
+    size_t len = (size_t)snprintf(text, sizeof text, "%s", refusal_prefix(refusal));
+    r->refusal = refusal;
     va_list args;
     va_start(args, format);
-    (void)vsnprintf(text, sizeof text, format, args);
+    (void)vsnprintf(text + len, sizeof text - len, format, args);
     va_end(args);
     put_line(r, '-', text);
 }

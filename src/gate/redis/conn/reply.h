@@ -4,15 +4,29 @@
 
 #include "base/buf.h"
 
+/* A refusal is an error that Redis would not give, so it undoes the whole transaction or script (step.h). An error's text
+ * never makes it a refusal, because a script can return any text. */
+enum refusal { REFUSAL_NONE, REFUSAL_OVERLOADED, REFUSAL_UNSUPPORTED, REFUSAL_CROSSSLOT };
+
+struct reply_error {
+    enum refusal refusal;
+    const char *text; /* It follows the refusal's prefix. NULL means that there is no error. */
+};
+
+const char *refusal_prefix(enum refusal refusal); /* Such as "OVERLOADED "; empty for REFUSAL_NONE. */
+
 struct reply {
     struct buf *to;
     bool resp3;
     size_t limit; /* The reply fails if `to` would grow beyond this; 0: no limit. */
     bool failed;  /* out of memory: what is there makes no sense any more */
+    enum refusal refusal;
 };
 
 void reply_simple(struct reply *r, const char *text); /* one line: OK */
-void reply_error(struct reply *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void reply_refuse(struct reply *r, enum refusal refusal, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define reply_error(r, ...) reply_refuse(r, REFUSAL_NONE, __VA_ARGS__)
 void reply_integer(struct reply *r, int64_t number);
 void reply_double(struct reply *r, double number);
 void reply_score(struct reply *r, double number); /* the same as bytes, in RESP3 too */

@@ -20,7 +20,7 @@
 #define SMALL_STRING_BYTES (64u << 10)
 
 #define NO_SCRIPT "NOSCRIPT No matching script. Please use EVAL."
-#define NO_MEMORY "OVERLOADED the gateway is out of memory; nothing was changed"
+#define NO_MEMORY "the gateway is out of memory; nothing was changed"
 
 struct scripts {
     struct script_cache sources;
@@ -98,7 +98,7 @@ static struct eval *eval_of(struct script_job *job)
 static bool check_size(struct command *c, size_t bytes)
 {
     if (bytes > SCRIPT_MESSAGE_BYTES)
-        command_error(c, "UNSUPPORTED a script with its arguments is limited to %u MiB", SCRIPT_MESSAGE_MIB);
+        command_unsupported(c, "a script with its arguments is limited to %u MiB", SCRIPT_MESSAGE_MIB);
     return bytes <= SCRIPT_MESSAGE_BYTES;
 }
 
@@ -109,7 +109,7 @@ static bool accept_source(struct eval *e, struct bytes source)
     if (!check_size(c, source.len))
         return false;
     if (!script_digest_of(source, &e->digest)) {
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
         return false;
     }
     e->digest.scope = scope_of(c);
@@ -122,8 +122,9 @@ static bool apply_shebang(struct eval *e, struct bytes source)
 {
     char error[SHEBANG_ERROR_BYTES];
     enum shebang shebang = shebang_parse(source, error);
-    if (shebang == SHEBANG_INVALID) {
-        command_error(e->command, "%s", error);
+    if (shebang == SHEBANG_INVALID || shebang == SHEBANG_TOO_LONG) {
+        command_refuse(e->command, shebang == SHEBANG_TOO_LONG ? REFUSAL_UNSUPPORTED : REFUSAL_NONE, "%s",
+                       error);
         return false;
     }
     if (shebang == SHEBANG_WRITES && e->read_only) {
@@ -153,14 +154,15 @@ static bool write_request(struct eval *e, uint32_t first, struct buf *body)
     for (uint32_t i = first; ok && i < c->argc; i++)
         ok = script_word_put(body, c->argv[i]) == KV_OK;
     if (!ok)
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
     return ok;
 }
 
-static void forward_reply(struct command *c, struct bytes resp)
+static void forward_reply(struct command *c, enum refusal refusal, struct bytes resp)
 {
     struct reply *reply = command_reply(c);
     reply->failed |= buf_append(reply->to, resp) != KV_OK;
+    reply->refusal = refusal;
     c->failed = resp.len && resp.data[0] == '-';
     command_done(c);
 }
@@ -205,7 +207,7 @@ static bool begin_eval(struct script_job *job, struct script_header *header, str
     size_t loan_start = body->len;
     if (!loan_put(body, (struct loan_terms){rights_of(e), c->database}, step_of(c->cell)) ||
         !command_charge(c, body->len - loan_start)) {
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
         return false;
     }
     header->type = SCRIPT_RUN;
@@ -238,9 +240,9 @@ static void end_eval(struct script_job *job, enum script_outcome outcome, struct
     if (outcome != SCRIPT_RETURNED)
         loan_abandon(step_of(c->cell));
     if (reply.len && (!value.len || loan_take_changes(value, step_of(c->cell))))
-        forward_reply(c, reply);
+        forward_reply(c, job->refusal, reply);
     else /* If the gateway has refused one of the commands, the step answers with that refusal instead. */
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
 }
 
 /* Returns false after an answer. */
@@ -305,13 +307,13 @@ static void end_load(struct script_job *job, enum script_outcome outcome, struct
     struct command *c = e->command;
     (void)value;
     if (outcome != SCRIPT_RETURNED) {
-        forward_reply(c, error);
+        forward_reply(c, job->refusal, error);
     } else if (script_cache_put(cache_of(c), &e->digest, e->source)) {
         script_sharing_send(&c->conn->redis->scripts->sharing, e->digest.scope, e->source);
         reply_text(command_reply(c), e->digest.hex);
         command_done(c);
     } else {
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
     }
 }
 

@@ -51,7 +51,7 @@ bool executor_begin(struct executor *e, struct bytes loan)
     if (!loan_take(loan, &e->terms, &e->step, &e->keys))
         return false;
     e->script.database = e->terms.database;
-    e->step.refusal[0] = 0;
+    e->step.refusal = REFUSAL_NONE;
     (void)charge_set(&e->step.charge, &e->conn, 0);
     return true;
 }
@@ -88,14 +88,17 @@ static bool is_covered(struct executor *e, uint32_t argc)
     return end > 0;
 }
 
-enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply)
+enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply,
+                                    struct reply_error *error)
 {
     uint32_t argc = script_words_split(words, e->argv);
     if (argc == 0 || !is_covered(e, argc))
         return EXECUTOR_FOREIGN;
     buf_clear(&e->reply);
     bool replied = step_call(&e->script, e->argv, argc, resp3, &e->reply);
-    *reply = replied ? buf_bytes(&e->reply) : bytes_str(e->step.refusal);
+    *reply = buf_bytes(&e->reply);
+    if (!replied)
+        *error = (struct reply_error){e->step.refusal, e->step.refusal_text};
     return replied ? EXECUTOR_REPLIED : EXECUTOR_REFUSED;
 }
 

@@ -5,13 +5,13 @@
 #ifndef GATE_LUA_EXECUTOR_H
 #define GATE_LUA_EXECUTOR_H
 
-#include "base/buf.h"
+#include "gate/redis/conn/reply.h"
 
 struct executor;
 
 enum executor_verdict {
     EXECUTOR_REPLIED,
-    EXECUTOR_REFUSED, /* The reply is the null-terminated text of an error that must end the script. */
+    EXECUTOR_REFUSED, /* `error` is set, and must end the script. */
     EXECUTOR_FOREIGN, /* The loan does not cover the command, so the gateway has to answer it. */
 };
 
@@ -21,7 +21,8 @@ struct executor *executor_new(void); /* NULL: out of memory */
 bool executor_begin(struct executor *e, struct bytes loan);
 
 /* Runs the command in `words` (see script_word_put). `reply` is valid until the next call. */
-enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply);
+enum executor_verdict executor_call(struct executor *e, struct bytes words, bool resp3, struct bytes *reply,
+                                    struct reply_error *error);
 
 /* The memory that the values and the last reply occupy. */
 size_t executor_bytes(const struct executor *e);

@@ -25,10 +25,10 @@ struct script_host *script_host_of(lua_State *lua)
     return &container_of(heap, struct interpreter, heap)->host;
 }
 
-void script_refuse(lua_State *lua, const char *error)
+void script_refuse(lua_State *lua, enum refusal refusal, const char *error)
 {
     struct script_host *host = script_host_of(lua);
-    host->refusal = error;
+    host->error = (struct reply_error){refusal, error};
     longjmp(host->abort, SCRIPT_STOPPED);
 }
 
@@ -186,11 +186,11 @@ enum script_outcome interpreter_run(struct interpreter *in, const struct invocat
 {
     struct run run = {.in = in, .script = script, .reply = reply, .outcome = SCRIPT_RETURNED};
     in->host.resp3 = false;
-    in->host.refusal = NULL;
+    in->host.error.text = NULL;
     (void)lua_sethook(in->lua, NULL, 0, 0); /* An interrupt may have arrived after the previous script. */
     enum script_outcome outcome = run_abortable(&run);
-    if (in->host.refusal)
-        reply_error(reply, "%s", in->host.refusal);
+    if (in->host.error.text)
+        reply_refuse(reply, in->host.error.refusal, "%s", in->host.error.text);
     script_heap_restore(&in->heap);
     return outcome;
 }

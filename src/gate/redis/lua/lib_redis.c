@@ -38,7 +38,7 @@ static const char *encode_command(lua_State *lua, struct buf *words)
         else if (!(text = lua_tolstring(lua, i, &len)))
             return "ERR Lua redis lib command arguments must be strings or integers";
         if (script_word_put(words, bytes_of(text, len)) != KV_OK)
-            return "OVERLOADED the script's worker is out of memory";
+            script_refuse(lua, REFUSAL_OVERLOADED, "the script's worker is out of memory");
     }
     return NULL;
 }
@@ -114,7 +114,7 @@ static int redis_sha1hex(lua_State *lua)
         return raise_error(lua, "ERR wrong number of arguments");
     const char *text = lua_tolstring(lua, 1, &len);
     if (!script_digest_of(bytes_of(text, len), &digest))
-        return raise_error(lua, "OVERLOADED the script's worker is out of memory");
+        script_refuse(lua, REFUSAL_OVERLOADED, "the script's worker is out of memory");
     lua_pushstring(lua, digest.hex);
     return 1;
 }
@@ -163,8 +163,9 @@ static int redis_debug(lua_State *lua)
 
 static int redis_acl_check_cmd(lua_State *lua)
 {
-    script_refuse(lua, "UNSUPPORTED redis.acl_check_cmd is not available; run the command with redis.pcall "
-                       "and check for NOPERM");
+    script_refuse(lua, REFUSAL_UNSUPPORTED,
+                  "redis.acl_check_cmd is not available; run the command with redis.pcall "
+                  "and check for NOPERM");
 }
 
 /* "7.4.0" becomes 0x070400. */

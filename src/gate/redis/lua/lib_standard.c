@@ -55,7 +55,7 @@ static int load_source(lua_State *lua, int index, const char *name)
     size_t len;
     const char *source = lua_tolstring(lua, index, &len);
     if (source[0] == LUA_SIGNATURE[0])
-        script_refuse(lua, "UNSUPPORTED a script cannot load bytecode; load source code instead");
+        script_refuse(lua, REFUSAL_UNSUPPORTED, "a script cannot load bytecode; load source code instead");
     if (luaL_loadbuffer(lua, source, len, name) == 0)
         return 1;
     lua_pushnil(lua);
@@ -203,10 +203,10 @@ static int read_undefined_global(lua_State *lua)
 {
     const char *name = luaL_checkstring(lua, 2);
     if (strcmp(name, "os") == 0)
-        script_refuse(lua,
-                      "UNSUPPORTED the os library is not available; redis.call('TIME') returns the time");
+        script_refuse(lua, REFUSAL_UNSUPPORTED,
+                      "the os library is not available; redis.call('TIME') returns the time");
     if (strcmp(name, "newproxy") == 0)
-        script_refuse(lua, "UNSUPPORTED newproxy is not available; use a table with a metatable");
+        script_refuse(lua, REFUSAL_UNSUPPORTED, "newproxy is not available; use a table with a metatable");
     return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", name);
 }
 

@@ -5,7 +5,7 @@
 #include <lua.h>
 #include <setjmp.h>
 
-#include "base/buf.h"
+#include "gate/redis/conn/reply.h"
 
 /* What the `redis` table needs from the worker. */
 struct script_host {
@@ -13,7 +13,7 @@ struct script_host {
      * reply aborts the script. */
     struct bytes (*call)(struct script_host *host, struct bytes words);
     jmp_buf abort; /* Takes an enum script_outcome. A Lua error would not do, because pcall catches it. */
-    const char *refusal; /* The error of an aborted script; NULL if the gateway knows the error. */
+    struct reply_error error; /* Of an aborted script; empty if the gateway knows the error. */
     struct buf words;
     bool resp3; /* set by redis.setresp */
 };
@@ -22,7 +22,7 @@ struct script_host {
 struct script_host *script_host_of(lua_State *lua);
 
 /* Ends the script with an error that pcall cannot catch. `error` must outlive the script. */
-_Noreturn void script_refuse(lua_State *lua, const char *error);
+_Noreturn void script_refuse(lua_State *lua, enum refusal refusal, const char *error);
 
 /* The safe parts of Lua's standard library, with cjson and bit. */
 void lib_standard_open(lua_State *lua);

@@ -53,10 +53,11 @@ struct script_pool {
 
 static void dispatch(struct script_pool *pool);
 
-static void fail_job(struct script_job *job, const char *error)
+static void fail_job(struct script_job *job, enum refusal refusal, const char *error)
 {
     char reply[256];
-    (void)snprintf(reply, sizeof reply, "-%.250s\r\n", error);
+    (void)snprintf(reply, sizeof reply, "-%s%.230s\r\n", refusal_prefix(refusal), error);
+    job->refusal = refusal;
     job->end(job, SCRIPT_STOPPED, bytes_str(reply), (struct bytes){0});
 }
 
@@ -70,8 +71,8 @@ static void stop_job(struct script_pool *pool, struct script_job *job, const cha
 {
     char error[192];
     log_failure(pool, reason);
-    (void)snprintf(error, sizeof error, "OVERLOADED %s; nothing was changed", reason);
-    fail_job(job, error);
+    (void)snprintf(error, sizeof error, "%s; nothing was changed", reason);
+    fail_job(job, REFUSAL_OVERLOADED, error);
 }
 
 /* ---- queues ---- */
@@ -238,6 +239,7 @@ static bool serve_call(struct worker *w, struct script_header call, struct bytes
 static void finish_job(struct worker *w, struct script_header result, struct bytes body)
 {
     struct script_job *job = w->job;
+    job->refusal = (enum refusal)result.refusal;
     w->job = NULL;
     w->state = WORKER_IDLE;
     if (result.flags & SCRIPT_RETIRING)
@@ -269,7 +271,8 @@ static bool take_message(struct worker *w)
     buf_clear(&w->input);
     if (header.type == SCRIPT_CALL)
         return serve_call(w, header, body);
-    if (header.type != SCRIPT_RESULT || header.number > SCRIPT_INTERRUPTED)
+    if (header.type != SCRIPT_RESULT || header.number > SCRIPT_INTERRUPTED ||
+        header.refusal > REFUSAL_CROSSSLOT)
         return false;
     finish_job(w, header, body);
     return true;
@@ -368,9 +371,9 @@ static void start_job(struct worker *w, struct script_job *job)
         rc = UV_ENOMEM;
     if (rc != 0) {
         char error[160];
-        (void)snprintf(error, sizeof error, "OVERLOADED cannot start a script worker: %s", uv_strerror(rc));
-        log_failure(w->pool, strchr(error, ' ') + 1);
-        fail_job(job, error);
+        (void)snprintf(error, sizeof error, "cannot start a script worker: %s", uv_strerror(rc));
+        log_failure(w->pool, error);
+        fail_job(job, REFUSAL_OVERLOADED, error);
     } else if (job->begin(job, &header, &w->pool->output)) {
         w->job = job;
         w->state = WORKER_BUSY;
@@ -410,7 +413,7 @@ struct script_pool *script_pool_new(struct gate *gate)
 void script_pool_submit(struct script_pool *pool, struct script_job *job)
 {
     if (pool->state == POOL_STOPPED)
-        fail_job(job, STOPPING);
+        fail_job(job, REFUSAL_NONE, STOPPING);
     else
         enqueue(pool, job, lane_first(&pool->history, job->identity));
 }
@@ -426,11 +429,11 @@ void script_pool_stop(struct script_pool *pool)
         (void)waitpid(w->process.pid, NULL, 0); /* The loop will not run long enough to reap the process. */
         struct script_job *job = close_worker(w);
         if (job)
-            fail_job(job, STOPPING);
+            fail_job(job, REFUSAL_NONE, STOPPING);
     }
     for (size_t i = 0; i < LANE_COUNT; i++)
         while (pool->lanes[i].queued)
-            fail_job(dequeue(&pool->lanes[i]), STOPPING);
+            fail_job(dequeue(&pool->lanes[i]), REFUSAL_NONE, STOPPING);
 }
 
 void script_pool_free(struct script_pool *pool)

@@ -7,12 +7,14 @@
 
 #include "base/list.h"
 #include "gate/gate.h"
+#include "gate/redis/conn/reply.h"
 #include "gate/redis/lua/protocol.h"
 
 struct script_job {
     struct list link;
-    uint64_t identity; /* a hash of the script and its connection */
-    uint32_t lane;     /* set by the pool */
+    uint64_t identity;    /* a hash of the script and its connection */
+    uint32_t lane;        /* set by the pool */
+    enum refusal refusal; /* Of the reply. The pool sets it before it calls `end`. */
     /* A worker is free: fills in a RUN or COMPILE message, and appends its body and attachment to `body`. Returns false if
      * the job has ended instead. The pool calls this function again in each lane that the job reaches. */
     bool (*begin)(struct script_job *job, struct script_header *header, struct buf *body);

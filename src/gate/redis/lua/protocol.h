@@ -58,7 +58,8 @@ struct script_header {
     uint32_t len;            /* of the body that follows */
     uint32_t attachment_len; /* of the bytes that follow the body; see loan.h */
     uint32_t number;
-    uint32_t cpu_ms; /* RUN, COMPILE: the budget. RESULT: the time used. */
+    uint32_t cpu_ms;  /* RUN, COMPILE: the budget. RESULT: the time used. */
+    uint32_t refusal; /* RESULT: the enum refusal of the reply. */
     uint16_t type, flags;
 };
 

@@ -56,8 +56,10 @@ enum shebang shebang_parse(struct bytes source, char error[SHEBANG_ERROR_BYTES])
     struct bytes line = bytes_of(source.data, source.len - shebang_skip(source).len);
     if (line.len == 0)
         return invalid(error, "ERR Invalid script shebang", line);
-    if (line.len > LINE_MAX_BYTES)
-        return invalid(error, "UNSUPPORTED a script's shebang line is limited to 4096 bytes: ", line);
+    if (line.len > LINE_MAX_BYTES) {
+        (void)invalid(error, "a script's shebang line is limited to 4096 bytes: ", line);
+        return SHEBANG_TOO_LONG;
+    }
     struct bytes engine = take_token(&line, word_is_space);
     if (!bytes_eq(engine, bytes_str("#!lua")))
         return invalid(error, "ERR Unexpected engine in script shebang: ", engine);

@@ -11,9 +11,10 @@ enum shebang {
     SHEBANG_WRITES,
     SHEBANG_NO_WRITES,
     SHEBANG_INVALID,
+    SHEBANG_TOO_LONG,
 };
 
-/* Fills `error` with an error reply's text if the line is invalid. */
+/* Fills `error` with an error reply's text if the line is invalid or too long. */
 enum shebang shebang_parse(struct bytes source, char error[SHEBANG_ERROR_BYTES]);
 
 /* The source without that line. The newline stays, so that line numbers are right. */

@@ -91,14 +91,11 @@ static struct bytes call_command(struct script_host *host, struct bytes words)
     if (words.len > SCRIPT_MESSAGE_BYTES)
         _exit(WORKER_EXIT_MESSAGE);
     watchdog_exempt(SIZE_MAX); /* Commands have memory limits of their own. */
-    enum executor_verdict verdict = executor_call(executor, words, host->resp3, &reply);
+    enum executor_verdict verdict = executor_call(executor, words, host->resp3, &reply, &host->error);
     exempt_value();
     if (verdict == EXECUTOR_FOREIGN)
         return call_gateway(host, words);
-    if (verdict == EXECUTOR_REPLIED)
-        return reply;
-    host->refusal = (const char *)reply.data;
-    return (struct bytes){0};
+    return verdict == EXECUTOR_REPLIED ? reply : (struct bytes){0};
 }
 
 static void shrink(struct buf *buffer)
@@ -126,6 +123,7 @@ static void serve_one_script(void)
     watchdog_arm(header.cpu_ms);
     enum script_outcome outcome = interpreter_run(&interpreter, &script, &reply);
     header = (struct script_header){.type = SCRIPT_RESULT, .number = outcome, .cpu_ms = watchdog_disarm()};
+    header.refusal = reply.refusal;
     size_t reply_len = result.len;
     if (reply.failed ||
         (outcome == SCRIPT_RETURNED && !script.compile_only && !executor_put_changes(executor, &result)))

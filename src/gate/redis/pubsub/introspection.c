@@ -38,7 +38,8 @@ static void list_channels(struct command *c, enum channel_kind kind)
 {
     struct glob *filter = c->argc == 3 ? glob_compile(c->argv[2]) : NULL;
     if (c->argc == 3 && !filter) {
-        command_error(c, "%s", glob_is_too_long(c->argv[2]) ? GLOB_TOO_LONG : "OVERLOADED out of memory");
+        struct reply_error error = glob_error(c->argv[2]);
+        command_refuse(c, error.refusal, "%s", error.text);
         return;
     }
     struct reply *reply = command_reply(c);

@@ -6,7 +6,7 @@
 #include "gate/watch/watch_budget.h"
 #include "kv_keys.h"
 
-#define NO_MEMORY "OVERLOADED the gateway has reached its --memory limit; the message was not published"
+#define NO_MEMORY "the gateway has reached its --memory limit; the message was not published"
 
 /* Precedes each message in a step's outbox, because the commands of one round can come from several connections. */
 struct publisher {
@@ -32,10 +32,10 @@ bool publish_allowed(struct command *c)
     const struct identity *who = &c->conn->who;
     bool limited = gate_asks_who(c->gate);
     if (m.channel.len > CHANNEL_MAX_BYTES)
-        command_error(c, PUBSUB_NAME_TOO_LONG);
+        command_unsupported(c, PUBSUB_NAME_TOO_LONG);
     else if (m.payload.len > MESSAGE_MAX_MIB << 20)
-        command_error(c, "UNSUPPORTED a message is limited to %u MiB, and this one has %zu bytes",
-                      MESSAGE_MAX_MIB, m.payload.len);
+        command_unsupported(c, "a message is limited to %u MiB, and this one has %zu bytes", MESSAGE_MAX_MIB,
+                            m.payload.len);
     else if (m.kind == CHANNEL_PLAIN && channel_is_reserved(m.channel))
         command_error(
             c,
@@ -53,9 +53,8 @@ bool publish_allowed(struct command *c)
         deny(c, "gateway_certificate",
              "NOPERM not_permitted: the gateway's certificate does not allow it to publish on this channel");
     else if (!c->conn->members && !pacer_has_room(&c->conn->redis->pubsub->pacer, &m))
-        command_error(c,
-                      "OVERLOADED too many messages are waiting for the links to other gateways; the message "
-                      "was not published, so try again later");
+        command_overloaded(c, "too many messages are waiting for the links to other gateways; the message "
+                              "was not published, so try again later");
     else
         return true;
     return false;
@@ -148,6 +147,6 @@ void run_publish(struct command *c)
     } else if (c->cell ? add_to_outbox(c, &m) : hold(conn, &m)) {
         command_integer(c, (int64_t)receivers);
     } else {
-        command_error(c, NO_MEMORY);
+        command_overloaded(c, NO_MEMORY);
     }
 }

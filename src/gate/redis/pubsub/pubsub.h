@@ -60,7 +60,7 @@ bool pubsub_may_read(const struct redis_conn *conn, struct bytes name, enum chan
 
 #define PUBSUB_OUTSIDE_PREFIX \
     "NOPERM not_permitted: a channel is outside the key prefix of this user or of the gateway's certificate"
-#define PUBSUB_NAME_TOO_LONG "UNSUPPORTED the name of a channel is limited to 4096 bytes"
+#define PUBSUB_NAME_TOO_LONG "the name of a channel is limited to 4096 bytes"
 
 /* Appends the metrics in Prometheus's text format. */
 int pubsub_write_metrics(const struct redis *redis, struct buf *out);

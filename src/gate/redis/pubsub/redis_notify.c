@@ -368,7 +368,7 @@ static void on_settle(void *arg)
         who->lost_topic = false;
         who->pending = NULL;
         if (c)
-            command_error(c, "OVERLOADED " WATCH_TOO_LARGE);
+            command_overloaded(c, WATCH_TOO_LARGE);
         else
             redis_touch(who->conn);
     }
@@ -438,13 +438,13 @@ static const char *check_name(const struct redis_conn *conn, struct bytes name, 
     if (is_of_tracking(name, kind))
         return NULL;
     if (kind == CHANNEL_PATTERN && glob_is_too_long(name))
-        return GLOB_TOO_LONG;
+        return "UNSUPPORTED " GLOB_TOO_LONG;
     if (topic_scope_of(name, kind, &scope) != KV_OK)
         return "UNSUPPORTED the key in a channel is limited to 4096 bytes";
     if (scope.kind != SCOPE_NONE)
         return is_permitted(conn, &scope) ? NULL : PUBSUB_OUTSIDE_PREFIX;
     if (literal.len > CHANNEL_MAX_BYTES)
-        return PUBSUB_NAME_TOO_LONG;
+        return "UNSUPPORTED " PUBSUB_NAME_TOO_LONG;
     return pubsub_may_read(conn, literal, kind) ? NULL : PUBSUB_OUTSIDE_PREFIX;
 }
 

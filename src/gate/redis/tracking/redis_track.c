@@ -175,7 +175,7 @@ bool track_reads_key(struct command *c, struct bytes key)
     struct noted *n = find(c->conn, key);
     n = n || !r || !make_room(c->conn->redis) ? n : add(c->conn, key);
     if (!r || !n) {
-        command_error(c, "OVERLOADED out of memory");
+        command_overloaded(c, "out of memory");
         return false;
     }
     n->reads++;

@@ -6,6 +6,9 @@
 
 #define PREFIXES_MAX 4096u
 
+static const struct reply_error NO_ERROR = {0}, NO_MEMORY = {REFUSAL_OVERLOADED, "out of memory"},
+                                TOO_MANY = {REFUSAL_OVERLOADED, "a client can track at most 4096 prefixes"};
+
 static struct redis_conn *conn_by_id(const struct redis *redis, int64_t id)
 {
     list_each (it, &redis->conns) {
@@ -26,28 +29,30 @@ static bool can_overlap(struct bytes prefix, struct bytes permitted)
 }
 
 /* Returns the error reply, or NULL. */
-static const char *add_prefix(const struct redis_conn *conn, struct broadcast *b, struct bytes prefix)
+static struct reply_error add_prefix(const struct redis_conn *conn, struct broadcast *b, struct bytes prefix)
 {
     if (!can_overlap(prefix, bytes_str(conn->who.prefix)) ||
         !can_overlap(prefix, watch_permitted_prefix(conn->gate)))
-        return "NOPERM not_permitted: a PREFIX is outside the key prefix of this user or of the gateway's "
-               "certificate";
+        return (struct reply_error){
+            .text =
+                "NOPERM not_permitted: a PREFIX is outside the key prefix of this user or of the gateway's "
+                "certificate"};
     size_t counted = b->bytes;
     int rc = broadcast_add(b, prefix);
     watch_charge(conn->gate, &counted, b->bytes);
     if (rc == KV_E_TOO_LARGE)
-        return "UNSUPPORTED a PREFIX is limited to 4096 bytes";
+        return (struct reply_error){REFUSAL_UNSUPPORTED, "a PREFIX is limited to 4096 bytes"};
     if (b->count > PREFIXES_MAX)
-        return "OVERLOADED a client can track at most 4096 prefixes";
-    return rc != KV_OK || watch_memory_exceeded(conn->gate) ? "OVERLOADED out of memory" : NULL;
+        return TOO_MANY;
+    return rc != KV_OK || watch_memory_exceeded(conn->gate) ? NO_MEMORY : NO_ERROR;
 }
 
 /* Adds all prefixes of a command that `parse` has accepted, or none. No prefix means all keys. */
-static const char *add_prefixes(const struct command *c, struct broadcast *b)
+static struct reply_error add_prefixes(const struct command *c, struct broadcast *b)
 {
-    const char *why = NULL;
+    struct reply_error why = NO_ERROR;
     uint32_t before = b->count, given = 0;
-    for (uint32_t i = 3; i < c->argc && !why; i++) {
+    for (uint32_t i = 3; i < c->argc && !why.text; i++) {
         if (word_is(c->argv[i], "redirect")) {
             i++;
         } else if (word_is(c->argv[i], "prefix")) {
@@ -58,28 +63,28 @@ static const char *add_prefixes(const struct command *c, struct broadcast *b)
     if (given == 0)
         why = add_prefix(c->conn, b, bytes_str(""));
     size_t counted = b->bytes;
-    if (why)
+    if (why.text)
         broadcast_truncate(b, before);
     watch_charge(c->gate, &counted, b->bytes);
     return why;
 }
 
-/* Why it cannot be, as an answer; NULL: it can. */
-static const char *parse(const struct command *c, struct track *t)
+static struct reply_error parse(const struct command *c, struct track *t)
 {
     int64_t id;
     bool prefixed = false;
     if (c->argc > 2 * PREFIXES_MAX + 8)
-        return "OVERLOADED a client can track at most 4096 prefixes";
+        return TOO_MANY;
     for (uint32_t i = 3; i < c->argc; i++) {
         bool more = i + 1 < c->argc;
         if (word_is(c->argv[i], "redirect") && more) {
             if (t->redirect)
-                return "ERR A client can only redirect to a single other client";
+                return (struct reply_error){.text =
+                                                "ERR A client can only redirect to a single other client"};
             if (!word_integer(c->argv[++i], &id))
-                return "ERR value is not an integer or out of range";
+                return (struct reply_error){.text = "ERR value is not an integer or out of range"};
             if (!(t->to = conn_by_id(c->conn->redis, id)) || !client_may_redirect(c->conn, t->to))
-                return "ERR The client ID you want redirect to does not exist";
+                return (struct reply_error){.text = "ERR The client ID you want redirect to does not exist"};
             t->redirect = (uint64_t)id;
         } else if (word_is(c->argv[i], "prefix") && more) {
             prefixed = true;
@@ -93,20 +98,21 @@ static const char *parse(const struct command *c, struct track *t)
         } else if (word_is(c->argv[i], "noloop")) {
             t->own = t->own ? t->own : own_make();
             if (!t->own)
-                return "OVERLOADED out of memory";
+                return NO_MEMORY;
         } else {
-            return "ERR syntax error";
+            return (struct reply_error){.text = "ERR syntax error"};
         }
     }
     if (prefixed && !t->all)
-        return "ERR PREFIX option requires BCAST mode to be enabled";
+        return (struct reply_error){.text = "ERR PREFIX option requires BCAST mode to be enabled"};
     if (t->all && t->opt != TRACK_ALL)
-        return "ERR OPTIN and OPTOUT are not compatible with BCAST";
+        return (struct reply_error){.text = "ERR OPTIN and OPTOUT are not compatible with BCAST"};
     if (!t->redirect && !c->conn->resp3)
-        return "UNSUPPORTED this connection uses RESP2, which has no push messages. Send HELLO 3, or "
-               "REDIRECT to a "
-               "connection that has subscribed to " TRACK_CHANNEL;
-    return NULL;
+        return (struct reply_error){
+            REFUSAL_UNSUPPORTED, "this connection uses RESP2, which has no push messages. Send HELLO 3, or "
+                                 "REDIRECT to a "
+                                 "connection that has subscribed to " TRACK_CHANNEL};
+    return NO_ERROR;
 }
 
 /* As in Redis, a second BCAST adds its prefixes to the earlier ones. */
@@ -114,17 +120,17 @@ static void turn_on(struct command *c)
 {
     struct redis_conn *conn = c->conn;
     struct track t = {.on = true, .target = conn->track.target, .session = conn->track.session + 1};
-    const char *why = parse(c, &t);
+    struct reply_error why = parse(c, &t);
     bool extends = t.all && conn->track.all;
-    if (!why && t.all) {
+    if (!why.text && t.all) {
         t.broadcast =
             extends ? conn->track.broadcast : broadcast_create(&conn->redis->track.broadcasts, conn);
-        why = t.broadcast ? add_prefixes(c, t.broadcast) : "OVERLOADED out of memory";
+        why = t.broadcast ? add_prefixes(c, t.broadcast) : NO_MEMORY;
     }
-    if (why) {
+    if (why.text) {
         track_free_prefixes(c->gate, extends ? NULL : t.broadcast);
         own_free(t.own);
-        command_error(c, "%s", why);
+        command_refuse(c, why.refusal, "%s", why.text);
         return;
     }
     if (extends && t.redirect == conn->track.redirect && !t.own == !conn->track.own) {
@@ -140,7 +146,7 @@ static void turn_on(struct command *c)
         return;
     }
     track_stop(conn);
-    command_error(c, "OVERLOADED out of memory");
+    command_overloaded(c, "out of memory");
 }
 
 static void reply_tracking(struct command *c)

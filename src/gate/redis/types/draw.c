@@ -63,7 +63,7 @@ static void draw_any(struct type_call *t, const struct draw *d)
 {
     uint64_t count = t->items.count ? -(uint64_t)d->count : 0;
     if (count > DRAWS_MAX) {
-        reply_error(t->reply, "OVERLOADED a negative count is limited to %u members", DRAWS_MAX);
+        reply_refuse(t->reply, REFUSAL_OVERLOADED, "a negative count is limited to %u members", DRAWS_MAX);
         return;
     }
     begin(t, d, count);

@@ -35,7 +35,7 @@ bool type_open(struct type_call *t, enum collection_kind kind)
     if (rc == KV_E_CORRUPT)
         reply_error(t->reply, "FAILED the stored %s is corrupt", collection_name(kind));
     else if (rc != KV_OK)
-        reply_error(t->reply, "OVERLOADED out of memory");
+        reply_refuse(t->reply, REFUSAL_OVERLOADED, "out of memory");
     return rc == KV_OK;
 }
 
@@ -164,7 +164,8 @@ void type_scan(struct type_call *t)
         return;
     struct glob *glob = glob_compile(pattern);
     if (!glob) {
-        reply_error(t->reply, glob_is_too_long(pattern) ? GLOB_TOO_LONG : "OVERLOADED out of memory");
+        struct reply_error error = glob_error(pattern);
+        reply_refuse(t->reply, error.refusal, "%s", error.text);
         return;
     }
     struct items found = {.arena = t->items.arena, .kind = kind, .is_view = true};
