@@ -75,6 +75,7 @@ struct gate {
     bool upgrading; /* By that status, a member may be older than 0.5.0, so a put can still replace a lock. */
     struct redis *redis;
     struct http *http;
+    struct watch_pool *watches;
     struct peers *peers; /* NULL without a Redis listener. */
     uv_idle_t awake;
     uint64_t begun_us;

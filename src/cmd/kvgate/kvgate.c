@@ -16,6 +16,7 @@
 #include "gate/redis/lua/eval.h"
 #include "gate/redis/lua/worker.h"
 #include "gate/redis/redis.h"
+#include "gate/watch/watch_pool.h"
 #include "gate/redis/cluster/sentinel.h"
 
 /* jemalloc's settings, which it looks for under this name. Values come and go in large buffers, whose pages cost more
@@ -123,11 +124,17 @@ static void close_all(struct gate *g, struct closing *closing)
         http_destroy(g->http);
     if (g->redis)
         redis_destroy(g->redis);
+    watch_pool_destroy(g->watches);
     peers_destroy(g->peers);
 }
 
 static int open_doors(struct gate *g)
 {
+    g->watches = watch_pool_create(g);
+    if (!g->watches) {
+        log_line(&g->log, LOG_ERROR, "event=start_failed reason=\"out of memory\"");
+        return UV_ENOMEM;
+    }
     const char *why = NULL, *door = g->o->redis;
     int rc = g->o->redis ? redis_start(g, &g->redis) : 0;
     if (rc == 0 && g->o->redis_cluster) {

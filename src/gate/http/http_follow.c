@@ -1,5 +1,5 @@
 /* GET /follow: changes as server-sent events, which a browser's EventSource and curl -N read. Clients that follow the same
- * keys share a follower of the cluster (feed_pool.h).
+ * keys share a feed (watch_pool.h).
  *
  * An event's data is a line of kvcli follow --json, and its id a place in the feed: EventSource says the last one when it
  * connects anew. At a gate that has no such feed, or none so old, it begins with "begin": all that there is follows, and
@@ -14,7 +14,7 @@
 #include "report/json_text.h"
 #include "report/words.h"
 #include "gate/http/event_id.h"
-#include "gate/http/feed_pool.h"
+#include "gate/watch/watch_pool.h"
 #include "gate/http/http.h"
 #include "gate/watch/watch_budget.h"
 #include "kv_keys.h"
@@ -40,7 +40,7 @@ struct event_value {
 };
 
 struct stream {
-    struct feed_member member;
+    struct watch_member member;
     struct followers *all;
     struct list link, in_queue;
     struct MHD_Connection *connection;
@@ -49,14 +49,13 @@ struct stream {
     struct event_value value;
     struct feed_reader reader;
     enum stream_state state;
-    enum feed_state reported;
+    enum shared_state reported;
     bool begins, beat;
 };
 
 struct followers {
     struct gate *gate;
     struct http *http;
-    struct feed_pool *pool;
     struct event_ids ids;
     struct list streams, queue;
     uint64_t spent_ns;   /* Of the current slice. */
@@ -109,14 +108,14 @@ static void wake(struct stream *s, uint64_t unread)
     enqueue(s);
 }
 
-static void on_news(struct feed_member *m, enum feed_news news)
+static void on_news(struct watch_member *m, const struct kv_event *e)
 {
     struct stream *s = container_of(m, struct stream, member);
-    s->begins |= news == FEED_NEWS_RESTART;
-    wake(s, news == FEED_NEWS_CHANGE);
+    s->begins |= e->kind == KV_EVENT_RESET;
+    wake(s, e->kind <= KV_EVENT_EXPIRED);
 }
 
-static bool has_hung_up(const struct feed_member *m)
+static bool has_hung_up(const struct watch_member *m)
 {
     struct MHD_Connection *connection = container_of(m, struct stream, member)->connection;
     struct pollfd client = {
@@ -203,7 +202,7 @@ static bool append_change(struct stream *s, const struct feed_change *c)
 static bool append_begin(struct stream *s)
 {
     s->begins = false;
-    s->reported = FEED_LISTING;
+    s->reported = WATCH_STARTING;
     feed_begin(&s->member.from->feed, &s->reader);
     return append_event(s, json_pack("{s:s}", "event", "begin"));
 }
@@ -211,8 +210,8 @@ static bool append_begin(struct stream *s)
 /* A heartbeat carries an id, so that a stream with no events for a long time can still be resumed. */
 static bool append_status(struct stream *s)
 {
-    const struct shared_feed *f = s->member.from;
-    const struct kv_event e = {.kind = f->state == FEED_READY ? KV_EVENT_READY : KV_EVENT_CUT_OFF,
+    const struct shared_watch *f = s->member.from;
+    const struct kv_event e = {.kind = f->state == WATCH_READY ? KV_EVENT_READY : KV_EVENT_CUT_OFF,
                                .message = f->message};
     bool changed = s->reported != f->state, beat = s->beat;
     s->reported = f->state;
@@ -274,7 +273,7 @@ static ssize_t on_read(void *arg, uint64_t at, char *out, size_t most)
     struct stream *s = arg;
     enum fill_result result = FILL_MORE;
     (void)at;
-    if (s->sent == s->out.len && (s->member.from->state == FEED_ENDED || s->all->over))
+    if (s->sent == s->out.len && (s->member.from->state == WATCH_ENDED || s->all->over))
         return MHD_CONTENT_READER_END_OF_STREAM;
     if (s->sent == s->out.len)
         result = refill(s, most);
@@ -308,7 +307,7 @@ static void free_stream(struct stream *s)
 static void on_gone(void *arg)
 {
     struct stream *s = arg;
-    feed_pool_leave(&s->member);
+    watch_leave(&s->member);
     list_remove(&s->link);
     list_remove(&s->in_queue);
     free_stream(s);
@@ -328,7 +327,6 @@ static void on_beat(uv_timer_t *timer)
 
 struct followers *followers_make(struct gate *g, struct http *h)
 {
-    static const struct feed_pool_calls calls = {on_news, has_hung_up};
     struct followers *all = calloc(1, sizeof *all);
     if (!all)
         return NULL;
@@ -336,7 +334,7 @@ struct followers *followers_make(struct gate *g, struct http *h)
     all->http = h;
     list_init(&all->streams);
     list_init(&all->queue);
-    if (!event_ids_init(&all->ids) || !(all->pool = feed_pool_create(g, &calls))) {
+    if (!event_ids_init(&all->ids)) {
         followers_free(all);
         return NULL;
     }
@@ -366,7 +364,6 @@ void followers_free(struct followers *all)
 {
     if (!all)
         return;
-    feed_pool_destroy(all->pool);
     event_ids_deinit(&all->ids);
     free(all);
 }
@@ -404,8 +401,8 @@ void http_follow(struct http_request *q)
     }
     *s = (struct stream){.all = all, .connection = q->connection};
     (void)http_argument(q, "prefix", &s->prefix);
-    s->member.entry.prefix = buf_bytes(&s->prefix);
-    int rc = feed_pool_join(all->pool, &s->member);
+    static const struct watch_calls calls = {.notify = on_news, .has_hung_up = has_hung_up};
+    int rc = watch_join(q->gate->watches, &s->member, WATCH_FEED, buf_bytes(&s->prefix), &calls);
     if (rc != KV_OK) {
         free_stream(s);
         http_fail(q, rc, refusal_text(rc), NULL);

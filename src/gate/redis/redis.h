@@ -59,7 +59,7 @@
 #include "gate/redis/commands/type_job.h"
 #include "gate/redis/types/type.h"
 #include "gate/redis/commands/walk.h"
-#include "kv_follow.h"
+#include "gate/watch/watch_pool.h"
 #include "kv_gateway.h"
 #include "kv_update.h"
 #include "net/stream/stream.h"
@@ -104,9 +104,8 @@ struct tracks {
     size_t bytes;   /* The memory of those keys. */
     struct broadcasts broadcasts;
     struct heap ending;
-    struct kv_follower *follower; /* NULL: no connection tracks keys */
-    bool ready;                   /* all nodes tell */
-    bool suspended;               /* event=tracking_suspended was logged, and its end was not yet. */
+    struct watch_member watch; /* It has joined while any connection tracks keys. */
+    bool suspended;            /* event=tracking_suspended was logged, and its end was not yet. */
     uint64_t uncached_us, uncached_suppressed; /* The rate limit of event=tracking_uncached. */
 };
 

@@ -7,19 +7,19 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "gate/watch/watch_budget.h"
+#include "gate/watch/watch_pool.h"
 
 #define READS_MAX      32u /* In flight at once. */
 #define STEPS_PER_TURN 1024u
 #define RETRY_MS       1000u
 
 enum key_state { KEY_UNKNOWN, KEY_ABSENT, KEY_PRESENT };
-enum shared_state { SHARED_STARTING, SHARED_READY, SHARED_CUT_OFF };
 
 struct key_watch {
     struct key_watches *all;
     kv_event_fn notify; /* NULL if the watch was stopped during a read, whose callback then frees it. */
     void *arg;
-    struct kv_follower *dedicated; /* If it is set, the fields up to `counted` are unused. */
+    struct watch_member dedicated; /* If it has joined, the fields up to `counted` are unused. */
     struct map_link same_hash;
     struct list link; /* In one of the lists of key_watches, or in none during a read. */
     struct heap_node expiry;
@@ -33,9 +33,8 @@ struct key_watch {
 
 struct key_watches {
     struct gate *gate;
-    uint32_t dedicated_count, shared_count, reads;
-    struct kv_follower *shared;
-    enum shared_state state;
+    uint32_t shared_count, reads;
+    struct watch_member shared;
     uint64_t gaps; /* How often the shared watch has changed its state. */
     struct map by_key;
     struct list unread, failed, settled;
@@ -53,7 +52,8 @@ static struct bytes key_of(const struct key_watch *w)
 
 static bool can_advance(const struct key_watches *all)
 {
-    return !list_empty(&all->unread) && all->state != SHARED_STARTING && all->reads < READS_MAX;
+    return !list_empty(&all->unread) && watch_state_of(&all->shared) != WATCH_STARTING &&
+           all->reads < READS_MAX;
 }
 
 static void schedule(struct key_watches *all)
@@ -93,12 +93,11 @@ static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp 
         emit(w, kind);
 }
 
-static void on_shared_event(const struct kv_event *e, void *arg)
+static void on_shared_event(struct watch_member *m, const struct kv_event *e)
 {
-    struct key_watches *all = arg;
+    struct key_watches *all = container_of(m, struct key_watches, shared);
     struct bytes key = bytes_of(e->key, e->key_len);
     if (e->kind > KV_EVENT_EXPIRED) {
-        all->state = e->kind == KV_EVENT_READY ? SHARED_READY : SHARED_CUT_OFF;
         all->gaps++;
         list_splice(&all->unread, &all->settled);
         list_splice(&all->unread, &all->failed);
@@ -165,7 +164,8 @@ static void advance(struct key_watches *all)
         struct key_watch *w = container_of(list_pop_front(&all->unread), struct key_watch, link);
         w->stamp_at_read = w->stamp;
         w->gaps_at_read = all->gaps;
-        if (all->state == SHARED_READY && gate_get(all->gate, key_of(w), NULL, NULL, on_read, w) == KV_OK) {
+        if (watch_state_of(&all->shared) == WATCH_READY &&
+            gate_get(all->gate, key_of(w), NULL, NULL, on_read, w) == KV_OK) {
             all->reads++;
         } else {
             fail_read(w);
@@ -189,16 +189,13 @@ static void on_timer(uv_timer_t *timer)
 
 static int join_shared(struct key_watches *all, struct key_watch *w)
 {
-    struct bytes scope = watch_permitted_prefix(all->gate);
+    static const struct watch_calls calls = {.notify = on_shared_event};
     int rc = heap_reserve(&all->expiries, all->shared_count + 1);
     rc = rc ? rc : map_push(&all->by_key, hash64(key_of(w)), &w->same_hash);
     if (rc != KV_OK)
         return rc;
-    if (!all->shared) {
-        all->state = SHARED_STARTING;
-        rc = kv_follow(all->gate->kv, scope.data, scope.len, KV_EVERY_COPY, on_shared_event, all,
-                       &all->shared);
-    }
+    if (!all->shared.from)
+        rc = watch_join(all->gate->watches, &all->shared, WATCH_REPLICAS, bytes_str(""), &calls);
     if (rc != KV_OK) {
         map_drop(&all->by_key, hash64(key_of(w)), &w->same_hash);
         return rc;
@@ -207,6 +204,19 @@ static int join_shared(struct key_watches *all, struct key_watch *w)
     list_push_back(&all->unread, &w->link);
     schedule(all);
     return KV_OK;
+}
+
+static void forward(struct watch_member *m, const struct kv_event *e)
+{
+    const struct key_watch *w = container_of(m, struct key_watch, dedicated);
+    w->notify(e, w->arg);
+}
+
+/* A state is forwarded by `settle`, because the caller may then start and stop watches. */
+static void forward_change(struct watch_member *m, const struct kv_event *e)
+{
+    if (e->kind <= KV_EVENT_EXPIRED)
+        forward(m, e);
 }
 
 int key_watch_start(struct key_watches *all, struct bytes key, kv_event_fn notify, void *arg,
@@ -222,15 +232,14 @@ int key_watch_start(struct key_watches *all, struct bytes key, kv_event_fn notif
     *w = (struct key_watch){.all = all, .notify = notify, .arg = arg, .len = key.len};
     if (key.len)
         memcpy(w->key, key.data, key.len);
-    int rc =
-        all->dedicated_count < KEY_WATCHES_DEDICATED
-            ? kv_follow(all->gate->kv, w->key, w->len, KV_FROM_NOW | KV_ONE_KEY, notify, arg, &w->dedicated)
-            : join_shared(all, w);
+    static const struct watch_calls calls = {.notify = forward_change, .settle = forward};
+    int rc = watch_pool_count(all->gate->watches, WATCH_KEY) < KEY_WATCHES_DEDICATED
+                 ? watch_join(all->gate->watches, &w->dedicated, WATCH_KEY, key_of(w), &calls)
+                 : join_shared(all, w);
     if (rc != KV_OK) {
         free(w);
         return rc;
     }
-    all->dedicated_count += w->dedicated != NULL;
     watch_charge(all->gate, &w->counted, 2 * (sizeof *w + key.len)); /* The caller keeps about as much. */
     *out = w;
     return KV_OK;
@@ -242,18 +251,15 @@ void key_watch_stop(struct key_watch *w)
         return;
     struct key_watches *all = w->all;
     watch_charge(all->gate, &w->counted, 0);
-    if (w->dedicated) {
-        kv_unfollow(all->gate->kv, w->dedicated);
-        all->dedicated_count--;
+    if (w->dedicated.from) {
+        watch_leave(&w->dedicated);
         free(w);
         return;
     }
     map_drop(&all->by_key, hash64(key_of(w)), &w->same_hash);
     heap_remove(&all->expiries, &w->expiry);
-    if (--all->shared_count == 0) {
-        kv_unfollow(all->gate->kv, all->shared);
-        all->shared = NULL;
-    }
+    if (--all->shared_count == 0)
+        watch_leave(&all->shared);
     w->notify = NULL;
     if (list_linked(&w->link)) {
         list_remove(&w->link);

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "gate/http/feed.h"
+#include "gate/watch/feed.h"
 #include "kv_error.h"
 
 static void change(struct feed *f, enum kv_event_kind kind, const char *key, uint64_t now_ms)

@@ -1,6 +1,5 @@
 #include "gate/redis/pubsub/topic.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
@@ -12,25 +11,12 @@
 #define HEAD_BYTES   (sizeof KEYSPACE - 1)
 #define HEADER_BYTES 32u /* Enough for either head, a database number and an event name. */
 
-struct prefix_source {
-    struct list link; /* Unlinked once the watch has been ended for lack of memory. */
-    struct topics *all;
-    struct buf prefix;
-    struct kv_follower *follower;
-    bool ready;
-    size_t counted;
-    struct list topics;
-    struct prefix_index index;
-};
-
 struct topics {
     struct gate *gate;
     struct key_watches *keys;
     const struct topic_calls *calls;
     void *arg;
     struct map by_name;
-    struct list sources;
-    uv_timer_t timer;
 };
 
 /* ---- names ---- */
@@ -80,6 +66,17 @@ struct change {
     char keyspace_text[HEADER_BYTES + KV_KEY_MAX_BYTES], keyevent_text[HEADER_BYTES];
 };
 
+/* A change is described once for each topic that may carry it, and snprintf would cost more than the match. */
+static struct bytes write_channel(char *to, const char *head, uint32_t database, struct bytes name)
+{
+    char *at = stpcpy(to, head);
+    if (database >= 10)
+        *at++ = (char)('0' + database / 10);
+    *at++ = (char)('0' + database % 10);
+    at = mempcpy(stpcpy(at, "__:"), name.data, name.len);
+    return bytes_of(to, (size_t)(at - to));
+}
+
 static void describe(const struct kv_event *e, struct change *c)
 {
     static const char *const NAMES[] = {
@@ -88,11 +85,8 @@ static void describe(const struct kv_event *e, struct change *c)
     uint32_t database = database_of(c->stored);
     c->key = database_name_of(c->stored);
     c->event = bytes_str(NAMES[e->kind]);
-    size_t head = (size_t)snprintf(c->keyspace_text, HEADER_BYTES, KEYSPACE "%u__:", database);
-    memcpy(c->keyspace_text + head, c->key.data, c->key.len);
-    c->keyspace = bytes_of(c->keyspace_text, head + c->key.len);
-    (void)snprintf(c->keyevent_text, HEADER_BYTES, KEYEVENT "%u__:%s", database, NAMES[e->kind]);
-    c->keyevent = bytes_str(c->keyevent_text);
+    c->keyspace = write_channel(c->keyspace_text, KEYSPACE, database, c->key);
+    c->keyevent = write_channel(c->keyevent_text, KEYEVENT, database, c->event);
 }
 
 static bool carries(const struct topic *t, struct bytes channel)
@@ -129,133 +123,38 @@ static void on_key_event(const struct kv_event *e, void *arg)
     publish(t, &change);
 }
 
-static void on_prefix_event(const struct kv_event *e, void *arg)
+static void on_prefix_event(struct watch_member *m, const struct kv_event *e)
 {
-    struct prefix_source *source = arg;
-    struct change change;
-    if (e->kind > KV_EVENT_EXPIRED) {
-        source->ready = true;
-        list_each (it, &source->topics)
-            set_ready(container_of(it, struct topic, in_source));
-        source->all->calls->settle(source->all->arg);
-        return;
-    }
-    describe(e, &change);
-    for (struct prefix_entry *it = NULL; (it = prefix_index_match(&source->index, change.stored, it));)
-        publish(container_of(it, struct topic, entry), &change);
+    struct topic *t = container_of(m, struct topic, member);
+    if (e->kind <= KV_EVENT_EXPIRED)
+        on_key_event(e, t);
+    else if (watch_state_of(m) == WATCH_ENDED)
+        t->all->calls->failed(t);
+    else
+        set_ready(t);
 }
 
-/* ---- watches on prefixes ---- */
-
-static void end_watch(struct prefix_source *source)
+static void settle(struct watch_member *m, const struct kv_event *e)
 {
-    kv_unfollow(source->all->gate->kv, source->follower);
-    source->follower = NULL;
-    watch_charge(source->all->gate, &source->counted, 0);
-    list_remove(&source->link);
+    const struct topics *all = container_of(m, struct topic, member)->all;
+    (void)e;
+    all->calls->settle(all->arg);
 }
 
-static void free_if_unused(struct prefix_source *source)
+static int watch_prefix(struct topic *t)
 {
-    if (!list_empty(&source->topics))
-        return;
-    end_watch(source);
-    buf_deinit(&source->prefix);
-    free(source);
+    static const struct watch_calls calls = {.notify = on_prefix_event, .settle = settle};
+    int rc = watch_join(t->all->gate->watches, &t->member, WATCH_CHANGES, t->watched, &calls);
+    t->ready = watch_state_of(&t->member) != WATCH_STARTING;
+    return rc;
 }
+
+/* ---- topics ---- */
 
 static uint64_t hash_of(struct bytes name, enum channel_kind kind)
 {
     return hash64_seeded(name, kind);
 }
-
-/* Only a watch that is growing is ended, so that a new large watch cannot displace the established ones. */
-static void on_measure(uv_timer_t *timer)
-{
-    struct topics *all = timer->data;
-    struct prefix_source *culprit = NULL;
-    size_t most_growth = 0;
-    list_each (it, &all->sources) {
-        struct prefix_source *source = container_of(it, struct prefix_source, link);
-        size_t now = kv_follow_memory(source->follower);
-        if (now > source->counted + most_growth) {
-            most_growth = now - source->counted;
-            culprit = source;
-        }
-        watch_charge(all->gate, &source->counted, now);
-    }
-    if (list_empty(&all->sources))
-        uv_timer_stop(timer);
-    if (!culprit || !watch_memory_exceeded(all->gate))
-        return;
-    end_watch(culprit);
-    list_each (it, &culprit->topics)
-        all->calls->failed(container_of(it, struct topic, in_source));
-    all->calls->settle(all->arg);
-}
-
-static int start_source(struct topics *all, struct bytes prefix, struct prefix_source **out)
-{
-    struct prefix_source *source = calloc(1, sizeof *source);
-    if (!source)
-        return KV_E_NO_MEMORY;
-    source->all = all;
-    list_init(&source->topics);
-    int rc = buf_set(&source->prefix, prefix);
-    rc = rc ? rc
-            : kv_follow(all->gate->kv, prefix.data, prefix.len, KV_FROM_NOW, on_prefix_event, source,
-                        &source->follower);
-    if (rc != KV_OK) {
-        free_if_unused(source);
-        return rc;
-    }
-    list_push_back(&all->sources, &source->link);
-    if (!uv_is_active((uv_handle_t *)&all->timer))
-        (void)uv_timer_start(&all->timer, on_measure, WATCH_MEASURE_MS, WATCH_MEASURE_MS);
-    *out = source;
-    return KV_OK;
-}
-
-/* While slots are plentiful, a prefix does not join a wider watch, whose size might get it ended. */
-static int find_source(struct topics *all, struct bytes wanted, struct prefix_source **out)
-{
-    struct bytes watched[WATCH_PREFIXES_MAX];
-    struct prefix_source *narrowest = NULL;
-    uint32_t count = 0;
-    list_each (it, &all->sources) {
-        struct prefix_source *source = container_of(it, struct prefix_source, link);
-        watched[count++] = buf_bytes(&source->prefix);
-        if (bytes_starts_with(wanted, buf_bytes(&source->prefix)) &&
-            (!narrowest || source->prefix.len > narrowest->prefix.len))
-            narrowest = source;
-    }
-    if (narrowest && (narrowest->prefix.len == wanted.len || count >= WATCH_EXACT_MAX)) {
-        *out = narrowest;
-        return KV_OK;
-    }
-    if (count == WATCH_PREFIXES_MAX)
-        return KV_E_OVERLOADED;
-    return start_source(all, watch_choose_prefix(wanted, watched, count, watch_permitted_prefix(all->gate)),
-                        out);
-}
-
-static int join_source(struct topic *t)
-{
-    struct prefix_source *source = NULL;
-    int rc = find_source(t->all, t->entry.prefix, &source);
-    rc = rc ? rc : prefix_index_add(&source->index, &t->entry);
-    if (rc != KV_OK) {
-        if (source)
-            free_if_unused(source);
-        return rc;
-    }
-    t->source = source;
-    t->ready = source->ready;
-    list_push_back(&source->topics, &t->in_source);
-    return KV_OK;
-}
-
-/* ---- topics ---- */
 
 struct topic *topic_find(const struct topics *all, struct bytes name, enum channel_kind kind)
 {
@@ -279,7 +178,7 @@ static struct topic *make_topic(struct topics *all, struct bytes name, enum chan
     *t = (struct topic){.all = all,
                         .kind = kind,
                         .name = bytes_of(text, name.len),
-                        .entry.prefix = bytes_of(text + name.len, watched.len)};
+                        .watched = bytes_of(text + name.len, watched.len)};
     memcpy(text, name.data, name.len);
     memcpy(text + name.len, watched.data, watched.len);
     list_init(&t->subscriptions);
@@ -314,7 +213,7 @@ int topic_open(struct topics *all, struct bytes name, enum channel_kind kind, st
     if (scope.kind == SCOPE_KEY)
         rc = key_watch_start(all->keys, watched, on_key_event, t, &t->key_watch);
     else if (scope.kind == SCOPE_PREFIX)
-        rc = join_source(t);
+        rc = watch_prefix(t);
     else
         t->ready = true;
     if (rc != KV_OK)
@@ -329,11 +228,7 @@ void topic_close_if_unused(struct topic *t)
     if (!list_empty(&t->subscriptions))
         return;
     key_watch_stop(t->key_watch);
-    if (t->source) {
-        prefix_index_remove(&t->source->index, &t->entry);
-        list_remove(&t->in_source);
-        free_if_unused(t->source);
-    }
+    watch_leave(&t->member);
     map_drop(&t->all->by_name, hash_of(t->name, t->kind), &t->same_hash);
     watch_charge(t->all->gate, &t->counted, 0);
     free(t->pattern);
@@ -347,10 +242,6 @@ struct topics *topics_create(struct gate *g, struct key_watches *keys, const str
     if (!all)
         return NULL;
     *all = (struct topics){.gate = g, .keys = keys, .calls = calls, .arg = arg};
-    list_init(&all->sources);
-    uv_timer_init(g->loop, &all->timer);
-    uv_unref((uv_handle_t *)&all->timer);
-    all->timer.data = all;
     return all;
 }
 

@@ -1,14 +1,14 @@
 /* The channels and patterns that clients have subscribed to, and the watches that feed them. A topic exists once, however
  * many clients subscribe to it. redis_notify.c keeps the subscribers.
  *
- * A channel of one key uses a key watch (key_watch.h). Other notifications are fed by a watch on a prefix, within the limits of
- * watch_budget.h. A topic that cannot carry keyspace notifications has no watch. */
+ * A channel of one key uses a key watch (key_watch.h). Other notifications are fed by a watch on a prefix
+ * (watch_pool.h). A topic that cannot carry keyspace notifications has no watch. */
 #ifndef GATE_REDIS_TOPIC_H
 #define GATE_REDIS_TOPIC_H
 
 #include "base/buf.h"
 #include "base/list.h"
-#include "gate/watch/prefix_index.h"
+#include "gate/watch/watch_pool.h"
 #include "gate/redis/glob.h"
 #include "gate/watch/key_watch.h"
 #include "gate/redis/pubsub/channel.h"
@@ -25,9 +25,8 @@ struct topic {
     struct topics *all;
     struct map_link same_hash;
     struct key_watch *key_watch;
-    struct prefix_source *source;
-    struct list in_source;
-    struct prefix_entry entry;
+    struct watch_member member;
+    struct bytes watched;
     size_t counted;
 };
 
@@ -56,7 +55,7 @@ int topic_scope_of(struct bytes name, enum channel_kind kind, struct topic_scope
 
 struct topics *topics_create(struct gate *g, struct key_watches *keys, const struct topic_calls *calls,
                              void *arg);
-void topics_destroy(struct topics *all); /* Call it after the loop's handles are closed. */
+void topics_destroy(struct topics *all);
 
 struct topic *topic_find(const struct topics *all, struct bytes name, enum channel_kind kind);
 

@@ -207,7 +207,7 @@ void track_ends(const struct command *c, struct bytes key, uint64_t ttl_ms)
 static void log_uncached(struct redis *redis, const struct kv_result *r)
 {
     struct tracks *all = &redis->track;
-    if (!all->ready || (r->status != KV_OK && r->status != KV_E_NOT_FOUND) ||
+    if (watch_state_of(&all->watch) != WATCH_READY || (r->status != KV_OK && r->status != KV_E_NOT_FOUND) ||
         !log_allowed(uv_hrtime() / 1000, &all->uncached_us, &all->uncached_suppressed))
         return;
     log_line(
@@ -238,7 +238,7 @@ void track_answered(struct command *c)
     struct redis_conn *conn = c->conn;
     for (const struct track_read *r = c->reads; r && conn->track.on && !conn->closed; r = r->next) {
         struct noted *n = r->session == conn->track.session ? find(conn, r->key) : NULL;
-        bool old = !n || r->changes != n->changes || !conn->redis->track.ready;
+        bool old = !n || r->changes != n->changes || watch_state_of(&conn->redis->track.watch) != WATCH_READY;
         if (old)
             tell(conn, r->key);
         if (n && --n->reads == 0 && (old || (conn->track.all && !heap_contains(&n->ends))))
@@ -313,15 +313,14 @@ static void log_state(struct redis *redis, const struct kv_event *e)
     redis->track.suspended = suspended;
 }
 
-static void on_event(const struct kv_event *e, void *arg)
+static void on_event(struct watch_member *m, const struct kv_event *e)
 {
-    struct redis *redis = arg;
+    struct redis *redis = container_of(m, struct redis, track.watch);
     if (e->kind <= KV_EVENT_EXPIRED) {
         key_changed(redis, bytes_of(e->key, e->key_len), e->stamp);
         return;
     }
     log_state(redis, e);
-    redis->track.ready = e->kind == KV_EVENT_READY;
     all_changed(redis);
 }
 
@@ -358,16 +357,11 @@ void track_stop(struct redis_conn *conn)
 int track_update_watch(struct redis *redis)
 {
     struct tracks *all = &redis->track;
-    struct kv *kv = redis->gate->kv;
-    struct bytes scope = watch_permitted_prefix(redis->gate);
-    if (!list_empty(&all->conns) && !all->follower)
-        return kv_follow(kv, scope.data, scope.len, KV_EVERY_COPY, on_event, redis, &all->follower);
-    if (list_empty(&all->conns) && all->follower) {
-        if (kv)
-            kv_unfollow(kv, all->follower);
-        all->follower = NULL;
-        all->ready = false;
-    }
+    static const struct watch_calls calls = {.notify = on_event};
+    if (list_empty(&all->conns))
+        watch_leave(&all->watch);
+    else if (!all->watch.from)
+        return watch_join(redis->gate->watches, &all->watch, WATCH_REPLICAS, bytes_str(""), &calls);
     return KV_OK;
 }
 

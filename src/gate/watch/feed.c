@@ -1,5 +1,5 @@
 /* See feed.h. */
-#include "gate/http/feed.h"
+#include "gate/watch/feed.h"
 
 #include <stdlib.h>
 #include <string.h>
