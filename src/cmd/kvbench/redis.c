@@ -13,6 +13,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "cmd/kvbench/kvbench.h"
+#include "app/resp_reply.h"
 #include "app/stop.h"
 #include "model/addr.h"
 
@@ -232,23 +233,7 @@ static void end_ops(struct link *l, uint32_t count, enum bench_op op, enum bench
     }
 }
 
-/* One answer: 0 when it is not whole yet, else its bytes. `number` is what ':' or '$' said. */
-static size_t answer_bytes(struct bytes in, char *kind, long *number)
-{
-    const uint8_t *end = in.len ? memchr(in.data, '\n', in.len) : NULL;
-    if (!end)
-        return 0;
-    size_t line = (size_t)(end - in.data) + 1;
-    *kind = (char)in.data[0];
-    *number = strtol((const char *)in.data + 1, NULL, 10);
-    if (*kind != '$' || *number < 0)
-        return line;
-    size_t whole = line + (size_t)*number + 2;
-    return in.len < whole ? 0 : whole;
-}
-
-/* `said` is what follows the kind: of a refusal, the reason. */
-static void take_answer(struct link *l, char kind, long number, struct bytes said)
+static void take_answer(struct link *l, struct resp_reply reply)
 {
     static const char no_replica[] = "no replica acknowledged the write within " WAIT_MS " ms";
     uint32_t cap = DEPTH_FACTOR * l->client->run->o->pipeline;
@@ -258,16 +243,18 @@ static void take_answer(struct link *l, char kind, long number, struct bytes sai
     l->due_first = (l->due_first + 1) % cap;
     l->due_count--;
     enum bench_op put = l->client->run->load_phase ? BENCH_INSERT : BENCH_UPDATE;
-    if (due.what == DUE_GET)
-        end_ops(l, 1, BENCH_READ, kind == '$' ? (number < 0 ? BS_NOT_FOUND : BS_OK) : BS_REFUSED, said);
-    else if (due.what == DUE_WAIT && kind == ':')
-        end_ops(l, due.count, put, number >= 1 ? BS_OK : BS_TIMEOUT, bytes_str(no_replica));
+    if (due.what == DUE_GET && reply.type == RESP_NULL)
+        end_ops(l, 1, BENCH_READ, BS_NOT_FOUND, reply.text);
+    else if (due.what == DUE_GET)
+        end_ops(l, 1, BENCH_READ, reply.type == RESP_STRING ? BS_OK : BS_REFUSED, reply.text);
+    else if (due.what == DUE_WAIT && reply.type == RESP_INTEGER)
+        end_ops(l, due.count, put, reply.number >= 1 ? BS_OK : BS_TIMEOUT, bytes_str(no_replica));
     else if (due.what == DUE_WAIT)
-        end_ops(l, due.count, put, BS_REFUSED, said);
+        end_ops(l, due.count, put, BS_REFUSED, reply.text);
     else if (due.count)
-        end_ops(l, due.count, put, kind == '+' ? BS_OK : BS_REFUSED, said);
-    else if (kind != '+')
-        fail_refused("SET", said);
+        end_ops(l, due.count, put, reply.type == RESP_STATUS ? BS_OK : BS_REFUSED, reply.text);
+    else if (reply.type != RESP_STATUS)
+        fail_refused("SET", reply.text);
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
@@ -288,13 +275,12 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         (void)buf_append(&l->in, in);
         in = buf_bytes(&l->in);
     }
-    char kind;
-    long number;
-    for (size_t used; (used = answer_bytes(in, &kind, &number)) != 0;) {
-        struct bytes said = bytes_of(in.data + 1, used - 1);
-        in = bytes_of(in.data + used, in.len - used);
-        take_answer(l, kind, number, said);
-    }
+    struct resp_reply reply;
+    int rc;
+    while ((rc = resp_reply_take(&in, &reply)) == KV_OK)
+        take_answer(l, reply);
+    if (rc != KV_E_AGAIN)
+        fail("unexpected reply", 0);
     if (in.len && l->in.len)
         memmove(l->in.data, in.data, in.len);
     else if (in.len)

@@ -65,16 +65,16 @@ static void fail_large_collection(struct import_key *key)
 
 /* Reads the head of a reply about `key`. If its type is not the expected one, this updates the key's state and returns
  * false. */
-static bool expect(struct source *s, struct import_key *key, enum source_type type, struct source_reply *head)
+static bool expect(struct source *s, struct import_key *key, enum resp_type type, struct source_reply *head)
 {
     *head = source_read(s);
     if (head->type == type)
         return true;
-    if (head->type == SOURCE_NULL)
+    if (head->type == RESP_NULL)
         key->state = IMPORT_VANISHED;
-    else if (head->type != SOURCE_ERROR || source_is_not_ready(head))
+    else if (head->type != RESP_ERROR || head->error == SOURCE_NOT_READY)
         source_reject(s, "a command", head);
-    else if (strncmp(head->text, "WRONGTYPE", strlen("WRONGTYPE")) == 0)
+    else if (head->error == SOURCE_WRONG_TYPE)
         key->state = IMPORT_LISTED;
     else
         import_key_fail(key, "Redis replied: %s", head->text);
@@ -86,7 +86,7 @@ static bool expect(struct source *s, struct import_key *key, enum source_type ty
 static void read_type(struct source *s, struct import_key *key)
 {
     struct source_reply reply;
-    if (!expect(s, key, SOURCE_STATUS, &reply))
+    if (!expect(s, key, RESP_STATUS, &reply))
         return;
     for (size_t i = 0; i < sizeof TYPES / sizeof *TYPES; i++) {
         if (strcmp(reply.text, TYPES[i].name) == 0) {
@@ -104,7 +104,7 @@ static void read_type(struct source *s, struct import_key *key)
 static void read_size(struct source *s, struct import_key *key, size_t string_max_bytes)
 {
     struct source_reply length;
-    bool is_string = key->kind == COLLECTION_NONE, known = expect(s, key, SOURCE_INTEGER, &length);
+    bool is_string = key->kind == COLLECTION_NONE, known = expect(s, key, RESP_INTEGER, &length);
     size_t item_bytes = is_string ? 1 : collection_item_bytes(key->kind, &(struct collection_item){0});
     if (known && is_string && (uint64_t)length.number > string_max_bytes)
         fail_long_string(key, length.number, string_max_bytes);
@@ -116,7 +116,7 @@ static void read_size(struct source *s, struct import_key *key, size_t string_ma
     /* MEMORY USAGE only samples a collection, and a server may deny it, so it serves only to size the pipelines. */
     struct source_reply usage = source_read(s);
     source_skip(s, &usage);
-    key->estimate = usage.type == SOURCE_INTEGER ? (size_t)usage.number : COLLECTION_MAX_BYTES;
+    key->estimate = usage.type == RESP_INTEGER ? (size_t)usage.number : COLLECTION_MAX_BYTES;
 }
 
 void fetch_sizes(struct source *s, struct import_keys keys)
@@ -139,7 +139,7 @@ void fetch_sizes(struct source *s, struct import_keys keys)
 static void read_string(struct source *s, struct import_key *key, size_t max_bytes)
 {
     struct source_reply head;
-    if (!expect(s, key, SOURCE_STRING, &head))
+    if (!expect(s, key, RESP_STRING, &head))
         return;
     if ((uint64_t)head.number > max_bytes) {
         source_skip(s, &head);
@@ -218,7 +218,7 @@ static int encode(struct draft *d, struct import_key *key)
 static void read_collection(struct source *s, struct import_key *key)
 {
     struct source_reply head;
-    if (!expect(s, key, SOURCE_ARRAY, &head))
+    if (!expect(s, key, RESP_ARRAY, &head))
         return;
     int64_t count = head.number / (key->kind == COLLECTION_HASH || key->kind == COLLECTION_SORTED ? 2 : 1);
     if (count == 0) {
@@ -252,7 +252,7 @@ static void read_ttl(struct source *s, struct import_key *key, uint64_t now_ms)
     if (key->state != IMPORT_FETCHED) {
         reply = source_read(s);
         source_skip(s, &reply);
-    } else if (expect(s, key, SOURCE_INTEGER, &reply)) {
+    } else if (expect(s, key, RESP_INTEGER, &reply)) {
         key->state = reply.number == TTL_MISSING ? IMPORT_VANISHED : IMPORT_FETCHED;
         key->expires_ms = expiry_of(reply.number, now_ms);
         if (key->expires_ms > EXPIRY_MAX_MS)
@@ -283,7 +283,7 @@ void fetch_values(struct source *s, struct import_keys keys, uint64_t now_ms)
 /* Without arguments the command fails in any case, but the error shows whether the server knows it. */
 bool source_has_field_ttls(struct source *s)
 {
-    return !strstr(source_call(s, "HPTTL").text, "unknown command");
+    return source_call(s, "HPTTL").error != SOURCE_UNKNOWN_COMMAND;
 }
 
 static void ask_for_field_ttls(struct source *s, const struct import_key *key)
@@ -324,11 +324,11 @@ static void read_field_ttls(struct source *s, struct import_key *key, uint64_t n
     struct buf table = {0};
     bool any = false;
     int rc = KV_OK;
-    if (!expect(s, key, SOURCE_ARRAY, &head))
+    if (!expect(s, key, RESP_ARRAY, &head))
         return;
     if (head.number == 0)
         key->state = IMPORT_VANISHED;
-    for (int64_t i = 0; i < head.number && expect(s, key, SOURCE_INTEGER, &ttl); i++) {
+    for (int64_t i = 0; i < head.number && expect(s, key, RESP_INTEGER, &ttl); i++) {
         uint64_t expires_ms = ttl.number == TTL_MISSING ? 1 : expiry_of(ttl.number, now_ms);
         any |= expires_ms != 0;
         rc = rc ? rc : buf_append_be64(&table, expires_ms);

@@ -286,13 +286,13 @@ static struct import_keys scan(struct import *im, struct buf *cursor)
     (void)snprintf(command, sizeof command, "SCAN %.*s MATCH", (int)cursor->len, (const char *)cursor->data);
     source_send(s, command, buf_bytes(&im->pattern), SCAN_ARGUMENTS);
     struct source_reply head = source_read(s);
-    if (head.type != SOURCE_ARRAY || head.number != 2)
+    if (head.type != RESP_ARRAY || head.number != 2)
         source_reject(s, "SCAN", &head);
     head = source_read(s);
     buf_clear(cursor);
     source_read_string(s, &head, cursor);
     head = source_read(s);
-    if (head.type != SOURCE_ARRAY)
+    if (head.type != RESP_ARRAY)
         source_reject(s, "SCAN", &head);
     else if (!(page.at = calloc((size_t)head.number + 1, sizeof *page.at)))
         source_fail(s, EXIT_REFUSED, "out of memory");

@@ -24,7 +24,7 @@ void source_select(struct source *s, uint32_t database)
     if (database == 0)
         return;
     struct source_reply reply = call_select(s, database);
-    if (reply.type != SOURCE_STATUS)
+    if (reply.type != RESP_STATUS)
         source_reject(s, "SELECT", &reply);
 }
 
@@ -42,7 +42,7 @@ static char *read_text(struct source *s, const struct source_reply *head, struct
 static uint64_t count_keys(struct source *s)
 {
     struct source_reply reply = source_call(s, "DBSIZE");
-    if (reply.type != SOURCE_INTEGER)
+    if (reply.type != RESP_INTEGER)
         source_reject(s, "DBSIZE", &reply);
     return (uint64_t)reply.number;
 }
@@ -59,19 +59,19 @@ static struct server_kind identify(struct source *s)
     struct buf text = {0};
     struct server_kind kind = {0};
     struct source_reply head = source_call(s, "HELLO 2");
-    for (int64_t i = 0; head.type == SOURCE_ARRAY && i < head.number && source_is_ok(s); i++) {
+    for (int64_t i = 0; head.type == RESP_ARRAY && i < head.number && source_is_ok(s); i++) {
         bool is_mode = bytes_eq(buf_bytes(&text), bytes_str("mode"));
         bool is_role = bytes_eq(buf_bytes(&text), bytes_str("role"));
         struct source_reply field = source_read(s);
         buf_clear(&text);
-        if (field.type == SOURCE_STRING)
+        if (field.type == RESP_STRING)
             source_read_string(s, &field, &text);
         else
             source_skip(s, &field);
         kind.cluster |= is_mode && bytes_eq(buf_bytes(&text), bytes_str("cluster"));
         kind.replica |= is_role && !bytes_eq(buf_bytes(&text), bytes_str("master"));
     }
-    if (head.type == SOURCE_ERROR && (head = source_call(s, "INFO")).type == SOURCE_STRING) {
+    if (head.type == RESP_ERROR && (head = source_call(s, "INFO")).type == RESP_STRING) {
         const char *info = read_text(s, &head, &text);
         kind.cluster = info && strstr(info, "cluster_enabled:1");
         kind.replica = info && strstr(info, "role:slave");
@@ -85,7 +85,7 @@ static void require_synced(struct source *s)
 {
     struct buf text = {0};
     struct source_reply head = source_call(s, "INFO replication");
-    if (head.type == SOURCE_ERROR)
+    if (head.type == RESP_ERROR)
         source_fail(s, EXIT_REFUSED,
                     "the server is a replica, and INFO cannot confirm that it is in sync; import from its "
                     "master, or give the user +info");
@@ -157,7 +157,7 @@ static void list_masters(struct source *s, struct import_plan *out)
 {
     struct buf text = {0};
     struct source_reply head = source_call(s, "CLUSTER NODES");
-    if (head.type != SOURCE_STRING)
+    if (head.type != RESP_STRING)
         source_reject(s, "CLUSTER NODES", &head);
     char *nodes = read_text(s, &head, &text);
     const char *problem = nodes ? import_plan_add_masters(out, nodes, &s->address) : NULL;
@@ -212,9 +212,9 @@ static void add_all_databases(struct source *s, struct import_plan *out)
     for (uint32_t next = 1; source_is_ok(s); next++) {
         add_selected_database(s, next - 1, out);
         struct source_reply reply = call_select(s, next);
-        if (strstr(reply.text, "out of range") || strstr(reply.text, "invalid DB index"))
+        if (reply.error == SOURCE_OUT_OF_RANGE)
             return;
-        if (reply.type != SOURCE_STATUS || next == DATABASES_PROBED)
+        if (reply.type != RESP_STATUS || next == DATABASES_PROBED)
             source_fail(s, EXIT_REFUSED,
                         "cannot list the databases; name one in the URL, as in /0. SELECT %u returned: %s",
                         next, reply.text);
@@ -225,7 +225,7 @@ static void add_all_databases(struct source *s, struct import_plan *out)
 static void refuse_gateway(struct source *s)
 {
     struct source_reply reply = source_call(s, "GUREUM.CONSISTENCY");
-    if (reply.type != SOURCE_ERROR)
+    if (reply.type != RESP_ERROR)
         source_fail(s, EXIT_USAGE,
                     "this is a Gureum gateway, not Redis; to copy between clusters, use kvcli backup and "
                     "kvcli restore");

@@ -1,6 +1,7 @@
 #include "cmd/kvcli/import/source.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -14,8 +15,7 @@
 #include "app/exit.h"
 #include "kv_error.h"
 
-#define LINE_MAX_BYTES 65536u
-#define NOT_RESP       "the server does not speak the Redis protocol; if it uses TLS, write rediss://"
+#define NOT_RESP "the server does not speak the Redis protocol; if it uses TLS, write rediss://"
 
 bool source_is_ok(const struct source *s)
 {
@@ -37,20 +37,13 @@ void source_fail(struct source *s, int exit_status, const char *format, ...)
     va_end(args);
 }
 
-bool source_is_not_ready(const struct source_reply *reply)
-{
-    struct bytes text = bytes_str(reply->text);
-    return reply->type == SOURCE_ERROR && (bytes_starts_with(text, bytes_str("LOADING ")) ||
-                                           bytes_starts_with(text, bytes_str("MASTERDOWN ")));
-}
-
 void source_reject(struct source *s, const char *command, const struct source_reply *reply)
 {
-    if (reply->type != SOURCE_ERROR)
+    if (reply->type != RESP_ERROR)
         source_fail(s, EXIT_REFUSED, "the reply to %s has an unexpected form", command);
-    else if (strncmp(reply->text, "NOAUTH", strlen("NOAUTH")) == 0)
+    else if (reply->error == SOURCE_NEEDS_PASSWORD)
         source_fail(s, EXIT_REFUSED, "the server needs a password; put it in the URL or in $REDISCLI_AUTH");
-    else if (source_is_not_ready(reply))
+    else if (reply->error == SOURCE_NOT_READY)
         source_fail(s, EXIT_UNAVAILABLE, "the server is loading its data or has lost its master (%.*s)",
                     (int)strcspn(reply->text, " "), reply->text);
     else
@@ -91,17 +84,19 @@ static void flush(struct source *s)
     buf_clear(&s->out);
 }
 
-/* Returns whether there are unread bytes. */
-static bool fill(struct source *s)
+/* Receives more bytes unless more than `known` are unread. Returns false after a failure. */
+static bool fill(struct source *s, size_t known)
 {
     flush(s);
-    if (source_is_ok(s) && s->in_at == s->in_len) {
+    if (source_is_ok(s) && s->in_len - s->in_at == known) {
+        memmove(s->in, s->in + s->in_at, known);
+        size_t room = sizeof s->in - known;
         ssize_t len =
-            s->tls ? tls_client_read(s->tls, s->in, sizeof s->in) : read(s->fd, s->in, sizeof s->in);
+            s->tls ? tls_client_read(s->tls, s->in + known, room) : read(s->fd, s->in + known, room);
         if (len <= 0)
             fail_transfer(s, len);
         s->in_at = 0;
-        s->in_len = len > 0 ? (size_t)len : 0;
+        s->in_len = known + (len > 0 ? (size_t)len : 0);
     }
     return source_is_ok(s);
 }
@@ -151,10 +146,10 @@ static void log_in(struct source *s, const struct redis_url *url)
         source_word(s, bytes_str(url->user));
     source_word(s, bytes_str(url->password ? url->password : ""));
     struct source_reply reply = source_read(s);
-    if (strstr(reply.text, "without any password") || strstr(reply.text, "no password is set"))
+    if (reply.error == SOURCE_HAS_NO_PASSWORD)
         source_fail(s, EXIT_REFUSED,
                     "the server has no password; remove it from the URL or from $REDISCLI_AUTH");
-    else if (reply.type != SOURCE_STATUS)
+    else if (reply.type != RESP_STATUS)
         source_fail(s, EXIT_REFUSED,
                     "the server rejected the user or the password; write redis://USER:PASSWORD@HOST, or "
                     "redis://USER@HOST with the password in $REDISCLI_AUTH");
@@ -216,39 +211,45 @@ void source_send(struct source *s, const char *before, struct bytes key, const c
 
 /* ---- replies ---- */
 
-/* Keeps as much of the line as fits. */
-static void read_line(struct source *s, char *to, size_t size)
+static enum source_error classify(const char *text)
 {
-    size_t len = 0;
-    for (size_t seen = 0; fill(s); seen++) {
-        uint8_t byte = s->in[s->in_at++];
-        if (byte == '\n')
-            break;
-        if (seen == LINE_MAX_BYTES)
-            source_fail(s, EXIT_REFUSED, NOT_RESP);
-        if (byte != '\r' && len + 1 < size)
-            to[len++] = (char)(byte >= ' ' && byte < 127 ? byte : '?');
-    }
-    to[len] = '\0';
+    static const struct {
+        const char *pattern;
+        enum source_error error;
+    } ERRORS[] = {{"LOADING *", SOURCE_NOT_READY},
+                  {"MASTERDOWN *", SOURCE_NOT_READY},
+                  {"NOAUTH*", SOURCE_NEEDS_PASSWORD},
+                  {"WRONGTYPE*", SOURCE_WRONG_TYPE},
+                  {"*unknown command*", SOURCE_UNKNOWN_COMMAND},
+                  {"*without any password*", SOURCE_HAS_NO_PASSWORD},
+                  {"*no password is set*", SOURCE_HAS_NO_PASSWORD},
+                  {"*out of range*", SOURCE_OUT_OF_RANGE},
+                  {"*invalid DB index*", SOURCE_OUT_OF_RANGE}};
+    for (size_t i = 0; i < sizeof ERRORS / sizeof *ERRORS; i++)
+        if (fnmatch(ERRORS[i].pattern, text, 0) == 0)
+            return ERRORS[i].error;
+    return SOURCE_OTHER;
 }
 
 struct source_reply source_read(struct source *s)
 {
-    struct source_reply reply = {.type = fill(s) ? (enum source_type)s->in[s->in_at++] : SOURCE_FAILED};
-    bool sized = reply.type == SOURCE_STRING || reply.type == SOURCE_ARRAY,
-         numeric = sized || reply.type == SOURCE_INTEGER;
-    if (!numeric && reply.type != SOURCE_STATUS && reply.type != SOURCE_ERROR)
-        source_fail(s, EXIT_REFUSED, NOT_RESP);
-    read_line(s, reply.text, sizeof reply.text);
-    if (numeric) {
-        char *end;
-        reply.number = strtoll(reply.text, &end, 10);
-        if (end == reply.text || *end || (sized && reply.number > UINT32_MAX))
-            source_fail(s, EXIT_REFUSED, NOT_RESP);
+    struct resp_reply head = {0};
+    struct bytes in = {0};
+    int rc = KV_E_AGAIN;
+    while (rc == KV_E_AGAIN && in.len < sizeof s->in && fill(s, in.len)) {
+        in = bytes_of(s->in + s->in_at, s->in_len - s->in_at);
+        rc = resp_reply_take_head(&in, &head);
     }
-    if (sized && reply.number < 0)
-        reply = (struct source_reply){.type = SOURCE_NULL};
-    return source_is_ok(s) ? reply : (struct source_reply){.type = SOURCE_FAILED};
+    if (rc != KV_OK || head.type >= RESP3_NULL) {
+        source_fail(s, EXIT_REFUSED, NOT_RESP);
+        return (struct source_reply){.type = RESP_NONE};
+    }
+    s->in_at = s->in_len - in.len;
+    struct source_reply reply = {.type = head.type, .number = head.number};
+    for (size_t i = 0; i < head.text.len && i + 1 < sizeof reply.text; i++)
+        reply.text[i] = (char)(head.text.data[i] >= ' ' && head.text.data[i] < 127 ? head.text.data[i] : '?');
+    reply.error = reply.type == RESP_ERROR ? classify(reply.text) : SOURCE_OTHER;
+    return reply;
 }
 
 struct source_reply source_call(struct source *s, const char *command)
@@ -260,7 +261,7 @@ struct source_reply source_call(struct source *s, const char *command)
 /* Discards the bytes if `to` is NULL. */
 static void read_bytes(struct source *s, size_t len, struct buf *to)
 {
-    while (len && fill(s)) {
+    while (len && fill(s, 0)) {
         size_t part = s->in_len - s->in_at < len ? s->in_len - s->in_at : len;
         if (to)
             check_memory(s, buf_append(to, bytes_of(s->in + s->in_at, part)));
@@ -271,7 +272,7 @@ static void read_bytes(struct source *s, size_t len, struct buf *to)
 
 void source_read_string(struct source *s, const struct source_reply *head, struct buf *to)
 {
-    if (head->type != SOURCE_STRING) {
+    if (head->type != RESP_STRING) {
         source_reject(s, "a command", head);
         return;
     }
@@ -285,9 +286,9 @@ void source_skip(struct source *s, const struct source_reply *head)
 {
     struct source_reply reply = *head;
     for (int64_t left = 0;; left--) {
-        if (reply.type == SOURCE_STRING)
+        if (reply.type == RESP_STRING)
             read_bytes(s, (size_t)reply.number + 2, NULL);
-        else if (reply.type == SOURCE_ARRAY)
+        else if (reply.type == RESP_ARRAY)
             left += reply.number;
         if (left == 0 || !source_is_ok(s))
             return;

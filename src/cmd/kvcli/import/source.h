@@ -5,6 +5,7 @@
 #ifndef CMD_KVCLI_IMPORT_SOURCE_H
 #define CMD_KVCLI_IMPORT_SOURCE_H
 
+#include "app/resp_reply.h"
 #include "base/buf.h"
 #include "cmd/kvcli/import/url.h"
 
@@ -30,20 +31,21 @@ struct source {
     uint8_t in[65536];
 };
 
-/* The values are RESP's type bytes. */
-enum source_type {
-    SOURCE_FAILED = 0,
-    SOURCE_STATUS = '+',
-    SOURCE_ERROR = '-',
-    SOURCE_INTEGER = ':',
-    SOURCE_STRING = '$',
-    SOURCE_ARRAY = '*',
-    SOURCE_NULL = '_',
+/* The errors that an import acts on. Redis has no error codes, so source_read classifies the text. */
+enum source_error {
+    SOURCE_OTHER,
+    SOURCE_NOT_READY, /* It concerns the whole server and will pass. */
+    SOURCE_NEEDS_PASSWORD,
+    SOURCE_HAS_NO_PASSWORD,
+    SOURCE_WRONG_TYPE,
+    SOURCE_OUT_OF_RANGE,
+    SOURCE_UNKNOWN_COMMAND,
 };
 
 /* The head of a reply. The bytes of a string and the elements of an array follow, and the caller must read or skip them. */
 struct source_reply {
-    enum source_type type;
+    enum resp_type type; /* RESP_NONE after a failure. */
+    enum source_error error;
     int64_t number; /* An integer, or the length of a string or an array. */
     char text[200]; /* A status or an error, in printable characters. */
 };
@@ -56,9 +58,6 @@ void source_disconnect(struct source *s);
 bool source_is_ok(const struct source *s);
 void source_fail(struct source *s, int exit_status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-
-/* Whether the reply is an error that concerns the whole server and will pass, such as LOADING. */
-bool source_is_not_ready(const struct source_reply *reply);
 
 /* Fails the connection because of a reply to `command` that the caller cannot use. */
 void source_reject(struct source *s, const char *command, const struct source_reply *reply);

@@ -3,8 +3,9 @@
 #include <lauxlib.h>
 #include <stdlib.h>
 
+#include "app/resp_reply.h"
 #include "gate/redis/lua/protocol.h"
-#include "gate/word.h"
+#include "kv_error.h"
 
 #define DEPTH_MAX   1000 /* of nested tables; a table may contain itself */
 #define STACK_SLOTS 6    /* that one level of either conversion needs */
@@ -31,60 +32,41 @@ void convert_push_tagged(lua_State *lua, const char *name, struct bytes text)
     wrap(lua, name);
 }
 
-static struct bytes take_line(struct bytes *in, size_t len)
+static void push_aggregate(lua_State *lua, struct bytes *in, enum resp_type type, int count)
 {
-    struct bytes line = bytes_of(in->data, len);
-    *in = bytes_of(in->data + len + 2, in->len - len - 2);
-    return line;
-}
-
-static void push_aggregate(lua_State *lua, struct bytes *in, char type, int count)
-{
-    lua_createtable(lua, type == '*' ? count : 0, type == '*' ? 0 : count);
+    lua_createtable(lua, type == RESP_ARRAY ? count : 0, type == RESP_ARRAY ? 0 : count);
     for (int i = 1; i <= count; i++) {
-        if (type == '*')
+        if (type == RESP_ARRAY)
             lua_pushinteger(lua, i);
         convert_push_reply(lua, in);
-        if (type == '%')
+        if (type == RESP3_MAP)
             convert_push_reply(lua, in);
-        else if (type == '~')
+        else if (type == RESP3_SET)
             lua_pushboolean(lua, true);
         lua_rawset(lua, -3);
     }
-    if (type != '*')
-        wrap(lua, type == '%' ? "map" : "set");
+    if (type != RESP_ARRAY)
+        wrap(lua, type == RESP3_MAP ? "map" : "set");
 }
 
 void convert_push_reply(lua_State *lua, struct bytes *in)
 {
-    char type = (char)in->data[0];
-    const uint8_t *end = memchr(in->data, '\r', in->len);
-    struct bytes line = take_line(in, (size_t)(end - in->data));
-    struct bytes text = bytes_of(line.data + 1, line.len - 1);
-    int64_t number = 0;
-    (void)word_integer(text, &number);
+    struct resp_reply reply = {0};
+    if (resp_reply_take(in, &reply) != KV_OK)
+        luaL_error(lua, "a command returned the unexpected RESP type '%c'", in->data[0]);
     luaL_checkstack(lua, STACK_SLOTS, "the reply is nested too deeply");
-    switch (type) {
-    case '+': convert_push_tagged(lua, "ok", text); break;
-    case '-': convert_push_tagged(lua, "err", text); break;
-    case ':': lua_pushnumber(lua, (lua_Number)number); break;
-    case '_': lua_pushnil(lua); break;
-    case ',':
-        lua_pushnumber(lua, strtod((const char *)text.data, NULL));
+    switch (reply.type) {
+    case RESP_STATUS: convert_push_tagged(lua, "ok", reply.text); break;
+    case RESP_ERROR: convert_push_tagged(lua, "err", reply.text); break;
+    case RESP_INTEGER: lua_pushnumber(lua, (lua_Number)reply.number); break;
+    case RESP_STRING: push_bytes(lua, reply.text); break;
+    case RESP_NULL: lua_pushboolean(lua, false); break;
+    case RESP3_NULL: lua_pushnil(lua); break;
+    case RESP3_DOUBLE:
+        lua_pushnumber(lua, strtod((const char *)reply.text.data, NULL));
         wrap(lua, "double");
         break;
-    case '$':
-    case '*':
-    case '%':
-    case '~':
-        if (number < 0)
-            lua_pushboolean(lua, false);
-        else if (type == '$')
-            push_bytes(lua, take_line(in, (size_t)number));
-        else
-            push_aggregate(lua, in, type, (int)number);
-        break;
-    default: luaL_error(lua, "a command returned the unexpected RESP type '%c'", type);
+    default: push_aggregate(lua, in, reply.type, (int)reply.number);
     }
 }
 
