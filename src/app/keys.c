@@ -9,6 +9,13 @@
 #include "app/locality.h"
 #include "kv_keys.h"
 
+static _Thread_local bool unusable;
+
+bool keys_unusable(void)
+{
+    return unusable;
+}
+
 const char *keys_dir(void)
 {
     const char *dir = getenv("KV_TLS_DIR");
@@ -43,7 +50,11 @@ static int use(struct kv *kv, const struct kv_options *options)
         warn_of_missing_list(options);
     const struct kv_locality *locality = locality_settings();
     int rc = locality ? kv_use_datacenter(kv, locality) : KV_OK;
-    return rc == KV_OK && dir ? kv_use_keys(kv, dir) : rc;
+    if (rc == KV_OK && dir) {
+        rc = kv_use_keys(kv, dir);
+        unusable = rc != KV_OK;
+    }
+    return rc;
 }
 
 /* The ports of $KV_NODES may have passed to somebody else's cluster since a terminal was told of them. */

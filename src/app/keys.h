@@ -9,6 +9,9 @@
 int keys_open(struct uv_loop_s *loop, const struct kv_options *options, struct kv **out);
 int keys_connect(const struct kv_options *options, struct kv **out);
 
+/* Whether this thread's latest attempt to load the TLS credentials has failed. */
+bool keys_unusable(void);
+
 /* The directory of the TLS credentials: $KV_TLS_DIR, or else $KV_KEYS. NULL if both are unset or empty. */
 const char *keys_dir(void);
 

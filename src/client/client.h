@@ -19,6 +19,7 @@
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "base/list.h"
 #include "client/scan.h"
 #include "kv.h"
 #include "kv_causal.h"
@@ -151,6 +152,12 @@ int client_submit(struct client *c, uint64_t now_us, const struct client_order *
 /* Why the latest client_submit failed, as a sentence. The next call into the client invalidates it. */
 const char *client_refusal(const struct client *c);
 
+/* What the message of a failure says beyond its status, for programs that act on it. */
+struct client_cause {
+    enum { CAUSE_OTHER, CAUSE_NO_LOCAL_NODE, CAUSE_HUB_UNREACHABLE, CAUSE_NOT_THE_HUB } kind;
+    const char *topology, *hub_name, *hub_address; /* These are set for CAUSE_NOT_THE_HUB. */
+};
+
 /* The result. Everything it points to is valid until client_done_release. */
 struct client_done {
     enum client_op op;
@@ -172,7 +179,14 @@ struct client_done {
         struct kv_changed changed;
         struct kv_repair_begun repair;
     };
+    struct client_cause cause;
 };
+
+/* `status` must be the argument of a callback of kv_status. */
+static inline const struct client_cause *client_cause_of(const struct kv_status *status)
+{
+    return &container_of(status, struct client_done, status)->cause;
+}
 
 /* Takes the request that was finished first; NULL: none. The caller owns it until client_done_release, which
  * must come before client_destroy. */

@@ -63,8 +63,10 @@ const char *client_locality_why(struct client *c, struct client_request *r, int 
     if (status == KV_E_INVALID && client_request_is_confined(c, r) && why_absent(c, text, sizeof text))
         return arena_printf(&r->arena, "%s", text);
     if (status == KV_E_NO_NODE && client_request_is_confined(c, r) && client_spans_datacenters(c) &&
-        !c->locality.allow_remote)
+        !c->locality.allow_remote) {
+        r->done.cause.kind = CAUSE_NO_LOCAL_NODE;
         return arena_printf(&r->arena, "%s", why_unreachable(c, text, sizeof text));
+    }
     bool unexplained =
         status == KV_E_UNAVAILABLE && r->refusal.status == status && !r->refusal.asked && !r->counted;
     if (unexplained && client_is_update(r) && ring_value_datacenters(&c->ring_value) > 1)

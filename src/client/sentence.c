@@ -149,14 +149,20 @@ const char *client_sentence(struct client *c, struct client_request *r, int stat
 {
     if (status == KV_E_INVALID && r->via && !r->via_node)
         return arena_printf(&r->arena, "no node is named %s", r->via_name);
-    if (status == KV_E_NOT_COORDINATOR && c->hub)
+    if (status == KV_E_NOT_COORDINATOR && c->hub) {
+        r->done.cause = (struct client_cause){CAUSE_NOT_THE_HUB, topology_name(c->topology),
+                                              arena_printf(&r->arena, "%s", client_node_name(c->hub)),
+                                              arena_printf(&r->arena, "%s", c->hub->addr_text)};
         return arena_printf(&r->arena, "the topology is %s: send this request to the hub, %s at %s",
                             topology_name(c->topology), client_node_name(c->hub), c->hub->addr_text);
+    }
     bool silent = (r->refusal.status == KV_OK || r->refusal.node != c->hub) && !r->unanswered;
-    if (status == KV_E_UNAVAILABLE && silent && client_needs_hub(c, r))
+    if (status == KV_E_UNAVAILABLE && silent && client_needs_hub(c, r)) {
+        r->done.cause.kind = CAUSE_HUB_UNREACHABLE;
         return arena_printf(&r->arena, "the hub %s at %s cannot be reached%s%s; nothing was tried",
                             client_node_name(c->hub), c->hub->addr_text, c->hub->reason[0] ? ": " : "",
                             c->hub->reason);
+    }
     if (status == KV_E_UNAVAILABLE)
         return unavailable(r);
     /* The last coordinator may have tried nothing; that an earlier one did is why the outcome is unknown. */

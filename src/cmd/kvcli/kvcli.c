@@ -42,8 +42,7 @@ struct kv_options cli_options(const struct cli *cli)
 
 int cli_usage_nodes(const struct cli *cli)
 {
-    const char *keys = keys_dir();
-    if (keys && strstr(kv_reason(), keys))
+    if (keys_unusable())
         return cli_usage(cli, "%s", kv_reason());
     const char *nodes = cli_options(cli).nodes;
     return cli_usage(cli, "invalid nodes '%s'%s%s; expected HOST:PORT,...", nodes ? nodes : "",

@@ -77,7 +77,7 @@ static void on_first_status(const struct kv_status *s, void *arg)
 {
     struct report *r = arg;
     if (s->status != KV_OK)
-        r->exit = no_status_fail(&r->failure, r->cli, s->status, s->message);
+        r->exit = no_status_fail(&r->failure, r->cli, s);
     else if (survey_init(&r->survey, s) != KV_OK)
         r->exit = cli_fail_status(r->cli, KV_E_NO_MEMORY, kv_error_text(KV_E_NO_MEMORY));
     else

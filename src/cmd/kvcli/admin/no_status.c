@@ -6,6 +6,7 @@
 
 #include "cmd/kvcli/suggest.h"
 #include "app/locality.h"
+#include "client/client.h"
 
 #define PROBE_MS 1000U
 
@@ -15,23 +16,27 @@ struct hub_settings {
     bool known;
 };
 
-int no_status_fail(struct no_status *failure, const struct cli *cli, int status, const char *message)
+int no_status_fail(struct no_status *failure, const struct cli *cli, const struct kv_status *s)
 {
-    if (status == KV_E_NO_NODE)
-        failure->cause = strstr(message, "--allow-remote") ? NO_STATUS_NO_LOCAL_NODE : NO_STATUS_NO_NODE;
-    if (status == KV_E_UNAVAILABLE && strncmp(message, "the hub ", strlen("the hub ")) == 0)
+    const struct client_cause *cause = client_cause_of(s);
+    if (s->status == KV_E_NO_NODE)
+        failure->cause = cause->kind == CAUSE_NO_LOCAL_NODE ? NO_STATUS_NO_LOCAL_NODE : NO_STATUS_NO_NODE;
+    if (cause->kind == CAUSE_HUB_UNREACHABLE)
         failure->cause = NO_STATUS_NO_HUB;
-    return cli_fail_status(cli, status, message);
+    return cli_fail_status(cli, s->status, s->message);
 }
 
 /* Only the hub reports a status, but the refusal of any other member describes the hub. */
 static void on_refusal(const struct kv_status *s, void *arg)
 {
-    struct hub_settings found = {.known = true};
-    if (s->status == KV_E_NOT_COORDINATOR &&
-        sscanf(s->message, "the topology is %15[a-z]: send this request to the hub, %31s at %63s",
-               found.topology, found.name, found.address) == 3)
-        *(struct hub_settings *)arg = found;
+    const struct client_cause *cause = client_cause_of(s);
+    struct hub_settings *hub = arg;
+    hub->known = cause->kind == CAUSE_NOT_THE_HUB;
+    if (!hub->known)
+        return;
+    (void)snprintf(hub->topology, sizeof hub->topology, "%s", cause->topology);
+    (void)snprintf(hub->name, sizeof hub->name, "%s", cause->hub_name);
+    (void)snprintf(hub->address, sizeof hub->address, "%s", cause->hub_address);
 }
 
 static void ask_seeds(const struct cli *cli, const char *seeds, struct hub_settings *hub)

@@ -9,7 +9,7 @@ struct no_status {
 };
 
 /* Reports the failure of kv_status, records its cause, and returns the exit status. */
-int no_status_fail(struct no_status *failure, const struct cli *cli, int status, const char *message);
+int no_status_fail(struct no_status *failure, const struct cli *cli, const struct kv_status *s);
 
 /* Prints the next step, if there is one. It waits for nodes, so a callback must not call it. */
 void no_status_advise(const struct no_status *failure, const struct cli *cli);

@@ -70,8 +70,8 @@ static void on_status(const struct kv_status *s, void *arg)
     r->proposer = NULL;
     r->count = 0;
     if (s->status != KV_OK || !r->nodes) {
-        r->run.exit =
-            no_status_fail(&r->failure, r->run.cli, r->nodes ? s->status : KV_E_NO_MEMORY, s->message);
+        r->run.exit = r->nodes ? no_status_fail(&r->failure, r->run.cli, s)
+                               : cli_fail_status(r->run.cli, KV_E_NO_MEMORY, s->message);
         return;
     }
     r->epoch = s->epoch;

@@ -5,16 +5,6 @@
 
 #include <stdio.h>
 
-/* A block whose checksum is wrong, a sector that the disk does not give, or a file that is gone. That this
- * process has too many open files, or no memory, is no damage of a table. */
-static bool is_damage(const char *text)
-{
-    if (engine_error_is_external(text))
-        return false;
-    return strncmp(text, "Corruption", 10) == 0 || strstr(text, ": Input/output error") ||
-           strstr(text, ": No such file or directory");
-}
-
 /* What a node has promised and knows of the ring cannot be had from others. */
 static bool is_mendable(enum family family)
 {
@@ -23,7 +13,7 @@ static bool is_mendable(enum family family)
 
 int engine_read_status(struct store *s, enum family family, char *error)
 {
-    bool damage = error && is_damage(error);
+    bool damage = error && engine_error_is_damage(error);
     if (damage && is_mendable(family))
         atomic_fetch_or(&s->damaged, 1u << family);
     int status = engine_status(error);
@@ -49,22 +39,17 @@ static enum family family_of(struct store *s, const char *error)
 
 bool damage_stopped_writes(struct store *s, const char *error)
 {
-    enum family family = is_damage(error) ? family_of(s, error) : FAMILY_COUNT;
+    enum family family = engine_error_is_damage(error) ? family_of(s, error) : FAMILY_COUNT;
     if (family == FAMILY_COUNT || !is_mendable(family))
         return false;
     atomic_fetch_or(&s->damaged, 1u << family);
     return engine_reopen(s) == KV_OK;
 }
 
-/* One that is not there is also looked for under the ending of earlier releases. */
-static bool names_table(const char *error)
-{
-    return strstr(error, ".sst") || strstr(error, ".ldb");
-}
-
 bool damage_tolerated(struct store *s, const char *error)
 {
-    if (!is_damage(error) || !names_table(error) || !rocksdb_options_get_paranoid_checks(s->options))
+    if (!engine_error_is_damage(error) || !engine_error_names_table(error) ||
+        !rocksdb_options_get_paranoid_checks(s->options))
         return false;
     rocksdb_options_set_paranoid_checks(s->options, 0);
     /* Which table of which family is found out by reading. */

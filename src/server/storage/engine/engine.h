@@ -295,6 +295,8 @@ int engine_status(char *error);
 /* Whether the cause lies in the process or the system (permissions, file descriptors, memory, space), and not in a file's
  * content. RocksDB wraps some of these errors in "Corruption: ". */
 bool engine_error_is_external(const char *text);
+bool engine_error_is_damage(const char *text); /* A wrong checksum, an unreadable sector or a missing file. */
+bool engine_error_names_table(const char *text);
 
 /* Writes "WHAT PATH: reason" for a failed system call, and returns the status that corresponds to its errno. */
 int errno_refusal(char error[STORE_ERROR_MAX], const char *what, const char *path, int error_number);

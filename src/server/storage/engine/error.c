@@ -50,6 +50,19 @@ bool engine_error_is_external(const char *text)
            strstr(text, ": Cannot allocate memory");
 }
 
+bool engine_error_is_damage(const char *text)
+{
+    return !engine_error_is_external(text) &&
+           (begins(text, "Corruption") || strstr(text, ": Input/output error") ||
+            strstr(text, ": No such file or directory"));
+}
+
+/* RocksDB also looks for a missing table under the extension of its earlier releases. */
+bool engine_error_names_table(const char *text)
+{
+    return strstr(text, ".sst") || strstr(text, ".ldb");
+}
+
 /* A lack of file descriptors passes as a lack of space does, so the store refuses writes and recovers in the same way. */
 static int classify(const char *text)
 {
