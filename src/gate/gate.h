@@ -84,6 +84,14 @@ struct gate {
     char own_node[256];   /* the first of options.nodes */
 };
 
+/* Returns a positive number if version `a` is newer, and 0 if the versions are equal. */
+static inline int gate_stamp_cmp(struct kv_stamp a, struct kv_stamp b)
+{
+    if (a.hlc != b.hlc)
+        return a.hlc > b.hlc ? 1 : -1;
+    return (a.origin > b.origin) - (a.origin < b.origin);
+}
+
 /* Milliseconds since 1970. */
 uint64_t gate_now_ms(void);
 

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/buf.h"
+#include "base/crc16.h"
 #include "base/list.h"
 #include "cmd/kvbench/kvbench.h"
 #include "app/resp_reply.h"
@@ -89,24 +90,13 @@ static void fail_refused(const char *what, struct bytes said)
 
 /* ---- which node: CRC-16/XMODEM of the key, as Redis Cluster has it (keys have no hash tags) ---- */
 
-static uint16_t crc16(const char *key, size_t len)
-{
-    uint16_t crc = 0;
-    for (size_t i = 0; i < len; i++) {
-        crc = (uint16_t)(crc ^ (uint16_t)((uint8_t)key[i] << 8));
-        for (int bit = 0; bit < 8; bit++)
-            crc = (uint16_t)(crc & 0x8000 ? crc << 1 ^ 0x1021 : crc << 1);
-    }
-    return crc;
-}
-
 static struct link *link_of(struct client *c, const char *key, size_t len)
 {
     uint32_t n = c->run->node_count;
     if (n == 1)
         return &c->links[0];
     double share = (double)SLOTS / n;
-    uint32_t slot = crc16(key, len) % SLOTS, node = 0;
+    uint32_t slot = crc16(bytes_of(key, len)) % SLOTS, node = 0;
     while (node + 1 < n && slot > (uint32_t)(share * (node + 1) - 1 + 0.5))
         node++;
     return &c->links[node];

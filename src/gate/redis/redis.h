@@ -3,38 +3,14 @@
  * A connection is a list of commands, in the order in which they came. Several are on their way to the cluster
  * at once, as long as none could see or undo what another one does; answers go out in order.
  *
- *     redis_conn.c     sockets: bytes in, bytes out, limits
- *     redis_queue.c     commands: which may begin, which answers may go
- *     redis_table.c    which commands there are
- *     redis_string.c   values
- *     redis_key.c      keys: are they there, how long do they live
- *     redis_parts.c    commands on several keys
- *     atomicity.c      whether those are atomic or work key by key
- *     delete.c         the removal of one key for DEL
- *     redis_types.c    hashes, lists, sets and sorted sets: types/
- *     crdt.c           counters and sets under --crdt-prefix
- *     redis_wait.c     BLPOP and its kin, which wait for an element
- *     redis_modify.c   read, work out, and write if nothing changed meanwhile
- *     redis_share.c    the line of changes that wait for a key (step.h)
- *     redis_round.c    several changes in one compare-and-set or transaction (round.h)
- *     transfer.c       RENAME, COPY, MOVE and MSETNX
- *     redis_known.c    values that were written last: a key's next change need not ask first
- *     redis_bits.c     single bits
- *     redis_step.c     what commands ask of the cluster; several as one step
- *     redis_multi.c    MULTI; redis_exec.c and redis_watch.c have the rest (multi.h)
- *     lua/             EVAL and SCRIPT
- *     redis_walk.c     commands on all keys
- *     redis_db.c       the numbered databases
- *     redis_server.c   commands about the connection and the gate
- *     redis_notify.c   SUBSCRIBE and its variants
- *     pubsub/          PUBLISH and PUBSUB, across all gateways
- *     redis_track.c    CLIENT TRACKING: what clients keep is old
- *     redis_track_client.c   the subcommands that configure it
- *     redis_own.c      NOLOOP: but not by their own changes
- *     redis_who.c      AUTH, and what each may do
- *     redis_about.c    INFO and CONFIG
- *     redis_command.c  COMMAND
- *     cluster/         Cluster mode: the slot map, MOVED and CLUSTER
+ *     conn/       sockets, the parser, and the queue that decides which command may begin
+ *     commands/   the command table (redis_table.c), permissions, and most handlers
+ *     types/      hashes, lists, sets and sorted sets, as pure functions
+ *     atomic/     MULTI, and the steps in which commands share a conditional write
+ *     lua/        EVAL and SCRIPT
+ *     pubsub/     subscriptions, keyspace notifications and PUBLISH
+ *     tracking/   CLIENT TRACKING
+ *     cluster/    Cluster mode and Sentinel
  */
 #ifndef GATE_REDIS_H
 #define GATE_REDIS_H

@@ -72,13 +72,6 @@ static void emit(const struct key_watch *w, enum kv_event_kind kind)
     w->notify(&e, w->arg);
 }
 
-static int compare(struct kv_stamp a, struct kv_stamp b)
-{
-    if (a.hlc != b.hlc)
-        return a.hlc > b.hlc ? 1 : -1;
-    return (a.origin > b.origin) - (a.origin < b.origin);
-}
-
 /* The first state of a key is not reported, nor is the end of a key that was already absent. */
 static void apply(struct key_watch *w, enum kv_event_kind kind, struct kv_stamp stamp, uint64_t ttl_ms)
 {
@@ -106,7 +99,7 @@ static void on_shared_event(struct watch_member *m, const struct kv_event *e)
     }
     for (struct map_link *it = map_get(&all->by_key, hash64(key)); it; it = it->next) {
         struct key_watch *w = container_of(it, struct key_watch, same_hash);
-        if (!bytes_eq(key_of(w), key) || compare(e->stamp, w->stamp) <= 0)
+        if (!bytes_eq(key_of(w), key) || gate_stamp_cmp(e->stamp, w->stamp) <= 0)
             continue;
         apply(w, e->kind, e->stamp, e->ttl_ms);
         if (e->ttl_ms)
@@ -128,9 +121,9 @@ static void fail_read(struct key_watch *w)
 /* An older version counts only if no event overtook the read; then the cluster has lost the newer version. */
 static void take_result(struct key_watch *w, const struct kv_result *r)
 {
-    bool overtaken = compare(w->stamp, w->stamp_at_read) != 0;
+    bool overtaken = gate_stamp_cmp(w->stamp, w->stamp_at_read) != 0;
     bool expired = heap_contains(&w->expiry) && w->expiry.at <= uv_now(w->all->gate->loop);
-    int order = compare(r->stamp, w->stamp);
+    int order = gate_stamp_cmp(r->stamp, w->stamp);
     if (r->status == KV_OK && (order > 0 || (order < 0 && !overtaken)))
         apply(w, KV_EVENT_PUT, r->stamp, r->ttl_ms);
     else if (r->status == KV_E_NOT_FOUND && !overtaken)

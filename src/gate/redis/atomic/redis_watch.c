@@ -39,11 +39,6 @@ static int read_version(struct gate *g, const struct watched_key *watched, kv_re
                  : KV_E_CLOSED;
 }
 
-static bool same_version(struct kv_stamp a, struct kv_stamp b)
-{
-    return a.hlc == b.hlc && a.origin == b.origin;
-}
-
 /* `version` is that of a key which is absent now. The collection of a tombstone is no write. */
 static bool has_stayed_absent(const struct watched_key *watched, struct kv_stamp version, uint64_t now_ms)
 {
@@ -95,7 +90,7 @@ static bool has_changed(const struct watched_key *watched, const struct step_cel
     if (watched->state == WATCH_ABSENT)
         return cell->stamp.hlc || !has_stayed_absent(watched, cell->absent_stamp, now_ms);
     return watched->state == WATCH_BROKEN || (watched->state == WATCH_PRESENT && !cell->cell.now.there) ||
-           !same_version(cell->stamp, watched->stamp);
+           gate_stamp_cmp(cell->stamp, watched->stamp) != 0;
 }
 
 bool watch_is_broken(const struct command *c)

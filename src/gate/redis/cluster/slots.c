@@ -2,22 +2,11 @@
 
 #include <string.h>
 
+#include "base/crc16.h"
 #include "base/hash.h"
 #include "base/prng.h"
 
 #define TIE_BITS 48u /* The low bits of a rank, which decide between equal positions. */
-
-/* CRC-16/XMODEM. Its polynomial, x^16 + x^12 + x^5 + 1, is so sparse that three shifts replace the usual table. */
-static uint16_t crc16(struct bytes text)
-{
-    uint16_t crc = 0;
-    for (size_t i = 0; i < text.len; i++) {
-        uint32_t x = (uint32_t)(crc >> 8) ^ text.data[i];
-        x ^= x >> 4;
-        crc = (uint16_t)((uint32_t)crc << 8 ^ x << 12 ^ x << 5 ^ x);
-    }
-    return crc;
-}
 
 /* The tag lies between the first opening brace and the next closing brace. An empty tag does not count. */
 static struct bytes hashed_part(struct bytes key)

@@ -212,8 +212,7 @@ static void on_part(const struct kv_result *r, void *arg)
     struct kv_stamp stamp = r->stamp;
     if (!c->cell && !p->changes)
         r = key_expiry_hide_empty(r, gate_now_ms(), &absent);
-    if (p->pass == PASS_VALIDATING &&
-        (r->status != part->status || stamp.hlc != part->stamp.hlc || stamp.origin != part->stamp.origin))
+    if (p->pass == PASS_VALIDATING && (r->status != part->status || gate_stamp_cmp(stamp, part->stamp) != 0))
         p->pass = PASS_CONFLICT;
     if (!is_answer(r->status) && c->form == FORM_VALIDATED)
         p->next = p->count; /* Further reads would only delay the fallback. */

@@ -19,7 +19,6 @@
 #include "gate/redis/refusal.h"
 #include "gate/redis/cluster/sentinel.h"
 #include "gate/redis/commands/transfer.h"
-#include "gate/redis/types/field_ttl.h"
 #include "gate/redis/types/multi_pop.h"
 
 #define PUBSUB   (CMD_PUBSUB | CMD_LOADING | CMD_STALE | CMD_FAST)
@@ -64,10 +63,10 @@ static const struct command_info TABLE[] = {
      3, KEYS_COUNTED, 1, ACCESS_ALL, run_multi_pop, type_multi_pop, .flags = CMD_WRITE | CMD_BLOCKING,
      .variant = VAR_POP},
     {"bzpopmax", "Pops the member with the highest score, or waits for one", GROUP_SORTED_SET, -3, 1, -2, 1,
-     ACCESS_ALL, run_blocking, type_blocking_zpop, .flags = CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT,
+     ACCESS_ALL, run_blocking, type_blocking_pop, .flags = CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT,
      .variant = VAR_REVERSE | VAR_POP},
     {"bzpopmin", "Pops the member with the lowest score, or waits for one", GROUP_SORTED_SET, -3, 1, -2, 1,
-     ACCESS_ALL, run_blocking, type_blocking_zpop, .flags = CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT,
+     ACCESS_ALL, run_blocking, type_blocking_pop, .flags = CMD_WRITE | CMD_BLOCKING | CMD_NOSCRIPT,
      .variant = VAR_POP},
     {"client", "Names and lists connections", GROUP_CONNECTION, -2, 0, 0, 0, ACCESS_NONE, run_client,
      .flags = ANY | NOSCRIPT | CMD_KEEPS_CACHING},

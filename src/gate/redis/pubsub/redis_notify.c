@@ -448,6 +448,7 @@ static const char *check_name(const struct redis_conn *conn, struct bytes name, 
     return pubsub_may_read(conn, literal, kind) ? NULL : PUBSUB_OUTSIDE_PREFIX;
 }
 
+/* A subscription is never part of a step, so its errors need no enum refusal. */
 static const char TOO_MANY[] =
     "OVERLOADED a connection may have 16384 subscriptions with 4 MiB of names, including 512 "
     "patterns with wildcards other than a final *";

@@ -36,16 +36,11 @@ struct own {
     void *arg;
 };
 
-static bool is_newer(struct kv_stamp a, struct kv_stamp b)
-{
-    return a.hlc != b.hlc ? a.hlc > b.hlc : a.origin > b.origin;
-}
-
 /* Whether the client has made a later change of the key than this one, or this one itself. */
 static bool has_changed(const struct own_changes *all, uint64_t token, struct kv_stamp stamp)
 {
     const struct last *last = &all->last[token % LAST_MAX];
-    return last->token == token && last->stamp.hlc && !is_newer(stamp, last->stamp);
+    return last->token == token && last->stamp.hlc && gate_stamp_cmp(stamp, last->stamp) <= 0;
 }
 
 struct own_changes *own_make(void)
@@ -113,7 +108,7 @@ bool own_is(const struct redis_conn *conn, struct bytes key, struct kv_stamp sta
         struct own *o = container_of(it, struct own, link);
         if (o->token != token || !bytes_eq(o->key, key))
             continue;
-        if (is_newer(stamp, o->told))
+        if (gate_stamp_cmp(stamp, o->told) > 0)
             o->told = stamp;
         return true;
     }
@@ -126,5 +121,5 @@ bool own_is_later(const struct redis_conn *conn, struct bytes key, const struct 
     const struct last *last = conn->track.own ? &conn->track.own->last[token % LAST_MAX] : NULL;
     if (!last || last->token != token || (last->removed && read->status == KV_E_NOT_FOUND))
         return false;
-    return is_newer(last->stamp, read->stamp);
+    return gate_stamp_cmp(last->stamp, read->stamp) > 0;
 }

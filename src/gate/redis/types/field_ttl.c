@@ -1,5 +1,6 @@
 /* The commands on the TTLs of hash fields. model/collection/expiry.h describes how the TTLs are stored. */
-#include "gate/redis/types/field_ttl.h"
+/* The commands on the TTLs of hash fields. */
+#include "gate/redis/types/type.h"
 
 #include "gate/word.h"
 

@@ -47,23 +47,6 @@ void type_pop(struct type_call *t)
     t->changed = count > 0;
 }
 
-/* BLPOP, BRPOP: with the key's name. Who waits while there is nothing is not said here. */
-void type_blocking_pop(struct type_call *t)
-{
-    if (!type_open(t, COLLECTION_LIST))
-        return;
-    uint32_t all = t->items.count, place = (t->info->variant & VAR_LEFT) || !all ? 0 : all - 1;
-    if (all == 0) {
-        reply_null_array(t->reply);
-        return;
-    }
-    reply_array(t->reply, 2);
-    reply_bytes(t->reply, t->key);
-    reply_bytes(t->reply, items_at(&t->items, place)->name);
-    items_delete(&t->items, place, 1);
-    t->changed = true;
-}
-
 /* The place that a number means; false: there is none. */
 static bool place_of(const struct type_call *t, int64_t number, uint32_t *out)
 {

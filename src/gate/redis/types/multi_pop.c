@@ -58,3 +58,25 @@ void type_multi_pop(struct type_call *t)
     items_delete(&t->items, front ? 0 : all - count, count);
     t->changed = true;
 }
+
+/* BLPOP, BRPOP, BZPOPMIN and BZPOPMAX. The caller does the waiting. */
+void type_blocking_pop(struct type_call *t)
+{
+    bool sorted = type_kind(t) == COLLECTION_SORTED;
+    bool last = sorted ? (t->info->variant & VAR_REVERSE) != 0 : !(t->info->variant & VAR_LEFT);
+    if (!type_open(t, type_kind(t)))
+        return;
+    if (t->items.count == 0) {
+        reply_null_array(t->reply);
+        return;
+    }
+    uint32_t place = last ? t->items.count - 1 : 0;
+    const struct collection_item *item = items_at(&t->items, place);
+    reply_array(t->reply, sorted ? 3 : 2);
+    reply_bytes(t->reply, t->key);
+    reply_bytes(t->reply, item->name);
+    if (sorted)
+        reply_double(t->reply, item->score);
+    items_delete(&t->items, place, 1);
+    t->changed = true;
+}

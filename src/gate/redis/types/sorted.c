@@ -148,22 +148,3 @@ void type_zpop(struct type_call *t)
     items_delete(&t->items, last ? all - count : 0, count);
     t->changed = count > 0;
 }
-
-/* BZPOPMIN, BZPOPMAX: as BLPOP. */
-void type_blocking_zpop(struct type_call *t)
-{
-    if (!type_open(t, COLLECTION_SORTED))
-        return;
-    if (t->items.count == 0) {
-        reply_null_array(t->reply);
-        return;
-    }
-    uint32_t place = (t->info->variant & VAR_REVERSE) ? t->items.count - 1 : 0;
-    const struct collection_item *item = items_at(&t->items, place);
-    reply_array(t->reply, 3);
-    reply_bytes(t->reply, t->key);
-    reply_bytes(t->reply, item->name);
-    reply_double(t->reply, item->score);
-    items_delete(&t->items, place, 1);
-    t->changed = true;
-}

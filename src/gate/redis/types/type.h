@@ -80,6 +80,9 @@ void type_hmget(struct type_call *t);
 void type_hgetall(struct type_call *t);
 void type_hincrby(struct type_call *t);
 void type_hincrbyfloat(struct type_call *t);
+void type_hexpire(struct type_call *t);
+void type_httl(struct type_call *t);
+void type_hpersist(struct type_call *t);
 void type_size_of(struct type_call *t);
 void type_remove(struct type_call *t);
 void type_scan(struct type_call *t);
@@ -109,7 +112,6 @@ void type_zadd(struct type_call *t);
 void type_zscore(struct type_call *t);
 void type_zrank(struct type_call *t);
 void type_zpop(struct type_call *t);
-void type_blocking_zpop(struct type_call *t);
 void type_zrange(struct type_call *t);
 void type_zcount(struct type_call *t);
 
