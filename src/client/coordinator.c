@@ -21,7 +21,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "client/state.h"
-#include "model/quorum.h"
+#include "model/rank.h"
 
 #define AWAY_US         UINT64_C(200000) /* a home that was away is not asked for so long */
 #define DIAL_AFTER      8u               /* requests: a program that makes fewer opens one connection */
@@ -58,7 +58,7 @@ static bool fit(const struct client_node *p, uint64_t now_us, const struct clien
 
 static uint32_t distance(const struct client_node *p)
 {
-    return quorum_rank(client_node_load(p));
+    return cost_rank(client_node_load(p));
 }
 
 /* Moves the nearest `wanted` to the front. */
@@ -110,6 +110,8 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
         return false;
     if (d->local)
         count = keep_local(c, ids, count);
+    if (count == 0)
+        return false;
     for (uint32_t i = 0; i < count; i++) {
         struct client_node *p = map_get(&c->members, ids[i]);
         if (p && p->member != ids[i])
@@ -119,16 +121,19 @@ static bool choose(struct client *c, uint64_t now_us, struct client_request *r)
         else
             open_connection(c, now_us, p);
     }
-    uint32_t quorum = writes(r) ? r->w : r->round == ROUND_STAMP ? 0 : r->r;
-    quorum = quorum ? quorum : majority_of(count);
+    uint32_t read_size = r->round == ROUND_STAMP ? 0 : r->r;
+    struct quorum_level level = {.access = writes(r) ? QUORUM_WRITE : QUORUM_READ,
+                                 .scope = d->local ? ring_datacenter_of(ring, ids[0]) : SCOPE_GLOBAL,
+                                 .size = writes(r) ? r->w : read_size};
+    d->quorum = quorum_of_ring(ring, level);
+    KV_ASSERT(d->quorum.homes == count);
+    uint32_t quorum = d->quorum.needed;
     if (fits < (writes(r) ? count : quorum) || quorum > count)
         return false;
     if (!writes(r) && fits > quorum)
         nearest_first(c, homes, fits, quorum);
     if (!writes(r) && quorum > 1 && c->pending == 1 && client_node_crowded(homes[0]))
         return false;
-    d->cover = (uint8_t)(d->local ? quorum_cover(count) : ring_cover(ring, DATACENTER_NONE));
-    d->needed = (uint8_t)quorum;
     d->asked.count = (uint8_t)(writes(r) ? count : quorum);
     return true;
 }
@@ -158,7 +163,7 @@ static void ask_all(struct client *c, uint64_t now_us, struct client_request *r)
     if (writes(r)) {
         client_try_mint(c, now_us, r);
         struct msg_write write = {.key = key, .row = r->row, .began_hlc = r->row.stamp.hlc};
-        write.offer = client_offers(r) && r->coordination.needed >= majority_of(count);
+        write.offer = client_offers(r) && quorum_is_majority(r->coordination.quorum.needed, count);
         uint32_t relays = local;
         if (relays < count)
             ask(c, now_us, r, relays, count, MSG_WRITE)->write = write;
@@ -242,18 +247,17 @@ static void finish(struct client *c, uint64_t now_us, struct client_request *r, 
 
 /* A round takes care of the late replicas of a put that it confirms. */
 static void put_stored(struct client *c, uint64_t now_us, struct client_request *r,
-                       const struct client_node *p)
+                       const struct client_node *p, const struct votes *votes)
 {
     const struct coordination *d = &r->coordination;
-    enum put_verdict verdict = verdict_of_quorum(d->verdicts, d->asked.count);
+    enum put_verdict verdict = quorum_verdict(&d->quorum, d->verdicts);
     if (r->put_stage == PUT_STORING)
         client_result_coordinated(c, r, p, KV_OK, false, now_us);
     r->put_stage = PUT_STORED;
-    if (d->verdicts.judged &&
-        verdict_is_open(d->verdicts, d->asked.count, (uint32_t)__builtin_popcount(d->asked.waiting)))
+    if (d->verdicts.judged && quorum_verdict_is_open(&d->quorum, d->verdicts, votes))
         return;
     /* A node may reach the replica whose verdict is missing, or have the memory to care for late replicas. */
-    bool complete = verdict == PUT_UNKNOWN ? d->acked == d->asked.count
+    bool complete = verdict == PUT_UNKNOWN ? d->acked == positions_below(d->asked.count)
                                            : verdict == PUT_REJECTED || client_late_begin(c, now_us, r);
     if (complete)
         client_put_judged(c, now_us, r, verdict);
@@ -265,24 +269,25 @@ static void judge_put(struct client *c, uint64_t now_us, struct client_request *
                       const struct client_node *p)
 {
     struct coordination *d = &r->coordination;
-    bool hopeless = d->acked + (uint32_t)__builtin_popcount(d->asked.waiting) < d->needed;
+    struct votes votes = {.yes = d->acked, .pending = d->asked.waiting};
+    enum quorum_result result = quorum_judge(&d->quorum, &votes);
+    MUTANT(direct_counts_twice, if (2 * position_count(d->acked) >= d->quorum.needed) result = QUORUM_WON);
     bool open = d->acked == 0 && d->asked.waiting; /* if the others refuse too, nothing was applied */
-    if ((hopeless && !open) || !same_ring(c, d))
+    if ((result == QUORUM_LOST && !open) || !same_ring(c, d))
         give_up(c, now_us, r);
-    else if (d->acked >= d->needed)
-        put_stored(c, now_us, r, p);
+    else if (result == QUORUM_WON)
+        put_stored(c, now_us, r, p, &votes);
 }
 
 /* A home that has another ring may have written the row all the same. */
 static void put_answered(struct client *c, uint64_t now_us, struct client_request *r,
-                         const struct client_node *p, const struct msg_write_ack *ack)
+                         const struct client_node *p, position_set voter, const struct msg_write_ack *ack)
 {
     struct coordination *d = &r->coordination;
     int status = ack->status;
-    verdict_count_add(&d->verdicts, status == KV_OK && client_offers(r) ? ack->verdict : PUT_UNJUDGED);
-    MUTANT(direct_counts_twice, if (status == KV_OK) d->acked++);
+    verdict_votes_add(&d->verdicts, voter, status == KV_OK && client_offers(r) ? ack->verdict : PUT_UNJUDGED);
     if (status == KV_OK)
-        d->acked++;
+        d->acked |= voter;
     else if (status == KV_E_WRONG_RING)
         client_request_doubt(r, FATE_UNKNOWN);
     judge_put(c, now_us, r, p);
@@ -294,7 +299,7 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
 {
     const struct coordination *d = &r->coordination;
     const struct row *row = &d->found;
-    if (row_is_absent(row) && d->acked < d->cover) {
+    if (row_is_absent(row) && !quorum_proves_absence(&d->quorum, d->acked)) {
         give_up(c, now_us, r); /* the other homes have to be asked */
         return;
     }
@@ -309,11 +314,11 @@ static void conclude_get(struct client *c, uint64_t now_us, struct client_reques
         give_up(c, now_us, r);
         return;
     }
-    finish(c, now_us, r, d->asked.homes[0], status, dead && d->acked >= d->cover);
+    finish(c, now_us, r, d->asked.homes[0], status, dead && quorum_proves_deletion(&d->quorum, d->acked));
 }
 
 static void read_answered(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,
-                          const struct msg_read_reply *m)
+                          position_set voter, const struct msg_read_reply *m)
 {
     struct coordination *d = &r->coordination;
     bool wrapped = !stamp_is_zero(m->ballot);
@@ -335,13 +340,13 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         give_up(c, now_us, r);
         return;
     }
-    d->acked++;
+    d->acked |= voter;
     d->seen = stored;
     r->causal.ballot = m->ballot;
     r->causal.guarded = m->guarded;
     if (p == d->asked.homes[0] && r->round == ROUND_FINAL)
         d->found = row_ref(&m->row);
-    if (d->acked < d->needed)
+    if (!quorum_is_won_by(&d->quorum, d->acked))
         return;
     if (r->round == ROUND_STAMP)
         client_request_next_round(c, now_us, r);
@@ -349,15 +354,15 @@ static void read_answered(struct client *c, uint64_t now_us, struct client_reque
         conclude_get(c, now_us, r);
 }
 
-bool client_homes_settle(struct asked_homes *asked, const struct client_node *p)
+position_set client_homes_settle(struct asked_homes *asked, const struct client_node *p)
 {
     for (uint32_t i = 0; asked->waiting >> i; i++) {
         if (asked->homes[i] != p || !(asked->waiting & 1u << i))
             continue;
         asked->waiting &= (uint8_t) ~(1u << i);
-        return true;
+        return position_bit(i);
     }
-    return false;
+    return 0;
 }
 
 static int status_of(const struct message *m)
@@ -366,16 +371,16 @@ static int status_of(const struct message *m)
 }
 
 static void answered(struct client *c, uint64_t now_us, struct client_request *r, struct client_node *p,
-                     const struct message *m)
+                     position_set voter, const struct message *m)
 {
     bool write = m->type == MSG_WRITE_ACK;
     int status = status_of(m);
     if (write || r->round == ROUND_STAMP || stamp_is_zero(m->read_reply.ballot))
         client_trace_answer(r, now_us, p, status, write ? r->row.stamp : m->read_reply.row.stamp);
     if (write)
-        put_answered(c, now_us, r, p, &m->write_ack);
+        put_answered(c, now_us, r, p, voter, &m->write_ack);
     else
-        read_answered(c, now_us, r, p, &m->read_reply);
+        read_answered(c, now_us, r, p, voter, &m->read_reply);
 }
 
 /* The request was given up and begun anew under the next ring, and this is the answer to the first question. */
@@ -392,12 +397,14 @@ void client_homes_answer(struct client *c, uint64_t now_us, struct client_node *
     struct asked_homes *asked = r ? &r->coordination.asked : late ? &late->asked : NULL;
     bool write = m->type == MSG_WRITE_ACK;
     p->in_flight -= p->in_flight > 0;
-    if (asked && write == (late || writes(r)) && !is_overtaken(r, m) && client_homes_settle(asked, p)) {
+    bool expected = asked && write == (late || writes(r)) && !is_overtaken(r, m);
+    position_set voter = expected ? client_homes_settle(asked, p) : 0;
+    if (voter) {
         client_node_answered(p, now_us - asked->sent_us);
         if (late)
             client_late_answer(c, late, m->write_ack.status);
         else
-            answered(c, now_us, r, p, m);
+            answered(c, now_us, r, p, voter, m);
     }
     client_node_flush(c, now_us, p);
 }

@@ -60,7 +60,7 @@ static void miss(struct client *c, struct late_put *late)
 bool client_late_begin(struct client *c, uint64_t now_us, struct client_request *r)
 {
     const struct asked_homes *asked = &r->coordination.asked;
-    bool missed = r->coordination.acked + (uint32_t)__builtin_popcount(asked->waiting) < asked->count;
+    bool missed = (r->coordination.acked | asked->waiting) != positions_below(asked->count);
     if (!asked->waiting && !missed)
         return true;
     struct late_put *late = take(c);

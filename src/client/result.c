@@ -170,8 +170,8 @@ void client_result_coordinated(struct client *c, struct client_request *r, const
         out->stamp = public_stamp(row->stamp);
     out->ttl_ms = live ? told_ttl_ms(c, r, row->expires_hlc, now_us) : r->ttl_ms;
     out->asked = out->reachable = d->asked.count;
-    out->acked = d->acked;
-    out->needed = d->needed;
+    out->acked = (uint8_t)position_count(d->acked);
+    out->needed = d->quorum.needed;
     out->proven = proven;
     out->from_homes = !client_is_write(r);
     out->coordinator = client_node_name(p);
@@ -376,15 +376,11 @@ static int fill_placement(struct client_request *r, const struct ring *ring)
         return KV_E_NO_MEMORY;
     r->done.ring.placement = (struct kv_placement){ring->homes, all};
     for (uint32_t p = 0; p < ring->value.partitions; p++) {
-        struct ring_slot slots[REPLICAS_MAX];
-        uint32_t count = ring_slots(ring, p, slots);
-        for (uint32_t i = 0, filled = 0; i < count && filled < ring->homes; i++) {
-            struct ring_slot s = slots[i];
-            uint32_t read = ring->value.phase == RING_SWITCH ? s.to : s.from;
-            uint32_t other = ring->value.phase == RING_SWITCH ? s.from : s.to;
-            if (read)
-                all[(size_t)p * ring->homes + filled++] = (struct kv_replica){read, other ? other : read};
-        }
+        uint16_t at[POSITIONS_MAX];
+        const struct member *members = ring->value.members;
+        struct quorum q = quorum_place(ring, p, STRICT_READ, at);
+        for (uint32_t i = 0; i < q.homes; i++)
+            *all++ = (struct kv_replica){members[at[i]].id, members[at[q.twin[i] ? q.twin[i] : i]].id};
     }
     return KV_OK;
 }

@@ -130,7 +130,7 @@ bool client_route_reaches_majority(struct client *c, uint64_t now_us, const stru
         reachable++;
         untried += !client_route_tried(r, p);
     }
-    return (untried || client_request_tried(r)) && reachable >= majority_of(count);
+    return (untried || client_request_tried(r)) && quorum_is_majority(reachable, count);
 }
 
 /* The better of two homes drawn at random from those that can be asked. */

@@ -41,6 +41,7 @@
 #include "client/session/session.h"
 #include "client/time_sync.h"
 #include "client/txn/txn_runner.h"
+#include "ring/quorum.h"
 #include "ring/ring.h"
 #include "wire/wire.h"
 
@@ -114,10 +115,10 @@ struct asked_homes {
 /* A request that is coordinated here (coordinator.c). */
 struct coordination {
     struct asked_homes asked; /* a get: the first one for the value */
-    uint8_t cover;            /* The number of homes that prove an absence. */
+    struct quorum quorum;     /* Its positions are those in `asked`. */
     bool local;               /* They are the replicas of one of several data centres. */
-    uint8_t needed, acked;
-    struct verdict_count verdicts;
+    position_set acked;
+    struct verdict_votes verdicts;
     uint64_t epoch;
     struct stamp seen; /* a get: what the last one holds */
     struct row found;
@@ -467,8 +468,8 @@ bool client_homes_silent(struct client *c, uint64_t now_us, const struct asked_h
 void client_homes_avoid(struct client_request *r);
 void client_homes_unanswered(struct client_request *r); /* and will not be: what that means for its fate */
 void client_homes_end(struct client_request *r);        /* answers change nothing any more */
-/* Whether `p` has just given an answer, or been lost, that is waited for. */
-bool client_homes_settle(struct asked_homes *asked, const struct client_node *p);
+/* Stops waiting for `p`, which has answered or was lost. Returns its position, or the empty set if it was not awaited. */
+position_set client_homes_settle(struct asked_homes *asked, const struct client_node *p);
 
 /* late.c */
 /* W homes have the put: takes the slot over if others have not. False: no memory. */

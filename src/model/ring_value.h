@@ -206,7 +206,7 @@ void ring_value_list_datacenters(struct ring_value *v);
 void ring_value_unlist_default(struct ring_value *v);
 
 /* Computes `replicas` from the factors, and unlists a lone default data centre with an odd factor. With an even factor the
- * entry stays, because it tells ring_cover that the factor may have changed. */
+ * entry stays, because it tells ring/quorum.c that the factor may have changed. */
 void ring_value_normalize(struct ring_value *v);
 
 /* The part of ring_value_check that concerns data centres. */

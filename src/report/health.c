@@ -8,7 +8,7 @@
 #include "app/human.h"
 #include "report/quorums.h"
 #include "model/condition.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/recover.h"
 
 #define SAME_BIT(name) \
@@ -240,7 +240,7 @@ static bool quorum_is_silent(const struct kv_status *s, const char *datacenter, 
     for (uint32_t i = 0; i < s->count; i++)
         silent += is_silent_replica(s, i, 0) &&
                   (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
-    return replicas && silent >= majority_of(replicas);
+    return replicas && quorum_is_majority(silent, replicas);
 }
 
 static bool may_strand_writes(const struct kv_status *s)

@@ -7,7 +7,7 @@
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "app/human.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "model/status.h"
 
 uint32_t datacenters_count(const struct kv_status *s)
@@ -215,7 +215,7 @@ static bool global_quorums_fail(const struct kv_status *s)
         uint32_t up = attendance_of(s, d->name).up;
         reachable += up < d->replicas ? up : d->replicas;
     }
-    return reachable < majority_of(global_replicas(s));
+    return !quorum_is_majority(reachable, global_replicas(s));
 }
 
 void datacenters_put_global(const struct kv_status *s, struct buf *out)

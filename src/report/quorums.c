@@ -5,7 +5,7 @@
 #include "report/health.h"
 #include "app/human.h"
 #include "model/limits.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 
 bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems)
 {

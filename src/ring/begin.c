@@ -21,7 +21,7 @@ static struct ring_obstacle quorum_obstacle(const struct view *w, uint32_t membe
             if (list[i] != member && !w->words[list[i]]->alive)
                 down = w->v->members[list[i]].id;
         }
-        if (home && no_majority(living, w->ring->homes))
+        if (home && !quorum_is_majority(living, w->ring->homes))
             return (struct ring_obstacle){RING_NO_QUORUM, down};
     }
     return (struct ring_obstacle){0};

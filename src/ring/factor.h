@@ -26,7 +26,7 @@ void ring_factor_ask(struct ring_value *v, const struct ring_change *c);
 /* Whether the target `c` needs another pass. */
 bool ring_factor_unfinished(const struct ring_value *v, const struct ring_change *c);
 
-/* A write during a change of factor may reach only half of an even number of replicas (see ring_cover). A cluster without named
+/* A write during a change of factor may reach only half of an even number of replicas (see quorum.c). A cluster without named
  * data centres therefore ends with a *levelling* pass, in which nothing moves and each replica reads a majority. */
 bool ring_factor_needs_levelling(const struct ring_value *v);
 bool ring_factor_levels(const struct ring_value *v); /* Whether that pass is under way. */

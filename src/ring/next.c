@@ -11,7 +11,7 @@
 
 #include "base/mutant.h"
 #include "kv_error.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/change.h"
 
 #include "ring/view.h"
@@ -35,7 +35,7 @@ static bool given_up_is_past(const struct view *w, uint32_t partition)
         left += !gone;
         past += !gone && view_adopted(w, pairs[i].from);
     }
-    return !given_up || no_majority(homes - past, homes) || past == left;
+    return !given_up || !quorum_is_majority(homes - past, homes) || past == left;
 }
 
 static bool leaves(const struct view *w, uint32_t member)
@@ -107,7 +107,7 @@ static bool blocks_quorums(const struct view *w)
             alive += !is_down(w, pairs[i].from);
             whole += !is_down(w, pairs[i].from) && !is_down(w, pairs[i].to);
         }
-        if (no_majority(whole, homes) && !no_majority(alive, homes))
+        if (!quorum_is_majority(whole, homes) && quorum_is_majority(alive, homes))
             return true;
     }
     return false;
@@ -171,7 +171,7 @@ static bool readers_gone(const struct view *w, uint32_t partition)
         back += view_adopted(w, pairs[i].to) || w->v->members[pairs[i].to].store_id == 0 ||
                 is_written_off(w, pairs[i].to);
     }
-    return !moving || no_majority(homes - back, homes);
+    return !moving || !quorum_is_majority(homes - back, homes);
 }
 
 /* What PENDING acknowledges the old homes have, so before any SWITCH the way back is free. After one, a

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "kv_error.h"
+#include "ring/quorum.h"
 
 bool ring_recover_loses(const struct ring_value *v, const struct member *m, const char *names)
 {
@@ -81,12 +82,10 @@ int ring_recover(const struct ring_value *v, const char *names, const struct mem
 
 enum ring_fate ring_recover_fate(const struct ring *r, const bool lost[MEMBERS_MAX], uint32_t partition)
 {
-    const uint16_t *list = r->table + (size_t)partition * r->width;
-    uint32_t left = 0;
-    for (uint32_t i = 0; i < r->homes; i++)
-        left += !lost[list[i]];
+    struct quorum read = quorum_of_ring(r, STRICT_READ);
+    position_set left = quorum_holders(&read) & ~quorum_positions(r, partition, SCOPE_GLOBAL, lost);
     if (!left)
         return RING_FATE_LOST;
-    return left < ring_cover(r, DATACENTER_NONE) || ring_value_recovers(&r->value) ? RING_FATE_STALE
-                                                                                   : RING_FATE_WHOLE;
+    return quorum_proves_absence(&read, left) && !ring_value_recovers(&r->value) ? RING_FATE_WHOLE
+                                                                                 : RING_FATE_STALE;
 }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "model/quorum.h"
 #include "kv_error.h"
 #include "ring/side.h"
 #include "ring/slots.h"
@@ -162,19 +161,6 @@ uint32_t ring_datacenter_of(const struct ring *r, uint32_t member)
 {
     const struct member *m = ring_value_find(&r->value, member);
     return m ? m->datacenter : DATACENTER_NONE;
-}
-
-/* A majority of another number of replicas can be just half of the present ones: 3 of 5 become 3 of 6. The other half
- * then proves nothing, also after the change. A local request does not promise to find strict writes, so it needs a majority
- * only while the ring changes. */
-uint32_t ring_cover(const struct ring *r, uint32_t datacenter)
-{
-    const struct ring_value *v = &r->value;
-    bool global = datacenter == DATACENTER_NONE;
-    uint32_t replicas = global ? r->homes : r->local_homes[datacenter];
-    bool may_have_varied = v->datacenter_count > 0;
-    return may_have_varied && (global || v->phase != RING_STABLE) ? majority_of(replicas)
-                                                                  : quorum_cover(replicas);
 }
 
 bool ring_serves_locally(const struct ring *r, uint32_t datacenter)

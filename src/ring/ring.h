@@ -130,10 +130,6 @@ uint32_t ring_datacenter_of(const struct ring *r, uint32_t member);
  * it is the only data centre, it has no replicas, or it is being filled or drained. */
 bool ring_serves_locally(const struct ring *r, uint32_t datacenter);
 
-/* The number of replicas that must answer so that no acknowledged strict write can be missed. `datacenter` is that of a local
- * request, or DATACENTER_NONE. */
-uint32_t ring_cover(const struct ring *r, uint32_t datacenter);
-
 /* Partitions a member is a home of; 0 for a stranger. */
 uint32_t ring_owned(const struct ring *r, uint32_t member);
 

@@ -12,7 +12,7 @@
  * goes. They also do that whenever a factor is lowered or the ring has data centres: the home that goes may have the only
  * copy of a write with W = 1, or of a local quorum's write that has not reached the other data centres. */
 #include "base/mutant.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/factor.h"
 
 #include "ring/slots.h"
@@ -122,5 +122,5 @@ bool ring_salvages(const struct ring *r, uint32_t partition)
         homes += from != RING_NOBODY;
         left += from != RING_NOBODY && !r->value.members[from].dead;
     }
-    return ring_value_recovers(&r->value) || (homes && left < majority_of(homes));
+    return ring_value_recovers(&r->value) || (homes && !quorum_is_majority(left, homes));
 }

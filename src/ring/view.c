@@ -94,7 +94,7 @@ uint32_t view_holds_up_leaver(const struct view *w)
             alive += w->words[to]->alive;
             down = w->words[to]->alive ? down : w->v->members[to].id;
         }
-        if (no_majority(alive, homes))
+        if (!quorum_is_majority(alive, homes))
             return down;
     }
     return 0;
@@ -127,7 +127,7 @@ static bool sources_left(const struct view *w, uint32_t partition, uint32_t lost
         homes += from != RING_NOBODY;
         left += !gone && w->words[from]->alive;
     }
-    return !concerned || !needed || left >= majority_of(homes);
+    return !concerned || !needed || quorum_is_majority(left, homes);
 }
 
 /* Its new homes take over from the others, and must find there all that it has ever helped to acknowledge:

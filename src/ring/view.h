@@ -3,7 +3,7 @@
 #define RING_VIEW_H
 
 #include "kv_error.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/change.h"
 #include "ring/step.h"
 
@@ -31,11 +31,6 @@ static inline bool view_adopted(const struct view *w, uint32_t member)
 static inline bool view_moves(const struct view *w, uint32_t member, uint8_t how)
 {
     return (w->movers[member] & how) && !w->v->members[member].dead;
-}
-
-static inline bool no_majority(uint32_t some, uint32_t of)
-{
-    return some < majority_of(of);
 }
 
 bool view_datacenter_is_down(const struct view *w, uint32_t datacenter);

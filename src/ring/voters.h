@@ -2,7 +2,7 @@
 #ifndef RING_VOTERS_H
 #define RING_VOTERS_H
 
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "model/ring_value.h"
 
 struct ring_voters {
@@ -26,7 +26,7 @@ static inline struct ring_voters ring_count_voters(const struct ring_value *v, r
 
 static inline bool ring_voters_suffice(struct ring_voters voters)
 {
-    return voters.up >= majority_of(voters.all);
+    return quorum_is_majority(voters.up, voters.all);
 }
 
 #endif

@@ -6,7 +6,6 @@
 #include "client/state.h"
 #include "kv_gateway.h"
 #include "model/causal/causal.h"
-#include "model/majority.h"
 
 #define PROOFS_MAX 4u
 
@@ -187,20 +186,9 @@ static void read_row(struct client *c, uint64_t now_us, struct lookup *l, const 
     ask(c, now_us, l, &order, route);
 }
 
-uint8_t session_majority(const struct client *c)
-{
-    const struct ring_value *ring = &c->ring_value;
-    uint32_t before = 0, after = 0;
-    for (uint32_t i = 0; i < ring_value_datacenters(ring); i++) {
-        before += ring_value_factor(ring, i, true);
-        after += ring_value_factor(ring, i, false);
-    }
-    return (uint8_t)majority_of((uint32_t)min_u64(before > after ? before : after, ring->member_count));
-}
-
 bool session_is_majority(const struct client *c, uint32_t quorum)
 {
-    return quorum == 0 || (!c->ring_stale && quorum >= session_majority(c));
+    return quorum == 0 || (!c->ring_stale && quorum >= quorum_lasting_majority(&c->ring_value));
 }
 
 /* The reads of a lookup have explicit timeouts, so they must ask for the wait that a default timeout includes. */
@@ -219,7 +207,8 @@ static void read_quorum(struct client *c, uint64_t now_us, struct lookup *l, uin
     request.flags |= l->step == STEP_MAJORITY || (like->flags & KV_STRICT) ? KV_STRICT : KV_SLOPPY;
     request.flags |= like->flags & KV_LOCAL_QUORUM ? KV_LOCAL_QUORUM : KV_GLOBAL_QUORUM;
     request.flags |= !l->order.optional && waits_for_locks(c, like) ? KV_PATIENT : 0u;
-    bool majority = l->step == STEP_MAJORITY && (request.r <= session_majority(c) || c->ring_stale);
+    bool majority =
+        l->step == STEP_MAJORITY && (request.r <= quorum_lasting_majority(&c->ring_value) || c->ring_stale);
     read_row(c, now_us, l, &request, (struct session_route){.like = like, .majority = majority});
 }
 

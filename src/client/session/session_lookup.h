@@ -73,9 +73,6 @@ struct session_route {
 int session_ask(struct client *c, uint64_t now_us, const struct client_order *order,
                 struct session_route route, struct session_waiter *waiter);
 
-/* A majority of the replicas of a key, both before and after a change of the replication factor. */
-uint8_t session_majority(const struct client *c);
-
 /* Whether R or W is known to be a majority. The factor may have risen if a node has reported a newer ring. */
 bool session_is_majority(const struct client *c, uint32_t quorum);
 

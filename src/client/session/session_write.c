@@ -14,7 +14,7 @@ static bool is_on_majority(const struct client *c, const struct client_request *
     if (r->flags & KV_STRICT)
         return r->w == 0 || session_is_majority(c, result->acked);
     bool local = client_wants_local_quorum(r) && ring_value_datacenters(&c->ring_value) > 1;
-    return !local && replicas_only && result->acked >= session_majority(c);
+    return !local && replicas_only && result->acked >= quorum_lasting_majority(&c->ring_value);
 }
 
 void session_write_ended(struct client *c, uint64_t now_us, struct session_op *op)
@@ -53,8 +53,8 @@ static bool reads_first(const struct client_request *r)
 static void use_majority(const struct client *c, struct client_request *r)
 {
     r->flags = (r->flags & ~(uint32_t)KV_SLOPPY) | KV_STRICT;
-    r->r = r->r > session_majority(c) ? r->r : 0;
-    r->w = r->w > session_majority(c) ? r->w : 0;
+    r->r = r->r > quorum_lasting_majority(&c->ring_value) ? r->r : 0;
+    r->w = r->w > quorum_lasting_majority(&c->ring_value) ? r->w : 0;
     if (!client_is_causal_write(r))
         r->round = ROUND_STAMP;
 }

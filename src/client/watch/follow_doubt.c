@@ -215,7 +215,7 @@ static int submit(struct client *c, struct doubt *d, const struct client_node *s
 {
     const struct kv_request local = {.flags = KV_LOCAL, .via = searched ? client_node_name(searched) : NULL};
     const struct kv_request quorum = {.flags = KV_STRICT,
-                                      .r = (uint8_t)(c->ring ? c->ring->homes / 2 + 1 : 0)};
+                                      .r = c->ring ? quorum_of_ring(c->ring, STRICT_READ).needed : 0};
     const struct kv_request global = {.flags = KV_GLOBAL_QUORUM};
     struct client_order order = {
         .op = CLIENT_GET, .key = blob_bytes(d->key), .callback.result = on_got, .arg = d};

@@ -13,7 +13,7 @@
 #include "server/coord/internal.h"
 #include "course/harness/student.h"
 #include "model/causal/flatten.h"
-#include "model/quorum.h"
+#include "ring/quorum.h"
 
 _Static_assert(REPLICAS_MAX == QUORUM_REPLICAS_MAX, "the student's table has room for all replicas");
 
@@ -99,7 +99,8 @@ static bool is_for_student(const struct request *r)
 {
     if (row_is_mergeable(&r->row) || row_is_wrapped(&r->row))
         return false;
-    return request_strict(r) && !plan_moves(&r->shape) && (r->phase == PHASE_PUT || r->phase == PHASE_READ);
+    return request_strict(r) && !quorum_moves(&r->quorum) &&
+           (r->phase == PHASE_PUT || r->phase == PHASE_READ);
 }
 
 static enum replica_status status_of(const struct request *r, const struct target *g)
@@ -112,7 +113,7 @@ static enum replica_status status_of(const struct request *r, const struct targe
 
 static struct quorum_step ask_student(const struct request *r, enum quorum_operation operation)
 {
-    struct quorum_request table = {.n = r->shape.homes, .quorum = r->needed};
+    struct quorum_request table = {.n = r->quorum.homes, .quorum = r->quorum.needed};
     for (uint32_t i = 0; i < table.n; i++) {
         const struct target *g = &r->targets[i];
         table.replicas[i] = (struct replica){status_of(r, g), g->ok, {g->held.hlc, g->held.origin}};
@@ -139,12 +140,12 @@ void __wrap_put_run(struct coord *c, const struct step *t, struct request *r)
         return;
     }
     struct quorum_step step = ask_student(r, OPERATION_WRITE);
-    for (uint32_t i = 0; i < r->shape.homes; i++)
+    for (uint32_t i = 0; i < r->quorum.homes; i++)
         if (step.send[i] == SEND_WRITE)
             target_write(c, t, r, i, 0, TRACE_ASK);
     if (step.outcome == QUORUM_SUCCEED) {
         /* With a quorum, the production code answers, because it may have to wait for another verdict. */
-        if (request_acked(r) < r->needed) {
+        if (!quorum_is_won_by(&r->quorum, request_ok(r))) {
             request_reply(c, t, r, KV_OK, false, row_absent());
             r->phase = PHASE_SETTLE;
         }
@@ -170,7 +171,7 @@ static void answer_read(struct coord *c, const struct step *t, struct request *r
     if (r->op == OP_STAMP) {
         request_reply(c, t, r, KV_OK, false, row_stamp_header(&row));
     } else if (row_is_dead(&row, t->hlc)) {
-        bool proven = request_acked(r) >= r->cover;
+        bool proven = quorum_proves_absence(&r->quorum, request_ok(r));
         request_reply(c, t, r, KV_E_NOT_FOUND, proven, row_absent());
     } else {
         request_reply(c, t, r, KV_OK, false, row_ref(&row));
@@ -180,7 +181,7 @@ static void answer_read(struct coord *c, const struct step *t, struct request *r
 
 static bool repairs(const struct quorum_step *step, const struct request *r)
 {
-    for (uint32_t i = 0; i < r->shape.homes; i++)
+    for (uint32_t i = 0; i < r->quorum.homes; i++)
         if (step->send[i] == SEND_WRITE)
             return true;
     return false;
@@ -188,7 +189,7 @@ static bool repairs(const struct quorum_step *step, const struct request *r)
 
 static bool is_rejected(const struct request *r, const struct row *row)
 {
-    for (uint32_t i = 0; i < r->shape.homes; i++)
+    for (uint32_t i = 0; i < r->quorum.homes; i++)
         if (r->targets[i].verdict > PUT_IN_ORDER && stamp_cmp(r->targets[i].held, row->stamp) == 0)
             return true;
     return false;
@@ -200,7 +201,7 @@ void __wrap_get_run(struct coord *c, const struct step *t, struct request *r)
         __real_get_run(c, t, r);
         return;
     }
-    bool linearizable = r->op == OP_GET && r->needed >= majority_of(r->shape.homes);
+    bool linearizable = r->op == OP_GET && r->quorum.needed >= majority_of(r->quorum.homes);
     struct quorum_step step = ask_student(r, linearizable ? OPERATION_LINEARIZABLE_READ : OPERATION_READ);
     struct row row = row_of(r, step.version);
     /* Only Paxos may complete a conditional write, or order a put that a replica has rejected. */
@@ -213,7 +214,7 @@ void __wrap_get_run(struct coord *c, const struct step *t, struct request *r)
         __real_get_run(c, t, r);
         return;
     }
-    for (uint32_t i = 0; i < r->shape.homes; i++) {
+    for (uint32_t i = 0; i < r->quorum.homes; i++) {
         if (step.send[i] == SEND_READ)
             target_read(c, t, r, i, false);
         else if (step.send[i] == SEND_WRITE)

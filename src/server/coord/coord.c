@@ -127,7 +127,7 @@ void request_wake(struct coord *c, struct request *r, uint64_t at_us)
 static void ask_again(struct request *r)
 {
     r->retry_us = UINT64_MAX;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         if (r->targets[p].state == TARGET_HELD && r->targets[p].behind)
             target_move(&r->targets[p], TARGET_IDLE);
     }
@@ -319,7 +319,7 @@ static void request_begin(struct coord *c, const struct step *t, struct request 
         .op = q->op,
         .flags = q->flags,
         .wants_state = q->wants_state,
-        .quorum = q->op == OP_PUT ? q->w : q->r,
+        .size = q->op == OP_PUT ? q->w : q->r,
         .reach = (uint8_t)reach,
         .client = from,
         .client_id = m->id,
@@ -358,7 +358,8 @@ struct request *request_without_client(struct coord *c, const struct step *t, co
 static void request_start(struct coord *c, const struct step *t, struct request *r)
 {
     trace_unreachable(r, t);
-    if (request_reachable(r) >= r->needed) {
+    struct votes votes = request_votes(r, t->now.mono_us);
+    if (quorum_reachable(&r->quorum, &votes) >= r->quorum.needed) {
         request_run(c, t, r);
     } else {
         request_reply(c, t, r, KV_E_UNAVAILABLE, false, row_absent());
@@ -482,12 +483,12 @@ static void request_check(const struct coord *c, const struct request *r)
     bool put = r->op == OP_PUT;
     KV_ASSERT(heap_contains(&r->timer) && !list_linked(&r->free));
     KV_ASSERT(put == (r->phase == PHASE_PUT || r->phase == PHASE_SETTLE));
-    KV_ASSERT(r->shape.width <= POSITIONS_MAX && r->shape.listed <= r->shape.width);
-    KV_ASSERT(r->shape.homes >= 1 && r->shape.homes <= r->shape.listed);
-    KV_ASSERT(request_acked(r) <= request_asked(r));
+    KV_ASSERT(r->quorum.width <= POSITIONS_MAX && r->quorum.listed <= r->quorum.width);
+    KV_ASSERT(r->quorum.homes >= 1 && r->quorum.homes <= r->quorum.listed);
+    KV_ASSERT(position_count(request_ok(r)) <= request_asked(r));
     KV_ASSERT(r->weight_bytes == r->key.len + blob_bytes(r->row.payload).len && r->key.len > 0);
     KV_ASSERT(!put || !row_is_absent(&r->row));
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         KV_ASSERT(g->state != TARGET_SENT || (g->asked && peer_reachable(g->peer)));
         KV_ASSERT(!g->ok || g->asked);

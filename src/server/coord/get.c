@@ -24,7 +24,7 @@
 #include "server/coord/internal.h"
 #include "model/guarded.h"
 #include "model/causal/flatten.h"
-#include "model/quorum.h"
+#include "model/rank.h"
 
 #define MOVING_DISTANCE 64u /* beyond every distance that is measured */
 
@@ -58,27 +58,17 @@ static bool silent(const struct target *g, uint64_t now_us)
 static position_set sure(const struct request *r)
 {
     position_set ok = request_ok(r);
-    for (uint32_t p = 0; !request_strict(r) && p < r->shape.width; p++) {
+    for (uint32_t p = 0; !request_strict(r) && p < r->quorum.width; p++) {
         if (r->targets[p].was_away)
             ok &= ~position_bit(p);
     }
-    return request_done(r, ok);
-}
-
-static uint32_t sure_count(const struct request *r)
-{
-    return position_count(sure(r) & request_counted(r));
-}
-
-static uint32_t homes_answered(const struct request *r)
-{
-    return position_count(sure(r) & positions_below(r->shape.homes));
+    return ok;
 }
 
 /* Homes that have not answered: a fallback that is sent the row keeps hints for them. */
 static position_set homes_missing(const struct request *r)
 {
-    return plan_heirs(&r->shape, positions_below(r->shape.homes) & ~request_ok(r));
+    return plan_heirs(&r->quorum, positions_below(r->quorum.homes) & ~request_ok(r));
 }
 
 /* Members that may still take the newest row. Strict waits for every member that was asked, sloppy not for
@@ -86,7 +76,7 @@ static position_set homes_missing(const struct request *r)
 static position_set pending(const struct request *r, uint64_t now_us)
 {
     position_set waiting = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool may_come = g->state == TARGET_SENT && (request_strict(r) || !silent(g, now_us));
         if (may_come || g->state == TARGET_HELD)
@@ -100,7 +90,7 @@ static position_set pending(const struct request *r, uint64_t now_us)
 static position_set window(const struct request *r, uint64_t now_us)
 {
     position_set good = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool may_come = g->state == TARGET_SENT && !silent(g, now_us);
         if (g->was_away && !request_strict(r))
@@ -108,13 +98,14 @@ static position_set window(const struct request *r, uint64_t now_us)
         if (g->ok || may_come || g->state == TARGET_HELD || target_open(r, g))
             good |= position_bit(p);
     }
-    return plan_window(r->shape.homes, request_done(r, good), request_strict(r));
+    return plan_window(r->quorum.homes, good & quorum_eligible(&r->quorum) & ~r->quorum.given_up,
+                       request_strict(r));
 }
 
 /* Whether the newest row has to be on enough members before it is the answer. */
 static bool writes_back(const struct request *r)
 {
-    return r->op == OP_GET && r->needed >= majority_of(r->shape.homes);
+    return r->op == OP_GET && quorum_is_majority(r->quorum.needed, r->quorum.homes);
 }
 
 /* In classes that double from half a millisecond, so that members that are about as near share the reads of
@@ -123,14 +114,14 @@ static bool writes_back(const struct request *r)
 static void distances(const struct coord *c, const struct request *r, uint8_t out[PREFERENCE_MAX])
 {
     memset(out, 0, PREFERENCE_MAX);
-    for (uint32_t p = 0; p < r->shape.homes; p++) {
+    for (uint32_t p = 0; p < r->quorum.homes; p++) {
         const struct coord_member *peer = r->targets[p].peer;
         if (peer->member == c->config.self)
             continue;
-        out[p] = (uint8_t)(1 + quorum_rank(peer->read.mean_us / 512));
+        out[p] = (uint8_t)(1 + cost_rank(peer->read.mean_us / 512));
     }
-    for (uint32_t p = 0; writes_back(r) && plan_moves(&r->shape) && p < r->shape.homes; p++) {
-        if (r->shape.twin[p])
+    for (uint32_t p = 0; writes_back(r) && quorum_moves(&r->quorum) && p < r->quorum.homes; p++) {
+        if (r->quorum.twin[p])
             out[p] = (uint8_t)(out[p] + MOVING_DISTANCE);
     }
 }
@@ -140,7 +131,7 @@ static void distances(const struct coord *c, const struct request *r, uint8_t ou
 /* What was slow is learned even if no request waits for it: else it would seem as fast as ever. */
 static void learn_from_silence(const struct step *t, const struct request *r)
 {
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (slow(g, t->now.mono_us))
             latency_record(&g->peer->read, t->now.mono_us - g->sent_us);
@@ -172,13 +163,13 @@ static bool can_take(const struct request *r, uint32_t p)
     const struct target *g = &r->targets[p];
     if (!target_open(r, g) || g->barred || holds_newest(r, g))
         return false;
-    bool holder = plan_holders(&r->shape) & position_bit(p);
+    bool holder = quorum_holders(&r->quorum) & position_bit(p);
     return holder || (!request_strict(r) && homes_missing(r));
 }
 
 static void write_back_to(struct coord *c, const struct step *t, struct request *r, uint32_t p)
 {
-    bool holder = plan_holders(&r->shape) & position_bit(p);
+    bool holder = quorum_holders(&r->quorum) & position_bit(p);
     target_write(c, t, r, p, holder ? 0 : homes_missing(r), TRACE_WRITE_BACK);
 }
 
@@ -186,7 +177,7 @@ static void write_back_to(struct coord *c, const struct step *t, struct request 
 static void repair_stale(struct coord *c, const struct step *t, struct request *r)
 {
     MUTANT(drop_write_back, return);
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool tried = g->writing && stamp_cmp(g->written, r->row.stamp) == 0;
         if (g->ok && !tried && can_take(r, p))
@@ -208,7 +199,7 @@ static void answer_row(struct coord *c, const struct step *t, struct request *r)
         if (row_is_dead(&visible, t->hlc)) {
             row = r->wants_state ? row_ref(&r->row) : row_absent();
             status = KV_E_NOT_FOUND;
-            proven = quorum_proves_deletion(r->shape.homes, r->cover, sure_count(r), homes_answered(r));
+            proven = quorum_proves_deletion(&r->quorum, sure(r));
         } else {
             row = row_ref(&r->row);
         }
@@ -228,7 +219,7 @@ struct holding {
 static struct holding holding_of(const struct request *r, uint64_t now_us)
 {
     struct holding h = {0};
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (holds_newest(r, g))
             h.has |= position_bit(p);
@@ -243,32 +234,23 @@ static struct holding holding_of(const struct request *r, uint64_t now_us)
 /* Sends the row to as many more as are needed. */
 static void spread(struct coord *c, const struct step *t, struct request *r)
 {
-    const struct plan_shape *s = &r->shape;
+    const struct quorum *s = &r->quorum;
     struct holding h = holding_of(r, t->now.mono_us);
-    position_set counted = request_counted(r), open = window(r, t->now.mono_us);
+    position_set open = window(r, t->now.mono_us);
     uint8_t distance[PREFERENCE_MAX];
     distances(c, r, distance);
     for (;;) {
-        position_set will = plan_whole(s, h.has | h.coming);
-        position_set could = plan_whole(s, h.has | h.coming | h.able) & ~will & open;
-        if (position_count(will & counted) >= majority_of(s->homes) || !could)
+        position_set will = quorum_whole(s, h.has | h.coming);
+        position_set could = quorum_whole(s, h.has | h.coming | h.able) & ~will & open;
+        if (quorum_settles(s, h.has | h.coming) || !could)
             return;
-        position_set missing = plan_unit(s, plan_reader(s->homes, could, distance)) & ~(h.has | h.coming);
+        position_set missing = quorum_unit(s, plan_reader(s->homes, could, distance)) & ~(h.has | h.coming);
         for (uint32_t p = 0; missing >> p; p++) {
             if (missing & position_bit(p))
                 write_back_to(c, t, r, p);
         }
         h.coming |= missing;
     }
-}
-
-/* Whether every majority meets one that holds the newest row, if these do; and will, whatever becomes of the
- * ring. Half of an even number of homes would do for now, but not when their number grows or shrinks: what is
- * shown is to be at as many as what a put was acknowledged by (ring/sources.c counts on it). */
-static bool covers(const struct request *r, position_set holders)
-{
-    position_set whole = plan_whole(&r->shape, holders) & request_counted(r);
-    return position_count(whole) >= majority_of(r->shape.homes);
 }
 
 static void hand_over(struct coord *c, const struct step *t, struct request *r)
@@ -297,7 +279,7 @@ static bool needs_round(const struct coord *c, const struct request *r)
     bool rejected = false;
     if (r->op != OP_GET || !request_strict(r) || !c->config.settle)
         return false;
-    for (uint32_t p = 0; p < r->shape.width; p++)
+    for (uint32_t p = 0; p < r->quorum.width; p++)
         rejected |= r->targets[p].verdict > PUT_IN_ORDER && holds_newest(r, &r->targets[p]);
     return rejected || row_is_locked(&r->row);
 }
@@ -305,7 +287,7 @@ static bool needs_round(const struct coord *c, const struct request *r)
 /* A replica that has promised a later ballot refuses the row of an earlier round, although nothing has failed. */
 static bool is_preempted(const struct request *r)
 {
-    for (uint32_t p = 0; p < r->shape.width && (r->row.flags & ROW_ROUND_FLAGS); p++)
+    for (uint32_t p = 0; p < r->quorum.width && (r->row.flags & ROW_ROUND_FLAGS); p++)
         if (r->targets[p].status == KV_E_AGAIN)
             return true;
     return false;
@@ -316,10 +298,10 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
 {
     uint64_t now_us = t->now.mono_us;
     position_set has = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++)
+    for (uint32_t p = 0; p < r->quorum.width; p++)
         has |= holds_newest(r, &r->targets[p]) ? position_bit(p) : 0;
     repair_stale(c, t, r);
-    bool covered = covers(r, has),
+    bool covered = quorum_settles(&r->quorum, has),
          from_round = (r->row.flags & ROW_ROUND_FLAGS) && !row_shows_state(row_view_of(&r->row));
     if (needs_round(c, r) || (!covered && from_round && request_strict(r) && c->config.settle)) {
         hand_over(c, t, r);
@@ -330,7 +312,7 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
         return;
     }
     spread(c, t, r);
-    bool over = !covers(r, has | pending(r, now_us)) || now_us >= r->deadline_us;
+    bool over = !quorum_settles(&r->quorum, has | pending(r, now_us)) || now_us >= r->deadline_us;
     if (over && !request_strict(r))
         answer_row(c, t, r);
     else if (over && c->config.settle && is_preempted(r))
@@ -344,7 +326,7 @@ static void write_back(struct coord *c, const struct step *t, struct request *r)
 static position_set readers(const struct request *r, uint64_t now_us)
 {
     position_set s = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (g->state == TARGET_IDLE && !g->ok && target_open(r, g))
             s |= position_bit(p);
@@ -359,17 +341,20 @@ static void ask(struct coord *c, const struct step *t, struct request *r)
     uint8_t distance[PREFERENCE_MAX];
     distances(c, r, distance);
     for (;;) {
-        uint32_t hopeful = sure_count(r), late = 0;
-        for (uint32_t p = 0; p < r->shape.width; p++) {
-            hopeful += reading(&r->targets[p]) && !slow(&r->targets[p], now_us);
-            late += slow(&r->targets[p], now_us);
+        /* Here the prompt reads count as answered, so the quorum is pending only if it depends on a slow read. */
+        struct votes hoped = {.yes = sure(r)};
+        for (uint32_t p = 0; p < r->quorum.width; p++) {
+            if (reading(&r->targets[p]) && !(hoped.yes & position_bit(p)))
+                *(slow(&r->targets[p], now_us) ? &hoped.pending : &hoped.yes) |= position_bit(p);
         }
-        if (hopeful >= r->needed && !r->probing)
+        hoped.silent = hoped.pending;
+        enum quorum_result result = quorum_judge(&r->quorum, &hoped);
+        if (result == QUORUM_WON && !r->probing)
             return;
-        uint32_t p = plan_reader(r->shape.homes, readers(r, now_us), distance);
+        uint32_t p = plan_reader(r->quorum.homes, readers(r, now_us), distance);
         if (p == PLAN_NONE)
             return;
-        target_read(c, t, r, p, hopeful < r->needed && hopeful + late >= r->needed);
+        target_read(c, t, r, p, result == QUORUM_PENDING);
     }
 }
 
@@ -378,11 +363,11 @@ static void ask(struct coord *c, const struct step *t, struct request *r)
 static void explore(struct coord *c, const struct step *t, struct request *r)
 {
     uint8_t distance[PREFERENCE_MAX];
-    position_set idle = readers(r, t->now.mono_us) & positions_below(r->shape.homes);
+    position_set idle = readers(r, t->now.mono_us) & positions_below(r->quorum.homes);
     uint32_t farthest = PLAN_NONE;
     r->exploring = false;
     distances(c, r, distance);
-    for (uint32_t p = 0; p < r->shape.homes; p++) {
+    for (uint32_t p = 0; p < r->quorum.homes; p++) {
         if ((idle & position_bit(p)) && (farthest == PLAN_NONE || distance[p] > distance[farthest]))
             farthest = p;
     }
@@ -409,7 +394,7 @@ static bool refused_for_now(const struct target *g)
 static void prove_absence(struct coord *c, const struct step *t, struct request *r)
 {
     position_set awaited = 0, busy = 0;
-    if (homes_answered(r) >= r->cover) {
+    if (quorum_proves_absence(&r->quorum, sure(r))) {
         finish(c, t, r, KV_E_NOT_FOUND, true, row_absent());
         return;
     }
@@ -417,7 +402,7 @@ static void prove_absence(struct coord *c, const struct step *t, struct request 
         r->probing = true;
         ask(c, t, r);
     }
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (g->state == TARGET_SENT || g->state == TARGET_HELD)
             awaited |= position_bit(p);
@@ -428,7 +413,7 @@ static void prove_absence(struct coord *c, const struct step *t, struct request 
         return;
     if (awaited || request_strict(r))
         fail(c, t, r);
-    else if (busy & positions_below(r->shape.homes))
+    else if (busy & positions_below(r->quorum.homes))
         finish(c, t, r, KV_E_OVERLOADED, false, row_absent());
     else
         finish(c, t, r, KV_E_NOT_FOUND, false, row_absent());
@@ -436,12 +421,11 @@ static void prove_absence(struct coord *c, const struct step *t, struct request 
 
 /* The replicas that are awaited would complete a majority, which has every ordered write. Or those that were away have
  * answered, and another that was not still may. */
-static bool another_may_answer(const struct request *r, uint64_t now_us)
+static bool another_may_answer(const struct request *r, const struct votes *votes, uint64_t now_us)
 {
-    uint32_t lacking = request_homes_lacking(r);
-    if (lacking && request_homes_awaited(r, now_us) >= lacking)
+    if (request_needs_majority(r) && quorum_judge_majority(&r->quorum, votes) == QUORUM_PENDING)
         return true;
-    for (uint32_t p = 0; p < r->shape.listed && sure_count(r) < r->needed; p++) {
+    for (uint32_t p = 0; p < r->quorum.listed && !quorum_is_won_by(&r->quorum, sure(r)); p++) {
         const struct target *g = &r->targets[p];
         if (g->state == TARGET_HELD || (reading(g) && !silent(g, now_us)))
             return true;
@@ -451,14 +435,13 @@ static bool another_may_answer(const struct request *r, uint64_t now_us)
 
 static void judge(struct coord *c, const struct step *t, struct request *r)
 {
-    uint32_t answered = request_quorum(r, t->now.mono_us), waiting = 0;
-    if (answered < r->needed) {
-        for (uint32_t p = 0; p < r->shape.listed; p++)
-            waiting += reading(&r->targets[p]) || r->targets[p].state == TARGET_HELD;
-        bool hopeless = answered + waiting < r->needed && !request_expects(r, t->now.mono_us);
+    struct votes votes = request_votes(r, t->now.mono_us);
+    enum quorum_result result = quorum_judge(&r->quorum, &votes);
+    if (result != QUORUM_WON) {
+        bool hopeless = result == QUORUM_LOST && !request_expects(r, t->now.mono_us);
         if (hopeless || t->now.mono_us >= r->deadline_us)
             fail(c, t, r);
-    } else if (another_may_answer(r, t->now.mono_us) && t->now.mono_us < r->deadline_us) {
+    } else if (another_may_answer(r, &votes, t->now.mono_us) && t->now.mono_us < r->deadline_us) {
         return;
     } else if (row_is_absent(&r->row) && r->op == OP_GET) {
         prove_absence(c, t, r);
@@ -477,7 +460,7 @@ static void judge(struct coord *c, const struct step *t, struct request *r)
 static uint64_t next_wake_us(const struct request *r, uint64_t now_us)
 {
     uint64_t at = r->deadline_us;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (g->state != TARGET_SENT)
             continue;

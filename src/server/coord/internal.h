@@ -1,7 +1,7 @@
 /* What the files of the coordinator share. Private to this folder.
  *
  *     coord.c   slots, ids, timers, reachable members, dispatch
- *     place.c   a request's targets under the ring in force, and again under the next; what they amount to
+ *     place.c   a request's targets under the ring in force, and again under the next; their votes
  *     target.c  one member that a request talks to: its states, reads, writes
  *     plan.c    which members to ask: pure
  *     put.c     puts
@@ -21,7 +21,6 @@
 #include "base/list.h"
 #include "server/coord/coord.h"
 #include "server/coord/plan.h"
-#include "server/coord/scope.h"
 #include "kv_error.h"
 #include "model/id.h"
 
@@ -114,10 +113,8 @@ struct request {
     uint8_t phase;       /* enum phase */
     uint8_t op;          /* enum op */
     uint8_t flags;       /* enum request_flag */
-    uint8_t quorum;      /* R or W as the client said; 0: a majority */
-    uint8_t needed;      /* R or W */
-    uint8_t cover;       /* The number of homes whose answers prove that a key is absent. */
-    struct plan_shape shape;
+    uint8_t size;        /* R or W as the client said; 0: a majority */
+    struct quorum quorum;
     uint8_t asked_before; /* members asked that a newer ring took off the list */
     uint8_t retries;      /* of those that were behind with the ring */
     bool probing;         /* get: everything was absent so far; the rest of the N is asked */
@@ -179,7 +176,7 @@ static inline bool request_strict(const struct request *r)
 
 static inline bool request_needs_majority(const struct request *r)
 {
-    return r->reach == REACH_GLOBAL && r->needed >= majority_of(r->shape.homes);
+    return r->reach == REACH_GLOBAL && quorum_is_majority(r->quorum.needed, r->quorum.homes);
 }
 
 /* Whether the replicas judge the rows that the request writes. */
@@ -210,42 +207,15 @@ void request_place_again(struct coord *c, struct request *r, bool one_change);
 
 uint32_t request_position(const struct request *r, uint32_t member); /* PLAN_NONE: not there */
 
-/* Positions of the list whose answers would count (strict: homes). */
-position_set request_counted(const struct request *r);
-
-/* The positions of the list that have done what was asked when the members of `set` have: a put's slots are
- * whole or nothing, a get reads at the read homes. */
-position_set request_done(const struct request *r, position_set set);
-
-/* Members that did what was asked, and how many positions that count amount to. */
+/* The members that did what was asked. */
 position_set request_ok(const struct request *r);
-uint32_t request_acked(const struct request *r);
 
-/* How many positions that would count can be reached now, at most N. */
-uint32_t request_reachable(const struct request *r);
+/* The states of the targets, in the form that ring/quorum.h counts. */
+struct votes request_votes(const struct request *r, uint64_t now_us);
+struct verdict_votes request_verdicts(const struct request *r);
 
 /* Distinct members that were sent anything. */
 uint32_t request_asked(const struct request *r);
-
-/* A fallback drops its copy of a put once it has delivered its hints. The copy therefore counts as that of one holder, and
- * not at all if every holder that it is meant for counts already. Both sets are empty until a fallback or twin has answered. */
-struct copies {
-    position_set counted;   /* Holders that count, by themselves or through a fallback. */
-    position_set redundant; /* Fallbacks that have acknowledged the put, but do not count. */
-};
-struct copies request_copies(const struct request *r);
-
-/* What counts toward R or W: request_acked, less the fallbacks that answered for homes which are only slow. */
-uint32_t request_quorum(const struct request *r, uint64_t now_us);
-
-/* The replicas that have not answered, and are not known to be down. */
-uint32_t request_homes_awaited(const struct request *r, uint64_t now_us);
-
-/* How many more replicas make a majority. It is 0 if the request's quorum is local or smaller than a majority. */
-uint32_t request_homes_lacking(const struct request *r);
-
-/* The verdicts on an offer. A slot that moves has a verdict only if both its homes agree. */
-struct verdict_count request_verdicts(const struct request *r);
 
 /* Pings the members whose answers are overdue. Returns when to look at them again; UINT64_MAX: there are none. */
 uint64_t request_watch_overdue(struct coord *c, const struct step *t, const struct request *r);

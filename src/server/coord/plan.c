@@ -5,38 +5,16 @@
 
 #include "base/assert.h"
 
-_Static_assert(POSITIONS_MAX <= 32, "positions fit their masks");
-
 static uint32_t lowest(position_set s)
 {
     return s ? (uint32_t)__builtin_ctz(s) : PLAN_NONE;
 }
 
-position_set plan_unit(const struct plan_shape *s, uint32_t position)
-{
-    KV_ASSERT(position < s->listed);
-    uint32_t twin = position < s->homes ? s->twin[position] : 0;
-    return position_bit(position) | (twin ? position_bit(twin) : 0);
-}
-
-position_set plan_whole(const struct plan_shape *s, position_set set)
-{
-    position_set whole = set & positions_below(s->listed);
-    if (!plan_moves(s))
-        return whole;
-    whole &= ~s->given_up;
-    for (uint32_t p = 0; p < s->homes; p++) {
-        if (plan_unit(s, p) & ~set)
-            whole &= ~position_bit(p);
-    }
-    return whole;
-}
-
-position_set plan_heirs(const struct plan_shape *s, position_set homes)
+position_set plan_heirs(const struct quorum *s, position_set homes)
 {
     position_set heirs = homes & ~s->given_up;
     for (position_set left = homes & s->given_up; left; left &= left - 1)
-        heirs |= plan_unit(s, lowest(left));
+        heirs |= quorum_unit(s, lowest(left));
     return heirs & ~s->given_up;
 }
 

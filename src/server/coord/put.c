@@ -3,21 +3,9 @@
  * ring changes the homes before and after: of a slot that moves, both together are one acknowledgement.
  *
  * W counts distinct members, that is, disks. A fallback is sent the row for a slow home too, but counts only for
- * a home that is down or has refused (request_quorum). Under strict only homes count. */
+ * a home that is down or has refused (ring/quorum.h). Under strict only homes count. */
 #include "base/mutant.h"
 #include "server/coord/internal.h"
-
-/* Members that may still answer. */
-static position_set pending(const struct request *r)
-{
-    position_set waiting = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
-        const struct target *g = &r->targets[p];
-        if (!g->ok && (g->state == TARGET_SENT || g->state == TARGET_HELD))
-            waiting |= position_bit(p);
-    }
-    return waiting;
-}
 
 /* What is on its way covers a home until it has been silent for too long; what is held, until the deadline.
  */
@@ -32,20 +20,23 @@ static bool on_its_way(const struct request *r, const struct target *g, uint64_t
  * without them, a fallback stands in for their twins, which do not count by themselves. */
 static position_set vacant(const struct request *r)
 {
-    position_set gone = r->shape.given_up & positions_below(r->shape.homes);
-    if (!gone || request_strict(r) || r->needed + position_count(gone) <= r->shape.homes)
+    position_set gone = r->quorum.given_up & positions_below(r->quorum.homes);
+    if (!gone || request_strict(r) || r->quorum.needed + position_count(gone) <= r->quorum.homes)
         return 0;
-    return plan_heirs(&r->shape, gone);
+    return plan_heirs(&r->quorum, gone);
 }
 
 /* A redundant fallback counts again if it takes a hint for a holder that nobody counts for, even if that holder is covered. */
 static void reuse_fallbacks(const struct request *r, uint64_t now_us, struct plan_view *v)
 {
-    struct copies copies = request_copies(r);
+    if (!(v->carriers & v->fallbacks))
+        return;
+    struct votes votes = request_votes(r, now_us);
+    struct copies copies = quorum_copies(&r->quorum, &votes);
     position_set spare = copies.redundant & v->carriers, unserved = v->holders & ~copies.counted;
     if (!spare || r->phase != PHASE_PUT || request_strict(r))
         return;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (g->ok || on_its_way(r, g, now_us) || (v->idle & position_bit(p)))
             unserved &= ~position_bit(p);
@@ -58,9 +49,9 @@ static void reuse_fallbacks(const struct request *r, uint64_t now_us, struct pla
 
 static struct plan_view view_of(const struct coord *c, const struct request *r, uint64_t now_us)
 {
-    struct plan_view v = {.self = request_position(r, c->config.self), .holders = plan_holders(&r->shape)};
+    struct plan_view v = {.self = request_position(r, c->config.self), .holders = quorum_holders(&r->quorum)};
     position_set hinted = 0, has = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         bool coming = on_its_way(r, g, now_us);
         if (target_open(r, g) && !g->ok)
@@ -73,7 +64,7 @@ static struct plan_view view_of(const struct coord *c, const struct request *r, 
             has |= position_bit(p);
         hinted |= g->hints_kept | (coming ? g->hints_sent : 0u);
     }
-    v.fallbacks = positions_below(r->shape.listed) & ~positions_below(r->shape.homes);
+    v.fallbacks = quorum_fallbacks(&r->quorum);
     v.covered = (has & v.holders) | hinted;
     v.vacant = vacant(r) & ~hinted;
     reuse_fallbacks(r, now_us, &v);
@@ -91,7 +82,7 @@ static void send_planned(struct coord *c, const struct step *t, struct request *
         struct plan plan = plan_write(&v);
         if (!plan.send)
             return;
-        for (uint32_t p = 0; p < r->shape.width; p++) {
+        for (uint32_t p = 0; p < r->quorum.width; p++) {
             if (plan.send & position_bit(p))
                 target_write(c, t, r, p, plan.hints[p], TRACE_ASK);
         }
@@ -102,16 +93,16 @@ static void send_planned(struct coord *c, const struct step *t, struct request *
 static bool settled(const struct request *r)
 {
     position_set cared_for = request_ok(r);
-    for (uint32_t p = 0; p < r->shape.width; p++)
+    for (uint32_t p = 0; p < r->quorum.width; p++)
         cared_for |= r->targets[p].hints_kept;
-    return !(plan_holders(&r->shape) & ~cared_for);
+    return !(quorum_holders(&r->quorum) & ~cared_for);
 }
 
 /* When something that is on its way will have been silent for too long; UINT64_MAX: nothing is. */
 static uint64_t patience_ends_us(const struct request *r, uint64_t now_us)
 {
     uint64_t at = UINT64_MAX;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         uint64_t ends = target_overdue_us(g);
         if (g->state == TARGET_SENT && ends > now_us && ends < at)
@@ -128,12 +119,12 @@ static void answer(struct coord *c, const struct step *t, struct request *r, int
     r->phase = PHASE_SETTLE;
 }
 
-static bool awaits_verdicts(const struct request *r, uint64_t now_us)
+static bool awaits_verdicts(const struct request *r, const struct votes *votes, uint64_t now_us)
 {
     MUTANT(quorum_off_by_one, return false);
     MUTANT(strict_counts_fallbacks, if (request_strict(r)) return false);
     return request_offers(r) && now_us < r->deadline_us &&
-           verdict_is_open(request_verdicts(r), r->shape.homes, request_homes_awaited(r, now_us));
+           quorum_verdict_is_open(&r->quorum, request_verdicts(r), votes);
 }
 
 /* W is reached, or cannot be any more, or the time is up. When it cannot, the answers that are on their way
@@ -142,13 +133,13 @@ static bool awaits_verdicts(const struct request *r, uint64_t now_us)
  * later. */
 static void judge(struct coord *c, const struct step *t, struct request *r)
 {
-    uint32_t acked = request_quorum(r, t->now.mono_us);
-    position_set hoped = request_done(r, request_ok(r) | pending(r)) & request_counted(r);
-    bool hopeless = position_count(hoped) < r->needed && !request_expects(r, t->now.mono_us);
-    MUTANT(quorum_off_by_one, acked++);
-    if (acked >= r->needed && awaits_verdicts(r, t->now.mono_us))
+    struct votes votes = request_votes(r, t->now.mono_us);
+    enum quorum_result result = quorum_judge(&r->quorum, &votes);
+    bool hopeless = result == QUORUM_LOST && !request_expects(r, t->now.mono_us);
+    MUTANT(quorum_off_by_one, if (quorum_acks(&r->quorum, &votes) + 1 == r->quorum.needed) result = QUORUM_WON);
+    if (result == QUORUM_WON && awaits_verdicts(r, &votes, t->now.mono_us))
         return;
-    if (acked >= r->needed)
+    if (result == QUORUM_WON)
         answer(c, t, r, KV_OK);
     else if (hopeless || t->now.mono_us >= r->deadline_us)
         answer(c, t, r, request_failure(r));
@@ -195,7 +186,7 @@ void put_answered(struct coord *c, const struct step *t, struct request *r, uint
             target_refused(r, g, status);
         return;
     }
-    MUTANT(double_ack, if (g->ok && r->needed > 1) r->needed--);
+    MUTANT(double_ack, if (g->ok && r->quorum.needed > 1) r->quorum.needed--);
     /* Also an acknowledgement of a former attempt says that the row is there; only the latest can say it of
      * the hints. */
     g->ok = true;

@@ -24,7 +24,7 @@ static void count(struct coord *c, uint8_t op, int status)
 static uint8_t hinted(const struct request *r)
 {
     position_set hints = 0;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         hints |= g->hints_kept;
         if (g->writing && g->state == TARGET_SENT)
@@ -47,7 +47,7 @@ static void copy_trace(const struct request *r, struct arena *arena, struct msg_
  * it was asked, TRACE_SKIP cannot be reached, TRACE_ASK is there. */
 static void name_nodes(const struct request *r, struct arena *arena, struct msg_response *out)
 {
-    position_set counted = request_counted(r), ok = request_ok(r);
+    position_set counted = quorum_eligible(&r->quorum), ok = request_ok(r);
     struct trace_line *lines = arena_alloc(arena, position_count(counted) * sizeof *lines);
     for (uint32_t p = 0; lines && counted >> p; p++) {
         const struct coord_member *peer = r->targets[p].peer;
@@ -74,7 +74,7 @@ void reply_name_full(struct arena *arena, struct msg_response *out, uint32_t mem
 static uint32_t read_home(const struct coord *c, const struct request *r)
 {
     uint32_t member = 0;
-    for (uint32_t p = 0; r->op == OP_GET && p < r->shape.homes; p++) {
+    for (uint32_t p = 0; r->op == OP_GET && p < r->quorum.homes; p++) {
         const struct target *g = &r->targets[p];
         if (g->ok && !g->was_away && (!member || g->peer->member == c->config.self))
             member = g->peer->member;
@@ -95,12 +95,13 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     struct message *m = outbox_send(t->out, r->client, MSG_RESPONSE, r->client_id);
     struct msg_response *a = &m->response;
     uint64_t us = t->now.mono_us - r->arrived_us;
+    struct votes votes = request_votes(r, t->now.mono_us);
     a->status = status;
     a->asked = (uint8_t)request_asked(r);
-    a->acked = (uint8_t)request_acked(r);
-    a->needed = r->needed;
+    a->acked = (uint8_t)quorum_acks(&r->quorum, &votes);
+    a->needed = r->quorum.needed;
     a->hinted = r->op == OP_PUT ? hinted(r) : 0;
-    a->reachable = (uint8_t)request_reachable(r);
+    a->reachable = (uint8_t)quorum_reachable(&r->quorum, &votes);
     a->proven = proven;
     a->read_home = read_home(c, r);
     a->coordinator = c->config.self;
@@ -111,16 +112,16 @@ void request_reply(struct coord *c, const struct step *t, struct request *r, int
     if (r->op == OP_GET && status == KV_E_NOT_FOUND)
         a->dead_stamp = row_visible_stamp(&r->row);
     a->changed_nothing = r->op == OP_GET;
-    a->minority = request_homes_lacking(r) > 0;
+    a->minority = request_needs_majority(r) && quorum_judge_majority(&r->quorum, &votes) != QUORUM_WON;
     if (r->op == OP_PUT && request_offers(r))
-        a->verdict = (uint8_t)verdict_of_quorum(request_verdicts(r), r->shape.homes);
+        a->verdict = (uint8_t)quorum_verdict(&r->quorum, request_verdicts(r));
     if (!row_is_wrapped(&owned))
         a->row.flags &= (uint8_t)~ROW_ROUND_FLAGS;
     if (r->trace_count)
         copy_trace(r, &t->out->arena, a);
     else if (status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT)
         name_nodes(r, &t->out->arena, a);
-    for (uint32_t p = 0; p < r->shape.width && status == KV_E_OVERLOADED && !r->trace_count; p++)
+    for (uint32_t p = 0; p < r->quorum.width && status == KV_E_OVERLOADED && !r->trace_count; p++)
         if (r->targets[p].status == KV_E_FULL)
             reply_name_full(&t->out->arena, a, r->targets[p].peer->member);
     KV_ASSERT(a->acked <= a->asked);
@@ -148,7 +149,7 @@ int request_failure(const struct request *r)
         return KV_E_UNAVAILABLE;
     if (r->asked_before)
         return KV_E_TIMEOUT;
-    for (uint32_t p = 0; p < r->shape.width; p++) {
+    for (uint32_t p = 0; p < r->quorum.width; p++) {
         const struct target *g = &r->targets[p];
         if (!g->asked)
             continue;

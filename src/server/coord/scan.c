@@ -8,7 +8,7 @@
 #include "base/map.h"
 #include "base/mutant.h"
 #include "server/coord/scan_rows.h"
-#include "server/coord/scope.h"
+#include "ring/quorum.h"
 #include "kv_error.h"
 #include "model/causal/flatten.h"
 #include "model/id.h"
@@ -254,9 +254,15 @@ static bool complete(const struct scans *all, const struct scan *s)
         caught_up[i] = answered[i] && !s->asked[a].behind;
     }
     uint32_t last = s->front_end ? v->partitions - 1 : ring_partition(ring, s->front_token);
-    uint32_t first = ring_partition(ring, s->after_token);
-    return scope_covered(ring, majority_of(scope_homes(ring, s->scope)), answered, first, last) ||
-           scope_covered(ring, ring_cover(ring, s->scope), caught_up, first, last);
+    struct quorum read =
+        quorum_of_ring(ring, (struct quorum_level){.access = QUORUM_READ, .scope = s->scope});
+    bool won = true, proven = true;
+    MUTANT(scan_one_home, read.needed = 1);
+    for (uint32_t p = ring_partition(ring, s->after_token); p <= last; p++) {
+        won = won && quorum_is_won_by(&read, quorum_positions(ring, p, s->scope, answered));
+        proven = proven && quorum_proves_absence(&read, quorum_positions(ring, p, s->scope, caught_up));
+    }
+    return won || proven;
 }
 
 /* The frontier is the last key that a member looked at, which may lie outside the prefix. Neither that key nor its token

@@ -78,8 +78,8 @@ void target_read(struct coord *c, const struct step *t, struct request *r, uint3
 /* The read home that a twin is written beside; 0: it is none. */
 static uint32_t partner(const struct request *r, uint32_t position)
 {
-    for (uint32_t s = 0; position >= r->shape.listed && s < r->shape.homes; s++) {
-        if (r->shape.twin[s] == position)
+    for (uint32_t s = 0; position >= r->quorum.listed && s < r->quorum.homes; s++) {
+        if (r->quorum.twin[s] == position)
             return r->targets[s].peer->member;
     }
     return 0;
@@ -116,7 +116,7 @@ void target_write(struct coord *c, const struct step *t, struct request *r, uint
     m->write.key = key;
     m->write.row = row_ref(&r->row);
     m->write.began_hlc = r->began_hlc;
-    m->write.offer = request_offers(r) && (plan_holders(&r->shape) & position_bit(position));
+    m->write.offer = request_offers(r) && (quorum_holders(&r->quorum) & position_bit(position));
     m->write.flags = why == TRACE_WRITE_BACK || (r->row.flags & ROW_UPDATED) ? WRITE_BACK : 0;
     for (uint32_t h = 0; hints >> h; h++) {
         if (hints & position_bit(h))
@@ -128,7 +128,7 @@ void target_write(struct coord *c, const struct step *t, struct request *r, uint
 /* A member that has the row, or could have it if only it were spared the hints, is barred from them. */
 void target_refused(const struct request *r, struct target *g, int status)
 {
-    bool holder = plan_holders(&r->shape) & position_bit((uint32_t)(g - r->targets));
+    bool holder = quorum_holders(&r->quorum) & position_bit((uint32_t)(g - r->targets));
     bool only_hints = holder && g->writing && g->hints_sent;
     if (g->state != TARGET_SENT && g->state != TARGET_LOST)
         return; /* a duplicate, or it is about to be sent the same again */

@@ -28,7 +28,7 @@ void trace(struct request *r, const struct step *t, enum trace_kind kind, uint32
 
 void trace_unreachable(struct request *r, const struct step *t)
 {
-    position_set concerned = r->op == OP_PUT ? plan_holders(&r->shape) : positions_below(r->shape.homes);
+    position_set concerned = r->op == OP_PUT ? quorum_holders(&r->quorum) : positions_below(r->quorum.homes);
     for (uint32_t p = 0; concerned >> p; p++) {
         const struct coord_member *peer = r->targets[p].peer;
         if ((concerned & position_bit(p)) && !peer_reachable(peer))

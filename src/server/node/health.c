@@ -1,5 +1,5 @@
 #include "base/mutant.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 
 /* Health vouches for writes that are five seconds old. These delays, a tick and a message must fit into that time. */
@@ -366,7 +366,7 @@ struct datacenter_health health_of_datacenter(const struct node *n, uint32_t dat
         ring_preference(n->ring, p, list);
         for (uint32_t i = 0; i < n->ring->homes; i++)
             elsewhere += is_complete(&outside, list[i]);
-        h.dispensable = elsewhere >= majority_of(n->ring->homes);
+        h.dispensable = quorum_is_majority(elsewhere, n->ring->homes);
     }
     return h;
 }

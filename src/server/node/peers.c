@@ -6,7 +6,7 @@
  * A member is dialled at the address that membership has. If it is not there, other addresses are tried
  * (addresses.c); when another member answers, the address is recorded as that member's. */
 #include "base/mutant.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 
 #include <stdlib.h>
@@ -50,7 +50,7 @@ bool peers_are_most(const struct node *n)
         reached += n->peers.items[i].reachable;
         all++;
     }
-    return reached >= majority_of(all);
+    return quorum_is_majority(reached, all);
 }
 
 const char *peers_name(const struct node *n, uint32_t member)

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/number.h"
 #include "kv_error.h"
+#include "ring/quorum.h"
 
 #define SAMPLE_US       UINT64_C(1000000)
 #define LARGE_ROW_BYTES 2048u
@@ -51,7 +52,7 @@ int takeover_want(struct entropy *e, struct now now, uint32_t partition, const s
     if (!all->wants)
         return KV_E_NO_MEMORY;
     takeover_cancel(e, partition);
-    bool whole = t->from.needed == 0 && t->from.local_needed == 0;
+    bool whole = quorum_has_streamed(&t->from, 0);
     all->wants[partition] = (struct want){.what = *t, .whole = whole};
     all->wants[partition].what.urgency = whole ? 0 : t->urgency;
     all->whole += whole;
@@ -123,23 +124,12 @@ static uint8_t source_bit(const struct want *w, uint32_t member)
     return 0;
 }
 
-static uint32_t local_sources(const struct want *w)
-{
-    return (1u << w->what.from.local_count) - 1;
-}
-
-static bool has_read_enough(const struct want *w)
-{
-    return (uint32_t)__builtin_popcount(w->read) >= w->what.from.needed &&
-           (uint32_t)__builtin_popcount(w->read & local_sources(w)) >= w->what.from.local_needed;
-}
-
 /* The sources that may be read next, as bits. A source in another data centre waits for the local ones, even if those are
  * busy, because it would otherwise send rows across the link that are already on this side. */
 static uint32_t open_sources(const struct entropy *e, const struct want *w)
 {
     const struct ring_sources *from = &w->what.from;
-    uint32_t local = local_sources(w), unread = ~(uint32_t)w->read;
+    uint32_t local = positions_below(from->local_count), unread = ~(uint32_t)w->read;
     for (uint32_t i = 0; i < from->local_count; i++) {
         const struct partner *p = entropy_peer(e, from->members[i]);
         if (p && p->reachable && p->gives && !((w->read | w->failed) >> i & 1))
@@ -297,7 +287,7 @@ void takeover_read(struct entropy *e, const struct session *s, uint64_t trees)
         if (w->at_us)
             continue; /* a row was held back */
         w->read |= source_bit(w, s->member);
-        if (!has_read_enough(w))
+        if (!quorum_has_streamed(&w->what.from, w->read))
             continue;
         w->what.urgency = 0;
         w->whole = true;
@@ -412,7 +402,7 @@ void takeover_check(const struct entropy *e)
         wanted += w->what.urgency > 0;
         whole += w->whole;
         KV_ASSERT(!w->session || e->sessions[w->session].state != SESSION_NONE);
-        KV_ASSERT(!w->what.urgency || !has_read_enough(w));
+        KV_ASSERT(!w->what.urgency || !quorum_has_streamed(&w->what.from, w->read));
     }
     KV_ASSERT(wanted == all->wanted && whole == all->whole);
     for (uint32_t i = 0; i < e->peer_count; i++)

@@ -10,7 +10,7 @@
 #include "base/prng.h"
 #include "kv_error.h"
 #include "model/id.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "server/ring_paxos/paxos.h"
 
 static inline int ballot_compare(struct ballot a, struct ballot b)

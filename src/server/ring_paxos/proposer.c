@@ -93,7 +93,7 @@ static void promised(struct paxos *p, struct now now, const struct message *m, s
         set_value(r, x->value, x->other); /* the value of the highest-numbered proposal among the answers */
     if (m->from == p->self)
         ask_the_silent(p, now, out);
-    if (r->answers < majority_of(p->voter_count) || !self_answered(p))
+    if (!quorum_is_majority(r->answers, p->voter_count) || !self_answered(p))
         return;
     r->wish_sent = r->wish_sent || ballot_is_none(r->value_ballot);
     enter(p, now, PROPOSER_ACCEPT, out);
@@ -102,7 +102,7 @@ static void promised(struct paxos *p, struct now now, const struct message *m, s
 static void accepted(struct paxos *p)
 {
     struct proposer *r = &p->proposer;
-    if (r->answers < majority_of(p->voter_count))
+    if (!quorum_is_majority(r->answers, p->voter_count))
         return;
     r->phase = PROPOSER_DECIDED;
     r->due_us = UINT64_MAX;
@@ -168,6 +168,7 @@ void proposer_check(const struct paxos *p)
     for (uint32_t i = 0; i < p->voter_count; i++)
         answers += r->answered[i];
     KV_ASSERT(answers == r->answers);
-    KV_ASSERT(r->phase == PROPOSER_ACCEPT || !self_answered(p) || answers < majority_of(p->voter_count));
-    KV_ASSERT(answers < majority_of(p->voter_count) || !self_answered(p));
+    KV_ASSERT(r->phase == PROPOSER_ACCEPT || !self_answered(p) ||
+              !quorum_is_majority(answers, p->voter_count));
+    KV_ASSERT(!quorum_is_majority(answers, p->voter_count) || !self_answered(p));
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "model/majority.h"
 #include "model/verdict.h"
 #include "sim/world/internal.h"
 #include "sim/world/rings.h"

@@ -1,6 +1,7 @@
 /* Scenarios in which a ring change meets a second failure, or the operator changes their mind. */
 #include <stdio.h>
 
+#include "ring/quorum.h"
 #include "sim/world/fault_state.h"
 #include "sim/run_internal.h"
 #include "sim/scenarios/scenario.h"
@@ -156,7 +157,7 @@ static void even_factor_is_levelled(struct run *r)
     rest(r, 3000);
     set_factor(r, "", factor);
     run_verify_ring(r);
-    expect(r, ring_cover(sim_ring(r->sim), DATACENTER_NONE) == factor / 2,
+    expect(r, quorum_of_ring(sim_ring(r->sim), STRICT_READ).cover == factor / 2,
            "half of the replicas make a scan complete");
     crash(r, 2);
     rest(r, 10000);

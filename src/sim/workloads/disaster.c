@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "model/causal/causal.h"
+#include "model/majority.h"
 #include "server/node/ring_change/advice.h"
 #include "ring/recover.h"
 #include "sim/world/fault_state.h"

@@ -92,19 +92,6 @@ static void the_order_of_arrival_does_not_matter(void **state)
         row_release(&rows[i]);
 }
 
-static void a_missing_verdict_can_leave_the_outcome_open(void **state)
-{
-    struct verdict_count split = {.judged = 2, .in_order = 1, .rejected = 1};
-    assert_true(verdict_is_open(split, 3, 1));
-    assert_false(verdict_is_open(split, 3, 0));
-    assert_int_equal(verdict_of_quorum(split, 3), PUT_UNKNOWN);
-    assert_int_equal(verdict_of_quorum(split, 4), PUT_UNJUDGED);
-    verdict_count_add(&split, PUT_IN_ORDER);
-    assert_int_equal(verdict_of_quorum(split, 3), PUT_IN_ORDER);
-    verdict_count_add(&split, PUT_REJECTED);
-    assert_int_equal(verdict_of_quorum(split, 4), PUT_REJECTED);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -113,7 +100,7 @@ int main(void)
         cmocka_unit_test(rows_of_older_releases_merge_by_stamp),
         cmocka_unit_test(a_state_and_a_lock_keep_each_other),
         cmocka_unit_test(the_order_of_arrival_does_not_matter),
-        cmocka_unit_test(a_missing_verdict_can_leave_the_outcome_open),
+
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

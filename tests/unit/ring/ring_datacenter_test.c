@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "server/repair/heirs.h"
 #include "unit/ring/ring_bench.h"
 
@@ -161,11 +161,11 @@ static void half_of_a_changed_factor_proves_nothing(void **state)
     b.doubts_upgrade = true; /* No levelling pass follows. */
     ask(&b, factors("4"));
     settle(&b);
-    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 3);
     ask(&b, join_in(&b, ""));
     run(&b);
     assert_encodes(&b);
-    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 3);
     bench_end(&b);
 }
 
@@ -183,10 +183,10 @@ static void half_is_enough_once_each_replica_has_read_a_majority(void **state)
         assert_true(ring_takes_over(b.ring, 0, id, &from) && from.needed == 2);
     b.partial[2] = true;
     assert_step(&b, RING_WAIT);
-    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 3);
+    assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 3);
     b.partial[2] = false;
     settle(&b);
-    assert_int_equal(ring_cover(b.ring, DATACENTER_NONE), 2);
+    assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 2);
     bench_end(&b);
 }
 

@@ -11,7 +11,7 @@
 #include "report/quorums.h"
 #include "model/condition.h"
 #include "model/limits.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 
 struct inquiry {
     struct cli *cli;

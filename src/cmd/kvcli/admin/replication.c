@@ -13,7 +13,7 @@
 #include "kv_locality.h"
 #include "model/addr.h"
 #include "model/datacenter.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/change.h"
 
 /* The factors of a cluster at one moment. */
@@ -177,7 +177,7 @@ static uint32_t down_members(const struct kv_status *s, const struct kv_datacent
 static uint32_t cut_off_members(const struct kv_status *s, const struct kv_datacenter *d)
 {
     uint32_t down = down_members(s, d);
-    return d->replicas && down >= majority_of(d->replicas) ? down : 0;
+    return d->replicas && quorum_is_majority(down, d->replicas) ? down : 0;
 }
 
 /* A step waits for the members that it involves, so one that is down is the usual reason for a standstill. */
@@ -304,7 +304,7 @@ static void warn_about_quorums(const struct factor_run *r)
                       "%u replicas "
                       "%s down. A factor of %u tolerates as many failures.\n",
                       to / 2, to, to == 2 ? "is" : "are", to - 1);
-    if (largest < to && to - largest < majority_of(to))
+    if (largest < to && to - !quorum_is_majority(largest, to))
         (void)fprintf(
             stderr,
             "kvcli: note: strict requests and conditional writes will fail while a data centre with %u of "
@@ -431,7 +431,7 @@ static void check_majority(struct factor_run *r, const struct kv_status *s)
         voters += votes;
         reached += votes && !is_down(m);
     }
-    if (!s->hub[0] && voters && reached < majority_of(voters))
+    if (!s->hub[0] && voters && !quorum_is_majority(reached, voters))
         (void)snprintf(
             r->no_majority, sizeof r->no_majority,
             "only %u of %u members can be reached, and a retirement needs a majority, even with --dead. "

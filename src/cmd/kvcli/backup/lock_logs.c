@@ -7,7 +7,7 @@
 #include "client/scan.h"
 #include "client/state.h"
 #include "client/shell/uv_handle.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "ring/ring.h"
 
 #define RING_ATTEMPTS 20u
@@ -138,7 +138,7 @@ static bool covers_side(const struct lock_logs *logs, const struct ring_slot *sl
         replicas += member != 0;
         unread += member != 0 && !is_current(logs, member);
     }
-    return unread < majority_of(replicas);
+    return !quorum_is_majority(unread, replicas);
 }
 
 static bool covers_rings(const struct lock_logs *logs)

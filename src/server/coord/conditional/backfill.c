@@ -31,12 +31,12 @@ void coord_backfill(struct coord *c, const struct step *at, const struct backfil
 
 void put_note_missed(struct request *r)
 {
-    position_set stored = request_ok(r), hinted = 0, holders = plan_holders(&r->shape);
-    for (uint32_t p = 0; p < r->shape.width; p++)
+    position_set stored = request_ok(r), hinted = 0, holders = quorum_holders(&r->quorum);
+    for (uint32_t p = 0; p < r->quorum.width; p++)
         hinted |= r->targets[p].hints_kept;
     /* A hint on another replica adds no copy, so the fallbacks that were passed over have missed the write, too. */
-    bool too_few = position_count(stored) < r->shape.homes;
-    for (uint32_t p = 0; stored && p < r->shape.width; p++) {
+    bool too_few = position_count(stored) < r->quorum.homes;
+    for (uint32_t p = 0; stored && p < r->quorum.width; p++) {
         bool holder = holders & position_bit(p);
         if (!(stored & position_bit(p)) && (holder ? !(hinted & position_bit(p)) : too_few))
             r->targets[p].peer->missed_write = true;

@@ -38,7 +38,9 @@ struct contest *contest_begin(struct updates *u, uint64_t token, struct bytes ke
     c->next = u->by_token[token % CONTEST_SLOTS];
     u->by_token[token % CONTEST_SLOTS] = c;
     c->token = token;
-    c->tried_count = c->failures = c->seat_count = 0;
+    c->tried_count = c->failures = 0;
+    c->seats =
+        (struct seats){.quorum.needed = 1}; /* A request that fails before its round has had no quorum. */
     c->ballot = (struct stamp){0, 0};
     c->open_accepts = 0;
     c->accept = ACCEPT_NONE;

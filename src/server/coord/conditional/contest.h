@@ -69,30 +69,21 @@ struct asker {
     uint32_t asked;      /* the round in which homes were asked for it */
     struct deed found;   /* what they said, */
     struct stamp of_row; /* ... of this row */
-    uint32_t unread;     /* One bit for each seat of that round that has answered with DEED_UNREAD. */
+    position_set unread; /* The acceptors of that round that have answered with DEED_UNREAD. */
     uint64_t least_hlc;  /* A repetition may only be applied under a ballot from this time on. */
     struct stamp unapplied_in;
 };
 
-enum vote {
-    VOTE_PENDING,
-    VOTE_YES,
-    VOTE_FAILED, /* The acceptor is unreachable or has refused, but it may have the row all the same. */
-    VOTE_DENIED, /* The acceptor will never accept this row. */
+/* The acceptors of a round, by their positions in its quorum. A prepare counts as a read, and an accept as a write. */
+struct seats {
+    struct quorum quorum;
+    uint32_t members[POSITIONS_MAX];
+    position_set asked, yes;
+    position_set failed; /* These are unreachable or have refused, but may have the row all the same. */
+    position_set denied; /* These failed acceptors will never accept the row. */
+    position_set full;
+    struct stamp held[REPLICAS_MAX]; /* Zero if the acceptor has rejected the put that it holds. */
 };
-
-/* One slot of the key's partition: `other` is 0 unless the slot moves. */
-struct seat {
-    uint32_t home, other;
-    enum vote home_vote, other_vote; /* `other_vote` is VOTE_YES when that vote is not needed. */
-    bool full;                       /* it has no room for a row */
-    struct stamp held;               /* Zero if the acceptor has rejected the put that it holds. */
-};
-
-static inline bool seat_refused(const struct seat *s)
-{
-    return s->home_vote > VOTE_YES || s->other_vote > VOTE_YES;
-}
 
 /* The lock that requests last had to wait for. */
 struct blocker {
@@ -120,10 +111,7 @@ struct contest {
     uint32_t count;             /* of both */
     struct list gone; /* of the batch, answered since their time was up: the result has them all the same */
     bool repeats;     /* one of them comes again */
-    struct seat seats[REPLICAS_MAX];
-    uint32_t seat_count, needed;
-    uint32_t
-        extra; /* A replica that is being added or removed. It needs the row, but has no vote. 0: none. */
+    struct seats seats;
     struct stamp ballot;
     uint64_t sent_us;       /* when the round at hand was sent */
     uint64_t round_trip_us; /* to the farthest home of its seats */
@@ -224,9 +212,13 @@ void waiters_dismiss_client(struct updates *u, const struct step *at, struct con
 void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member,
                         const struct msg_read_reply *r);
 void seats_hear_ack(struct contest *c, uint32_t member, int status);
-struct prepared seats_summarize(const struct updates *u, const struct contest *c, uint32_t awaited);
-uint32_t seats_granted(const struct contest *c);
-uint32_t seats_refused(const struct contest *c);
+struct prepared seats_summarize(const struct updates *u, const struct contest *c, position_set awaited);
+
+/* Begins a phase of the round, in which all of its acceptors are pending. */
+void seats_begin(struct seats *s, enum quorum_access access);
+
+/* An acceptor is no longer pending once the other end of its moving slot has failed. */
+struct votes seats_votes(const struct seats *s);
 
 /* The homes that are read, and beside them the other ones of slots that move. False: too few can be
  * reached. */

@@ -3,17 +3,17 @@
 
 static enum next_step accept_if_room(const struct prepared *p)
 {
-    return p->full > p->seats - p->needed ? NEXT_REFUSE : NEXT_ACCEPT;
+    return p->has_room ? NEXT_ACCEPT : NEXT_REFUSE;
 }
 
 /* A read may return only a decided row. The ways to establish that are tried in the order of their cost. */
 static enum next_step settle(const struct prepared *p)
 {
-    if (p->agreeing >= p->needed && p->stable)
+    if (p->agreement == QUORUM_WON && p->stable)
         return NEXT_ANSWER;
-    if (p->agreeing < p->needed && p->agreeing + p->awaited >= p->needed)
+    if (p->agreement == QUORUM_PENDING)
         return NEXT_LINGER;
-    if (p->restorable && p->stable && p->promised == p->seats)
+    if (p->restorable && p->stable && p->unanimous)
         return NEXT_RESTORE;
     return p->effect == EFFECT_READS_STATE ? NEXT_ANSWER : accept_if_room(p);
 }

@@ -3,8 +3,7 @@
 #ifndef COORD_PREPARED_H
 #define COORD_PREPARED_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "ring/quorum.h"
 
 enum batch_effect {
     EFFECT_EMPTY,        /* No request could proceed. */
@@ -16,14 +15,13 @@ enum batch_effect {
 
 struct prepared {
     enum batch_effect effect;
-    uint32_t seats, needed;
-    uint32_t promised;
-    uint32_t agreeing; /* The acceptors that have promised and hold the newest row. */
-    uint32_t awaited;  /* The silent acceptors that are still worth waiting for. */
-    uint32_t full;     /* The acceptors that have no room for the result. */
-    bool any_full;     /* An acceptor has a full disk, although it may have room for a tombstone. */
-    bool stable;       /* The ring is not changing. */
-    bool restorable;   /* The newest row may be sent again under its own stamp. */
+    enum quorum_result agreement; /* Among the acceptors that have promised and hold the newest row. */
+    bool unanimous;               /* Every acceptor has promised. */
+    bool awaited;                 /* A silent acceptor is still worth waiting for. */
+    bool has_room;                /* A quorum has room for the result. */
+    bool any_full;   /* An acceptor has a full disk, although it may have room for a tombstone. */
+    bool stable;     /* The ring is not changing. */
+    bool restorable; /* The newest row may be sent again under its own stamp. */
 };
 
 enum next_step {

@@ -91,7 +91,7 @@ static void hear_deed(struct contest *c, const struct deed *deed, struct stamp r
         hear(a, deed, row);
         /* A read needs a majority, so it makes no difference whether this put was chosen. */
         a->unread |= deed->flags & DEED_UNREAD ? 1u << seat : 0;
-        if (is_put(a) && (uint32_t)__builtin_popcount(a->unread) > c->seat_count - c->needed)
+        if (is_put(a) && quorum_is_vetoed_by(&c->seats.quorum, a->unread))
             a->change.update.condition = UPDATE_ALWAYS;
         if (!is_lock_verb(a) && !is_put(a))
             return;

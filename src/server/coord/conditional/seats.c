@@ -1,89 +1,92 @@
 /* The acceptors of a Paxos round: which homes take part, and whether enough of them can still answer. */
 #include "server/coord/conditional/contest.h"
+#include "base/assert.h"
 #include "server/coord/coord.h"
 #include "kv_error.h"
 #include "model/causal/causal.h"
-#include "model/majority.h"
 
 #define ISOLATED_PATIENCE_US UINT64_C(2000)
 
+void seats_begin(struct seats *s, enum quorum_access access)
+{
+    s->quorum.access = access;
+    s->asked = s->yes = s->failed = s->denied = 0;
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        s->asked |= access == QUORUM_WRITE ? quorum_unit(&s->quorum, p) : position_bit(p);
+}
+
 bool seats_take(struct updates *u, struct contest *c)
 {
-    struct ring_slot slots[REPLICAS_MAX];
-    uint32_t partition = ring_partition(u->ring, c->token), count = ring_slots(u->ring, partition, slots),
-             there = 0;
-    bool after = u->ring->value.phase == RING_SWITCH;
+    struct seats *s = &c->seats;
+    uint16_t indexes[POSITIONS_MAX];
+    position_set reachable = 0;
+    *s = (struct seats){.quorum =
+                            quorum_place(u->ring, ring_partition(u->ring, c->token), STRICT_READ, indexes)};
+    seats_begin(s, QUORUM_READ);
     c->epoch = u->ring->value.epoch;
-    c->seat_count = c->extra = 0;
     c->round_trip_us = 0;
-    c->needed = majority_of(u->ring->homes);
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t home = after ? slots[i].to : slots[i].from, other = after ? slots[i].from : slots[i].to;
-        if (!home) {
-            c->extra = other;
+    for (uint32_t p = 0; p < s->quorum.width; p++) {
+        s->members[p] = u->ring->value.members[indexes[p]].id;
+        if (p >= s->quorum.homes || !coord_peer_reachable(u->coord, s->members[p]))
             continue;
-        }
-        c->seats[c->seat_count++] =
-            (struct seat){.home = home, .other = other == home ? 0 : other, .other_vote = VOTE_YES};
-        if (!coord_peer_reachable(u->coord, home))
-            continue;
-        there++;
-        uint32_t round_trip_us = coord_peer_round_trip_us(u->coord, home);
+        reachable |= position_bit(p);
+        uint32_t round_trip_us = coord_peer_round_trip_us(u->coord, s->members[p]);
         c->round_trip_us = round_trip_us > c->round_trip_us ? round_trip_us : c->round_trip_us;
     }
-    return there >= c->needed;
+    return quorum_is_won_by(&s->quorum, reachable);
 }
 
-uint32_t seats_granted(const struct contest *c)
+struct votes seats_votes(const struct seats *s)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++)
-        count += c->seats[i].home_vote == VOTE_YES && c->seats[i].other_vote == VOTE_YES;
-    return count;
+    KV_ASSERT(!(s->yes & s->failed) && !((s->yes | s->failed) & ~s->asked) && !(s->denied & ~s->failed));
+    struct votes votes = {.yes = s->yes};
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        if (!(quorum_unit(&s->quorum, p) & s->failed))
+            votes.pending |= quorum_unit(&s->quorum, p) & s->asked & ~s->yes;
+    return votes;
 }
 
-uint32_t seats_refused(const struct contest *c)
+/* Returns POSITIONS_MAX unless the member was asked and has not agreed yet. */
+static uint32_t open_seat(const struct seats *s, uint32_t member)
 {
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++)
-        count += seat_refused(&c->seats[i]);
-    return count;
+    for (uint32_t p = 0; p < s->quorum.width; p++)
+        if (s->members[p] == member && (s->asked & ~s->yes & position_bit(p)))
+            return p;
+    return POSITIONS_MAX;
+}
+
+static void set_position(position_set *set, uint32_t position, bool included)
+{
+    *set = included ? *set | position_bit(position) : *set & ~position_bit(position);
 }
 
 void seats_hear_promise(struct updates *u, struct contest *c, uint32_t member, const struct msg_read_reply *r)
 {
-    for (struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
-        if (s->home != member || s->home_vote == VOTE_YES)
-            continue;
-        u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
-
-        bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
-        if (promised)
-            recall_heard(c, r, contest_ballot_of(u, &r->row), (uint32_t)(s - c->seats));
-        s->home_vote = promised ? VOTE_YES : VOTE_FAILED;
-        s->held = r->rejected ? (struct stamp){0} : r->row.stamp;
-        s->full = r->full;
-    }
-}
-
-static enum vote vote_of(int status)
-{
-    switch (status) {
-    case KV_OK: return VOTE_YES;
-    case KV_E_AGAIN:
-    case KV_E_OVERLOADED:
-    case KV_E_FULL: return VOTE_DENIED;
-    default: return VOTE_FAILED;
-    }
+    struct seats *s = &c->seats;
+    uint32_t p = open_seat(s, member);
+    if (p == POSITIONS_MAX)
+        return;
+    KV_ASSERT(s->quorum.access == QUORUM_READ && p < s->quorum.homes);
+    u->guarded |= row_is_guarded(&r->row); /* This node may be the last to learn of the upgrade. */
+    bool promised = r->status == KV_OK && r->promised && row_merge(&c->newest, &r->row, NULL) == KV_OK;
+    if (promised)
+        recall_heard(c, r, contest_ballot_of(u, &r->row), p);
+    set_position(&s->yes, p, promised);
+    set_position(&s->failed, p, !promised);
+    set_position(&s->full, p, r->full);
+    s->held[p] = r->rejected ? (struct stamp){0} : r->row.stamp;
 }
 
 void seats_hear_ack(struct contest *c, uint32_t member, int status)
 {
-    for (struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
-        enum vote *vote = s->home == member ? &s->home_vote : &s->other_vote;
-        if ((s->home == member || s->other == member) && *vote != VOTE_YES)
-            *vote = vote_of(status);
-    }
+    struct seats *s = &c->seats;
+    uint32_t p = open_seat(s, member);
+    if (p == POSITIONS_MAX)
+        return;
+    KV_ASSERT(s->quorum.access == QUORUM_WRITE);
+    set_position(&s->yes, p, status == KV_OK);
+    set_position(&s->failed, p, status != KV_OK);
+    set_position(&s->denied, p, status == KV_E_AGAIN || status == KV_E_OVERLOADED || status == KV_E_FULL);
 }
 
 static enum batch_effect effect_of(const struct contest *c)
@@ -97,44 +100,43 @@ static enum batch_effect effect_of(const struct contest *c)
     return row_is_mergeable(&c->result) ? EFFECT_READS_STATE : EFFECT_READS;
 }
 
-struct prepared seats_summarize(const struct updates *u, const struct contest *c, uint32_t awaited)
+struct prepared seats_summarize(const struct updates *u, const struct contest *c, position_set awaited)
 {
-    struct prepared p = {
+    const struct seats *s = &c->seats;
+    struct votes agreeing = {.pending = awaited};
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        if (stamp_cmp(s->held[p], c->newest.stamp) == 0)
+            agreeing.yes |= s->yes & position_bit(p);
+    return (struct prepared){
         .effect = effect_of(c),
-        .seats = c->seat_count,
-        .needed = c->needed,
-        .promised = seats_granted(c),
+        .agreement = quorum_judge(&s->quorum, &agreeing),
+        .unanimous = s->yes == s->asked,
         .awaited = awaited,
+        .has_room = (c->result.flags & ROW_TOMBSTONE) || quorum_is_won_by(&s->quorum, s->asked & ~s->full),
+        .any_full = s->full,
         .stable = u->ring->value.phase == RING_STABLE,
         .restorable = !c->open_accepts && c->accept != ACCEPT_RESTORE &&
                       (!u->guarded || !(row_is_put(&c->newest) || row_is_overlaid(&c->newest))),
     };
-    for (const struct seat *s = c->seats; s < c->seats + c->seat_count; s++) {
-        p.agreeing += s->home_vote == VOTE_YES && stamp_cmp(s->held, c->newest.stamp) == 0;
-        p.any_full |= s->full;
-        p.full += s->full && !(c->result.flags & ROW_TOMBSTONE);
-    }
-    return p;
 }
 
 bool seats_awaited(struct updates *u, const struct step *at, const struct contest *c)
 {
-    uint32_t hoped = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        const struct seat *s = &c->seats[i];
-        hoped += !seat_refused(s) &&
-                 (s->home_vote == VOTE_YES || coord_peer_awaited(u->coord, at->now, s->home)) &&
-                 (s->other_vote == VOTE_YES || coord_peer_awaited(u->coord, at->now, s->other));
-    }
-    return hoped >= c->needed;
+    const struct seats *s = &c->seats;
+    struct votes votes = seats_votes(s);
+    for (uint32_t p = 0; p < s->quorum.width; p++)
+        if ((votes.pending & position_bit(p)) && !coord_peer_awaited(u->coord, at->now, s->members[p]))
+            votes.pending &= ~position_bit(p);
+    return quorum_judge(&s->quorum, &votes) != QUORUM_LOST;
 }
 
 static bool lacks_majority(const struct updates *u, const struct step *at, const struct contest *c)
 {
-    uint32_t up = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++)
-        up += !coord_peer_is_down(u->coord, at->now, c->seats[i].home);
-    return up < c->needed;
+    const struct seats *s = &c->seats;
+    position_set up = s->asked;
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        set_position(&up, p, !coord_peer_is_down(u->coord, at->now, s->members[p]));
+    return !quorum_is_won_by(&s->quorum, up);
 }
 
 /* Until the failure detector notices a partition, clients keep coming to a coordinator on the minority's side. It turns them
@@ -152,8 +154,9 @@ void seats_note_isolation(struct updates *u, const struct step *at)
 
 bool seats_contested(const struct updates *u, const struct contest *c)
 {
-    for (uint32_t i = 0; i < c->seat_count; i++)
-        if (seat_refused(&c->seats[i]) && coord_peer_reachable(u->coord, c->seats[i].home))
+    const struct seats *s = &c->seats;
+    for (uint32_t p = 0; p < s->quorum.homes; p++)
+        if ((quorum_unit(&s->quorum, p) & s->failed) && coord_peer_reachable(u->coord, s->members[p]))
             return true;
     return false;
 }

@@ -42,14 +42,6 @@ void stragglers_deinit(struct stragglers *all)
     map_deinit(&all->by_id);
 }
 
-static void classify(struct decided *d, uint32_t member, bool stored)
-{
-    if (member && stored)
-        d->backfill.stored[d->backfill.stored_count++] = member;
-    else if (member)
-        d->awaited[d->awaited_count++] = member;
-}
-
 static bool keep(struct stragglers *all, const struct decided *round, const struct row *row)
 {
     struct bytes key = round->backfill.key;
@@ -73,7 +65,8 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
 {
     /* A round that only read is of interest when it acknowledges a retry: the first coordinator may have died before
      * it backfilled the row. */
-    bool wrote = c->phase == PHASE_DECIDE, hopeless = !wrote;
+    const struct seats *s = &c->seats;
+    bool wrote = c->phase == PHASE_DECIDE;
     if (row_is_absent(row) || (!wrote && !c->repeats))
         return;
     struct decided round = {
@@ -81,14 +74,15 @@ void stragglers_await(struct stragglers *all, struct coord *coord, const struct 
         .due_us = at->now.mono_us + PATIENCE_US,
         .backfill = {.key = buf_bytes(&c->key), .row = row, .began_hlc = c->ballot.hlc, .epoch = c->epoch},
     };
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        const struct seat *s = &c->seats[i];
-        classify(&round, s->home, s->home_vote == VOTE_YES && (wrote || stamp_cmp(s->held, row->stamp) == 0));
-        classify(&round, s->other, wrote && s->other_vote == VOTE_YES);
-        hopeless |= seat_refused(s);
+    position_set holders = positions_below(s->quorum.width) & ~quorum_fallbacks(&s->quorum);
+    for (uint32_t p = 0; p < s->quorum.width; p++) {
+        if ((s->yes & position_bit(p)) && (wrote || stamp_cmp(s->held[p], row->stamp) == 0))
+            round.backfill.stored[round.backfill.stored_count++] = s->members[p];
+        else if (holders & position_bit(p))
+            round.awaited[round.awaited_count++] = s->members[p];
     }
-    classify(&round, c->extra, false);
-    hopeless |= c->extra != 0; /* The round has sent it nothing. */
+    /* A replica that is being added or removed needs the row, but has no vote, so the round has sent it nothing. */
+    bool hopeless = !wrote || s->failed || holders != s->asked;
     if (round.awaited_count && (hopeless || !keep(all, &round, row)))
         coord_backfill(coord, at, &round.backfill);
 }
@@ -110,7 +104,7 @@ void stragglers_answer(struct stragglers *all, struct coord *coord, const struct
             give_up(all, coord, at, d);
             return;
         }
-        classify(d, member, true);
+        d->backfill.stored[d->backfill.stored_count++] = member;
         d->awaited[i] = d->awaited[--d->awaited_count];
         if (d->awaited_count == 0)
             forget(all, d);

@@ -66,11 +66,16 @@ static uint64_t contest_id(const struct contest *c)
     return id_make(ID_UPDATE, (uint64_t)c->serial * CONTEST_SLOTS + c->slot);
 }
 
-static struct message *send(const struct contest *c, const struct step *at, uint32_t member,
+/* An unreachable acceptor is sent nothing, because another node may have taken over its address. */
+static struct message *send(const struct updates *u, struct contest *c, const struct step *at, uint32_t seat,
                             enum message_type type, struct bytes *key)
 {
+    uint32_t member = c->seats.members[seat];
     *key = arena_copy(&at->out->arena, buf_bytes(&c->key));
-    return key->len == c->key.len ? outbox_send(at->out, to_peer(member), type, contest_id(c)) : NULL;
+    if (key->len == c->key.len && coord_peer_reachable(u->coord, member))
+        return outbox_send(at->out, to_peer(member), type, contest_id(c));
+    c->seats.failed |= position_bit(seat);
+    return NULL;
 }
 
 static void pause(struct updates *u, const struct step *at, struct contest *c)
@@ -106,31 +111,26 @@ static void prepare(struct updates *u, const struct step *at, struct contest *c)
     u->counters.rounds++;
     row_release(&c->newest);
     c->newest = row_absent();
-    for (uint32_t i = 0; i < c->seat_count; i++) {
+    for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
         struct bytes key;
-        struct message *m = coord_peer_reachable(u->coord, c->seats[i].home)
-                                ? send(c, at, c->seats[i].home, MSG_READ, &key)
-                                : NULL;
+        struct message *m = send(u, c, at, p, MSG_READ, &key);
         if (m)
             m->read =
                 (struct msg_read){.key = key, .promise = c->ballot, .deed_count = deed_count, .deeds = deeds};
-        c->seats[i].home_vote = m ? VOTE_PENDING : VOTE_FAILED;
     }
     await_answers(u, at, c);
 }
 
-/* An unreachable member is sent nothing, because another node may have taken over its address. */
-static enum vote write_to(const struct updates *u, const struct contest *c, const struct step *at,
-                          uint32_t member, const struct msg_write *w)
+static void write_to(const struct updates *u, struct contest *c, const struct step *at, uint32_t seat,
+                     const struct msg_write *w)
 {
     struct bytes key;
-    struct message *m = coord_peer_reachable(u->coord, member) ? send(c, at, member, MSG_WRITE, &key) : NULL;
+    struct message *m = send(u, c, at, seat, MSG_WRITE, &key);
     if (!m)
-        return VOTE_FAILED;
+        return;
     m->write = *w;
     m->write.key = key;
     m->write.row = row_ref(&c->result);
-    return VOTE_PENDING;
 }
 
 static bool is_lone_put(const struct contest *c)
@@ -152,10 +152,11 @@ static void decide(struct updates *u, const struct step *at, struct contest *c, 
         w.base_put = c->base.put;
         w.deed_count = recall_tell(c, &at->out->arena, &w.deeds);
     }
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        struct seat *s = &c->seats[i];
-        s->home_vote = write_to(u, c, at, s->home, &w);
-        s->other_vote = s->other ? write_to(u, c, at, s->other, &w) : VOTE_YES;
+    seats_begin(&c->seats, QUORUM_WRITE);
+    for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
+        write_to(u, c, at, p, &w);
+        if (c->seats.quorum.twin[p])
+            write_to(u, c, at, c->seats.quorum.twin[p], &w);
     }
     await_answers(u, at, c);
 }
@@ -167,9 +168,13 @@ static void restore(struct updates *u, const struct step *at, struct contest *c)
     struct msg_write w = {.flags = WRITE_BACK, .began_hlc = c->ballot.hlc, .base = c->ballot};
     c->accept = ACCEPT_RESTORE;
     c->phase = PHASE_DECIDE;
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        struct seat *s = &c->seats[i];
-        s->home_vote = stamp_cmp(s->held, c->newest.stamp) == 0 ? VOTE_YES : write_to(u, c, at, s->home, &w);
+    KV_ASSERT(!quorum_moves(&c->seats.quorum));
+    seats_begin(&c->seats, QUORUM_WRITE);
+    for (uint32_t p = 0; p < c->seats.quorum.homes; p++) {
+        if (stamp_cmp(c->seats.held[p], c->newest.stamp) == 0)
+            c->seats.yes |= position_bit(p);
+        else
+            write_to(u, c, at, p, &w);
     }
     await_answers(u, at, c);
 }
@@ -287,8 +292,8 @@ static void linger(struct updates *u, const struct step *at, struct contest *c)
     contest_wake(u, c, at->now.mono_us + LAG_US + c->round_trip_us);
 }
 
-/* A majority has promised. `awaited` is the number of acceptors whose replies are still worth waiting for. */
-static void prepared(struct updates *u, const struct step *at, struct contest *c, uint32_t awaited)
+/* A majority has promised. The replies of the `awaited` acceptors are still worth waiting for. */
+static void prepared(struct updates *u, const struct step *at, struct contest *c, position_set awaited)
 {
     if (stamp_cmp(c->newest.stamp, c->ballot) >= 0) { /* a put whose clock was ahead */
         /* The next ballot must also exceed the puts that arrive before it does. */
@@ -403,17 +408,13 @@ static struct contest *contest_of(const struct updates *u, uint64_t id)
     return c && c->phase != PHASE_FREE && contest_id(c) == id ? c : NULL;
 }
 
-/* Too many have refused. When all have, and there is but one home a slot, nothing was accepted anywhere. */
+/* Too many have refused. When all have, nothing was accepted anywhere. */
 static void lose(struct updates *u, const struct step *at, struct contest *c)
 {
-    uint32_t denied = 0, answered = 0;
-    for (uint32_t i = 0; i < c->seat_count; i++) {
-        denied += c->seats[i].home_vote == VOTE_DENIED && !c->seats[i].other;
-        answered += c->seats[i].home_vote == VOTE_YES || seat_refused(&c->seats[i]);
-    }
-    if (c->phase == PHASE_DECIDE && c->accept != ACCEPT_RESTORE && denied == c->seat_count)
+    position_set homes = positions_below(c->seats.quorum.homes);
+    if (c->phase == PHASE_DECIDE && c->accept != ACCEPT_RESTORE && c->seats.denied == c->seats.asked)
         c->open_accepts--;
-    if (c->phase == PHASE_PREPARE || answered == c->seat_count)
+    if (c->phase == PHASE_PREPARE || !(seats_votes(&c->seats).pending & homes))
         pause(u, at, c);
     else
         contest_wake(u, c, at->now.mono_us + DENIAL_US);
@@ -431,14 +432,14 @@ void updates_answer(struct updates *u, const struct step *at, uint32_t member, c
         seats_hear_promise(u, c, member, &m->read_reply);
     else
         seats_hear_ack(c, member, m->write_ack.status);
-    uint32_t granted = seats_granted(c), refused = seats_refused(c),
-             silent = c->seat_count - granted - refused;
-    MUTANT(update_minority, granted *= c->needed);
-    if (granted >= c->needed && reading)
-        prepared(u, at, c, silent);
-    else if (granted >= c->needed)
+    struct votes votes = seats_votes(&c->seats);
+    enum quorum_result result = quorum_judge(&c->seats.quorum, &votes);
+    MUTANT(update_minority, result = votes.yes ? QUORUM_WON : result);
+    if (result == QUORUM_WON && reading)
+        prepared(u, at, c, votes.pending);
+    else if (result == QUORUM_WON)
         succeed(u, at, c, &c->result);
-    else if (refused > c->seat_count - c->needed)
+    else if (result == QUORUM_LOST)
         lose(u, at, c);
 }
 

@@ -8,16 +8,15 @@
 static void name_homes(const struct updates *u, const struct contest *c, struct arena *arena,
                        struct msg_response *out)
 {
-    struct trace_line *lines = c->seat_count ? arena_alloc(arena, c->seat_count * sizeof *lines) : NULL;
-    for (uint32_t i = 0; lines && i < c->seat_count; i++) {
-        const struct seat *s = &c->seats[i];
-        bool reachable = coord_peer_reachable(u->coord, s->home);
-        if (s->home_vote == VOTE_YES || !reachable || (c->phase > PHASE_PAUSE && !seat_refused(s)))
-            lines[out->trace_count++] =
-                (struct trace_line){.kind = (uint8_t)(s->home_vote == VOTE_YES ? TRACE_ANSWER
-                                                      : reachable              ? TRACE_ASK
-                                                                               : TRACE_SKIP),
-                                    .member = s->home};
+    const struct seats *s = &c->seats;
+    struct trace_line *lines = s->asked ? arena_alloc(arena, s->quorum.homes * sizeof *lines) : NULL;
+    position_set pending = c->phase > PHASE_PAUSE ? seats_votes(s).pending : 0;
+    for (uint32_t p = 0; lines && p < s->quorum.homes; p++) {
+        enum trace_kind kind = coord_peer_reachable(u->coord, s->members[p]) ? TRACE_ASK : TRACE_SKIP;
+        if (s->yes & position_bit(p))
+            kind = TRACE_ANSWER;
+        if (kind != TRACE_ASK || (pending & position_bit(p)))
+            lines[out->trace_count++] = (struct trace_line){.kind = (uint8_t)kind, .member = s->members[p]};
     }
     out->trace = lines;
 }
@@ -27,29 +26,28 @@ static struct msg_response *answer(struct updates *u, const struct step *at, str
                                    struct asker *a, int status, struct row owned)
 {
     struct message *m = outbox_send(at->out, a->from, MSG_RESPONSE, a->id);
-    uint32_t acked = 0;
+    const struct quorum *q = &c->seats.quorum;
+    uint32_t acked = position_count(c->seats.yes & positions_below(q->homes));
     uint8_t verb = a->change.update.what;
     bool busy_write = status == KV_E_BUSY && verb != UPDATE_READ && verb != UPDATE_LOCK;
     if (a->again && (status == KV_E_UNAVAILABLE || status == KV_E_OVERLOADED || busy_write))
         status = KV_E_TIMEOUT; /* this time nothing was done */
     owned.flags &= (uint8_t)~ROW_ROUND_FLAGS;
-    for (uint32_t i = 0; i < c->seat_count; i++)
-        acked += c->seats[i].home_vote == VOTE_YES;
     m->response = (struct msg_response){
         .status = status,
-        .asked = (uint8_t)c->seat_count,
+        .asked = q->homes,
         .acked = (uint8_t)acked,
-        .needed = (uint8_t)c->needed,
-        .reachable = (uint8_t)c->seat_count,
+        .needed = q->needed,
+        .reachable = q->homes,
         .proven = status == KV_E_NOT_FOUND,
         .us = (uint32_t)(at->now.mono_us - a->arrived_us),
         .row = owned,
         .changed_nothing = verb == UPDATE_READ || status == KV_E_CONDITION,
     };
-    for (uint32_t i = 0; i < c->seat_count && status == KV_E_OVERLOADED; i++)
-        if (c->seats[i].full)
-            reply_name_full(&at->out->arena, &m->response, c->seats[i].home);
-    if ((status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT) && acked < c->needed)
+    for (uint32_t i = 0; i < q->homes && status == KV_E_OVERLOADED; i++)
+        if (c->seats.full & position_bit(i))
+            reply_name_full(&at->out->arena, &m->response, c->seats.members[i]);
+    if ((status == KV_E_UNAVAILABLE || status == KV_E_TIMEOUT) && acked < q->needed)
         name_homes(u, c, &at->out->arena, &m->response);
     u->counters.ok += status == KV_OK;
     u->counters.unknown += status == KV_E_TIMEOUT;

@@ -9,7 +9,7 @@
 #include "server/coord/relay/relay_queue.h"
 #include "kv_error.h"
 #include "model/id.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 
 #define RETRY_DOUBLINGS 4u
 #define EXPIRY_LOOK_US  UINT64_C(1000000)
@@ -97,7 +97,7 @@ static bool stores_data(const struct relay *r, uint32_t datacenter)
 
 static bool is_reachable(const struct link *l)
 {
-    return l->reachable >= majority_of(l->members);
+    return quorum_is_majority(l->reachable, l->members);
 }
 
 void relay_doubt(struct relay *r, struct now now, uint64_t since_ms)

@@ -13,7 +13,7 @@
  * most members its word does not count. */
 #include "base/mutant.h"
 #include "kv_error.h"
-#include "model/majority.h"
+#include "ring/quorum.h"
 #include "server/node/internal.h"
 
 static bool owed(const struct node *n)
@@ -59,7 +59,7 @@ static void look_locally(struct node *n)
         reached += p->reachable && !ring_value_aside(m);
         all += !ring_value_aside(m);
     }
-    if (reached < majority_of(all)) {
+    if (!quorum_is_majority(reached, all)) {
         c->local = CATCHUP_LOCAL_CUT_OFF;
     } else if (c->local == CATCHUP_LOCAL_CUT_OFF) {
         c->local = CATCHUP_LOCAL_RETURNED;

@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#include "ring/quorum.h"
 #include "ring/slots.h"
 
 #define NOTE_VERSION  2u /* 1: of 0.2.0, which kept how far it was */
@@ -225,14 +226,12 @@ static void say_if_stuck(struct node *n)
     uint32_t waiting = 0, first = 0;
     for (uint32_t p = n->partitions; p-- > 0;) {
         struct ring_sources from;
-        uint32_t usable = 0, local = 0;
+        position_set usable = 0;
         if (is_done(g, p) || !ring_takes_over(n->ring, p, n->self, &from))
             continue;
-        for (uint32_t i = 0; i < from.count; i++) {
-            usable += can_read(n, from.members[i]);
-            local += i < from.local_count && can_read(n, from.members[i]);
-        }
-        if (usable >= from.needed && local >= from.local_needed)
+        for (uint32_t i = 0; i < from.count; i++)
+            usable |= can_read(n, from.members[i]) ? position_bit(i) : 0;
+        if (quorum_has_streamed(&from, usable))
             continue;
         waiting++;
         first = p;

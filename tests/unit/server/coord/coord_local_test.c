@@ -2,7 +2,7 @@
 #include "unit/server/coord/coord_support.h"
 #include "unit/sites.h"
 
-#include "server/coord/scope.h"
+#include "ring/quorum.h"
 
 #define LOCAL REQ_LOCAL_QUORUM
 
@@ -158,11 +158,12 @@ static void half_of_the_replicas_cover_no_scan_during_a_change(void **state)
         (struct sites){.epoch = 2, .eu = 3, .us = 3, .factors = "eu=3,us=2", .phase = RING_PENDING});
     uint32_t replicas[REPLICAS_MAX];
     bool answered[6] = {0};
+    struct quorum read = quorum_of_ring(ring, STRICT_READ);
     assert_int_equal(ring_homes(ring, 0, replicas), 4);
     answered[replicas[0] - 1] = answered[replicas[1] - 1] = true;
-    assert_false(scope_covered(ring, ring_cover(ring, SCOPE_GLOBAL), answered, 0, 0));
+    assert_false(quorum_proves_absence(&read, quorum_positions(ring, 0, SCOPE_GLOBAL, answered)));
     answered[replicas[2] - 1] = true;
-    assert_true(scope_covered(ring, ring_cover(ring, SCOPE_GLOBAL), answered, 0, 0));
+    assert_true(quorum_proves_absence(&read, quorum_positions(ring, 0, SCOPE_GLOBAL, answered)));
     ring_destroy(ring);
 }
 

@@ -24,8 +24,9 @@ static void majorities_meet(void **state)
     for (uint32_t n = 1; n <= REPLICAS_MAX; n++) {
         assert_int_equal(majority_of(n), majority[n]);
         assert_true(2 * majority_of(n) > n);
-        assert_true(majority_of(n) + quorum_cover(n) == n + 1);
-        assert_true(quorum_cover(n) <= majority_of(n)); /* so R answers suffice to be written back to */
+        assert_true(majority_of(n) + quorum_among(n, 0).cover == n + 1);
+        assert_true(quorum_among(n, 0).cover <=
+                    majority_of(n)); /* so R answers suffice to be written back to */
     }
 }
 
@@ -41,9 +42,9 @@ static void windows(void **state)
 
 /* A shape the way the ring's tables are read: 'h' a read home, 'x' one that is given up, 'f' a fallback, then
  * the twin of each slot in order ('-': none), and 'e' extras: "hhhff--te". */
-static struct plan_shape shape(const char *text)
+static struct quorum shape(const char *text)
 {
-    struct plan_shape s = {0};
+    struct quorum s = {0};
     for (uint32_t slot = 0; *text; text++) {
         if (*text == 'x')
             s.given_up |= position_bit(s.width);
@@ -77,15 +78,15 @@ static void shapes(void **state)
         {"xt", "01", "11", ""},
     };
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
-        struct plan_shape s = shape(table[i].shape);
-        assert_int_equal(plan_holders(&s), set(table[i].holders));
-        assert_int_equal(plan_whole(&s, set(table[i].has)), set(table[i].whole));
+        struct quorum s = shape(table[i].shape);
+        assert_int_equal(quorum_holders(&s), set(table[i].holders));
+        assert_int_equal(quorum_whole(&s, set(table[i].has)), set(table[i].whole));
     }
-    struct plan_shape s = shape("hxhff-tt");
-    assert_int_equal(plan_unit(&s, 0), set("1"));
-    assert_int_equal(plan_unit(&s, 1), set("010001"));
-    assert_int_equal(plan_unit(&s, 2), set("0010000") | position_bit(6));
-    assert_int_equal(plan_unit(&s, 4), set("00001"));
+    struct quorum s = shape("hxhff-tt");
+    assert_int_equal(quorum_unit(&s, 0), set("1"));
+    assert_int_equal(quorum_unit(&s, 1), set("010001"));
+    assert_int_equal(quorum_unit(&s, 2), set("0010000") | position_bit(6));
+    assert_int_equal(quorum_unit(&s, 4), set("00001"));
     assert_int_equal(plan_heirs(&s, set("111")), set("101001"));
     assert_int_equal(plan_heirs(&s, set("001")), set("001"));
     s = shape("hx");
@@ -98,12 +99,12 @@ static void wholes_are_sound(void **state)
     static const char *const shapes_of[] = {"hhhff", "hhhff--t", "hhhffttt", "hxhfft-t",
                                             "hhxff", "hhhfeee",  "hf-e"};
     for (size_t i = 0; i < sizeof shapes_of / sizeof shapes_of[0]; i++) {
-        struct plan_shape s = shape(shapes_of[i]);
+        struct quorum s = shape(shapes_of[i]);
         for (position_set has = 0; has < position_bit(s.width); has++) {
-            position_set whole = plan_whole(&s, has);
+            position_set whole = quorum_whole(&s, has);
             assert_int_equal(whole & ~positions_below(s.listed), 0);
             for (uint32_t p = 0; p < s.listed; p++) {
-                bool all = !(plan_unit(&s, p) & ~has) && !(s.given_up & position_bit(p));
+                bool all = !(quorum_unit(&s, p) & ~has) && !(s.given_up & position_bit(p));
                 assert_int_equal(whole >> p & 1, all);
             }
         }
@@ -218,10 +219,10 @@ static void writes_are_planned(void **state)
 {
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const struct plan_case *c = &cases[i];
-        struct plan_shape sh = shape(c->shape);
+        struct quorum sh = shape(c->shape);
         position_set list = positions_below(sh.listed) & ~positions_below(sh.homes);
         struct plan_view v = {.self = c->self,
-                              .holders = plan_holders(&sh),
+                              .holders = quorum_holders(&sh),
                               .fallbacks = list,
                               .idle = set(c->idle),
                               .carriers = set(c->carriers),
