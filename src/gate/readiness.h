@@ -2,11 +2,16 @@
 #ifndef GATE_READINESS_H
 #define GATE_READINESS_H
 
-#include "report/quorums.h"
+#include "gate/gate.h"
+#include "report/evaluate.h"
 
-struct gate;
-
-/* Judges by a node's status. Unless the result is READY_FOR_BOTH, the reason is appended to `why`, which may be NULL. */
-enum readiness gate_readiness(const struct gate *g, const struct kv_status *status, struct buf *why);
+static inline enum readiness gate_readiness(const struct gate *g, const struct kv_status *status,
+                                            struct buf *why)
+{
+    bool local = gate_uses_local_quorums(g->o) && !g->o->strict;
+    struct demand demand = {g->o->r, g->o->w, local ? kv_own_datacenter(g->kv) : NULL,
+                            local && g->o->locality->allow_remote};
+    return quorums_readiness(status, demand, why);
+}
 
 #endif

@@ -6,9 +6,7 @@
 #include "report/datacenters.h"
 #include "report/health_datacenters.h"
 #include "app/human.h"
-#include "report/quorums.h"
 #include "model/condition.h"
-#include "ring/quorum.h"
 #include "ring/recover.h"
 
 #define SAME_BIT(name) \
@@ -49,49 +47,12 @@ const struct health_problem HEALTH_PROBLEMS[] = {
     {0},
 };
 
-uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
-{
-    return s->problems ? s->problems[index] : 0;
-}
-
 uint32_t health_problems_shown(const struct kv_status *s, uint32_t index)
 {
     uint32_t problems = health_problems_of(s, index);
     if (problems & KV_PROBLEM_RESTORING)
         return problems & (KV_PROBLEM_RESTORING | KV_PROBLEM_DISK_FULL | WARNINGS);
     return problems & KV_PROBLEM_SUSPECTED ? problems & ~(uint32_t)KV_PROBLEM_UNREACHABLE : problems;
-}
-
-/* The index of the node that answered; s->count if that node is not a member. */
-static uint32_t own_index(const struct kv_status *s)
-{
-    uint32_t i = 0;
-    while (i < s->count && (!s->seen_by_id || s->members[i].id != s->seen_by_id))
-        i++;
-    return i;
-}
-
-uint32_t health_own_problems(const struct kv_status *s)
-{
-    uint32_t own = own_index(s);
-    return own < s->count ? health_problems_of(s, own) : 0;
-}
-
-bool health_is_serving(const struct kv_status *s)
-{
-    uint32_t own = own_index(s);
-    return own < s->count && !health_is_absent(&s->members[own]) &&
-           !(health_problems_of(s, own) & KV_PROBLEM_RESTORING);
-}
-
-bool health_is_absent(const struct kv_member *m)
-{
-    return m->state == KV_DEAD || m->state == KV_LEFT;
-}
-
-bool health_is_down(const struct kv_member *m)
-{
-    return m->in_ring && m->ring != KV_RING_ASIDE && health_is_absent(m);
 }
 
 /* ---- clauses about members ---- */
@@ -213,51 +174,19 @@ bool health_warns(const struct kv_status *s)
     return any_member(s, has_problem, WARNINGS);
 }
 
-bool health_is_mixed(const struct kv_status *s)
-{
-    return any_member(s, has_problem, KV_PROBLEM_OLD_RELEASE);
-}
-
-/* A node before 0.4.0 does not send its conditional writes to temporary replicas, so the counts may be too high. */
-static bool counts_unconfirmed(const struct kv_status *s)
-{
-    return health_is_mixed(s) && any_member(s, is_down, 0);
-}
-
 /* ---- writes that no running member has ---- */
 
-/* A joining member acknowledges a write only together with an older replica, and an eviction has read a quorum. */
 static bool is_silent_replica(const struct kv_status *s, uint32_t index, uint32_t bit)
 {
-    const struct kv_member *m = &s->members[index];
-    return m->in_ring && m->state != KV_ALIVE && m->ring != KV_RING_JOINING && !is_evicted(s, index, bit);
-}
-
-/* `datacenter` is NULL for a global quorum. Placement does not matter, because any members can form a sloppy quorum. */
-static bool quorum_is_silent(const struct kv_status *s, const char *datacenter, uint32_t replicas)
-{
-    uint32_t silent = 0;
-    for (uint32_t i = 0; i < s->count; i++)
-        silent += is_silent_replica(s, i, 0) &&
-                  (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
-    return replicas && quorum_is_majority(silent, replicas);
-}
-
-static bool may_strand_writes(const struct kv_status *s)
-{
-    for (uint32_t i = 0; i < datacenters_count(s); i++) {
-        const struct kv_datacenter *d = &s->datacenters->list[i];
-        if (quorum_is_silent(s, d->name, d->members && d->members < d->replicas ? d->members : d->replicas))
-            return true;
-    }
-    return s->copy_count && quorum_is_silent(s, NULL, s->copy_count - 1);
+    (void)bit;
+    return health_is_silent_replica(&s->members[index]);
 }
 
 bool health_stranded_writes(const struct kv_status *s, const char *lead, struct buf *out)
 {
     static const struct health_problem STRANDED = {.one = "acknowledged exist only on its disk",
                                                    .many = "acknowledged exist only on their disks"};
-    if (!may_strand_writes(s))
+    if (!health_evaluate(s).strands_writes)
         return false;
     buf_printf(out, "%s", lead);
     return put_clause(s, is_silent_replica, &STRANDED, "that only ", out);
@@ -320,39 +249,24 @@ static void put_margin(const struct kv_status *s, uint32_t margin, struct buf *o
         buf_printf(out, ". %s", margin ? "One more node may die" : "No more nodes may die");
 }
 
-/* The copies of the partition that has the fewest: it decides. */
-static uint32_t fewest(const struct kv_status *s)
-{
-    uint32_t least = 0;
-    while (least + 1 < s->copy_count && s->copies[least] == 0)
-        least++;
-    return least;
-}
-
-uint32_t health_margin(const struct kv_status *s)
-{
-    uint32_t least = fewest(s), overdue = datacenters_overdue_replicas(s);
-    least = overdue < least ? overdue : least;
-    return least && !counts_unconfirmed(s) ? least - 1 : 0;
-}
-
 /* ---- the sentence ---- */
 
-static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
+static void put_whole(const struct kv_status *s, struct data_health h, struct buf *out)
 {
     static const struct health_problem EVICTED = {.one = "is evicted", .many = "are evicted"};
+    uint32_t full = h.replicas;
     if (full == 1) {
         buf_printf(out, "every key has 1 replica: if a node dies, its keys are lost");
         return;
     }
-    if (counts_unconfirmed(s)) {
+    if (h.state == DATA_UNCONFIRMED) {
         put_down(s, "", out);
         put_old_releases(s, "; re-replication cannot be confirmed: ", out);
         return;
     }
     if (datacenters_put_overdue(s, "", out)) {
         put_down(s, "; ", out);
-        put_margin(s, health_margin(s), out);
+        put_margin(s, h.margin, out);
         return;
     }
     if (put_down(s, "", out))
@@ -368,16 +282,14 @@ static void put_whole(const struct kv_status *s, uint32_t full, struct buf *out)
     bool recovered = s->epoch >= RING_GENERATION_EPOCHS;
     buf_printf(out, "every key has %u replicas: any %u %s may die, %s", full, full - 1,
                human_word(full - 1, "node", "nodes"),
-               may_strand_writes(s) ? "but some writes may exist only on the nodes that are down"
-               : recovered          ? "and the data that is stored now survives"
-                                    : "and nothing is lost");
+               h.strands_writes ? "but some writes may exist only on the nodes that are down"
+               : recovered      ? "and the data that is stored now survives"
+                                : "and nothing is lost");
 }
 
-static void put_less(const struct kv_status *s, uint32_t least, struct buf *out)
+static void put_less(const struct kv_status *s, uint32_t least, uint32_t margin, struct buf *out)
 {
     size_t start = out->len;
-    uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < least ? overdue : least;
-    uint32_t margin = held ? held - 1 : 0;
     bool down = put_down(s, "", out);
     down |= datacenters_put_overdue(s, down ? "; " : "", out);
     bool incomplete = put_problems(s, CAUSES, down ? "; " : "", "; ", out);
@@ -456,7 +368,7 @@ static void put_restoring(const struct kv_status *s, struct buf *out)
 static void put_failing_requests(const struct kv_status *s, struct buf *out)
 {
     struct buf why = {0};
-    if (s->seen_by_id && !quorums_sloppy(s, 0, 0, &why) && why.len)
+    if (s->seen_by_id && quorums_readiness(s, (struct demand){0}, &why) != READY_FOR_BOTH && why.len)
         buf_printf(out, ". Requests with %s quorums fail: %.*s",
                    datacenters_count(s) ? "global" : "the default", (int)why.len, (const char *)why.data);
     buf_deinit(&why);
@@ -464,20 +376,20 @@ static void put_failing_requests(const struct kv_status *s, struct buf *out)
 
 bool health_text(const struct kv_status *s, struct buf *out)
 {
-    uint32_t full = s->copy_count - 1, least = fewest(s);
-    if (s->copy_count < 2) {
+    struct data_health h = health_evaluate(s);
+    if (h.state == DATA_UNKNOWN) {
         buf_printf(out, "%s does not know the state of the data, because it %s", s->seen_by,
                    s->seen_by_id ? "runs a release before 0.3.0" : "is not a member yet");
         return false;
     }
-    if (health_own_problems(s) & KV_PROBLEM_RESTORING) {
+    if (h.state == DATA_RESTORING) {
         put_restoring(s, out);
         return false;
     }
-    if (least == full)
-        put_whole(s, full, out);
+    if (h.state == DATA_DEGRADED)
+        put_less(s, h.fewest, h.counted_margin, out);
     else
-        put_less(s, least, out);
+        put_whole(s, h, out);
     if (s->older_count && any_member(s, is_down, 0)) {
         buf_printf(out, "; ");
         health_held(s, out);
@@ -485,8 +397,8 @@ bool health_text(const struct kv_status *s, struct buf *out)
     /* The line of an unreachable data centre gives the reason why its members are not evicted. */
     if (s->note && *s->note && (!datacenters_count(s) || any_member(s, is_down_alone, 0)))
         buf_printf(out, ". %s", s->note);
-    if (least < full)
+    if (h.state == DATA_DEGRADED)
         put_failing_requests(s, out);
     put_problems(s, WARNINGS, ". Warning: ", "; ", out);
-    return least == full && !counts_unconfirmed(s) && datacenters_overdue_replicas(s) == UINT32_MAX;
+    return h.state == DATA_WHOLE;
 }

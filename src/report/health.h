@@ -2,9 +2,8 @@
 #ifndef CMD_HEALTH_H
 #define CMD_HEALTH_H
 
-#include "base/buf.h"
-#include "kv.h"
 #include "model/limits.h"
+#include "report/evaluate.h"
 
 /* Appends it to `out`. Whether every key has all its copies; false as well when the node did not say. */
 bool health_text(const struct kv_status *s, struct buf *out);
@@ -17,16 +16,9 @@ struct health_problem {
 };
 extern const struct health_problem HEALTH_PROBLEMS[];
 
-uint32_t health_problems_of(const struct kv_status *s, uint32_t index);
-uint32_t health_problems_shown(const struct kv_status *s,
-                               uint32_t index);          /* Without those that another explains. */
-uint32_t health_own_problems(const struct kv_status *s); /* The problems of the node that answered. */
-bool health_is_serving(
-    const struct kv_status *s); /* Whether the node that answered is a member that takes requests. */
-bool health_is_absent(const struct kv_member *m); /* Dead or stopped. */
-bool health_is_down(const struct kv_member *m);   /* Absent, and not evicted. */
-bool health_is_mixed(
-    const struct kv_status *s);               /* Whether a member that is up runs a release before 0.4.0. */
+/* The problems of a member, without those that another problem explains. */
+uint32_t health_problems_shown(const struct kv_status *s, uint32_t index);
+
 bool health_warns(const struct kv_status *s); /* Whether the sentence ends with a warning. */
 
 /* Appends `lead` and the reasons why members do not count as replicas, if there are any. */
@@ -52,8 +44,5 @@ void health_partition(struct bytes names, const char *witness, struct buf *out);
 
 /* Which members of 0.2.0 or older keep others from being set aside; nothing when there is none. */
 void health_held(const struct kv_status *s, struct buf *out);
-
-/* How many nodes may die now, whichever they are, without the loss of a key. */
-uint32_t health_margin(const struct kv_status *s);
 
 #endif

@@ -2,7 +2,7 @@
  * this route; /healthz only shows that the gateway is running and reaches some node. */
 #include <stdlib.h>
 
-#include "report/quorums.h"
+#include "report/evaluate.h"
 #include "gate/http/http.h"
 #include "gate/peers/peers.h"
 #include "gate/readiness.h"

@@ -209,8 +209,8 @@ static void on_probed(const struct kv_status *status, void *arg)
         return;
     }
     learn_datacenter(d);
-    if (status->copy_count)
-        d->gate->majority = (status->copy_count - 1) / 2 + 1;
+    if (status->copy_count > 1)
+        d->gate->majority = health_evaluate(status).majority;
     enum readiness readiness = gate_readiness(d->gate, status, NULL);
     if (readiness == READY_FOR_BOTH) /* A cluster that is still forming does not know its releases. */
         d->gate->upgrading = !status->orders_writes;

@@ -105,11 +105,11 @@ static void a_long_lag_lowers_the_margin(void **state)
 {
     list[US].health.lag_ms = 4999;
     reports(true, "; 4999 ms behind");
-    assert_int_equal(health_margin(&status), 5);
+    assert_int_equal(health_evaluate(&status).margin, 5);
     list[US].health.lag_ms = 5000;
     reports(false, "data centre us is behind on local-quorum writes. The stored data survives the loss of 2 "
                    "more nodes\n");
-    assert_int_equal(health_margin(&status), 2);
+    assert_int_equal(health_evaluate(&status).margin, 2);
 }
 
 static void an_audit_is_not_blamed_on_a_failure(void **state)

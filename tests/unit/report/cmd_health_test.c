@@ -187,7 +187,7 @@ static void expect_report(uint32_t count, const uint32_t *problems, const uint32
     assert_int_equal(health_text(&s, &out), whole);
     assert_int_equal(buf_append_byte(&out, 0), 0);
     assert_string_equal((const char *)out.data, text);
-    assert_int_equal(health_margin(&s), margin);
+    assert_int_equal(health_evaluate(&s).margin, margin);
     buf_deinit(&out);
 }
 

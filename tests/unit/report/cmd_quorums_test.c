@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "report/quorums.h"
+#include "report/evaluate.h"
 
 /* The second replica of the last partition moves from member 4 to member 5. */
 static const struct kv_replica REPLICAS[] = {{1, 1}, {2, 2}, {3, 3}, {2, 2}, {3, 3},
@@ -29,7 +29,8 @@ static void a_moving_replica_needs_both_ends(void **state)
 static void expect_sloppy(const struct kv_status *s, uint32_t r, uint32_t w, const char *reason)
 {
     struct buf why = {0};
-    assert_int_equal(quorums_sloppy(s, r, w, &why), *reason == 0);
+    assert_int_equal(quorums_readiness(s, (struct demand){.r = r, .w = w}, &why) == READY_FOR_BOTH,
+                     *reason == 0);
     assert_int_equal(buf_append_byte(&why, 0), 0);
     assert_string_equal((const char *)why.data, reason);
     buf_deinit(&why);

@@ -4,6 +4,7 @@
 
 #include "base/list.h"
 #include "report/datacenters.h"
+#include "report/evaluate.h"
 #include "report/health.h"
 #include "app/human.h"
 #include "app/keys.h"
@@ -191,7 +192,7 @@ static void on_replace(const struct kv_status *s, void *arg)
     } else if (!m) {
         (void)snprintf(text, sizeof text, "no member of the ring is named %s", name);
         r->exit = cli_fail_status(r->cli, KV_E_INVALID, text);
-    } else if (m->state != KV_DEAD && m->state != KV_LEFT) {
+    } else if (!health_is_absent(m)) {
         (void)snprintf(text, sizeof text, "%s is %s; only a dead member can be replaced: stop it first", name,
                        state_word(m->state));
         r->exit = cli_fail_status(r->cli, KV_E_INVALID, text);
@@ -285,7 +286,7 @@ static void check_removals(const struct kv_status *s, void *arg)
         char text[128];
         (void)snprintf(text, sizeof text, "'%.64s' is not a %smember; nothing was changed", run->cli->argv[i],
                        m ? "dead " : "");
-        if (!m || (m->state != KV_DEAD && m->state != KV_LEFT))
+        if (!m || !health_is_absent(m))
             run->exit = cli_fail_status(run->cli, KV_E_INVALID, text);
     }
     if (run->exit == EXIT_OK)

@@ -8,7 +8,7 @@
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
-#include "report/quorums.h"
+#include "report/evaluate.h"
 #include "model/condition.h"
 #include "model/limits.h"
 #include "ring/quorum.h"
@@ -146,10 +146,10 @@ static void on_ring(const struct kv_ring *ring, void *arg)
         q->exit = cli_fail_status(q->cli, ring->status, ring->message);
         return;
     }
-    uint32_t needed = q->cli->r > q->cli->w ? q->cli->r : q->cli->w, majority = ring->placement.width / 2 + 1;
+    uint32_t needed = q->cli->r > q->cli->w ? q->cli->r : q->cli->w;
     q->partitions = ring->partitions;
-    q->without_quorum =
-        quorums_missing(ring, q->usable, q->usable_count, needed > majority ? needed : majority);
+    q->without_quorum = quorums_missing(ring, q->usable, q->usable_count,
+                                        quorum_is_majority(needed, ring->placement.width) ? needed : 0);
     for (uint32_t i = 0; ring->datacenters->count > 1 && i < ring->datacenters->count; i++)
         if (ring->datacenters->list[i].serves_locally)
             judge_local_quorums(q, ring, &ring->datacenters->list[i]);

@@ -13,6 +13,7 @@
 #include "kv_locality.h"
 #include "model/addr.h"
 #include "model/datacenter.h"
+#include "report/evaluate.h"
 #include "ring/quorum.h"
 #include "ring/change.h"
 
@@ -160,16 +161,12 @@ static bool has_factors(const struct replication *actual, const struct replicati
     return true;
 }
 
-static bool is_down(const struct kv_member *m)
-{
-    return m->in_ring && m->ring != KV_RING_ASIDE && (m->state == KV_DEAD || m->state == KV_LEFT);
-}
-
 static uint32_t down_members(const struct kv_status *s, const struct kv_datacenter *d)
 {
     uint32_t down = 0;
     for (uint32_t i = 0; i < s->count; i++)
-        down += is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), d->name) == 0;
+        down +=
+            health_is_down(&s->members[i]) && strcmp(datacenter_of_member(s->datacenters, i), d->name) == 0;
     return down;
 }
 
@@ -195,7 +192,7 @@ static void describe_step(struct factor_run *r, const struct kv_status *s)
                        human_word(r->run.steps_left, "step", "steps"));
     for (uint32_t i = 0; i < s->count && !down[0]; i++) {
         const struct kv_member *m = &s->members[i];
-        if (is_down(m))
+        if (health_is_down(m))
             (void)snprintf(down, sizeof down, "%s is down; ", m->name);
     }
     (void)snprintf(r->run.detail, sizeof r->run.detail, "%s%s", steps, down);
@@ -429,7 +426,7 @@ static void check_majority(struct factor_run *r, const struct kv_status *s)
         bool votes =
             m->in_ring && (m->ring == KV_RING_NORMAL || m->ring == KV_RING_LEAVING) && d && d->replicas;
         voters += votes;
-        reached += votes && !is_down(m);
+        reached += votes && !health_is_down(m);
     }
     if (!s->hub[0] && voters && !quorum_is_majority(reached, voters))
         (void)snprintf(

@@ -30,9 +30,9 @@ static void on_status(const struct kv_status *s, void *arg)
         snprintf(o->down + len, sizeof o->down - len, "%s%s", len ? ", " : "", m->name);
         o->down_count++;
     }
-    o->rereplicated = o->down_count > 0 && s->copy_count >= 2 && !health_is_mixed(s);
-    for (uint32_t replicas = 0; replicas + 1 < s->copy_count; replicas++)
-        o->rereplicated &= s->copies[replicas] == 0;
+    struct data_health health = health_evaluate(s);
+    o->rereplicated =
+        o->down_count > 0 && health.replicas && health.fewest == health.replicas && !health_is_mixed(s);
     if (o->down_count > 0 && health_is_mixed(s))
         (void)snprintf(o->obstacle, sizeof o->obstacle,
                        "nodes of 0.3.0 or earlier cannot confirm re-replication; kvcli health names them");

@@ -1,0 +1,212 @@
+#include "report/evaluate.h"
+
+#include <string.h>
+
+#include "app/human.h"
+#include "base/assert.h"
+#include "report/datacenters.h"
+#include "report/health_datacenters.h"
+#include "ring/quorum.h"
+
+/* ---- Members ---- */
+
+uint32_t health_problems_of(const struct kv_status *s, uint32_t index)
+{
+    return s->problems ? s->problems[index] : 0;
+}
+
+/* The index of the node that answered; s->count if that node is not a member. */
+static uint32_t own_index(const struct kv_status *s)
+{
+    uint32_t i = 0;
+    while (i < s->count && (!s->seen_by_id || s->members[i].id != s->seen_by_id))
+        i++;
+    return i;
+}
+
+uint32_t health_own_problems(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count ? health_problems_of(s, own) : 0;
+}
+
+bool health_is_serving(const struct kv_status *s)
+{
+    uint32_t own = own_index(s);
+    return own < s->count && !health_is_absent(&s->members[own]) &&
+           !(health_problems_of(s, own) & KV_PROBLEM_RESTORING);
+}
+
+bool health_is_absent(const struct kv_member *m)
+{
+    return m->state == KV_DEAD || m->state == KV_LEFT;
+}
+
+bool health_is_down(const struct kv_member *m)
+{
+    return m->in_ring && m->ring != KV_RING_ASIDE && health_is_absent(m);
+}
+
+bool health_is_mixed(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->members[i].ring != KV_RING_ASIDE && (health_problems_of(s, i) & KV_PROBLEM_OLD_RELEASE))
+            return true;
+    return false;
+}
+
+/* A joining member acknowledges a write only together with an older replica, and an eviction has read a quorum. */
+bool health_is_silent_replica(const struct kv_member *m)
+{
+    return m->in_ring && m->state != KV_ALIVE && m->ring != KV_RING_JOINING && m->ring != KV_RING_ASIDE;
+}
+
+bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems)
+{
+    KV_ASSERT(index < s->count);
+    const struct kv_member *m = &s->members[index];
+    bool up = m->state == KV_ALIVE || (m->state == KV_SUSPECT && !(problems & KV_PROBLEM_SUSPECTED));
+    return m->in_ring && up && m->ring != KV_RING_ASIDE && m->ring != KV_RING_REMOVED &&
+           !(health_problems_of(s, index) & problems);
+}
+
+/* ---- The stored data ---- */
+
+/* `datacenter` is NULL for a global quorum. Placement does not matter, because any members can form a sloppy quorum. */
+static bool quorum_is_silent(const struct kv_status *s, const char *datacenter, uint32_t replicas)
+{
+    uint32_t silent = 0;
+    for (uint32_t i = 0; i < s->count; i++)
+        silent += health_is_silent_replica(&s->members[i]) &&
+                  (!datacenter || strcmp(datacenter_of_member(s->datacenters, i), datacenter) == 0);
+    return replicas && quorum_is_majority(silent, replicas);
+}
+
+static bool may_strand_writes(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < datacenters_count(s); i++) {
+        const struct kv_datacenter *d = &s->datacenters->list[i];
+        if (quorum_is_silent(s, d->name, d->members && d->members < d->replicas ? d->members : d->replicas))
+            return true;
+    }
+    return s->copy_count && quorum_is_silent(s, NULL, s->copy_count - 1);
+}
+
+/* A node before 0.4.0 does not send its conditional writes to temporary replicas, so the counts may be too high. */
+static bool counts_unconfirmed(const struct kv_status *s)
+{
+    for (uint32_t i = 0; i < s->count; i++)
+        if (health_is_down(&s->members[i]))
+            return health_is_mixed(s);
+    return false;
+}
+
+struct data_health health_evaluate(const struct kv_status *s)
+{
+    struct data_health h = {.state = DATA_UNKNOWN, .strands_writes = may_strand_writes(s)};
+    if (s->copy_count < 2)
+        return h;
+    h.replicas = s->copy_count - 1;
+    h.majority = majority_of(h.replicas);
+    while (h.fewest < h.replicas && s->copies[h.fewest] == 0)
+        h.fewest++;
+    uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < h.fewest ? overdue : h.fewest;
+    h.counted_margin = held ? held - 1 : 0;
+    h.margin = counts_unconfirmed(s) ? 0 : h.counted_margin;
+    if (health_own_problems(s) & KV_PROBLEM_RESTORING)
+        h.state = DATA_RESTORING;
+    else if (h.fewest < h.replicas)
+        h.state = DATA_DEGRADED;
+    else if (counts_unconfirmed(s))
+        h.state = DATA_UNCONFIRMED;
+    else
+        h.state = overdue == UINT32_MAX ? DATA_WHOLE : DATA_OVERDUE;
+    KV_ASSERT(h.margin < h.replicas && (h.state != DATA_WHOLE || h.margin == h.replicas - 1));
+    return h;
+}
+
+/* ---- Requests ---- */
+
+static bool contains(const uint32_t *ids, uint32_t count, uint32_t id)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (ids[i] == id)
+            return true;
+    return false;
+}
+
+uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed)
+{
+    const struct kv_replica *replica = ring->placement.replicas;
+    struct quorum quorum = quorum_among(ring->placement.width, needed);
+    uint32_t missing = 0;
+    for (uint32_t p = 0; p < ring->partitions; p++) {
+        position_set whole = 0;
+        for (uint32_t i = 0; i < ring->placement.width; i++, replica++)
+            if (contains(usable, count, replica->member) && contains(usable, count, replica->twin))
+                whole |= position_bit(i);
+        missing += !quorum_is_won_by(&quorum, whole);
+    }
+    return missing;
+}
+
+struct sloppy_counts {
+    uint32_t r, w, readable, writable;
+};
+
+static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local,
+                                         uint32_t r, uint32_t w)
+{
+    /* A node older than 0.3.0 does not report the replication factor. */
+    uint32_t assumed = s->count < REPLICAS_DEFAULT ? s->count : REPLICAS_DEFAULT;
+    uint32_t replicas = s->copy_count ? s->copy_count - 1 : assumed;
+    if (local)
+        replicas = local->replicas < local->members ? local->replicas : local->members;
+    uint32_t majority = majority_of(replicas);
+    struct sloppy_counts n = {.r = r ? r : majority, .w = w ? w : majority};
+    for (uint32_t i = 0; i < s->count; i++) {
+        if (local && strcmp(s->datacenters->of_members[i], local->name) != 0)
+            continue;
+        n.readable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE);
+        n.writable += quorums_usable(s, i, KV_PROBLEM_UNREACHABLE | KV_PROBLEM_DISK_FULL);
+    }
+    return n;
+}
+
+/* A data centre that does not serve local quorums uses global ones. */
+static enum readiness readiness_in(const struct kv_status *s, const struct kv_datacenter *local,
+                                   struct demand demand, struct buf *why)
+{
+    if (local && (!local->serves_locally || s->datacenters->count == 1))
+        local = NULL;
+    if (!s->seen_by_id) {
+        if (why)
+            buf_printf(why, "%s is not a member of a cluster yet", s->seen_by);
+        return READY_FOR_NEITHER;
+    }
+    struct sloppy_counts n = count_sloppy(s, local, demand.r, demand.w);
+    bool reads = n.readable >= n.r, writes = n.writable >= n.w;
+    if (reads && writes)
+        return READY_FOR_BOTH;
+    if (why && local)
+        buf_printf(why, "in the data centre %s, ", local->name);
+    if (why && !reads)
+        buf_printf(why, "reads need %u nodes, and %s reaches only %u", n.r, s->seen_by, n.readable);
+    else if (why)
+        buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", n.w,
+                   human_word(n.w, "node", "nodes"), s->seen_by, n.writable);
+    return reads || writes ? READY_FOR_ONE : READY_FOR_NEITHER;
+}
+
+enum readiness quorums_readiness(const struct kv_status *s, struct demand demand, struct buf *why)
+{
+    const struct kv_datacenter *own = NULL;
+    for (uint32_t i = 0; demand.datacenter && i < s->datacenters->count; i++) {
+        const struct kv_datacenter *datacenter = &s->datacenters->list[i];
+        if (strcmp(datacenter->name, demand.datacenter) == 0)
+            own = datacenter;
+        else if (demand.allow_remote && readiness_in(s, datacenter, demand, NULL) == READY_FOR_BOTH)
+            return READY_FOR_BOTH;
+    }
+    return readiness_in(s, own, demand, why);
+}

@@ -1,0 +1,71 @@
+/* The evaluator of health and readiness. Everything that kvcli and the gateway conclude from a node's status is decided
+ * here, and report/health.h only puts it into words. All functions are pure. */
+#ifndef REPORT_EVALUATE_H
+#define REPORT_EVALUATE_H
+
+#include "base/buf.h"
+#include "kv.h"
+#include "kv_datacenter.h"
+
+/* ---- Members ---- */
+
+uint32_t health_problems_of(const struct kv_status *s, uint32_t index);
+uint32_t health_own_problems(const struct kv_status *s); /* The problems of the node that answered. */
+bool health_is_absent(const struct kv_member *m);        /* Dead or stopped. */
+bool health_is_down(const struct kv_member *m);          /* Absent, and not evicted. */
+
+/* Whether the node that answered is a member that takes requests. */
+bool health_is_serving(const struct kv_status *s);
+
+/* Whether a member that is up runs a release before 0.4.0. */
+bool health_is_mixed(const struct kv_status *s);
+
+/* Whether the member may have acknowledged writes, and is not known to be alive. */
+bool health_is_silent_replica(const struct kv_member *m);
+
+/* Whether the member at `index` is a member of the ring, is alive, and has none of the `problems`. */
+bool quorums_usable(const struct kv_status *s, uint32_t index, uint32_t problems);
+
+/* ---- The stored data ---- */
+
+enum data_state {
+    DATA_UNKNOWN, /* The node that answered is too old, or no member yet. */
+    DATA_RESTORING,
+    DATA_DEGRADED,    /* Some partition lacks a replica. */
+    DATA_UNCONFIRMED, /* The counts are full, but an old release may have made them too high. */
+    DATA_OVERDUE,     /* The counts are full, but a data centre lags behind. */
+    DATA_WHOLE,
+};
+
+struct data_health {
+    enum data_state state;
+    uint32_t replicas,
+        majority;            /* Of the whole cluster. Both are 0 if the node does not report its factor. */
+    uint32_t fewest;         /* The replicas of the partition that has the fewest. */
+    uint32_t margin;         /* So many nodes may die, whichever they are, without the loss of a key. */
+    uint32_t counted_margin; /* The same, if the counts of old releases could be trusted. */
+    bool strands_writes;     /* The silent replicas could have formed a write quorum. */
+};
+
+struct data_health health_evaluate(const struct kv_status *s);
+
+/* ---- Requests ---- */
+
+/* For how many of reads and writes there is a sloppy quorum. */
+enum readiness { READY_FOR_NEITHER, READY_FOR_ONE, READY_FOR_BOTH };
+
+/* The zero value describes default requests. */
+struct demand {
+    uint32_t r, w;
+    const char *datacenter; /* That of local quorums, or NULL. */
+    bool allow_remote;      /* A local quorum in another data centre will do. */
+};
+
+/* Unless the result is READY_FOR_BOTH, the reason is appended to `why`, which may be NULL. */
+enum readiness quorums_readiness(const struct kv_status *s, struct demand demand, struct buf *why);
+
+/* The number of partitions in which the `count` members whose ids are in `usable` form no strict quorum of the size
+ * `needed`, where 0 means a majority. */
+uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed);
+
+#endif
