@@ -25,6 +25,13 @@ static bool is_resizing(const struct ring *ring)
     return last && (last->from == RING_NOBODY || last->to == RING_NOBODY);
 }
 
+/* The number follows the factor, and follows the members while there are no more of them than the factor. */
+static bool replica_count_may_have_varied(const struct ring *ring)
+{
+    const struct ring_value *v = &ring->value;
+    return v->datacenter_count > 0 || is_resizing(ring) || (v->epoch > 1 && v->member_count <= v->replicas);
+}
+
 /* A majority of another number of replicas can be just half of the present ones: 3 of 5 become 3 of 6. The other half
  * then proves nothing, also after the change. A local request does not promise to find strict writes, so it needs a majority
  * only while the ring changes. */
@@ -33,10 +40,9 @@ struct quorum quorum_of_ring(const struct ring *ring, struct quorum_level level)
     const struct ring_value *v = &ring->value;
     KV_ASSERT(level.scope == SCOPE_GLOBAL || level.scope < ring_value_datacenters(v));
     struct quorum q = quorum_among(scope_homes(ring, level.scope), level.size);
-    bool factor_may_have_varied = v->datacenter_count > 0;
     q.access = level.access;
     q.sloppy = level.sloppy;
-    if (factor_may_have_varied && (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
+    if (replica_count_may_have_varied(ring) && (level.scope == SCOPE_GLOBAL || v->phase != RING_STABLE))
         q.cover = (uint8_t)majority_of(q.homes);
     if (is_resizing(ring))
         q.veto = (uint8_t)majority_of(q.homes);

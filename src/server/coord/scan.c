@@ -238,8 +238,7 @@ static int ask_everybody(struct scans *all, struct scan *s, struct outbox *out)
 /* ---- the page */
 
 /* Whether enough homes of every partition between the cursor and the frontier answered: of slots that move,
- * those that are read. Of two homes one is enough, since both have what was acknowledged. But where there were three, it was
- * at two of those, and may be at one now: the other gets it when it has caught up. */
+ * those that are read. Half of an even number may be enough, but only if they have caught up. */
 static bool complete(const struct scans *all, const struct scan *s)
 {
     const struct ring *ring = all->ring;

@@ -339,8 +339,7 @@ static struct msg_read_reply *reply_read(struct node *n, struct endpoint to, uin
     m->read_reply.behind = catchup_behind(n);
     m->read_reply.full = promised && full;
     m->read_reply.status = status;
-    if (row && (status == KV_OK ||
-                status == KV_E_CORRUPT)) /* all that a damaged store has; see server/coord/get.c */
+    if (row && (status == KV_OK || status == KV_E_CORRUPT)) /* all that a damaged store has; see get.c */
         m->read_reply.row = row_ref(row);
     if (m->read_reply.row.flags & ROW_UPDATED && is_client(n, to))
         m->read_reply.row.flags &= (uint8_t)~ROW_ROUND_FLAGS;

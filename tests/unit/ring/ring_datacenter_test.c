@@ -172,15 +172,17 @@ static void half_of_a_changed_factor_proves_nothing(void **state)
 static void half_is_enough_once_each_replica_has_read_a_majority(void **state)
 {
     (void)state;
-    struct bench b = bench_of(4);
+    struct bench b = bench_of(5);
     struct ring_sources from;
+    uint32_t homes[REPLICAS_MAX];
     ask(&b, factors("4"));
     assert_step(&b, RING_BEGIN);
     assert_step(&b, RING_TO_SWITCH);
     assert_step(&b, RING_FINISH);
     assert_step(&b, RING_BEGIN);
-    for (uint32_t id = 1; id <= 4; id++)
-        assert_true(ring_takes_over(b.ring, 0, id, &from) && from.needed == 2);
+    assert_int_equal(ring_homes(b.ring, 0, homes), 4);
+    for (uint32_t i = 0; i < 4; i++)
+        assert_true(ring_takes_over(b.ring, 0, homes[i], &from) && from.needed == 2);
     b.partial[2] = true;
     assert_step(&b, RING_WAIT);
     assert_int_equal(quorum_of_ring(b.ring, STRICT_READ).cover, 3);

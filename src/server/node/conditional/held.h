@@ -9,9 +9,8 @@
 #include "model/message.h"
 
 #define HELD_MAX       256u
-#define HELD_MAX_BYTES (16u << 20) /* of the rows */
-#define HELD_MAX_US \
-    UINT64_C(1200000) /* of a READ: by then it is asked again (server/coord/conditional/update.c) */
+#define HELD_MAX_BYTES (16u << 20)       /* of the rows */
+#define HELD_MAX_US    UINT64_C(1200000) /* of a READ: by then it is asked again (update.c) */
 
 struct node;
 

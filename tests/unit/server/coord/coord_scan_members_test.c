@@ -26,13 +26,14 @@ static void without_enough_homes_a_page_is_not_complete(void **state)
     world_destroy(w);
 }
 
-/* With two homes one that answers is enough, but not one that was away: where there were three, the other may be the only
- * one that has what they acknowledged. */
+/* With two homes one that answers is enough, unless it was away or there may have been three. The other may then be the only one
+ * that has what they acknowledged. */
 static void one_of_two_homes_that_was_away_is_not_enough(void **state)
 {
-    for (uint8_t behind = 0; behind < 2; behind++) {
+    for (uint8_t variant = 0; variant < 3; variant++) {
+        bool behind = variant == 1, resized = variant == 2;
         struct world *w = world_create();
-        struct ring_spec spec = {.epoch = 2, .replicas = 3, .after = ids_to(2)};
+        struct ring_spec spec = {.epoch = resized ? 5 : 1, .replicas = 3, .after = ids_to(2)};
         ring_destroy(w->ring);
         w->ring = rings_make(&spec);
         scans_ring_set(w->scans, w->now, w->ring);
@@ -43,7 +44,7 @@ static void one_of_two_homes_that_was_away_is_not_enough(void **state)
         struct letter own = w->letters[w->letters[0].member != SELF];
         answer(w, &own, &(struct msg_range_page){.done = 1, .behind = behind});
         assert_true(w->answered);
-        assert_int_equal(w->page.complete, !behind);
+        assert_int_equal(w->page.complete, !behind && !resized);
         world_destroy(w);
     }
 }
