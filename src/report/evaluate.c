@@ -4,6 +4,7 @@
 
 #include "app/human.h"
 #include "base/assert.h"
+#include "base/number.h"
 #include "report/datacenters.h"
 #include "report/health_datacenters.h"
 #include "ring/quorum.h"
@@ -127,14 +128,6 @@ struct data_health health_evaluate(const struct kv_status *s)
 
 /* ---- Requests ---- */
 
-static bool contains(const uint32_t *ids, uint32_t count, uint32_t id)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
-}
-
 uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed)
 {
     const struct kv_replica *replica = ring->placement.replicas;
@@ -143,7 +136,7 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
     for (uint32_t p = 0; p < ring->partitions; p++) {
         position_set whole = 0;
         for (uint32_t i = 0; i < ring->placement.width; i++, replica++)
-            if (contains(usable, count, replica->member) && contains(usable, count, replica->twin))
+            if (u32_listed(usable, count, replica->member) && u32_listed(usable, count, replica->twin))
                 whole |= position_bit(i);
         missing += !quorum_is_won_by(&quorum, whole);
     }

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/base64.h"
+#include "base/os_clock.h"
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"
@@ -87,12 +87,9 @@ json_t *json_value(struct bytes value)
 {
     struct json_text writer;
     struct buf text = {0};
-    struct timespec now;
     if (collection_kind_of(value) == COLLECTION_NONE)
         return json_bytes(value.data, value.len);
-    clock_gettime(CLOCK_REALTIME, &now);
-    int rc =
-        json_text_begin(&writer, value, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000, &text);
+    int rc = json_text_begin(&writer, value, os_clock_us(CLOCK_REALTIME) / 1000, &text);
     while (rc == KV_OK && writer.state != JSON_TEXT_DONE)
         rc = json_text_continue(&writer, &text);
     return parse_text(&text, rc);

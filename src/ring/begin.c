@@ -256,19 +256,6 @@ static int try_change(const struct view *w, uint32_t at, enum ring_step *step, s
     return status;
 }
 
-int ring_change_waits_for(const struct ring *ring, const struct ring_word *words, uint32_t count,
-                          struct ring_obstacle *out)
-{
-    struct view w;
-    struct ring_value next = {0};
-    enum ring_step step;
-    view_init(&w, ring, words, count);
-    *out = (struct ring_obstacle){0};
-    int status = w.v->queue_count ? try_change(&w, 0, &step, out, &next) : KV_OK;
-    ring_value_deinit(&next);
-    return status;
-}
-
 /* Other changes keep their order, except that a change of factor holds up none. */
 int ring_next_of_stable(const struct view *w, enum ring_step *step, struct ring_value *out)
 {

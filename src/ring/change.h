@@ -113,10 +113,6 @@ struct ring_obstacle {
 int ring_change_obstacle(const struct ring *ring, const struct ring_word *words, uint32_t count,
                          uint32_t member, struct ring_obstacle *out);
 
-/* Checks the first change in the queue of a STABLE ring, which waits while there is an obstacle. KV_E_NO_MEMORY. */
-int ring_change_waits_for(const struct ring *ring, const struct ring_word *words, uint32_t count,
-                          struct ring_obstacle *out);
-
 /* What a change would do, for --plan, once what is under way is done: how many replicas would move and how
  * many at least for members as busy as they would then be. */
 struct ring_plan {

@@ -5,12 +5,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
-
-static uint32_t min_u32(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
 
 static int allocate(struct ring_lists *l, uint32_t homes, uint32_t members)
 {

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "ring/cap.h"
 #include "ring/circle.h"
@@ -112,20 +113,12 @@ static void fill_heads(struct placing *p)
 
 /* ---- homes ----------------------------------------------------------------------------------- */
 
-static bool is_home(const uint16_t *homes, uint32_t count, uint32_t member)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (homes[i] == member)
-            return true;
-    return false;
-}
-
 /* A home is in a zone that has none yet, until all have: so many zones are used as there are homes. */
 static bool may_be_home(const struct placing *p, uint32_t member)
 {
     const uint16_t *homes = list_of(p, p->partition);
     if (p->placed >= p->caps.zone_count)
-        return !is_home(homes, p->placed, member);
+        return !u16_listed(homes, p->placed, member);
     for (uint32_t i = 0; i < p->placed; i++)
         if (p->caps.zone_of[homes[i]] == p->caps.zone_of[member])
             return false;
@@ -185,7 +178,7 @@ static void order_list(struct placing *p, uint32_t partition)
     for (uint32_t k = 0; home < count || fallback < p->lists->width; k++) {
         uint32_t member = walk_at(p, k);
         KV_ASSERT(member != NOBODY);
-        if (is_home(homes, count, member))
+        if (u16_listed(homes, count, member))
             list[home++] = (uint16_t)member;
         else if (fallback < p->lists->width)
             list[fallback++] = (uint16_t)member;

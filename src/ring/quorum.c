@@ -2,11 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-
-static uint32_t smaller(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
+#include "base/number.h"
 
 /* ---- Defining a quorum ---- */
 
@@ -104,7 +100,7 @@ uint32_t quorum_lasting_majority(const struct ring_value *ring)
         before += ring_value_factor(ring, i, true);
         after += ring_value_factor(ring, i, false);
     }
-    return majority_of(smaller(before > after ? before : after, ring->member_count));
+    return majority_of(min_u32(before > after ? before : after, ring->member_count));
 }
 
 position_set quorum_positions(const struct ring *ring, uint32_t partition, uint32_t scope,
@@ -222,7 +218,7 @@ uint32_t quorum_acks(const struct quorum *q, const struct votes *votes)
 uint32_t quorum_reachable(const struct quorum *q, const struct votes *votes)
 {
     position_set up = ~votes->unreachable;
-    return smaller(count_nodes(q, up), q->homes) + count_half_slots(q, votes, up, votes->unreachable);
+    return min_u32(count_nodes(q, up), q->homes) + count_half_slots(q, votes, up, votes->unreachable);
 }
 
 enum quorum_result quorum_judge(const struct quorum *q, const struct votes *votes)
@@ -233,7 +229,7 @@ enum quorum_result quorum_judge(const struct quorum *q, const struct votes *vote
     /* If a fallback could count for a replica that is only slow, two quorums could miss each other without any failure. */
     uint32_t most = q->sloppy ? q->homes - count_slow_replicas(q, votes) : POSITIONS_MAX;
     MUTANT(fallback_for_slow_home, most = POSITIONS_MAX);
-    if (smaller(quorum_acks(q, votes), most) >= q->needed)
+    if (min_u32(quorum_acks(q, votes), most) >= q->needed)
         return QUORUM_WON;
     return count_nodes(q, votes->yes | votes->pending) >= q->needed ? QUORUM_PENDING : QUORUM_LOST;
 }

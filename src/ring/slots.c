@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/number.h"
 #include "kv_error.h"
 #include "ring/side.h"
 
@@ -105,14 +106,6 @@ static void fill_homes(const struct ring *r, uint32_t partition)
     }
 }
 
-static bool is_listed(const uint16_t *list, uint32_t count, uint16_t member)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (list[i] == member)
-            return true;
-    return false;
-}
-
 /* No member that comes or goes with the change is a fallback: it would leave with the hints that it keeps
  * when the change is undone, or done. */
 static bool stays(const struct ring *r, uint16_t member)
@@ -128,7 +121,7 @@ static uint32_t add_fallbacks(const struct ring *r, uint32_t partition, const st
     uint16_t *list = r->table + (size_t)partition * r->width;
     for (uint32_t k = s->lists->homes; k < s->lists->width && count < r->width; k++) {
         uint16_t member = listed(s, partition, k);
-        if (!is_home(other, partition, member) && stays(r, member) && !is_listed(list, count, member))
+        if (!is_home(other, partition, member) && stays(r, member) && !u16_listed(list, count, member))
             list[count++] = member;
     }
     return count;

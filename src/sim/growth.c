@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/number.h"
 #include "sim/world/internal.h"
 #include "sim/world/kv.h"
 
@@ -165,17 +166,11 @@ static void count_control(struct growth *g, const struct mark *a, const struct m
     }
 }
 
-static int compare(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static struct growth_latency sum_up(struct latencies *l)
 {
     if (l->count == 0)
         return (struct growth_latency){0};
-    qsort(l->us, l->count, sizeof l->us[0], compare);
+    qsort(l->us, l->count, sizeof l->us[0], u64_order);
     return (struct growth_latency){l->count, l->us[(l->count - 1) / 2],
                                    l->us[(l->count * 99 + 99) / 100 - 1]};
 }

@@ -43,7 +43,8 @@ def failure_of(call, *arguments, **options):
 
 def enums():
     """The compiler reports a wrong number through the assertions, and a missing value through -Wswitch."""
-    lines = [f'#include "{name}"' for name in ("kv_error.h", "model/causal/causal.h", "model/message.h", "server/shell/fault.h")]
+    headers = ("kv_error.h", "model/causal/causal.h", "model/message.h", "server/shell/fault.h")
+    lines = [f'#include "{name}"' for name in headers]
     for name, enum in pb.DESCRIPTOR.enum_types_by_name.items():
         values = {v.name.replace("STATUS_", "KV_E_").replace("KV_E_OK", "KV_OK") if name == "StatusCode" else v.name:
                   v.number for v in enum.values if v.name not in ONLY_IN_PROTO}

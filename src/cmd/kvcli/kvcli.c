@@ -1,6 +1,7 @@
 /* kvcli: the command line of a Gureum cluster. Runs a command and reports how it ended. */
 #include "report/json.h"
 #include "app/keys.h"
+#include "base/os_clock.h"
 #include "cmd/kvcli/kvcli.h"
 
 #include <argp.h>
@@ -8,7 +9,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "app/output.h"
@@ -138,9 +138,7 @@ void cli_end_stopped(void)
 
 uint64_t cli_now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return os_clock_us(CLOCK_MONOTONIC) / 1000;
 }
 
 uint64_t cli_cluster_ms(const struct cli *cli)

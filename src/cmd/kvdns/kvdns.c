@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <time.h>
 
+#include "base/os_clock.h"
 #include "dns/server/source.h"
 #include "app/address.h"
 #include "app/descriptors.h"
@@ -44,9 +44,7 @@ struct dns_client server_client(const struct sockaddr *from, bool tcp)
 
 uint64_t server_now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return os_clock_us(CLOCK_REALTIME) / 1000;
 }
 
 struct doors {

@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/number.h"
+#include "base/os_clock.h"
 #include "cmd/kvsim/kvsim.h"
 #include "cmd/kvsim/options.h"
 #include "kv_error.h"
@@ -249,9 +249,7 @@ static void crashes(struct members *w, const struct options *o, struct figures *
 
 static double clock_s(clockid_t clock)
 {
-    struct timespec t;
-    clock_gettime(clock, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+    return (double)os_clock_us(clock) / 1e6;
 }
 
 static void run(const struct options *o, struct figures *f)

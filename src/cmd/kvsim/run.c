@@ -1,5 +1,6 @@
 /* Seeds, one after the other, and what became of them. */
 #include "app/json_escape.h"
+#include "base/os_clock.h"
 #include "cmd/kvsim/kvsim.h"
 #include "sim/explain/explain.h"
 #include "cmd/kvsim/options.h"
@@ -9,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/assert.h"
@@ -381,9 +381,7 @@ static void run_all(const struct options *o, struct sum *sum)
 
 static double now_s(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+    return (double)os_clock_us(CLOCK_MONOTONIC) / 1e6;
 }
 
 /* Enough runs for every enabled class of faults to have had its chance. */

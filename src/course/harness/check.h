@@ -39,9 +39,6 @@ uint64_t check_seed(void);
 /* The argument of --student, or "" if there is none. */
 const char *check_student(void);
 
-/* Where to write the diagram of a failure. NULL unless the grader is repeating a failed check in order to draw it. */
-const char *check_diagram_path(void);
-
 /* Tells the grader that a repetition of this check would write a diagram. check_simulate() does so by itself. */
 void check_offer_diagram(void);
 

@@ -102,11 +102,6 @@ const char *check_student(void)
     return runner.student;
 }
 
-const char *check_diagram_path(void)
-{
-    return runner.diagram_path;
-}
-
 void check_offer_diagram(void)
 {
     record("drawable", "yes");

@@ -1,6 +1,7 @@
 #include "dns/zone/guard.h"
 
 #include "base/hash.h"
+#include "base/number.h"
 
 #define VERSION    1u
 #define STAMP_AT   12u /* in a cookie, behind the client's 8 bytes, the version and 3 more */
@@ -35,14 +36,6 @@ static void rounds(uint64_t v[4], int count)
     }
 }
 
-static uint64_t le64(const uint8_t *p, size_t count)
-{
-    uint64_t x = 0;
-    while (count-- > 0)
-        x = x << 8 | p[count];
-    return x;
-}
-
 static void absorb(uint64_t v[4], uint64_t word)
 {
     v[3] ^= word;
@@ -56,8 +49,8 @@ static uint64_t siphash(const uint64_t key[2], struct bytes in)
                      key[0] ^ UINT64_C(0x6c7967656e657261), key[1] ^ UINT64_C(0x7465646279746573)};
     size_t at = 0;
     for (; at + 8 <= in.len; at += 8)
-        absorb(v, le64(in.data + at, 8));
-    absorb(v, (uint64_t)in.len << 56 | le64(in.data + at, in.len - at));
+        absorb(v, little_endian(in.data + at, 8));
+    absorb(v, (uint64_t)in.len << 56 | little_endian(in.data + at, in.len - at));
     v[2] ^= 0xff;
     rounds(v, 4);
     return v[0] ^ v[1] ^ v[2] ^ v[3];

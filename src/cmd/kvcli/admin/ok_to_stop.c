@@ -4,6 +4,7 @@
  * remain must also answer this command itself. The name of a data centre stands for all of its members. */
 #include <string.h>
 
+#include "base/number.h"
 #include "cmd/kvcli/kvcli.h"
 #include "report/datacenters.h"
 #include "report/health.h"
@@ -109,14 +110,6 @@ static void on_status(const struct kv_status *s, void *arg)
     }
 }
 
-static bool contains(const uint32_t *ids, uint32_t count, uint32_t id)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
-}
-
 /* Fewer than three replicas can never spare one, and whoever stops a whole data centre knows that its requests end. Those
  * two cases are only reported, since a refusal would make maintenance impossible. */
 static void judge_local_quorums(struct inquiry *q, const struct kv_ring *ring, const struct kv_datacenter *d)
@@ -126,8 +119,8 @@ static void judge_local_quorums(struct inquiry *q, const struct kv_ring *ring, c
         if (strcmp(ring->datacenters->of_members[i], d->name) != 0)
             continue;
         members++;
-        stopped += contains(q->stopped, q->stopped_count, ring->members[i].id);
-        if (contains(q->usable, q->usable_count, ring->members[i].id))
+        stopped += u32_listed(q->stopped, q->stopped_count, ring->members[i].id);
+        if (u32_listed(q->usable, q->usable_count, ring->members[i].id))
             usable[usable_count++] = ring->members[i].id;
     }
     uint32_t replicas = d->replicas < members ? d->replicas : members;

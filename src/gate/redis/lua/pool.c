@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/os_clock.h"
 #include "gate/redis/lua/lanes.h"
 
 #define READ_BYTES           (64u << 10)
@@ -217,23 +217,17 @@ static bool send_message(struct worker *w, struct script_header header)
     return true; // NOLINT(clang-analyzer-unix.Malloc): on_written frees it
 }
 
-static uint64_t cpu_time_us(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
-}
-
 static bool serve_call(struct worker *w, struct script_header call, struct bytes words)
 {
     struct script_pool *pool = w->pool;
     uint32_t argc = script_words_split(words, pool->argv);
     if (!w->job->call || argc == 0 || !begin_message(pool))
         return false;
-    uint64_t start_us = cpu_time_us();
+    uint64_t start_us = os_clock_us(CLOCK_THREAD_CPUTIME_ID);
     bool allowed = w->job->call(w->job, pool->argv, argc, call.flags & SCRIPT_RESP3, &pool->output);
-    return send_message(w, (struct script_header){.type = allowed ? SCRIPT_REPLY : SCRIPT_ABORT,
-                                                  .number = (uint32_t)(cpu_time_us() - start_us)});
+    return send_message(
+        w, (struct script_header){.type = allowed ? SCRIPT_REPLY : SCRIPT_ABORT,
+                                  .number = (uint32_t)(os_clock_us(CLOCK_THREAD_CPUTIME_ID) - start_us)});
 }
 
 static void finish_job(struct worker *w, struct script_header result, struct bytes body)

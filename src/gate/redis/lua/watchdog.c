@@ -5,9 +5,9 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/time.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/os_clock.h"
 #include "gate/redis/lua/protocol.h"
 
 #define TICK_US  2000u  /* The kernel rounds this up to its own tick. */
@@ -57,9 +57,7 @@ void watchdog_charge(uint32_t us)
 /* A script's time counts from its first tick. Most scripts end before that tick, and never read the clock. */
 static void charge_since_last_tick(void)
 {
-    struct timespec t;
-    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-    uint64_t now_us = (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    uint64_t now_us = os_clock_us(CLOCK_THREAD_CPUTIME_ID);
     uint64_t before_us = atomic_exchange(&last_tick_us, now_us);
     if (before_us)
         watchdog_charge((uint32_t)(now_us - before_us));

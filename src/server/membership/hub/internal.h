@@ -60,7 +60,7 @@ struct hub {
     uint64_t listen_us;      /* LISTENING: until then, at most */
     uint32_t unheard;        /* members not heard since the start */
     uint64_t pushed_version; /* what those that missed nothing have */
-    uint64_t push_base, push_version;
+    uint64_t push_base;
     size_t push_next; /* of a push that did not fit into one step: goes on here; count: none under way */
     uint64_t next_push_us;
     /* All others. */

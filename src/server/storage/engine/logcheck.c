@@ -29,6 +29,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/number.h"
 #include "server/storage/engine/crc32c.h"
 #include "server/storage/engine/engine.h"
 
@@ -62,14 +63,6 @@ struct check {
     struct place hole;
 };
 
-static uint64_t little(const uint8_t *p, int bytes)
-{
-    uint64_t v = 0;
-    while (bytes-- > 0)
-        v = v << 8 | p[bytes];
-    return v;
-}
-
 static void set_hole(struct check *c, uint64_t at)
 {
     if (!c->holed)
@@ -81,7 +74,7 @@ static void set_hole(struct check *c, uint64_t at)
 /* The head of a record is there: what does it say of those before it? */
 static void judge(struct check *c)
 {
-    uint64_t sequence = little(c->head, 8);
+    uint64_t sequence = little_endian(c->head, 8);
     struct log_mark mark = {.synced = sequence ? sequence - 1 : 0};
     bool marked = c->head_len == LOG_HEAD_BYTES && c->head[LOG_SEQUENCE_BYTES] == 3 &&
                   c->head[LOG_SEQUENCE_BYTES + 1] == LOG_MARK_BYTES;
@@ -134,7 +127,7 @@ static void record_end(struct check *c)
     c->in_record = false;
     if (c->holed)
         return;
-    c->next = little(c->head, 8) + little(c->head + 8, 4);
+    c->next = little_endian(c->head, 8) + little_endian(c->head + 8, 4);
     c->last_log = c->block.log;
 }
 
@@ -163,19 +156,20 @@ static uint32_t unmasked(uint32_t stored)
 
 static bool is_intact(const struct check *c, const uint8_t *header, size_t length)
 {
-    return (uint32_t)little(header, 4) == masked(crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length)));
+    return (uint32_t)little_endian(header, 4) ==
+           masked(crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length)));
 }
 
 /* Whether the fragment is intact but for one bit of its length, its checksum or its content. `room` bytes follow the header. */
 static bool has_flipped_bit(const struct check *c, const uint8_t *header, size_t room)
 {
-    size_t length = (size_t)little(header + LOG_LENGTH_AT, 2);
+    size_t length = (size_t)little_endian(header + LOG_LENGTH_AT, 2);
     for (size_t bit = 1; bit <= UINT16_MAX; bit <<= 1)
         if ((length ^ bit) <= room && is_intact(c, header, length ^ bit))
             return true;
     if (length > room)
         return false;
-    uint32_t stored = (uint32_t)little(header, 4),
+    uint32_t stored = (uint32_t)little_endian(header, 4),
              crc = crc32c(&c->crc, bytes_of(header + LOG_TYPE_AT, 1 + length));
     return __builtin_popcount(stored ^ masked(crc)) == 1 ||
            crc32c_is_one_bit(unmasked(stored) ^ crc, 1 + length);
@@ -218,7 +212,7 @@ static bool is_cut_off(const uint8_t *block, size_t len, size_t at, size_t end)
 static size_t take_fragment(struct check *c, const uint8_t *block, size_t len, size_t at)
 {
     const uint8_t *header = block + at;
-    size_t length = (size_t)little(header + LOG_LENGTH_AT, 2), end = at + LOG_HEADER_BYTES + length;
+    size_t length = (size_t)little_endian(header + LOG_LENGTH_AT, 2), end = at + LOG_HEADER_BYTES + length;
     unsigned type = header[LOG_TYPE_AT];
     bool known = type >= LOG_FULL && type <= LOG_LAST, fits = known && end <= len;
     if (!fits || !is_intact(c, header, length)) {

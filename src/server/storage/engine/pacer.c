@@ -1,7 +1,7 @@
 /* The lock and the clock around the background scheduler. See pacer.h. */
 #include "server/storage/engine/pacer.h"
 
-#include <time.h>
+#include "base/os_clock.h"
 
 #define STEPS_PER_CLOCK_READ 8u
 
@@ -10,9 +10,7 @@
 
 uint64_t pacer_now_us(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+    return os_clock_us(CLOCK_MONOTONIC);
 }
 
 void pacer_init(struct pacer *p)

@@ -80,7 +80,7 @@ struct storage_job {
 /* Hits of the rows in memory are cached reads too. */
 struct storage_counters {
     uint64_t batches, rows, rows_deleted, hints_done, tree_leaves, syncs, inline_writes, cached_reads,
-        row_cache_hits, cold_reads, pages, full_errors;
+        row_cache_hits, cold_reads, pages;
     uint64_t rows_held, rows_bytes; /* in memory now */
     uint64_t rows_whole;            /* percent of all tokens whose rows are all there */
     bool rows_loading;              /* more are being read */

@@ -56,7 +56,6 @@ static int write_puts(struct storage *s, struct store_put *puts, size_t count)
     s->unsure = rc == KV_E_FULL && sequence;
     s->writes.batches++;
     s->writes.rows += count;
-    s->writes.full_errors += rc == KV_E_FULL;
     if (sync) {
         s->writes.syncs++;
         s->writes.last_sync_us = mono_us() - begin;
