@@ -56,6 +56,10 @@ class Op:
     def degraded(self) -> bool:
         return bool(self.error) or self.key_by_key or self.outcome is Outcome.UNORDERED
 
+    def only_guessed(self) -> bool:
+        """Whether `reads` is a condition that the store has not confirmed."""
+        return self.verb == "txn if" and bool(self.error)
+
     def parts(self) -> list["Op"]:
         if not self.key_by_key:
             return [self]
@@ -162,7 +166,7 @@ class Ordering:
 
     def check_values(self) -> Optional[Violation]:
         for op in self.ops.values():
-            for key, value in op.reads.items():
+            for key, value in () if op.only_guessed() else op.reads.items():
                 found = tokens(value)
                 if any((key, t) not in self.writers or self.ops[self.writers[key, t]].start > op.end for t in found):
                     return violation("isolated", "saw a value that no client had written", key, op)
@@ -262,7 +266,10 @@ def check_degraded(history: Round) -> Optional[Violation]:
 
 
 def check(history: Round, checker: Path) -> Optional[Violation]:
+    written = {write for op in history.ops for write in op.writes.items()} | {(key, ABSENT) for key in KEYS}
     for op in history.ops:
+        if op.only_guessed() and not written.issuperset(op.reads.items()):
+            op.reads, op.outcome = {}, Outcome.NOT_APPLIED  # Its condition was never true.
         if op.outcome is Outcome.READ and not history.had_majority(op, op.keys()):
             op.outcome = Outcome.SLOPPY_READ
     ordering = Ordering(history, checker)

@@ -67,6 +67,16 @@ case("the value of another key", "isolated", write("a1"), read("b1"))
 case("an append that is applied twice", "serial", write("a1"), write("a2"), read("a1.2.2"))
 case("a refused write that is visible", "isolated", write("a1", NOT_APPLIED), read("a1", READ), down=(1, 2))
 
+
+def unanswered(outcome):
+    """A transaction whose condition names the value of another transaction that has aborted."""
+    return Op("test", "txn if", 0, 0.5, outcome, values("a9"), values("a2"), error="no reply")
+
+
+case("a wrong guess in an unanswered condition", None, write("a1"), unanswered(UNKNOWN), read("a1"))
+case("a wrong guess in a refused condition", None, write("a1"), unanswered(NOT_APPLIED), read("a1"))
+case("a write that ignores a wrong guess", "serial", write("a1"), unanswered(UNKNOWN), read("a2"))
+
 case("a stale plain read with one replica down", "fresh", *stale(), down=(1, 4, 5))
 case("a stale plain read without a majority", None, *stale(), down=(1, 2))
 case("a stale plain read after the fault", "fresh", *stale(), down=(1, 2), fault=(0, 2.9))

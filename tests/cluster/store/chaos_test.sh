@@ -10,7 +10,7 @@ chaos() { "$TOP/scripts/chaos.sh" --build "$KV_BIN" --seed 1 "$@"; }
 
 run chaos --minutes 3 --out "$TMP/today"
 note "$out$err"
-equals "the guarantees hold under faults and operator actions" 0 "$status"
+equals "the guarantees hold under faults and operator actions" 0 "$status$(grep -A 20 ' violates ' <<<"$out$err")"
 between "the percentage of operations that are judged in full" 50 "$(sed -n 's/.*: \(.*\)% judged in full.*/\1/p' <<<"$out")" 100
 check "the report names the faults that ran, and overload" grep -q 'Faults: [1-9].*Overload.* suspended' "$TMP/today/report.html"
 check "the report has a timeline with faults" grep -q '<title>round 2: ' "$TMP/today/report.html"
