@@ -83,10 +83,11 @@ class Cluster:
         """Returns the seconds that the slowest node took to re-replicate its share, according to its log."""
         deadline = time.monotonic() + HEAL_TIMEOUT_S
         while time.monotonic() < deadline:
-            logs = [log.read_text() for log in self.dir.glob("n[1-9]/log")]
+            # The victim may have begun to stand in for a node that started late, and never finishes that.
+            logs = [log.read_text() for log in self.dir.glob("n[1-9]/log") if log.parent.name != f"n{VICTIM}"]
             took_ms = [re.findall(r"event=stands_in .*ms=(\d+)", log) for log in logs if "event=standing_in" in log]
             if took_ms and all(took_ms):
-                return max(int(ms[0]) for ms in took_ms) / 1000
+                return max(int(ms[-1]) for ms in took_ms) / 1000
             time.sleep(0.2)
         sys.exit(f"bench-healing.py: re-replication has not finished after {HEAL_TIMEOUT_S} s")
 

@@ -25,7 +25,6 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
-begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 begin cold bench.sh "${SMALL[@]}" --cold --records 1000
 cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
@@ -74,6 +73,9 @@ judge() {
     fi
 }
 for i in "${!NAMES[@]}"; do judge "$i"; done
+# This benchmark fails if a request of 8 MB times out, so it cannot share the processors with a dozen clusters.
+begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
+judge $((${#NAMES[@]} - 1))
 # The healing benchmark restarts copies of a deleted cluster on the same ports, so no other cluster may start meanwhile.
 KVD_ARGS='--copies-after 1' begin healing bench/bench-healing.py --seconds 1 --records 1000 --rate 100 --only load --plot "$TMP/healing.svg"
 judge $((${#NAMES[@]} - 1))

@@ -21,7 +21,7 @@ founders=$(for i in 1 2 3 4 5; do printf 'n%s=%s,' "$i" "$(at "$i")"; done) # as
 end TERM 1 2 3 4 5
 for i in 1 2 3 4 5; do move "$i" 2; done
 start_job ip netns exec "$NET" kvbench -n "$old,$(at 1)" --workload put --records 100 --clients 4 --rate 100 --timeout 1000 \
-    --duration 300 --history "$TMP/history" --json >"$TMP/bench" 2>&1
+    --duration 1500 --history "$TMP/history" --json >"$TMP/bench" 2>&1
 load=$job
 launch 1 --initial "${founders%,}"
 soon "one that finds no other says so" 10 grep -q 'event=alone .*with --join' "$DIR/n1/log"
@@ -39,6 +39,7 @@ soon "a running client that was told one of them goes on" 20 goes_on
 
 # A client cannot follow if all nodes move before it has asked one of them, so each move waits for the client.
 client_reaches() { inside ss -Htnp state established dst "$(at "$1")" | grep -q kvbench; }
+soon "the client learns the address of a second node" 20 client_reaches 2
 for i in 1 2 3 4 5; do
     end TERM "$i"
     move "$i" 3
