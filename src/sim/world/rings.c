@@ -88,14 +88,14 @@ static void report_abandoned_row(struct bytes key, const struct row *row, void *
 }
 
 /* With `datacenter retire --dead`, the operator gives up the disks of the members that could not hand over their rows. */
-static void note_abandoned(struct sim *s, const struct ring *last, const struct ring_value *v)
+static void note_abandoned(struct sim *s, const struct ring_value *last, const struct ring_value *v)
 {
-    for (uint32_t i = 0; i < last->value.member_count && s->config.torn; i++) {
-        const struct member *m = &last->value.members[i];
-        const struct ring_change *retirement = ring_value_retirement(&last->value, m->datacenter);
-        uint32_t node = sim_ring_process(s, last, m->id);
-        if (node && m->dead && retirement && retirement->dead && !ring_value_find(v, m->id))
-            sim_store_each(s->processes[node].store, report_abandoned_row, s);
+    for (uint32_t i = 1; i <= s->config.nodes && s->config.torn; i++) {
+        /* An earlier pass may have erased the member's store id. */
+        const struct member *m = ring_value_find_name(last, s->processes[i].setup.name);
+        const struct ring_change *retirement = m ? ring_value_retirement(last, m->datacenter) : NULL;
+        if (retirement && retirement->dead && m->dead && !ring_value_find(v, m->id))
+            sim_store_each(s->processes[i].store, report_abandoned_row, s);
     }
 }
 
@@ -135,7 +135,7 @@ void sim_rings_watch(struct sim *s, uint32_t node)
     note_retired(s, &r->value);
     struct ring *last = s->rings.newest;
     if (last) {
-        note_abandoned(s, last, &r->value);
+        note_abandoned(s, &last->value, &r->value);
         count_aside(s, &last->value, &r->value);
         count_undone(s, &last->value, &r->value);
     }
