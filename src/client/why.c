@@ -57,7 +57,8 @@ const char *client_end_why(struct client *c, struct client_request *r, int statu
         return not_let_in(c, r);
     if (status != KV_E_INVALID || r->refusal.status != KV_E_INVALID)
         return NULL;
-    replicas = replicas < members ? replicas : members;
+    if (members && members < replicas && (r->r > members || r->w > members))
+        return arena_printf(&r->arena, "R or W is above the number of members, %u", members);
     if (replicas && (r->r > replicas || r->w > replicas))
         return arena_printf(&r->arena, "R or W is above the replication factor, %u", replicas);
     if (client_is_write(r))

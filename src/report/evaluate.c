@@ -109,6 +109,10 @@ struct data_health health_evaluate(const struct kv_status *s)
         return h;
     h.replicas = s->copy_count - 1;
     h.majority = majority_of(h.replicas);
+    uint32_t down = 0;
+    for (uint32_t i = 0; i < s->count && !datacenters_count(s); i++)
+        down += health_is_down(&s->members[i]) && health_is_silent_replica(&s->members[i]);
+    h.blocks_majority = down + h.majority > h.replicas;
     while (h.fewest < h.replicas && s->copies[h.fewest] == 0)
         h.fewest++;
     uint32_t overdue = datacenters_overdue_replicas(s), held = overdue < h.fewest ? overdue : h.fewest;
@@ -131,11 +135,12 @@ struct data_health health_evaluate(const struct kv_status *s)
 uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed)
 {
     const struct kv_replica *replica = ring->placement.replicas;
-    struct quorum quorum = quorum_among(ring->placement.width, needed);
+    uint32_t width = ring->placement.width;
+    struct quorum quorum = quorum_among(width, quorum_is_majority(needed, width) ? needed : 0);
     uint32_t missing = 0;
     for (uint32_t p = 0; p < ring->partitions; p++) {
         position_set whole = 0;
-        for (uint32_t i = 0; i < ring->placement.width; i++, replica++)
+        for (uint32_t i = 0; i < width; i++, replica++)
             if (u32_listed(usable, count, replica->member) && u32_listed(usable, count, replica->twin))
                 whole |= position_bit(i);
         missing += !quorum_is_won_by(&quorum, whole);
@@ -144,7 +149,7 @@ uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uin
 }
 
 struct sloppy_counts {
-    uint32_t r, w, readable, writable;
+    uint32_t replicas, r, w, readable, writable;
 };
 
 static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct kv_datacenter *local,
@@ -156,7 +161,8 @@ static struct sloppy_counts count_sloppy(const struct kv_status *s, const struct
     if (local)
         replicas = local->replicas < local->members ? local->replicas : local->members;
     uint32_t majority = majority_of(replicas);
-    struct sloppy_counts n = {.r = r ? r : majority, .w = w ? w : majority};
+    struct sloppy_counts n = {
+        .replicas = s->copy_count ? replicas : REPLICAS_MAX, .r = r ? r : majority, .w = w ? w : majority};
     for (uint32_t i = 0; i < s->count; i++) {
         if (local && strcmp(s->datacenters->of_members[i], local->name) != 0)
             continue;
@@ -178,12 +184,14 @@ static enum readiness readiness_in(const struct kv_status *s, const struct kv_da
         return READY_FOR_NEITHER;
     }
     struct sloppy_counts n = count_sloppy(s, local, demand.r, demand.w);
-    bool reads = n.readable >= n.r, writes = n.writable >= n.w;
+    bool reads = min_u32(n.readable, n.replicas) >= n.r, writes = min_u32(n.writable, n.replicas) >= n.w;
     if (reads && writes)
         return READY_FOR_BOTH;
     if (why && local)
         buf_printf(why, "in the data centre %s, ", local->name);
-    if (why && !reads)
+    if (why && (demand.r > n.replicas || demand.w > n.replicas))
+        buf_printf(why, "R or W is above the number of replicas, %u", n.replicas);
+    else if (why && !reads)
         buf_printf(why, "reads need %u nodes, and %s reaches only %u", n.r, s->seen_by, n.readable);
     else if (why)
         buf_printf(why, "writes need %u %s with free disk space, and %s reaches only %u", n.w,

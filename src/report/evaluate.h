@@ -45,6 +45,7 @@ struct data_health {
     uint32_t margin;         /* So many nodes may die, whichever they are, without the loss of a key. */
     uint32_t counted_margin; /* The same, if the counts of old releases could be trusted. */
     bool strands_writes;     /* The silent replicas could have formed a write quorum. */
+    bool blocks_majority;    /* The members that are down could be half of a partition's replicas. */
 };
 
 struct data_health health_evaluate(const struct kv_status *s);
@@ -65,7 +66,7 @@ struct demand {
 enum readiness quorums_readiness(const struct kv_status *s, struct demand demand, struct buf *why);
 
 /* The number of partitions in which the `count` members whose ids are in `usable` form no strict quorum of the size
- * `needed`, where 0 means a majority. */
+ * `needed`. A strict write needs a majority even if `needed` is smaller. */
 uint32_t quorums_missing(const struct kv_ring *ring, const uint32_t *usable, uint32_t count, uint32_t needed);
 
 #endif

@@ -35,8 +35,7 @@ const struct health_problem HEALTH_PROBLEMS[] = {
      "are catching up on missed writes"},
     {KV_PROBLEM_HINTS_PENDING, "hints_pending", "is waiting for hinted writes",
      "are waiting for hinted writes"},
-    {KV_PROBLEM_VERIFYING, "verifying", "is verifying replicas after a failure",
-     "are verifying replicas after a failure"},
+    {KV_PROBLEM_VERIFYING, "verifying", "is verifying replicas", "are verifying replicas"},
     {KV_PROBLEM_CLOCK_SKEW, "clock_skew", "has a clock that differs from the others",
      "have clocks that differ from the others"},
     {KV_PROBLEM_CLOCK_AHEAD, "clock_ahead", "issues timestamps that are ahead of the real time",
@@ -140,20 +139,12 @@ static bool put_down(const struct kv_status *s, const char *lead, struct buf *ou
     return put_clause(s, is_down_alone, &DOWN, lost ? "; " : lead, out) || lost;
 }
 
-/* Retiring a data centre or repairing a link also starts an audit, although no node has failed. */
-static const struct health_problem *wording(const struct kv_status *s, const struct health_problem *p)
-{
-    static const struct health_problem COMPARING = {
-        .bit = KV_PROBLEM_VERIFYING, .one = "is verifying replicas", .many = "are verifying replicas"};
-    return p->bit == COMPARING.bit && datacenters_are_named(s->datacenters) ? &COMPARING : p;
-}
-
 static bool put_problems(const struct kv_status *s, uint32_t which, const char *lead, const char *between,
                          struct buf *out)
 {
     bool any = false;
     for (const struct health_problem *p = HEALTH_PROBLEMS; p->bit; p++)
-        any |= (p->bit & which) && put_clause(s, has_problem_alone, wording(s, p), any ? between : lead, out);
+        any |= (p->bit & which) && put_clause(s, has_problem_alone, p, any ? between : lead, out);
     return any;
 }
 
@@ -285,6 +276,8 @@ static void put_whole(const struct kv_status *s, struct data_health h, struct bu
                h.strands_writes ? "but some writes may exist only on the nodes that are down"
                : recovered      ? "and the data that is stored now survives"
                                 : "and nothing is lost");
+    if (h.blocks_majority && !h.strands_writes)
+        buf_printf(out, ". Strict and conditional requests may fail, because temporary replicas do not vote");
 }
 
 static void put_less(const struct kv_status *s, uint32_t least, uint32_t margin, struct buf *out)

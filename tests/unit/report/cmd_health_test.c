@@ -49,6 +49,9 @@ static void whole_data(void **state)
 
 static void copies_were_made_for_the_absent(void **state)
 {
+    says(2, (uint32_t[]){0, 0, 64}, 2, 0, true,
+         "n2 is down; re-replication is complete, and every key has 2 replicas: any 1 node may die, and "
+         "nothing is lost. Strict and conditional requests may fail, because temporary replicas do not vote");
     says(3, (uint32_t[]){0, 0, 0, 64}, 2, 0, true,
          "n2 is down; re-replication is complete, and every key has 3 replicas: any 2 nodes may die, and "
          "nothing is lost");
@@ -160,7 +163,7 @@ static void problems_of_members_that_are_up_are_named(void **state)
         "n1 has a full disk; n1 is repairing damaged partitions: 60 of 64 partitions have 2 replicas. One "
         "more node may die");
     expect_text(KV_PROBLEM_VERIFYING, (uint32_t[]){0, 0, 64, 0}, false,
-                "n1 is verifying replicas after a failure. One more node may die");
+                "n1 is verifying replicas. One more node may die");
     expect_text(
         KV_PROBLEM_CLOCK_SKEW, (uint32_t[]){0, 0, 0, 64}, true,
         "every key has 3 replicas: any 2 nodes may die, and nothing is lost. Warning: n1 has a clock that "

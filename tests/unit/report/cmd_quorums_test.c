@@ -17,6 +17,7 @@ static void a_partition_needs_a_majority(void **state)
 {
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){2, 3, 4, 5}, 4, 0), 0);
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){3, 4, 5}, 3, 0), 1);
+    assert_int_equal(quorums_missing(&RING, (uint32_t[]){3, 4, 5}, 3, 1), 1);
     assert_int_equal(quorums_missing(&RING, NULL, 0, 0), 3);
     assert_int_equal(quorums_missing(&RING, (uint32_t[]){2, 3, 4, 5}, 4, 3), 2);
 }
@@ -48,6 +49,9 @@ static void sloppy_requests_need_any_members(void **state)
                           .problems = problems,
                           .copy_count = 4};
     expect_sloppy(&s, 0, 0, "");
+    s.copy_count = 2;
+    expect_sloppy(&s, 0, 2, "R or W is above the number of replicas, 1");
+    s.copy_count = 4;
     expect_sloppy(&s, 3, 0, "reads need 3 nodes, and n1 reaches only 2");
     problems[1] = KV_PROBLEM_DISK_FULL;
     expect_sloppy(&s, 0, 0, "writes need 2 nodes with free disk space, and n1 reaches only 1");
