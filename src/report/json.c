@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "report/datacenters.h"
 #include "report/health.h"
 #include "report/health_datacenters.h"

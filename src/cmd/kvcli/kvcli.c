@@ -1,7 +1,7 @@
 /* kvcli: the command line of a Gureum cluster. Runs a command and reports how it ended. */
 #include "report/json.h"
 #include "app/keys.h"
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "cmd/kvcli/kvcli.h"
 
 #include <argp.h>

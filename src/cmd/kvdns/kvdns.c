@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <sys/random.h>
 
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "dns/server/source.h"
 #include "app/address.h"
 #include "app/descriptors.h"

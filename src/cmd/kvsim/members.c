@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/number.h"
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "cmd/kvsim/kvsim.h"
 #include "cmd/kvsim/options.h"
 #include "kv_error.h"

@@ -1,6 +1,6 @@
 /* Seeds, one after the other, and what became of them. */
 #include "app/json_escape.h"
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "cmd/kvsim/kvsim.h"
 #include "sim/explain/explain.h"
 #include "cmd/kvsim/options.h"

@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "gate/redis/lua/lanes.h"
 
 #define READ_BYTES           (64u << 10)

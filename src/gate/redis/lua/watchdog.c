@@ -7,7 +7,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "base/os_clock.h"
+#include "app/os_clock.h"
 #include "gate/redis/lua/protocol.h"
 
 #define TICK_US  2000u  /* The kernel rounds this up to its own tick. */

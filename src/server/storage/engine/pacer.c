@@ -1,7 +1,7 @@
 /* The lock and the clock around the background scheduler. See pacer.h. */
 #include "server/storage/engine/pacer.h"
 
-#include "base/os_clock.h"
+#include <time.h>
 
 #define STEPS_PER_CLOCK_READ 8u
 
@@ -10,7 +10,9 @@
 
 uint64_t pacer_now_us(void)
 {
-    return os_clock_us(CLOCK_MONOTONIC);
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
 }
 
 void pacer_init(struct pacer *p)

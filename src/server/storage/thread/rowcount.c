@@ -1,7 +1,8 @@
 /* Counting rows in the background; see rowcount.h. */
 #include "server/storage/thread/rowcount.h"
 
-#include "base/os_clock.h"
+#include <time.h>
+
 #include "kv_error.h"
 
 void rowcount_init(struct rowcount *r, struct store *store)
@@ -11,12 +12,20 @@ void rowcount_init(struct rowcount *r, struct store *store)
     r->rows = store_rows_estimate(store);
 }
 
+/* Processor time of this thread. */
+static uint64_t thread_us(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
 static void count(uv_work_t *work)
 {
     struct rowcount *r = container_of(work, struct rowcount, work);
-    uint64_t begun_us = os_clock_us(CLOCK_THREAD_CPUTIME_ID);
+    uint64_t begun_us = thread_us();
     r->status = store_census(r->store, &r->stop, &r->next);
-    r->cost_us = os_clock_us(CLOCK_THREAD_CPUTIME_ID) - begun_us;
+    r->cost_us = thread_us() - begun_us;
 }
 
 static void counted(uv_work_t *work, int status)

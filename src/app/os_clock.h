@@ -1,6 +1,6 @@
-/* The clocks of the operating system. Only shells read them: the core receives the time with each event. */
-#ifndef BASE_OS_CLOCK_H
-#define BASE_OS_CLOCK_H
+/* The clocks of the operating system. */
+#ifndef APP_OS_CLOCK_H
+#define APP_OS_CLOCK_H
 
 #include <stdint.h>
 #include <time.h>
