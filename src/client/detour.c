@@ -1,5 +1,6 @@
 /* See detour.h. */
 #include "client/state.h"
+#include "base/assert.h"
 
 #define DETOUR_US UINT64_C(1200000) /* A node needs about a second to find that a replica is down. */
 
@@ -12,8 +13,9 @@ struct detour {
 static bool is_worthwhile(struct client *c, uint64_t now_us, const struct client_request *r,
                           const struct msg_response *m)
 {
-    return m->minority && (r->done.op == CLIENT_GET || client_offers(r)) && !r->via &&
-           !(r->flags & KV_EXPLAIN) && !client_needs_hub(c, r) && client_route_reaches_majority(c, now_us, r);
+    return m->minority && r->put_stage != PUT_CONFIRMING && (r->done.op == CLIENT_GET || client_offers(r)) &&
+           !r->via && !(r->flags & KV_EXPLAIN) && !client_needs_hub(c, r) &&
+           client_route_reaches_majority(c, now_us, r);
 }
 
 bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, const struct try *t,
@@ -40,6 +42,7 @@ bool detour_begin(struct client *c, uint64_t now_us, struct client_request *r, c
 
 void detour_give_up(struct client *c, uint64_t now_us, struct client_request *r)
 {
+    KV_ASSERT(r->put_stage != PUT_CONFIRMING);
     struct detour kept = *r->detour;
     r->detour = NULL;
     client_answer_take(c, now_us, r, &kept.attempt, &kept.response);

@@ -22,6 +22,7 @@ void client_put_judged(struct client *c, uint64_t now_us, struct client_request 
         return;
     }
     MUTANT(order_unknown_applied, verdict = PUT_REJECTED);
+    detour_end(r); /* An answer that was held back belongs to the offer, and confirms nothing. */
     r->put_stage = PUT_CONFIRMING;
     r->flags |= KV_THROUGH_NODE;
     r->update = (struct update){.what = UPDATE_PUT,

@@ -78,6 +78,7 @@ static void answer_rows(struct world *w, uint32_t node, const struct message *m)
     int status = m->ring_epoch == w->ring.epoch ? n->say_row : KV_E_WRONG_RING;
     if (write) {
         a->write_ack.status = status;
+        a->write_ack.verdict = n->verdict;
         return;
     }
     a->read_reply.status = status;
@@ -122,7 +123,7 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     struct fake_node *n = &w->nodes[node];
     const struct msg_request *q = &question->request;
     n->requests++;
-    int say = n->say;
+    int say = n->in_minority && q->op == OP_UPDATE ? KV_E_UNAVAILABLE : n->say;
     if (say && n->say_times && --n->say_times == 0)
         n->say = 0;
     bool applied = q->op == OP_PUT && (say == 0 || n->say_applied);
@@ -154,6 +155,7 @@ static void answer_request(struct world *w, uint32_t node, const struct message 
     }
     r->asked = 3;
     r->acked = 2;
+    r->minority = n->in_minority;
     r->verdict = q->op == OP_PUT ? n->verdict : 0;
     const struct row *row = find_row(w, q->key, false);
     bool dead = !row || row_is_dead(row, hlc_from_ms(wall_ms(w, n)));

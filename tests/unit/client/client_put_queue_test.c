@@ -89,12 +89,41 @@ static void a_put_is_confirmed_although_other_nodes_have_refused_it(void **state
     world_deinit(&w);
 }
 
+static void put_with_a_late_verdict(uint64_t late_us)
+{
+    uint32_t homes[PREFERENCE_MAX];
+    world_init(&w, 5, 0, NULL);
+    w.takes_rows = true;
+    world_warm_all(&w);
+    world_homes(&w, "key", homes);
+    for (uint32_t i = 1; i <= w.count; i++) {
+        w.nodes[i].in_minority = true;
+        w.nodes[i].verdict = PUT_UNKNOWN;
+        w.nodes[i].delay_us = 2 * MS;
+    }
+    w.nodes[homes[0]].verdict = PUT_IN_ORDER;
+    w.nodes[homes[2]].delay_us = late_us;
+    put(1);
+    world_finish(&w, &outcomes[1]);
+    assert_int_equal(outcomes[1].status, KV_OK);
+    assert_true(outcomes[1].unordered);
+    world_deinit(&w);
+}
+
+/* The last verdict arrives while the client holds back the answer of a node in a minority. */
+static void an_answer_to_the_offer_is_no_confirmation(void **state)
+{
+    for (uint64_t ms = 1; ms < 300; ms++)
+        put_with_a_late_verdict(ms * MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(callers_share_one_put_after_a_confirmation),
         cmocka_unit_test(the_wait_for_a_missing_caller_is_short),
         cmocka_unit_test(no_put_waits_without_a_confirmation),
+        cmocka_unit_test(an_answer_to_the_offer_is_no_confirmation),
         cmocka_unit_test(a_put_is_confirmed_although_other_nodes_have_refused_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -364,6 +364,7 @@ void on_outcome(const struct kv_result *r, void *arg)
     *o = (struct outcome){.over = true,
                           .status = r->status,
                           .unknown = r->unknown,
+                          .unordered = r->unordered,
                           .proven = r->proven,
                           .asked = r->asked,
                           .acked = r->acked,

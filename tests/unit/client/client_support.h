@@ -57,6 +57,7 @@ struct fake_node {
     const char *say_nodes; /* of nodes 1, 2, ...: answered (+), is there (.), is away (-) */
     bool say_applied;      /* ... and a put takes effect all the same */
     uint8_t verdict;       /* Its verdict on every put. */
+    bool in_minority;      /* It stores puts on fallback nodes, and refuses conditional writes. */
     bool no_ring;
     bool joins;          /* Its WELCOME names neither a member nor a hub. */
     uint32_t answers_as; /* The node that has taken over its address, or 0. */
@@ -109,7 +110,7 @@ struct world {
 struct outcome {
     bool over;
     int status;
-    bool unknown, proven;
+    bool unknown, proven, unordered;
     uint8_t asked, acked, needed;
     char value[64];
     size_t value_len;
