@@ -141,6 +141,45 @@ const struct scenario scenario_snapshots_of_all_disks = {
     "snapshots_of_all_disks", "all disks are restored from snapshots taken seconds apart", NODES,
     snapshots_of_all_disks};
 
+static bool has_late_key(struct sim *s, uint32_t node)
+{
+    return sim_store_row(sim_store(s, node), bytes_str("late")) != NULL;
+}
+
+/* The fallback node is repaired last, so its hint reaches a replica that has already compared its rows with the others. */
+static void snapshot_with_a_hint(struct run *r)
+{
+    struct sim *s = sim_of(r);
+    struct sim_store *snapshots[NODES + 1];
+    uint32_t at[PREFERENCE_MAX];
+    places_of(r, "late", at);
+    for (uint32_t i = 0; i < 3; i++)
+        snapshots[at[i]] = sim_store_copy(sim_store(s, at[i]));
+    crash(r, at[0]);
+    expect_put(r, "late", "value", false);
+    rest(r, 2000);
+    for (uint32_t i = 3; i < NODES; i++)
+        snapshots[at[i]] = sim_store_copy(sim_store(s, at[i]));
+    restore_all(r, snapshots);
+    for (uint32_t i = 1; i <= NODES; i++)
+        start(r, i);
+    slow_disk(r, at[3], 200);
+    uint32_t disks = 0;
+    for (uint32_t ms = 0; ms < 60000 && disks < 3; ms += 100) {
+        rest(r, 100);
+        disks = 0;
+        for (uint32_t i = 1; i <= NODES; i++)
+            disks += has_late_key(s, i);
+        expect(r, !has_late_key(s, at[0]) || sim_look_least_copies(sim_node(s, at[0])) <= disks,
+               "health counts no copy that does not exist");
+    }
+    expect(r, disks >= 3, "the hinted write is copied");
+    slow_disk(r, at[3], 0);
+}
+const struct scenario scenario_snapshot_with_a_hint = {
+    "snapshot_with_a_hint", "after a start from snapshots, a hint is the only copy of a write", NODES,
+    snapshot_with_a_hint};
+
 /* Only n5's snapshot knows the newest epochs. The other four are a majority, and could decide those epochs again. */
 static void snapshots_across_a_change(struct run *r)
 {

@@ -36,6 +36,7 @@
     X(remove_dead)                   \
     X(replace_wiped)                 \
     X(snapshots_of_all_disks)        \
+    X(snapshot_with_a_hint)          \
     X(two_are_removed)               \
     X(joiner_and_member_die)         \
     X(new_site_dies)                 \

@@ -151,6 +151,7 @@ void damaged_whole_written(struct node *n, const struct event *in)
     /* Hints that were unreadable arrive after the replicas' audit, and may bring one of them a row that the others lack. */
     if (hints_waiting(n->hints, 0)) {
         n->health.audit.missed_writes++;
+        n->health.lone_write_us = n->now.mono_us;
         audit_request(n);
     }
 
