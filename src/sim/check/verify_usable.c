@@ -1,5 +1,6 @@
 /* The invariant `usable`: once the faults have ended, the cluster works again without an operator's help. */
 #include "sim/run_internal.h"
+#include "model/majority.h"
 
 #define HEALTHY_LIMIT_US MENDED_LIMIT_US
 #define QUIET_US         UINT64_C(3000000)
@@ -43,6 +44,22 @@ static void wait_a_moment(struct run *r)
 }
 
 /* All keys together get SETTLE_LIMIT_US for the resolution of locks and for reconnecting. */
+/* The operator does not restart the machines of a site that retires, which can leave a key without a majority. */
+static bool is_retired_below_majority(struct sim *s, struct bytes key)
+{
+    const struct ring *ring = sim_ring(s);
+    uint32_t homes[REPLICAS_MAX], count = ring_homes(ring, ring_partition(ring, key_token(key)), homes);
+    uint32_t running = 0, retired = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t node = sim_ring_process(s, ring, homes[i]);
+        if (node && sim_node(s, node))
+            running++;
+        else
+            retired += ring_value_retires(&ring->value, ring_datacenter_of(ring, homes[i]));
+    }
+    return running < majority_of(count) && running + retired >= majority_of(count);
+}
+
 static void verify_keys(struct run *r, const char *when)
 {
     struct sim_kv *kv = sim_kv_create(r->sim);
@@ -51,7 +68,8 @@ static void verify_keys(struct run *r, const char *when)
         struct bytes key = run_key(r, k);
         uint64_t began_us = r->sim->now_us;
         int status = probe_key(r, kv, key);
-        if (status == KV_OK || status == KV_E_NOT_FOUND || status == KV_E_WRONG_TYPE) {
+        if (status == KV_OK || status == KV_E_NOT_FOUND || status == KV_E_WRONG_TYPE ||
+            is_retired_below_majority(r->sim, key)) {
             k++;
         } else if (lost_us < SETTLE_LIMIT_US) {
             wait_a_moment(r);
