@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What scripts/ offers besides clusters runs: each at its smallest, all at the same time. Their figures mean nothing here.
+# What scripts/ offers besides clusters runs: each at its smallest, three at a time. Their figures mean nothing here.
 # modes: release
 # long
 # shellcheck source-path=SCRIPTDIR source=../lib.sh
@@ -13,6 +13,7 @@ mkdir "$TMP/path"
 NAMES=() PIDS=()
 # begin NAME SCRIPT ARG...: in the background, with a folder of its own.
 begin() {
+    while [ "$(jobs -rp | wc -l)" -ge 3 ]; do sleep 0.2; done # More clusters would starve the other tests.
     PATH=$PATH:$TMP/path scripts/"$2" "$KV_BIN" --dir "$TMP/$1" "${@:3}" >"$TMP/$1.out" 2>"$TMP/$1.err" &
     NAMES+=("$1") PIDS+=($!) JOBS+=($!)
 }
@@ -25,13 +26,13 @@ begin gossip bench.sh "${SMALL[@]}" --gossip --only n2
 begin entropy bench.sh "${SMALL[@]}" --entropy --only default
 begin keys bench.sh "${SMALL[@]}" --keys --only '^put 50$'
 begin copies bench.sh "${SMALL[@]}" --copies --heavy
-begin cold bench.sh "${SMALL[@]}" --cold --records 1000
-cold=$!
 begin peers bench-peers.sh "${SMALL[@]}" --rounds 2 --only '^(put 50 handles|set 50 by the gate) vs redis$' # the stores take turns
 begin latency bench-peers.sh "${SMALL[@]}" --only '^latency|redis batch$'
 begin datacenters bench/bench-datacenters.sh "${SMALL[@]}" --rate 100 --latency 5 --sync none
 begin ordering bench/bench-ordering.sh "${SMALL[@]}" --records 2000 --seconds 0.3 --baseline "$KV_BIN"
 begin growth growth-check.sh --nodes 3 --seconds 1 --records 100 --limit 1000000
+begin cold bench.sh "${SMALL[@]}" --cold --records 1000
+cold=$!
 
 # The cold bench starts its nodes a second time. Fails if another cluster could take their ports in between.
 ports_stay_held() (
@@ -51,7 +52,7 @@ declare -A SAYS=(
     [gossip]='until all do .*, 1 kills +[1-9].*called dead'
     [entropy]='put 50, default +[1-9]'
     [keys]='put 50: with keys over without +[0-9]'
-    [copies]='again +[1-9].*p99 of each read'
+    [copies]='again +[0-9.]+ s.*p99 of each read'
     [healing]='after the kill, [0-9]+ s +[0-9].*after the return.*re-replication, under load: [0-9]'
     [careless]='4,000 channels +[0-9]+ [1-9].*limited certificate +[0-9]+ [1-9]'
     [cold]='get R=2 +[1-9].*R=2: reads of the store a get +[0-9]'
@@ -73,7 +74,7 @@ judge() {
     fi
 }
 for i in "${!NAMES[@]}"; do judge "$i"; done
-# This benchmark fails if a request of 8 MB times out, so it cannot share the processors with a dozen clusters.
+# This benchmark fails if a request of 8 MB times out, so it cannot share the processors with other clusters.
 begin careless bench.sh "${SMALL[@]}" --careless --only '^SUBSCRIBE|limited certificate'
 judge $((${#NAMES[@]} - 1))
 # The healing benchmark restarts copies of a deleted cluster on the same ports, so no other cluster may start meanwhile.

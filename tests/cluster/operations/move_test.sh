@@ -21,7 +21,9 @@ sum_of() {
 }
 
 up moves --nodes 5
-must kvbench --timeout "$DEADLINE_MS" --load --records 20000 --value-size 1000 --clients 32 --workload put --ops 1 --pipeline 16 --json
+# kvbench succeeds even if a busy machine has refused some puts.
+loaded() { [ "$(failures_of "$(kvbench --timeout "$DEADLINE_MS" --load --records 20000 --value-size 1000 --clients 8 --pipeline 16 --json)")" = 0 ]; }
+soon "every record is acknowledged" 60 loaded
 start_job kvbench --workload a --records 20000 --value-size 1000 --clients 8 --rate 200 --duration 300 --json --history "$TMP/a.jsonl" >"$TMP/a.json"
 load=$job
 
